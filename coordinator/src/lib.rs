@@ -18,4 +18,4 @@ mod signing;
 
 pub use command_line::{Args, run_daemon};
 pub use daemon::{RunError, Running, start};
-pub use nodes::{CallFailure, CallNode, NodeRequest};
+pub use nodes::{CallFailure, CallNode};

@@ -140,8 +140,8 @@ pub const PACKET_PAUSE: Duration = Duration::from_millis(50);
 
 /// Interval between reads of the RSA key counts by number of share holders. Nodes recount every few seconds.
 pub const RSA_KEYS_EVERY: Duration = Duration::from_secs(10);
-/// The interval at which the nodes are asked whether replacements need consent. People wait for that in a new cluster.
-pub const CONSENT_RULE_EVERY: Duration = Duration::from_secs(3);
+/// The interval at which the nodes are asked for the log's version, until that is the newest.
+pub const LOG_VERSION_EVERY: Duration = Duration::from_secs(3);
 /// Interval between reads of the active CRLs while all are fresh. A CRL uploaded through this coordinator is read at
 /// once.
 pub const CRLS_EVERY: Duration = Duration::from_secs(15);

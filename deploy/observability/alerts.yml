@@ -278,15 +278,6 @@ groups:
           summary: "The archive of node {{ $labels.site }} lacks proofs of origin, and cannot restore them."
           runbook: "deploy/runbooks/key-generation.md"
 
-      # The rule never ends, so a node that lacks it while another has it is only behind.
-      - alert: WarifuReplacementsNeedNoConsent
-        expr: max(warifu_node_replacements_need_consent) == 0
-        for: 1h
-        labels: { severity: ticket }
-        annotations:
-          summary: "Stores can be replaced without the consent of sites, so two security officers can collect every key."
-          runbook: "deploy/runbooks/legacy-cluster.md"
-
       - alert: WarifuBackupMissing
         expr: warifu_node_backup_missing == 1
         for: 1h
@@ -492,9 +483,9 @@ groups:
       - record: warifu:node_cut_off
         expr: warifu_node_raft_leader_known == 0 and on () max(warifu_node_raft_leader_known) == 1
 
-      # Followers still report a leader that cannot be scraped. Older versions report only whether they are the leader.
+      # Followers still report a leader that cannot be scraped.
       - alert: WarifuNoLeader
-        expr: max(warifu_node_raft_leader_known or warifu_node_raft_leader) == 0
+        expr: max(warifu_node_raft_leader_known) == 0
         for: 1m
         keep_firing_for: 30s
         labels: { severity: page }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::unix::OwnedWriteHalf;
 use tokio::net::{UnixListener, UnixStream};
-use tokio::sync::{Semaphore, mpsc, watch};
+use tokio::sync::{Semaphore, watch};
 use warifu_core::registry::{Registry as _, applied_consents};
 use warifu_protocol::directory::HolderPage;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
@@ -25,7 +25,7 @@ use crate::background::work::Work;
 use crate::consent::{ConsentService, Given};
 use crate::kek::manager::KekManager;
 pub use crate::kek::manager::{CustodyStatus, RotationOutcome};
-use crate::local::{BackupSummary, LocalStore};
+use crate::local::LocalStore;
 use crate::recovery::{BackupRequest, BackupService, BackupStatus, JournalWatch};
 use crate::replicated::NodeRaft;
 use crate::service::{
@@ -68,12 +68,6 @@ pub enum AdminRequest {
     /// Makes a new KEK generation, seals all shares again and destroys the old generations; answers at once, as
     /// [`AdminRequest::Kek`] does later.
     RotateKek,
-    /// Writes the sealed shares into a new file, as the node sees its machine: under a service manager it may have a
-    /// `/tmp` of its own, and may write to few directories.
-    Backup {
-        /// Which file; must not exist.
-        out: PathBuf,
-    },
     /// Shows an order as this site would consent to it.
     PreviewConsent {
         /// With what approvals and consents it has so far.
@@ -92,8 +86,6 @@ pub enum AdminRequest {
     ObjectVersion(ObjectRef),
     /// Lists, consents to or declines orders in the inbox.
     Inbox(InboxRequest),
-    /// Sends a backup to whoever asks: [`AdminReply::BackupFollows`] and then its bytes, to the end of the connection.
-    SendBackup,
     /// Acts on the audit archive, and reports its condition.
     Archive(ArchiveRequest),
     /// The snapshots that too few other nodes vouch for.
@@ -106,7 +98,7 @@ pub enum AdminRequest {
     PreviewOverrule,
     /// Lets a node that waits for its journal be confirmed without it.
     OverruleJournal,
-    /// The roster pin, once replacements need consent.
+    /// The roster pin.
     RosterPin,
     /// Reports on backup points, or records a step of a backup.
     Backups(BackupRequest),
@@ -118,6 +110,20 @@ impl AdminRequest {
     /// Whether a node that has stopped for good still answers it. Its successor may use the same token and backups.
     const fn only_reads(&self) -> bool {
         matches!(self, Self::Status | Self::Work | Self::Checkpoint | Self::Witnessed | Self::Audit { .. } | Self::Kek)
+    }
+
+    /// Whether a node may need it to end its waiting for the log.
+    const fn helps_to_start(&self) -> bool {
+        matches!(
+            self,
+            Self::Snapshot
+                | Self::WaitingSnapshots
+                | Self::StateHash { .. }
+                | Self::AcceptSnapshot { .. }
+                | Self::PreviewOverrule
+                | Self::OverruleJournal
+                | Self::Roster
+        )
     }
 }
 
@@ -156,8 +162,6 @@ pub enum AdminReply {
     Audit(Vec<(u64, AuditEntry)>),
     /// How the key-encryption key is.
     Kek(Box<CustodyStatus>),
-    /// A backup was written.
-    BackedUp(BackupSummary),
     /// Done.
     Done,
     /// The order in words.
@@ -174,8 +178,6 @@ pub enum AdminReply {
     Inbox(Vec<SiteItem>),
     /// The request cannot be read or carried out.
     Error(String),
-    /// What comes after this line is the backup. One that breaks off has no digest at its end.
-    BackupFollows,
     /// The condition of the audit archive.
     Archive(Box<ArchiveStatus>),
     /// The snapshots that too few other nodes vouch for.
@@ -200,16 +202,12 @@ const LINE_BYTES_MAX: u64 = 2 * LOG_ENTRY_BYTES_MAX as u64;
 const CONNECTIONS_MAX: usize = 8;
 /// A connection that says nothing for so long is closed.
 const IDLE_MAX: Duration = Duration::from_secs(60);
-/// Pieces of a backup, of some kilobytes each, that wait for a slow connection.
-const BACKUP_CHUNKS_MAX: usize = 64;
-/// The prefix of the response to a request that this binary does not know.
-pub(crate) const UNREADABLE: &str = "the request cannot be read";
 /// Time for a whole exchange of a client.
 const CLIENT_DEADLINE: Duration = Duration::from_secs(15);
 /// The same for a submission, which waits for the other nodes, a leader and the journals in turn.
 const CLIENT_DEADLINE_SUBMIT: Duration = Duration::from_secs(60);
 /// The same where the whole store is read: some 200 MB for 800,000 credentials.
-pub(crate) const CLIENT_DEADLINE_BACKUP: Duration = Duration::from_secs(600);
+const CLIENT_DEADLINE_BACKUP: Duration = Duration::from_secs(600);
 
 /// Answers the administrator.
 pub struct AdminService {
@@ -304,35 +302,11 @@ impl AdminService {
                 return Ok(());
             }
             let reply = match serde_json::from_str(&line) {
-                Ok(AdminRequest::SendBackup) if self.orders.stopped_for_good().is_none() => {
-                    return self.send_backup(write).await;
-                }
                 Ok(request) => self.answer(request).await,
-                Err(error) => AdminReply::Error(format!("{UNREADABLE}: {error}")),
+                Err(error) => AdminReply::Error(format!("the request cannot be read: {error}")),
             };
             say(&mut write, &reply).await?;
         }
-    }
-
-    async fn send_backup(&self, mut write: OwnedWriteHalf) -> std::io::Result<()> {
-        let (chunks, mut made) = mpsc::channel(BACKUP_CHUNKS_MAX);
-        let local = Arc::clone(&self.local);
-        let making =
-            crate::blocking::run(move || local.write_backup(Chunks(chunks), Path::new("for the administrator")));
-        let mut has_begun = false;
-        while let Some(chunk) = made.recv().await {
-            if !std::mem::replace(&mut has_begun, true) {
-                say(&mut write, &AdminReply::BackupFollows).await?;
-            }
-            tokio::time::timeout(IDLE_MAX, write.write_all(&chunk)).await??;
-        }
-        let reason = match making.await {
-            Ok(Ok(_)) => return Ok(()),
-            Ok(Err(error)) => error_chain(&error),
-            Err(error) => error.to_string(),
-        };
-        tracing::error!(reason, "a backup was interrupted");
-        if has_begun { Ok(()) } else { say(&mut write, &AdminReply::Error(reason)).await }
     }
 
     async fn cosign(&self, since: Option<u64>) -> anyhow::Result<AdminReply> {
@@ -350,8 +324,13 @@ impl AdminService {
         Ok(AdminReply::Cosigned { note: cosigned.note, proof })
     }
 
+    fn why_refused(&self, request: &AdminRequest) -> Option<String> {
+        let waiting = || self.orders.waiting().filter(|_| !request.helps_to_start());
+        self.orders.stopped_for_good().or_else(waiting).filter(|_| !request.only_reads())
+    }
+
     async fn answer(&self, request: AdminRequest) -> AdminReply {
-        if let Some(reason) = self.orders.stopped_for_good().filter(|_| !request.only_reads()) {
+        if let Some(reason) = self.why_refused(&request) {
             return AdminReply::Error(reason);
         }
         match request {
@@ -409,14 +388,6 @@ impl AdminService {
                 AdminReply::Done
             }
             AdminRequest::Kek => self.kek_status().await,
-            AdminRequest::Backup { out } => {
-                let local = Arc::clone(&self.local);
-                match crate::blocking::run(move || local.backup(&out)).await {
-                    Ok(Ok(summary)) => AdminReply::BackedUp(summary),
-                    Ok(Err(error)) => AdminReply::Error(error_chain(&error)),
-                    Err(_) => AdminReply::Error("the backup was not written".to_owned()),
-                }
-            }
             AdminRequest::RotateKek => {
                 if !self.local.is_unlocked() {
                     return AdminReply::Error(
@@ -452,8 +423,7 @@ impl AdminService {
                 let state = self.state.clone();
                 let read = move || {
                     let view = state.view()?;
-                    // Released programs refuse a file with consents.
-                    let consents = if view.cluster()?.is_strict() { applied_consents(&view)? } else { Vec::new() };
+                    let consents = applied_consents(&view)?;
                     anyhow::Ok(RosterFile { orders: view.roster_orders(0, usize::MAX)?, consents })
                 };
                 look(move || read().map_or_else(refused, AdminReply::Roster)).await
@@ -468,7 +438,6 @@ impl AdminService {
             AdminRequest::Inbox(request) => site_inbox::answer(&self.consent, request)
                 .await
                 .map_or_else(|error| AdminReply::Error(format!("{error:#}")), AdminReply::Inbox),
-            AdminRequest::SendBackup => unreachable!("its answer is more than a line"),
         }
     }
 }
@@ -497,19 +466,6 @@ async fn say(write: &mut OwnedWriteHalf, reply: &AdminReply) -> std::io::Result<
     let mut text = serde_json::to_string(reply).map_err(std::io::Error::other)?;
     text.push('\n');
     write.write_all(text.as_bytes()).await
-}
-
-/// Bytes on their way from a thread that may wait to a connection.
-struct Chunks(mpsc::Sender<Vec<u8>>);
-
-impl std::io::Write for Chunks {
-    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
-        let sent = self.0.blocking_send(bytes.to_vec());
-        sent.map(|()| bytes.len()).map_err(|_| std::io::ErrorKind::BrokenPipe.into())
-    }
-    fn flush(&mut self) -> std::io::Result<()> {
-        Ok(())
-    }
 }
 
 /// Reads stores for an answer.
@@ -547,7 +503,7 @@ pub async fn ask(path: &Path, request: &AdminRequest) -> Result<AdminReply, Admi
         serde_json::from_str(&line).map_err(std::io::Error::other)
     };
     let deadline = match request {
-        AdminRequest::Backup { .. } | AdminRequest::Archive(_) | AdminRequest::Backups(_) => CLIENT_DEADLINE_BACKUP,
+        AdminRequest::Archive(_) | AdminRequest::Backups(_) => CLIENT_DEADLINE_BACKUP,
         AdminRequest::Submit { .. } => CLIENT_DEADLINE_SUBMIT,
         _ => CLIENT_DEADLINE,
     };

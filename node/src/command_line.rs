@@ -18,9 +18,7 @@ use crate::config::NodeConfig;
 use crate::keys::NodeKeys;
 use crate::recovery::{BackupRequest, RecoverCommand};
 use crate::submit_command::{self, OutcomeUnknown};
-use crate::{
-    backup_command, consent_command, founding, inbox_command, offline_store, process, site_backup, start_files,
-};
+use crate::{consent_command, founding, inbox_command, offline_store, process, site_backup, start_files};
 
 /// Run one node of a Warifu cluster. The node holds key shares, verifies every request and issues signature shares.
 #[derive(Parser, Debug)]
@@ -37,9 +35,7 @@ struct Arguments {
     /// The node's configuration file.
     #[arg(long, value_name = "FILE")]
     config: Option<PathBuf>,
-    /// Create empty stores if there are none, and keep running. Prefer the command `found`, which also refuses a node
-    /// that has run before.
-    #[arg(long, requires = "config")]
+    #[arg(long, hide = true)]
     found: bool,
     /// Exit when standard input is closed, so that the node does not outlive its parent process.
     #[arg(long, hide = true)]
@@ -110,18 +106,18 @@ enum NodeCommand {
         #[arg(long)]
         live: bool,
     },
-    /// Back up a running node's sealed shares, the cluster's backup point, the audit archive and the keys.
+    /// Back up a running node's backup point, audit archive and keys.
     ///
-    /// Run it as the node's user. It keeps the last 7 backups of the shares, adds new files to the copy of the archive,
-    /// and deletes from that copy what officers have erased. The result is printed as JSON.
+    /// Run it as the node's user. It adds new files to the copy of the archive, and deletes from that copy what officers
+    /// have erased. The result is printed as JSON. Without a `journal`, it copies only the archive, and exits with code 1.
     Backup {
         /// The node's configuration file.
         #[arg(long)]
         config: PathBuf,
-        /// An existing directory for this node's shares and archive.
+        /// An existing directory for this node's backup points and archive.
         #[arg(long, value_name = "DIR")]
         to: PathBuf,
-        /// An existing directory, elsewhere, for the archive keys. With a `journal`, it also gets the identity key and a
+        /// An existing directory, elsewhere, for the archive keys. It also gets the identity key and a
         /// file KEK, so whoever reads it can act as this site.
         #[arg(long, value_name = "DIR")]
         keys_to: PathBuf,
@@ -234,14 +230,10 @@ enum AdminCommand {
     /// The node creates a new KEK generation, reseals all shares while it keeps signing, and retires the old
     /// generations. It destroys them at once, or waits up to two days for a newer backup point.
     RotateKek,
-    /// Back up the sealed shares and their wrapped record keys to a new file.
-    ///
-    /// This command writes the file with your permissions, not the node's. The backup can be restored only while the
-    /// KEK generations that it was sealed under exist.
+    #[command(hide = true)]
     Backup {
-        /// The backup file to create. It must not exist.
         #[arg(long)]
-        out: PathBuf,
+        out: Option<PathBuf>,
     },
     /// Show from which backup point the cluster could be recovered, and which sites lack the latest.
     Backups,
@@ -387,14 +379,17 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
             Ok(())
         }
         None => {
+            anyhow::ensure!(
+                !arguments.found,
+                "--found was removed: run `warifu-node found --config FILE` once, and then start the node without it"
+            );
             let path = arguments.config.context("--config FILE is required")?;
             let config = NodeConfig::load(&path)?;
             config.log.parse_filter()?;
             let log = warifu_daemon::Log::start(&config.log);
             process::harden();
             let runtime = runtime()?;
-            let served =
-                runtime.block_on(process::serve(path, config, log, arguments.found, arguments.exit_with_stdin));
+            let served = runtime.block_on(process::serve(path, config, log, arguments.exit_with_stdin));
             // A thread that waits for a hanging mount never ends.
             runtime.shutdown_timeout(crate::daemon::STOP_DEADLINE);
             served
@@ -431,10 +426,8 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
         AdminCommand::Kek => AdminRequest::Kek,
         AdminCommand::RotateKek => return rotate_kek(&socket).await,
         AdminCommand::Backups => AdminRequest::Backups(BackupRequest::Status),
-        AdminCommand::Backup { out } => {
-            let backup = backup_command::run(&socket, &out).await?;
-            backup_command::note_kept(&socket, &backup).await?;
-            return print(&AdminReply::BackedUp(backup));
+        AdminCommand::Backup { .. } => {
+            anyhow::bail!("`admin backup` was removed: run `warifu-node backup --config FILE --to DIR --keys-to DIR`")
         }
         AdminCommand::Inbox { action } => return print(&AdminReply::Inbox(inbox_command::run(&socket, action).await?)),
         AdminCommand::Consent { .. } => unreachable!("handled before"),

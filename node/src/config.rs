@@ -27,7 +27,7 @@ pub struct NodeConfig {
     /// Sizes of the stores' caches.
     #[serde(default)]
     pub store: StoreSection,
-    /// The audit archive. It is not written when it has the defaults, because earlier releases refuse it.
+    /// The audit archive.
     #[serde(default, skip_serializing_if = "ArchiveSection::is_default")]
     pub archive: ArchiveSection,
     /// The key that seals shares at rest.
@@ -57,14 +57,13 @@ pub struct NodeSection {
     /// further.
     #[serde(default)]
     pub roster: Option<PathBuf>,
-    /// The roster pin that t sites print alike, for a new store. The roster file and snapshots must satisfy it.
+    /// The roster pin that t sites print alike, for a new store. The roster file and snapshots must satisfy it. Default:
+    /// the genesis.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub roster_pin: Option<Sha256>,
-    /// Demands that replacing a store needs the consent of t sites. Once t sites have, that holds for good. Default:
-    /// false, which is not written, because earlier releases refuse the setting. It makes the genesis the pin of a new
-    /// store that has none. A strict cluster does not need it.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub replacements_need_consent: bool,
+    /// Has no effect, because every node demands consent. Stored settings have it.
+    #[serde(default, skip_serializing)]
+    pub replacements_need_consent: Option<bool>,
     /// Directory with `tls.crt`, `tls.key`, `identity.key` and `sealing.key`, as `warifu-node init` made them.
     pub keys: PathBuf,
     /// A file with an id of this virtual machine's generation, where the hypervisor or kernel gives one; another id
@@ -215,8 +214,7 @@ pub struct RaftSection {
     /// Entries after which a snapshot is taken and the log before it may be dropped, but for a quarter as many. Default
     /// 20,000, at most 32,768. With a large registry, the node raises both numbers itself.
     pub snapshot_entries: u64,
-    /// The largest snapshot that this node accepts, in bytes, at least 1 MiB. Default 16 GiB, which is not written, because
-    /// earlier releases refuse the setting.
+    /// The largest snapshot that this node accepts, in bytes, at least 1 MiB. Default 16 GiB.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot_bytes_max: Option<u64>,
 }
@@ -246,7 +244,7 @@ pub struct BackgroundSection {
     #[serde(with = "humantime_serde")]
     pub sign_latency_max: Duration,
     /// Runs background work at the priority of signing, so that other programs on the machine cannot starve it. Default:
-    /// false, which is not written, because earlier releases refuse the setting.
+    /// false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub normal_priority: bool,
 }
@@ -257,7 +255,7 @@ impl Default for BackgroundSection {
     }
 }
 
-/// Half of the marks that a node of an earlier release keeps to vouch for snapshots.
+/// The largest `raft.snapshot_entries`. Nodes keep the marks of many more entries, so that they can vouch for a snapshot.
 const SNAPSHOT_ENTRIES_MAX: u64 = 32_768;
 
 /// Largest configuration file that is read.

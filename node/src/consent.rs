@@ -5,7 +5,6 @@ use std::sync::Arc;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{GenerationReads as _, Registry as _, StateStore};
 use warifu_core::{describe, officer_reserve, origin, registry};
-use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::{
     AuditEntry, AuditEvent, Command, Consent, NodeSigned, Order, OrderCommand, Refusal, Sha256, UnixMillis, chain_hash,
 };
@@ -90,7 +89,7 @@ impl ConsentService {
         let mut warnings = officer_reserve::warnings_after(&view.cluster()?, &order.body.command);
         let runs =
             |node| if node == self.identity.node() { Some(true) } else { self.orders.peer_watch.has_answered(node) };
-        let queue = (view.generation()?.queued + view.waiting_keys()?.count, view.is_queue_lasting()?);
+        let queue = (view.generation()?.queued + view.waiting_keys()?.count, true);
         let mut departures = view.cluster()?.departure_warnings(&order.body.command, queue, runs);
         departures.extend(origin::warning_after(&view.cluster()?, &order.body.command));
         warnings.extend(departures.iter().map(|warning| warning.describe("consent")));
@@ -128,19 +127,11 @@ impl ConsentService {
         Ok(Given::Logged)
     }
 
-    /// Returns the hash of the applied roster chain. It is no pin while a later replacement may lack its consents.
+    /// Returns the hash of the applied roster chain.
     pub(crate) fn roster_pin(&self) -> anyhow::Result<Sha256> {
         anyhow::ensure!(self.gate.is_open(), ConsentError::Unconfirmed);
         let view = self.state.view()?;
-        let (cluster, rule) = (view.cluster()?, registry::consent_rule(&view)?);
-        anyhow::ensure!(
-            rule.holds,
-            "there is no roster pin yet: {} of {} sites have reported `replacements_need_consent`; the sites' \
-             administrators must follow runbooks/legacy-cluster.md",
-            rule.demanded_by.len(),
-            cluster.threshold.0
-        );
-        Ok(chain_hash(cluster.cluster, &view.roster_orders(0, usize::MAX)?))
+        Ok(chain_hash(view.cluster()?.cluster, &view.roster_orders(0, usize::MAX)?))
     }
 }
 
@@ -180,10 +171,6 @@ fn check<S: StateStore>(
         registry::check_rsa_fits(state, &cluster.revised(body)?)??;
     }
     if let Some(conversion) = body.command.conversion() {
-        let active = registry::log_version(state)?;
-        if active < STRICT_SINCE {
-            return Err(Refusal::LogVersionUnused { found: STRICT_SINCE, active }.into());
-        }
         registry::check_conversion(state, conversion)??;
     }
     if order.consents.iter().any(|consent| consent.node == identity.node())
@@ -209,10 +196,9 @@ mod tests {
 
     #[test]
     fn a_site_consents_only_to_a_conversion_that_states_its_own_chain() {
-        let mut world = World::founded();
+        let mut world = World::legacy_at(5);
         world.must_order(OrderCommand::ReplaceStore { node: node_entry_of(node(5), 99), store: StoreId::new([9; 16]) });
         let honest = world.conversion();
-        assert!(answer(&mut world, OrderCommand::MakeStrict(honest.clone())).contains("LogVersionUnused"));
         world.upgrade();
         for (conversion, words) in [
             (Conversion { unconsented: Vec::new(), ..honest.clone() }, "misstates"),

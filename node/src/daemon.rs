@@ -12,7 +12,7 @@ use warifu_protocol::transport::{PeerClient, Role, Server};
 use warifu_protocol::{AuditEntry, AuditEvent, Checkpoint, Command, Genesis};
 
 use crate::admin::AdminService;
-use crate::archive::{Archiver, Backfill, OriginProofs, adopt_raft_log};
+use crate::archive::{Archiver, Backfill, OriginProofs};
 use crate::background::Bulk;
 use crate::background::bulk::BulkThread;
 use crate::background::destroy::DestroyService;
@@ -35,6 +35,7 @@ use crate::http::{self, Pages};
 use crate::kek::manager::KekManager;
 use crate::local::{AuditWrite, LocalStore, open_compacted};
 use crate::metrics::NodeMetrics;
+use crate::migrate::adopt_raft_log;
 use crate::raft::{RaftConfig, RaftHandle};
 use crate::recovery::{BackupService, Journal, JournalWatch, PointSlot};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
@@ -42,7 +43,7 @@ use crate::service::{
     AuditService, CeremonyService, ConfirmService, GenerationService, NodeContext, NodeRpc, OrderService, PlanService,
     Refusals, SignService, SnapshotOffers, SnapshotVerifier, StopService, SubmissionService, WitnessService,
 };
-use crate::start_files::{StartFiles, check_entry};
+use crate::start_files::{StartFiles, check_entry, unused_setting};
 use crate::state::StateDatabase;
 use crate::store::DatabaseOptions;
 use crate::vm_clone::VmCloneWatch;
@@ -54,16 +55,18 @@ const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
 /// Time that everything together may take to stop.
 pub const STOP_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Runs a node until `stop` says so. `found` allows empty stores to be founded: only ever at a cluster's or a site's
-/// first start.
+/// Runs a node until `stop` says so.
 ///
 /// # Errors
 /// When the node cannot start; the error says whose move it is.
-pub async fn run(config: NodeConfig, found: bool, mut stop: watch::Receiver<bool>) -> anyhow::Result<()> {
+pub async fn run(config: NodeConfig, mut stop: watch::Receiver<bool>) -> anyhow::Result<()> {
     if warifu_protocol::versions::is_next() {
         tracing::warn!("this process is configured to simulate the next version; use this for tests only");
     }
-    let node = Node::open(config, found).await?;
+    if let Some(note) = unused_setting(&config) {
+        tracing::warn!("{note}");
+    }
+    let node = Node::open(config).await?;
     let served = node.serve(&mut stop).await;
     node.stop().await;
     served
@@ -101,7 +104,7 @@ struct Node {
 }
 
 impl Node {
-    async fn open(config: NodeConfig, found: bool) -> anyhow::Result<Self> {
+    async fn open(config: NodeConfig) -> anyhow::Result<Self> {
         if config.background.normal_priority {
             crate::blocking::keep_priority();
         }
@@ -113,15 +116,14 @@ impl Node {
         let founders_entry = genesis.node(id).filter(|entry| entry.identity == identity.public_key());
         let founder = file.is_none() && founders_entry.is_some();
         let data = config.node.data.clone();
-        if !config.local_store().exists() && !found {
+        if !config.local_store().exists() {
             crate::founding::refuse_if_it_has_run(&config, genesis.cluster())
                 .with_context(|| format!("there is no store in {}", data.display()))?;
             anyhow::bail!(
-                "there is no store in {}: run `warifu-node found` (or add --found) if this is the first start of a new node; do NOT do so if a disk was lost, because officers must then repair the node by order",
+                "there is no store in {}: run `warifu-node found` if this is the first start of a new node; do NOT do so if a disk was lost, because officers must then repair the node by order",
                 data.display()
             );
         }
-        std::fs::create_dir_all(&data).with_context(|| format!("cannot create {}", data.display()))?;
         let (state, local) = {
             let (config, genesis, data) = (config.clone(), Arc::clone(&genesis), data.clone());
             crate::blocking::run(move || open_stores(&config, genesis, &data)).await.context("opening the stores")??
@@ -145,7 +147,6 @@ impl Node {
                     trust.pin = store_pin::from_journal(&settings, &trust.genesis);
                 }
                 trust.check_file(&view).context(FILE_REFUSED)?;
-                trust.warn_of_file(&applied);
                 let trust = Arc::new(trust);
                 let current =
                     CurrentCluster::open(&view, file, own, founder, addresses, gate).context("the state store")?;
@@ -372,6 +373,40 @@ impl Node {
         let http = axum::serve(listener, http::router(pages)).with_graceful_shutdown(async move {
             let _ = http_stop.wait_for(|stop| *stop).await;
         });
+        self.follow_log();
+        tokio::select! {
+            _ = stop.wait_for(|stop| *stop) => Ok(()),
+            served = http => served.context("serving HTTP"),
+            served = admin.run(self.config.admin_socket(), self.closing.subscribe()) => served.context("serving the administrator"),
+            Err(error) = self.begin_work() => Err(error),
+            () = self.watch() => Ok(()),
+            () = self.watch_generation() => Ok(()),
+        }
+    }
+
+    /// Starts the tasks that a node needs even while it only waits.
+    fn follow_log(&self) {
+        let current = Arc::clone(&self.context.current);
+        tokio::spawn(membership::run(self.raft.clone(), current, self.context.changes(), self.stopping.subscribe()));
+        tokio::spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.stopping.subscribe()));
+        let (compared, context) = (Arc::clone(&self.orders.peer_watch), self.context.clone());
+        tokio::spawn(crate::cluster::peer_watch::run(compared, context, self.raft.clone(), self.stopping.subscribe()));
+        if let Some(confirm) = self.confirm.lock().take() {
+            tokio::spawn(confirm.run(self.replicated.progress(), self.stopping.subscribe()));
+        }
+        tokio::spawn(Arc::clone(&self.journal_watch).run(self.stopping.subscribe()));
+        if let Some(journal) = &self.backups.journal {
+            tokio::spawn(Arc::clone(journal).run(self.replicated.progress(), self.stopping.subscribe()));
+        }
+    }
+
+    /// Starts all other tasks once the node no longer waits. A log's version never falls, so none of them looks at it.
+    async fn begin_work(&self) -> anyhow::Result<()> {
+        if let Some(reason) = self.context.gate.waiting() {
+            tracing::warn!("{reason}");
+            self.replicated.progress().wait_for(|_| self.context.gate.waiting().is_none()).await?;
+            tracing::info!(version = self.context.current.log_version(), "the log has a version that this node serves");
+        }
         tokio::spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress(), self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.key_generation).run(self.replicated.progress(), self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.plans).run(self.stopping.subscribe()));
@@ -387,35 +422,13 @@ impl Node {
         let shred = ShredService::new(self.context.clone(), Arc::clone(&self.custodian));
         tokio::spawn(Arc::new(shred).run(self.stopping.subscribe()));
         tokio::spawn(Arc::new(Retention::new(self.context.clone())).run(self.stopping.subscribe()));
-        let current = Arc::clone(&self.context.current);
-        tokio::spawn(membership::run(self.raft.clone(), current, self.context.changes(), self.stopping.subscribe()));
-        tokio::spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.stopping.subscribe()));
         tokio::spawn(crate::background::census::run(self.context.state.clone(), self.stopping.subscribe()));
         let (orders, state) = (Arc::clone(&self.orders), self.context.state.clone());
         tokio::spawn(crate::background::inbox::run(orders, state, self.context.changes(), self.stopping.subscribe()));
-        if self.config.node.replacements_need_consent {
-            let (context, orders) = (self.context.clone(), Arc::clone(&self.orders));
-            tokio::spawn(crate::background::consent_demand::run(context, orders, self.stopping.subscribe()));
-        }
         tokio::spawn(crate::background::directory::run(self.context.clone(), self.stopping.subscribe()));
-        let (compared, context) = (Arc::clone(&self.orders.peer_watch), self.context.clone());
-        tokio::spawn(crate::cluster::peer_watch::run(compared, context, self.raft.clone(), self.stopping.subscribe()));
-        if let Some(confirm) = self.confirm.lock().take() {
-            tokio::spawn(confirm.run(self.replicated.progress(), self.stopping.subscribe()));
-        }
         tokio::spawn(Arc::clone(&self.custodian).run(self.stopping.subscribe()));
         tokio::spawn(Arc::clone(&self.backups).run(self.stopping.subscribe()));
-        tokio::spawn(Arc::clone(&self.journal_watch).run(self.stopping.subscribe()));
-        if let Some(journal) = &self.backups.journal {
-            tokio::spawn(Arc::clone(journal).run(self.replicated.progress(), self.stopping.subscribe()));
-        }
-        tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => Ok(()),
-            served = http => served.context("serving HTTP"),
-            served = admin.run(self.config.admin_socket(), self.closing.subscribe()) => served.context("serving the administrator"),
-            () = self.watch() => Ok(()),
-            () = self.watch_generation() => Ok(()),
-        }
+        Ok(())
     }
 
     /// Drops every nonce when this virtual machine goes on from an image: a copy of it may have them too.

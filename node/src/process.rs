@@ -11,13 +11,7 @@ use warifu_daemon::{Log, Process, Reloaded};
 use crate::config::NodeConfig;
 
 /// Runs the node until SIGTERM or SIGINT.
-pub(crate) async fn serve(
-    path: PathBuf,
-    config: NodeConfig,
-    log: Log,
-    found: bool,
-    exit_with_stdin: bool,
-) -> anyhow::Result<()> {
+pub(crate) async fn serve(path: PathBuf, config: NodeConfig, log: Log, exit_with_stdin: bool) -> anyhow::Result<()> {
     let (stop, stopped) = watch::channel(false);
     let (process, running) = (Process::new("node", log).context("cannot install signal handlers")?, config.clone());
     let reload = move || {
@@ -40,7 +34,7 @@ pub(crate) async fn serve(
         }
         let _ = stop.send(true);
     });
-    crate::daemon::run(config, found, stopped).await
+    crate::daemon::run(config, stopped).await
 }
 
 /// Disables core dumps and debuggers, and locks memory if the limit allows it.

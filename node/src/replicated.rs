@@ -50,7 +50,7 @@ use crate::state::{AppliedBatch, EntryBytes, FrozenState, StateDatabase};
 /// The kind of a node's start.
 const NODE_STARTED: &str = "node-started";
 /// Kinds of commands that may change the cluster record, the voters or the log's version.
-const CHANGES_CLUSTER: [&str; 9] = [
+const CHANGES_CLUSTER: [&str; 8] = [
     "policy-updated",
     "anchors-updated",
     "roster-updated",
@@ -58,7 +58,6 @@ const CHANGES_CLUSTER: [&str; 9] = [
     "minority-threshold-set",
     "made-strict",
     "key-rules-set",
-    "consent-demanded",
     NODE_STARTED,
 ];
 
@@ -436,7 +435,7 @@ impl Inspector {
         Self { state: Some(state), ..self }
     }
 
-    /// Has the leader refuse orders that would leave too few nodes that answer.
+    /// Has the leader refuse orders that would leave too few nodes that answer, and what no node logs.
     pub(crate) fn asking_peers(self, context: NodeContext) -> Self {
         Self { context: Some(context), ..self }
     }
@@ -536,8 +535,12 @@ impl InspectEntries for Inspector {
 
     async fn veto(&self, command: &[u8]) -> Option<Vec<u8>> {
         let context = self.context.as_ref()?;
-        let Ok(Command::Order(order)) = postcard::from_bytes(command) else { return None };
-        let refusal = Departure::of(context, &order)?.check(context).await.err()?;
+        let command = postcard::from_bytes(command).ok()?;
+        let refusal = match (crate::intake::refusal(context, &command), &command) {
+            (Some(refusal), _) => refusal,
+            (None, Command::Order(order)) => Departure::of(context, order)?.check(context).await.err()?,
+            (None, _) => return None,
+        };
         Some(warifu_core::registry::encode(&Verdict { index: 0, outcome: Err(refusal) }))
     }
 
@@ -545,6 +548,9 @@ impl InspectEntries for Inspector {
         let Ok((command, [])) = postcard::take_from_bytes::<Command>(&command) else {
             return Err(InspectRefusal::new("the command cannot be decoded"));
         };
+        if let Some(reason) = self.current.waiting().filter(|_| !matches!(command, Command::NodeStarted(_))) {
+            return Err(InspectRefusal::new(reason));
+        }
         // The entries before it in this leader's log say that everybody reads this version.
         let entry = LogEntry::for_log(clock::now().minus(ENTRY_LAG_MILLIS), command, self.current.log_version());
         entry.encode().map_err(|error| InspectRefusal::new(error.to_string()))

@@ -1,5 +1,6 @@
 //! `warifu-node backup`, which backs up everything of a site that may be restored.
 
+use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf, absolute};
 use std::time::Duration;
@@ -7,23 +8,21 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use serde::Serialize;
 use warifu_archive::Archive;
-use warifu_archive::atomic_file::sync_parent;
 use warifu_protocol::backup::BackupFault;
 use warifu_protocol::{ClusterId, StoreId, UnixMillis};
 
 use crate::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
-use crate::backup_command::{OlderNode, ask};
 use crate::config::{KekSource, NodeConfig};
+use crate::kek::FileKek;
 use crate::local::{BackupError, BackupSummary};
 use crate::recovery::{BackupOutcome, BackupRequest, BackupStatus, DailyFile, PointFiles, SavedKeys, is_on_data_disk};
-use crate::{backup_command, durable, start_files};
+use crate::{durable, start_files};
 
-/// The number of backups of one store's shares that are kept.
-pub const SHARES_KEPT: usize = 7;
 /// The file in the data directory that `warifu-backup.path` waits for.
 pub const REQUEST_FILE: &str = "backup-due";
 /// The directory in the data directory in which a backup point waits.
 pub(crate) const POINT_DIRECTORY: &str = "backup-point";
+const NO_ARCHIVE: &str = "cannot copy the audit archive, so no new point is backed up";
 const UNCOUNTED: &str = "THIS BACKUP DOES NOT COUNT for a recovery of the cluster";
 /// The interval at which the command asks whether the node has prepared the point.
 const POLL: Duration = Duration::from_millis(200);
@@ -33,10 +32,6 @@ const PREPARE_DEADLINE: Duration = Duration::from_secs(3600);
 /// The result of a backup.
 #[derive(Debug, Serialize)]
 pub struct SiteBackup {
-    /// The new backup of the shares.
-    pub file: PathBuf,
-    /// Its contents.
-    pub shares: BackupSummary,
     /// The number of audit segments that were added.
     pub new_segments: u64,
     /// The latest backup point, if this site has it.
@@ -47,10 +42,11 @@ pub struct SiteBackup {
     pub notes: Vec<String>,
 }
 
-/// Backs up a running node's shares, backup point and audit archive into `to`, and its keys into `keys_to`.
+/// Backs up a running node's backup point and audit archive into `to`, and its keys into `keys_to`.
 ///
 /// # Errors
-/// Fails if a destination is unsuitable, the node does not respond, or a file cannot be copied.
+/// Fails if a destination is unsuitable, the node does not respond, or a file cannot be copied. Without a journal, it
+/// copies the archive and then fails.
 pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Result<SiteBackup> {
     start_files::refuse_root(config)?;
     let cluster = start_files::read_genesis(&config.node.genesis)?.cluster();
@@ -88,11 +84,16 @@ pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Resu
 #[error("this site's saved keys are unusable, so it does not count for a recovery")]
 struct KeysUnusable;
 
-async fn report(socket: &Path, outcome: BackupOutcome) -> anyhow::Result<()> {
-    match ask(socket, BackupRequest::Checked(outcome)).await {
-        Err(error) if !error.is::<OlderNode>() => Err(error),
-        _ => Ok(()),
+pub(crate) async fn ask(socket: &Path, request: BackupRequest) -> anyhow::Result<BackupStatus> {
+    match admin::ask(socket, &AdminRequest::Backups(request)).await? {
+        AdminReply::Backups(status) => Ok(*status),
+        AdminReply::Error(error) => bail!(error),
+        other => bail!("the node sent an unexpected response: {other:?}"),
     }
+}
+
+async fn report(socket: &Path, outcome: BackupOutcome) -> anyhow::Result<()> {
+    ask(socket, BackupRequest::Checked(outcome)).await.map(drop)
 }
 
 /// Makes the backup, and reports `passed` once everything is read back.
@@ -104,40 +105,34 @@ async fn back_up(
     passed: BackupOutcome,
 ) -> anyhow::Result<SiteBackup> {
     let socket = config.admin_socket();
-    let (file, shares) = back_up_shares(&socket, &to).await?;
-    let mut site = Destinations {
-        config,
-        cluster,
-        store: shares.store,
-        to: &to,
-        keys_to: &keys_to,
-        verified: None,
-        repairs: Vec::new(),
-    };
-    let has_journal = match ask(&socket, BackupRequest::Status).await {
-        Err(error) if error.is::<OlderNode>() => false,
-        status => status?.has_journal,
-    };
+    let BackupStatus { store, has_journal, .. } = ask(&socket, BackupRequest::Status).await?;
+    let store = store.context("the node still runs an older version: restart it with this program")?;
+    let mut site =
+        Destinations { config, cluster, store, to: &to, keys_to: &keys_to, verified: None, repairs: Vec::new() };
     if has_journal {
         let status = site.prune(&mut Vec::new()).await?;
-        site.save_keys_of(&file, &status)?;
-        site.open_complete_point(&status).await?;
+        site.keys().save(config, status.generation_kept).context(KeysUnusable)?;
+        for point in BTreeSet::from(status.points_kept) {
+            site.open_point(point).await?;
+        }
     }
-    backup_command::note_kept(&socket, &shares).await?;
     // The point comes before the archive, whose copy must have the proofs and bindings of all its keys.
     let prepared = prepare_point(&socket).await;
-    let only_shares = || format!("the shares are in {}, but the audit archive is not backed up", file.display());
     let retention = match admin::ask(&socket, &AdminRequest::Archive(ArchiveRequest::Close)).await? {
         AdminReply::Archive(status) => status.retention,
-        AdminReply::Error(error) => bail!("{}: {error}", only_shares()),
+        AdminReply::Error(error) => bail!("{NO_ARCHIVE}: {error}"),
         other => bail!("the node sent an unexpected response: {other:?}"),
     };
     let archive = Archive::new(&config.archive_directory(), Some(&config.archive_keys()));
     let backup = Archive::new(&to.join("archive"), Some(&keys_to));
     let copied = crate::blocking::run(move || archive.back_up(&backup, cluster, &retention));
-    let new_segments = copied.await?.with_context(only_shares)?;
+    let new_segments = copied.await?.context(NO_ARCHIVE)?;
+    ensure!(
+        has_journal,
+        "the audit archive is copied, but no share is backed up: set `journal` in [node], and restart the node"
+    );
 
-    let mut backup = SiteBackup { file, shares, new_segments, point: None, recoverable_from: None, notes: Vec::new() };
+    let mut backup = SiteBackup { new_segments, point: None, recoverable_from: None, notes: Vec::new() };
     let stored = match prepared {
         Ok(ref status @ BackupStatus { prepared: Some(ref point), .. }) => {
             let copy = PointFiles::new(&to, site.store, point.index);
@@ -148,19 +143,12 @@ async fn back_up(
             ask(&socket, BackupRequest::Stored { point: point.index }).await
         }
         other => {
-            if has_journal {
-                report(&socket, passed).await?;
-            }
+            report(&socket, passed).await?;
             other
         }
     };
-    match stored {
-        Err(error) if !has_journal => backup.notes.push(format!("{UNCOUNTED}: {error}")),
-        stored => {
-            let status = site.prune(&mut backup.notes).await?;
-            backup.describe(config, &status, stored.err());
-        }
-    }
+    let status = site.prune(&mut backup.notes).await?;
+    backup.describe(config, &status, stored.err());
     backup.notes.append(&mut site.repairs);
     let note = |path: PathBuf| format!("{} is on the data disk, and would be lost with it", path.display());
     let places = [to, keys_to].into_iter().chain(config.node.journal.clone());
@@ -214,24 +202,24 @@ impl Destinations<'_> {
         self.keys().open_or_mend(self.config, self.cluster, shares).context(KeysUnusable)
     }
 
-    /// Opens the complete point, which may need an older KEK generation than a new backup does.
-    async fn open_complete_point(&self, status: &BackupStatus) -> anyhow::Result<()> {
-        let point = status.points_kept[0];
+    /// Opens a stored point with the saved keys. It is given up if it is damaged, or an older KEK generation is.
+    async fn open_point(&self, point: u64) -> anyhow::Result<()> {
         let shares = PointFiles::new(self.to, self.store, point).shares;
         if !shares.exists() {
             return Ok(());
         }
-        match self.keys().open_or_mend(self.config, self.cluster, &shares) {
+        let Err(error) = self.keys().open_or_mend(self.config, self.cluster, &shares) else { return Ok(()) };
+        match error.downcast_ref::<BackupError>() {
+            None | Some(BackupError::File { .. }) => Err(error),
+            Some(BackupError::Store(_)) if self.needs_newest_kek(&shares)? => Err(error.context(KeysUnusable)),
             // Only a new point helps, so the backup must go on.
-            Err(error)
-                if error
-                    .downcast_ref::<BackupError>()
-                    .is_some_and(|error| !matches!(error, BackupError::File { .. })) =>
-            {
-                ask(&self.config.admin_socket(), BackupRequest::Missing { point }).await.map(drop)
-            }
-            opened => opened,
+            Some(_) => ask(&self.config.admin_socket(), BackupRequest::Missing { point }).await.map(drop),
         }
+    }
+
+    fn needs_newest_kek(&self, shares: &Path) -> anyhow::Result<bool> {
+        let newest = FileKek::files(&self.config.kek_directory())?.into_iter().map(|(generation, _)| generation).max();
+        Ok(BackupSummary::read(&durable::open(shares)?)?.generations.first() == newest.as_ref())
     }
 
     /// Writes or verifies the file of the latest daily point that this site has stored, and tells the node.
@@ -267,7 +255,7 @@ impl Destinations<'_> {
         }
         let mut earlier = SavedKeys::list(self.keys_to, node)?;
         earlier.retain(|keys| *keys != self.keys());
-        for point in std::collections::BTreeSet::from(points_kept).into_iter().filter(|point| *point > 0) {
+        for point in BTreeSet::from(points_kept).into_iter().filter(|point| *point > 0) {
             if !PointFiles::new(self.to, self.store, point).is_intact()? {
                 ask(&socket, BackupRequest::Missing { point }).await?;
             }
@@ -317,28 +305,4 @@ fn destination(config: &NodeConfig, path: &Path) -> anyhow::Result<PathBuf> {
         );
     }
     Ok(path)
-}
-
-async fn back_up_shares(socket: &Path, directory: &Path) -> anyhow::Result<(PathBuf, BackupSummary)> {
-    let unfinished = directory.join(".shares.tmp");
-    // A killed backup leaves it. If it cannot be removed, the next step reports that it exists.
-    let _ = fs::remove_file(&unfinished);
-    let summary = backup_command::run(socket, &unfinished)
-        .await
-        .with_context(|| format!("cannot back up the shares into {}", directory.display()))?;
-    // Only this store's files are pruned: after a disk loss, the old store's backups are the ones that matter.
-    let prefix = format!("shares-{}-", summary.store);
-    let file = directory.join(format!("{prefix}{}.warifu", summary.made_at.to_string().replace([':', '-'], "")));
-    let keep = || {
-        fs::rename(&unfinished, &file)?;
-        sync_parent(&file)?;
-        let mut older = fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<std::io::Result<Vec<_>>>()?;
-        older.retain(|path| {
-            *path != file && path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(&prefix))
-        });
-        older.sort_unstable();
-        older.iter().rev().skip(SHARES_KEPT - 1).try_for_each(fs::remove_file)
-    };
-    keep().with_context(|| format!("cannot update the backups in {}", directory.display()))?;
-    Ok((file, summary))
 }

@@ -108,7 +108,10 @@ fn item(
         None => (order.body.describe(), false),
     };
     let (consented_by, consents_missing) = match logged {
-        Some(LoggedConsents { sites, missing }) => (sites, if entry.state.is_open() { missing } else { 0 }),
+        Some(LoggedConsents { sites, .. }) => {
+            let missing = cluster.threshold.0.saturating_sub(sites.len() as u8);
+            (sites, if entry.state.is_open() { missing } else { 0 })
+        }
         None => (order.consents.iter().map(|given| given.node).collect(), cluster.consents_missing(&order)),
     };
     let item = SiteItem {

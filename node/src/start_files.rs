@@ -40,7 +40,6 @@ impl StartFiles {
             file,
             pin: store_pin::read(&config.node)?,
             identity: keys.identity(config.node.id, genesis.cluster()).public_key(),
-            demands_consent: config.node.replacements_need_consent,
         };
         Ok(Self { genesis, roster, keys })
     }
@@ -53,7 +52,7 @@ impl StartFiles {
         let Err(PinError::Unconsented { node, .. }) = file.check_pin(pin) else { return None };
         let beside = ConsentsFile::beside(path);
         Some(format!(
-            "the roster file replaces the store of node {node}, but {} {}; under the consent rule, a node that has not \
+            "the roster file replaces the store of node {node}, but {} {}; a node that has not \
              applied that order refuses the roster file: install both files of `warifu roster export`",
             beside.display(),
             if beside.exists() { "has too few consents" } else { "is missing" }
@@ -102,6 +101,7 @@ pub fn check(config: &NodeConfig) -> anyhow::Result<Checked> {
         checked => checked?,
     }
     notes.extend(config.node.roster.as_deref().and_then(|path| files.missing_consents(path)));
+    notes.extend(unused_setting(config).map(str::to_owned));
     match config.kek_source()? {
         KekSource::File(directory) => match FileKek::open(&directory) {
             Err(KekError::Missing { .. }) if !has_store => {
@@ -122,6 +122,12 @@ pub fn check(config: &NodeConfig) -> anyhow::Result<Checked> {
         vm_clone::read_id(path).map_err(|source| vm_clone::GenerationIdError { path: path.clone(), source })?;
     }
     Ok(Checked { node, cluster, notes })
+}
+
+/// Returns a note if the settings have one that no longer does anything.
+pub(crate) fn unused_setting(config: &NodeConfig) -> Option<&'static str> {
+    let note = "`replacements_need_consent` has no effect, because every node demands consent: remove it from [node]";
+    config.node.replacements_need_consent.map(|_| note)
 }
 
 /// Fails if root would create files for a node that runs as another user.

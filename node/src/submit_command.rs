@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::Context as _;
 use warifu_protocol::{Order, StopCommand, printable};
 
-use crate::admin::{self, AdminReply, AdminRequest, UNREADABLE};
+use crate::admin::{self, AdminReply, AdminRequest};
 use crate::service::{LogOutcome, StopOutcome, Submission};
 
 /// The order may take effect, but is not known to have done so.
@@ -28,9 +28,6 @@ pub(crate) async fn send(socket: &Path, order: &Order, receipts: Option<&Path>) 
     );
     match admin::ask(socket, &AdminRequest::Submit { order: Box::new(order.clone()) }).await {
         Ok(AdminReply::Submitted(submission)) => Ok(*submission),
-        Ok(AdminReply::Error(error)) if error.starts_with(UNREADABLE) => {
-            anyhow::bail!("nothing was submitted: the running node is older than this program, so restart it first")
-        }
         Ok(AdminReply::Error(error)) => anyhow::bail!(error),
         Ok(_) => Err(OutcomeUnknown.into()),
         Err(error) => match error.kind() {
@@ -123,8 +120,8 @@ mod tests {
         assert_eq!(failure(None).await, "nothing was submitted");
 
         let listener = UnixListener::bind(&socket)?;
-        let of_old_node = serde_json::to_string(&AdminReply::Error(UNREADABLE.to_owned()))?;
-        for (reply, words) in [(of_old_node.as_str(), "restart it first"), ("", "the outcome is unknown")] {
+        let refusal = serde_json::to_string(&AdminReply::Error("the node only waits".to_owned()))?;
+        for (reply, words) in [(refusal.as_str(), "only waits"), ("", "the outcome is unknown")] {
             let answer = async {
                 let mut stream = BufReader::new(listener.accept().await?.0);
                 stream.read_line(&mut String::new()).await?;

@@ -65,7 +65,7 @@ fn story(kek: &Arc<dyn KekProvider>, directory: &Path, every_place: bool) {
     let mut records: Vec<_> = all.iter().map(|credential| ShareRecord::new(*credential, Epoch(1), &package)).collect();
     records.push(ShareRecord::new(DESTROYED[0], Epoch(2), &package));
     runtime.block_on(store.store_shares(&records)).unwrap();
-    store.backup(&before).unwrap();
+    store.write_backup(std::fs::File::create(&before).unwrap(), &before).unwrap();
     drop(store);
     let (sealed_before, mut ever_wrapped) = must_read(&disk, &DESTROYED);
     assert_eq!(sealed_before.len(), 3);
@@ -102,7 +102,7 @@ fn story(kek: &Arc<dyn KekProvider>, directory: &Path, every_place: bool) {
     let store = open();
     let shredded = runtime.block_on(store.shred()).unwrap();
     assert_eq!((shredded.destroyed, shredded.proves_destruction), (vec![KekGeneration(1)], kek.proves_destruction()));
-    store.backup(&after).unwrap();
+    store.write_backup(std::fs::File::create(&after).unwrap(), &after).unwrap();
     drop(store);
     let (sealed_after, wrapped_after) = must_read(&disk, &DESTROYED);
     assert_eq!(sealed_after.len(), 0);

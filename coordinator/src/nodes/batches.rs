@@ -10,8 +10,8 @@ use warifu_protocol::limits::SIGN_BATCH_MAX;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{FreshCommitments, SignAnswer, SignCall, SignItem, SignReply};
 
-use super::call::{CallFailure, NodeRequest};
-use super::fleet::Nodes;
+use super::call::CallFailure;
+use super::fleet::{Nodes, encode};
 use crate::clock::micros_since;
 use crate::limits::{BATCH_WINDOW, NODE_CALLS_MAX, SIGN_CALL_DEADLINE};
 
@@ -98,7 +98,7 @@ async fn send(nodes: &Nodes, node: NodeId, batch: Vec<Queued>) {
         addresses.push((attempt, answers));
         items.push(item);
     }
-    let request = NodeRequest::from(SignCall::SignBatch { items, refill: refill(wanted) });
+    let request = encode(&SignCall::SignBatch { items, refill: refill(wanted) });
     let reply: Result<SignReply, CallFailure> = nodes.exchange(node, Role::Sign, request, SIGN_CALL_DEADLINE).await;
     let reply = reply.and_then(|reply| {
         let expected = addresses.len();

@@ -26,18 +26,17 @@ impl Nodes {
         };
         let clocks = self.clocks();
         let probes = self.probes.lock().clone();
-        let rsa_keys = self.rsa_keys.lock().clone();
         let mut readiness = Readiness::of(&Inputs {
             cluster: &cluster,
             probes: &probes,
             views: &views,
             clocks: &clocks,
             crls: self.crls.lock().as_deref(),
-            rsa_keys: rsa_keys.as_ref(),
             faulty_keys: &faulty_keys,
             local,
             now: wall_now(),
         });
+        readiness.warnings.extend(self.log_warning.lock().clone());
         // It learns the roster from f + 1 nodes, and must be able to while n − t are down.
         let known = cluster.nodes.iter().filter(|node| self.nodes_at_start.contains(node)).count();
         if known < cluster.stop_quorum() {

@@ -19,19 +19,16 @@ enum Round {
     /// t nodes agree on every answer.
     Agreed(FactsAnswer),
     Short(FactsAnswer),
-    /// No node signed, and one said that it or the log is too old.
-    TooOld,
 }
 
 impl Nodes {
-    /// Asks until t nodes agree, or for a short while. Returns `None` if the cluster is too old for facts.
-    pub(crate) async fn gather_facts(self: &Arc<Self>, query: &FactQuery) -> Option<FactsAnswer> {
+    /// Asks until t nodes agree, or for a short while.
+    pub(crate) async fn gather_facts(self: &Arc<Self>, query: &FactQuery) -> FactsAnswer {
         let until = Instant::now() + READ_SETTLE;
         loop {
             match self.facts_round(query).await {
-                Round::TooOld => return None,
                 Round::Short(_) if Instant::now() < until => sleep(READ_SETTLE_PAUSE).await,
-                Round::Agreed(answer) | Round::Short(answer) => return Some(answer),
+                Round::Agreed(answer) | Round::Short(answer) => return answer,
             }
         }
     }
@@ -40,7 +37,7 @@ impl Nodes {
         let (cluster, call) = (self.cluster(), &OrderCall::Read(Read::Facts(query.clone())));
         let ask = |node| async move { (node, self.ask(node, call, FACTS_CALL_DEADLINE).await) };
         let mut asked: FuturesUnordered<_> = cluster.node_ids().into_iter().map(ask).collect();
-        let (mut answer, mut is_old) = (FactsAnswer { signed: Vec::new(), failures: Vec::new() }, false);
+        let mut answer = FactsAnswer { signed: Vec::new(), failures: Vec::new() };
         // The asker waits only briefly for journals, and must learn that too few have answered.
         let is_brief = matches!(query.questions.first(), Some(Question::Journalled(_)));
         let mut until = Instant::now() + if is_brief { 2 * READ_SETTLE } else { READ_TRANSFER_DEADLINE };
@@ -55,23 +52,12 @@ impl Nodes {
                     }
                     continue;
                 }
-                Ok(OrderReply::View(None)) => {
-                    is_old = true;
-                    "its log has no facts yet".to_owned()
-                }
                 Ok(OrderReply::Unknown { reason }) => reason,
                 Ok(_) => "it sent an unexpected response".to_owned(),
-                Err(failure) => {
-                    is_old |= self.is_too_old_for(node, call);
-                    failure.reason
-                }
+                Err(failure) => failure.reason,
             };
             answer.failures.push(FactsFailure { node, reason });
-            // A node that is down is not waited for if the others cannot make facts with it.
-            if is_old && answer.failures.len() + usize::from(cluster.threshold.0) > cluster.nodes.len() {
-                until = Instant::now();
-            }
         }
-        if is_old && answer.signed.is_empty() { Round::TooOld } else { Round::Short(answer) }
+        Round::Short(answer)
     }
 }

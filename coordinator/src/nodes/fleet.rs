@@ -11,17 +11,17 @@ use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use warifu_coordinator_core::{Fleet, MonotonicMillis, Rules, StopRules};
-use warifu_protocol::since::TREE_SIGNATURES_SINCE;
 use warifu_protocol::transport::Role;
+use warifu_protocol::versions::PROTOCOL_VERSION;
 use warifu_protocol::wire::{CrlView, OrderCall, OrderReply};
-use warifu_protocol::{ClusterId, ClusterRecord, ConsentRule, CredentialId, Name, NodeId, Threshold};
+use warifu_protocol::{ClusterId, ClusterRecord, CredentialId, Name, NodeId, Threshold};
 
 use super::background;
 use super::batches::{self, Queued};
-use super::call::{CallFailure, CallNode, NodeRequest};
-use super::consent_rule::keep_consent_rule;
+use super::call::{CallFailure, CallNode};
 use super::crls::keep_crls;
 use super::dealing_reads::DealingReads;
+use super::log_version::keep_log_version;
 use super::probe::keep_status;
 use super::rsa_keys::keep_rsa_keys;
 use super::rsa_turns::RsaTurns;
@@ -64,8 +64,8 @@ pub(crate) struct Nodes {
     pub(super) crls: Mutex<Option<Vec<CrlView>>>,
     /// RSA keys by the number of nodes that have their shares, once enough nodes have agreed on them.
     pub(crate) rsa_keys: Mutex<Option<BTreeMap<u8, u64>>>,
-    /// Whether replacements need consent, once enough nodes have agreed on it.
-    pub(crate) consent_rule: Mutex<Option<ConsentRule>>,
+    /// Names the nodes that keep the log from the newest version, while there are any.
+    pub(super) log_warning: Mutex<Option<String>>,
     /// The nodes according to the files that a restart would read.
     pub(super) nodes_at_start: Vec<warifu_protocol::NodeEntry>,
     /// Notified when a CRL is uploaded through this coordinator.
@@ -108,7 +108,7 @@ impl Nodes {
             dealing_reads: DealingReads::new(),
             crls: Mutex::default(),
             rsa_keys: Mutex::default(),
-            consent_rule: Mutex::default(),
+            log_warning: Mutex::default(),
             nodes_at_start: cluster.nodes.clone(),
             crls_brought: Notify::new(),
             faulty_keys: Mutex::default(),
@@ -122,7 +122,7 @@ impl Nodes {
         nodes.work_for_members();
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_crls(Arc::clone(&nodes))));
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_rsa_keys(Arc::clone(&nodes))));
-        tasks.spawn(stop.clone().run_until_cancelled_owned(keep_consent_rule(Arc::clone(&nodes))));
+        tasks.spawn(stop.clone().run_until_cancelled_owned(keep_log_version(Arc::clone(&nodes))));
         nodes
     }
 
@@ -143,17 +143,9 @@ impl Nodes {
         })
     }
 
-    /// Returns true if every node accepts requests that were signed together. A node that was never reached counts as
-    /// not accepting them.
-    pub(crate) fn take_tree_signatures(&self) -> bool {
-        let takes =
-            |node: &NodeId| self.calls.version_of(*node).is_some_and(|version| version >= TREE_SIGNATURES_SINCE);
-        self.cluster().node_ids().iter().all(takes)
-    }
-
-    /// Returns true if a node is known to speak a version that does not have this call.
-    pub(super) fn is_too_old_for(&self, node: NodeId, call: &OrderCall) -> bool {
-        self.calls.version_of(node).is_some_and(|version| version < call.since())
+    /// Returns true if a node has been reached, and speaks this program's version of frames.
+    pub(super) fn speaks_newest(&self, node: NodeId) -> bool {
+        self.calls.version_of(node).is_some_and(|version| version >= PROTOCOL_VERSION)
     }
 
     /// Returns the cluster parameters that signing needs.
@@ -213,18 +205,17 @@ impl Nodes {
         call: &OrderCall,
         deadline: Duration,
     ) -> Result<OrderReply, CallFailure> {
-        let request = NodeRequest { bytes: encode(call), since: call.since(), older: None };
-        self.exchange(node, Role::Order, request, deadline).await
+        self.exchange(node, Role::Order, encode(call), deadline).await
     }
 
     pub(super) async fn exchange<R: DeserializeOwned>(
         &self,
         node: NodeId,
         role: Role,
-        request: impl Into<NodeRequest>,
+        request: Vec<u8>,
         deadline: Duration,
     ) -> Result<R, CallFailure> {
-        let reply = self.calls.call_node_by_version(node, role, request.into(), deadline).await?;
+        let reply = self.calls.call_node(node, role, request, deadline).await?;
         match postcard::take_from_bytes(&reply) {
             Ok((reply, [])) => Ok(reply),
             Ok(_) | Err(_) => {

@@ -7,7 +7,7 @@ use moka::sync::Cache;
 use warifu_pki::Certificate;
 use warifu_pki::path::names_issuer;
 use warifu_protocol::Blob;
-use warifu_protocol::wire::{OrderCall, Read, View};
+use warifu_protocol::wire::{Read, View};
 
 use super::fleet::Nodes;
 use super::reads::ReadError;
@@ -56,14 +56,7 @@ impl Intermediates {
     }
 
     async fn read(&self, der: &Blob) -> Result<Vec<Blob>, ReadError> {
-        let read = Read::Intermediates(der.clone());
-        let call = OrderCall::Read(read.clone());
-        let able =
-            self.nodes.cluster().node_ids().into_iter().filter(|node| !self.nodes.is_too_old_for(*node, &call)).count();
-        if able < usize::from(self.nodes.facts.threshold.0) {
-            return Ok(Vec::new());
-        }
-        match self.nodes.read(&read).await? {
+        match self.nodes.read(&Read::Intermediates(der.clone())).await? {
             Some(View::Intermediates(found)) => Ok(found),
             Some(_) | None => Ok(Vec::new()),
         }

@@ -3,7 +3,6 @@
 mod background;
 mod batches;
 mod call;
-mod consent_rule;
 mod crls;
 mod dealing_reads;
 mod evidence;
@@ -13,6 +12,7 @@ mod generation;
 mod imports;
 mod intermediates;
 mod key_receipts;
+mod log_version;
 mod plans;
 mod probe;
 mod propose;
@@ -26,7 +26,7 @@ pub(crate) mod testing;
 
 pub(crate) use batches::{Answered, Queued};
 pub(crate) use call::QuicNodes;
-pub use call::{CallFailure, CallNode, NodeRequest};
+pub use call::{CallFailure, CallNode};
 pub(crate) use fleet::Nodes;
 pub(crate) use intermediates::Intermediates;
 pub(crate) use reads::ReadError;

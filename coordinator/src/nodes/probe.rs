@@ -6,10 +6,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use warifu_coordinator_core::NodeNote;
 use warifu_protocol::NodeId;
 use warifu_protocol::health::{LagMeter, NodeHealth, attested_index, clock_offset_millis};
-use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{NodeStatus, OrderCall, OrderReply};
 
-use super::call::NodeRequest;
 use super::fleet::Nodes;
 use crate::clock::{micros_since, wall_now};
 use crate::limits::{STATUS_EVERY, UPKEEP_CALL_DEADLINE};
@@ -58,10 +56,8 @@ pub(super) async fn keep_status(nodes: Arc<Nodes>, node: NodeId) {
 }
 
 async fn ask_health(nodes: &Nodes, node: NodeId) -> Result<NodeHealth, String> {
-    let request = NodeRequest::with_fallback(&OrderCall::Health, &OrderCall::Status);
-    let health = match nodes.exchange(node, Role::Order, request, UPKEEP_CALL_DEADLINE).await {
+    let health = match nodes.ask(node, &OrderCall::Health, UPKEEP_CALL_DEADLINE).await {
         Ok(OrderReply::Health(health)) => *health,
-        Ok(OrderReply::Status(status)) => NodeHealth::from_released(*status),
         Ok(_) => return Err("it sent an unexpected response to a status request".to_owned()),
         Err(failure) => return Err(failure.reason),
     };

@@ -132,6 +132,7 @@ fn verdict(node: NodeId, answer: Result<OrderReply, CallFailure>) -> Result<Verd
             | OrderReply::Audit(_)
             | OrderReply::Plans(_)
             | OrderReply::PlanShown(_)
+            | OrderReply::LogVersion(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_),

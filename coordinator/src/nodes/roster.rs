@@ -93,7 +93,7 @@ async fn read_orders(nodes: &Arc<Nodes>, known: usize) -> Vec<Order> {
     orders
 }
 
-/// Reads as many consents as the nodes give now. Nodes before version 4 have none.
+/// Reads as many consents as the nodes give now.
 async fn read_consents(nodes: &Arc<Nodes>) -> Vec<NodeSigned<Consent>> {
     let mut consents = Vec::new();
     let mut after = 0;

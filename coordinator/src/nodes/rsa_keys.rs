@@ -1,4 +1,4 @@
-//! Caches the counts of RSA keys by number of share holders, which nodes and clients of version 2 rely on.
+//! Caches the counts of RSA keys by number of share holders, for the status.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::limits::RSA_KEYS_EVERY;
 
 pub(super) async fn keep_rsa_keys(nodes: Arc<Nodes>) {
     loop {
-        // Nodes that count at this moment may disagree, and older ones do not count them.
+        // Nodes that count at this moment may disagree.
         if let Ok(Some(View::RsaKeys(keys))) = nodes.read(&Read::RsaKeys).await {
             *nodes.rsa_keys.lock() = Some(keys);
         }

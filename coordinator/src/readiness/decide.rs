@@ -24,8 +24,6 @@ pub(crate) struct Inputs<'a> {
     pub(crate) clocks: &'a Clocks,
     /// The active CRLs, if enough nodes have agreed on them.
     pub(crate) crls: Option<&'a [CrlView]>,
-    /// RSA keys by the number of their holders, which is all that nodes of version 2 tell.
-    pub(crate) rsa_keys: Option<&'a BTreeMap<u8, u64>>,
     /// Keys whose shares recently made up no signature.
     pub(crate) faulty_keys: &'a [CredentialId],
     pub(crate) local: &'a Local,

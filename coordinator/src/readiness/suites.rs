@@ -73,7 +73,9 @@ fn tally(inputs: &Inputs<'_>, signers: &Signers) -> Tally {
     let mut tallies: Vec<Tally> =
         fresh.filter_map(|report| Some(by_groups(inputs, signers, report.health.keys.as_ref()?))).collect();
     tallies.sort_by_key(|tally| (tally.is_stopped, tally.unable, Reverse(tally.current), tally.keys));
-    tallies.into_iter().nth_back(inputs.cluster.liars.into()).unwrap_or_else(|| by_numbers(inputs, signers))
+    // While the nodes still count, a suite is called stopped only when that is certain.
+    let uncounted = || Tally { keys: None, ..by_groups(inputs, signers, &[]) };
+    tallies.into_iter().nth_back(inputs.cluster.liars.into()).unwrap_or_else(uncounted)
 }
 
 fn by_groups(inputs: &Inputs<'_>, signers: &Signers, groups: &[KeyGroup]) -> Tally {
@@ -91,16 +93,4 @@ fn by_groups(inputs: &Inputs<'_>, signers: &Signers, groups: &[KeyGroup]) -> Tal
         is_stopped: !signs(&weakest) && !groups().any(|group| signs(&group.holders)),
         weakest,
     }
-}
-
-/// Nodes of version 2 tell only how many nodes hold each RSA key, and those of version 1 nothing. The reserve then
-/// assumes that every absent node is a holder, and a suite is called stopped only when that is certain.
-fn by_numbers(inputs: &Inputs<'_>, signers: &Signers) -> Tally {
-    let mut tally = Tally { keys: None, ..by_groups(inputs, signers, &[]) };
-    if let Some(counts) = inputs.rsa_keys.filter(|_| signers.algorithm == KeyAlgorithm::Rsa) {
-        let fewest = counts.keys().next().map_or(tally.weakest.len(), |holders| usize::from(*holders));
-        tally.keys = Some(counts.values().fold(0, |sum, keys| keys.saturating_add(sum)));
-        tally.current = tally.current.saturating_sub(tally.weakest.len().saturating_sub(fewest));
-    }
-    tally
 }

@@ -3,7 +3,7 @@ use std::sync::Arc;
 
 use warifu_coordinator_core::NodeView;
 use warifu_https::Validity;
-use warifu_protocol::health::{KeyAlgorithm, KeyGroup, LAG_MILLIS_MAX, NodeHealth};
+use warifu_protocol::health::{Cause, KeyAlgorithm, KeyGroup, LAG_MILLIS_MAX, NodeHealth, Reason};
 use warifu_protocol::wire::{CrlView, NodeStatus};
 use warifu_protocol::{
     AnchorKind, BootId, Checkpoint, ClusterId, ClusterRecord, CredentialId, NodeId, Policy, Sha256, UnixMillis,
@@ -61,7 +61,6 @@ struct Scenario {
     reports: BTreeMap<NodeId, Report>,
     views: BTreeMap<NodeId, NodeView>,
     crls: Vec<CrlView>,
-    rsa_keys: Option<BTreeMap<u8, u64>>,
     faulty_keys: Vec<CredentialId>,
     terminal_offset: i64,
     local: Local,
@@ -86,12 +85,9 @@ impl Scenario {
         });
     }
 
-    /// These nodes are of a released version, and give this reason.
-    fn say(&mut self, numbers: &[u8], reason: &str) {
-        self.edit(numbers, |report| {
-            let status = NodeStatus { reasons: vec![reason.to_owned()], ..report.health.status.clone() };
-            report.health = NodeHealth::from_released(status);
-        });
+    /// These nodes give this reason.
+    fn say(&mut self, numbers: &[u8], cause: Cause, text: &str) {
+        self.edit(numbers, |report| report.health.reasons = vec![Reason { cause, text: text.to_owned() }]);
     }
 
     /// These nodes count ten keys for each set of holders.
@@ -118,7 +114,7 @@ fn readiness(change: impl FnOnce(&mut Scenario)) -> Readiness {
         latency_micros: None,
     };
     let report = |number| Report {
-        health: NodeHealth::from_released(status(number)),
+        health: NodeHealth { status: status(number), reasons: Vec::new(), keys: None, refresh: None },
         clock_offset_millis: 0,
         lag_millis: 0,
         stalled_millis: 0,
@@ -128,14 +124,13 @@ fn readiness(change: impl FnOnce(&mut Scenario)) -> Readiness {
         reports: (1..=5).map(|number| (node(number), report(number))).collect(),
         views: (1..=5).map(|number| (node(number), view.clone())).collect(),
         crls: ["Doctors", "Old cards", "Cards"].map(|issuer| crl(issuer, NOW.plus(HOUR))).to_vec(),
-        rsa_keys: None,
         faulty_keys: Vec::new(),
         terminal_offset: 0,
         local: Local::default(),
     };
     scenario.count(ALL, &[ALL], &[ALL]);
     change(&mut scenario);
-    let Scenario { cluster, mut reports, views, crls, rsa_keys, faulty_keys, terminal_offset, local } = scenario;
+    let Scenario { cluster, mut reports, views, crls, faulty_keys, terminal_offset, local } = scenario;
     let mut probe = |node| {
         reports.remove(&node).map(Arc::new).map_or_else(|| Probe::Failed("timed out".to_owned()), Probe::Answered)
     };
@@ -146,7 +141,6 @@ fn readiness(change: impl FnOnce(&mut Scenario)) -> Readiness {
         views: &views,
         clocks: &Clocks::of(&probes, terminal_offset, cluster.policy.clock_skew_millis_max),
         crls: Some(&crls),
-        rsa_keys: rsa_keys.as_ref(),
         faulty_keys: &faulty_keys,
         local: &local,
         now: NOW,
@@ -183,10 +177,13 @@ fn signing_ends_when_fewer_than_the_threshold_would_give_a_share_and_each_absent
         (|it| it.stop(&[1, 2, 3]), "2 of 5 nodes are ready to sign; a signature needs 3: node 1 does not respond"),
         (|it| it.edit(&[1, 2, 3], |report| report.health.status.confirmed = false), "node 2 is not confirmed"),
         (
-            |it| it.say(&[1, 2, 3], "the local store has failed (full)"),
+            |it| it.say(&[1, 2, 3], Cause::LocalStoreFailed, "the local store has failed (full)"),
             "node 2 reports: the local store has failed (full)",
         ),
-        (|it| it.say(&[1, 2, 3], "this machine's clock is behind the log"), "node 2 reports: this machine's clock"),
+        (
+            |it| it.say(&[1, 2, 3], Cause::ClockBehindLog, "this machine's clock is behind the log"),
+            "node 2 reports: this machine's clock",
+        ),
         (|it| it.views.values_mut().for_each(|view| view.may_sign = false), "node 2 does not accept signing requests"),
         (
             |it| it.views.values_mut().for_each(|view| view.excluded = true),
@@ -256,31 +253,22 @@ fn one_liar_can_neither_invent_trouble_with_keys_nor_hide_it() {
 }
 
 #[test]
-fn with_nodes_that_do_not_name_the_holders_the_reserve_assumes_the_worst() {
-    let judged = |holders: u8, down: &[u8]| {
-        let found = readiness(|it| {
+fn while_the_nodes_count_their_keys_a_suite_stops_only_for_lack_of_nodes() {
+    let judged = |down: &[u8]| {
+        reserves(&readiness(|it| {
             it.edit(ALL, |report| report.health.keys = None);
-            it.rsa_keys = Some([(holders, 10)].into());
             it.stop(down);
-        });
-        (reserves(&found), counts(&found))
+        }))
     };
-    assert_eq!(judged(5, &[5]), ([Some(1), Some(1)], (0, 0, 0)));
-    assert_eq!(judged(4, &[5]), ([Some(0), Some(1)], (0, 0, 0)));
-    assert_eq!(judged(3, &[5]), ([Some(0), Some(1)], (0, 0, 1)));
+    assert_eq!([judged(&[5]), judged(&[3, 4, 5])], [[Some(1); 2], [None; 2]]);
 }
 
 #[test]
 fn a_node_whose_disk_is_full_is_no_signer_to_count_on_though_open_sessions_may_go_on() {
-    for (reason, would_sign) in [
-        ("the raft log has failed (No space left on device); free it", true),
-        ("the state store has failed (No space left on device); free it", true),
-        ("consensus has stopped (panicked); restart the node", true),
-        ("the local store has failed (No space left on device); free it", false),
-    ] {
-        let found = readiness(|it| it.say(&[1, 2, 3], reason));
-        assert_eq!(found.signers, [4, 5].map(node).into(), "{reason}");
-        assert_eq!(found.no_signature.is_empty(), would_sign, "{reason}: {found:?}");
+    for (cause, would_sign) in [(Cause::LogStopped, true), (Cause::LocalStoreFailed, false)] {
+        let found = readiness(|it| it.say(&[1, 2, 3], cause, "no space left"));
+        assert_eq!(found.signers, [4, 5].map(node).into(), "{cause:?}");
+        assert_eq!(found.no_signature.is_empty(), would_sign, "{cause:?}: {found:?}");
     }
 }
 

@@ -20,22 +20,6 @@ tests:
               runbook: "deploy/runbooks/gateway-down.md"
       - { eval_time: 1h30m, alertname: WarifuGatewayRosterOutdated }
 
-  - name: a cluster without the consent rule, until one node has it
-    interval: 30m
-    input_series:
-      - { series: 'warifu_node_replacements_need_consent{site="1"}', values: "0 0 0 1" }
-      - { series: 'warifu_node_replacements_need_consent{site="2"}', values: "0 0 0 0" }
-    alert_rule_test:
-      - { eval_time: 30m, alertname: WarifuReplacementsNeedNoConsent }
-      - eval_time: 1h
-        alertname: WarifuReplacementsNeedNoConsent
-        exp_alerts:
-          - exp_labels: { severity: ticket }
-            exp_annotations:
-              summary: "Stores can be replaced without the consent of sites, so two security officers can collect every key."
-              runbook: "deploy/runbooks/legacy-cluster.md"
-      - { eval_time: 1h30m, alertname: WarifuReplacementsNeedNoConsent }
-
   - name: a rotation that no backup follows, a backup that ages, and shares that stay missing
     interval: 30m
     input_series:

@@ -372,21 +372,6 @@ tests:
               runbook: "deploy/runbooks/no-leader.md"
       - { eval_time: 17m, alertname: WarifuNodeCutOff }
 
-  - name: a leader of an older version, and none
-    interval: 15s
-    input_series:
-      - { series: 'warifu_node_raft_leader{job="warifu-node",instance="s1:7500",site="1"}', values: "1x20 0x20" }
-      - { series: 'warifu_node_raft_leader{job="warifu-node",instance="s2:7500",site="2"}', values: "0x40" }
-    alert_rule_test:
-      - { eval_time: 4m, alertname: WarifuNoLeader }
-      - eval_time: 7m
-        alertname: WarifuNoLeader
-        exp_alerts:
-          - exp_labels: { severity: page }
-            exp_annotations:
-              summary: "The cluster has no Raft leader, so orders and logins fail. Open sessions keep signing."
-              runbook: "deploy/runbooks/no-leader.md"
-
   - name: a pending card binding, and a membership change that one node has not seen the end of
     interval: 1m
     input_series:

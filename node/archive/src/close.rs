@@ -9,11 +9,9 @@ use std::collections::btree_map::Entry;
 
 use serde::Serialize;
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{
-    Blob, ConsentsFile, Genesis, LogEntry, Period, Retention, RosterChain, RosterFile, Sha256, UnixMillis,
-};
+use warifu_protocol::{Blob, Genesis, LogEntry, Period, Retention, RosterChain, RosterFile, Sha256, UnixMillis};
 
-use crate::directory::{CONSENTS_FILE, GENESIS_FILE, RETENTION_FILE, ROSTER_FILE, STORE_FILE};
+use crate::directory::{GENESIS_FILE, RETENTION_FILE, ROSTER_FILE, STORE_FILE};
 use crate::error::ArchiveError;
 use crate::files::{self, SHARED};
 use crate::frontier::Frontier;
@@ -37,11 +35,7 @@ impl StoreArchive {
     pub fn describe(&self, genesis: &Genesis, chain: &RosterChain, retention: &Retention) -> Result<(), ArchiveError> {
         self.create()?;
         files::write(&self.directory().join(GENESIS_FILE), SHARED, genesis.document().to_toml().as_bytes())?;
-        let roster = RosterFile::of(chain);
-        if roster.consents != chain.consents() {
-            self.write_json(CONSENTS_FILE, &ConsentsFile { consents: chain.consents().to_vec() })?;
-        }
-        self.write_json(ROSTER_FILE, &roster)?;
+        self.write_json(ROSTER_FILE, &RosterFile::of(chain))?;
         self.write_retention(retention)
     }
 

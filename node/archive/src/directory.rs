@@ -15,7 +15,7 @@ use crate::store::StoreArchive;
 pub(crate) const STORE_FILE: &str = "store.json";
 pub(crate) const GENESIS_FILE: &str = "genesis.toml";
 pub(crate) const ROSTER_FILE: &str = "roster.json";
-/// Only a legacy cluster has it, because released programs refuse consents in the roster file.
+/// Only read: programs before 0.6.0 kept a legacy cluster's consents beside the roster file.
 pub(crate) const CONSENTS_FILE: &str = "roster.consents.json";
 pub(crate) const RETENTION_FILE: &str = "retention.json";
 

@@ -24,7 +24,7 @@ pub struct NodeHealth {
     pub reasons: Vec<Reason>,
     /// All keys in use; `None` while the node is still counting them.
     pub keys: Option<Vec<KeyGroup>>,
-    /// `None` for a node of version 1 or 2.
+    /// Every node gives it.
     pub refresh: Option<RefreshProgress>,
 }
 
@@ -71,25 +71,13 @@ pub enum Cause {
     Other,
 }
 
-/// The beginnings of sentences by which programs of versions 1 and 2 tell causes. Nodes must keep them as they are,
-/// since released coordinators read them.
-pub const RELEASED_SENTENCES: [(&str, Cause); 5] = [
-    (LOCAL_STORE_FAILED, Cause::LocalStoreFailed),
-    (CLOCK_BEHIND_LOG, Cause::ClockBehindLog),
-    (STATE_STORE_FAILED, Cause::LogStopped),
-    (RAFT_LOG_FAILED, Cause::LogStopped),
-    (CONSENSUS_STOPPED, Cause::LogStopped),
-];
-/// See [`RELEASED_SENTENCES`].
-pub const LOCAL_STORE_FAILED: &str = "the local store has failed";
-/// See [`RELEASED_SENTENCES`].
-pub const CLOCK_BEHIND_LOG: &str = "this machine's clock is behind the log";
-/// See [`RELEASED_SENTENCES`].
-pub const STATE_STORE_FAILED: &str = "the state store has failed";
-/// See [`RELEASED_SENTENCES`].
-pub const RAFT_LOG_FAILED: &str = "the raft log has failed";
-/// See [`RELEASED_SENTENCES`].
-pub const CONSENSUS_STOPPED: &str = "consensus has stopped";
+/// The version of a node's log, and what keeps it from the newest.
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct LogVersion {
+    pub in_use: u16,
+    /// The nodes that have not started a program of the newest version; none once the log has that version.
+    pub waits_for: Vec<NodeId>,
+}
 
 /// Keys of one algorithm whose current shares the same nodes hold.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -129,16 +117,6 @@ impl std::fmt::Display for KeyAlgorithm {
 }
 
 impl NodeHealth {
-    /// The health of a node of version 1 or 2, which sends only its status.
-    #[must_use]
-    pub fn from_released(status: NodeStatus) -> Self {
-        let reason = |text: &String| {
-            let known = RELEASED_SENTENCES.iter().find(|(start, _)| text.starts_with(start));
-            Reason { cause: known.map_or(Cause::Other, |(_, cause)| *cause), text: text.clone() }
-        };
-        Self { reasons: status.reasons.iter().map(reason).collect(), status, keys: None, refresh: None }
-    }
-
     /// The text of the first reason with this cause.
     #[must_use]
     pub fn reason(&self, cause: Cause) -> Option<&str> {
@@ -246,19 +224,5 @@ mod tests {
     fn the_time_of_a_call_is_no_clock_offset() {
         let offset = |theirs| clock_offset_millis(UnixMillis(theirs), UnixMillis(1_000), UnixMillis(3_000));
         assert_eq!([400, 1_000, 3_000, 3_500, u64::MAX].map(offset), [-600, 0, 0, 500, i64::MAX]);
-    }
-
-    #[test]
-    fn the_sentences_that_released_coordinators_read_are_frozen() {
-        assert_eq!(
-            RELEASED_SENTENCES.map(|(start, _)| start),
-            [
-                "the local store has failed",
-                "this machine's clock is behind the log",
-                "the state store has failed",
-                "the raft log has failed",
-                "consensus has stopped"
-            ]
-        );
     }
 }

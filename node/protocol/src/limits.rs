@@ -132,8 +132,6 @@ pub const INBOX_KEPT_MILLIS: u64 = 3 * 24 * 60 * 60 * 1000;
 pub const KEY_PACKET_BYTES_MAX: usize = 12 * 1024;
 /// Keys of which a site that lost its shares asks another in one call.
 pub const SHARES_ASKED_MAX: usize = 256;
-/// The same before [`crate::since::LARGE_REPAIRS_SINCE`].
-pub const SHARES_ASKED_MAX_RELEASED: usize = 16;
 /// Attempts at one repair before it is given up; the node that lacks the shares asks again later.
 pub const REPAIR_ATTEMPTS_MAX: u32 = 8;
 /// Repairs of one node that are open at once: one that is worked on and one whose messages travel. A further one is

@@ -20,9 +20,9 @@ pub const LOG_ENTRY_VERSION_SERVED: u16 = 5;
 /// Newest version of frames, and of the messages in them, that this program speaks.
 pub const PROTOCOL_VERSION: u8 = 6;
 
-/// Oldest version of frames that this program speaks. At least one release speaks two, so that sites are upgraded one
-/// after the other.
-pub const PROTOCOL_VERSION_OLDEST: u8 = 1;
+/// Oldest version of frames that this program speaks: that of the release before, so that sites are upgraded one after
+/// the other.
+pub const PROTOCOL_VERSION_OLDEST: u8 = 5;
 
 /// Environment variable that makes a build with debug assertions the program of the next version: `next`.
 pub const VARIABLE: &str = "WARIFU_PROGRAM_VERSION";
@@ -45,6 +45,15 @@ pub fn protocol_version() -> u8 {
 #[must_use]
 pub fn speaks(version: u8) -> bool {
     (PROTOCOL_VERSION_OLDEST..=protocol_version()).contains(&version)
+}
+
+/// Returns the oldest version of frames in which a node takes part in Raft while its log has this version.
+///
+/// A program of frame 5 cannot move a log from below version 5 straight to 6. It must neither log nor receive the reports
+/// that do so, or its state would differ from the others'. Once the log is at 6, no node runs such a program.
+#[must_use]
+pub const fn oldest_for_raft(log_version: u16) -> u8 {
+    if log_version == LOG_ENTRY_VERSION_SERVED { PROTOCOL_VERSION_OLDEST } else { PROTOCOL_VERSION }
 }
 
 /// Whether this process is the program of the next version.

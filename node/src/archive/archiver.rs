@@ -8,7 +8,6 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use warifu_archive::AuditLog as _;
 use warifu_core::registry::{self, Registry as _};
-use warifu_protocol::since::RECORDS_SINCE;
 use warifu_protocol::{ArchiveStatus, AuditEntry, Genesis, Retention, RosterChain};
 
 use super::check::ArchiveCheck;
@@ -68,7 +67,6 @@ impl Archiver {
                 // An unconfirmed store may be an old copy, which must not add to the archive or erase from it.
                 if due_in.is_zero()
                     && self.context.gate.is_open()
-                    && self.is_enabled()
                     && Instant::now() >= retry_at
                     && self.round().await.is_err()
                 {
@@ -86,9 +84,8 @@ impl Archiver {
     /// Moves the whole log into the archive now, under a cosigned checkpoint if witnesses respond.
     ///
     /// # Errors
-    /// When the archive cannot be written, or the cluster is being upgraded.
+    /// When the archive cannot be written.
     pub async fn close(&self) -> anyhow::Result<()> {
-        anyhow::ensure!(self.is_enabled(), "segments are closed only after every node has been upgraded");
         self.round().await
     }
 
@@ -104,11 +101,6 @@ impl Archiver {
     pub async fn status(&self) -> anyhow::Result<ArchiveStatus> {
         let retention = self.retention().await?;
         self.on_store(|local| Ok(ArchiveStatus { retention, ..local.archive_status()? })).await
-    }
-
-    /// The log stays in the store for as long as the node may be downgraded to a binary that does not read segments.
-    fn is_enabled(&self) -> bool {
-        self.context.current.log_version() >= RECORDS_SINCE
     }
 
     /// Updates the gauges, and returns how soon a round can be due without a commit; zero if one is due now.

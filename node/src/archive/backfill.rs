@@ -15,7 +15,6 @@ use warifu_archive::{AuditLog as _, is_to_be_kept};
 use warifu_core::registry;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::retention::{RecordPage, SharedRecord};
-use warifu_protocol::since::RECORDS_SINCE;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEvent, LogEntry, NodeId, Sha256};
@@ -95,8 +94,8 @@ impl Backfill {
     /// Fetches one page of the first range that enough nodes have, and returns the pause before the next; `None` if no
     /// record is missing.
     async fn step(&self) -> anyhow::Result<Option<Duration>> {
-        let NodeContext { current, gate, local, .. } = &self.context;
-        if !gate.is_open() || current.log_version() < RECORDS_SINCE {
+        let NodeContext { gate, local, .. } = &self.context;
+        if !gate.is_open() {
             return Ok(Some(IDLE_REST));
         }
         let (local, start) = (Arc::clone(local), Instant::now());

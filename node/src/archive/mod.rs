@@ -6,10 +6,8 @@ mod backfill;
 mod check;
 mod erase;
 mod origins;
-mod upgrade;
 
 pub use archiver::Archiver;
 pub use backfill::Backfill;
 pub use origins::OriginProofs;
 pub(crate) use origins::read_proofs;
-pub use upgrade::adopt_raft_log;

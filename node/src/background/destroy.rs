@@ -262,7 +262,6 @@ mod tests {
     #[test]
     fn a_former_key_ends_alone_and_a_credential_with_all_its_keys() -> anyhow::Result<()> {
         let (mut world, [holder, _]) = World::ready();
-        world.upgrade();
         let credential = holder.credential;
         let [second, third] = [0x4b, 0x4c].map(|byte| KeyHandle::new([byte; 16]));
         let epoch = world.next_key_as_if(credential, second, 1).epoch;

@@ -2,7 +2,6 @@
 
 pub mod bulk;
 pub(crate) mod census;
-pub(crate) mod consent_demand;
 pub mod destroy;
 pub(crate) mod directory;
 pub(crate) mod inbox;

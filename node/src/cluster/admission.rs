@@ -6,6 +6,7 @@ use futures::stream::{FuturesUnordered, StreamExt as _};
 use warifu_core::site::{ANSWER_MILLIS, Admission, AdmissionError};
 use warifu_protocol::NodeId;
 use warifu_protocol::transport::{CallError, PeerClient, Role};
+use warifu_protocol::wire::CeremonyCall;
 
 use super::current::CurrentCluster;
 use crate::gate::Gate;
@@ -20,7 +21,7 @@ pub async fn check(
     starts: &StartRecord,
     peers: &PeerClient,
 ) -> Result<Vec<NodeId>, AdmissionError> {
-    let call = Admission::call(current.log_version(), gate.boot(), starts.earlier());
+    let call = CeremonyCall::Starting { boot: gate.boot(), earlier: starts.earlier() };
     let request = postcard::to_stdvec(&call).expect("a call of boot ids serializes");
     let mut admission = Admission::new(node, &current.cluster());
     let ask = |other: &NodeId| {

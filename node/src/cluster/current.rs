@@ -76,6 +76,7 @@ impl CurrentCluster {
         let known = Known { cluster, plans: Arc::new(state.membership_plans()?), store, log_version };
         let peers = Arc::new(PeerRoster::new(known.cluster.cluster, directory(&known.cluster, &overrides)));
         let current = Self { own, founder, overrides, peers, gate, trust: None, known: RwLock::new(known) };
+        current.follow_log(log_version);
         current.judge_self();
         Ok(current)
     }
@@ -135,6 +136,7 @@ impl CurrentCluster {
         {
             let mut known = self.known.write();
             (known.plans, known.store, known.log_version) = (plans, store, log_version);
+            self.follow_log(log_version);
             if file_stands_in || applied == *known.cluster {
                 return Ok(());
             }
@@ -143,6 +145,18 @@ impl CurrentCluster {
         }
         self.judge_self();
         Ok(())
+    }
+
+    /// Lets the log's version decide whether the node serves, and with which programs it shares that log.
+    fn follow_log(&self, log_version: u16) {
+        self.peers.follow_log(log_version);
+        self.gate.follow_log(log_version);
+    }
+
+    /// Why this node only waits, if it does.
+    #[must_use]
+    pub fn waiting(&self) -> Option<String> {
+        self.gate.waiting()
     }
 
     /// Raises an alarm if the log has led to a roster that this node's pin rules out.

@@ -2,14 +2,14 @@
 //!
 //! Officers alone can sign a chain that replaces stores, so a chain needs the sites' consents after the node's pin.
 //! The pin is the [one that the store was given](super::store_pin), until the state has reached it, and else the
-//! applied chain, which is the genesis in an empty store. Only a node that sees no sign of the consent rule has none.
+//! applied chain, which is the genesis in an empty store.
 
 use std::sync::Arc;
 
-use warifu_core::registry::{Registry as _, StateStore, StateStoreError, applied_consents, consent_rule};
+use warifu_core::registry::{Registry as _, StateStore, StateStoreError, applied_consents};
 use warifu_protocol::{
-    ClusterRecord, Consent, Genesis, NodeSigned, Order, OrderCommand, PinError, PublicKey, RosterChain,
-    RosterChainError, Sha256, chain_hash,
+    ClusterRecord, Consent, Genesis, NodeSigned, Order, PinError, PublicKey, RosterChain, RosterChainError, Sha256,
+    chain_hash,
 };
 
 /// What the node's settings say about the roster.
@@ -20,8 +20,6 @@ pub(crate) struct RosterTrust {
     pub(crate) pin: Option<Sha256>,
     /// The node's identity key.
     pub(crate) identity: PublicKey,
-    /// The setting `replacements_need_consent`.
-    pub(crate) demands_consent: bool,
 }
 
 /// A chain is not believed.
@@ -37,8 +35,7 @@ pub(crate) enum TrustError {
 
 /// What the administrator does about a roster file that is not believed.
 pub(crate) const FILE_REFUSED: &str = "the roster file is refused; install all that `warifu roster export` writes now, \
-    and set `roster_pin` to what t sites print with `admin roster-pin`; if they have no pin yet, start a new store \
-    without `replacements_need_consent`";
+    and set `roster_pin` to what t sites print with `admin roster-pin`";
 
 impl RosterTrust {
     /// Returns true if the order that admits this store is still to be applied.
@@ -49,7 +46,7 @@ impl RosterTrust {
     /// Checks the roster file as for an empty store.
     pub(crate) fn check_without_state(&self) -> Result<(), PinError> {
         let founded = RosterChain::founded(&self.genesis);
-        self.pin_for(&founded, false).map_or(Ok(()), |pin| self.file.as_ref().unwrap_or(&founded).check_pin(pin))
+        self.file.as_ref().unwrap_or(&founded).check_pin(self.pin_for(&founded))
     }
 
     /// Checks the roster file, or the state if that has come as far.
@@ -58,8 +55,7 @@ impl RosterTrust {
         let Some(file) = self.file.as_ref().filter(|file| file.cluster().revision() > revision) else {
             return self.check_applied(state);
         };
-        let pin = self.pin_for(&self.applied(state)?, consent_rule(state)?.holds);
-        Ok(pin.map_or(Ok(()), |pin| file.check_pin(pin))?)
+        Ok(file.check_pin(self.pin_for(&self.applied(state)?))?)
     }
 
     /// Checks a state that takes the roster file's place. Under a legacy genesis, a leader could feed an empty store a
@@ -87,21 +83,11 @@ impl RosterTrust {
         let applied = self.applied(state)?;
         let consents = [applied.consents(), consents].concat();
         let chain = RosterChain::verify(&self.genesis, [applied.orders(), orders].concat(), &consents)?;
-        let Some(pin) = self.pin_for(&applied, consent_rule(state)?.holds) else {
-            warn_of_unconsented("a snapshot", &chain, applied.cluster());
-            return Ok(());
-        };
+        let pin = self.pin_for(&applied);
         if self.file.as_ref().is_some_and(|file| file.goes_through(chain.hash()) && file.check_pin(pin).is_ok()) {
             return Ok(());
         }
         Ok(chain.check_pin(pin)?)
-    }
-
-    /// Logs the replacements that an accepted roster file brings on the officers' word alone.
-    pub(crate) fn warn_of_file(&self, applied: &ClusterRecord) {
-        if let (Some(file), None) = (&self.file, self.pin) {
-            warn_of_unconsented("the roster file", file, applied);
-        }
     }
 
     fn applied(&self, state: &impl StateStore) -> Result<RosterChain, TrustError> {
@@ -115,45 +101,24 @@ impl RosterTrust {
         Some(chain_hash(self.genesis.cluster(), &orders[..=place]))
     }
 
-    /// Returns the pin that counts, if there is one.
-    fn pin_for(&self, applied: &RosterChain, rule_holds: bool) -> Option<Sha256> {
-        if self.pin.is_some() || rule_holds || self.conversion().is_some() {
-            return Some(self.pin.filter(|pin| !applied.goes_through(*pin)).unwrap_or_else(|| applied.hash()));
-        }
-        // An admitted store must follow the replacements that its cluster applies before t sites have the setting.
-        let is_demanded = self.demands_consent && self.is_new_store(applied.cluster());
-        is_demanded.then(|| self.own_admission().unwrap_or_else(|| applied.hash()))
-    }
-
-    /// Returns the hash of the roster file's chain up to its first unconsented replacement, if that admits this store.
-    /// It gives officers no voucher, and before the rule begins, the runbook asks no site for consent.
-    fn own_admission(&self) -> Option<Sha256> {
-        let file = self.file.as_ref()?;
-        let orders = &file.orders()[..file.unconsented().first()?.revision as usize];
-        let OrderCommand::ReplaceStore { node, .. } = &orders.last()?.body.command else { return None };
-        (node.identity == self.identity).then(|| chain_hash(self.genesis.cluster(), orders))
-    }
-}
-
-fn warn_of_unconsented(source: &str, chain: &RosterChain, applied: &ClusterRecord) {
-    for replacement in chain.unconsented().iter().filter(|one| one.revision > applied.revision()) {
-        tracing::warn!(source, "{}; see runbooks/legacy-cluster.md", replacement.describe().en);
+    /// Returns the pin that counts.
+    fn pin_for(&self, applied: &RosterChain) -> Sha256 {
+        self.pin.filter(|pin| !applied.goes_through(*pin)).unwrap_or_else(|| applied.hash())
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{BootId, Command, ConsentDemand, KeyRules, StoreId};
+    use warifu_protocol::{BootId, Command, KeyRules, OrderCommand, StoreId};
     use warifu_testkit::{World, founded_store, identity, node, node_entry_of};
 
     use super::*;
     use crate::cluster::{CurrentCluster, OwnKeys};
     use crate::gate::Gate;
 
-    /// Returns a cluster without the rule, and a roster file that replaces the store of node 3 without consent.
+    /// Returns a legacy cluster, and a roster file that replaces the store of node 3 without consent.
     fn unconsented() -> (World, RosterChain, Arc<RosterTrust>) {
-        let mut world = World::founded();
-        world.upgrade();
+        let mut world = World::legacy_at(5);
         let order =
             world.order(OrderCommand::ReplaceStore { node: node_entry_of(node(3), 99), store: StoreId::new([9; 16]) });
         let file = RosterChain::verify(&world.genesis, vec![order], &[]).expect("a chain");
@@ -168,7 +133,6 @@ mod tests {
             file: Some(file.clone()),
             pin: None,
             identity: file.cluster().node(node(site)).expect("a node").identity,
-            demands_consent: false,
         }
     }
 
@@ -180,39 +144,24 @@ mod tests {
         [1, 2, 3].map(|site| identity(order.body.cluster, site).sign(Consent { order: order.body.digest() }))
     }
 
-    fn begin_rule(world: &mut World) {
-        for site in 1..=3 {
-            world.must(Command::ConsentDemanded(identity(world.cluster(), site).sign(ConsentDemand {})));
-        }
-    }
-
     #[test]
-    fn a_running_node_drops_an_unconsented_file_when_the_rule_begins_unless_the_file_admits_it() {
+    fn a_running_node_drops_an_unconsented_file_unless_the_file_admits_it() {
         for (site, revision) in [(1, 0), (3, 1)] {
-            let (mut world, file, trust) = unconsented();
+            let (world, file, trust) = unconsented();
             let entry = file.cluster().node(node(site)).expect("a node");
-            let own = OwnKeys {
-                node: entry.id,
-                tls_spki: entry.tls_spki,
-                identity: entry.identity,
-                store: StoreId::new([9; 16]),
-            };
+            let store = StoreId::new([9; 16]);
+            let own = OwnKeys { node: entry.id, tls_spki: entry.tls_spki, identity: entry.identity, store };
             let gate = Arc::new(Gate::new(BootId::new([1; 16])));
             let current = CurrentCluster::open(&world.store, Some(file.cluster().clone()), own, false, [].into(), gate);
             let current = current.expect("a state").checked_by(trust);
-            current.refresh(&world.store).expect("a state");
-            assert_eq!(current.cluster().revision(), 1);
-            begin_rule(&mut world);
             current.refresh(&world.store).expect("a state");
             assert_eq!(current.cluster().revision(), revision, "node {site}");
         }
     }
 
     #[test]
-    fn under_the_rule_a_snapshot_needs_t_consents_even_if_the_file_has_its_order() {
-        let (mut world, file, trust) = unconsented();
-        assert!(trust.check_snapshot(&world.store, file.orders(), &[]).is_ok());
-        begin_rule(&mut world);
+    fn a_snapshot_needs_t_consents_even_if_the_file_has_its_order() {
+        let (world, file, trust) = unconsented();
         let order = file.orders()[0].body.digest();
         let consents = [1, 2, 4].map(|site| identity(world.cluster(), site).sign(Consent { order }));
         assert!(matches!(trust.check_snapshot(&world.store, file.orders(), &consents[..2]), Err(TrustError::Pin(_))));
@@ -220,39 +169,26 @@ mod tests {
     }
 
     #[test]
-    fn the_setting_alone_pins_a_new_store_to_the_genesis() {
-        let (mut world, own, _) = unconsented();
-        let mut body = replacement(&mut world).body;
-        body.object_version.0 += 1;
-        let orders = [own.orders(), &[world.officers.approve(body, &[])]].concat();
-        let file = RosterChain::verify(&world.genesis, orders, &[]).expect("a chain");
-
-        let trust = RosterTrust { demands_consent: true, ..trust_of(&world, &own, 3) };
-        trust.check_file(&world.store).expect("only its own admission lacks consents");
-        trust.check_snapshot(&world.store, own.orders(), &[]).expect("the same chain");
-        assert!(trust.check_snapshot(&world.store, file.orders(), &[]).is_err());
-        assert_eq!(trust_of(&world, &file, 5).own_admission(), None);
-
-        for (site, demands_consent, pin, is_believed) in [
-            (3, true, None, false),
-            (5, true, None, false),
-            (3, true, Some(file.hash()), true),
-            (3, false, None, true),
-            (1, true, None, true),
-        ] {
-            let trust = RosterTrust { demands_consent, pin, ..trust_of(&world, &file, site) };
+    fn without_a_pin_the_genesis_is_the_pin_until_the_node_has_applied_more() {
+        let (mut world, file, _) = unconsented();
+        for (site, pin) in [(3, None), (1, None), (3, Some(file.hash()))] {
+            let trust = RosterTrust { pin, ..trust_of(&world, &file, site) };
             let verdicts = [
                 trust.check_without_state().is_ok(),
                 trust.check_file(&world.store).is_ok(),
                 trust.check_snapshot(&world.store, file.orders(), &[]).is_ok(),
             ];
-            assert_eq!(verdicts, [is_believed; 3], "site {site}, {demands_consent}, {pin:?}");
+            assert_eq!(verdicts, [pin.is_some(); 3], "site {site}, {pin:?}");
         }
+        world.must(Command::Order(file.orders()[0].clone()));
+        let trust = trust_of(&world, &file, 1);
+        trust.check_file(&world.store).expect("its own history opens");
+        trust.check_snapshot(&world.store, &[], &[]).expect("its own history needs no consents");
     }
 
     #[test]
     fn an_empty_store_without_a_pin_demands_a_strict_snapshots_consents() {
-        let mut converted = World::founded();
+        let mut converted = World::legacy_at(5);
         converted.convert();
         for mut world in [World::strict(KeyRules::default()), converted] {
             let trust = trust_of(&world, &RosterChain::founded(&world.genesis), 1);
@@ -272,7 +208,7 @@ mod tests {
 
     #[test]
     fn a_converted_roster_with_an_unconsented_past_needs_a_pin() {
-        let mut world = World::founded();
+        let mut world = World::legacy_at(5);
         let order = replacement(&mut world);
         world.must(Command::Order(order));
         world.convert();

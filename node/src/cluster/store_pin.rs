@@ -1,6 +1,7 @@
 //! Where a new store gets its roster pin, if the settings have none.
 //!
-//! A converted cluster keeps its legacy genesis, so only a pin tells an empty store that replacements need consent.
+//! A converted cluster keeps its legacy genesis, so only a pin tells an empty store of the conversion, and of replacements
+//! that had no consent.
 
 use std::io::{BufRead, IsTerminal as _, Write};
 use std::path::{Path, PathBuf};
@@ -15,8 +16,8 @@ use crate::recovery::journalled_chain;
 /// The pin's file in the data directory.
 const FILE: &str = "roster-pin.txt";
 
-const NO_PIN: &str = "warning: the new store has no roster pin, so two security officers could choose its roster; if \
-    the other sites print one with `admin roster-pin`, set `roster_pin` in [node] before the first start";
+const NO_PIN: &str = "warning: the new store has no roster pin but the genesis; before the first start, set `roster_pin` \
+    in [node] to what t other sites print with `admin roster-pin`";
 
 // The options of `init --replace`.
 #[derive(clap::Args, Debug)]
@@ -28,24 +29,29 @@ pub(crate) struct PinSource {
     /// Give the new store the pin that t sites print alike with `admin roster-pin`.
     #[arg(long, value_name = "SHA256", requires = "replace", conflicts_with = "journal")]
     roster_pin: Option<Sha256>,
-    /// Do not ask for a pin: the sites of a legacy cluster may have none.
-    #[arg(long, requires = "replace", conflicts_with_all = ["journal", "roster_pin"])]
+    #[arg(long, hide = true)]
     no_roster_pin: bool,
 }
 
 impl PinSource {
     /// Finds the pin, and tells the administrator the result.
     pub(crate) fn resolve(&self, genesis: &Genesis, node: NodeId) -> anyhow::Result<Option<Sha256>> {
+        anyhow::ensure!(
+            !self.no_roster_pin,
+            "--no-roster-pin was removed: pass --journal, or --roster-pin with what t sites print with `admin roster-pin`"
+        );
         let mut out = std::io::stderr();
         let mut pin = match &self.journal {
-            Some(directory) => journalled_chain(directory, node, genesis)
-                .context("cannot take the roster pin from the journal; if that is lost, pass --roster-pin instead")?
-                .map(|chain| chain.hash()),
+            Some(directory) => Some(
+                journalled_chain(directory, node, genesis)
+                    .context("cannot take the roster pin from the journal; if that is lost, pass --roster-pin instead")?
+                    .hash(),
+            ),
             None => self.roster_pin,
         };
         let is_needed = !genesis.body().is_strict();
-        if pin.is_none() && is_needed && !self.no_roster_pin && std::io::stdin().is_terminal() && out.is_terminal() {
-            pin = ask(std::io::stdin().lock(), &mut out)?;
+        if pin.is_none() && is_needed && std::io::stdin().is_terminal() && out.is_terminal() {
+            pin = Some(ask(std::io::stdin().lock(), &mut out)?);
         }
         match pin {
             Some(pin) => writeln!(out, "the new store's roster pin is {pin}")?,
@@ -56,13 +62,15 @@ impl PinSource {
     }
 }
 
-fn ask(mut input: impl BufRead, mut out: impl Write) -> anyhow::Result<Option<Sha256>> {
-    write!(out, "Roster pin that t other sites print with `admin roster-pin` (`none` if they have none): ")?;
+fn ask(mut input: impl BufRead, mut out: impl Write) -> anyhow::Result<Sha256> {
+    write!(out, "Roster pin that t other sites print with `admin roster-pin`: ")?;
     out.flush()?;
     let mut answer = String::new();
     input.read_line(&mut answer)?;
-    let pin = Some(answer.trim()).filter(|answer| *answer != "none").map(str::parse::<Sha256>);
-    pin.transpose().context("a roster pin has 64 hexadecimal digits; nothing was created, so run the command again")
+    answer
+        .trim()
+        .parse()
+        .context("a roster pin has 64 hexadecimal digits; nothing was created, so run the command again")
 }
 
 /// Keeps the pin with a new store, in the place of any that an earlier attempt has left.
@@ -88,8 +96,8 @@ pub(crate) fn read(node: &NodeSection) -> anyhow::Result<Option<Sha256>> {
 pub(crate) fn from_journal(node: &NodeSection, genesis: &Genesis) -> Option<Sha256> {
     let chain = journalled_chain(node.journal.as_ref()?, node.id, genesis)
         .inspect_err(|error| tracing::warn!("the journal gives this new store no roster pin: {error:#}"))
-        .ok()??;
-    (chain.cluster().is_strict() || node.replacements_need_consent).then(|| chain.hash())
+        .ok()?;
+    Some(chain.hash())
 }
 
 #[cfg(test)]
@@ -97,11 +105,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_word_none_goes_on_without_a_pin() {
+    fn the_question_takes_only_a_pin() {
         let answer = |typed: &str| ask(typed.as_bytes(), std::io::sink()).ok();
         let pin = Sha256::new([0xab; 32]);
-        assert_eq!(answer(&format!(" {pin}\r\n")), Some(Some(pin)));
-        assert_eq!(answer("none\n"), Some(None));
-        assert_eq!(["", "\n", "abab\n"].map(answer), [None; 3]);
+        assert_eq!(answer(&format!(" {pin}\r\n")), Some(pin));
+        assert_eq!(["", "none\n", "abab\n"].map(answer), [None; 3]);
     }
 }

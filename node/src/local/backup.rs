@@ -1,4 +1,4 @@
-//! A backup: the sealed shares and their wrapped record keys, and nothing else. No raft state, no audit log, no key.
+//! The shares of a backup point: sealed, with their wrapped record keys. Releases before 0.6.0 also wrote such a file alone.
 //!
 //! `warifu-backup-v1\n` | header length (4) | header (postcard) | shares: key (20), length (2), sealed bytes | SHA-256
 //! of everything before it. Numbers are big endian. Shares stand in the order of their keys.
@@ -10,7 +10,6 @@
 
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Read, Seek as _, Write};
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -133,25 +132,6 @@ impl From<StoreError> for BackupError {
 }
 
 impl LocalStore {
-    /// Writes a backup of one instant into a new file that only its owner can read. Blocks; the node goes on meanwhile.
-    ///
-    /// # Errors
-    /// [`BackupError::File`], also if there is a file already; [`BackupError::Store`]. The file is removed then.
-    pub fn backup(&self, path: &Path) -> Result<BackupSummary, BackupError> {
-        let failed = |source| BackupError::File { path: path.to_owned(), source };
-        let file = File::options().write(true).create_new(true).mode(0o600).open(path).map_err(failed)?;
-        let written = self.write_backup(&file, path).and_then(|summary| {
-            file.sync_all().map_err(failed)?;
-            self.note_backup(&summary)?;
-            Ok(summary)
-        });
-        if written.is_err() {
-            // What is left of it is no backup, and says so when it is read.
-            let _ = std::fs::remove_file(path);
-        }
-        written
-    }
-
     /// Writes a backup of one instant to wherever it goes; `path` says where that is in an error. Blocks; the node goes
     /// on meanwhile. Without the digest at its end it is none, and that is written when the audit log has it.
     ///
@@ -211,11 +191,6 @@ impl LocalStore {
         Ok(summary(&header, digest))
     }
 
-    /// Counts a backup, once its file is in place.
-    pub(crate) fn note_backup(&self, backup: &BackupSummary) -> Result<(), LocalStoreError> {
-        self.set_marks([(Mark::BackupGeneration, backup.oldest_generation()), (Mark::BackupTime, backup.made_at.0)])
-    }
-
     /// Returns the time of the latest backup. Earlier releases did not record it.
     ///
     /// # Errors
@@ -224,14 +199,14 @@ impl LocalStore {
         Ok(Some(self.mark(Mark::BackupTime)?).filter(|millis| *millis > 0).map(UnixMillis))
     }
 
-    /// Whether there are shares, and no backup was made under the current KEK generation alone. Older backups end with
+    /// Whether there are shares, and no point is stored under the current KEK generation alone. Older points end with
     /// their generations.
     ///
     /// # Errors
     /// When the store fails.
     pub fn lacks_backup(&self) -> Result<bool, LocalStoreError> {
         let Some(current) = self.kek_status()?.current else { return Ok(false) };
-        Ok(self.share_count()? > 0 && self.mark(Mark::BackupGeneration)? != u64::from(current.0))
+        Ok(self.share_count()? > 0 && self.mark(Mark::StoredGeneration)? != u64::from(current.0))
     }
 
     /// Puts a backup's shares and record keys into this store, which must be locked and without shares. Everything is

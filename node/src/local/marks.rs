@@ -12,7 +12,7 @@ const MARKS: TableDefinition<'static, &str, u64> = TableDefinition::new("marks")
 pub enum Mark {
     /// What [`warifu_core::site::ShredWatch`] returned before the last rotation that it asked for.
     Shredded,
-    /// The oldest KEK generation that the latest backup needs.
+    /// The KEK generation under which a backup last ran.
     BackupGeneration,
     /// The time of the latest backup, in Unix milliseconds.
     BackupTime,

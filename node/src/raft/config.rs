@@ -18,7 +18,7 @@ pub const ENTRY_BYTES_MAX: usize = 1024 * 1024;
 pub(super) const ENTRIES_PER_APPEND_MAX: usize = 256;
 
 /// Bytes of entries in one append request; at least one entry goes however large it is. A link of 1 Mbit/s carries it in
-/// two seconds, so a broken connection costs little, and a follower of version 2, which allows a request 10 s, gets it.
+/// two seconds, so a broken connection costs little.
 pub(super) const APPEND_BYTES_MAX: usize = 256 * 1024;
 
 const _: () = assert!(APPEND_BYTES_MAX + 2 * ENTRY_BYTES_MAX < Role::Raft.frame_max());

@@ -65,7 +65,7 @@ pub trait InspectEntries: Send + Sync + 'static {
     fn admit(&self, from: NodeId, command: Vec<u8>) -> Result<Vec<u8>, InspectRefusal>;
 
     /// At the leader, returns the response to a command that must not be logged. The proposer gets it like the response
-    /// to an applied command, at index 0, so that proposers of every version understand it.
+    /// to an applied command, at index 0.
     fn veto(&self, _command: &[u8]) -> impl Future<Output = Option<Vec<u8>>> + Send {
         std::future::ready(None)
     }

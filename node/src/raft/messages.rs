@@ -28,7 +28,7 @@ pub(super) struct SnapshotHead {
     pub(super) bytes: u64,
 }
 
-/// A request for a vote, in the form that every release reads.
+/// A request for a vote.
 #[derive(Serialize, Deserialize)]
 pub(super) struct Candidacy {
     pub(super) vote: Vote,

@@ -213,7 +213,7 @@ impl Site {
     }
 }
 
-/// Returns the plan and the orders that it carried, as events that released auditors can read.
+/// Returns the plan and the orders that it carried, as events of the audit log.
 fn first_audit_entries(plan: &Plan, carried: Vec<Carried>) -> Vec<AppliedWrite> {
     let applied =
         |index, entry, kind: &str| AuditEvent::EntryApplied { index, entry, kind: kind.to_owned(), refusal: None };

@@ -12,7 +12,7 @@ use super::old_machine::OldMachine;
 use super::site::Site;
 use crate::command_line::{print, runtime};
 use crate::config::NodeConfig;
-use crate::{backup_command, consent_command, start_files};
+use crate::{consent_command, site_backup, start_files};
 
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum RecoverCommand {
@@ -136,7 +136,7 @@ impl RecoverCommand {
                     .ok()
                     .filter(|offer| offer.has(&plan.point) && offer.follows(&plan.point));
                 let at = offer.context("the drill does not show that this site's backups work")?.made_at;
-                runtime()?.block_on(backup_command::ask(&config.admin_socket(), BackupRequest::Drilled { at }))?;
+                runtime()?.block_on(site_backup::ask(&config.admin_socket(), BackupRequest::Drilled { at }))?;
                 print(&serde_json::json!({ "drilled_at": at, "summary": plan.summary() }))
             }
         }

@@ -295,16 +295,11 @@ pub(super) fn read(directory: &Path, node: NodeId, since: UnixMillis) -> anyhow:
     Ok(journals)
 }
 
-/// Returns the roster chain that a site's stores have applied, if every later replacement needs consent.
-pub(crate) fn journalled_chain(
-    directory: &Path,
-    node: NodeId,
-    genesis: &Genesis,
-) -> anyhow::Result<Option<RosterChain>> {
+/// Returns the roster chain that a site's stores have applied.
+pub(crate) fn journalled_chain(directory: &Path, node: NodeId, genesis: &Genesis) -> anyhow::Result<RosterChain> {
     let journal = read(directory, node, UnixMillis(u64::MAX))?.into_extract();
-    let chain = RosterChain::verify(genesis, journal.roster, &journal.consents)
-        .with_context(|| format!("the journal in {} does not fit this genesis", directory.display()))?;
-    Ok((journal.has_consent_rule || chain.cluster().is_strict()).then_some(chain))
+    RosterChain::verify(genesis, journal.roster, &journal.consents)
+        .with_context(|| format!("the journal in {} does not fit this genesis", directory.display()))
 }
 
 #[cfg(test)]

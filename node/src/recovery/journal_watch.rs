@@ -11,7 +11,6 @@ use anyhow::{Context as _, bail, ensure};
 use futures::future::join_all;
 use tokio::sync::watch;
 use warifu_core::site::{ANSWER_MILLIS, JournalFinding, JournalTally, TooFewJournals};
-use warifu_protocol::since::JOURNAL_CHECK_SINCE;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound};
 use warifu_protocol::{AuditEntry, AuditEvent, NodeId, NodeSigned};
@@ -101,9 +100,8 @@ impl JournalWatch {
     /// Returns a node's statement that it has its journal, if it gives one.
     pub(crate) async fn ask(&self, node: NodeId, question: JournalFound) -> (NodeId, Option<NodeSigned<JournalFound>>) {
         let request = postcard::to_stdvec(&CeremonyCall::FindJournal(question)).expect("a call of numbers serializes");
-        let in_version = |version: u8| (version >= JOURNAL_CHECK_SINCE).then_some(request.as_slice());
         let deadline = Duration::from_millis(ANSWER_MILLIS);
-        let reply = self.context.peers.call_by_version(node, Role::Ceremony, in_version, deadline).await;
+        let reply = self.context.peers.call(node, Role::Ceremony, &request, deadline).await;
         match reply.map(|reply| postcard::from_bytes(&reply)) {
             Ok(Ok(CeremonyReply::JournalFound(signed))) => (node, Some(signed)),
             _ => (node, None),
@@ -141,7 +139,7 @@ impl JournalWatch {
     pub(crate) async fn overrule(self: &Arc<Self>) -> anyhow::Result<()> {
         let text = format!("the administrator has overruled the journal check: {}", self.why_waiting()?);
         tracing::warn!("{text}");
-        // Released auditors can read an alarm, and the report lists it as an incident.
+        // The report lists an alarm as an incident.
         let entry = AuditEntry::new(clock::now(), AuditEvent::Alarm { text });
         self.context.local.record(vec![AuditWrite::plain(entry)]).await.context("cannot write the audit log")?;
         if let Some(journal) = self.cut_journal().await {

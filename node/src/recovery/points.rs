@@ -17,15 +17,14 @@ use tokio::sync::{Notify, watch};
 use warifu_core::recovery::{JournalEntry, PointSummary};
 use warifu_core::registry;
 use warifu_metrics::whole;
-use warifu_protocol::backup::{BackupFault, BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS, SiteCheck};
+use warifu_protocol::backup::{BackupFault, BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS};
 use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
-use warifu_protocol::since::{BACKUP_CHECKS_SINCE, BACKUP_POINTS_SINCE};
-use warifu_protocol::{Command, LogEntry, NodeId, Sha256, UnixMillis};
+use warifu_protocol::{Command, LogEntry, NodeId, Sha256, StoreId, UnixMillis};
 
 use super::daily_rules::DailyRules;
 use super::site_check::{BackupOutcome, Needed, SiteChecker};
 use super::{Journal, PointFiles};
-use crate::local::{BackupSummary, FrozenShares, LocalStore, Mark};
+use crate::local::{FrozenShares, LocalStore, Mark};
 use crate::raft::{AppliedEntry, AppliedPayload};
 use crate::service::{NodeContext, OrderService};
 use crate::site_backup::{POINT_DIRECTORY, REQUEST_FILE};
@@ -48,8 +47,6 @@ const REST_FACTOR: u64 = 20;
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum BackupRequest {
     Status,
-    /// The file with these shares is in place.
-    SharesKept(BackupSummary),
     /// Opens a point, unless one waits to be stored or the latest is up to date.
     Prepare,
     /// A backup has read everything back, or has failed.
@@ -84,10 +81,11 @@ pub enum BackupRequest {
 /// The backups of the cluster and of this site.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupStatus {
+    /// This site's store; `None` from a running node of 0.5.0.
+    pub store: Option<StoreId>,
     /// The time of the point from which the cluster could be recovered now.
     pub recoverable_from: Option<UnixMillis>,
-    /// Whether the cluster could be recovered; unknown at an older node.
-    #[serde(default)]
+    /// Whether the cluster could be recovered.
     pub recovery: RecoveryLight,
     pub latest: Option<BackupPoint>,
     /// The number of sites that must store a point.
@@ -97,7 +95,7 @@ pub struct BackupStatus {
     /// The reason why this site cannot store it.
     pub trouble: Option<String>,
     pub is_preparing: bool,
-    /// False if the running node has no `journal`; a backup then saves no keys and no point.
+    /// False if the running node has no `journal`; a backup then copies only the audit archive.
     pub has_journal: bool,
     /// The point that waits for `warifu-node backup`.
     pub prepared: Option<PreparedPoint>,
@@ -222,16 +220,21 @@ impl BackupService {
         let Review { status, is_outdated, .. } = self.on_disk(Self::review).await?;
         match request {
             BackupRequest::Status => return Ok(status),
-            BackupRequest::SharesKept(backup) => {
-                self.on_disk(move |this| Ok(this.context.local.note_backup(&backup)?)).await?
-            }
             BackupRequest::Prepare => {
                 self.journal()?.sync().await?;
+                self.on_disk(Self::note_run).await?;
                 if is_outdated {
                     self.log(BackupStep::Open { after: status.latest.map_or(0, |point| point.index) }).await?;
                 }
             }
-            BackupRequest::Checked(outcome) => self.note_outcome(outcome).await?,
+            BackupRequest::Checked(outcome) => {
+                let has_latest =
+                    status.latest.is_some_and(|point| point.stored.contains(&self.context.identity.node()));
+                if has_latest && matches!(outcome, BackupOutcome::Passed { .. }) {
+                    self.on_disk(|this| Ok(this.context.local.set_mark(Mark::BackupTime, clock::now().0)?)).await?;
+                }
+                self.note_outcome(outcome).await?
+            }
             BackupRequest::Stored { point } => {
                 // A point that this site completed would make the others delete one that counts.
                 let grade = self.checker.found().unwrap_or_default().grade(self.context.current.cluster().is_strict());
@@ -317,11 +320,19 @@ impl BackupService {
         write().inspect_err(|_| drop(files.remove()))
     }
 
+    /// Notes that a backup runs under the current KEK generation. If its point fails, the node must not ask again at once.
+    fn note_run(&self) -> anyhow::Result<()> {
+        let generation = self.context.local.kek_status()?.current.map_or(0, |generation| generation.0.into());
+        Ok(self.context.local.set_mark(Mark::BackupGeneration, generation)?)
+    }
+
     async fn note_stored(self: &Arc<Self>, prepared: PreparedPoint) -> anyhow::Result<()> {
         let PreparedPoint { index: point, generation, journal_line: line, .. } = prepared;
         self.on_disk(move |this| {
             this.context.local.queue_for_journal(JournalEntry::Covers { point, line })?;
-            Ok(this.context.local.set_marks([(Mark::StoredPoint, point), (Mark::StoredGeneration, generation)])?)
+            let now = clock::now().0;
+            let marks = [(Mark::StoredPoint, point), (Mark::StoredGeneration, generation), (Mark::BackupTime, now)];
+            Ok(this.context.local.set_marks(marks)?)
         })
         .await?;
         self.journal()?.sync().await?;
@@ -372,9 +383,7 @@ impl BackupService {
             let status = self.on_disk(Self::review).await?.status;
             let needed = Needed { point: status.points_kept[0], oldest_generation: status.generation_kept };
             let check = self.checker.look(needed, journal).await;
-            if self.context.current.log_version() < BACKUP_CHECKS_SINCE {
-                self.give_up_unless_passed(check).await?;
-            } else if logged != Some(check) {
+            if logged != Some(check) {
                 self.log(BackupStep::Checked { after: after.unwrap_or(0), check }).await?;
             }
             anyhow::Ok(())
@@ -382,18 +391,6 @@ impl BackupService {
         if let Err(error) = check.await {
             tracing::debug!("cannot log the check of the backups: {error:#}");
         }
-    }
-
-    /// An older log takes no check, so there a site that fails one can only give its points up. A failing journal keeps
-    /// the time to come back that it had in that version.
-    async fn give_up_unless_passed(self: &Arc<Self>, check: SiteCheck) -> anyhow::Result<()> {
-        let grade = check.grade(self.context.current.cluster().is_strict());
-        if grade.is_err_and(|fault| fault != BackupFault::JournalFailing) {
-            for point in self.on_disk(Self::stored_points).await? {
-                self.give_up(point).await?;
-            }
-        }
-        Ok(())
     }
 
     /// Returns the cluster's light. This site's own check counts even while the log cannot take it.
@@ -481,12 +478,12 @@ impl BackupService {
             Some(Need::Store { point: latest.index })
         } else if is_usable(complete) && daily.unwritten().any(|point| point == complete.0) {
             Some(Need::Daily { point: complete.0 })
-        } else if local.lacks_backup()? {
+        } else if has_journal && local.lacks_backup()? && local.mark(Mark::BackupGeneration)? != generation {
             Some(Need::Rotated { generation })
         } else if (1..generation_kept).contains(&local.mark(Mark::SavedGeneration)?) {
             Some(Need::Prune { generation: generation_kept, complete: complete.0 })
         } else {
-            let is_able = has_journal && gate.is_open() && current.log_version() >= BACKUP_POINTS_SINCE;
+            let is_able = has_journal && gate.is_open();
             (!is_current && age >= rest && is_able && local.share_count()? > 0)
                 .then_some(Need::NewPoint { after: latest.index })
         };
@@ -494,6 +491,7 @@ impl BackupService {
         let need = need.or_else(|| needs_check.then_some(Need::Check));
         let recovery = self.light(&backups)?;
         let status = BackupStatus {
+            store: Some(local.meta().store),
             recoverable_from: recovery.recoverable_from,
             recovery,
             sites_needed: cluster.backup_quorum(),

@@ -11,7 +11,7 @@ use warifu_archive::query::{self, Examination, IndexedLog, LogView};
 use warifu_core::audit::open_cosigned;
 use warifu_core::directory::{due_page, key_histories, keys_of_credentials, known_key};
 use warifu_core::registry::{self, Registry as _};
-use warifu_core::site::{EarlierReportCall, QueryGuard};
+use warifu_core::site::QueryGuard;
 use warifu_protocol::audit_query::{
     AuditAnswer, AuditCall, AuditRefusal, AuditReply, CallBody, ExaminedLog, LogId, SignedCall, SiteFacts, Sought,
     Testimony,
@@ -28,8 +28,6 @@ use crate::background::index::SearchedLogs;
 use crate::local::AuditWrite;
 use crate::{blocking, clock};
 
-/// The version of log entries from whose use on a node answers.
-const QUERIES_SINCE: u16 = 3;
 /// Calls that are worked on at once. Further ones wait for [`QUEUE_DEADLINE`], and are then refused as busy.
 const WORKING_MAX: usize = 4;
 const QUEUE_DEADLINE: Duration = Duration::from_secs(3);
@@ -69,7 +67,7 @@ impl AuditService {
     pub async fn answer(self: &Arc<Self>, coordinator: Name, signed: SignedCall) -> NodeSigned<AuditAnswer> {
         let digest = signed.digest();
         let result = match self.admit(coordinator, signed).await {
-            Ok(call) => self.reply(call).await,
+            Ok(call) => self.carry_out(call).await,
             Err(refusal) => Err(refusal),
         };
         self.context.identity.sign(AuditAnswer::new(digest, self.context.current.cluster().roster_version, &result))
@@ -77,11 +75,6 @@ impl AuditService {
 
     /// Authorizes a call, and records it or its refusal durably.
     async fn admit(self: &Arc<Self>, coordinator: Name, signed: SignedCall) -> Result<AuditCall, AuditRefusal> {
-        // Until then the node may go back to a release that cannot read the entry which records the call.
-        let active = self.context.current.log_version();
-        if active < QUERIES_SINCE {
-            return Err(Refusal::LogVersionUnused { found: QUERIES_SINCE, active }.into());
-        }
         let (service, signed) = (Arc::clone(self), Arc::new(signed));
         let checked = Arc::clone(&signed);
         let admitted = blocking::run(move || {
@@ -107,14 +100,6 @@ impl AuditService {
                 Err(refusal)
             }
         }
-    }
-
-    async fn reply(self: &Arc<Self>, call: AuditCall) -> Result<AuditReply, AuditRefusal> {
-        let earlier = EarlierReportCall::of(&call);
-        let reply = self.carry_out(call).await?;
-        let Some(earlier) = earlier else { return Ok(reply) };
-        self.work(move |service| earlier.qualify(&service.context.state.view().map_err(failed)?, reply).map_err(failed))
-            .await
     }
 
     async fn carry_out(self: &Arc<Self>, call: AuditCall) -> Result<AuditReply, AuditRefusal> {

@@ -362,6 +362,7 @@ impl CeremonyService {
             | OrderReply::Audit(_)
             | OrderReply::Plans(_)
             | OrderReply::PlanShown(_)
+            | OrderReply::LogVersion(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_) => {}
@@ -394,7 +395,7 @@ impl CeremonyService {
 
 /// Whether answering takes as long as a step of a ceremony.
 fn is_bulk(call: &CeremonyCall) -> bool {
-    matches!(call, CeremonyCall::Repair(_) | CeremonyCall::Shares { .. })
+    matches!(call, CeremonyCall::Shares { .. })
         || matches!(call, CeremonyCall::Bound(bound) if matches!(bound.secret, CeremonySecret::Repair(_)))
 }
 

@@ -2,9 +2,8 @@
 
 use parking_lot::Mutex;
 use warifu_core::directory::answer_all;
-use warifu_core::registry::{Registry as _, StateStoreError, log_version};
+use warifu_core::registry::{Registry as _, StateStoreError};
 use warifu_protocol::facts::{Answer, Answers, FactQuery, Question};
-use warifu_protocol::since::FACTS_SINCE;
 use warifu_protocol::{NodeSigned, Sha256, chain_hash};
 
 use super::context::NodeContext;
@@ -18,8 +17,8 @@ pub(super) struct FactSigner {
 }
 
 impl FactSigner {
-    /// Answers a query from one view of the state. Returns `None` while the log's version has no facts.
-    pub(super) fn sign(&self, context: &NodeContext, query: &FactQuery) -> Result<Option<NodeSigned<Answers>>, String> {
+    /// Answers a query from one view of the state.
+    pub(super) fn sign(&self, context: &NodeContext, query: &FactQuery) -> Result<NodeSigned<Answers>, String> {
         if !query.is_within_limits() {
             return Err("the query exceeds the limits".to_owned());
         }
@@ -34,17 +33,11 @@ impl FactSigner {
         check_confirmed()?;
         let before_reading = context.holds.mark();
         let read = context.state.with_index(|view, index| {
-            if log_version(view)? < FACTS_SINCE {
-                return Ok(None);
-            }
-            Ok::<_, StateStoreError>(Some((self.chain(view)?, answer_all(view, index, &query.questions)?)))
+            Ok::<_, StateStoreError>((self.chain(view)?, answer_all(view, index, &query.questions)?))
         });
-        let Some((chain, answers)) = read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?
-        else {
-            return Ok(None);
-        };
+        let (chain, answers) = read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
         let mut answers = answers.ok_or("it is still building its search index")?;
-        // The log learns of a journal only some seconds after the start, and not at all before version 5.
+        // The log learns of a journal only some seconds after the start.
         if context.local.mark(Mark::JournalLines).map_err(|error| error.to_string())? > 0 {
             for answer in &mut answers {
                 if let Answer::BackedUp(known) | Answer::Journalled(known) = answer {
@@ -64,7 +57,7 @@ impl FactSigner {
             }
         }
         check_confirmed()?;
-        Ok(Some(context.identity.sign(Answers { query: query.digest(), chain, answers })))
+        Ok(context.identity.sign(Answers { query: query.digest(), chain, answers }))
     }
 
     fn chain(&self, view: &StateView) -> Result<Sha256, StateStoreError> {

@@ -3,10 +3,8 @@
 use std::sync::Arc;
 
 use tokio::task::JoinError;
-use warifu_protocol::health::{
-    CLOCK_BEHIND_LOG, CONSENSUS_STOPPED, Cause, LOCAL_STORE_FAILED, NodeHealth, RAFT_LOG_FAILED, Reason,
-    STATE_STORE_FAILED,
-};
+use warifu_core::registry::{awaited_nodes, log_version};
+use warifu_protocol::health::{Cause, LogVersion, NodeHealth, Reason};
 use warifu_protocol::limits::LOG_AHEAD_MILLIS_MAX;
 use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{Checkpoint, Sha256};
@@ -41,6 +39,16 @@ impl OrderService {
         .await
     }
 
+    /// The version of the applied log, and the nodes that it waits for.
+    pub(super) async fn ask_log_version(&self) -> anyhow::Result<LogVersion> {
+        let state = self.context.state.clone();
+        let read = move || {
+            let view = state.view()?;
+            Ok(LogVersion { in_use: log_version(&view)?, waits_for: awaited_nodes(&view)? })
+        };
+        crate::blocking::run(read).await?
+    }
+
     /// The reasons why this node is not ready; empty when it is.
     pub async fn ask_reasons(self: &Arc<Self>) -> Vec<String> {
         self.ask_status().await.map_or_else(|_| vec!["shutting down".to_owned()], |status| status.reasons)
@@ -63,17 +71,23 @@ impl OrderService {
         self.context.gate.stopped_for_good()
     }
 
+    /// Why the node only waits, if its log is too old to serve from.
+    pub(crate) fn waiting(&self) -> Option<String> {
+        self.context.gate.waiting()
+    }
+
     /// One reason for each store that takes no more writes.
     pub fn failed_stores(&self, raft: &RaftStatus) -> impl Iterator<Item = Reason> {
         let stores = [
-            (LOCAL_STORE_FAILED, Cause::LocalStoreFailed, self.context.local.health()),
-            (STATE_STORE_FAILED, Cause::LogStopped, self.context.state.health()),
-            (RAFT_LOG_FAILED, Cause::LogStopped, raft.store.clone()),
+            ("the local store", Cause::LocalStoreFailed, self.context.local.health()),
+            ("the state store", Cause::LogStopped, self.context.state.health()),
+            ("the raft log", Cause::LogStopped, raft.store.clone()),
         ];
         stores.into_iter().filter_map(|(what, cause, health)| match health {
-            StoreHealth::Failed { reason } => {
-                Some(Reason { cause, text: format!("{what} ({reason}); free or replace the disk and restart") })
-            }
+            StoreHealth::Failed { reason } => Some(Reason {
+                cause,
+                text: format!("{what} has failed ({reason}); free or replace the disk and restart"),
+            }),
             StoreHealth::Sound => None,
         })
     }
@@ -115,7 +129,7 @@ impl OrderService {
         }));
         reasons.extend(self.failed_stores(raft));
         if let Some(reason) = &raft.failed {
-            let text = format!("{CONSENSUS_STOPPED} ({reason}); restart the node");
+            let text = format!("consensus has stopped ({reason}); restart the node");
             reasons.push(Reason { cause: Cause::LogStopped, text });
         }
         let applied = raft.applied.map_or(0, |position| position.index);
@@ -123,7 +137,10 @@ impl OrderService {
         let now = clock::now();
         // By less it only puts documents off.
         if stored.log_time.is_some_and(|time| now.plus(LOG_AHEAD_MILLIS_MAX) < time) {
-            reasons.push(Reason { cause: Cause::ClockBehindLog, text: CLOCK_BEHIND_LOG.to_owned() });
+            reasons.push(Reason {
+                cause: Cause::ClockBehindLog,
+                text: "this machine's clock is behind the log".to_owned(),
+            });
         }
         if let Some(known) = &stored.crls {
             let policy = &self.context.current.cluster().policy;

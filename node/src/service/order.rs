@@ -28,6 +28,7 @@ use crate::budget::Budgets;
 use crate::clock;
 use crate::cluster::departure::Departure;
 use crate::cluster::peer_watch::PeerWatch;
+use crate::intake;
 use crate::raft::Proposed;
 use crate::replicated::NodeRaft;
 use crate::state::StateView;
@@ -129,9 +130,11 @@ impl OrderService {
         if let Some(reason) = self.stopped_for_good() {
             return OrderReply::Unknown { reason };
         }
-        if let Command::Order(order) = &command
-            && let Some(refusal) = self.context.holds.refuses_handover(&order.body.command)
-        {
+        let refusal = match &command {
+            Command::Order(order) => self.own_veto(order),
+            command => intake::refusal(&self.context, command),
+        };
+        if let Some(refusal) = refusal {
             self.record_refusal(peer, &command, &refusal).await;
             return refused(refusal);
         }
@@ -202,15 +205,22 @@ impl OrderService {
 
     /// Returns the refusal that the leader would give an order, by this node's holds and the nodes that answered it lately.
     pub(crate) fn expected_veto(&self, order: &Order) -> Option<Refusal> {
+        self.own_veto(order).or_else(|| Departure::of(&self.context, order)?.predict(&self.peer_watch).err())
+    }
+
+    /// Returns the refusal for which this node does not even propose an order.
+    fn own_veto(&self, order: &Order) -> Option<Refusal> {
         let held = self.context.holds.refuses_handover(&order.body.command);
-        held.or_else(|| Departure::of(&self.context, order)?.predict(&self.peer_watch).err())
+        held.or_else(|| intake::refusal_of_order(&self.context, order))
     }
 
     /// Shows the complete orders that the leader would refuse as blocked. The registry cannot know of them.
     pub(crate) fn mark_vetoed(&self, page: &mut InboxPage) {
         for entry in page.entries.iter_mut().filter(|entry| entry.state == InboxState::Submitting) {
-            if let Some(refusal) = entry.order.as_ref().and_then(|order| self.expected_veto(order)) {
-                entry.state = InboxState::Blocked { reason: refusal.to_string() };
+            match entry.order.as_ref().and_then(|order| self.expected_veto(order)) {
+                Some(Refusal::ConsentsMissing { .. }) => entry.state = InboxState::Waiting,
+                Some(refusal) => entry.state = InboxState::Blocked { reason: refusal.to_string() },
+                None => {}
             }
         }
     }
@@ -295,7 +305,7 @@ impl OrderService {
             return Ok(Some(View::OriginProofs(proofs)));
         }
         if let Read::Facts(query) = read {
-            return Ok(self.facts.sign(&self.context, query)?.map(|signed| View::Facts(Box::new(signed))));
+            return Ok(Some(View::Facts(Box::new(self.facts.sign(&self.context, query)?))));
         }
         if let Read::Directory(query) = read {
             let answer = self.context.state.query_directory(query).map_err(|error| error.to_string())?;

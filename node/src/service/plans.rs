@@ -102,8 +102,7 @@ impl PlanService {
 
     async fn ask(&self, node: NodeId) -> Option<Vec<PlanProof>> {
         let request = postcard::to_stdvec(&OrderCall::Plans).ok()?;
-        let in_version = |version: u8| (version >= OrderCall::Plans.since()).then_some(request.as_slice());
-        let reply = self.context.peers.call_by_version(node, Role::Order, in_version, CALL_DEADLINE).await.ok()?;
+        let reply = self.context.peers.call(node, Role::Order, &request, CALL_DEADLINE).await.ok()?;
         let OrderReply::Plans(mut proofs) = postcard::from_bytes(&reply).ok()? else { return None };
         proofs.truncate(PLANS_MAX);
         Some(proofs)

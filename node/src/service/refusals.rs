@@ -8,7 +8,7 @@ use tokio::sync::Semaphore;
 use warifu_core::site::RateBound;
 use warifu_protocol::audit_query::{AuditRefusal, SignedCall};
 use warifu_protocol::transport::{Role, RpcRefusal};
-use warifu_protocol::wire::CeremonyCall;
+use warifu_protocol::wire::{CeremonyCall, CeremonySecret};
 use warifu_protocol::{
     AuditEntry, AuditEvent, AuditSubject, CallRefusal, Command, ImportPacket, KeyPacket, PeerId, Refusal, Sha256,
     canonical,
@@ -158,37 +158,32 @@ pub(super) struct Call {
 
 impl From<&CeremonyCall> for Call {
     fn from(call: &CeremonyCall) -> Self {
-        let (what, ceremony) = match call {
-            CeremonyCall::Bound(bound) => return Self::from(&bound.secret.clone().without_terms()),
-            CeremonyCall::Round2(message) => ("round-2 packages", Some(message.body.ceremony)),
-            CeremonyCall::Repair(message) => ("parts of a repair", Some(message.part.body.ceremony)),
-            CeremonyCall::StateRoot { .. } => ("state root", None),
-            CeremonyCall::Remembered => ("what is remembered", None),
-            CeremonyCall::Starting { .. } => ("start", None),
-            CeremonyCall::StateMark { .. } => ("state mark", None),
-            CeremonyCall::Records { .. } => ("kept records", None),
-            CeremonyCall::Shares { .. } => ("lost shares", None),
-            CeremonyCall::Seeds { .. } => ("seeds of a refresh", None),
-            CeremonyCall::Witness(_) => ("checkpoint", None),
-            CeremonyCall::Generation(_) => ("message of a key generation", None),
-            CeremonyCall::OriginProofs(_) => ("proofs of origin", None),
-            CeremonyCall::FindJournal(_) => ("journal check", None),
+        let what = match call {
+            CeremonyCall::Bound(bound) => return Self::from(&bound.secret),
+            CeremonyCall::Round2(_) | CeremonyCall::Repair(_) | CeremonyCall::Seeds { .. } => "secret without terms",
+            CeremonyCall::StateRoot { .. } => "state root",
+            CeremonyCall::Remembered => "what is remembered",
+            CeremonyCall::Starting { .. } => "start",
+            CeremonyCall::StateMark { .. } => "state mark",
+            CeremonyCall::Records { .. } => "kept records",
+            CeremonyCall::Shares { .. } => "lost shares",
+            CeremonyCall::Witness(_) => "checkpoint",
+            CeremonyCall::Generation(_) => "message of a key generation",
+            CeremonyCall::OriginProofs(_) => "proofs of origin",
+            CeremonyCall::FindJournal(_) => "journal check",
         };
-        let node = match call {
-            CeremonyCall::Round2(message) => Some(message.node),
-            CeremonyCall::Repair(message) => Some(message.part.node),
-            CeremonyCall::StateRoot { .. }
-            | CeremonyCall::Remembered
-            | CeremonyCall::Starting { .. }
-            | CeremonyCall::StateMark { .. }
-            | CeremonyCall::Records { .. }
-            | CeremonyCall::Shares { .. }
-            | CeremonyCall::Witness(_)
-            | CeremonyCall::Bound(_)
-            | CeremonyCall::Generation(_)
-            | CeremonyCall::OriginProofs(_)
-            | CeremonyCall::FindJournal(_)
-            | CeremonyCall::Seeds { .. } => None,
+        Self { what, subject: AuditSubject::default() }
+    }
+}
+
+impl From<&CeremonySecret> for Call {
+    fn from(secret: &CeremonySecret) -> Self {
+        let (what, ceremony, node) = match secret {
+            CeremonySecret::Round2(message) => ("round-2 packages", Some(message.body.ceremony), Some(message.node)),
+            CeremonySecret::Repair(message) => {
+                ("parts of a repair", Some(message.part.body.ceremony), Some(message.part.node))
+            }
+            CeremonySecret::Seeds { .. } => ("seeds of a refresh", None, None),
         };
         Self { what, subject: AuditSubject { ceremony, node, ..AuditSubject::default() } }
     }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warifu_protocol::transport::{BodyStream, PeerId, Role, RpcHandler, RpcRefusal};
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, PacketAnswer, SignCall};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, PacketAnswer};
 use warifu_protocol::{Name, NodeId};
 
 use super::generation::GenerationService;
@@ -54,6 +54,7 @@ impl NodeRpc {
         let what = Call::from(&call);
         let reply = match call {
             _ if self.orders.stopped_for_good().is_some() => CeremonyReply::NotYet,
+            _ if self.orders.waiting().is_some() && !helps_to_start(&call) => CeremonyReply::NotYet,
             CeremonyCall::FindJournal(question) => self.journal.vouch(question).await,
             CeremonyCall::Witness(offer) => self.witness.handle(node, offer).await,
             CeremonyCall::Records { from, through } => self.backfill.handle(from, through).await,
@@ -67,10 +68,20 @@ impl NodeRpc {
         Ok(reply)
     }
 
-    async fn order(&self, coordinator: Name, version: u8, request: &[u8]) -> Result<OrderReply, RpcRefusal> {
-        let call: OrderCall = decode(request)?;
-        check_version(call.since(), version)?;
-        Ok(match call {
+    /// Decodes a call. A node that only waits still says how it is, and learns that a recovery has replaced its store.
+    fn order_call(&self, request: &[u8]) -> Result<OrderCall, RpcRefusal> {
+        match decode(request)? {
+            call @ (OrderCall::Status
+            | OrderCall::Health
+            | OrderCall::LogVersion
+            | OrderCall::Plans
+            | OrderCall::ShowPlan { .. }) => Ok(call),
+            call => self.orders.waiting().map_or(Ok(call), |reason| Err(RpcRefusal::failed(reason))),
+        }
+    }
+
+    async fn order(&self, coordinator: Name, request: &[u8]) -> Result<OrderReply, RpcRefusal> {
+        Ok(match self.order_call(request)? {
             OrderCall::Stop(stop) => OrderReply::Stop(self.stops.obey(PeerId::Coordinator(coordinator), *stop).await),
             OrderCall::Receipts(stop) => OrderReply::Receipts(self.stops.receipts(stop).await),
             OrderCall::ImportPacket(packet) => {
@@ -85,6 +96,9 @@ impl NodeRpc {
             OrderCall::Health => OrderReply::Health(Box::new(
                 self.orders.ask_health().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
             )),
+            OrderCall::LogVersion => OrderReply::LogVersion(
+                self.orders.ask_log_version().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
+            ),
             OrderCall::Audit(call) => OrderReply::Audit(Box::new(self.audit.answer(coordinator, *call).await)),
             OrderCall::Plans => self.plans.proofs().await,
             OrderCall::ShowPlan { skipped, plan } => self.plans.show(coordinator, skipped, *plan).await,
@@ -112,27 +126,18 @@ impl NodeRpc {
 }
 
 impl RpcHandler for NodeRpc {
-    async fn handle(&self, peer: PeerId, role: Role, version: u8, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
+    async fn handle(&self, peer: PeerId, role: Role, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
         match (role, peer) {
             (Role::Raft, PeerId::Node(node)) => self.raft.handle(node, request).await,
-            (Role::Sign, PeerId::Coordinator(name)) => {
-                let call: SignCall = decode(&request)?;
-                check_version(call.since(), version)?;
-                encode(&self.signing.handle(name, call).await.in_version(version))
-            }
+            (Role::Sign, PeerId::Coordinator(name)) => encode(&self.signing.handle(name, decode(&request)?).await),
             (Role::Ceremony, PeerId::Node(node)) => encode(&self.ceremony(node, &request).await?),
-            (Role::Order, PeerId::Coordinator(name)) => {
-                encode(&self.order(name, version, &request).await?.in_version(version))
-            }
-            (Role::Order, PeerId::Node(node)) => match decode::<OrderCall>(&request)? {
+            (Role::Order, PeerId::Coordinator(name)) => encode(&self.order(name, &request).await?),
+            (Role::Order, PeerId::Node(node)) => match self.order_call(&request)? {
                 OrderCall::Status => encode(&OrderReply::Status(Box::new(
                     self.orders.ask_status().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
                 ))),
                 OrderCall::Plans => encode(&self.plans.proofs().await),
-                call => {
-                    check_version(call.since(), version)?;
-                    encode(&answer_node(&self.orders, &self.stops, node, call).await?.in_version(version))
-                }
+                call => encode(&answer_node(&self.orders, &self.stops, node, call).await?),
             },
             (role, peer) => Err(RpcRefusal::denied(format!("{peer} may not use {role}"))),
         }
@@ -156,13 +161,16 @@ impl RpcHandler for NodeRpc {
     }
 }
 
-/// Refuses a request that is newer than its protocol version, as a binary of that version would.
-fn check_version(since: u8, version: u8) -> Result<(), RpcRefusal> {
-    if since > version {
-        Err(RpcRefusal::malformed(format!("protocol version {version} does not have this request")))
-    } else {
-        Ok(())
-    }
+/// Whether a node that only waits answers this: its peers need it to start or to catch up.
+const fn helps_to_start(call: &CeremonyCall) -> bool {
+    matches!(
+        call,
+        CeremonyCall::Starting { .. }
+            | CeremonyCall::Remembered
+            | CeremonyCall::StateRoot { .. }
+            | CeremonyCall::StateMark { .. }
+            | CeremonyCall::FindJournal(_)
+    )
 }
 
 fn decode<T: DeserializeOwned>(request: &[u8]) -> Result<T, RpcRefusal> {

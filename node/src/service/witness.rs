@@ -8,7 +8,6 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use warifu_core::audit::{Judgement, Round, judge};
-use warifu_protocol::since::WITNESSING_SINCE;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{
@@ -29,9 +28,6 @@ const WITNESS_DEADLINE: Duration = Duration::from_secs(2);
 /// Why this node has no cosigned checkpoint of its log.
 #[derive(Debug, thiserror::Error)]
 pub enum Unwitnessed {
-    /// Some nodes run a version that cannot witness.
-    #[error("checkpoints are cosigned only after every node has been upgraded")]
-    Upgrading,
     /// The node is starting, stopping or has raised an alarm.
     #[error("this node is not confirmed, so it does not sign checkpoints")]
     Unconfirmed,
@@ -175,9 +171,6 @@ impl WitnessService {
     /// Offers the current checkpoint to all other nodes. The caller holds `offering`.
     async fn round(&self) -> Result<CosignedCheckpoint, Unwitnessed> {
         let NodeContext { identity, current, gate, .. } = &self.context;
-        if current.log_version() < WITNESSING_SINCE {
-            return Err(Unwitnessed::Upgrading);
-        }
         if !gate.is_open() {
             return Err(Unwitnessed::Unconfirmed);
         }

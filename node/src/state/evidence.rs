@@ -40,7 +40,7 @@ impl EntryEvidence {
             return Ok(None);
         };
         let login = match applied {
-            // Until version 3 is in use, the node may be downgraded to a binary that cannot decode this event.
+            // The nodes that applied an older entry first recorded no login, and a replay must agree with them.
             Applied::SessionOpened(session) if entry.version >= RECORDS_SINCE => {
                 Some(registry::login(state, outcome.verdict.index, *session)?)
             }

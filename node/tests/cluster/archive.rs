@@ -95,7 +95,7 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
     let events = cluster.events(second).await?;
     assert_eq!(events.iter().filter(|event| matches!(event, AuditEvent::DocumentShare { .. })).count(), 2);
 
-    // A backup keeps the newest shares of this store, all those of other stores, and a copy of the archive.
+    // Without a journal, a backup copies the archive and then fails.
     let [to, keys_to] = ["backup", "key-backup"].map(|name| cluster.directory.path().join(name));
     let config = cluster.config(second).clone();
     let refusal = async |to: &Path, keys_to: &Path| {
@@ -105,16 +105,8 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
     [&to, &keys_to].into_iter().try_for_each(fs::create_dir)?;
     ensure_contains!(refusal(&to, &to).await, "must be apart");
     ensure_contains!(refusal(&config.node.data, &keys_to).await, "overlaps");
-    let request = config.node.data.join(site_backup::REQUEST_FILE);
-    eventually(async || Ok(fs::remove_file(&request)?)).await?;
-    let made = site_backup::run(&config, &to, &keys_to).await?;
-    assert!(made.shares.shares > 0 && made.new_segments > 0, "{made:?}");
-    let old = |number: usize| to.join(format!("shares-{}-2001010{number}T000000Z.warifu", made.shares.store));
-    let of_lost_store = to.join("shares-00-20000101T000000Z.warifu");
-    (1..=9).map(old).chain([of_lost_store.clone()]).try_for_each(|path| fs::write(path, ""))?;
-    fs::remove_file(&made.file)?;
-    let again = site_backup::run(&config, &to, &keys_to).await?;
-    assert_eq!([&again.file, &of_lost_store, &old(4), &old(3)].map(|path| path.exists()), [true, true, true, false]);
+    let copies_archive = async || refusal(&to, &keys_to).await.contains("the audit archive is copied, but no share");
+    assert!(copies_archive().await);
     let backup = Archive::new(&to.join("archive"), Some(&keys_to));
     assert_eq!(fs::read_dir(&keys_to)?.count(), fs::read_dir(config.archive_keys())?.count());
     assert!(fs::read_dir(&keys_to)?.count() > 0);
@@ -130,15 +122,15 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
     clinic.cluster.until_confirmed(&[second]).await?;
     let cluster = &clinic.cluster;
     until(cluster, second, |status| !status.damage.is_empty() && status.checked_at.is_none()).await?;
-    site_backup::run(&config, &to, &keys_to).await?;
+    assert!(copies_archive().await);
     let copy = fs::read(backup.stores()?[0].directory().join("000000000000.segment"))?;
     assert!(copy == intact, "the damage reached the backup");
     // A cut copy is replaced, but only by a segment that verifies.
     let cut = backup.stores()?[0].directory().join("000000000000.segment");
     fs::write(&cut, "")?;
-    assert!(site_backup::run(&config, &to, &keys_to).await.is_err());
+    ensure_contains!(refusal(&to, &keys_to).await, "cannot copy the audit archive");
     fs::write(&segment, copy)?;
-    site_backup::run(&config, &to, &keys_to).await?;
+    assert!(copies_archive().await);
     assert!(fs::read(cut)? == intact);
     ask(cluster, second, ArchiveRequest::Check).await?;
     until(cluster, second, |status| status.damage.is_empty() && status.checked_at.is_some()).await?;
@@ -165,7 +157,7 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
             warifu_archive::check(&archive(cluster, node), Some(&cluster.genesis), &mut |_| ControlFlow::Continue(()))?;
         assert_eq!((report.problems.len(), report.stores[0].records_erased), (0, 3), "{report:?}");
     }
-    site_backup::run(&config, &to, &keys_to).await?;
+    assert!(copies_archive().await);
     let report = warifu_archive::check(&backup, Some(&cluster.genesis), &mut |_| ControlFlow::Continue(()))?;
     assert_eq!((report.problems.len(), report.stores[0].records_erased), (0, 3), "{report:?}");
     assert_eq!(fs::read_dir(&keys_to)?.count(), 0, "the erasure did not reach the backup");

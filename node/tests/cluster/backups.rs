@@ -6,14 +6,13 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
 use warifu_node::admin::{self, AdminReply, AdminRequest};
-use warifu_node::keys::NodeKeys;
 use warifu_node::recovery::{BackupRequest, BackupStatus};
 use warifu_node::site_backup::{self, REQUEST_FILE, SiteBackup};
 use warifu_protocol::backup::BackupFault;
 use warifu_protocol::facts::{Answer, FactQuery, Question};
 use warifu_protocol::recovery_light::{LackingSite, Recoverable};
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
-use warifu_protocol::{BootId, Challenge, Command, NodeStarted, Policy, StoreId};
+use warifu_protocol::{Challenge, Policy};
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, until, until_some};
 
 use crate::cluster::replacements::fails;
@@ -24,8 +23,8 @@ use crate::cluster::support::{TestCluster, free_port, node_id};
 struct Sites(TestCluster);
 
 impl Sites {
-    fn with_journals(cluster: TestCluster) -> anyhow::Result<Self> {
-        let mut sites = Self(cluster);
+    async fn start() -> anyhow::Result<Self> {
+        let mut sites = Self(TestCluster::found(3, 2, Policy::default())?);
         for site in [1, 2] {
             for part in ["backup", "keys", "journal"] {
                 fs::create_dir(sites.volume(site, part))?;
@@ -33,38 +32,11 @@ impl Sites {
             let journal = sites.volume(site, "journal");
             sites.0.config_mut(node_id(site)).node.journal = Some(journal);
         }
-        Ok(sites)
-    }
-
-    async fn strict() -> anyhow::Result<Self> {
-        let mut sites = Self::with_journals(TestCluster::found(3, 2, Policy::default())?)?;
         sites.0.configure(|config| config.node.allow_backups_on_data_disk = Some(true));
         sites.0.config_mut(node_id(1)).listen.http.set_port(free_port()?);
         sites.0.start_all().await?;
         enrol(&sites.0).await?;
         until_generated_at(&sites.0, &[1, 2].map(node_id)).await?;
-        Ok(sites)
-    }
-
-    /// Site 3 logs a start as the fourth release does, and stays away.
-    async fn of_version_4() -> anyhow::Result<Self> {
-        let mut sites = Self::with_journals(TestCluster::found_legacy(3, 2)?)?;
-        let [first, second, older] = [1, 2, 3].map(node_id);
-        sites.0.start_node(first, true);
-        sites.0.start_node(second, true);
-        sites.0.until_confirmed(&[first, second]).await?;
-        let keys = NodeKeys::load(&sites.0.config(older).node.keys)?;
-        let started = keys.identity(older, sites.0.genesis.cluster()).sign(NodeStarted {
-            store: StoreId::new([3; 16]),
-            incarnation: 1,
-            boot: BootId::new([3; 16]),
-            audit_size: 0,
-            raft_index: 0,
-            earlier: Vec::new(),
-            log_version: 4,
-        });
-        sites.0.until_proposed(second, Command::NodeStarted(started)).await?.outcome?;
-        eventually(async || sites.backed_up().await).await?;
         Ok(sites)
     }
 
@@ -138,8 +110,14 @@ impl Sites {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_site_counts_only_while_its_saved_keys_files_and_journal_are_sound() -> anyhow::Result<()> {
-    let sites = Sites::strict().await?;
+    let sites = Sites::start().await?;
+    let port = sites.0.config(node_id(1)).listen.http.port();
+    ensure_eq!(metric(port, "warifu_node_backup_missing").await?, 1);
+    until("the node asks for its first backup", async || Ok(sites.request().exists())).await?;
     sites.complete_point(0).await?;
+    ensure_eq!(metric(port, "warifu_node_backup_missing").await?, 0);
+    ensure!(metric(port, "warifu_node_backup_age_seconds").await? < 3600);
+    ensure!(sites.file("backup", ".warifu").is_err(), "the shares were written alone");
     a_saved_kek_is_mended_from_a_sound_one(&sites).await?;
 
     // The node notices these without a backup.
@@ -180,7 +158,7 @@ async fn a_saved_kek_is_mended_from_a_sound_one(sites: &Sites) -> anyhow::Result
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_daily_point_keeps_its_separate_files_until_it_can_be_packed() -> anyhow::Result<()> {
-    let sites = Sites::strict().await?;
+    let sites = Sites::start().await?;
     let daily = until_some("site 1 has a point", async || Ok(sites.back_up(1).await?.point)).await?;
     until_some("it is complete", async || Ok(sites.back_up(2).await?.recoverable_from)).await?;
     until("site 1 asks for a backup that packs it", async || Ok(sites.request().exists())).await?;
@@ -203,26 +181,4 @@ async fn a_daily_point_keeps_its_separate_files_until_it_can_be_packed() -> anyh
     sites.back_up(1).await?;
     ensure!(file.is_file() && !shares.exists(), "the daily point is not packed");
     Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn under_a_log_of_version_4_a_site_that_fails_its_check_gives_its_point_up() -> anyhow::Result<()> {
-    let sites = Sites::of_version_4().await?;
-    ensure_eq!(sites.backed_up().await?, [Answer::BackedUp(Some(false))], "the node knows of its own journal");
-    let point = sites.complete_point(0).await?;
-    ensure_eq!(sites.status(2).await?.recovery.state, Recoverable::OnDataDisk);
-
-    let away = sites.volume(1, "away");
-    fs::rename(sites.volume(1, "journal"), &away)?;
-    sites.back_up(1).await?;
-    sites.lacks(1, BackupFault::JournalFailing).await?;
-    ensure!(sites.status(1).await?.latest.is_some_and(|point| point.lost.is_empty()), "a journal may come back");
-    fs::rename(&away, sites.volume(1, "journal"))?;
-
-    fs::rename(sites.volume(1, "backup"), &away)?;
-    fails(sites.back_up(1).await, "create or mount")?;
-    sites.lacks(1, BackupFault::FilesMissing).await?;
-    sites.until_lacking(BackupFault::PointLost).await?;
-    fs::rename(&away, sites.volume(1, "backup"))?;
-    sites.complete_point(point).await.map(drop)
 }

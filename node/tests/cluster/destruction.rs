@@ -37,12 +37,10 @@ fn shares_found(cluster: &TestCluster, node: NodeId, places: &[PathBuf]) -> anyh
     Ok(thief.shares(&keys, &[CREDENTIAL], 2).values().sum())
 }
 
-async fn backup(cluster: &TestCluster, node: NodeId) -> anyhow::Result<PathBuf> {
+async fn backup(cluster: &mut TestCluster, node: NodeId) -> anyhow::Result<PathBuf> {
     let out = cluster.directory.path().join(format!("backup-{node}"));
-    match admin::ask(&cluster.config(node).admin_socket(), &AdminRequest::Backup { out: out.clone() }).await? {
-        AdminReply::BackedUp(made) if made.shares == 1 => Ok(out),
-        other => bail!("no backup: {other:?}"),
-    }
+    assert_eq!(cluster.back_up_shares(node, &out).await?.shares, 1);
+    Ok(out)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -55,7 +53,7 @@ async fn a_policy_that_destroys_revoked_keys_does_it_at_every_node_with_the_revo
     until_generated_at(&cluster, &all).await?;
     let mut backups = Vec::new();
     for node in all {
-        let made = backup(&cluster, node).await?;
+        let made = backup(&mut cluster, node).await?;
         assert_eq!(shares_found(&cluster, node, std::slice::from_ref(&made))?, 1, "a backup and the KEK are a share");
         backups.push(made);
     }

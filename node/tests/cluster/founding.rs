@@ -39,7 +39,6 @@ fn a_node_is_founded_once_even_if_only_its_keys_or_only_its_kek_remain() -> anyh
         "already has a store"
     );
     runtime.block_on(async {
-        // The flag founds node 2, as in earlier releases.
         cluster.start_node(node, false);
         cluster.start_node(node_id(2), true);
         cluster.until_confirmed(&[node, node_id(2)]).await?;
@@ -57,5 +56,28 @@ fn a_node_is_founded_once_even_if_only_its_keys_or_only_its_kek_remain() -> anyh
     let other = cluster.config(node_id(2));
     fs::remove_dir_all(&other.node.data)?;
     ensure_contains!(refusal(other), "lost-disk");
+    Ok(())
+}
+
+#[test]
+fn a_removed_option_names_the_step_to_take_and_creates_nothing() -> anyhow::Result<()> {
+    let runtime = tokio::runtime::Runtime::new()?;
+    let cluster = runtime.block_on(async { TestCluster::found(3, 2, Policy::default()) })?;
+    let init = "init --replace data --dir keys --genesis node-1/genesis.toml --id 1 --address a:1 --no-roster-pin";
+    for (line, step) in [
+        ("--config node.toml --found", "warifu-node found"),
+        ("admin --socket admin.sock backup --out data", "warifu-node backup"),
+        (init, "--roster-pin with"),
+    ] {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_warifu-node"));
+        let output = command.current_dir(cluster.directory.path()).args(line.split(' ')).output()?;
+        assert_eq!(output.status.code(), Some(1), "{line}");
+        ensure_contains!(String::from_utf8(output.stderr)?, step);
+        assert!(!cluster.directory.path().join("data").exists(), "{line}");
+    }
+
+    let stored = toml::to_string(cluster.config(node_id(1)))?;
+    let config = NodeConfig::from_toml(&stored.replace("[node]", "[node]\nreplacements_need_consent = false"))?;
+    ensure_contains!(start_files::check(&config)?.notes.concat(), "every node demands consent");
     Ok(())
 }

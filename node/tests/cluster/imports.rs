@@ -2,16 +2,16 @@
 
 use rand_core::OsRng;
 use warifu_core::import::{ImportSeed, prepare};
-use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::wire::{OrderCall, OrderReply, PacketAnswer, Read};
 use warifu_protocol::{
-    ClusterRecord, Command, Enrolment, ImportPacket, KeyImport, NodeId, OrderCommand, OrderId, Refusal, SubjectFields,
-    canonical, seal_packet,
+    ClusterRecord, Command, Enrolment, ImportPacket, KeyImport, NodeId, OrderCommand, OrderId, Policy, Refusal,
+    SubjectFields, canonical, seal_packet,
 };
 use warifu_testkit::{until, until_some};
 
 use crate::cluster::signing::CREDENTIAL;
-use crate::cluster::support::{TestCluster, name, node_id};
+use crate::cluster::signing::metric;
+use crate::cluster::support::{TestCluster, free_port, name, node_id};
 
 fn seed() -> anyhow::Result<ImportSeed> {
     Ok(ImportSeed::parse(&canonical::sha256(b"a key of many years"))?)
@@ -42,7 +42,11 @@ async fn bring(cluster: &TestCluster, packet: &ImportPacket) -> anyhow::Result<P
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_without_one_node_comes_to_nothing_and_the_others_delete_what_they_stored() -> anyhow::Result<()> {
-    let cluster = TestCluster::start_with(3, 2, |policy| policy.ceremony_millis_max = 1_000).await?;
+    let mut cluster = TestCluster::found(3, 2, Policy { ceremony_millis_max: 1_000, ..Policy::default() })?;
+    for node in [1, 2].map(node_id) {
+        cluster.config_mut(node).listen.http.set_port(free_port()?);
+    }
+    cluster.start_all().await?;
     let (_, packets) = ordered(&cluster, 1).await?;
     for packet in &packets[..2] {
         assert_eq!(bring(&cluster, packet).await?, PacketAnswer::Taken);
@@ -60,11 +64,7 @@ async fn an_import_without_one_node_comes_to_nothing_and_the_others_delete_what_
     Ok(())
 }
 
-/// The shares on a node's disk, told by a backup of it.
+/// The shares on a node's disk.
 async fn shares(cluster: &TestCluster, node: NodeId) -> anyhow::Result<u64> {
-    let out = cluster.directory.path().join(format!("backup-{:032x}", rand::random::<u128>()));
-    match admin::ask(&cluster.config(node).admin_socket(), &AdminRequest::Backup { out }).await? {
-        AdminReply::BackedUp(summary) => Ok(summary.shares),
-        other => anyhow::bail!("no backup: {other:?}"),
-    }
+    metric(cluster.config(node).listen.http.port(), "warifu_node_shares_stored").await
 }

@@ -156,7 +156,7 @@ async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -
     fails(cluster.propose(running, command.clone()).await, "stopped for good")?;
     ensure_eq!(find_journal(&cluster, stopped, running).await?, CeremonyReply::NotYet);
     fails(overrule(&cluster, running, &["--yes"]), "stopped for good")?;
-    for request in [AdminRequest::SendBackup, AdminRequest::Backups(BackupRequest::Status), AdminRequest::RotateKek] {
+    for request in [AdminRequest::Backups(BackupRequest::Status), AdminRequest::RotateKek] {
         ensure_matches!(admin::ask(&cluster.config(running).admin_socket(), &request).await?, AdminReply::Error(_));
     }
     cluster.until(other, "without a majority", |status| status.leader.is_none()).await?;

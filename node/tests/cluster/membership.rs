@@ -19,6 +19,9 @@ async fn a_node_without_its_store_on_a_new_one_or_on_yesterdays_is_not_let_in() 
 
     std::fs::remove_dir_all(&data)?;
     for (found, says) in [(false, "repair the node by order"), (true, "a different store")] {
+        if found {
+            cluster.delete_markers(victim);
+        }
         cluster.start_node(victim, found);
         let error = cluster.ended_node(victim).await.expect_err("refuses to start");
         assert!(format!("{error:#}").contains(says), "{error:#}");

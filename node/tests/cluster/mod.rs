@@ -34,5 +34,6 @@ mod submissions;
 mod support;
 mod vm_clone;
 mod vouching;
+mod waiting;
 mod witnessing;
 mod wrong_starts;

@@ -55,11 +55,10 @@ async fn no_file_of_any_node_contains_the_primes_or_the_exponent_of_a_generated_
     }
     csr(&cluster, &view, &nodes[1..]).await?;
     for node in nodes {
-        let (socket, out) = (cluster.config(node).admin_socket(), directory.join(format!("backup-{node}")));
-        for request in [AdminRequest::Backup { out }, AdminRequest::Archive(ArchiveRequest::Close)] {
-            let reply = admin::ask(&socket, &request).await?;
-            ensure!(matches!(reply, AdminReply::BackedUp(_) | AdminReply::Archive(_)), "{reply:?}");
-        }
+        cluster.back_up_shares(node, &directory.join(format!("backup-{node}"))).await?;
+        let close = AdminRequest::Archive(ArchiveRequest::Close);
+        let reply = admin::ask(&cluster.config(node).admin_socket(), &close).await?;
+        ensure!(matches!(reply, AdminReply::Archive(_)), "{reply:?}");
     }
     let mut records = Vec::new();
     for node in nodes {

@@ -15,7 +15,7 @@ use warifu_testkit::ensure_matches;
 use crate::cluster::corrupt_members::client;
 use crate::cluster::keys::answer;
 use crate::cluster::membership::copy_directory;
-use crate::cluster::roster::replace;
+use crate::cluster::roster::admit_new_store;
 use crate::cluster::signing::{csr, csr_item, enrol, enrolled, until_credential, until_generated_at};
 use crate::cluster::support::{CALL, TestCluster, node_id};
 
@@ -69,17 +69,13 @@ async fn a_node_does_not_start_on_a_damaged_store_and_the_check_names_the_file()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_of_a_running_node_is_restored_but_its_new_store_is_not_let_in_without_an_order() -> anyhow::Result<()>
-{
+async fn a_backup_of_the_shares_is_restored_but_its_new_store_is_not_let_in_without_an_order() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let victim = node_id(3);
     until_generated_at(&cluster, &[victim]).await?;
     let backup = cluster.directory.path().join("backup");
     let config = cluster.config(victim).clone();
-    let made = match admin::ask(&config.admin_socket(), &AdminRequest::Backup { out: backup.clone() }).await? {
-        AdminReply::BackedUp(made) => made,
-        other => anyhow::bail!("{other:?}"),
-    };
+    let made = cluster.back_up_shares(victim, &backup).await?;
     assert_eq!(made.shares, 1);
     let (running, from) = (config.clone(), backup.clone());
     let refused = tokio::task::spawn_blocking(move || offline_store::restore(&running, &from)).await?;
@@ -89,12 +85,7 @@ async fn a_backup_of_a_running_node_is_restored_but_its_new_store_is_not_let_in_
     std::fs::remove_dir_all(&config.node.data)?;
     let refused = offline_store::restore(&config, &backup).map(drop);
     ensure_matches!(refused, Err(error) if format!("{error:#}").contains("has run before"));
-    // Somebody deletes the markers.
-    for entry in std::fs::read_dir(&config.node.keys)?.chain(std::fs::read_dir(config.kek_directory())?).flatten() {
-        if entry.file_name().to_string_lossy().starts_with("has-run") {
-            std::fs::remove_file(entry.path())?;
-        }
-    }
+    cluster.delete_markers(victim);
     assert!(offline_store::restore(&config, &backup.with_extension("typo")).is_err());
     assert!(!config.node.data.exists());
     let restoring = config.clone();
@@ -109,8 +100,7 @@ async fn a_backup_of_a_running_node_is_restored_but_its_new_store_is_not_let_in_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backup_brings_signing_back_when_fewer_than_t_sites_are_left() -> anyhow::Result<()> {
-    // In a strict cluster, too few sites would be left to consent.
-    let mut cluster = TestCluster::found_legacy(5, 4)?;
+    let mut cluster = TestCluster::found(5, 4, Default::default())?;
     // What a site keeps of its key-encryption key survives its disk.
     cluster.configure(|config| config.kek.directory = Some(config.kek_directory()));
     cluster.start_all().await?;
@@ -118,17 +108,16 @@ async fn a_backup_brings_signing_back_when_fewer_than_t_sites_are_left() -> anyh
     let victim = node_id(5);
     until_generated_at(&cluster, &[victim]).await?;
     let backup = cluster.directory.path().join("backup");
-    match admin::ask(&cluster.config(victim).admin_socket(), &AdminRequest::Backup { out: backup.clone() }).await? {
-        AdminReply::BackedUp(made) => assert_eq!(made.shares, 1),
-        other => anyhow::bail!("{other:?}"),
-    }
-    cluster.stop_node(node_id(4)).await?;
-    replace(&mut cluster, victim, 1, move |config| {
+    assert_eq!(cluster.back_up_shares(victim, &backup).await?.shares, 1);
+    admit_new_store(&mut cluster, victim, 1, move |config| {
         let restored = offline_store::restore(config, &backup)?;
         anyhow::ensure!(restored.backup.shares == 1 && restored.destroyed == 0, "{restored:?}");
         Ok(())
     })
     .await?;
+    // One of the sites that consented is lost before the new store starts.
+    cluster.stop_node(node_id(4)).await?;
+    cluster.start_node(victim, false);
     let nodes = [1, 2, 3, 5].map(node_id);
     let back = until_credential(&cluster, node_id(1), "held again", |view| view.holders.contains(&victim)).await?;
     assert_eq!(back.public_key_package, credential.public_key_package, "the key is the same");
@@ -159,8 +148,7 @@ async fn a_clone_beside_a_running_node_is_turned_away_and_the_node_goes_on() -> 
 
     let (_stop, stopped) = tokio::sync::watch::channel(false);
     let outcome =
-        tokio::time::timeout(Duration::from_secs(20), daemon::run(twin(&cluster, original, &copy)?, false, stopped))
-            .await?;
+        tokio::time::timeout(Duration::from_secs(20), daemon::run(twin(&cluster, original, &copy)?, stopped)).await?;
     let error = format!("{:#}", outcome.expect_err("refuses to join"));
     assert!(error.contains("older than the cluster remembers"), "{error}");
     let item = csr_item(&cluster, &both).await?;
@@ -183,7 +171,7 @@ async fn of_two_clones_that_start_at_once_never_both_may_sign() -> anyhow::Resul
     let config = twin(&cluster, original, &copy)?;
     let sockets = [cluster.config(original).admin_socket(), config.admin_socket()];
     let (stop, stopped) = tokio::sync::watch::channel(false);
-    let clone = tokio::spawn(daemon::run(config, false, stopped));
+    let clone = tokio::spawn(daemon::run(config, stopped));
     cluster.start_node(original, false);
     let mut ever = [false; 2];
     for _ in 0..60 {
@@ -209,9 +197,6 @@ async fn of_two_clones_that_start_at_once_never_both_may_sign() -> anyhow::Resul
 async fn a_node_does_not_join_while_the_start_of_its_clone_is_on_its_way_into_the_log() -> anyhow::Result<()> {
     let mut cluster = TestCluster::start(3, 2).await?;
     let (original, other) = (node_id(3), node_id(1));
-    // Both are to have applied all three starts, after which every site is known to take the call.
-    let index = cluster.write(original, 1).await?;
-    cluster.until(other, "past the starts", |status| status.applied >= index).await?;
     let logged = cluster.status(original).await?.boot;
     cluster.stop_node(original).await?;
 

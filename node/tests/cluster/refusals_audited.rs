@@ -10,8 +10,8 @@ use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, LOG_ENTRY_BYTES_MAX, SIGN_BATCH_MAX};
 use warifu_protocol::transport::{PeerClient, PeerId, Role};
 use warifu_protocol::wire::{
-    CeremonyCall, CeremonyReply, NotYet, OrderCall, OrderReply, PacketAnswer, RepairScalars, Round2, SignAnswer,
-    SignCall, SignItem, SignWork, StopAnswer,
+    BoundSecret, CeremonyCall, CeremonyReply, CeremonySecret, NotYet, OrderCall, OrderReply, PacketAnswer,
+    RepairScalars, Round2, SecretBinding, SignAnswer, SignCall, SignItem, SignWork, StopAnswer,
 };
 use warifu_protocol::{
     AuditEvent, AuditSubject, Blob, BootId, CallRefusal, CeremonyId, ClusterId, Command, CredentialId, CrlSet,
@@ -430,11 +430,16 @@ async fn what_nodes_and_coordinators_may_not_send_stands_in_the_audit_log() -> a
     let part = identity.sign(RepairPart { ceremony, attempt: 1, to, kind: RepairPartKind::Delta, hashes: Vec::new() });
     let index = cluster.confirmed_start(liar).await?;
     let about = AuditSubject { ceremony: Some(ceremony), node: Some(liar), ..AuditSubject::default() };
+    let bound = |secret: CeremonySecret| {
+        let binding = SecretBinding { to, roster: ObjectVersion(1), terms: [0; 32].into(), secret: secret.digest() };
+        CeremonyCall::Bound(Box::new(BoundSecret { secret, binding: identity.sign(binding) }))
+    };
     for (called, call, code, subject) in [
-        ("round-2 packages", CeremonyCall::Round2(Box::new(round2)), "malformed", about),
+        ("secret without terms", CeremonyCall::Round2(Box::new(round2.clone())), "malformed", AuditSubject::default()),
+        ("round-2 packages", bound(CeremonySecret::Round2(round2)), "malformed", about),
         (
             "parts of a repair",
-            CeremonyCall::Repair(Box::new(RepairScalars { part, scalars: Vec::new() })),
+            bound(CeremonySecret::Repair(RepairScalars { part, scalars: Vec::new() })),
             "malformed",
             about,
         ),
@@ -446,7 +451,7 @@ async fn what_nodes_and_coordinators_may_not_send_stands_in_the_audit_log() -> a
         ),
     ] {
         let request = postcard::to_stdvec(&call)?;
-        let time = if matches!(call, CeremonyCall::Repair(_)) { BULK_CALL } else { CALL };
+        let time = if matches!(call, CeremonyCall::Bound(_)) { BULK_CALL } else { CALL };
         let reply = as_liar.call(node, Role::Ceremony, &request, time).await?;
         let CeremonyReply::Refused(refusal) = postcard::from_bytes(&reply)? else { bail!("{called} is not refused") };
         assert_eq!(refusal.code(), code, "{called}: {refusal}");

@@ -1,5 +1,3 @@
-//! Legacy clusters under the consent rule.
-//!
 //! Officers alone replace no store, a wrong number stops no cluster, and lost disks can still be replaced.
 
 use std::path::PathBuf;
@@ -25,18 +23,9 @@ use crate::cluster::vouching::{ask, refusal_of};
 /// Entries between two snapshots, so that a replacement fits in.
 const SELDOM: u64 = 4 * SNAPSHOT_ENTRIES;
 
-/// Starts a legacy cluster in which the first `demanding` sites have the setting.
-pub(crate) async fn start(
-    nodes: u8,
-    threshold: u8,
-    demanding: u8,
-    snapshot_entries: u64,
-) -> anyhow::Result<TestCluster> {
-    let mut cluster = TestCluster::found_legacy(nodes, threshold)?;
-    cluster.configure(|config| {
-        config.node.replacements_need_consent = config.node.id.get() <= demanding;
-        config.raft.snapshot_entries = snapshot_entries;
-    });
+/// Starts a cluster that keeps its leader, and takes a snapshot after so many entries.
+pub(crate) async fn start(mut cluster: TestCluster, snapshot_entries: u64) -> anyhow::Result<TestCluster> {
+    cluster.configure(|config| config.raft.snapshot_entries = snapshot_entries);
     cluster.keep_leader();
     cluster.start_all().await?;
     Ok(cluster)
@@ -82,11 +71,15 @@ pub(crate) async fn start_fails(cluster: &mut TestCluster, node: NodeId, words: 
     fails(cluster.ended_node(node).await, words)
 }
 
-async fn post(cluster: &TestCluster, order: &Order) -> anyhow::Result<()> {
+/// Returns the command by which an order's first approver puts it into the inbox.
+pub(crate) fn posting(cluster: &TestCluster, order: &Order) -> Command {
     let batch = order.body.digest();
-    let by = cluster.officers.signature(&Posting::message(batch, batch), "security-1");
-    let command = Command::Inbox(InboxCommand::Post(vec![Posting { order: order.clone(), batch, by }]));
-    cluster.until_proposed(node_id(1), command).await?.outcome?;
+    let by = cluster.officers.signature(&Posting::message(batch, batch), order.approvals[0].officer.as_str());
+    Command::Inbox(InboxCommand::Post(vec![Posting { order: order.clone(), batch, by }]))
+}
+
+async fn post(cluster: &TestCluster, order: &Order) -> anyhow::Result<()> {
+    cluster.until_proposed(node_id(1), posting(cluster, order)).await?.outcome?;
     Ok(())
 }
 
@@ -104,16 +97,14 @@ async fn until_listed(
     .await
 }
 
-async fn officers_alone_replace_nothing(nodes: u8, threshold: u8) -> anyhow::Result<()> {
-    let mut cluster = start(nodes, threshold, threshold - 1, SELDOM).await?;
+#[tokio::test(flavor = "multi_thread")]
+async fn a_legacy_cluster_refuses_a_replacement_without_consent_as_order_snapshot_and_roster_file() -> anyhow::Result<()>
+{
+    let (nodes, threshold) = (3, 2);
+    let mut cluster = start(TestCluster::found_legacy(nodes, threshold)?, SELDOM).await?;
     let one_short = format!("{} of {threshold} site", threshold - 1);
-    eventually(async || fails(pin_at(&cluster, 1).await, &one_short)).await?;
     let (order, last) = (takeover(&cluster, 2), node_id(nodes));
     let forged_file = roster_file(&cluster, "forged.json", std::slice::from_ref(&order))?;
-    cluster.stop_node(last).await?;
-    cluster.config_mut(last).node.replacements_need_consent = true;
-    cluster.start_node(last, false);
-    until_pinned(&cluster, nodes, &[]).await?;
 
     post(&cluster, &order).await?;
     let warns = |item: &SiteItem| {
@@ -133,7 +124,7 @@ async fn officers_alone_replace_nothing(nodes: u8, threshold: u8) -> anyhow::Res
     ask(&cluster, last, AdminRequest::Snapshot).await?;
     let made = async || Ok(newest_snapshot(&cluster, last).filter(|(index, _)| *index >= applied));
     let (_, path) = until_some("a snapshot is made", made).await?;
-    let (mut replaced, mut without_rule) = (Parts::read(&path)?, Parts::read(&path)?);
+    let mut replaced = Parts::read(&path)?;
     let revised = verify_roster_chain(&cluster.genesis, std::slice::from_ref(&order))?;
     let mut consents = Vec::new();
     for site in (1..threshold).map(node_id) {
@@ -145,36 +136,20 @@ async fn officers_alone_replace_nothing(nodes: u8, threshold: u8) -> anyhow::Res
         pairs.insert(key(table::ROSTER_CONSENTS, &[&1_u64.to_be_bytes()]), encode(&(1_u64, &consents)));
         pairs.insert(key(table::CLUSTER, &[]), encode(&revised));
     });
-    without_rule.content = changed(&without_rule.content, |pairs| drop(pairs.remove(&key(table::CONSENT_DEMAND, &[]))));
     let mut downgraded = Parts::read(&path)?;
     downgraded.content =
-        changed(&downgraded.content, |pairs| drop(pairs.insert(key(table::LOG_VERSION, &[]), encode(&3_u16))));
+        changed(&downgraded.content, |pairs| drop(pairs.insert(key(table::LOG_VERSION, &[]), encode(&5_u16))));
     cluster.stop_node(last).await?;
     let unconsented = format!("with the consent of {one_short}");
-    for (mut forged, words) in [
-        (replaced, unconsented.as_str()),
-        (without_rule, "lacks the rule"),
-        (downgraded, "older roster or log version"),
-    ] {
+    for (mut forged, words) in [(replaced, unconsented.as_str()), (downgraded, "older roster or log version")] {
         forged.position = (forged.position.0 + 100, nodes.into(), forged.position.2 + 1_000);
         let refusal = refusal_of(&cluster, &forged, last, node_id(1)).await?;
         ensure!(refusal.contains(words), "{refusal}");
     }
 
     std::fs::write(ConsentsFile::beside(&forged_file), serde_json::to_vec(&ConsentsFile { consents })?)?;
-    let config = &mut cluster.config_mut(last).node;
-    (config.roster, config.replacements_need_consent) = (Some(forged_file), false);
+    cluster.config_mut(last).node.roster = Some(forged_file);
     start_fails(&mut cluster, last, &unconsented).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn two_of_three_refuse_a_replacement_without_consent_as_order_snapshot_and_roster_file() -> anyhow::Result<()> {
-    officers_alone_replace_nothing(3, 2).await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn three_of_five_refuse_a_replacement_without_consent_as_order_snapshot_and_roster_file() -> anyhow::Result<()> {
-    officers_alone_replace_nothing(5, 3).await
 }
 
 /// Makes new keys and an empty store for a stopped node, and returns the order that admits them.
@@ -190,7 +165,7 @@ async fn new_store(cluster: &mut TestCluster, site: u8, version: u64) -> anyhow:
 }
 
 async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()> {
-    let mut cluster = start(nodes, threshold, nodes, SELDOM).await?;
+    let mut cluster = start(TestCluster::found_legacy(nodes, threshold)?, SELDOM).await?;
     let founded = until_pinned(&cluster, nodes, &[]).await?;
     let survivors = Vec::from_iter((1..=threshold).map(node_id));
     for site in threshold + 1..=nodes {
@@ -232,7 +207,6 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
             cluster.config_mut(node).node.roster_pin = Some(pin);
         } else {
             export(&cluster, 1, &file).await?;
-            ensure!(ConsentsFile::beside(&file).exists());
         }
         ensure_lacks!(check_notes(&cluster, node)?, "consents.json");
         cluster.start_node(node, false);
@@ -263,8 +237,20 @@ async fn three_survivors_of_five_admit_two_pinned_stores_by_inbox_and_by_file() 
     lost_disks_are_replaced(5, 3).await
 }
 
+/// Has the first `sites` sites log their consents to a replacement, and waits until all of them have applied them.
+async fn consent(cluster: &TestCluster, sites: u8, order: &Order) -> anyhow::Result<()> {
+    for site in (1..=sites).map(node_id) {
+        ask(cluster, site, AdminRequest::Consent { order: Box::new(order.clone()) }).await?;
+    }
+    let applied = cluster.status(node_id(sites)).await?.applied;
+    for site in (1..sites).map(node_id) {
+        cluster.until(site, "past the consents", |status| status.applied >= applied).await?;
+    }
+    Ok(())
+}
+
 async fn a_running_node_is_kept(nodes: u8, threshold: u8) -> anyhow::Result<()> {
-    let mut cluster = start(nodes, threshold, 0, SELDOM).await?;
+    let mut cluster = start(TestCluster::found(nodes, threshold, Default::default())?, SELDOM).await?;
     for site in threshold + 1..=nodes {
         cluster.stop_node(node_id(site)).await?;
     }
@@ -273,6 +259,7 @@ async fn a_running_node_is_kept(nodes: u8, threshold: u8) -> anyhow::Result<()> 
         cluster.until(node_id(1), "led", |status| status.leader.is_some()).await?.leader.context("a leader")?;
     let follower = if leader.get() == 1 { 2 } else { 1 };
     let (wrong, is_running) = (takeover(&cluster, follower), format!("node {follower} is running"));
+    consent(&cluster, threshold, &wrong).await?;
     fails(must(&cluster, follower, wrong.clone()).await, &is_running)?;
     // Three nodes are the fewest that a roster may have.
     if nodes > 3 {
@@ -286,6 +273,7 @@ async fn a_running_node_is_kept(nodes: u8, threshold: u8) -> anyhow::Result<()> 
     until_listed(&cluster, 1, &wrong, is_blocked).await?;
     // The leader passes the wrong order on its way to this one, and only one of them can be applied.
     let right = new_store(&mut cluster, nodes, 1).await?;
+    consent(&cluster, threshold, &right).await?;
     post(&cluster, &right).await?;
     until_listed(&cluster, 1, &wrong, |item| matches!(item.state, InboxState::Outdated { .. })).await
 }

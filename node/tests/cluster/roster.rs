@@ -15,8 +15,8 @@ use warifu_node::replicated::{Inspector, members};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 use warifu_protocol::{
-    BootId, Command, ConsentsFile, LOG_ENTRY_VERSION, LogEntry, NodeEntry, NodeId, Order, OrderCommand, Policy,
-    SpkiHash, StoreId, UnixMillis, verify_roster_chain,
+    BootId, Command, LOG_ENTRY_VERSION, LogEntry, NodeEntry, NodeId, Order, OrderCommand, Policy, SpkiHash, StoreId,
+    UnixMillis, verify_roster_chain,
 };
 use warifu_testkit::until_some;
 
@@ -60,17 +60,6 @@ pub(crate) async fn export(cluster: &TestCluster, from: u8, to: &Path) -> anyhow
     let AdminReply::Roster(file) = admin::ask(&socket, &AdminRequest::Roster).await? else { bail!("no roster file") };
     assert_eq!(file.orders, orders);
     std::fs::write(to, serde_json::to_vec(&file)?)?;
-    if verify_roster_chain(&cluster.genesis, &orders)?.is_strict() {
-        return Ok(orders);
-    }
-    assert_eq!(file.consents, [], "released programs must be able to read it");
-    let read = OrderCall::Read(Read::RosterConsents { after: 0 });
-    if let OrderReply::View(Some(View::RosterConsents(kept))) = cluster.call(node_id(from), &read).await?
-        && !kept.is_empty()
-    {
-        let consents = kept.into_iter().flat_map(|(_, consents)| consents).collect();
-        std::fs::write(ConsentsFile::beside(to), serde_json::to_vec(&ConsentsFile { consents })?)?;
-    }
     Ok(orders)
 }
 
@@ -88,11 +77,14 @@ pub(crate) async fn lose_and_replace(
     victim: NodeId,
     version: u64,
 ) -> anyhow::Result<PathBuf> {
-    replace(cluster, victim, version, |_| Ok(())).await
+    let lost = admit_new_store(cluster, victim, version, |_| Ok(())).await?;
+    cluster.start_node(victim, false);
+    cluster.until_confirmed(&[victim]).await?;
+    Ok(lost)
 }
 
-/// As [`lose_and_replace`]; the new store is filled before it is admitted.
-pub(crate) async fn replace(
+/// As [`lose_and_replace`]; the new store is filled before it is admitted, and not started.
+pub(crate) async fn admit_new_store(
     cluster: &mut TestCluster,
     victim: NodeId,
     version: u64,
@@ -116,8 +108,7 @@ pub(crate) async fn replace(
     let command = OrderCommand::ReplaceStore { node: replacement.node.clone(), store: replacement.store };
     let other = if victim == node_id(1) { 2 } else { 1 };
     // The proposer consents last, and so has applied all consents.
-    let needs_consent = cluster.genesis.body().is_strict() || old.node.replacements_need_consent;
-    let consents = |site: &u8| needs_consent && cluster.is_running(node_id(*site));
+    let consents = |site: &u8| cluster.is_running(node_id(*site));
     let sites = Vec::from_iter((1..=NodeId::MAX).rev().filter(consents));
     must(cluster, other, cluster.change(0xa0 + version as u8, version, command, &sites).await?).await?;
     let file = cluster.directory.path().join(format!("roster-{version}.json"));
@@ -125,8 +116,6 @@ pub(crate) async fn replace(
     cluster.know(&verify_roster_chain(&cluster.genesis, &orders)?.nodes);
     let config = cluster.config_mut(victim);
     (config.node.keys, config.node.roster) = (keys, Some(file));
-    cluster.start_node(victim, false);
-    cluster.until_confirmed(&[victim]).await?;
     Ok(lost)
 }
 
@@ -185,7 +174,7 @@ async fn a_consent_is_given_at_the_sites_own_socket_and_only_to_what_the_site_wo
     Ok(())
 }
 
-fn founded(cluster: &TestCluster) -> anyhow::Result<MemoryStore> {
+pub(crate) fn founded(cluster: &TestCluster) -> anyhow::Result<MemoryStore> {
     let mut store = MemoryStore::default();
     let mut overlay = Overlay::new(&store);
     found(&mut overlay, &cluster.genesis)?;
@@ -194,7 +183,11 @@ fn founded(cluster: &TestCluster) -> anyhow::Result<MemoryStore> {
     Ok(store)
 }
 
-fn standing(cluster: &TestCluster, store: &MemoryStore, founder: bool) -> anyhow::Result<Arc<CurrentCluster>> {
+pub(crate) fn standing(
+    cluster: &TestCluster,
+    store: &MemoryStore,
+    founder: bool,
+) -> anyhow::Result<Arc<CurrentCluster>> {
     let entry = cluster.genesis.node(node_id(1)).context("a founder")?;
     let own =
         OwnKeys { node: node_id(1), tls_spki: entry.tls_spki, identity: entry.identity, store: StoreId::new([1; 16]) };

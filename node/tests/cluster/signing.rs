@@ -96,7 +96,7 @@ async fn a_node_says_why_it_is_not_ready_and_counts_the_signatures_of_a_new_key(
     check_metrics(&mut cluster, port).await
 }
 
-/// Checks node 1's metrics of a cluster that has logged something, then after a backup and the loss of node 2.
+/// Checks node 1's metrics of a cluster that has logged something, then after the loss of node 2.
 async fn check_metrics(cluster: &mut TestCluster, port: u16) -> anyhow::Result<()> {
     let value = |page: &str, name: &str| metric_value(page, &format!("warifu_node_{name}"));
     let positive = [
@@ -128,9 +128,6 @@ async fn check_metrics(cluster: &mut TestCluster, port: u16) -> anyhow::Result<(
     })
     .await?;
 
-    let config = cluster.config(node_id(1));
-    let (socket, out) = (config.admin_socket(), config.node.data.join("backup"));
-    ensure_matches!(admin::ask(&socket, &AdminRequest::Backup { out }).await?, AdminReply::BackedUp(_));
     cluster.stop_node(node_id(2)).await?;
     let page = until_page(port, "/metrics", |_, page| {
         value(page, "link_up{peer=\"2\"}") == Some(0.0) && value(page, "checkpoint_age_seconds") > Some(0.0)
@@ -139,7 +136,6 @@ async fn check_metrics(cluster: &mut TestCluster, port: u16) -> anyhow::Result<(
     for name in ["link_round_trip_seconds", "link_lag_seconds", "link_clock_offset_seconds"] {
         assert_eq!(value(&page, &format!("{name}{{peer=\"2\"}}")), None, "{name}");
     }
-    assert!(value(&page, "backup_age_seconds").is_some_and(|age| age < 3600.0), "{page}");
     Ok(())
 }
 

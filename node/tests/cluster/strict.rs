@@ -1,17 +1,25 @@
-//! Nodes of a strict cluster need no setting, and wait for no late site.
+//! A strict cluster waits for no late site, and a legacy one takes no key until it is converted.
 
 use std::process::Command;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
+use warifu_node::admin::AdminRequest;
 use warifu_node::cluster::replacement::Replacement;
+use warifu_node::keys::NodeKeys;
 use warifu_protocol::facts::FactQuery;
-use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
-use warifu_protocol::{Challenge, Conversion, OrderCommand, Policy, chain_hash, verify_roster_chain};
-use warifu_testkit::{ensure_contains, ensure_matches, until};
+use warifu_protocol::strict::Unconverted;
+use warifu_protocol::transport::Role;
+use warifu_protocol::wire::{OrderCall, OrderReply, Read, Verdict, View};
+use warifu_protocol::{Blob, Challenge, Conversion, Order, OrderCommand, Policy, chain_hash, verify_roster_chain};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, trial_key, until};
 
-use crate::cluster::replacements::{fails, roster_file, start_fails, takeover, until_pinned};
+use crate::cluster::corrupt_members::client;
+use crate::cluster::keys::{give_key, to_deal};
+use crate::cluster::replacements::{fails, posting, roster_file, start_fails, takeover, until_pinned};
 use crate::cluster::roster::{export, must};
-use crate::cluster::support::{TestCluster, free_port, node_id, page};
+use crate::cluster::signing::doctor;
+use crate::cluster::support::{CALL, TestCluster, free_port, node_id, page};
+use crate::cluster::vouching::ask;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn with_a_site_late_the_others_sign_facts_and_refuse_a_takeover() -> anyhow::Result<()> {
@@ -36,6 +44,59 @@ async fn with_a_site_late_the_others_sign_facts_and_refuse_a_takeover() -> anyho
     cluster.until_confirmed(&[late]).await
 }
 
+/// Makes a legacy cluster strict, and returns the order.
+async fn convert(cluster: &TestCluster) -> anyhow::Result<Order> {
+    let conversion = OrderCommand::MakeStrict(Conversion {
+        chain: chain_hash(cluster.genesis.cluster(), &[]),
+        unconsented: Vec::new(),
+        applicant_cas: Vec::new(),
+        administrators: Vec::new(),
+    });
+    let conversion = cluster.change(1, 1, conversion, &[1, 2]).await?;
+    must(cluster, 1, conversion.clone()).await?;
+    Ok(conversion)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_legacy_cluster_logs_no_order_for_a_key_by_any_road_until_it_is_converted() -> anyhow::Result<()> {
+    let mut cluster = TestCluster::found_legacy(3, 2)?;
+    cluster.keep_leader();
+    cluster.start_all().await?;
+    cluster.write(node_id(1), 9).await?;
+    let leader = cluster.status(node_id(1)).await?.leader.context("a leader")?;
+    let import = cluster.order(2, to_deal(doctor()?, &trial_key(2)), 2);
+    let generation = cluster.order(3, OrderCommand::Enrol { enrolments: vec![doctor()?] }, 1);
+    let submit = AdminRequest::Submit { order: Box::new(generation) };
+    ensure_contains!(format!("{:?}", ask(&cluster, leader, submit).await?), "make-strict");
+
+    let others = Vec::from_iter([1, 2, 3].map(node_id).into_iter().filter(|node| *node != leader));
+    let commands = [warifu_protocol::Command::Order(import.clone()), posting(&cluster, &import)];
+    // A node of the release before forwards them to the leader unchecked.
+    let forwarder = client(&cluster, &NodeKeys::load(&cluster.config(others[0]).node.keys)?.tls)?;
+    for command in &commands {
+        const PROPOSE: u8 = 4;
+        let request = postcard::to_stdvec(&(PROPOSE, Blob(postcard::to_stdvec(command)?)))?;
+        let reply = forwarder.call(leader, Role::Raft, &request, CALL).await?;
+        ensure_contains!(String::from_utf8_lossy(&reply), "make-strict");
+    }
+    // A node refuses them by itself too, because its leader may be of that release.
+    for node in [leader, others[0]] {
+        cluster.stop_node(node).await?;
+    }
+    for command in commands {
+        let verdict = cluster.propose(others[1], command).await?;
+        ensure_eq!(verdict, Verdict { index: 0, outcome: Err(Unconverted.into()) });
+    }
+
+    for node in [leader, others[0]] {
+        cluster.start_node(node, false);
+    }
+    cluster.until_founded().await?;
+    let conversion = convert(&cluster).await?;
+    until_pinned(&cluster, 3, &[conversion]).await?;
+    give_key(&cluster, 2, doctor()?).await.map(drop)
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_converted_clusters_new_store_takes_its_pin_from_the_journal() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found_legacy(3, 2)?;
@@ -45,18 +106,11 @@ async fn a_converted_clusters_new_store_takes_its_pin_from_the_journal() -> anyh
     std::fs::create_dir(&journal)?;
     cluster.config_mut(lost).node.journal = Some(journal.clone());
     cluster.start_all().await?;
-    let conversion = OrderCommand::MakeStrict(Conversion {
-        chain: chain_hash(cluster.genesis.cluster(), &[]),
-        unconsented: Vec::new(),
-        applicant_cas: Vec::new(),
-        administrators: Vec::new(),
-    });
-    let conversion = cluster.change(1, 1, conversion, &[1, 2]).await?;
-    must(&cluster, 1, conversion.clone()).await?;
+    let conversion = convert(&cluster).await?;
     let pin = until_pinned(&cluster, 3, &[conversion]).await?.to_string();
     until("the conversion is journalled", async || {
         let mut files = std::fs::read_dir(&journal)?.flatten();
-        Ok(files.any(|file| std::fs::read_to_string(file.path()).is_ok_and(|text| text.contains("consent-rule"))))
+        Ok(files.any(|file| std::fs::read_to_string(file.path()).is_ok_and(|text| text.contains("make-strict"))))
     })
     .await?;
     cluster.stop_node(lost).await?;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::net::UdpSocket;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,15 +16,19 @@ use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_node::background::work::Work;
 use warifu_node::config::NodeConfig;
 use warifu_node::keys::NodeKeys;
-use warifu_node::{clock, daemon};
+use warifu_node::local::{BackupSummary, LocalStore};
+use warifu_node::store::{Database, DatabaseOptions};
+use warifu_node::{clock, daemon, founding};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{Applied, CredentialView, NodeStatus, OrderCall, OrderReply, Read, Verdict, View};
 use warifu_protocol::{
-    AnchorKind, AuditEvent, Command, CredentialId, Genesis, KeyRules, NodeEntry, NodeId, ObjectVersion, Order,
-    OrderCommand, Policy, Refusal, Threshold,
+    AnchorKind, AuditEvent, Command, CredentialId, Genesis, GenesisBody, KeyRules, NodeEntry, NodeId, ObjectVersion,
+    Order, OrderCommand, Policy, Refusal, Threshold,
 };
-use warifu_testkit::{Ca, Officers, cluster_directory, eventually, http, order_body, test_directory, until};
+use warifu_testkit::{
+    Ca, Officers, cluster_directory, eventually, http, make_legacy, order_body, test_directory, until,
+};
 pub(crate) use warifu_testkit::{name, node as node_id};
 
 /// Time for one call of a test.
@@ -101,8 +105,7 @@ impl TestCluster {
         self.configs.keys().copied().collect()
     }
 
-    /// Waits until all nodes are confirmed and have applied each other's starts. Until it has applied the last
-    /// start, a legacy cluster's node still uses log version 1, and refuses newer commands.
+    /// Waits until all nodes are confirmed and have applied each other's starts.
     pub(crate) async fn until_founded(&self) -> anyhow::Result<()> {
         let nodes = self.nodes();
         self.until_confirmed(&nodes).await?;
@@ -118,14 +121,15 @@ impl TestCluster {
 
     /// Founds a strict cluster that allows every kind of key.
     pub(crate) fn found(nodes: u8, threshold: u8, policy: Policy) -> anyhow::Result<Self> {
-        Self::found_as(nodes, threshold, policy, Some(KeyRules::ALLOW_ALL))
+        Self::found_as(nodes, threshold, policy, |body| body.make_strict(KeyRules::ALLOW_ALL))
     }
 
+    /// Founds a cluster as a release before 0.5.0 did. Its log begins at version 1.
     pub(crate) fn found_legacy(nodes: u8, threshold: u8) -> anyhow::Result<Self> {
-        Self::found_as(nodes, threshold, Policy::default(), None)
+        Self::found_as(nodes, threshold, Policy::default(), make_legacy)
     }
 
-    fn found_as(nodes: u8, threshold: u8, policy: Policy, key_rules: Option<KeyRules>) -> anyhow::Result<Self> {
+    fn found_as(nodes: u8, threshold: u8, policy: Policy, kind: fn(&mut GenesisBody)) -> anyhow::Result<Self> {
         keep_log()?;
         let directory = cluster_directory()?;
         let mut entries = Vec::new();
@@ -144,9 +148,7 @@ impl TestCluster {
             (body.nodes, body.threshold, body.liars) = (entries, Threshold(threshold), u8::from(nodes >= 5));
             body.coordinators[0].tls_spki = tls.spki_hash();
             body.anchors = vec![holders_authority.anchor(), cards_authority.anchor()];
-            if let Some(rules) = key_rules {
-                body.make_strict(rules);
-            }
+            kind(body);
         });
         for config in configs.values() {
             std::fs::write(&config.node.genesis, genesis.document().to_toml())?;
@@ -202,8 +204,15 @@ impl TestCluster {
     pub(crate) fn start_node(&mut self, id: NodeId, found: bool) {
         let (stop, stopped) = watch::channel(false);
         let config = self.configs[&id].clone();
+        let run = async move {
+            if found {
+                let config = config.clone();
+                tokio::task::spawn_blocking(move || founding::found(&config)).await??;
+            }
+            daemon::run(config, stopped).await
+        };
         // Otherwise a test whose node cannot start shows only what the other nodes wait for.
-        let run = daemon::run(config, found, stopped).inspect_err(move |error| {
+        let run = run.inspect_err(move |error| {
             tracing::error!("node {id} ended: {error:#}");
             eprintln!("node {id} ended: {error:#}");
         });
@@ -264,6 +273,29 @@ impl TestCluster {
         match admin::ask(&self.configs[&node].admin_socket(), &AdminRequest::Work).await? {
             AdminReply::Work(work) => Ok(*work),
             other => bail!("not what is under way: {other:?}"),
+        }
+    }
+
+    /// Stops a node, writes its sealed shares into a file as releases before 0.6.0 did, and starts it again.
+    pub(crate) async fn back_up_shares(&mut self, node: NodeId, out: &Path) -> anyhow::Result<BackupSummary> {
+        self.stop_node(node).await?;
+        let summary = tokio::task::block_in_place(|| {
+            let database = Database::open(&self.configs[&node].local_store(), DatabaseOptions::default())?;
+            let store = LocalStore::open_locked(database, node, self.genesis.cluster())?;
+            anyhow::Ok(store.write_backup(File::create(out)?, out)?)
+        })?;
+        self.until_free(node).await?;
+        self.start_node(node, false);
+        self.until_confirmed(&[node]).await?;
+        Ok(summary)
+    }
+
+    /// Deletes what shows that a node has run before, as a careless administrator might.
+    pub(crate) fn delete_markers(&self, node: NodeId) {
+        let config = &self.configs[&node];
+        for directory in [config.node.keys.clone(), config.kek_directory()] {
+            // A marker that stays makes the next step fail.
+            let _ = std::fs::remove_file(directory.join(format!("has-run-{}", self.genesis.cluster())));
         }
     }
 

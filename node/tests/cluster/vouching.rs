@@ -26,7 +26,7 @@ use crate::cluster::support::{TestCluster, node_id, peer_entries};
 struct FalseWitness(NodeIdentity, Sha256);
 
 impl RpcHandler for FalseWitness {
-    async fn handle(&self, _: PeerId, role: Role, _: u8, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
+    async fn handle(&self, _: PeerId, role: Role, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
         let (Role::Ceremony, Ok(CeremonyCall::StateMark { index })) = (role, postcard::from_bytes(&request)) else {
             return Err(RpcRefusal::failed("it only vouches"));
         };
@@ -76,8 +76,7 @@ async fn liars_cannot_vouch_for_a_forgery(nodes: u8, threshold: u8) -> anyhow::R
     downgraded.content = changed(&downgraded.content, |pairs| drop(pairs.remove(&strictness)));
     let mut legacy = downgraded.clone();
     legacy.content = changed(&legacy.content, |pairs| {
-        pairs.insert(key(table::LOG_VERSION, &[]), encode(&5_u16));
-        pairs.insert(key(table::CONSENT_DEMAND, &[]), encode(&1_u64));
+        pairs.insert(key(table::LOG_VERSION, &[]), encode(&warifu_protocol::LOG_ENTRY_VERSION));
     });
     let mut liars = Vec::new();
     for liar in (nodes + 2 - threshold..=nodes).map(node_id) {
@@ -199,8 +198,8 @@ pub(crate) async fn ask(cluster: &TestCluster, node: NodeId, request: AdminReque
 
 /// Nodes 1 to t survive, and the last of them needs a snapshot.
 async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()> {
-    let mut cluster = replacements::start(nodes, threshold, nodes, SNAPSHOT_ENTRIES).await?;
-    replacements::until_pinned(&cluster, nodes, &[]).await?;
+    let mut cluster =
+        replacements::start(TestCluster::found(nodes, threshold, Default::default())?, SNAPSHOT_ENTRIES).await?;
     let (behind, ahead) = (node_id(threshold), Vec::from_iter((1..threshold).map(node_id)));
     leave_behind(&mut cluster, behind, &ahead).await?;
     for lost in (threshold + 1..=nodes).map(node_id) {

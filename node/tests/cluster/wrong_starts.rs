@@ -4,13 +4,14 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use warifu_node::keys::NodeKeys;
+use warifu_node::store::{Database, DatabaseOptions};
 use warifu_protocol::{NodeId, Policy};
 
 use crate::cluster::support::{TestCluster, node_id};
 
 /// Starts a node that must end by itself, and says why it did.
-async fn refused(cluster: &mut TestCluster, node: NodeId, found: bool) -> anyhow::Result<String> {
-    cluster.start_node(node, found);
+async fn refused(cluster: &mut TestCluster, node: NodeId) -> anyhow::Result<String> {
+    cluster.start_node(node, false);
     let error = cluster.ended_node(node).await.err().context("the node ended without an error")?;
     Ok(format!("{error:#}"))
 }
@@ -32,24 +33,22 @@ async fn a_node_does_not_run_on_a_store_of_another_cluster_or_with_keys_that_are
     let (genesis, local) = (std::fs::read(&config.genesis)?, config.data.join("local.redb"));
 
     std::fs::copy(&foreign.config(node).node.genesis, &config.genesis)?;
-    let said = refused(&mut cluster, node, false).await?;
+    let said = refused(&mut cluster, node).await?;
     assert!(said.contains(&format!("the store belongs to node 1 of cluster {own_id}")), "{said}");
-    // Without its local store it founds a new one, unless something says that there was one; the state store still says
-    // whose it is.
+    // Beside an empty local store, the state store still says whose it is.
     let (kept, beside, apart) =
         (config.data.join("kept.redb"), config.data.join("local.redb.acknowledged"), config.data.join("kept"));
     std::fs::rename(&local, &kept)?;
-    let said = refused(&mut cluster, node, true).await?;
-    assert!(said.contains("local.redb is damaged (it is missing"), "{said}");
     std::fs::rename(&beside, &apart)?;
-    let said = refused(&mut cluster, node, true).await?;
+    drop(Database::open(&local, DatabaseOptions::default())?);
+    let said = refused(&mut cluster, node).await?;
     assert!(said.contains(&format!("the state store belongs to cluster {own_id}")), "{said}");
     std::fs::rename(&kept, &local)?;
     std::fs::rename(&apart, &beside)?;
     std::fs::write(&config.genesis, genesis)?;
 
     cluster.config_mut(node).node.id = node_id(3);
-    let said = refused(&mut cluster, node, false).await?;
+    let said = refused(&mut cluster, node).await?;
     assert!(said.contains(&format!("the store belongs to node 1 of cluster {own_id}")), "{said}");
     cluster.config_mut(node).node.id = node;
 
@@ -65,7 +64,7 @@ async fn a_node_does_not_run_on_a_store_of_another_cluster_or_with_keys_that_are
             std::fs::copy(keys.join(file), own.join(file))?;
             replace(&keys, &others, file)?;
         }
-        let said = refused(&mut cluster, node, false).await?;
+        let said = refused(&mut cluster, node).await?;
         assert!(said.contains(named), "{said}");
         for file in files {
             replace(&keys, &own, file)?;

@@ -6,8 +6,8 @@ use std::process::Command;
 
 use warifu_archive::{Archive, ArchiveError, AuditLog as _, Kept, StoreInfo};
 use warifu_core::audit::verify_inclusion;
-use warifu_node::archive::adopt_raft_log;
 use warifu_node::local::{AuditWrite, LocalDamage, LocalStore, Mark, open_compacted};
+use warifu_node::migrate::adopt_raft_log;
 use warifu_node::store::{DatabaseOptions, open_unchanged};
 use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, Genesis, Retention, UnixMillis};
 use warifu_testkit::node;

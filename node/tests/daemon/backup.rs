@@ -1,7 +1,6 @@
 //! Backups: their content, the nodes that accept them, and when they become undecryptable.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -9,7 +8,7 @@ use rand_core::OsRng;
 use warifu_core::signer::ShareRecord;
 use warifu_node::clock;
 use warifu_node::kek::{FileKek, KekGeneration, KekProvider};
-use warifu_node::local::{BackupError, BackupSummary, Destruction, LocalStore, LocalStoreError, RestoredShares};
+use warifu_node::local::{BackupError, BackupSummary, Destruction, LocalStore, LocalStoreError, Mark, RestoredShares};
 use warifu_protocol::{ClusterId, CredentialId, Epoch};
 use warifu_testkit::node;
 use warifu_threshold::rsa::{Members, Shares, SiteSet};
@@ -46,7 +45,7 @@ impl Site {
 
     fn backup(&self, name: &str) -> (PathBuf, BackupSummary) {
         let path = self.path(name);
-        let summary = self.store.backup(&path).unwrap();
+        let summary = self.store.write_backup(fs::File::create(&path).unwrap(), &path).unwrap();
         (path, summary)
     }
 
@@ -66,8 +65,6 @@ fn a_backup_is_restored_onto_an_empty_store_and_its_shares_open() {
     let (path, made) = site.backup("backup");
     assert_eq!((made.shares, made.store), (10, site.store.meta().store));
     assert_eq!(made.generations, [KekGeneration(1)]);
-    assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
-    assert!(matches!(site.store.backup(&path), Err(BackupError::File { .. })), "an older backup is not overwritten");
 
     let (store, kek) = (must_found(node(1), CLUSTER), site.kek.clone());
     assert_eq!(store.restore(&path, &kek).unwrap(), RestoredShares { backup: made.clone(), destroyed: 0 });
@@ -179,16 +176,13 @@ fn what_is_foreign_or_damaged_is_refused_and_leaves_nothing() {
 }
 
 #[test]
-fn a_backup_is_missing_until_one_is_made_and_again_after_each_rotation() {
+fn a_backup_is_missing_until_a_point_is_stored_and_again_after_each_rotation() {
     let site = Site::new();
     assert!(!must_found(node(1), CLUSTER).lacks_backup().unwrap(), "there is nothing to back up");
-    for name in ["first", "second"] {
+    for generation in [1, 2] {
+        site.backup("never stored");
         assert!(site.store.lacks_backup().unwrap());
-        assert!(site.store.write_backup(&mut [0; 100][..], Path::new("full")).is_err());
-        site.store.write_backup(std::io::sink(), Path::new("never stored")).unwrap();
-        assert!(site.store.lacks_backup().unwrap(), "one that broke off does not count");
-        assert_eq!(site.store.backup_time().unwrap().is_some(), name == "second");
-        site.backup(name);
+        site.store.set_mark(Mark::StoredGeneration, generation).unwrap();
         assert!(!site.store.lacks_backup().unwrap());
         site.runtime.block_on(site.store.shred()).unwrap();
     }

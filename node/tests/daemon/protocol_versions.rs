@@ -43,10 +43,15 @@ impl OtherRelease {
 
     /// A client that knows this server as node 1.
     fn caller(&self) -> PeerClient {
+        self.caller_with_roster().0
+    }
+
+    fn caller_with_roster(&self) -> (PeerClient, Arc<PeerRoster>) {
         let entry =
             PeerEntry { spki: self.identity.spki_hash(), address: self.endpoint.local_addr().unwrap().to_string() };
         let roster = PeerRoster::new(ClusterId::new([1; 32]), BTreeMap::from([(PeerId::Node(node(1)), entry)]));
-        PeerClient::new(&TlsIdentity::generate().unwrap(), Arc::new(roster)).unwrap()
+        let roster = Arc::new(roster);
+        (PeerClient::new(&TlsIdentity::generate().unwrap(), Arc::clone(&roster) as _).unwrap(), roster)
     }
 }
 
@@ -67,13 +72,15 @@ async fn serve(endpoint: quinn::Endpoint, version: u8, heard: Arc<Mutex<Vec<u8>>
 
 #[tokio::test]
 async fn a_server_that_speaks_no_version_of_its_caller_is_named_with_the_versions_of_both() {
-    let server = OtherRelease::start(99);
-    let error = server.caller().call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap_err();
-    let (oldest, newest) = (PROTOCOL_VERSION_OLDEST, protocol_version());
-    assert_eq!(error, CallError::WrongVersion { node: node(1), theirs: 99, oldest, newest });
-    let words = format!("node 1 speaks protocol version 99, but this request needs {oldest} to {newest}");
-    assert!(error.to_string().contains(&words), "{error}");
-    assert_eq!(*server.heard.lock().unwrap(), [newest], "it is not asked twice");
+    for theirs in [4, 99] {
+        let server = OtherRelease::start(theirs);
+        let error = server.caller().call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap_err();
+        let (oldest, newest) = (PROTOCOL_VERSION_OLDEST, protocol_version());
+        assert_eq!(error, CallError::WrongVersion { node: node(1), theirs, oldest, newest });
+        let words = format!("node 1 speaks protocol version {theirs}, but this request needs {oldest} to {newest}");
+        assert!(error.to_string().contains(&words) && error.to_string().contains("upgrade.md"), "{error}");
+        assert_eq!(*server.heard.lock().unwrap(), [newest], "it is not asked twice");
+    }
 }
 
 /// Runs once more, in a process that is the program of the next version.
@@ -104,20 +111,14 @@ async fn a_newer_caller_falls_back_to_an_older_server_once_for_each_connection()
 }
 
 #[tokio::test]
-async fn an_older_server_gets_the_form_that_it_reads_and_never_a_call_that_came_later() {
-    let server = OtherRelease::start(PROTOCOL_VERSION_OLDEST);
-    let client = server.caller();
-    let has_older_form = |version| Some(if version >= PROTOCOL_VERSION { b"new".as_slice() } else { b"old" });
-    assert_eq!(client.call_by_version(node(1), Role::Raft, has_older_form, PATIENCE).await.unwrap(), b"old");
-    let came_later = |version| (version >= PROTOCOL_VERSION).then_some(b"new".as_slice());
-    let error = client.call_by_version(node(1), Role::Raft, came_later, PATIENCE).await.unwrap_err();
-    let (theirs, newest) = (PROTOCOL_VERSION_OLDEST, protocol_version());
-    assert_eq!(error, CallError::WrongVersion { node: node(1), theirs, oldest: PROTOCOL_VERSION, newest });
-    assert_eq!(*server.heard.lock().unwrap(), [newest, theirs], "it does not hear of the second");
-    let fresh = OtherRelease::start(PROTOCOL_VERSION_OLDEST);
-    let error = fresh.caller().call_by_version(node(1), Role::Raft, came_later, PATIENCE).await.unwrap_err();
-    assert!(
-        matches!(error, CallError::WrongVersion { .. }),
-        "{error}: also where the version is still to be found out"
-    );
+async fn raft_sends_frame_5_only_while_the_log_is_at_5() {
+    let server = OtherRelease::start(5);
+    let (client, roster) = server.caller_with_roster();
+    for (log_version, frames) in [(4, &[6][..]), (5, &[6, 5]), (6, &[6])] {
+        roster.follow_log(log_version);
+        let answer = client.call(node(1), Role::Raft, b"start", PATIENCE).await;
+        let fenced = CallError::WrongVersion { node: node(1), theirs: 5, oldest: 6, newest: 6 };
+        assert_eq!(answer.err(), (log_version != 5).then_some(fenced));
+        assert_eq!(std::mem::take(&mut *server.heard.lock().unwrap()), frames, "log version {log_version}");
+    }
 }

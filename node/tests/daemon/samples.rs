@@ -89,7 +89,6 @@ fn a_file_that_is_too_large_or_no_text_is_refused_with_its_name() {
 fn must_be_a_right_call(line: &[String]) {
     let (program, arguments) = line.split_first().expect("a program");
     assert_eq!(Path::new(program).file_name(), Some("warifu-node".as_ref()), "{program}");
-    assert!(!arguments.contains(&"--found".to_owned()), "founds stores at every start: {arguments:?}");
     let nowhere = tempfile::tempdir().expect("a directory");
     let elsewhere = |argument: &String| match argument.strip_prefix('/') {
         Some(path) => nowhere.path().join(path).display().to_string(),

@@ -21,7 +21,7 @@ use warifu_protocol::transport::{
     BodyStream, CallError, IdentityError, PeerClient, PeerEntry, PeerId, PeerRoster, REFUSAL_DETAIL_MAX, Role,
     RpcHandler, RpcRefusal, STREAM_HEAD_MAX, SUITE_FROST_ED25519_SHA512, Server, TlsIdentity, server_name,
 };
-use warifu_protocol::versions::PROTOCOL_VERSION as V;
+use warifu_protocol::versions::{PROTOCOL_VERSION as V, speaks};
 use warifu_testkit::{node, until};
 
 const PATIENCE: Duration = Duration::from_secs(30);
@@ -38,7 +38,7 @@ struct Echo {
 }
 
 impl RpcHandler for Echo {
-    async fn handle(&self, peer: PeerId, role: Role, _: u8, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
+    async fn handle(&self, peer: PeerId, role: Role, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
         self.asked.fetch_add(1, Ordering::SeqCst);
         match request.as_ref() {
             b"sleep" => tokio::time::sleep(PATIENCE).await,
@@ -506,10 +506,32 @@ async fn send_raw(connection: &quinn::Connection, bytes: &[u8]) -> Result<(u8, O
         let _ = send.write_all(bytes).await;
         let _ = send.finish();
         let answer = recv.read_to_end(64 * 1024).await.map_err(|error| error.to_string())?;
-        assert_eq!(answer[..2], [V, SUITE_FROST_ED25519_SHA512]);
+        let spoken = bytes.first().filter(|version| speaks(**version));
+        assert_eq!(answer[..2], [*spoken.unwrap_or(&V), SUITE_FROST_ED25519_SHA512]);
         Ok((answer[2], postcard::from_bytes(&answer[3..]).ok()))
     };
     tokio::time::timeout(PATIENCE, exchange).await.unwrap()
+}
+
+#[tokio::test]
+async fn raft_accepts_frame_5_only_while_the_log_is_at_5() {
+    let world = World::start();
+    let me = &world.node;
+    let wrong_version = Some(RpcRefusal::WrongVersion { version: V, suite: SUITE_FROST_ED25519_SHA512 });
+    for role in [Role::Raft, Role::Ceremony] {
+        let connection = raw(&world, me, Some(me), role.alpn(), provider::kx_group::X25519MLKEM768).await.unwrap();
+        for log_version in [4, 5, 6] {
+            world.roster.follow_log(log_version);
+            // A unary request, and a streamed one such as a snapshot.
+            for frame in [&[5, 1, 0][..], &[5, 1, 1, 0, 0, 0, 0]] {
+                let asked = world.asked();
+                let answer = send_raw(&connection, frame).await.unwrap();
+                let is_fenced = role == Role::Raft && log_version != 5;
+                assert_eq!(answer == (1, wrong_version.clone()), is_fenced, "{role} at {log_version}: {answer:?}");
+                assert_eq!(world.asked() == asked, is_fenced, "{role} at {log_version}");
+            }
+        }
+    }
 }
 
 #[tokio::test]
@@ -538,7 +560,7 @@ async fn malformed_frames_get_a_typed_refusal_and_disturb_nobody() {
     }
     // Once for the connection, however many frames are of that version.
     told.push((coordinator(), Role::Sign, None, wrong_version.clone()));
-    for header in [[V + 1, 1, 0], [V, 2, 0]] {
+    for header in [[V + 1, 1, 0], [4, 1, 0], [V, 2, 0]] {
         assert_eq!(send_raw(&connection, &header).await, Ok((1, Some(wrong_version.clone()))), "{header:?}");
         assert_eq!(world.refused(told.len()).await, told, "{header:?}: the handler hears of it");
     }

@@ -291,6 +291,7 @@ impl World {
                 OrderCall::Receipts(_)
                 | OrderCall::Audit(_)
                 | OrderCall::Health
+                | OrderCall::LogVersion
                 | OrderCall::Plans
                 | OrderCall::ShowPlan { .. },
             ) => {}

@@ -536,7 +536,7 @@ fn write_node_config(
             genesis: PathBuf::from("..").join(GENESIS_FILE),
             roster,
             roster_pin: None,
-            replacements_need_consent: false,
+            replacements_need_consent: None,
             keys: "keys".into(),
             vm_generation_id_file: None,
             data: "data".into(),

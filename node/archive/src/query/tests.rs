@@ -218,7 +218,6 @@ fn an_entry_has_the_name_of_its_time_and_a_signature_that_of_its_certificate() {
     let (mut world, [holder, _]) = World::ready();
     let (credential, record) = (holder.credential, world.credential(holder.credential));
     let subject = SubjectFields::new("JP", None, "Dr Tanaka", record.subject.serial_number()).unwrap();
-    world.upgrade();
     world.must_order(OrderCommand::Rename { credential, subject });
     let from_log = Site::new();
     for entry in &world.entries {
@@ -481,7 +480,6 @@ fn a_replayed_login_does_not_hide_an_erasure() {
 #[test]
 fn a_holders_search_has_the_events_of_all_her_keys_and_handovers() {
     let (mut world, [holder, _]) = World::ready();
-    world.upgrade();
     let owner = holder.credential;
     let key = credential(0xa1);
     let before = world.entries.len();

@@ -4,10 +4,10 @@ use std::fs;
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use warifu_protocol::{KeyRules, OrderCommand, Retention, RosterChain, RosterFile, StoreId};
+use warifu_protocol::{ConsentsFile, OrderCommand, Retention, RosterChain, RosterFile, StoreId};
 use warifu_testkit::{World, node, node_entry_of};
 
-use crate::directory::{ROSTER_FILE, read_json};
+use crate::directory::{CONSENTS_FILE, ROSTER_FILE};
 use crate::{Archive, CheckReport, StoreArchive, StoreInfo, check};
 
 /// Archives a chain that replaces a store with consent, and returns it with the archive's backup.
@@ -30,7 +30,7 @@ fn checked(store: &StoreArchive) -> CheckReport {
 #[test]
 fn a_strict_clusters_copy_is_damaged_without_its_consents() {
     let directory = tempfile::tempdir().unwrap();
-    let (chain, copy) = backed_up(World::founded_with(|body| body.make_strict(KeyRules::default())), directory.path());
+    let (chain, copy) = backed_up(World::founded(), directory.path());
     assert_eq!(checked(&copy).stores[0].roster, Some(chain));
     let forged = RosterFile { consents: Vec::new(), ..copy.roster().unwrap() };
     fs::write(copy.directory().join(ROSTER_FILE), serde_json::to_vec(&forged).unwrap()).unwrap();
@@ -39,10 +39,12 @@ fn a_strict_clusters_copy_is_damaged_without_its_consents() {
 }
 
 #[test]
-fn a_legacy_clusters_copy_has_its_consents_beside_the_released_file() {
+fn consents_beside_the_roster_file_are_read() {
     let directory = tempfile::tempdir().unwrap();
-    let (chain, copy) = backed_up(World::founded(), directory.path());
+    let (chain, copy) = backed_up(World::unconverted(), directory.path());
+    let RosterFile { orders, consents } = copy.roster().unwrap();
+    let bare = RosterFile { orders, consents: Vec::new() };
+    fs::write(copy.directory().join(ROSTER_FILE), serde_json::to_vec(&bare).unwrap()).unwrap();
+    fs::write(copy.directory().join(CONSENTS_FILE), serde_json::to_vec(&ConsentsFile { consents }).unwrap()).unwrap();
     assert_eq!(checked(&copy).stores[0].roster, Some(chain));
-    let released: serde_json::Value = read_json(&copy.directory().join(ROSTER_FILE)).unwrap();
-    assert_eq!(released.get("consents"), None);
 }

@@ -20,7 +20,7 @@ mod terms;
 mod walk;
 
 pub use binding::bind;
-pub(crate) use binding::reject_binding;
+pub(crate) use binding::{malformed_secret, reject_binding};
 pub use ed25519::dealing::Imports;
 pub use ed25519::generation::{
     ATTEMPTS_MAX, CEREMONIES_BEGUN_MAX, DEADLINE_GRACE_MILLIS, Dkg, round2_hash, transcript,

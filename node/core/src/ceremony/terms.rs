@@ -24,9 +24,9 @@ pub(super) fn hash(kind: &str, terms: &impl Serialize) -> Sha256 {
     Sha256::new(sha256(&postcard_message(TAG_TERMS, &(kind, terms))))
 }
 
-/// Whether a secret that came with the terms `sent` may be used. It has none while the log is at an older version.
-pub(super) fn agree(sent: Option<Sha256>, own: Sha256) -> bool {
-    let agree = sent.is_none_or(|sent| sent == own);
+/// Whether a secret that came with the terms `sent` may be used.
+pub(super) fn agree(sent: Sha256, own: Sha256) -> bool {
+    let agree = sent == own;
     if !agree {
         tracing::warn!(
             "dropped a secret whose sender has another view of the ceremony; a leader may have forked the log, so the administrators must compare the nodes' states"

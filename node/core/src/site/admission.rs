@@ -3,8 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use warifu_protocol::since::STARTING_SINCE;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
+use warifu_protocol::wire::CeremonyReply;
 use warifu_protocol::{BootId, ClusterRecord, NodeId, Refusal, StoreId};
 
 use super::pending_starts::PENDING_START_MILLIS;
@@ -61,13 +60,6 @@ impl Admission {
         silent.remove(&node);
         let [other_store, outdated, started_twice, shut_out_by] = Default::default();
         Self { needed: usize::from(cluster.liars) + 1, silent, other_store, outdated, started_twice, shut_out_by }
-    }
-
-    /// Returns the request to the other nodes from a store that starts as `boot` after the starts `earlier`, and whose
-    /// state uses this version of log entries.
-    #[must_use]
-    pub fn call(log_version: u16, boot: BootId, earlier: Vec<BootId>) -> CeremonyCall {
-        if log_version >= STARTING_SINCE { CeremonyCall::Starting { boot, earlier } } else { CeremonyCall::Remembered }
     }
 
     /// Returns the nodes that have not been asked, or have not responded yet.
@@ -147,11 +139,5 @@ mod tests {
             );
         }
         assert!(matches!(verdict(&[(2, logged), (3, logged), (4, heard)]), Err(AdmissionError::Outdated { .. })));
-    }
-
-    #[test]
-    fn sites_that_may_run_the_first_release_are_asked_what_it_knows() {
-        assert_eq!(Admission::call(1, BOOT, Vec::new()), CeremonyCall::Remembered);
-        assert_eq!(Admission::call(2, BOOT, Vec::new()), CeremonyCall::Starting { boot: BOOT, earlier: Vec::new() });
     }
 }

@@ -5,10 +5,10 @@
 use parking_lot::Mutex;
 use rand_core::CryptoRngCore;
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, PacketAnswer, Remembered, SecretBinding};
+use warifu_protocol::wire::{BoundSecret, CeremonyCall, CeremonyReply, CeremonySecret, PacketAnswer, Remembered};
 use warifu_protocol::{
-    Blob, BootId, CeremonyId, Command, Epoch, ImportPacket, KeyPacket, NodeId, NodeSigned, Refusal, RepairPartKind,
-    SealingKey, Sha256, StateMark, StateRoot, UnixMillis,
+    Blob, BootId, CeremonyId, Command, Epoch, ImportPacket, KeyPacket, NodeId, Refusal, RepairPartKind, SealingKey,
+    Sha256, StateMark, StateRoot, UnixMillis,
 };
 
 use super::gate::Gate;
@@ -17,7 +17,7 @@ use super::pending_starts::PendingStarts;
 use super::share_batch::MapItems;
 use crate::ceremony::{
     Backlog, CeremonyEffect, CeremonyError, Dealings, Dkg, DueRefreshes, DueRsaRefreshes, Imports, OneTimeKeys,
-    OpenShare, Repairs, RsaRefreshProgress, RsaRefreshes, RsaRepairs, SystemKeys, reject_binding,
+    OpenShare, Repairs, RsaRefreshProgress, RsaRefreshes, RsaRepairs, SystemKeys, malformed_secret, reject_binding,
 };
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket;
@@ -257,12 +257,11 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         let remembered = || {
             state.node(from).map(|record| record.map(|record| Remembered { store: record.store, boot: record.boot }))
         };
-        let take = |secret, binding| self.take_secret(gate, from, secret, binding, state);
         match call {
-            CeremonyCall::Bound(bound) => take(bound.secret, Some(bound.binding)),
-            CeremonyCall::Round2(message) => take(CeremonySecret::Round2(*message), None),
-            CeremonyCall::Repair(message) => take(CeremonySecret::Repair(*message), None),
-            CeremonyCall::Seeds { epoch, sealed } => take(CeremonySecret::Seeds { epoch, sealed }, None),
+            CeremonyCall::Bound(bound) => self.take_secret(gate, from, *bound, state),
+            CeremonyCall::Round2(_) | CeremonyCall::Repair(_) | CeremonyCall::Seeds { .. } => {
+                Ok(malformed_secret("it has no terms"))
+            }
             // The gate must be open, because an unconfirmed state may contain a forged report of lost shares.
             CeremonyCall::Shares { keys, sealing } if gate.is_open() => {
                 self.rsa_repairs.lock().give(from, (&keys, &sealing), state, local)
@@ -300,14 +299,13 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         &self,
         gate: &Gate,
         from: NodeId,
-        secret: CeremonySecret,
-        binding: Option<NodeSigned<SecretBinding>>,
+        BoundSecret { secret, binding }: BoundSecret,
         state: &S,
     ) -> Result<CeremonyReply, CeremonyError> {
-        if let Some(reply) = reject_binding(state, (from, self.identity.node()), &secret, binding.as_ref())? {
+        if let Some(reply) = reject_binding(state, (from, self.identity.node()), &secret, &binding)? {
             return Ok(reply);
         }
-        let terms = binding.map(|binding| binding.body.terms);
+        let terms = binding.body.terms;
         match secret {
             CeremonySecret::Round2(message) => self.dkg.lock().handle_round2(from, message, terms, state),
             CeremonySecret::Repair(message) if gate.is_open() => {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use parking_lot::RwLock;
+use warifu_protocol::versions::LOG_ENTRY_VERSION_SERVED;
 use warifu_protocol::{BootId, NodeId};
 
 use crate::registry::ProgramOutdated;
@@ -29,6 +30,8 @@ struct Inner {
     retired: Option<String>,
     /// Set once the log uses a version that this program cannot read.
     outdated: Option<ProgramOutdated>,
+    /// The version of the applied log, while that is too old to serve from.
+    waiting_at: Option<u16>,
     /// The peers that refused this node's connection at its start.
     shut_out_by: Vec<NodeId>,
     /// The peers whose addresses responded with an unexpected TLS key at this node's start.
@@ -59,6 +62,7 @@ impl Gate {
             locked: None,
             retired: None,
             outdated: None,
+            waiting_at: None,
             shut_out_by: Vec::new(),
             other_keys: Vec::new(),
             stopping: false,
@@ -77,8 +81,8 @@ impl Gate {
     pub fn is_open(&self) -> bool {
         let inner = self.inner.read();
         let alarmed = inner.alarm.is_some();
-        let outdated = inner.outdated.is_some();
-        let closed = alarmed || inner.locked.is_some() || inner.retired.is_some() || outdated || inner.stopping;
+        let is_log_unfit = inner.outdated.is_some() || inner.waiting_at.is_some();
+        let closed = alarmed || inner.locked.is_some() || inner.retired.is_some() || is_log_unfit || inner.stopping;
         inner.confirmed.is_some() && !closed
     }
 
@@ -169,6 +173,18 @@ impl Gate {
         }
     }
 
+    /// Closes while the applied log is below [`LOG_ENTRY_VERSION_SERVED`]. The node then only waits: it takes part in Raft,
+    /// reports its start, and helps its peers to start and to catch up.
+    pub fn follow_log(&self, log_version: u16) {
+        self.inner.write().waiting_at = (log_version < LOG_ENTRY_VERSION_SERVED).then_some(log_version);
+    }
+
+    /// Why the node only waits, if it does.
+    #[must_use]
+    pub fn waiting(&self) -> Option<String> {
+        self.inner.read().waiting_at.map(why_waiting)
+    }
+
     /// Records the peers that refused this node's connection at its start. They are reported as the likely cause while
     /// the node is unconfirmed.
     pub fn note_shut_out(&self, by: &[NodeId]) {
@@ -226,6 +242,9 @@ impl Gate {
         if let Some(outdated) = inner.outdated {
             reasons.insert("outdated", format!("{outdated}: see runbooks/upgrade.md"));
         }
+        if let Some(version) = inner.waiting_at {
+            reasons.insert("log version", why_waiting(version));
+        }
         if inner.stopping {
             reasons.insert("stopping", "shutting down".to_owned());
         }
@@ -239,9 +258,27 @@ impl Gate {
     }
 }
 
+fn why_waiting(log_version: u16) -> String {
+    format!(
+        "this node only waits, because its log has version {log_version}: upgrade and start every site, as \
+         runbooks/upgrade.md describes; a new or lagging store then catches up by itself"
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_confirmed_node_only_waits_while_its_log_is_below_version_5() {
+        let boot = BootId::new([1; 16]);
+        let gate = Gate::new(boot);
+        gate.follow_log(4);
+        assert!(gate.confirm(boot, Confirmed { index: 7, by: vec![] }) && !gate.is_open());
+        assert_eq!(gate.reasons(), [why_waiting(4)]);
+        gate.follow_log(5);
+        assert!(gate.is_open() && gate.waiting().is_none());
+    }
 
     #[test]
     fn the_gate_opens_only_for_the_current_boot_and_never_after_an_alarm() {

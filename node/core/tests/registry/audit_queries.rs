@@ -2,7 +2,7 @@
 
 use warifu_core::directory::{keys_of_credentials, known_key};
 use warifu_core::registry::{KeyReads as _, Registry as _};
-use warifu_core::site::{EarlierReportCall, QueryGuard};
+use warifu_core::site::QueryGuard;
 use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditRefusal, AuditReply, CALL_BYTES_MAX, CallBody, Filter, Grant, LogState, Page, Records,
     SignedCall, SignedGrant,
@@ -169,37 +169,6 @@ fn a_strict_clusters_administrator_counts_nothing() {
     assert_eq!(word(guard().admit(&world.store, world.now, &call)), "admitted");
     world.convert();
     assert_eq!(word(guard().admit(&world.store, world.now, &call)), "forbidden");
-}
-
-#[test]
-fn a_released_report_is_told_of_a_gap_once_it_would_miss_a_key_or_a_handover() {
-    let (mut world, [holder, _]) = World::ready();
-    let bindings = |kinds: &[&str]| {
-        let kinds = kinds.iter().map(|kind| format!("authenticator-{kind}")).collect();
-        let filter = Filter { from: Some(UnixMillis(1)), to: Some(UnixMillis(2)), kinds, ..Filter::default() };
-        AuditCall::Search { filter, records: Records::Omit, limit: 9, after: Vec::new() }
-    };
-    assert_eq!(EarlierReportCall::of(&bindings(&["bound", "pending", "handed-over"])), None);
-    let log = world.store.cluster().unwrap().log_of(node(1));
-    let checkpoint = Checkpoint { size: 9, root: [0; 32].into() };
-    let state = LogState { log, checkpoint, first_at: None, gaps: Vec::new() };
-    let page = Page { state, rows: Vec::new(), next: None, unknown: Vec::new() };
-    let keys = AuditReply::View(Some(View::Credentials(Vec::new())));
-    let exchanges = [
-        (bindings(&["bound", "pending"]), AuditReply::Pages(vec![page])),
-        (AuditCall::State(Read::Credentials { after: None, limit: 100 }), keys),
-    ];
-    let qualified = |world: &World| {
-        exchanges.each_ref().map(|(call, reply)| {
-            EarlierReportCall::of(call).unwrap().qualify(&world.store, reply.clone()).unwrap() != *reply
-        })
-    };
-    assert_eq!(qualified(&world), [false, false]);
-    world.must(world.handover(holder.credential, &holder.card, Some(&key())));
-    assert_eq!(qualified(&world), [true, false]);
-    let (mut world, [holder, _]) = World::ready();
-    world.next_key_as_if(holder.credential, [0xa1; 16].into(), 1);
-    assert_eq!(qualified(&world), [true, true]);
 }
 
 #[test]

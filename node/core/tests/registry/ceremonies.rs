@@ -426,10 +426,8 @@ fn the_nodes_own_key_generation_satisfies_the_registry() {
         }
         for (to, message, terms) in network {
             let (from, attempt) = (message.node, message.body.attempt);
-            let reply = sites[usize::from(to.get()) - 1]
-                .0
-                .handle_round2(from, message, Some(terms), &stage.world.store)
-                .unwrap();
+            let reply =
+                sites[usize::from(to.get()) - 1].0.handle_round2(from, message, terms, &stage.world.store).unwrap();
             if reply == CeremonyReply::Taken {
                 sites[usize::from(from.get()) - 1].0.round2_acknowledged(stage.ceremony, attempt, to);
             }

@@ -91,7 +91,8 @@ fn a_secret_needs_its_senders_binding_to_this_recipient_and_roster() {
     let mut all = started();
     all.step(5);
     let secret = CeremonySecret::Seeds { epoch: Epoch(2), sealed: Blob(vec![1; 1_400]) };
-    assert!(matches!(all.call(1, 5, secret.clone().without_terms()), CeremonyReply::Refused(_)));
+    let bare = CeremonyCall::Seeds { epoch: Epoch(2), sealed: Blob(vec![1; 1_400]) };
+    assert!(matches!(all.call(1, 5, bare), CeremonyReply::Refused(_)));
     let call = bind(&all.sites[&1].identity, &all.world.store, node(5), secret, Sha256::new([1; 32])).unwrap();
     let CeremonyCall::Bound(bound) = call else { panic!("the secret has no terms") };
     let is_taken = |signer: u8, change: fn(&mut SecretBinding)| {

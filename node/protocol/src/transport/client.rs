@@ -24,7 +24,7 @@ use super::reachability::Reachability;
 use super::role::{PeerId, Role};
 use super::sockets::Sockets;
 use crate::addresses::resolve;
-use crate::versions::{PROTOCOL_VERSION_OLDEST, protocol_version, speaks};
+use crate::versions::protocol_version;
 use crate::{NodeId, SpkiHash};
 
 /// The caller's socket cannot be opened.
@@ -87,15 +87,16 @@ pub enum CallError {
         #[source]
         refusal: RpcRefusal,
     },
-    /// The node speaks no version that has this call: one of the programs is too old. Nothing was carried out.
+    /// The node speaks no version that this program may use with it: one of the programs is too old. Nothing was carried out.
     #[error(
-        "node {node} speaks protocol version {theirs}, but this request needs {oldest} to {newest}; upgrade the older side"
+        "node {node} speaks protocol version {theirs}, but this request needs {oldest} to {newest}; upgrade the older \
+         side, as runbooks/upgrade.md describes"
     )]
     WrongVersion {
         node: NodeId,
         /// Newest version that it speaks.
         theirs: u8,
-        /// Oldest version that has the call.
+        /// Oldest version that this program speaks in the role.
         oldest: u8,
         /// Newest version that this program speaks.
         newest: u8,
@@ -251,45 +252,21 @@ impl PeerClient {
         request: &[u8],
         deadline: Duration,
     ) -> Result<Vec<u8>, CallError> {
-        self.call_by_version(node, role, |_| Some(request), deadline).await
-    }
-
-    /// As [`Self::call`], for a request that is not the same in every version of frames. It is `None` where a version
-    /// has no such request: a node that speaks no later one is not asked.
-    ///
-    /// # Errors
-    /// [`CallError`]; [`CallError::WrongVersion`] for a node that is not asked.
-    pub async fn call_by_version<'a>(
-        &self,
-        node: NodeId,
-        role: Role,
-        request: impl Fn(u8) -> Option<&'a [u8]>,
-        deadline: Duration,
-    ) -> Result<Vec<u8>, CallError> {
-        if let Some(request) = request(protocol_version()).filter(|request| request.len() > role.frame_max()) {
+        if request.len() > role.frame_max() {
             return Err(CallError::TooLarge { role, size: request.len(), limit: role.frame_max() });
         }
         let started = Instant::now();
-        match self.ask(node, role, &request, deadline).await {
+        match self.ask(node, role, request, deadline).await {
             // Not carried out, and the node's version is known by now.
             Err(CallError::Refused { refusal: RpcRefusal::WrongVersion { .. }, .. }) => {
-                self.ask(node, role, &request, deadline.saturating_sub(started.elapsed())).await
+                self.ask(node, role, request, deadline.saturating_sub(started.elapsed())).await
             }
             outcome => outcome,
         }
     }
 
-    async fn ask<'a>(
-        &self,
-        node: NodeId,
-        role: Role,
-        request: &impl Fn(u8) -> Option<&'a [u8]>,
-        deadline: Duration,
-    ) -> Result<Vec<u8>, CallError> {
+    async fn ask(&self, node: NodeId, role: Role, request: &[u8], deadline: Duration) -> Result<Vec<u8>, CallError> {
         self.attempt(node, role, deadline, async |version, mut exchange| {
-            let newest = protocol_version();
-            let oldest = (version..=newest).find(|version| request(*version).is_some()).unwrap_or(newest);
-            let request = request(version).ok_or(CallError::WrongVersion { node, theirs: version, oldest, newest })?;
             exchange.write(&[&header(version, KIND_UNARY), request]).await?;
             exchange.reply().await
         })
@@ -346,7 +323,8 @@ impl PeerClient {
                 return Err(CallError::Unreachable { node, reason: format!("no connection within {deadline:?}") });
             }
         };
-        let version = slot.version(&connection);
+        let (oldest, newest) = (self.inner.dialer.directory.oldest_version(role), protocol_version());
+        let version = slot.version(&connection).max(oldest);
         let outcome = match progress.wait(connection.open_bi()).await {
             Ok(Ok((send, recv))) => {
                 let (connection, request) = (connection.clone(), Request::new(send));
@@ -364,13 +342,12 @@ impl PeerClient {
         let Err(CallError::Refused { refusal: RpcRefusal::WrongVersion { version: theirs, .. }, .. }) = outcome else {
             return outcome;
         };
-        if speaks(theirs) {
+        if (oldest..=newest).contains(&theirs) {
             if theirs < version {
                 slot.speak(&connection, theirs);
             }
             return outcome;
         }
-        let (oldest, newest) = (PROTOCOL_VERSION_OLDEST, protocol_version());
         Err(CallError::WrongVersion { node, theirs, oldest, newest })
     }
 

@@ -1,9 +1,11 @@
 //! The directory of peers: the part of the roster that the transport needs.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, RwLock};
 
-use super::role::PeerId;
+use super::role::{PeerId, Role};
+use crate::versions::{PROTOCOL_VERSION_OLDEST, oldest_for_raft};
 use crate::{ClusterId, SpkiHash};
 
 /// Looks up peers by key and keys by peer. Asked at every handshake and at every request, so a change takes effect on
@@ -18,6 +20,9 @@ pub trait PeerDirectory: Send + Sync + 'static {
 
     /// Key and address of a peer.
     fn entry(&self, peer: &PeerId) -> Option<PeerEntry>;
+
+    /// The oldest version of frames that is sent or accepted in this role.
+    fn oldest_version(&self, role: Role) -> u8;
 }
 
 /// The directory entry of one peer.
@@ -34,6 +39,7 @@ pub struct PeerEntry {
 pub struct PeerRoster {
     cluster: ClusterId,
     current: RwLock<Arc<Tables>>,
+    oldest_for_raft: AtomicU8,
 }
 
 #[derive(Debug, Default)]
@@ -47,7 +53,7 @@ impl PeerRoster {
     /// one found by it.
     #[must_use]
     pub fn new(cluster: ClusterId, entries: BTreeMap<PeerId, PeerEntry>) -> Self {
-        let roster = Self { cluster, current: RwLock::default() };
+        let roster = Self { cluster, current: RwLock::default(), oldest_for_raft: PROTOCOL_VERSION_OLDEST.into() };
         roster.replace(entries);
         roster
     }
@@ -57,6 +63,11 @@ impl PeerRoster {
         let by_spki = entries.iter().map(|(peer, entry)| (entry.spki, peer.clone())).collect();
         *self.current.write().unwrap_or_else(std::sync::PoisonError::into_inner) =
             Arc::new(Tables { by_spki, entries });
+    }
+
+    /// Limits Raft to the [frames that suit](oldest_for_raft) a log of this version.
+    pub fn follow_log(&self, log_version: u16) {
+        self.oldest_for_raft.store(oldest_for_raft(log_version), Ordering::SeqCst);
     }
 
     fn current(&self) -> Arc<Tables> {
@@ -75,5 +86,9 @@ impl PeerDirectory for PeerRoster {
 
     fn entry(&self, peer: &PeerId) -> Option<PeerEntry> {
         self.current().entries.get(peer).cloned()
+    }
+
+    fn oldest_version(&self, role: Role) -> u8 {
+        if role == Role::Raft { self.oldest_for_raft.load(Ordering::SeqCst) } else { PROTOCOL_VERSION_OLDEST }
     }
 }

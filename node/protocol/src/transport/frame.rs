@@ -14,7 +14,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::limits::REFUSAL_DETAIL_MAX;
-use crate::versions::speaks;
+use crate::versions::{protocol_version, speaks};
 
 /// FROST(Ed25519, SHA-512), RFC 9591 section 6.1.
 pub const SUITE_FROST_ED25519_SHA512: u8 = 1;
@@ -103,6 +103,11 @@ impl RpcRefusal {
     #[must_use]
     pub fn busy(retry_after: Duration) -> Self {
         Self::Busy { retry_after_ms: u32::try_from(retry_after.as_millis()).unwrap_or(u32::MAX) }
+    }
+
+    /// [`RpcRefusal::WrongVersion`] with what this program speaks.
+    pub(super) fn wrong_version() -> Self {
+        Self::WrongVersion { version: protocol_version(), suite: SUITE_FROST_ED25519_SHA512 }
     }
 
     /// The same refusal with its explanation cut, whoever made it.

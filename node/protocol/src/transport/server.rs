@@ -27,15 +27,14 @@ use crate::SpkiHash;
 
 /// Answers requests of authenticated peers.
 pub trait RpcHandler: Send + Sync + 'static {
-    /// Answers one request. `peer` is proved by its key and may use `role`; `version` is that of the frame, and all
-    /// that the caller can read. The answer must not be larger than [`Role::frame_max`].
+    /// Answers one request. `peer` is proved by its key and may use `role`. The answer must not be larger than
+    /// [`Role::frame_max`].
     ///
     /// Runs to its end even if the caller has gone away.
     fn handle(
         &self,
         peer: PeerId,
         role: Role,
-        version: u8,
         request: Bytes,
     ) -> impl Future<Output = Result<Vec<u8>, RpcRefusal>> + Send;
 
@@ -230,12 +229,14 @@ async fn serve_connection<H: RpcHandler>(
             break;
         }
         let (peer, handler, told) = (peer.clone(), Arc::clone(&shared.handler), Arc::clone(&told));
+        let oldest = shared.directory.oldest_version(role);
         requests.spawn(async move {
             let (version, request) = read_request(recv, role).await;
             // Handlers are boxed, because spawning copies a task several times.
             let (request, outcome) = match request {
+                _ if version < oldest => (None, Err(RpcRefusal::wrong_version())),
                 Ok(Incoming::Unary(request)) => {
-                    (Some(request.clone()), Box::pin(handler.handle(peer.clone(), role, version, request)).await)
+                    (Some(request.clone()), Box::pin(handler.handle(peer.clone(), role, request)).await)
                 }
                 Ok(Incoming::Streamed { head, body }) => {
                     (None, Box::pin(handler.handle_stream(peer.clone(), role, head, body)).await)
@@ -248,7 +249,7 @@ async fn serve_connection<H: RpcHandler>(
                     // Once for each connection: every frame of such a peer may be of that version.
                     let is_first = !told.swap(true, Ordering::Relaxed);
                     if is_first {
-                        tracing::warn!(%peer, %role, %refusal, "a peer uses an unsupported protocol version");
+                        tracing::warn!(%peer, %role, %refusal, "a peer uses a protocol version that is not spoken here; see runbooks/upgrade.md");
                     }
                     is_first.then(|| refusal.clone())
                 }

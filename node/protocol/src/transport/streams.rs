@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use quinn::{ReadError, ReadExactError, RecvStream, VarInt};
 
-use super::frame::{HEADER_LEN, KIND_STREAMED, KIND_UNARY, RpcRefusal, SUITE_FROST_ED25519_SHA512, parse_header};
+use super::frame::{HEADER_LEN, KIND_STREAMED, KIND_UNARY, RpcRefusal, parse_header};
 use super::limits::{REQUEST_READ_DEADLINE, STREAM_CHUNK, STREAM_HEAD_MAX};
 use super::progress::{Progress, Stalled};
 use super::role::Role;
@@ -70,8 +70,7 @@ impl BodyStream {
 /// [`RpcRefusal::TooLarge`] for a head beyond its bound.
 pub fn missing_before_body(read: &[u8], version: &mut u8) -> Result<usize, RpcRefusal> {
     let Some((header, rest)) = read.split_first_chunk::<HEADER_LEN>() else { return Ok(HEADER_LEN - read.len()) };
-    let (spoken, kind) = parse_header(*header)
-        .map_err(|_| RpcRefusal::WrongVersion { version: protocol_version(), suite: SUITE_FROST_ED25519_SHA512 })?;
+    let (spoken, kind) = parse_header(*header).map_err(|_| RpcRefusal::wrong_version())?;
     *version = spoken;
     match kind {
         KIND_UNARY => Ok(0),

@@ -11,7 +11,7 @@ use crate::{
 /// A request between nodes on `warifu-ceremony/1`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum CeremonyCall {
-    /// Round-2 packages. Secret: each lets its reader learn part of the recipient's share.
+    /// A placeholder. Nodes refuse a secret that is not [bound](Self::Bound) to its terms.
     Round2(Box<NodeSigned<Round2>>),
     /// The state root at the asker's `NodeStarted`.
     StateRoot {
@@ -20,9 +20,9 @@ pub enum CeremonyCall {
         /// Index of its `NodeStarted`.
         index: u64,
     },
-    /// What this node's state remembers of the asker.
+    /// What this node's state remembers of the asker. Only a new store of 0.5.0 still asks so.
     Remembered,
-    /// Parts of a repair. Secret, as round-2 packages are.
+    /// A placeholder, as [`Self::Round2`] is.
     Repair(Box<RepairScalars>),
     /// The mark of this node's state right after the entry with this index.
     StateMark {
@@ -43,14 +43,9 @@ pub enum CeremonyCall {
         /// As in [`crate::NodeStarted`].
         earlier: Vec<BootId>,
     },
-    /// A dealer's seeds in a refresh of RSA keys. Sent only once log entries of version 3 are in use.
-    Seeds {
-        /// The epoch that the attempt makes.
-        epoch: Epoch,
-        /// Sealed to the member's one-time key, with [`crate::seeds_context`].
-        sealed: Blob,
-    },
-    /// The kept records of entries that the asker's snapshot skipped. Sent only once log entries of version 3 are in use.
+    /// A placeholder, as [`Self::Round2`] is.
+    Seeds { epoch: Epoch, sealed: Blob },
+    /// The kept records of entries that the asker's snapshot skipped.
     Records {
         /// The first Raft index.
         from: u64,
@@ -59,13 +54,13 @@ pub enum CeremonyCall {
     },
     /// A checkpoint of the asker's audit log, to be cosigned.
     Witness(crate::CheckpointOffer),
-    /// Replaces [`Self::Round2`], [`Self::Repair`] and [`Self::Seeds`] from [`crate::since::TERMS_SINCE`] on.
+    /// A secret with its terms.
     Bound(Box<super::BoundSecret>),
     /// A message in the generation of an RSA key.
     Generation(crate::generation::RoundMessage),
     /// Proofs of origin that the asker lacks, at most [`crate::generation::PROOFS_ASKED_MAX`].
     OriginProofs(Vec<CredentialId>),
-    /// Whether the node can sign this now. Sent only in frames from [`crate::since::JOURNAL_CHECK_SINCE`] on.
+    /// Whether the node can sign this now.
     FindJournal(JournalFound),
 }
 

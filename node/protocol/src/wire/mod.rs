@@ -4,7 +4,6 @@ mod ceremony;
 mod order;
 mod secret;
 mod sign;
-mod since;
 mod views;
 
 pub use ceremony::*;

@@ -40,6 +40,8 @@ pub enum OrderCall {
         skipped: u64,
         plan: Box<crate::FinishedPlan>,
     },
+    /// The version of the node's log. Frames of version 5 do not have this call.
+    LogVersion,
 }
 
 /// Reads of applied state. Except for [`Self::Facts`], the answer is the node's word and not a proof.
@@ -88,7 +90,7 @@ pub enum Read {
     Inbox(crate::InboxQuery),
     /// A search for holders, or a page of a list.
     Directory(crate::directory::DirectoryQuery),
-    /// Signed answers to questions. A node whose log has no facts yet has no view.
+    /// Signed answers to questions.
     Facts(crate::facts::FactQuery),
     /// The consents to applied replacements of stores.
     RosterConsents {
@@ -174,6 +176,8 @@ pub enum OrderReply {
     Plans(Vec<crate::PlanProof>),
     /// The node has stopped for good, or says why the plan does not stop it.
     PlanShown(Result<(), String>),
+    /// Answer to a call for the log's version.
+    LogVersion(crate::health::LogVersion),
 }
 
 /// A node's response to a packet.

@@ -2,15 +2,19 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{CeremonyCall, RepairScalars, Round2};
+use super::{RepairScalars, Round2};
 use crate::canonical::{TAG_SECRET_BINDING, sha256};
 use crate::{Blob, Epoch, NodeId, NodeSigned, NodeStatement, ObjectVersion, Sha256};
 
-/// One node's secret for another in a ceremony. Each kind is described at [`CeremonyCall`].
+/// One node's secret for another in a ceremony.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum CeremonySecret {
+    /// Round-2 packages. Each lets its reader learn part of the recipient's share.
     Round2(NodeSigned<Round2>),
+    /// Parts of a repair.
     Repair(RepairScalars),
+    /// A dealer's seeds for the epoch that a refresh of RSA keys makes, sealed to the member's one-time key with
+    /// [`crate::seeds_context`].
     Seeds { epoch: Epoch, sealed: Blob },
 }
 
@@ -24,16 +28,6 @@ impl CeremonySecret {
             Self::Seeds { sealed, .. } => sealed,
         };
         Sha256::new(sha256(cover.as_slice()))
-    }
-
-    /// Returns the call that carries it before [`crate::since::TERMS_SINCE`].
-    #[must_use]
-    pub fn without_terms(self) -> CeremonyCall {
-        match self {
-            Self::Round2(message) => CeremonyCall::Round2(Box::new(message)),
-            Self::Repair(message) => CeremonyCall::Repair(Box::new(message)),
-            Self::Seeds { epoch, sealed } => CeremonyCall::Seeds { epoch, sealed },
-        }
     }
 }
 

@@ -97,8 +97,8 @@ pub struct SignerCommitments {
 pub struct FreshCommitments {
     /// Names the nonce pair.
     pub nonce: NonceId,
-    /// `round1::SigningCommitments` as frost-core serializes them. In frames of version 2 a cofactor witness of each of the two
-    /// points may follow, which shows that they are in the prime-order group.
+    /// `round1::SigningCommitments` as frost-core serializes them. A cofactor witness of each of the two points may
+    /// follow, which shows that they are in the prime-order group.
     pub commitments: Blob,
 }
 
@@ -114,7 +114,7 @@ pub struct SignReply {
 /// Three-valued answer to one item.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum SignAnswer {
-    /// The signature share, for callers of version 1.
+    /// The signature share alone. Nodes send [`Self::CommittedShare`] instead.
     Share([u8; 32]),
     /// Not refused, but not possible now: state behind, nonce unknown.
     NotYet {

@@ -79,7 +79,7 @@ const FALSE_TERM: u64 = TERM_LEAD_MAX / 2;
 struct ForgedVotes(AtomicUsize);
 
 impl RpcHandler for ForgedVotes {
-    async fn handle(&self, peer: PeerId, _: Role, _: u8, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
+    async fn handle(&self, peer: PeerId, _: Role, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
         let PeerId::Node(asker) = peer else { return Err(RpcRefusal::unsupported("only nodes")) };
         let asker = u64::from(asker.get());
         let lies = [Vote::new_committed(u64::MAX, asker % 3 + 1), Vote::new_committed(FALSE_TERM, asker)];

@@ -284,7 +284,7 @@ impl Handler {
 }
 
 impl RpcHandler for Handler {
-    async fn handle(&self, peer: PeerId, _: Role, _: u8, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
+    async fn handle(&self, peer: PeerId, _: Role, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
         let (from, service) = self.parts(&peer)?;
         let delay = self.lines.delay.lock().as_ref().map(|delay| delay(from, request.len()));
         if let Some(delay) = delay {

@@ -10,8 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use warifu_protocol::canonical::{TAG_SHARES_PACKET, postcard_message};
-use warifu_protocol::limits::{SHARES_ASKED_MAX, SHARES_ASKED_MAX_RELEASED};
-use warifu_protocol::since::{LARGE_REPAIRS_SINCE, TERMS_SINCE};
+use warifu_protocol::limits::SHARES_ASKED_MAX;
 use warifu_protocol::wire::CeremonyReply;
 use warifu_protocol::{
     Blob, CeremonyId, ClusterId, Command, CredentialId, Epoch, NodeId, Refusal, Sha256, SharesFound, UnixMillis,
@@ -26,9 +25,7 @@ use crate::ceremony::terms;
 use crate::ceremony::walk::{PAGE, REST_PER_PAGE_MILLIS, rests};
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket as _;
-use crate::registry::{
-    CredentialRecord, KeyReads as _, Registry, StateStore, StateStoreError, StoreNumbers, log_version,
-};
+use crate::registry::{CredentialRecord, KeyReads as _, Registry, StateStore, StateStoreError, StoreNumbers};
 use crate::signer::{KeyShare, ShareRecord};
 
 /// Rest after a search that found nothing missing.
@@ -38,6 +35,8 @@ const ANSWER_MILLIS: u64 = 5_000;
 
 /// Questions that follow each other within this time grow: twice the keys would still be answered in time.
 const QUICK_MILLIS: u64 = ANSWER_MILLIS / 3;
+/// Keys that the first request asks for. Quick answers raise the number, and late ones lower it.
+const KEYS_ASKED_FIRST: usize = 16;
 
 /// The [`refresh::weight`] of the keys that are gathered at once: 256 keys of 2048 bits at 3 of 5. It bounds the size of an
 /// answer and the time of a step.
@@ -105,7 +104,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             put_aside: BTreeSet::new(),
             asked: None,
             turn: 0,
-            keys_asked: SHARES_ASKED_MAX_RELEASED,
+            keys_asked: KEYS_ASKED_FIRST,
             answered_at: None,
             silent: BTreeSet::new(),
             said: None,
@@ -307,8 +306,6 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         }
         let own = self.identity.node();
         let cluster = state.cluster()?;
-        let keys_max =
-            if log_version(state)? >= LARGE_REPAIRS_SINCE { self.keys_asked } else { SHARES_ASKED_MAX_RELEASED };
         let mut weight_left = WEIGHT_MAX;
         let page = state.key_records(self.after, PAGE)?;
         let is_last = page.len() < PAGE;
@@ -331,7 +328,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                 self.partial
                     .insert((id, record.epoch), Gathered { shares, public, is_kept: false, tried: SiteSet::EMPTY });
             }
-            if self.partial.len() >= keys_max || weight_left == 0 {
+            if self.partial.len() >= self.keys_asked || weight_left == 0 {
                 return Ok(());
             }
         }
@@ -390,21 +387,20 @@ fn common_sets(public: &KeyState, one: NodeId, other: NodeId) -> Vec<SiteSet> {
 
 /// Returns the context that a share is sealed with in transit, so that another share, or one for another node, cannot
 /// be substituted.
-fn context(cluster: ClusterId, key: Key, set: SiteSet, (from, to): (NodeId, NodeId), terms: Option<Sha256>) -> Vec<u8> {
+fn context(cluster: ClusterId, key: Key, set: SiteSet, (from, to): (NodeId, NodeId), terms: Sha256) -> Vec<u8> {
     let mut context = postcard_message(TAG_SHARES_PACKET, &(cluster, key, set.iter().collect::<Vec<u8>>(), from, to));
-    context.extend(terms.iter().flat_map(Sha256::as_bytes));
+    context.extend(terms.as_bytes());
     context
 }
 
-/// Returns the rest of the terms, once every node knows them. Without the key's id, a true share could be stored under a
+/// Returns the rest of the terms. Without the key's id, a true share could be stored under a
 /// modulus with easy logarithms. The one-time key stands for the attempt.
 fn repair_terms<S: StateStore>(
     state: &S,
     credential: CredentialId,
     public: &KeyState,
-) -> Result<Option<Sha256>, StateStoreError> {
-    let terms = terms::hash("rsa-repair", &(state.cluster()?.roster_version, terms::of_rsa_key(credential, public)));
-    Ok((log_version(state)? >= TERMS_SINCE).then_some(terms))
+) -> Result<Sha256, StateStoreError> {
+    Ok(terms::hash("rsa-repair", &(state.cluster()?.roster_version, terms::of_rsa_key(credential, public))))
 }
 
 impl<M: OneTimeKeys> fmt::Debug for RsaRepairs<M> {

@@ -51,7 +51,7 @@ pub(super) struct Attempt {
 /// Another participant's packages, with the terms that it has bound them to.
 pub(super) struct Received {
     pub(super) message: NodeSigned<Round2>,
-    pub(super) terms: Option<Sha256>,
+    pub(super) terms: Sha256,
 }
 
 enum Stage {

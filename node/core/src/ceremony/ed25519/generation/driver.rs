@@ -135,7 +135,7 @@ impl Dkg {
         &mut self,
         from: NodeId,
         message: NodeSigned<Round2>,
-        terms: Option<Sha256>,
+        terms: Sha256,
         state: &S,
     ) -> Result<CeremonyReply, CeremonyError> {
         let own = self.identity.node();

@@ -1,10 +1,10 @@
 //! The search for shares that this node lacks: a repeated, paged scan of the credentials.
 
 use warifu_protocol::limits::REPAIRS_OPEN_MAX;
-use warifu_protocol::{CredentialId, FeatureGate, NodeId, UnixMillis};
+use warifu_protocol::{CredentialId, NodeId, UnixMillis};
 
 use crate::ceremony::walk::{Walk, Wanted};
-use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError, log_version};
+use crate::registry::{CredentialRecord, Registry, StateStore, StateStoreError};
 
 /// The position of this node's search for credentials of which it lacks its share. Losing it loses no more than the
 /// current pass.
@@ -72,9 +72,8 @@ impl Backlog {
             return Ok(Vec::new());
         }
         let stores = state.store_numbers()?;
-        let (threshold, waits) = (state.cluster()?.threshold, FeatureGate::NewSitesWait.is_in(log_version(state)?));
-        let may_be_given =
-            |record: &CredentialRecord| !waits || !record.waits_for_refresh(self.node, &stores, threshold);
+        let threshold = state.cluster()?.threshold;
+        let may_be_given = |record: &CredentialRecord| !record.waits_for_refresh(self.node, &stores, threshold);
         let wanted = Wanted {
             is: |_, record: &CredentialRecord| {
                 Ok(record.is_ed25519() && record.is_share_missing(self.node, &stores) && may_be_given(record))

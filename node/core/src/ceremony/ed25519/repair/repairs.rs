@@ -174,7 +174,7 @@ impl Repairs {
         &mut self,
         from: NodeId,
         message: RepairScalars,
-        terms: Option<Sha256>,
+        terms: Sha256,
         state: &S,
     ) -> Result<CeremonyReply, CeremonyError> {
         let own = self.identity.node();

@@ -6,12 +6,11 @@ use frost_ed25519::keys::{KeyPackage, PublicKeyPackage};
 use frost_ed25519::{SigningPackage, aggregate, round1, round2};
 use rand_chacha::ChaCha20Rng;
 use rand_core::{RngCore as _, SeedableRng as _};
-use warifu_protocol::since::TERMS_SINCE;
 use warifu_protocol::wire::{CeremonyReply, CredentialState, RepairScalars, Round2};
 use warifu_protocol::{
     BootId, CeremonyAbort, CeremonyAccusation, CeremonyId, ClusterId, Command, CredentialId, Enrolment, Epoch,
-    LogEntry, NodeEntry, NodeId, NodeSigned, OrderCommand, OrderId, Origin, Policy, Refusal, RetiredNode, SealingKey,
-    Sha256, StoreId, SubjectFields, UnixMillis,
+    LOG_ENTRY_VERSION, LogEntry, NodeEntry, NodeId, NodeSigned, OrderCommand, OrderId, Origin, Policy, Refusal,
+    RetiredNode, SealingKey, Sha256, StoreId, SubjectFields, UnixMillis,
 };
 pub(in crate::ceremony) use warifu_testkit::node;
 use warifu_testkit::{Officers, cluster_record, node_entry, node_key, order_body};
@@ -23,7 +22,7 @@ use crate::ceremony::{CeremonyEffect, Dkg, Imports, OpenShare, terms};
 use crate::identity::NodeIdentity;
 use crate::registry::{
     CeremonyKind, CeremonyMessage, CeremonyRecord, CeremonyStep, ClusterRecord, CredentialRecord, MemoryStore,
-    NodeRecord, Overlay, Registry, apply, encode, key, log_version, table,
+    NodeRecord, Overlay, Registry, apply, encode, key, table,
 };
 use crate::signer::ShareRecord;
 
@@ -142,12 +141,6 @@ impl Cluster {
         self.sites[&node(number)].store.credential(id).unwrap().unwrap()
     }
 
-    pub(in crate::ceremony) fn set_log_version(&mut self, version: u16) {
-        for site in self.sites.values_mut() {
-            site.store.0.insert(key(table::LOG_VERSION, &[]), encode(&version));
-        }
-    }
-
     /// Opens a ceremony at every node.
     pub(in crate::ceremony) fn put_ceremony(&mut self, id: CeremonyId, record: &CeremonyRecord) {
         for site in self.sites.values_mut() {
@@ -206,8 +199,7 @@ impl Cluster {
 
     /// Proposes a command as whoever signed it.
     pub(in crate::ceremony) fn propose(&mut self, command: Command) {
-        let version = log_version(&self.sites[&node(1)].store).unwrap().max(command.since());
-        self.log.push(LogEntry::new(self.now, command).in_version(version).encode().unwrap());
+        self.log.push(LogEntry::new(self.now, command).in_version(LOG_ENTRY_VERSION).encode().unwrap());
     }
 
     /// What a command would come to at node 1.
@@ -403,7 +395,6 @@ impl Cluster {
                 continue;
             }
             let Some(site) = self.sites.get_mut(&to).filter(|site| site.alive) else { continue };
-            let terms = (log_version(&site.store).unwrap() >= TERMS_SINCE).then_some(terms);
             match message {
                 Message::Round2(message) => {
                     let (from, ceremony, attempt) = (message.node, message.body.ceremony, message.body.attempt);
@@ -464,7 +455,7 @@ fn founded(sealing: &[SealingKey]) -> MemoryStore {
     (1..=NODES).for_each(|number| put_node(&mut store, number));
     store.0.insert(key(table::CEREMONY, &[CEREMONY.as_ref()]), encode(&ceremony));
     store.0.insert(key(table::CEREMONY_OPEN, &[CEREMONY.as_ref()]), Vec::new());
-    store.0.insert(key(table::LOG_VERSION, &[]), encode(&TERMS_SINCE));
+    store.0.insert(key(table::LOG_VERSION, &[]), encode(&LOG_ENTRY_VERSION));
     let mut enrolments = Vec::new();
     for id in CREDENTIALS {
         let holder = format!("holder-{}", id.as_bytes()[0]).parse().unwrap();

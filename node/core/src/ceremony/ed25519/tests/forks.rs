@@ -27,9 +27,8 @@ fn other_round1(command: &mut Command) {
 
 #[test]
 fn two_versions_of_a_helpers_commitments_make_nobody_publish_or_use_a_scalar() {
-    for (version, deceives_receiver) in [(4, true), (4, false), (3, true)] {
+    for deceives_receiver in [true, false] {
         let mut cluster = helped_by_node_3(1);
-        cluster.set_log_version(version);
         let helper = open(&cluster, 1).1.helpers.into_iter().find(|helper| *helper != node(3)).unwrap();
         cluster.fork = Some((if deceives_receiver { 2 } else { helper.get() }, other_commitments));
         (0..10).for_each(|_| cluster.tick());
@@ -39,7 +38,7 @@ fn two_versions_of_a_helpers_commitments_make_nobody_publish_or_use_a_scalar() {
                     if let Command::RepairAccused(said) = command { Some(said.body.part.node) } else { None }
                 },
             );
-        assert_eq!(published, [], "the log of version {version} has scalars of these helpers");
+        assert_eq!(published, [], "the log has scalars of these helpers");
         assert!(cluster.site(2).shares.is_empty());
     }
 }
@@ -47,37 +46,23 @@ fn two_versions_of_a_helpers_commitments_make_nobody_publish_or_use_a_scalar() {
 /// An honest node has two versions of its round 1 if it restarts before the first is in the log.
 #[test]
 fn two_versions_of_round_1_make_nobody_publish_or_use_a_package() {
-    for (version, epoch) in [(4, 1), (4, 2), (3, 1)] {
+    for epoch in [1, 2] {
         let mut cluster = Cluster::new(2);
-        cluster.set_log_version(version);
         if epoch == 2 {
             cluster.run_until(1, CeremonyStep::Done);
             cluster.open_refresh(warifu_protocol::CeremonyId::new([7; 16]));
         }
         cluster.fork = Some((2, other_round1));
         (0..4).for_each(|_| cluster.tick());
-        assert_eq!(cluster.accusations(), [], "version {version}, epoch {epoch}");
+        assert_eq!(cluster.accusations(), [], "epoch {epoch}");
         let made = cluster.sites.values().any(|site| site.shares.contains_key(&(CREDENTIALS[0], Epoch(epoch))));
-        assert_eq!(made, version == 3, "version {version}, epoch {epoch}");
-    }
-}
-
-#[test]
-fn ceremonies_finish_in_an_older_log_and_across_its_upgrade() {
-    for ticks_before in [1, 2, 10] {
-        for mut cluster in [Cluster::new(3), helped_by_node_3(3)] {
-            cluster.set_log_version(3);
-            (0..ticks_before).for_each(|_| cluster.tick());
-            cluster.set_log_version(4);
-            (ticks_before..10).for_each(|_| cluster.tick());
-            cluster.assert_signs([1, 2, 3]);
-        }
+        assert!(!made, "epoch {epoch}");
     }
 }
 
 /// Nodes of different releases must compute the same hashes.
 #[test]
-fn the_terms_of_version_4_are_frozen() {
+fn the_terms_are_frozen() {
     let sent = [Cluster::new(1), helped_by_node_3(1)].map(|mut cluster| {
         cluster.tick();
         cluster.tick_without_delivery();

@@ -380,7 +380,7 @@ fn messages_that_are_wrong_are_refused_by_name() {
     let mut cluster = repairing_node_2(92);
     cluster.run_while(|cluster| open(cluster, 1).1.committed.len() < 3);
     let (to, good) = next_message(&mut cluster);
-    let (from, receiver) = (good.part.node, node(2));
+    let (from, receiver, terms) = (good.part.node, node(2), cluster.network[0].2);
     let sign = |change: &dyn Fn(&mut RepairPart)| resigned(from.get(), &good, change);
     let mut changed = good.clone();
     changed.scalars[0][0] ^= 1;
@@ -401,17 +401,17 @@ fn messages_that_are_wrong_are_refused_by_name() {
         ("another scalar than was signed", from, changed, "malformed"),
     ] {
         let site = cluster.site(to.get());
-        match site.repairs.handle(sender, message, None, &site.store).unwrap() {
+        match site.repairs.handle(sender, message, terms, &site.store).unwrap() {
             CeremonyReply::Refused(refusal) => assert_eq!(refusal.code(), code, "{what}"),
             other => panic!("{what}: {other:?}"),
         }
     }
     let site = cluster.site(to.get());
     for ahead in [sign(&|body| body.attempt += 1), sign(&|body| body.ceremony = CeremonyId::new([7; 16]))] {
-        assert_eq!(site.repairs.handle(from, ahead, None, &site.store).unwrap(), CeremonyReply::NotYet);
+        assert_eq!(site.repairs.handle(from, ahead, terms, &site.store).unwrap(), CeremonyReply::NotYet);
     }
-    assert_eq!(site.repairs.handle(from, good.clone(), None, &site.store).unwrap(), CeremonyReply::Taken);
-    assert_eq!(site.repairs.handle(from, good, None, &site.store).unwrap(), CeremonyReply::Taken);
+    assert_eq!(site.repairs.handle(from, good.clone(), terms, &site.store).unwrap(), CeremonyReply::Taken);
+    assert_eq!(site.repairs.handle(from, good, terms, &site.store).unwrap(), CeremonyReply::Taken);
     assert_eq!(accusations(&cluster), Vec::new());
 }
 

@@ -3,13 +3,13 @@
 use std::collections::VecDeque;
 
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
-use warifu_protocol::{Command, CredentialId, Epoch, FeatureGate, NodeId, RsaRefresh, RsaRefreshMessage, UnixMillis};
+use warifu_protocol::{Command, CredentialId, Epoch, NodeId, RsaRefresh, RsaRefreshMessage, UnixMillis};
 
 use crate::ceremony::walk::{Walk, Wanted};
 use crate::identity::NodeIdentity;
 use crate::registry::{
     CredentialRecord, RefreshRules, Registry as _, RsaRefreshBatch, RsaRefreshReads as _, RsaRefreshStep, StateStore,
-    StateStoreError, log_version,
+    StateStoreError,
 };
 
 /// Each void attempt halves the next batch, at most this often: a slow link or machine may be why it was void.
@@ -64,7 +64,7 @@ impl DueRsaRefreshes {
         limit: Option<usize>,
     ) -> Result<Option<Command>, StateStoreError> {
         let rules = RefreshRules::read(state)?.for_scans();
-        if rules.is_idle_for_rsa() || !FeatureGate::RsaRefresh.is_in(log_version(state)?) {
+        if rules.is_idle_for_rsa() {
             self.walk.idle();
             return Ok(None);
         }

@@ -128,7 +128,7 @@ impl<K: OpenPacket> Member<K> {
         Self { stage, terms: None, disagreeing: SiteSet::EMPTY, inbox: BTreeMap::new(), outbox: Outbox::empty() }
     }
 
-    pub(super) fn receive(&mut self, dealer: NodeId, sealed: Blob, sent_terms: Option<Sha256>) {
+    pub(super) fn receive(&mut self, dealer: NodeId, sealed: Blob, sent_terms: Sha256) {
         if !self.terms.is_some_and(|own| terms::agree(sent_terms, own)) {
             self.disagreeing = self.disagreeing.with(dealer.get());
         } else if matches!(self.stage, Stage::Keys { .. } | Stage::Seeds { .. }) {

@@ -121,7 +121,7 @@ impl<M: OneTimeKeys> RsaRefreshes<M> {
 
     /// Takes a dealer's sealed seeds; the next step opens them. `from` is the peer that the channel authenticated,
     /// and `terms` are those that it has signed.
-    pub fn handle(&mut self, from: NodeId, epoch: Epoch, sealed: Blob, terms: Option<Sha256>) -> CeremonyReply {
+    pub fn handle(&mut self, from: NodeId, epoch: Epoch, sealed: Blob, terms: Sha256) -> CeremonyReply {
         if sealed.len() > KEY_PACKET_BYTES_MAX {
             let (what, limit) = ("a packet of seeds".to_owned(), KEY_PACKET_BYTES_MAX as u64);
             return CeremonyReply::Refused(Refusal::TooLarge { what, limit });

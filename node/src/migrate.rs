@@ -1,4 +1,7 @@
-//! The first start on a store of an earlier release, which kept no records.
+//! The first start on a store of an earlier release.
+//!
+//! Only the records need a step of their own. Missing tables are created when a store is opened, a missing mark reads as
+//! 0, and the archiver moves an old audit log like any backlog.
 
 use std::path::Path;
 
@@ -7,7 +10,8 @@ use warifu_protocol::LogEntry;
 use crate::local::{LocalStore, LocalStoreError};
 use crate::raft::{AppliedPayload, entries_on_disk};
 
-/// Keeps the evidence that the Raft log still has, before Raft can purge it. Does nothing on any later start. Blocks.
+/// Keeps the evidence that the Raft log of a store without records still has, before Raft can purge it. Does nothing on
+/// any later start. Blocks.
 pub fn adopt_raft_log(local: &LocalStore, raft_log: &Path) -> Result<(), LocalStoreError> {
     if !local.lacks_records()? {
         return Ok(());
