@@ -153,7 +153,7 @@ impl PatientDesk {
     async fn is_shown(&self, command: &OrderCommand) -> anyhow::Result<bool> {
         let sites = self.desk.sites()?;
         if let OrderCommand::SwitchKey { credential, key, .. } = command {
-            return Ok(sites.keys_of(*credential).await?.is_some_and(|row| row.keys.in_use == *key));
+            return Ok(sites.keys_of(*credential).await?.keys.in_use == *key);
         }
         let OrderCommand::BindByHandover { binding, handover, .. } = command else { return Ok(false) };
         let shown = sites.handovers(&[binding.credential]).await?;

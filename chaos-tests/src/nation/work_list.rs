@@ -75,7 +75,7 @@ fn owe(holder: u32, record: &mut CredentialRecord) {
 
 async fn check_whole_list(fixture: &Fixture, holders: u32) -> anyhow::Result<()> {
     let (desk, expected) = (fixture.cluster.desk(sites::DEADLINE), holders.div_ceil(OWED_ONE_IN) as usize);
-    let listed = desk.sites()?.all_due(Duty::NoCard, now(), now()).await?.context("the nodes are too old")?.len();
+    let listed = desk.sites()?.all_due(Duty::NoCard, now(), now()).await?.len();
     ensure!(listed == expected, "{listed} holders are listed without a card, instead of {expected}");
     Ok(())
 }

@@ -37,6 +37,7 @@ use crate::console::{Console, output_error};
 use crate::error::{CommandError, Exit};
 use crate::help::group_commands;
 use crate::hints::Hint as _;
+use crate::removed;
 
 /// Threshold remote signing of e-prescriptions for HPKI, Japan's health-care PKI
 #[derive(Parser, Debug)]
@@ -49,7 +50,7 @@ use crate::hints::Hint as _;
     2  Usage error\n  \
     3  The cluster is unreachable, or the outcome is unknown\n\n\
     To try Warifu on this machine, run:\n  \
-    warifu quickstart --strict")]
+    warifu quickstart")]
 struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -70,7 +71,7 @@ enum Command {
     Console(Box<ConsoleArgs>),
     /// List what is owed to whom, by whom and by when
     Work(Box<WorkArgs>),
-    /// Create, sign and check the genesis file that founds a cluster
+    /// Sign and check the genesis file that founds a cluster
     Genesis(Group<GenesisCommand>),
     /// Manage officer keys, and approve and submit orders
     Officer(Group<OfficerCommand>),
@@ -183,12 +184,15 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             return exit;
         }
     };
-    let parsed = command().try_get_matches_from(arguments).and_then(|mut matches| {
+    let parsed = command().try_get_matches_from(&arguments).and_then(|mut matches| {
         Arguments::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command()))
     });
     let arguments = match parsed {
         Ok(arguments) => arguments,
         Err(error) => {
+            if let Some(sentence) = removed::sentence(&arguments).filter(|_| error.use_stderr()) {
+                return fail(sentence, Exit::Usage);
+            }
             // A failure to write the error cannot be reported.
             let _ = if error.use_stderr() {
                 // It quotes the argument, which may be a file's name.
@@ -199,6 +203,7 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage as u8));
         }
     };
+    removed::variable().into_iter().for_each(|sentence| Console::new(false).warn(sentence));
     let exit = match arguments.command {
         #[cfg(feature = "embedded")]
         Command::Node(daemon) => warifu_node::run_main(std::iter::once("warifu-node".into()).chain(daemon.arguments)),

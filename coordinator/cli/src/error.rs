@@ -126,8 +126,8 @@ pub(crate) enum CommandError {
     Usage(String),
     /// Generated keys are in memory only, so they must be dealt at once.
     #[error(
-        "RSA keys are generated, dealt and zeroized in a single run: pass the officers' keys with --approve-with, or name a --dealer. \
-         With --at-sites, no dealer is needed"
+        "RSA keys are generated, dealt and zeroized in a single run: pass the officers' keys with --approve-with, or \
+         omit --deal to have the sites generate them"
     )]
     KeysNotKept,
     /// Orders in the inbox were signed, but the nodes do not apply them.

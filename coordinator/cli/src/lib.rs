@@ -14,6 +14,7 @@ mod hints;
 mod invitations;
 #[cfg(feature = "embedded")]
 mod quickstart;
+mod removed;
 #[cfg(feature = "embedded")]
 mod sandbox;
 

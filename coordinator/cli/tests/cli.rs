@@ -10,8 +10,8 @@ use std::process::{Command, Output};
 
 use tempfile::TempDir;
 use warifu_client::keys::{Kdf, OfficerKeyFile, Passphrase};
-use warifu_node::keys::NodeKeys;
-use warifu_protocol::KeyRules;
+use warifu_desk::genesis::AnchorArgument;
+use warifu_protocol::{AnchorKind, Genesis, GenesisBody, GenesisDocument, OfficerEntry, Threshold};
 use warifu_testkit::Officers;
 use warifu_trial::cluster::NODE_COMMAND;
 
@@ -87,18 +87,25 @@ impl Desk {
 
     /// Writes an unsigned genesis of three sites with four officers.
     fn found(&self, new_officer: fn(&Self, &str, &str) -> String) {
-        for id in 1..=3 {
-            let node = NodeKeys::init(&self.path(&format!("n{id}")), warifu_testkit::node(id), "h:1").unwrap();
-            self.write(&format!("n{id}.toml"), toml::to_string(&node).unwrap());
-        }
-        let entry = self.must("genesis new-coordinator --id c1 --dir c1");
-        self.write("c1.toml", entry);
-        for (id, role) in OFFICERS {
-            self.write(&format!("{id}.toml"), new_officer(self, id, role));
-        }
+        self.must("genesis new-coordinator --id c1 --dir c1");
         self.must("trial-ca new --kind hpki --dir hpki");
         self.must("trial-ca new --kind jpki --dir jpki");
-        self.must(NEW_GENESIS);
+        let officers = OFFICERS.map(|(id, role)| toml::from_str(&new_officer(self, id, role)).unwrap());
+        self.write_genesis(officers.into());
+    }
+
+    fn write_genesis(&self, officers: Vec<OfficerEntry>) {
+        let mut genesis =
+            GenesisBody { threshold: Threshold(2), liars: 0, officers, ..Officers::default().genesis_body() };
+        genesis.nodes.truncate(3);
+        let anchor =
+            |kind, policy: &str, ca| AnchorArgument::new(kind, vec![policy.to_owned()], self.path(ca)).unwrap();
+        let anchors = [
+            anchor(AnchorKind::HpkiSigning, "1.2.392.100495.1.5.1.1.0.1", "hpki/ca.crt"),
+            anchor(AnchorKind::JpkiUserAuthentication, "1.2.392.200149.8.5.1.3.30", "jpki/ca.crt"),
+        ];
+        genesis.anchors = anchors.map(|one| one.read().unwrap()).into();
+        self.write("genesis.toml", GenesisDocument { genesis, signatures: Vec::new() }.to_toml());
     }
 
     /// With a genesis that every officer has signed.
@@ -114,11 +121,6 @@ impl Desk {
 
 const OFFICERS: [(&str, &str); 4] =
     [("op-1", "operator"), ("op-2", "operator"), ("so-1", "security-officer"), ("so-2", "security-officer")];
-
-const NEW_GENESIS: &str = "genesis new --name trial --threshold 2 --node n1.toml --node n2.toml --node n3.toml --coordinator c1.toml \
-    --officer op-1.toml --officer op-2.toml --officer so-1.toml --officer so-2.toml \
-    --anchor hpki-signing:1.2.392.100495.1.5.1.1.0.1:hpki/ca.crt \
-    --anchor jpki-user-authentication:1.2.392.200149.8.5.1.3.30:jpki/ca.crt --out genesis.toml";
 
 fn sign_genesis(officer: &str) -> String {
     format!("genesis sign --genesis genesis.toml --officer-key {officer}.key --passphrase-file passphrase")
@@ -154,14 +156,11 @@ fn assert_says(text: &str, parts: &[&str]) {
 #[test]
 fn a_usage_error_exits_with_code_2() {
     let desk = Desk::new();
-    let genesis = "genesis new --name t --threshold 2 --node n --coordinator c --officer o --out g";
     let login = format!("terminal login --credential {CREDENTIAL} --facility f --terminal-key k --genesis g --out s");
     for (words, says) in [
         ("", "Usage"),
         ("sign", "unrecognized subcommand"),
-        ("genesis new --name Trial", "a name must be 1 to 64 characters"),
-        (&format!("{genesis} --anchor web:1.2:f"), "not one of hpki-signing"),
-        (&format!("{genesis} --anchor hpki-signing:x:f"), "not a policy OID"),
+        ("genesis new-coordinator --id Trial", "a name must be 1 to 64 characters"),
         ("officer new-key --id o --role king --out k", "possible values"),
         ("credential show x/y", "hexadecimal digits"),
         ("credential enrol --holder h --genesis g", "--common-name"),
@@ -177,6 +176,20 @@ fn a_usage_error_exits_with_code_2() {
         ("quickstart --nodes 5 --threshold 5", "one node may fail"),
     ] {
         desk.refuses(words, 2, says);
+    }
+}
+
+#[test]
+fn a_removed_command_or_option_names_its_step() {
+    let desk = Desk::new();
+    for (words, step) in [
+        ("genesis new --name trial --threshold 2", "`warifu setup`"),
+        ("--json credential replace-key dr-1", "`warifu credential next-key`"),
+        ("credential enrol --csv list.csv --dealer=op-1", "--deal,"),
+        ("registrar continue --application-anchors anchors.toml", "`warifu anchors update`"),
+        ("audit report --first-format", "omit it"),
+    ] {
+        desk.refuses(words, 2, step);
     }
 }
 
@@ -233,19 +246,20 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
     write_client(&desk);
     let connection = format!("--api {} --ca client.pem --cert client.pem --key client.key --timeout 2", nowhere());
     let status = format!("status {connection}");
-    let list = format!("credential list {connection}");
+    let list = format!("credential list --genesis genesis.toml {connection}");
     let order = format!(
         "facility enrol f1 --genesis genesis.toml --approve-with op-1.key --passphrase-file passphrase --yes {connection}"
     );
     desk.refuses(&status, 3, "cannot be reached");
     desk.refuses(&list, 3, "cannot be reached");
+    desk.refuses(&format!("credential show dr-1 {connection}"), 2, "`--genesis`");
     desk.refuses(&order, 3, "cannot be reached");
     let kept = fs::read_dir(desk.path("")).unwrap().map(|entry| entry.unwrap().path());
     let kept =
         kept.filter(|path| path.file_name().unwrap().to_string_lossy().starts_with("order-")).collect::<Vec<_>>();
     let order: serde_json::Value = serde_json::from_slice(&fs::read(&kept[0]).unwrap()).unwrap();
     assert_eq!((kept.len(), order["approvals"].as_array().unwrap().len()), (1, 1), "it can be sent again: {order}");
-    let again = format!("officer submit --order {} {connection}", kept[0].display());
+    let again = format!("officer submit --order {} --genesis genesis.toml {connection}", kept[0].display());
     desk.refuses(&again, 3, "cannot be reached");
     let plain = status.replace("https://", "http://");
     desk.refuses(&plain, 2, "is not a base URL");
@@ -303,7 +317,8 @@ fn an_order_is_approved_by_officers_of_the_right_role_who_see_it_in_words() {
 fn an_officer_sees_the_holder_of_a_stopped_credential_or_a_warning() {
     let desk = Desk::founded();
     write_client(&desk);
-    let enrol = "credential enrol --holder dr-1 --common-name Ishi --serial-number 77 --genesis genesis.toml --order-out enrol.json";
+    let enrol = "credential enrol --suite ed25519 --holder dr-1 --common-name Ishi --serial-number 77 \
+        --genesis genesis.toml --order-out enrol.json";
     let said = desk.must(enrol);
     let credential = said.split_once("gets credential ").unwrap().1.split_whitespace().next().unwrap();
     let stop =
@@ -416,14 +431,14 @@ fn a_list_of_holders_is_shown_before_anybody_approves_and_split_where_it_is_long
     let lines =
         |count: usize| (1..=count).map(|number| format!("h-{number};Holder {number};{number}\r\n")).collect::<String>();
     desk.write("holders.csv", format!("\u{feff}Holders 2027;;\r\nID;Name;Serial number\r\n{}", lines(600)));
-    let shown = desk.must("credential enrol --csv holders.csv --dry-run --genesis genesis.toml");
+    let shown = desk.must("credential enrol --suite ed25519 --csv holders.csv --dry-run --genesis genesis.toml");
     assert_says(&shown, &["header in line 2: holder from `ID`", "600 holders would be enrolled by 3 order(s)"]);
-    let json = desk.must("credential enrol --csv holders.csv --dry-run --genesis genesis.toml --json");
+    let json = desk.must("credential enrol --suite ed25519 --csv holders.csv --dry-run --genesis genesis.toml --json");
     let preview: serde_json::Value = serde_json::from_str(&json).unwrap();
     assert_eq!((&preview["holders"][599]["line"], &preview["holders"][599]["holder"]), (&602.into(), &"h-600".into()));
     assert!(!desk.path("o.json").exists(), "nothing is written");
 
-    let enrol = "credential enrol --csv holders.csv --genesis genesis.toml --order-out o.json";
+    let enrol = "credential enrol --suite ed25519 --csv holders.csv --genesis genesis.toml --order-out o.json";
     let said = desk.must(enrol);
     assert!(said.contains("NOT CHECKED whether any listed holder already has a credential"), "{said}");
     assert!(said.contains("officer approve --order o-1.json o-2.json o-3.json"), "{said}");
@@ -551,24 +566,22 @@ fn a_role_without_a_spare_officer_is_named_to_founders_and_before_each_change_th
     const FINAL: &str =
         "security officer has no reserve: 2 officers have it, and some orders need 2. If one key is lost, no officer";
     let desk = Desk::founded();
-    desk.refuses(&NEW_GENESIS.replace("genesis.toml", "two.toml"), 0, FINAL);
+    desk.refuses("genesis show genesis.toml", 0, FINAL);
     desk.refuses(
         "genesis show genesis.toml",
         0,
         "operator has no reserve: 2 officers have it, and some orders need 2. If one key is lost, such",
     );
-    let mut spares = String::new();
+    let mut officers =
+        Genesis::from_toml(&fs::read_to_string(desk.path("genesis.toml")).unwrap()).unwrap().body().officers.clone();
     for (id, role) in [("op-3", "operator"), ("so-3", "security-officer")] {
-        desk.write(&format!("{id}.toml"), desk.cheap_officer(id, role));
-        spares.push_str(&format!(" --officer {id}.toml"));
+        let entry = desk.cheap_officer(id, role);
+        officers.push(toml::from_str(&entry).unwrap());
+        desk.write(&format!("{id}.toml"), entry);
     }
-    fs::remove_file(desk.path("genesis.toml")).unwrap();
-    let founded = desk.run(&format!("{NEW_GENESIS}{spares}"));
-    let warnings = String::from_utf8_lossy(&founded.stderr);
-    let spares_officers = warnings.lines().count() == 2
-        && warnings.contains("legacy cluster")
-        && warnings.contains("only one coordinator");
-    assert!(founded.status.success() && spares_officers, "{founded:?}");
+    desk.write_genesis(officers);
+    let founded = desk.run("genesis show genesis.toml");
+    assert!(founded.status.success() && !String::from_utf8_lossy(&founded.stderr).contains("reserve"), "{founded:?}");
     for id in ["op-1", "op-2", "op-3", "so-1", "so-2", "so-3"] {
         desk.must(&format!("{} --yes", sign_genesis(id)));
     }
@@ -656,11 +669,14 @@ fn the_environments_proxy_is_used_and_a_setting_takes_its_place() {
 }
 
 #[test]
-fn enrolling_without_a_suite_warns_that_the_national_service_does_not_take_it() {
-    let desk = Desk::new();
-    let enrol = "credential enrol --holder dr-1 --common-name A --serial-number 1 --genesis genesis.toml --dry-run";
-    desk.refuses(enrol, 0, "warning: the national e-prescription service does not accept Ed25519");
-    assert!(desk.run(&format!("{enrol} --suite ed25519")).stderr.is_empty());
+fn a_key_is_rsa_and_generated_at_the_sites_unless_asked_otherwise() {
+    let desk = Desk::founded();
+    let enrol = "credential enrol --holder dr-1 --common-name A --serial-number 1 --genesis genesis.toml --order-out";
+    for (file, more, bits) in [("a", "", 2048), ("b", "--at-sites", 2048), ("c", "--suite rsa-3072", 3072)] {
+        desk.must(&format!("{enrol} {file} {more}"));
+        let order = warifu_desk::orders::OrderFile::load(&desk.path(file)).unwrap();
+        assert_eq!(order.0.body.command.generated_bits(), Some(bits), "{more}");
+    }
 }
 
 #[test]
@@ -686,10 +702,7 @@ fn a_command_that_reads_a_key_has_turned_core_dumps_off_before() {
 #[test]
 fn a_roster_file_is_enough_to_order_a_coordinator_when_none_responds() {
     let desk = Desk::new();
-    let genesis = Officers::default().found(|body| {
-        body.make_strict(KeyRules::default());
-        body.coordinators.truncate(1);
-    });
+    let genesis = Officers::default().found(|body| body.coordinators.truncate(1));
     desk.write("genesis.toml", genesis.document().to_toml());
     desk.write("roster.json", r#"{"orders":[]}"#);
     desk.refuses("roster show --genesis genesis.toml", 0, "only one coordinator");

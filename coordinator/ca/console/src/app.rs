@@ -7,9 +7,9 @@ use axum::response::{IntoResponse as _, Redirect, Response};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use warifu_api::ApiClient;
+use warifu_application::RegistrarClient;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::Desk;
-use warifu_desk::applications::Registrar;
 use warifu_desk::audit::Auditor;
 use warifu_desk::facts::Sites;
 use warifu_desk::inbox::Inbox;
@@ -31,7 +31,7 @@ pub(crate) struct App {
     /// For answers that are only shown.
     pub(crate) client: ApiClient,
     pub(crate) sites: Sites,
-    pub(crate) registrar: Option<Registrar>,
+    pub(crate) registrar: Option<RegistrarClient>,
     pub(crate) access: Access,
     pub(crate) offers: Offers,
     pub(crate) jobs: Jobs,
@@ -94,8 +94,7 @@ impl App {
 
     /// Reads the work list, and counts this officer's rows if it has every topic.
     pub(crate) async fn work(&self, extent: Extent) -> WorkList {
-        let registrar = self.registrar.as_ref().map(|registrar| &registrar.client);
-        let list = WorkList::read(&self.known_desk(), registrar, extent).await;
+        let list = WorkList::read(&self.known_desk(), self.registrar.as_ref(), extent).await;
         if extent == Extent::First {
             self.waiting.store(list.count_for(&self.officer.id), Ordering::Relaxed);
         }

@@ -3,11 +3,11 @@
 use std::io;
 use std::path::PathBuf;
 
+use warifu_application::RegistrarClient;
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKeyError;
 use warifu_desk::Desk;
-use warifu_desk::applications::Registrar;
 
 /// The settings of one officer's console.
 #[derive(Clone, Debug)]
@@ -19,7 +19,7 @@ pub struct ConsoleConfig {
     /// The officer's key file.
     pub officer_key: PathBuf,
     /// The registrar whose applications the console shows.
-    pub registrar: Option<Registrar>,
+    pub registrar: Option<RegistrarClient>,
 }
 
 /// The console cannot start.

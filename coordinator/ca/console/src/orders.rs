@@ -53,7 +53,7 @@ impl Offer {
             return Err(Failure { text, ..error.into() });
         }
         let shown = ShownOrder::of(desk, orders, &lookup);
-        let warnings = desk.agent_warnings(orders).await;
+        let warnings = Vec::from_iter(desk.agent_warning(orders));
         self = self.details(move |page| remarks(Tone::Warning, page.language, &warnings));
         if orders.iter().any(|order| desk.to_suspend(order).is_some()) {
             self = self.details(suspension_notice);

@@ -23,8 +23,6 @@ pub(crate) struct Page {
     pub(crate) query: Fields,
     /// Rows of the work list that wait for this officer, as last counted.
     pub(crate) waiting: usize,
-    /// True if the cluster is too old to sign facts.
-    pub(crate) is_unverified: bool,
     pub(crate) now: UnixMillis,
 }
 
@@ -135,12 +133,6 @@ impl Page {
             }
             main #content tabindex="-1" {
                 h1 { (plain(title)) }
-                @if self.is_unverified {
-                    (banner(Tone::Warning, &html! { (self.t(
-                        "未検証: このクラスターは回答に署名しないため、表示される結果はコーディネーターの回答だけに基づきます。運用担当者にバージョン 0.4.0 への更新を依頼してください。",
-                        "Unverified: this cluster does not sign its answers, so results rest on the coordinator alone. Ask its administrators to upgrade to version 0.4.0.",
-                    )) }))
-                }
                 (content)
                 footer { (self.t("時刻は日本標準時です。", "Times are in Japan Standard Time.")) }
             }

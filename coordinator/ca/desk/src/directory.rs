@@ -6,7 +6,7 @@ use warifu_protocol::{AuthenticatorKind, Blob, UnixMillis};
 use warifu_report::japan_time;
 use warifu_sheet::to_csv;
 
-/// As [`find`], with conditions on the keys. Without any, an older cluster answers too.
+/// As [`find`], with conditions on the keys. Without any, the nodes need not read them.
 pub async fn find_filtered(
     client: &ApiClient,
     search: &Search,

@@ -51,12 +51,9 @@ messages! {
         TooLarge =>
             "現在の構成情報では、拠点で RSA 鍵を生成できません。上限は、しきい値 3 で 11 拠点、しきい値 4 で 8 拠点です。",
             "this roster cannot generate RSA keys: the largest that can are 3 of 11 and 4 of 8";
-        Full { room: usize } =>
-            "待機できる鍵は、あと {room} 本です。",
-            "the queue has room for only {room} more key(s)";
         Unknown =>
-            "鍵の生成状況を報告するノードがありません。全ノードとコーディネーターにバージョン 0.4.0 が必要です。",
-            "no node reports on key generation; all nodes and the coordinator must run version 0.4.0";
+            "鍵の生成状況を報告するノードがありません。",
+            "no node reports on key generation";
     }
 }
 
@@ -138,9 +135,6 @@ messages! {
         Contradicted =>
             "コーディネーターは共同生成と報告していますが、拠点の署名と一致しません。セキュリティ責任者に報告してください",
             "NOT GENERATED: the sites contradict the coordinator, so report it to the security officers";
-        Unverified =>
-            "共同生成と報告されていますが、未検証です",
-            "reported as generated, but NOT VERIFIED: that needs the cluster's genesis";
         Unproved { reason: Text } =>
             "共同生成と報告されていますが、未検証です。{reason}",
             "reported as generated, but NOT VERIFIED: {reason}";
@@ -165,7 +159,6 @@ impl OriginNote {
                 Provenance::Generated(nodes) if row.key == Some(key) && row.holder == view.holder => {
                     Self::Proved { nodes: listed(&nodes) }
                 }
-                Provenance::NotChecked if sites.is_unverified() => Self::Unverified,
                 _ => Self::Contradicted,
             })
         };

@@ -3,12 +3,11 @@
 use std::time::Duration;
 
 use warifu_client::error::chain;
-use warifu_core::recovery::count_recoveries;
 use warifu_pages::{Text, text};
-use warifu_protocol::description::legacy_notice;
+use warifu_protocol::ClusterId;
+use warifu_protocol::facts::{Answer, ConversionStage, Question};
 use warifu_protocol::generation::WaitingKeys;
 use warifu_protocol::recovery_light::RecoveryLight;
-use warifu_protocol::{ClusterId, ConsentRule};
 
 use crate::error::FactsError;
 use crate::sites::Sites;
@@ -21,6 +20,8 @@ const ASSESSMENT_DEADLINE: Duration = Duration::from_secs(5);
 pub struct Assessment {
     /// Absent if it could not be verified.
     pub is_strict: Option<bool>,
+    /// Absent unless the nodes have signed it.
+    pub conversion: Option<ConversionStage>,
     /// The number of coordinators in the served roster; absent if none verifies.
     pub coordinators: Option<usize>,
     /// The reason why the coordinator's roster is not believed.
@@ -29,34 +30,70 @@ pub struct Assessment {
     pub is_retired: bool,
     /// The reason why the roster was not compared with the pin and the memory.
     pub unchecked: Option<String>,
-    /// See [`warifu_client::cluster::Trust::warnings`].
-    pub warnings: Vec<Text>,
     pub recovery: RecoveryLight,
     /// Absent if the nodes have not signed it.
     pub waiting_keys: Option<WaitingKeys>,
 }
 
 impl Assessment {
-    /// Returns the one line on the kind of cluster. The coordinator's `rule` can show a legacy cluster, but no strict one.
+    /// Returns the one line on the kind of cluster.
     #[must_use]
-    pub fn line(&self, rule: Option<&ConsentRule>) -> Text {
-        match (self.is_strict, rule.map(|rule| rule.holds)) {
-            (Some(true), _) => text!("厳格クラスター", "strict cluster"),
-            (Some(false), holds) | (None, holds @ Some(false)) => legacy_notice(holds == Some(true)),
-            (None, _) => text!(
+    pub fn line(&self) -> Text {
+        match self.is_strict {
+            Some(true) => text!("厳格クラスター", "strict cluster"),
+            Some(false) => text!(
+                "従来型クラスター：厳格クラスターへ移行するまで、新しい鍵と申請を受け付けません。",
+                "legacy cluster: it takes no new key and no application until it is made strict (runbooks/upgrade.md)"
+            ),
+            None => text!(
                 "厳格クラスターかどうかは、検証できていません。",
                 "NOT VERIFIED whether the cluster is strict or legacy: that needs its genesis and a roster that verifies"
             ),
         }
+    }
+
+    /// Returns the steps that are missing until the cluster is strict, and stays so through a recovery.
+    #[must_use]
+    pub fn conversion_steps(&self) -> Vec<Text> {
+        let steps = [
+            text!("全拠点がノードを更新して起動します。", "every site upgrades its node and starts it"),
+            text!(
+                "各拠点が、データ用ディスクとは別のストレージにバックアップを取ります。",
+                "the sites take a complete backup point, on other storage than their data disks (runbooks/restore.md)"
+            ),
+            text!(
+                "セキュリティ責任者 2 名が移行を指示し（warifu roster make-strict）、しきい値以上の拠点が同意します。",
+                "two security officers run `warifu roster make-strict`, and t sites consent"
+            ),
+            text!("移行のあと、全拠点がバックアップを取ります。", "every site backs up after the conversion"),
+        ];
+        let done = match self.conversion {
+            Some(ConversionStage::NeedsUpgrade) => 0,
+            Some(ConversionStage::NeedsBackup) => 1,
+            Some(ConversionStage::Possible) => 2,
+            Some(ConversionStage::Applied) => 3,
+            Some(ConversionStage::Done) | None => steps.len(),
+        };
+        steps.into_iter().skip(done).collect()
     }
 }
 
 impl Sites {
     /// Verifies the roster and the backups of the cluster that a coordinator reports on.
     pub async fn assess(&self, reported: ClusterId) -> Assessment {
-        let (found, recovery, waiting_keys) =
-            tokio::join!(self.assess_roster(reported), self.recovery_light(), self.waiting_keys());
-        if found.refusal.is_some() { found } else { Assessment { recovery, waiting_keys, ..found } }
+        let (found, conversion, recovery, waiting_keys) =
+            tokio::join!(self.assess_roster(reported), self.stage(), self.recovery_light(), self.waiting_keys());
+        if found.refusal.is_some() { found } else { Assessment { conversion, recovery, waiting_keys, ..found } }
+    }
+
+    async fn stage(&self) -> Option<ConversionStage> {
+        if self.trust()?.genesis.body().is_strict() {
+            return Some(ConversionStage::Done);
+        }
+        match self.ask_briefly(&[Question::Conversion]).await.pop() {
+            Some(Answer::Conversion(stage)) => Some(stage),
+            _ => None,
+        }
     }
 
     async fn assess_roster(&self, reported: ClusterId) -> Assessment {
@@ -76,12 +113,8 @@ impl Sites {
         let verify = async {
             let served = self.served_roster().await?;
             found.coordinators = Some(served.cluster().coordinators.len());
-            found.warnings = trust.warnings(&served);
-            if served.cluster().is_strict() || count_recoveries(served.orders()) > 0 {
-                // A conversion or a recovery that was only shown may never be applied.
-                return self.applied_roster().await;
-            }
-            Ok::<_, FactsError>(served)
+            // A conversion or a recovery that was only shown may never be applied.
+            self.applied_roster().await
         };
         match tokio::time::timeout(ASSESSMENT_DEADLINE, verify).await {
             Ok(Ok(roster)) => found.is_strict = Some(roster.cluster().is_strict()),

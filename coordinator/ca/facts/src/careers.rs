@@ -1,6 +1,4 @@
 //! Facts about persons, and about what is owed to them.
-//!
-//! Each function returns `None` if the cluster is too old to tell, or no genesis is known. That never means "nothing".
 
 use warifu_protocol::career::{Career, DuePage, DueQuery, DueRow, Duty};
 use warifu_protocol::facts::{Answer, Question};
@@ -14,25 +12,25 @@ use crate::sites::Sites;
 /// A node answers no other fact while it reads a page, so a long list takes short ones.
 const WHOLE_LIST_PAGE: u16 = 64;
 
-type Facts<T> = Result<Option<Vec<Fact<T>>>, FactsError>;
+type Facts<T> = Result<Vec<Fact<T>>, FactsError>;
 
 impl Sites {
     /// Returns one page for each query. That takes one request if their limits add up to at most `CAREERS_MAX`.
     pub async fn due(&self, queries: &[DueQuery]) -> Facts<DuePage> {
         let page = |answer| if let Answer::Due(page) = answer { Some(Fact(page)) } else { None };
-        self.typed_since_5(queries, Question::Due, page).await
+        self.typed(queries, Question::Due, page).await
     }
 
     /// Returns the whole list of a duty.
     pub async fn all_due(&self, duty: Duty, now: UnixMillis, horizon: UnixMillis) -> Facts<DueRow> {
         let (mut rows, mut after) = (Vec::new(), None);
         loop {
-            let pages = self.due(&[DueQuery { duty, now, horizon, after, limit: WHOLE_LIST_PAGE }]).await?;
-            let Some(Fact(page)) = pages.and_then(|mut pages| pages.pop()) else { return Ok(None) };
+            let mut pages = self.due(&[DueQuery { duty, now, horizon, after, limit: WHOLE_LIST_PAGE }]).await?;
+            let Fact(page) = pages.pop().ok_or(DirectoryError::Unexpected)?;
             rows.extend(page.rows.into_iter().map(Fact));
             after = page.next;
             if after.is_none() {
-                return Ok(Some(rows));
+                return Ok(rows);
             }
         }
     }
@@ -40,15 +38,13 @@ impl Sites {
     /// Returns the careers of those credentials that exist.
     pub async fn careers(&self, credentials: &[CredentialId]) -> Facts<Career> {
         let career = |answer| if let Answer::Career(career) = answer { Some(career) } else { None };
-        let found = self.typed_since_5(credentials, Question::Career, career).await?;
-        Ok(found.map(|careers| careers.into_iter().flatten().map(|career| Fact(*career)).collect()))
+        let found = self.typed(credentials, Question::Career, career).await?;
+        Ok(found.into_iter().flatten().map(|career| Fact(*career)).collect())
     }
 
     /// Returns all credentials that a holder has had, the oldest first.
     pub async fn person(&self, holder: &Name) -> Facts<Career> {
-        let Some(answers) = self.ask_since_5(&[Question::CredentialsOf(holder.clone())]).await? else {
-            return Ok(None);
-        };
+        let answers = self.ask(&[Question::CredentialsOf(holder.clone())]).await?;
         let [Answer::CredentialsOf(credentials)] = &answers[..] else { return Err(DirectoryError::Unexpected.into()) };
         self.careers(credentials).await
     }

@@ -140,12 +140,11 @@ impl fmt::Display for Claim {
 }
 
 impl Sites {
-    /// Returns for each claim whether t nodes show it now, or `None` after a fallback.
-    pub async fn check(&self, claims: &[Claim]) -> Result<Option<Vec<bool>>, FactsError> {
+    /// Returns for each claim whether t nodes show it now.
+    pub async fn check(&self, claims: &[Claim]) -> Result<Vec<bool>, FactsError> {
         let questions: Vec<Question> = claims.iter().map(Claim::question).collect();
-        let shown =
-            |answers: Vec<Answer>| claims.iter().zip(answers).map(|(claim, one)| claim.is_shown_by(&one)).collect();
-        Ok(self.ask(&questions).await?.map(shown))
+        let answers = self.ask(&questions).await?;
+        Ok(claims.iter().zip(answers).map(|(claim, one)| claim.is_shown_by(&one)).collect())
     }
 
     /// Waits until t nodes show all claims.
@@ -163,8 +162,7 @@ impl Sites {
         let mut failure = loop {
             let asked: Vec<Claim> = open.iter().map(|place| claims[*place].clone()).collect();
             match self.check(&asked).await {
-                Ok(None) => return Vec::new(),
-                Ok(Some(shown)) => open = open.into_iter().zip(shown).filter(|one| !one.1).map(|one| one.0).collect(),
+                Ok(shown) => open = open.into_iter().zip(shown).filter(|one| !one.1).map(|one| one.0).collect(),
                 Err(error) if Instant::now() + pause >= until || error.kind() != ErrorKind::Unknown => {
                     break Some(Box::new(error));
                 }

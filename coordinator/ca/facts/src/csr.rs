@@ -40,10 +40,7 @@ impl Sites {
             return self.csr(row).await;
         }
         // This returns the nodes' own refusal, unless the key has become ready just now.
-        let unverified = self.client().csr(credential).await?;
-        if self.is_unverified() {
-            return Ok(unverified);
-        }
+        self.client().csr(credential).await?;
         self.confirm(&[Claim::HasKey { credential, key: None }]).await?;
         self.csr(&self.credential(&CredentialRef::Credential(credential)).await?).await
     }

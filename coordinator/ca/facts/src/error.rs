@@ -2,14 +2,14 @@
 
 use std::path::PathBuf;
 
-use warifu_api::{ApiError, FactsFailure, ProblemCode};
+use warifu_api::{ApiError, FactsFailure};
 use warifu_client::cluster::{ClusterFileError, RosterError};
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::{ErrorKind, chain};
 use warifu_core::origin::OriginError;
 use warifu_pages::Explain;
 use warifu_protocol::facts::{AnswerFault, TallyError};
-use warifu_protocol::{CredentialId, Name, NodeId, Reference, Refusal, Sha256};
+use warifu_protocol::{CredentialId, Name, NodeId, PinError, Reference, Refusal, Sha256};
 
 use crate::directory::DirectoryError;
 
@@ -63,7 +63,7 @@ pub enum FactsError {
     NoNextKey { holder: Name },
     #[error("order {order} was lost in the recovery, whatever the coordinator reports; write a new one")]
     OrderLost { order: Reference },
-    #[error("a roster pin is set, but no genesis is given")]
+    #[error("the sites' signatures cannot be verified: no genesis is given, and this machine remembers none")]
     NoGenesis,
     #[error("the genesis that this machine remembers for the coordinator cannot be read: give the genesis again")]
     Memory(#[from] ClusterFileError),
@@ -172,8 +172,7 @@ impl FactsError {
             return Self::Retired { reasons };
         }
         let is_false = failures.iter().all(|(_, failure)| failure.is_false());
-        let memory = memory
-            .filter(|_| failures.iter().any(|(_, failure)| failure.is_false() || matches!(failure, Failure::TooOld)));
+        let memory = memory.filter(|_| failures.iter().any(|(_, failure)| failure.is_false()));
         let is_plain = failures.iter().all(|(_, failure)| failure.is_plain());
         let kind = match failures.swap_remove(0).1 {
             Failure::Api(error) if is_plain => return error.into(),
@@ -193,8 +192,6 @@ impl FactsError {
 pub(crate) enum Failure {
     #[error("fails")]
     Api(#[from] ApiError),
-    #[error("says that it or a node is older than version 0.4.0, which signs answers")]
-    TooOld,
     #[error("serves a roster that is refused")]
     Roster(#[from] RosterError),
     #[error("serves a shorter roster than this machine knows, with {served} of its {known} orders")]
@@ -219,16 +216,6 @@ impl Failure {
         matches!(self, Self::Shorter { .. }) || (matches!(self, Self::Tally { .. }) && !self.is_false())
     }
 
-    /// Returns true if a coordinator or nodes that do not know the question explain the failure.
-    pub(crate) fn may_be_outdated(&self) -> bool {
-        match self {
-            Self::TooOld => true,
-            Self::Api(error) => error.problem().is_some_and(|problem| problem.is(ProblemCode::Malformed)),
-            Self::Tally { error: TallyError::TooFew { faults, .. }, .. } => faults.is_empty(),
-            _ => false,
-        }
-    }
-
     /// Returns true if nodes that are down or behind do not explain the failure.
     pub(crate) fn is_false(&self) -> bool {
         match self {
@@ -236,7 +223,7 @@ impl Failure {
                 faults.iter().any(|fault| !matches!(fault, AnswerFault::OtherChain(_)))
             }
             Self::Roster(_) | Self::Shorter { .. } | Self::Diverges | Self::Retired { .. } | Self::ForeignCsr => true,
-            Self::Api(_) | Self::TooOld | Self::Tally { .. } => false,
+            Self::Api(_) | Self::Tally { .. } => false,
         }
     }
 
@@ -252,8 +239,9 @@ impl Failure {
     fn remedy(&self) -> &'static str {
         match self {
             Self::Api(_) => "",
-            Self::TooOld => {
-                " (its administrator and the sites must upgrade; if they have, and all nodes have started, it lies: use another one)"
+            Self::Roster(RosterError::Pin(PinError::Unconsented { .. })) => {
+                " (if the sites confirm that replacement, set the roster pin that t of them print alike; if not, report it \
+                 to the security officers)"
             }
             Self::Retired { .. } => {
                 " (the sites must switch the old machines off, and this coordinator needs the new roster; until then use \

@@ -22,21 +22,20 @@ impl Fact<KeysRow> {
 }
 
 impl Sites {
-    /// Returns the keys of those credentials that exist. It is `None` if a legacy cluster seems too old to tell, which does
-    /// not show that they have no other keys.
+    /// Returns the keys of those credentials that exist.
     pub async fn keys(
         &self,
         credentials: &[CredentialId],
-    ) -> Result<Option<BTreeMap<CredentialId, Fact<KeysRow>>>, FactsError> {
+    ) -> Result<BTreeMap<CredentialId, Fact<KeysRow>>, FactsError> {
         let row = |answer| if let Answer::Keys(row) = answer { Some(row) } else { None };
-        let found = self.typed_since_5(credentials, Question::Keys, row).await?;
-        Ok(found.map(|rows| rows.into_iter().flatten().map(|row| (row.holder.credential, Fact(*row))).collect()))
+        let rows = self.typed(credentials, Question::Keys, row).await?;
+        Ok(rows.into_iter().flatten().map(|row| (row.holder.credential, Fact(*row))).collect())
     }
 
     /// As [`Self::keys`], for one credential, which must exist.
-    pub async fn keys_of(&self, credential: CredentialId) -> Result<Option<Fact<KeysRow>>, FactsError> {
-        let Some(mut rows) = self.keys(&[credential]).await? else { return Ok(None) };
-        Ok(Some(rows.remove(&credential).ok_or_else(|| DirectoryError::Unknown { id: credential.to_string() })?))
+    pub async fn keys_of(&self, credential: CredentialId) -> Result<Fact<KeysRow>, FactsError> {
+        let row = self.keys(&[credential]).await?.remove(&credential);
+        Ok(row.ok_or_else(|| DirectoryError::Unknown { id: credential.to_string() })?)
     }
 
     /// Returns the valid receipts for a former or cancelled key, at most one for each node of the present roster.
@@ -45,10 +44,8 @@ impl Sites {
         credential: CredentialId,
         key: KeyHandle,
     ) -> Result<Vec<NodeSigned<KeyDestructionReceipt>>, FactsError> {
-        // Any fact brings the roster up to date.
-        self.by_id(&[credential]).await?;
-        let Some(trust) = self.trust() else { return Ok(Vec::new()) };
-        let roster = trust.roster.cluster();
+        let applied = self.applied_roster().await?;
+        let roster = applied.cluster();
         let mut receipts = patiently(|| self.client().key_receipts(key)).await?;
         receipts.retain(|one| check_key_gone(roster.cluster, &roster.nodes, credential, key, one).is_ok());
         receipts.sort_by_key(|one| one.node);

@@ -30,4 +30,4 @@ pub use error::FactsError;
 pub use lookups::Fact;
 pub use memory::Memory;
 pub use origins::{CheckedKey, Provenance};
-pub use sites::{Fallback, Sites, served_roster};
+pub use sites::{Asker, Sites, served_roster};

@@ -1,4 +1,4 @@
-//! The clusters from which this machine has had facts, so that a coordinator cannot feign an older version later.
+//! The genesis under which this machine has had facts from each coordinator, for commands that are given none.
 
 use std::fs;
 use std::path::PathBuf;
@@ -8,7 +8,7 @@ use warifu_client::cluster::user_state_directory;
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
 use warifu_protocol::{ClusterId, Genesis};
 
-/// A directory with an empty file for each such cluster, and a copy of the genesis for each coordinator's address.
+/// A directory with a copy of the genesis for each coordinator's address.
 #[derive(Clone, Debug)]
 pub struct Memory(pub PathBuf);
 
@@ -25,11 +25,6 @@ impl Memory {
         self.0.join(format!("keys-{cluster}"))
     }
 
-    /// Returns the file that shows that this cluster signs facts.
-    pub(crate) fn of_cluster(&self, cluster: ClusterId) -> Option<PathBuf> {
-        Some(self.cluster_file(cluster)).filter(|path| path.exists())
-    }
-
     /// Returns the genesis file that is remembered for one of the client's coordinators.
     pub(crate) fn of_coordinators(&self, client: &ApiClient) -> Option<PathBuf> {
         self.genesis_files(client).into_iter().find(|path| path.exists())
@@ -37,23 +32,13 @@ impl Memory {
 
     pub(crate) fn remember(&self, client: &ApiClient, genesis: &Genesis) -> Result<(), FileError> {
         let text = genesis.document().to_toml();
-        let copies = self.genesis_files(client).into_iter().map(|path| (path, text.as_bytes()));
-        for (path, content) in copies.chain([(self.cluster_file(genesis.cluster()), &[][..])]) {
-            if fs::read(&path).ok().as_deref() != Some(content) {
+        for path in self.genesis_files(client) {
+            if fs::read(&path).ok().as_deref() != Some(text.as_bytes()) {
                 files::make_directory(&self.0)?;
-                files::replace(&path, content, MODE_PUBLIC)?;
+                files::replace(&path, text.as_bytes(), MODE_PUBLIC)?;
             }
         }
         Ok(())
-    }
-
-    /// Forgets the addresses, at which a genesis of an older cluster was given.
-    pub(crate) fn forget(&self, client: &ApiClient) -> Result<(), FileError> {
-        self.genesis_files(client).iter().filter(|path| path.exists()).try_for_each(|path| files::remove(path))
-    }
-
-    fn cluster_file(&self, cluster: ClusterId) -> PathBuf {
-        self.0.join(format!("cluster-{cluster}"))
     }
 
     fn genesis_files(&self, client: &ApiClient) -> Vec<PathBuf> {

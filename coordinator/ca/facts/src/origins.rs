@@ -24,7 +24,7 @@ pub enum Provenance {
     Generated(Vec<NodeId>),
     /// The RSA key was dealt or imported.
     OnceWhole,
-    /// The credential has no RSA key, or there are no facts.
+    /// The credential has no RSA key.
     NotChecked,
 }
 
@@ -67,7 +67,7 @@ impl Sites {
         let mut unproved = Vec::from_iter(rows.iter().filter(|row| is_rsa(row)));
         let questions = Vec::from_iter(unproved.iter().map(|row| Question::Origin(row.credential)));
         let answers = self.ask(&questions).await?;
-        let mut origins = answers.as_deref().unwrap_or_default().iter();
+        let mut origins = answers.iter();
         unproved.retain(|_| {
             !matches!(origins.next(), None | Some(Answer::Origin(Some(Origin::Dealt { .. } | Origin::Imported { .. }))))
         });
@@ -75,7 +75,7 @@ impl Sites {
         let checked = |row: &Fact<HolderRow>| {
             let provenance = match verified.get(&row.credential) {
                 Some(result) => Provenance::Generated(generators(row, result)?),
-                None if answers.is_some() && is_rsa(row) => Provenance::OnceWhole,
+                None if is_rsa(row) => Provenance::OnceWhole,
                 None => Provenance::NotChecked,
             };
             Ok(CheckedKey { row: row.clone(), provenance })
@@ -98,7 +98,7 @@ impl Sites {
         generators(holder, &verified[&holder.credential])
     }
 
-    /// Takes each key for its credential's first, and asks for its handle only if that fails: an older cluster knows none.
+    /// Takes each key for its credential's first, and asks for its handle only if that fails.
     async fn verify_keys_in_use(
         &self,
         rows: Vec<&Fact<HolderRow>>,
@@ -108,7 +108,7 @@ impl Sites {
         let first = self.verify_proofs(open.clone()).await;
         open.retain(|one| !first.as_ref().is_ok_and(|verified| verified[&one.handle].is_ok()));
         let credentials = Vec::from_iter(open.iter().map(|one| one.row.credential));
-        let known = self.keys(&credentials).await?.unwrap_or_default();
+        let known = self.keys(&credentials).await?;
         for one in &mut open {
             if let Some(row) = known.get(&one.row.credential) {
                 // The row may be from before the latest switch.

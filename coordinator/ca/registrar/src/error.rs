@@ -10,6 +10,7 @@ use warifu_client::connection::ConnectionError;
 use warifu_client::error::chain;
 use warifu_client::files::FileError;
 use warifu_facts::applications::Rejection;
+use warifu_protocol::strict::Unconverted;
 
 /// The registrar cannot start.
 #[derive(Debug, thiserror::Error)]
@@ -55,6 +56,8 @@ pub(crate) enum Failure {
     /// The cluster gives no usable answer. The text may have the addresses of coordinators and nodes.
     #[error("{0}")]
     Cluster(String),
+    #[error(transparent)]
+    Unconverted(#[from] Unconverted),
     /// The client must correct its request.
     #[error("{detail}")]
     Request { status: u16, code: ProblemCode, detail: String },

@@ -66,6 +66,7 @@ impl Registrar {
         let signer = block_in_place(|| {
             let certificate = verify(&original?)?.signer;
             let signer = self.issuers.check(&certificate, valid_at, now())?;
+            cluster.check_converted()?;
             // A refusal is final, and the officers may only have forgotten to pin this CA.
             match pinned::check_signer(&certificate, cluster, valid_at) {
                 Ok(()) => Ok(signer),
@@ -144,8 +145,7 @@ impl Registrar {
         }
         if let Some(existing) = existing.as_mut().filter(|one| !has_card(&one.row, application.binding.card)) {
             let careers = self.sites.careers(&[existing.row.credential]).await.map_err(Failure::cluster)?;
-            existing.former_cards =
-                careers.iter().flatten().flat_map(|career| &career.ended_cards).map(|one| one.card).collect();
+            existing.former_cards = careers.iter().flat_map(|career| &career.ended_cards).map(|one| one.card).collect();
         }
         let named = self.sites.look_up(&[Lookup::Credential(application.binding.credential)]).await;
         Ok((existing, named.map_err(Failure::cluster)?.iter().any(|rows| !rows.is_empty())))

@@ -21,12 +21,13 @@ use utoipa::openapi::{Content, Ref, RefOr, ResponseBuilder};
 use utoipa::{IntoResponses, OpenApi, ToSchema};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
-use warifu_api::{API_VERSION_HEADER, InterfaceVersion, PROBLEM_CONTENT_TYPE, Problem, ProblemCode};
+use warifu_api::{PROBLEM_CONTENT_TYPE, Problem, ProblemCode};
 use warifu_application::{
-    CHECKS_MAX, Dossier, DossierPage, Doubt, ErasurePage, HolderAnswer, KeyTerms, Leftover, Licence, LicencePage,
-    ORIGINALS_MAX, Originals, OriginalsQuery, Reason, Refusal, SignedDecision, Stage, Standing, Submission, Verdict,
+    CHECKS_MAX, Dossier, DossierPage, ErasurePage, HolderAnswer, KeyTerms, Licence, LicencePage, ORIGINALS_MAX,
+    Originals, OriginalsQuery, Reason, Refusal, SignedDecision, Stage, Standing, Submission,
 };
-use warifu_facts::applications::Match;
+use warifu_facts::applications::{Match, Obstacle};
+use warifu_pages::Explain as _;
 use warifu_protocol::transport::spki_hash;
 use warifu_protocol::{Blob, Fault, Name, Sha256};
 
@@ -97,12 +98,7 @@ pub(crate) fn router(registrar: Arc<Registrar>) -> Router {
 /// Hands in a signed application. The same application again gets the state of the first.
 #[utoipa::path(post, path = "/v1/applications", tag = "portal", request_body = Submission,
     responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
-async fn submit(
-    State(registrar): App,
-    Caller(portal, role): Caller,
-    version: Version,
-    body: Body,
-) -> Result<Json<Standing>, Response> {
+async fn submit(State(registrar): App, Caller(portal, role): Caller, body: Body) -> Reply<Standing> {
     let outcome =
         async { present(&registrar, registrar.submit(&portal, &read_json(body).await?).await?.id).await }.await;
     registrar.metrics.count_submission(outcome.as_ref().err());
@@ -110,7 +106,7 @@ async fn submit(
         // The particulars may quote the application.
         tracing::info!(%portal, code = refusal.reason.code(), "refused an application");
     }
-    outcome.map(|standing| version.standing(standing)).map_err(|failure| failure.shown_to(role).response(version.0))
+    outcome.map(Json).map_err(|failure| failure.shown_to(role))
 }
 
 async fn present(registrar: &Registrar, id: Sha256) -> Result<Standing, Failure> {
@@ -122,10 +118,10 @@ async fn present(registrar: &Registrar, id: Sha256) -> Result<Standing, Failure>
 /// Returns the state of an application.
 #[utoipa::path(get, path = "/v1/applications/{id}", tag = "portal", params(("id" = String, Path)),
     responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
-async fn standing(State(registrar): App, _: Caller, version: Version, Path(id): Path<String>) -> Reply<Standing> {
+async fn standing(State(registrar): App, _: Caller, Path(id): Path<String>) -> Reply<Standing> {
     let id: Sha256 = id.parse().map_err(malformed)?;
     registrar.work.notify_one();
-    Ok(version.standing(present(&registrar, id).await?))
+    Ok(Json(present(&registrar, id).await?))
 }
 
 /// Returns the credential that the holder of a licence has already, which her application must name.
@@ -163,7 +159,6 @@ struct PageQuery {
 async fn dossiers(
     State(registrar): App,
     _: Desk,
-    version: Version,
     page: Result<Query<PageQuery>, QueryRejection>,
 ) -> Reply<DossierPage> {
     let Query(PageQuery { after, stages, text }) = page.map_err(malformed)?;
@@ -177,17 +172,6 @@ async fn dossiers(
         page.append(registrar.store(|store| store.search(&stages, text.trim(), after))?);
     }
     registrar.bring_up_to_date(&mut page.applications).await;
-    if version.0 < InterfaceVersion::V5 {
-        page.applications.retain(|one| !one.needs_version_5());
-        page.applications.iter_mut().for_each(Dossier::for_version_4);
-    }
-    if version.is_released() {
-        // Such a desk asks for the running ones in order to carry them out, and knows of no hold.
-        page.applications.retain(|one| stages != Stage::RUNNING || one.findings.hold.is_none());
-        page.damaged_credentials.clear();
-        page.applications.iter_mut().for_each(Dossier::for_released_client);
-        page.damaged.clear();
-    }
     Ok(Json(page))
 }
 
@@ -210,7 +194,7 @@ async fn unused_certificates(
 /// Repeats the checks of applications, stores their results, and returns the applications in the given sequence.
 #[utoipa::path(post, path = "/v1/checks", tag = "desk", request_body = OriginalsQuery,
     responses((status = 200, description = "The request succeeded.", body = DossierPage), Failure))]
-async fn checks(State(registrar): App, _: Desk, version: Version, body: Body) -> Reply<DossierPage> {
+async fn checks(State(registrar): App, _: Desk, body: Body) -> Reply<DossierPage> {
     let OriginalsQuery { applications } = read_json(body).await?;
     if applications.len() > CHECKS_MAX {
         return Err(malformed(format!("ask for at most {CHECKS_MAX} applications at a time")));
@@ -219,9 +203,6 @@ async fn checks(State(registrar): App, _: Desk, version: Version, body: Body) ->
         registrar.store(|store| applications.iter().map(|id| store.find(&id.to_string())).collect::<Result<_, _>>())?;
     let mut applications = Vec::from_iter(registrar.refresh(stored).await?.into_iter().map(|(dossier, _)| dossier));
     applications.iter_mut().for_each(|dossier| registrar.show_turn(dossier));
-    if version.0 < InterfaceVersion::V5 {
-        applications.iter_mut().for_each(Dossier::for_version_4);
-    }
     Ok(Json(DossierPage { applications, ..DossierPage::default() }))
 }
 
@@ -241,23 +222,13 @@ async fn licences(
 /// Returns the application whose identifier begins with these digits, at least eight.
 #[utoipa::path(get, path = "/v1/dossiers/{id}", tag = "desk", params(("id" = String, Path)),
     responses((status = 200, description = "The request succeeded.", body = Dossier), Failure))]
-async fn dossier(State(registrar): App, _: Desk, version: Version, Path(id): Path<String>) -> Reply<Dossier> {
+async fn dossier(State(registrar): App, _: Desk, Path(id): Path<String>) -> Reply<Dossier> {
     if id.len() < ID_DIGITS_MIN || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
         return Err(malformed(format!("name an application by at least {ID_DIGITS_MIN} hexadecimal digits")));
     }
     registrar.work.notify_one();
     let mut dossier = registrar.store(|store| store.find(&id))?;
     registrar.bring_up_to_date(std::slice::from_mut(&mut dossier)).await;
-    if version.0 < InterfaceVersion::V5 {
-        if dossier.needs_version_5() {
-            let detail = "this desk knows neither handovers nor next keys; use a later `warifu` for this application";
-            return Err(Failure::request(409, ProblemCode::CheckNeeded, detail));
-        }
-        dossier.for_version_4();
-    }
-    if version.is_released() {
-        dossier.for_released_client();
-    }
     Ok(Json(dossier))
 }
 
@@ -290,30 +261,15 @@ async fn originals(State(registrar): App, Desk(client): Desk, body: Body) -> Rep
 /// Records an officer's signed decision.
 #[utoipa::path(post, path = "/v1/decisions", tag = "desk", request_body = SignedDecision,
     responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
-async fn decide(State(registrar): App, _: Desk, version: Version, body: Body) -> Reply<Standing> {
-    let signed: SignedDecision = read_json(body).await?;
-    if version.is_released() && matches!(signed.decision.verdict, Verdict::Accept { checked: Some(_) }) {
-        let waiting = registrar.store(|store| store.find(&signed.decision.application.to_string()))?;
-        if waiting.doubts.contains(&Doubt::NewName) || !waiting.new_doubts().is_empty() {
-            let detail = "this desk cannot show a holder's new name, or a doubt since the acceptance; use `warifu` 0.4.0 or later";
-            return Err(Failure::request(409, ProblemCode::CheckNeeded, detail));
-        }
-    }
-    let dossier = registrar.decide(signed).await?;
-    // Such a desk declines waiting orders, and would call the refusal done whatever else is left.
-    if version.is_released() && dossier.findings.leftovers.iter().any(|left| *left != Leftover::Order) {
-        let detail = format!("{}; use `warifu` 0.4.0 or later for that", dossier.problem.unwrap_or_default());
-        return Err(Failure::request(409, ProblemCode::CheckNeeded, detail));
-    }
-    Ok(version.standing(dossier.standing))
+async fn decide(State(registrar): App, _: Desk, body: Body) -> Reply<Standing> {
+    Ok(Json(registrar.decide(read_json(body).await?).await?.standing))
 }
 
 /// Returns the suite and the dealer of new keys.
 #[utoipa::path(get, path = "/v1/key-terms", tag = "desk",
     responses((status = 200, description = "The request succeeded.", body = KeyTerms), Failure))]
-async fn key_terms(State(registrar): App, _: Desk, version: Version) -> Json<KeyTerms> {
-    let terms = registrar.config.keys.clone();
-    Json(KeyTerms { next_keys: terms.next_keys && version.0 >= InterfaceVersion::V5, ..terms })
+async fn key_terms(State(registrar): App, _: Desk) -> Json<KeyTerms> {
+    Json(registrar.config.keys.clone())
 }
 
 /// Lists the records of erased applications.
@@ -349,36 +305,6 @@ async fn read_json<T: DeserializeOwned>(mut body: Body) -> Result<T, Failure> {
 
 fn malformed(error: impl std::fmt::Display) -> Failure {
     Failure::request(400, ProblemCode::Malformed, format!("the request is invalid: {error}"))
-}
-
-/// The version of the interface that a client asks for.
-#[derive(Clone, Copy)]
-struct Version(InterfaceVersion);
-
-impl Version {
-    fn is_released(self) -> bool {
-        self.0 < InterfaceVersion::V4
-    }
-
-    fn standing(self, mut standing: Standing) -> Json<Standing> {
-        if self.0 < InterfaceVersion::V5 {
-            standing.for_version_4();
-        }
-        if self.is_released() {
-            standing.for_released_client();
-        }
-        Json(standing)
-    }
-}
-
-impl<S: Sync> FromRequestParts<S> for Version {
-    type Rejection = std::convert::Infallible;
-
-    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, Self::Rejection> {
-        Ok(Self(
-            parts.headers.get(API_VERSION_HEADER).and_then(InterfaceVersion::asked_for).unwrap_or(InterfaceVersion::V1),
-        ))
-    }
 }
 
 /// A configured client of any role.
@@ -420,18 +346,12 @@ impl FromRequestParts<Arc<Registrar>> for Desk {
 struct ProblemBody {
     #[serde(flatten)]
     problem: Problem,
-    /// For a refused application: the text for the applicant in Japanese.
+    /// For a refused application, and in a legacy cluster: the text for the applicant in Japanese.
     #[serde(skip_serializing_if = "Option::is_none")]
     ja: Option<String>,
-    /// For a refused application: its reason and particulars. Only for clients that send `warifu-api-version: 4` or later.
+    /// For a refused application: its reason and particulars.
     #[serde(skip_serializing_if = "Option::is_none")]
     refusal: Option<Refusal>,
-}
-
-impl IntoResponse for Failure {
-    fn into_response(self) -> Response {
-        self.response(InterfaceVersion::V1)
-    }
 }
 
 impl Failure {
@@ -445,8 +365,15 @@ impl Failure {
             (failure, _) => failure,
         }
     }
+}
 
-    fn response(self, version: InterfaceVersion) -> Response {
+impl IntoResponse for Failure {
+    fn into_response(self) -> Response {
+        let ja = match &self {
+            Self::Refused(refusal) => Some(refusal.japanese()),
+            Self::Unconverted(_) => Some(Obstacle::Unconverted.japanese()),
+            Self::Unavailable(_) | Self::Cluster(_) | Self::Request { .. } => None,
+        };
         let (problem, refusal) = match self {
             Self::Refused(refusal) => {
                 let Refusal { reason, particulars } = &refusal;
@@ -458,11 +385,13 @@ impl Failure {
                 tracing::warn!(detail, "cannot serve a request");
                 (Problem::of(503, ProblemCode::Unavailable, Fault::Cluster, detail).retry_after(RETRY_SECONDS), None)
             }
+            // The application is not at fault, and may be handed in again after the conversion.
+            Self::Unconverted(error) => {
+                (Problem::of(503, ProblemCode::Unavailable, Fault::Cluster, error.to_string()), None)
+            }
             Self::Request { status, code, detail } => (Problem::of(status, code, Fault::Request, detail), None),
         };
         let status = StatusCode::from_u16(problem.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
-        let ja = refusal.as_ref().map(Refusal::japanese);
-        let refusal = refusal.filter(|_| version >= InterfaceVersion::V4);
         (status, [(CONTENT_TYPE, PROBLEM_CONTENT_TYPE)], Json(ProblemBody { problem, ja, refusal })).into_response()
     }
 }

@@ -44,7 +44,7 @@ impl Metrics {
         let outcome = match failure {
             None => "received",
             Some(Failure::Refused(refusal)) => refusal.reason.code(),
-            Some(Failure::Unavailable(_) | Failure::Cluster(_)) => "unavailable",
+            Some(Failure::Unavailable(_) | Failure::Cluster(_) | Failure::Unconverted(_)) => "unavailable",
             Some(Failure::Request { code, .. }) => code.as_str(),
         };
         self.submissions.with_label_values(&[outcome]).inc();

@@ -23,18 +23,14 @@ const COMMAND_DEADLINE: Duration = Duration::from_secs(30);
 /// Delivers notices, forever. One that fails is tried again later, and holds up no other.
 pub(crate) async fn deliver(registrar: &Registrar, words: &[String]) {
     let mut watched: Option<Instant> = None;
-    let mut has_warned = false;
     loop {
         if watched.is_none_or(|at| at.elapsed() >= WATCH_PAUSE) {
             if let Err(error) = watch(registrar).await {
                 tracing::warn!(%error, "cannot look for waiting orders and pending cards");
             }
-            // A cluster before version 5 fails each time.
-            let failure = watch_handovers(registrar).await.err();
-            if let Some(error) = failure.as_ref().filter(|_| !has_warned) {
+            if let Err(error) = watch_handovers(registrar).await {
                 tracing::warn!(%error, "cannot look for handovers");
             }
-            has_warned = failure.is_some();
             watched = Some(Instant::now());
         }
         if let Err(error) = deliver_due(registrar, words).await {

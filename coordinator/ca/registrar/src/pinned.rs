@@ -1,4 +1,4 @@
-//! What a strict cluster's roster allows the registrar, whatever its settings say.
+//! What the cluster's roster allows the registrar, whatever its settings say.
 
 use warifu_application::{KeyTerms, Refusal, SignerAnchor};
 use warifu_pki::Certificate;
@@ -11,14 +11,16 @@ use crate::issuers::Issuers;
 pub(crate) struct Misfits {
     /// No officer could carry out any application.
     pub(crate) fatal: Vec<String>,
-    /// The applicants of some CAs are refused.
+    /// The registrar serves, but refuses some or all applicants.
     pub(crate) warnings: Vec<String>,
 }
 
 impl Misfits {
     pub(crate) fn of(keys: &KeyTerms, issuers: &Issuers, cluster: &ClusterRecord) -> Self {
         let mut misfits = Self::default();
-        if !cluster.is_strict() {
+        // Officers must still be able to read and refuse its applications.
+        if let Err(unconverted) = cluster.check_converted() {
+            misfits.warnings.push(unconverted.to_string());
             return misfits;
         }
         misfits.fatal.extend(keys.forbidden_by(cluster.key_rules()).map(|rule| {
@@ -47,10 +49,7 @@ impl Misfits {
     }
 }
 
-/// Checks that a strict cluster pins the CA and the policy of a signature certificate.
+/// Checks that the cluster pins the CA and the policy of a signature certificate.
 pub(crate) fn check_signer(signer: &Certificate, cluster: &ClusterRecord, at: UnixMillis) -> Result<(), Refusal> {
-    if cluster.is_strict() {
-        SignerAnchor::find(&SignerAnchor::pinned(cluster), signer, at)?;
-    }
-    Ok(())
+    SignerAnchor::find(&SignerAnchor::pinned(cluster), signer, at).map(drop)
 }

@@ -9,7 +9,7 @@ use warifu_client::clock::now;
 use warifu_client::cluster::{ChainMemory, Trust};
 use warifu_client::files;
 use warifu_facts::applications::{Event, Rejection, place};
-use warifu_facts::{Fallback, Sites};
+use warifu_facts::{Asker, Sites};
 use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::transport::KnownKeys;
@@ -58,7 +58,7 @@ impl Registrar {
     pub(crate) fn open(config: Config) -> Result<Self, StartError> {
         let trust = Trust::load(&config.genesis, None, config.roster_pin)?;
         let cluster = trust.genesis.cluster();
-        let sites = Sites::new(&config.connection(), trust, Fallback::Never)?
+        let sites = Sites::new(&config.connection(), trust, Asker::default())?
             .of_service(ChainMemory::new(&config.data, cluster), |text| tracing::warn!("{text}"));
         let issuers = Issuers::load(&config.issuers, config.crl_hours)?;
         let licences = Licences::load(&config.licences, &config.directory)?;
@@ -121,6 +121,7 @@ impl Registrar {
 
     async fn check_new(&self, mut dossier: Dossier, signer: &Certificate) -> Result<Dossier, Failure> {
         let cluster = self.cluster().await?;
+        cluster.check_converted()?;
         if let Some(reason) = self.misfits(&cluster).fatal.pop() {
             return Err(Failure::Unavailable(reason));
         }
@@ -163,6 +164,7 @@ impl Registrar {
         }
         let waiting = self.store(|store| store.find(&id.to_string()))?;
         if matches!(signed.decision.verdict, Verdict::Accept { .. }) && Stage::OPEN.contains(&waiting.standing.stage) {
+            cluster.check_converted()?;
             self.store(|store| store.check_turn(&waiting))?;
             let checked = self.check(vec![waiting.clone()], &cluster).await?.remove(0);
             if let Some(refusal) = checked.standing.refusal {

@@ -11,7 +11,7 @@ use warifu_protocol::{
 use crate::answers::Answers;
 use crate::attestation::{Attestation, AttestationBody, ChainError};
 use crate::criteria::{Criterion, Status, judge};
-use crate::facts::{Facts, LogGap, RosterFacts};
+use crate::facts::{Facts, RosterFacts};
 use crate::page::{v1, v2, v3};
 use crate::party::Party;
 
@@ -92,12 +92,9 @@ pub struct SignedReport {
 impl SignedReport {
     /// Judges the criteria. Nobody has signed the result.
     #[must_use]
-    pub fn new(mut facts: Facts, roster_orders: Vec<Order>) -> Self {
+    pub fn new(facts: Facts, roster_orders: Vec<Order>) -> Self {
         let program = env!("CARGO_PKG_VERSION").to_owned();
         let criteria = judge(&facts);
-        if let Some(more) = facts.supplement.as_mut().filter(|more| more.strict.is_none()) {
-            more.renewals.take_if(|renewals| renewals.has_no_renewal());
-        }
         // The result equals what is read back from its file.
         let facts = Facts {
             replacements_need_consent: None,
@@ -108,19 +105,6 @@ impl SignedReport {
         };
         let report = Report { program, criteria, facts, roster_orders };
         Self { format: report.format().to_owned(), report, attestations: Vec::new() }
-    }
-
-    /// Returns the report with the same judgement in the format of release 0.3.0, unsigned. Only that of a legacy
-    /// cluster verifies.
-    #[must_use]
-    pub fn in_first_format(mut self) -> Self {
-        if self.report.facts.keys.is_some() && self.report.facts.listings().is_none() {
-            let reason = "the keys' histories were not read, so the number of refreshed keys is unknown".to_owned();
-            self.report.facts.gaps.push(LogGap { node: None, reason });
-        }
-        let retired = self.report.facts.supplement.take().into_iter().flat_map(|more| more.retired_logs);
-        self.report.facts.gaps.extend(retired.map(|gap| LogGap { node: gap.node, reason: gap.reason.en }));
-        Self { format: v1::FORMAT.to_owned(), report: self.report, attestations: Vec::new() }
     }
 
     /// Returns the attestation of a party, if it has signed.

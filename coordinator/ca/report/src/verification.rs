@@ -39,21 +39,11 @@ pub struct Check {
 impl Check {
     const CONSENT: &str = "consent";
 
-    /// Returns a warning for each replacement whose consents a file does not show, and one for a converted cluster.
+    /// Returns a warning for each replacement whose consents a file does not show.
     /// They leave the verdict as it is, because the files of a legacy cluster have no room for consents.
     pub fn consent_warnings(chain: &RosterChain) -> impl Iterator<Item = Self> {
         let threshold = chain.cluster().threshold.0;
-        let unpinned = chain.cluster().is_converted().then(|| Self {
-            name: Self::CONSENT.to_owned(),
-            verdict: Verdict::Proved,
-            reason: "the cluster became strict after its genesis, so only a roster pin rules out a forged roster"
-                .to_owned(),
-            japanese: Some(
-                "このクラスターは設立後に厳格クラスターになりました。偽の構成情報を見分けるには、構成情報のピンが必要です。"
-                    .to_owned(),
-            ),
-        });
-        let replacements = chain.unconsented().iter().map(move |UnconsentedReplacement { order, node, .. }| Self {
+        chain.unconsented().iter().map(move |UnconsentedReplacement { order, node, .. }| Self {
             name: Self::CONSENT.to_owned(),
             verdict: Verdict::Proved,
             reason: format!(
@@ -63,8 +53,7 @@ impl Check {
             japanese: Some(format!(
                 "ノード {node} のストアの交換（指示 {order}）について、{threshold} 拠点の同意を確認できません。構成情報のピンで確かめない限り、この結果は、交換を承認したセキュリティ責任者も信頼しています。"
             )),
-        });
-        replacements.chain(unpinned)
+        })
     }
 
     /// Returns true for one of the [`Self::consent_warnings`], which a roster pin lifts.

@@ -84,7 +84,7 @@ impl BatchArgs {
         if let Some(reading) = batch.reading.as_ref().filter(|_| batch.lines.iter().any(|line| line.line.is_some())) {
             console.print(format!("the list was read as {reading}"));
         }
-        desk.agent_warnings(batch.plan.orders()).await.iter().for_each(|text| console.warn(&text.en));
+        desk.agent_warning(batch.plan.orders()).iter().for_each(|text| console.warn(&text.en));
         if self.ends_with_plan(&batch.lines) {
             return self.conclude_plan(batch.lines.clone(), console).map(|()| batch.lines);
         }
@@ -92,7 +92,6 @@ impl BatchArgs {
         let planned = Report::of(batch.lines.clone());
         console.print_lines(rows_table(planned.lines.iter(), &planned.summary()));
         if !order.submits() {
-            batch.check_approvals(desk)?;
             order.write(desk, batch.plan.orders(), console)?;
             self.write_report(&planned)?;
             return verdict(&planned).map(|()| planned.lines);
@@ -108,7 +107,6 @@ impl BatchArgs {
                 approved => approved?,
             }
         }
-        batch.check_approvals(desk)?;
         if let Some(officer) = last_officer {
             batch.post_incomplete(&inbox, &officer, order.stop.wait(), &console).await;
         }

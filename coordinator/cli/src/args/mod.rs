@@ -23,7 +23,7 @@ pub(crate) use order::{
     warn_unstopped,
 };
 pub(crate) use passphrase::PassphraseArgs;
-pub(crate) use registrar::{ApplicationAnchorsArg, RegistrarArgs};
+pub(crate) use registrar::RegistrarArgs;
 pub(crate) use rows::RowsArgs;
 pub(crate) use stop::StopArgs;
 pub(crate) use time::{end_time, month, start_time};

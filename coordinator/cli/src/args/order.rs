@@ -30,7 +30,7 @@ pub(crate) struct OrderArgs {
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     pub(crate) genesis: PathBuf,
 
-    /// Roster file from `warifu roster export`, for a machine without a network or in a legacy cluster
+    /// Roster file from `warifu roster export`, for a machine without a network
     #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
     pub(crate) roster: Option<PathBuf>,
 
@@ -105,7 +105,7 @@ impl OrderArgs {
         Ok(desk)
     }
 
-    /// As [`Self::desk`], with a strict cluster's current roster.
+    /// As [`Self::desk`], with the current roster.
     pub(crate) async fn current_desk(&self) -> Result<Desk, CommandError> {
         Ok(self.desk()?.current().await?)
     }
@@ -229,7 +229,7 @@ impl OrderArgs {
                 |order: &OrderFile| desk.cluster.role_approves(key.officer().role, order.0.body.command.class());
             // An administrator may not use the inbox, but a CRL with her approval does not go there.
             let is_crl = |order: &OrderFile| order.0.body.command.class() == CommandClass::UpdateCrl;
-            if !(desk.cluster.is_strict() && plan.orders().iter().all(|order| is_crl(order) && can_approve(order))) {
+            if !plan.orders().iter().all(|order| is_crl(order) && can_approve(order)) {
                 inbox.check_member(&key)?;
             }
             if !keys.is_empty() || plan.orders().iter().all(can_approve) {
@@ -241,11 +241,12 @@ impl OrderArgs {
             }
             keys.push(key);
         }
-        // New keys are dealt from the inbox.
+        // New keys are dealt from the inbox, and a new store waits there for the sites' consents.
         let is_ready = |order: &OrderFile| {
-            inbox.is_complete(order) && !matches!(order.0.body.command, OrderCommand::NewRsaKeys { .. })
+            let command = &order.0.body.command;
+            inbox.is_complete(order) && !matches!(command, OrderCommand::NewRsaKeys { .. }) && !command.replaces_store()
         };
-        if !inbox.needs_logged_consents(plan.orders()).await? && plan.orders().iter().all(is_ready) {
+        if plan.orders().iter().all(is_ready) {
             drop(keys);
             return self.submit(desk, &plan, console).await;
         }
@@ -309,8 +310,7 @@ impl OrderArgs {
             return Err(files::exists(path).into());
         }
         for (order, path) in orders.iter().zip(&paths) {
-            // The officers of an older cluster may have programs that refuse a file with a holder.
-            OrderFile(order.0.clone(), order.1.clone().filter(|_| !desk.is_unverified())).save_new(path)?;
+            order.save_new(path)?;
         }
         if let Some(order) = orders.first() {
             console.print_lines(next_steps(&desk.cluster, order, &paths));
@@ -338,7 +338,7 @@ pub(crate) async fn reviews(
     may_be_offline: bool,
 ) -> Result<Vec<Review>, CommandError> {
     let mut lookup = HolderLookup::ask(desk, orders, about).await?;
-    desk.agent_warnings(orders).await.iter().for_each(|text| Console::new(false).warn(&text.en));
+    desk.agent_warning(orders).iter().for_each(|text| Console::new(false).warn(&text.en));
     match lookup.take_failure() {
         Some(error) if !(may_be_offline && error.is_offline()) => Err(error.into()),
         Some(_) | None => Ok(orders.iter().map(|order| desk.review(order, &lookup)).collect()),
@@ -444,11 +444,9 @@ fn next_steps(cluster: &ClusterRecord, order: &OrderFile, paths: &[PathBuf]) -> 
     };
     let files = paths.iter().map(|path| path.display().to_string()).collect::<Vec<_>>().join(" ");
     let has = if paths.len() == 1 { "it has" } else { "each has" };
-    let replaces_store = order.0.body.command.replaces_store();
-    let consent = if replaces_store || order.0.body.command.class().needs_consent() {
-        let condition = if replaces_store && !cluster.is_strict() { ", if the consent rule holds," } else { "" };
+    let consent = if order.0.body.command.replaces_store() || order.0.body.command.class().needs_consent() {
         format!(
-            "\nthen{condition} at {} sites, each on its own node: warifu-node admin --socket SOCKET consent --order {files}",
+            "\nthen at {} sites, each on its own node: warifu-node admin --socket SOCKET consent --order {files}",
             cluster.threshold.0
         )
     } else {

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use warifu_application::RegistrarClient;
 use warifu_client::connection::Connection;
-use warifu_desk::applications::{Anchors, Registrar};
 
 use super::connection::ConnectionArgs;
 use crate::error::CommandError;
@@ -35,20 +34,5 @@ impl RegistrarArgs {
         let missing =
             || CommandError::Usage("no registrar is named: pass `--registrar` or set WARIFU_REGISTRAR".to_owned());
         self.optional(shared)?.ok_or_else(missing)
-    }
-}
-
-/// The anchors of an officer who signs for applications.
-#[derive(clap::Args, Clone, Debug)]
-pub(crate) struct ApplicationAnchorsArg {
-    /// Accept only the applicants' CAs and the keys that this TOML file lists [default: what a strict cluster allows]
-    #[arg(long, value_name = "FILE", env = "WARIFU_APPLICATION_ANCHORS")]
-    application_anchors: Option<PathBuf>,
-}
-
-impl ApplicationAnchorsArg {
-    /// Reads the anchors for this registrar's applications.
-    pub(crate) fn registrar(&self, client: RegistrarClient) -> Result<Registrar, CommandError> {
-        Ok(Registrar { client, anchors: self.application_anchors.as_deref().map(Anchors::load).transpose()? })
     }
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::cluster::Trust;
 use warifu_desk::Desk;
-use warifu_desk::facts::{Fallback, Memory, Sites};
+use warifu_desk::facts::{Asker, Memory, Sites};
 use warifu_protocol::{Sha256, limits};
 
 use super::connection::ConnectionArgs;
@@ -36,11 +36,11 @@ impl RosterPinArg {
         connection: &ConnectionArgs,
     ) -> Result<Desk, CommandError> {
         let trust = Trust::load(genesis, roster, self.roster_pin)?;
-        Ok(Desk::new(trust, connection.connection(), fallback(), limits::ORDER_MILLIS_MAX))
+        Ok(Desk::new(trust, connection.connection(), asker(), limits::ORDER_MILLIS_MAX))
     }
 }
 
-/// The options of a command that also works without a genesis.
+/// The options of a command that can take the genesis from this machine's memory.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct TrustArgs {
     /// Signed genesis file of the cluster, to verify the result [default: the one last used with this coordinator]
@@ -63,7 +63,7 @@ impl TrustArgs {
         if self.genesis.is_some() {
             return Ok(self.desk(connection)?.sites()?.clone());
         }
-        Ok(Sites::recall(&connection.connection(), self.roster.as_deref(), self.pin.roster_pin, fallback())?)
+        Ok(Sites::recall(&connection.connection(), self.roster.as_deref(), self.pin.roster_pin, asker())?)
     }
 }
 
@@ -71,6 +71,6 @@ pub(crate) fn required_genesis(genesis: Option<&Path>) -> Result<&Path, CommandE
     genesis.ok_or_else(|| CommandError::Usage("pass the genesis with --genesis, or set WARIFU_GENESIS".to_owned()))
 }
 
-fn fallback() -> Fallback {
-    Fallback::Warn { memory: Memory::of_user(), warn: |text| Console::new(false).warn(text) }
+fn asker() -> Asker {
+    Asker { memory: Memory::of_user(), warn: |text| Console::new(false).warn(text) }
 }

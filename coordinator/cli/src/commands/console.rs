@@ -7,7 +7,7 @@ use warifu_client::interrupt::interrupted;
 use warifu_console::{ConsoleConfig, start};
 use warifu_protocol::limits;
 
-use crate::args::{ApplicationAnchorsArg, ConnectionArgs, RegistrarArgs, RosterPinArg};
+use crate::args::{ConnectionArgs, RegistrarArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::CommandError;
 use crate::invitations::invite_on_enter;
@@ -45,9 +45,6 @@ pub(crate) struct ConsoleArgs {
     registrar: RegistrarArgs,
 
     #[command(flatten)]
-    anchors: ApplicationAnchorsArg,
-
-    #[command(flatten)]
     connection: ConnectionArgs,
 }
 
@@ -56,7 +53,6 @@ pub(crate) async fn run(args: ConsoleArgs, console: Console) -> Result<(), Comma
     let mut desk = args.pin.desk(&args.genesis, args.roster.as_deref(), &args.connection)?;
     desk.order_life_millis = args.valid_hours * HOUR_MILLIS;
     let registrar = args.registrar.optional(&args.connection)?;
-    let registrar = registrar.map(|client| args.anchors.registrar(client)).transpose()?;
     // The console may be asked to generate and deal holders' keys.
     harden_for_keys(|warning| console.warn(warning));
     let consoles =

@@ -70,8 +70,8 @@ pub(crate) async fn run(command: PolicyCommand, console: Console) -> Result<(), 
         PolicyCommand::Show { genesis, roster, pin, connection } => {
             let local = pin.desk(&genesis, roster.as_deref(), &connection)?;
             let fetched = match local.refreshed().await {
-                Err(error) if local.cluster.is_strict() && error.is_refusal() => return Err(error.into()),
-                fetched => fetched.ok().filter(|desk| desk.cluster.is_strict()),
+                Err(error) if error.is_refusal() => return Err(error.into()),
+                fetched => fetched.ok(),
             };
             let cluster = &fetched.as_ref().unwrap_or(&local).cluster;
             if roster.is_none() && fetched.is_none() && cluster.revision() > 0 {
@@ -105,7 +105,7 @@ async fn keys(allow: &[KeyRule], forbid: &[KeyRule], order: &OrderArgs, console:
     }
     let desk = current_desk(order).await?;
     if !desk.cluster.is_strict() {
-        let reason = "a legacy cluster has no key rules, and takes every kind of key: see `warifu roster make-strict`";
+        let reason = "a legacy cluster has no key rules, and takes no new key until its officers run `warifu roster make-strict`";
         return Err(CommandError::Usage(reason.to_owned()));
     }
     let before = desk.cluster.key_rules();

@@ -111,11 +111,7 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
             let file = read(&path)?;
             let sites = trust.sites(&connection)?;
             let (report, roster) = stop_report(&sites, &file.stop).await?;
-            let updated = match roster {
-                Some(cluster) => retire(&path, &file, &cluster, console)?,
-                None => file,
-            }
-            .with(&report);
+            let updated = retire(&path, &file, &roster, console)?.with(&report);
             files::replace(&path, &files::json_bytes(&updated), MODE_PUBLIC)?;
             if updated.is_suspension() {
                 console.print("receipts cannot tell whether the suspension was resumed: see `warifu credential show`");
@@ -126,8 +122,8 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
                 && updated.gone.len() < updated.receipts.len()
             {
                 console.print(
-                    "nodes confirm that no share is left after their next KEK rotation and backup; a strict cluster \
-                     waits for its next daily point, so repeat this in a day or two",
+                    "nodes confirm that no share is left after their next KEK rotation and daily point, \
+                     so repeat this in a day or two",
                 );
             }
             console.data(&updated, || {
@@ -150,10 +146,7 @@ async fn fetch(
     console: Console,
 ) -> Result<bool, CommandError> {
     let credential = sites.credential(named).await?.credential;
-    let (Some(row), Some(trust)) = (sites.keys_of(credential).await?, sites.trust()) else {
-        let reason = "the sites' word on former keys needs --genesis, and nodes and a coordinator of version 0.5.0";
-        return Err(CommandError::Usage(reason.to_owned()));
-    };
+    let (row, trust) = (sites.keys_of(credential).await?, sites.required_trust()?);
     let Some(mut file) = KeyReceiptsFile::of(credential, &row.keys, handle) else {
         let wanted =
             handle.map_or_else(|| "former key".to_owned(), |handle| format!("former or cancelled key {handle}"));

@@ -10,9 +10,7 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_core::recovery::{FILE_BYTES_MAX, Offer, Plan, PlanBody, PlanFile, PointSummary, RecoveryError};
 use warifu_desk::orders::OrderFile;
 use warifu_protocol::printable::error_chain;
-use warifu_protocol::{
-    ConsentsFile, FinishedPlan, Genesis, NodeId, NodeSigned, Refusal, RosterChain, RosterFile, Sha256,
-};
+use warifu_protocol::{FinishedPlan, Genesis, NodeId, NodeSigned, Refusal, RosterChain, RosterFile, Sha256};
 
 use crate::args::PassphraseArgs;
 use crate::console::Console;
@@ -157,10 +155,6 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
             }
             let plan = Plan::of(&genesis, file.plan.clone())?;
             let chain = plan.signed_chain(&genesis, &file)?;
-            if !chain.cluster().is_strict() {
-                let consents = ConsentsFile { consents: chain.consents().to_vec() };
-                files::replace(&ConsentsFile::beside(&roster_out), &files::json_bytes(&consents), MODE_PUBLIC)?;
-            }
             files::replace(&roster_out, &files::json_bytes(&RosterFile::of(&chain)), MODE_PUBLIC)?;
             files::replace(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
             if let Err(error) = remember(&genesis, &chain, &plan.finished(&genesis, &file)?) {
@@ -192,9 +186,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
 
 fn remember(genesis: &Genesis, chain: &RosterChain, plan: &FinishedPlan) -> Result<(), ClusterFileError> {
     let Some(memory) = ChainMemory::of_user(genesis.cluster()) else { return Ok(()) };
-    if chain.cluster().is_strict() {
-        memory.advance(genesis, chain)?;
-    }
+    memory.advance(genesis, chain)?;
     memory.keep_plan(plan)
 }
 

@@ -22,8 +22,6 @@ use crate::console::{Console, table};
 
 /// The most node messages that are shown, so that the output fits on one screen.
 const REMARKS_MAX: usize = 8;
-/// The releases whose nodes keep the log from recording a demand for consent.
-const VERSIONS_WITHOUT_CONSENT: [&str; 3] = ["0.1.", "0.2.", "0.3."];
 
 /// The JSON output.
 #[derive(serde::Serialize)]
@@ -69,7 +67,8 @@ pub(crate) async fn run(
 }
 
 async fn print(client: &ApiClient, sites: Option<&Sites>, console: Console) -> Result<bool, ConnectionError> {
-    let (status, consent_rule) = (client.status().await?, client.consent_rule().await?);
+    // The nodes are shown even while they answer no reads.
+    let (status, consent_rule) = (client.status().await?, client.consent_rule().await.ok().flatten());
     let consent_rule = consent_rule.as_ref();
     let generation = client.generation().await.ok().flatten();
     let generation =
@@ -135,9 +134,10 @@ fn text(status: &StatusAnswer, rule: Option<&ConsentRule>, roster: &Assessment) 
         return lines.join("\n");
     }
     lines.extend(roster.unchecked.iter().map(|reason| format!("the current roster was not checked: {reason}")));
-    lines.push(roster.line(rule).en);
-    let strict_rule = ConsentRule { holds: true, demanded_by: Vec::new() };
-    lines.push(consent_rule(if roster.is_strict == Some(true) { Some(&strict_rule) } else { rule }, status));
+    lines.push(roster.line().en);
+    lines.extend(roster.conversion_steps().into_iter().map(|step| format!("the conversion still needs: {}", step.en)));
+    let holds = if roster.is_strict == Some(true) { Some(true) } else { rule.map(|rule| rule.holds) };
+    lines.push(consent_rule(holds, status.threshold));
     lines.extend(roster.recovery.lines(warifu_client::clock::now()).into_iter().map(|line| line.en));
     lines.push(match status.reasons.as_slice() {
         [] if status.signers_ready < u64::from(status.threshold) => format!(
@@ -148,7 +148,6 @@ fn text(status: &StatusAnswer, rule: Option<&ConsentRule>, roster: &Assessment) 
         [] => format!("signing is possible: {} nodes are ready, {} are needed", status.signers_ready, status.threshold),
         reasons => format!("SIGNING IS NOT POSSIBLE: {}", reasons.join("; ")),
     });
-    // An older coordinator does not report this.
     lines.extend(status.login_reasons.as_ref().map(|reasons| match reasons.as_slice() {
         [] => "logins are possible".to_owned(),
         reasons if *reasons == status.reasons => "LOGINS ARE NOT POSSIBLE, for the same reason".to_owned(),
@@ -170,31 +169,14 @@ fn count_line(note: &CountNote) -> String {
     }
 }
 
-fn consent_rule(rule: Option<&ConsentRule>, status: &StatusAnswer) -> String {
-    let threshold = status.threshold;
-    let Some(rule) = rule else {
-        return "NOT KNOWN whether replacing a store needs consent (never before version 0.4.0); without that rule, two \
-            security officers can collect every key".to_owned();
-    };
-    if rule.holds {
-        return format!("replacing a store needs the consent of {threshold} sites");
+fn consent_rule(holds: Option<bool>, threshold: u8) -> String {
+    match holds {
+        Some(true) => format!("replacing a store needs the consent of {threshold} sites"),
+        Some(false) => "STORES CAN BE REPLACED WITHOUT CONSENT, so two security officers can collect every key: every \
+            site must upgrade its node"
+            .to_owned(),
+        None => "NOT KNOWN whether replacing a store needs consent".to_owned(),
     }
-    let nodes = |is_awaited: &dyn Fn(&NodeReport) -> bool| {
-        Vec::from_iter(status.nodes.iter().filter(|one| is_awaited(one)).map(|one| one.node.to_string())).join(", ")
-    };
-    let is_old = |version: &str| VERSIONS_WITHOUT_CONSENT.iter().any(|old| version.starts_with(old));
-    let late = nodes(&|one| one.status.as_ref().is_none_or(|node| !node.confirmed || is_old(&node.version)));
-    // A logged demand shows that every site has started a version that knows the rule.
-    let awaited = if rule.demanded_by.is_empty() && !late.is_empty() {
-        format!("it may wait for node {late} to start such a version")
-    } else {
-        format!("node {} did not demand it yet", nodes(&|one| !rule.demanded_by.contains(&one.node)))
-    };
-    format!(
-        "STORES CAN BE REPLACED WITHOUT CONSENT ({} of {threshold} sites demand it); the rule begins only once EVERY site \
-         has started version 0.4.0 or later, and {threshold} have `replacements_need_consent`: {awaited}",
-        rule.demanded_by.len()
-    )
 }
 
 fn refresh(RefreshProgress { due, rsa_due, waits_for }: &RefreshProgress) -> Vec<String> {
@@ -282,7 +264,7 @@ fn row(report: &NodeReport) -> [String; 11] {
 }
 
 /// Warns of a role without a spare officer. Prints nothing if the officers cannot be read, as with a platform's
-/// certificate or an older coordinator.
+/// certificate.
 async fn warn_of_reserve(client: &ApiClient, console: Console) {
     if let Ok(answer) = client.officers().await {
         officer_reserve::warnings(&answer.policy, &answer.officers).iter().for_each(|warning| console.warn(warning));
@@ -352,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn the_summary_follows_the_table_and_supports_an_older_coordinator() {
+    fn the_summary_follows_the_table() {
         let mut status = answer(&[], 0);
         assert!(text(&status).ends_with("signing is possible: 5 nodes are ready, 3 are needed"), "{}", text(&status));
         status.login_reasons = Some(vec!["no leader".to_owned()]);
@@ -428,33 +410,28 @@ mod tests {
     }
 
     #[test]
-    fn warns_of_two_security_officers_unless_replacements_are_known_to_need_consent() {
-        for (holds, words) in [
-            (Some(true), "needs the consent of 3 sites"),
-            (Some(false), "WITHOUT CONSENT (1 of 3"),
-            (None, "NOT KNOWN"),
-        ] {
+    fn says_whether_replacements_are_known_to_need_consent() {
+        for (holds, words) in
+            [(Some(true), "needs the consent of 3 sites"), (Some(false), "WITHOUT CONSENT"), (None, "NOT KNOWN")]
+        {
             let consent_rule = holds.map(|holds| ConsentRule { holds, demanded_by: Vec::from_iter(NodeId::new(2)) });
             let said = super::text(&answer(&[], 0), consent_rule.as_ref(), &Assessment::default());
             assert!(said.contains(words), "{said}");
-            assert_eq!(said.contains("two security officers can collect every key"), holds != Some(true), "{said}");
+            assert_eq!(said.contains("two security officers can collect every key"), holds == Some(false), "{said}");
         }
     }
 
     #[test]
-    fn names_the_sites_that_the_consent_rule_waits_for() {
-        let mut status = answer(&[], 0);
-        status
-            .nodes
-            .iter_mut()
-            .skip(1)
-            .flat_map(|one| &mut one.status)
-            .for_each(|node| node.version = "0.10.0".to_owned());
-        status.nodes[4].status = None;
-        for (demanded, words) in [(0, "wait for node 1, 5 to start"), (2, "node 3, 4, 5 did not demand it")] {
-            let rule = ConsentRule { holds: false, demanded_by: (1..=demanded).filter_map(NodeId::new).collect() };
-            let said = consent_rule(Some(&rule), &status);
-            assert!(said.contains("EVERY site") && said.contains(words), "{said}");
+    fn lists_the_steps_that_a_conversion_still_needs() {
+        use warifu_protocol::facts::ConversionStage::{Applied, Done, NeedsBackup, Possible};
+
+        for (stage, count, first) in
+            [(NeedsBackup, 3, "backup point"), (Possible, 2, "make-strict"), (Applied, 1, "backs up"), (Done, 0, "")]
+        {
+            let said =
+                super::text(&answer(&[], 0), None, &Assessment { conversion: Some(stage), ..Assessment::default() });
+            let steps = Vec::from_iter(said.lines().filter(|line| line.starts_with("the conversion still needs")));
+            assert!(steps.len() == count && steps.iter().take(1).all(|step| step.contains(first)), "{said}");
         }
     }
 

@@ -118,12 +118,15 @@ impl Hint for OrderError {
             Self::KeyRuleForbids { .. } => {
                 "`warifu policy keys` shows and changes the rules; a machine without a coordinator needs a current `--roster`"
             }
+            Self::Unconverted(_) => {
+                "`warifu status` lists the missing steps; if the cluster is converted already, pass its current `--roster`"
+            }
             Self::NotAtSites(_) => {
                 "`credential enrol --deal` makes such keys on this machine, unless the key rule `dealers` forbids it"
             }
             Self::Conversion(ConversionFault::Unfinished) => CONVERSION_PROGRESS,
             Self::Conversion(ConversionFault::OtherChain | ConversionFault::Misstated) => {
-                "a machine without a coordinator needs the current `--roster`, with its consents file beside it"
+                "a machine without a coordinator needs the current `--roster`"
             }
             Self::RosterOutdated { .. } => {
                 "run `warifu roster export`, and write the order again with that file as `--roster`"

@@ -9,7 +9,7 @@ use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::TerminalKey;
 use warifu_desk::Silent;
-use warifu_desk::applications::{ApplicationError, Registrar, Sitting};
+use warifu_desk::applications::{ApplicationError, Sitting};
 use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::await_generated;
 use warifu_protocol::{AuthenticatorKind, CredentialId, Enrolment, OfficerRole};
@@ -25,7 +25,7 @@ use super::key_progress::KeyProgress;
 pub(super) struct Registry {
     pub(super) files: TrialRegistrar,
     /// The registrar as the CA's desk sees it.
-    pub(super) desk: Registrar,
+    pub(super) desk: RegistrarClient,
     _serving: Serving,
 }
 
@@ -46,8 +46,7 @@ pub(super) fn start_registrar(cluster: &LocalCluster, program: &Path) -> Result<
         format!("資格,登録番号,氏名,生年月日,登録年月日,状態\n歯科医師,{NUMBER},{NAME},{BORN},{REGISTERED},有効\n");
     let files = TrialRegistrar::create(cluster, program, &register)?;
     let serving = start(Config::load(&files.config_file)?)?;
-    let client = RegistrarClient::new(&files.connection(cluster, LocalCluster::CLIENT_CA))?;
-    let desk = Registrar { client, anchors: None };
+    let desk = RegistrarClient::new(&files.connection(cluster, LocalCluster::CLIENT_CA))?;
     Ok(Registry { files, desk, _serving: serving })
 }
 
@@ -87,7 +86,7 @@ pub(super) async fn apply(
     )?;
     let portal = RegistrarClient::new(&registry.files.connection(cluster, client))?;
     let standing = portal.submit(&Submission::attached(signed)).await?;
-    Ok((dentist, registry.desk.client.dossier(&standing.id.to_string()).await?))
+    Ok((dentist, registry.desk.dossier(&standing.id.to_string()).await?))
 }
 
 /// Has each officer sign once: the security officers for the key, then the operators for certificate and card.
@@ -111,7 +110,7 @@ pub(super) async fn accept(
     }
     let until = Instant::now() + TIMEOUT;
     loop {
-        let Dossier { standing, problem, .. } = registry.desk.client.dossier(&dossier.id().to_string()).await?;
+        let Dossier { standing, problem, .. } = registry.desk.dossier(&dossier.id().to_string()).await?;
         match standing.stage {
             Stage::Done => return Ok(standing),
             stage if Instant::now() >= until => {

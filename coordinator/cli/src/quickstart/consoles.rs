@@ -2,15 +2,15 @@
 
 use std::time::Duration;
 
+use warifu_application::RegistrarClient;
 use warifu_console::{ConsoleConfig, ConsoleError, Serving, start};
-use warifu_desk::applications::Registrar;
 use warifu_protocol::OfficerRole;
 use warifu_trial::cluster::LocalCluster;
 
 /// Starts one console for each officer, so that one person can try both sides of an approval.
 pub(super) async fn start_consoles(
     cluster: &LocalCluster,
-    registrar: &Registrar,
+    registrar: &RegistrarClient,
 ) -> Result<Vec<Serving>, ConsoleError> {
     let mut consoles = Vec::new();
     for (officer_key, key) in cluster.officers.files.iter().cloned().zip(&cluster.officers.keys) {

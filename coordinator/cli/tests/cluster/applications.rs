@@ -22,7 +22,6 @@ use warifu_client::card::{Card, CardAlgorithm, CardDescription, CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{KeyKind, TerminalKey};
-use warifu_desk::applications::Anchors;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, DocumentKind};
 use warifu_registrar::Config;
@@ -31,11 +30,13 @@ use warifu_trial::cluster::{Holder, LocalCluster, TrialRegistrar};
 use warifu_trial::pki::{Resident, list_times, signing_validity};
 
 use crate::cluster::commands::{Desk, Ended};
-use crate::cluster::{Running, running, running_with};
+use crate::cluster::{Running, running, running_legacy};
 
 const ADDRESS: &str = "東京都千代田区架空町一丁目2番3号";
 const BORN: &str = "1985-04-12";
 const NAME: &str = "高橋花子";
+const AT_SITES: &str = "at_sites = true";
+const DEALT: &str = "dealer = \"security-2\"";
 /// The places of the trial officers' keys.
 const OPERATORS: [usize; 2] = [0, 1];
 const SECURITY_OFFICERS: [usize; 2] = [2, 3];
@@ -43,6 +44,13 @@ const SECURITY_OFFICERS: [usize; 2] = [2, 3];
 /// The birth date of the dentist with this number. They all have one name, and the first was born on [`BORN`].
 pub(crate) fn born(number: usize) -> String {
     format!("{}-04-{}", 1985 - (number - 1) % 60, 12 + (number - 1) / 60)
+}
+
+/// Creates a registrar whose keys the second security officer deals, since a generation is dear.
+pub(crate) fn dealing_registrar(cluster: &LocalCluster, register: &str) -> anyhow::Result<TrialRegistrar> {
+    let files = TrialRegistrar::create(cluster, Path::new(env!("CARGO_BIN_EXE_warifu")), register)?;
+    fs::write(&files.config_file, fs::read_to_string(&files.config_file)?.replace(AT_SITES, DEALT))?;
+    Ok(files)
 }
 
 /// A cluster with a registrar, which is killed on drop.
@@ -68,7 +76,7 @@ impl Office {
     async fn open_in(run: Running, count: usize) -> anyhow::Result<Self> {
         let register: String =
             (1..=count).map(|number| format!("dentist,{number},{NAME},{},2010-04-20,valid\n", born(number))).collect();
-        let files = TrialRegistrar::create(&run.cluster, Path::new(env!("CARGO_BIN_EXE_warifu")), &register)?;
+        let files = dealing_registrar(&run.cluster, &register)?;
         let desk = RegistrarClient::new(&files.connection(&run.cluster, LocalCluster::CLIENT_CA))?;
         let mut office = Self { run, files, desk, process: None };
         office.crash().await?;
@@ -97,7 +105,6 @@ impl Office {
     fn command(&self, line: &str) -> Command {
         let mut command = Desk { run: &self.run }.command(&line.split_whitespace().collect::<Vec<_>>());
         command.env("WARIFU_REGISTRAR", &self.files.url).env("WARIFU_REGISTRAR_CA", &self.files.ca_file);
-        command.env("WARIFU_APPLICATION_ANCHORS", &self.files.anchors_file);
         command
     }
 
@@ -174,12 +181,10 @@ async fn applicant_gets_a_generated_key_and_no_dealer_is_approved() -> anyhow::R
     office.card("dentist", NAME, 1)?;
     office.json(&apply("dentist", 1, ""))?;
     office.signs(SECURITY_OFFICERS[0], "accept --all")?;
-    for file in [&office.files.config_file, &office.files.anchors_file] {
-        let settings = fs::read_to_string(file)?;
-        fs::write(file, settings.replace("dealer =", "at_sites = true\ndealer ="))?;
-        ensure!(Config::load(&office.files.config_file).is_err() || Anchors::load(&office.files.anchors_file).is_err());
-        fs::write(file, settings.replace("dealer = \"security-2\"", "at_sites = true"))?;
-    }
+    let (file, settings) = (&office.files.config_file, fs::read_to_string(&office.files.config_file)?);
+    fs::write(file, settings.replace(DEALT, &format!("{AT_SITES}\n{DEALT}")))?;
+    ensure!(Config::load(file).is_err());
+    fs::write(file, settings.replace(DEALT, ""))?;
     office.crash().await?;
     let waiting = office.json(&office.by(SECURITY_OFFICERS[1], "continue"))?.to_string();
     ensure!(waiting.contains("but the sites are to generate the keys"), "{waiting}");
@@ -204,14 +209,12 @@ async fn applicant_gets_a_generated_key_and_no_dealer_is_approved() -> anyhow::R
 
 #[tokio::test(flavor = "multi_thread")]
 async fn registrar_that_expects_a_generated_key_has_no_dealt_one_certified() -> anyhow::Result<()> {
-    let mut office = Office::open_in(running_with(None).await?, 1).await?;
+    let mut office = Office::open(1).await?;
     office.card("dentist", NAME, 1)?;
     office.json(&apply("dentist", 1, ""))?;
-    let mut bare = office.command(&office.by(SECURITY_OFFICERS[0], "accept --all --dry-run"));
-    Ended::of(bare.env_remove("WARIFU_APPLICATION_ANCHORS"))?.err_has("no application anchors")?;
     office.signs(SECURITY_OFFICERS[0], "accept --all")?;
     let settings = fs::read_to_string(&office.files.config_file)?;
-    fs::write(&office.files.config_file, settings.replace("dealer = \"security-2\"", "at_sites = true"))?;
+    fs::write(&office.files.config_file, settings.replace(DEALT, AT_SITES))?;
     office.crash().await?;
     let reference = office.json("officer inbox")?["orders"][0]["reference"].take();
     let approve = format!("officer inbox approve {} --yes --key", reference.as_str().context("an order")?);
@@ -220,6 +223,19 @@ async fn registrar_that_expects_a_generated_key_has_no_dealt_one_certified() -> 
     let is_refused = |text: String| text.contains("no verified proof of origin");
     until("the registrar refuses the key", async || Ok(dossier().await?.problem.is_some_and(is_refused))).await?;
     ensure!(dossier().await?.issued.is_none());
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_legacy_cluster_takes_no_application_or_key_and_names_the_steps() -> anyhow::Result<()> {
+    let office = Office::open_in(running_legacy().await?, 1).await?;
+    ensure!(office.desk.dossiers(&Stage::RUNNING).await?.is_empty());
+    office.card("a", NAME, 1)?;
+    let applied = Ended::of(&mut office.command(&apply("a", 1, "")))?;
+    ensure!(applied.code != Some(0) && applied.err.contains("make-strict"), "{}", applied.err);
+    office.refused("credential enrol --holder dr-1 --common-name A --serial-number 1", &["make-strict"])?;
+    let status = Ended::of(&mut office.command("status"))?;
+    ensure_contains!(status.out + &status.err, "the conversion still needs");
     Ok(())
 }
 
@@ -340,14 +356,6 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
     ensure!(orders == 0, "a repetition has written {orders} orders");
     let shown = Ended::of(&mut office.command(&office.by(SECURITY_OFFICERS[1], "continue --dry-run")))?;
     ensure!(shown.out.contains(NAME) && shown.out.contains("accepted by"), "{}{}", shown.out, shown.err);
-    let mut bare = office.command(&office.by(SECURITY_OFFICERS[1], "continue --dry-run"));
-    let bare = Ended::of(bare.env_remove("WARIFU_APPLICATION_ANCHORS"))?;
-    ensure!(
-        bare.out.contains(NAME) && !bare.err.contains("no application anchors") && !shown.err.contains("UNVERIFIED"),
-        "{}{}",
-        bare.err,
-        shown.err
-    );
     let (all, one) = ("continue", "continue --limit 1");
     for (officer, line, orders) in
         [(SECURITY_OFFICERS[1], all, 1), (OPERATORS[0], one, 4), (OPERATORS[0], one, 4), (OPERATORS[1], all, 2)]

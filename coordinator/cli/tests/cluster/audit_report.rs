@@ -31,7 +31,7 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     let met = with_status(&signed, Status::Met);
     ensure!(met == "K6 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
     let not_met = with_status(&signed, Status::NotMet);
-    ensure!(not_met == "K5 A1 A3", "a backup is no defect: {not_met}");
+    ensure!(not_met == "K5 A1 A3", "{not_met}");
     ensure_contains!(signed.to_html(), "strict since its genesis");
     ensure_contains!(signed.to_html(), "Weaker than the strict default: key rule dealers");
     ensure_contains!(signed.to_html(), "Revocations that the CA owes: 2 ");
@@ -42,7 +42,6 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
         (1, 2, "--from today --to today", "exists"),
         (2, 2, "--from today --to yesterday --out other.html", "is empty"),
         (2, 2, "--from 2999-01 --to 2999-01 --out other.html", "in the future"),
-        (2, 2, "--from today --to today --out other.html --first-format", "no first format"),
         (1, 0, "--from today --to today --out other.html", "auditor"),
     ] {
         let refused = audit(&run, code, officer, &format!("report {words}"))?.err;
@@ -95,7 +94,6 @@ async fn make_history(run: &Running) -> anyhow::Result<()> {
     for _ in 0..2 {
         session.sign(sample::prescription(document_id().as_str()), DocumentKind::Prescription).await?;
     }
-    admin(run, &["backup", "--out", &run.directory.path().join("shares.backup").display().to_string()])?;
     // The earlier certificate of the same key stays valid, so the CA must revoke both.
     run.cluster.certify(credential, &["Medical Doctor"]).await?;
     run.cluster.order(OrderCommand::Revoke { credential }, None).await?;

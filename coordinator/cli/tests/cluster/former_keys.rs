@@ -1,13 +1,12 @@
 //! An auditor's commands after a switch from an imported key to a generated one.
 
 use std::fs;
-use std::process::Command;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use rcgen::SigningKey as _;
 use serde_json::json;
 use warifu_client::clock::now;
-use warifu_client::keys::{Kdf, KeyKind};
+use warifu_client::keys::KeyKind;
 use warifu_document::{Embedding, canonical_digest, sample};
 use warifu_pki::Certificate;
 use warifu_prescription::{SignatureFields, render_with};
@@ -15,8 +14,8 @@ use warifu_protocol::{DocumentKind, UnixMillis};
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually, trial_key_pair};
 use warifu_threshold::rsa::KeySize;
 
-use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
-use crate::cluster::{Running, running_under_the_root, running_with};
+use crate::cluster::commands::{Desk, until_all_applied, words};
+use crate::cluster::{Running, running_under_the_root};
 
 const DOCTOR: &str = "Medical Doctor";
 
@@ -95,50 +94,4 @@ async fn evidence_absence_receipts_and_the_report_know_both_keys() -> anyhow::Re
     ["next-keys-ordered", "key-switched", "only key", "suspended nothing"]
         .iter()
         .try_for_each(|text| found.out_has(text))
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs WARIFU_RELEASED and some minutes"]
-async fn the_released_auditor_is_right_about_a_switch_or_says_why_it_cannot_tell() -> anyhow::Result<()> {
-    ensure!(Kdf::for_trials() == Kdf::Full, "unset {}", Kdf::CHEAP_VARIABLE);
-    let run = running_with(None).await?;
-    let desk = Desk { run: &run };
-    let program = crate::released::unpack("51cd4c6", &run.directory);
-    let officers = &run.cluster.officers;
-    let officer =
-        format!("--officer {} --passphrase-file {}", officers.files[2].display(), officers.passphrase_file.display());
-    let released = |line: &str, code, expected: &str| -> anyhow::Result<()> {
-        let ours = desk.command(&[]);
-        let variables = ours.get_envs().filter_map(|(name, value)| Some((name, value?)));
-        let ended =
-            Ended::of(Command::new(&program).current_dir(run.directory.path()).envs(variables).args(words(line)))?;
-        let said = format!("{}{}", ended.out, ended.err);
-        ensure!(ended.code == Some(code) && said.contains(expected), "{line}: {:?}: {said}", ended.code);
-        Ok(())
-    };
-    let prepare = |file| format!("audit report --from yesterday --to now --out {file} {officer}");
-    released(&prepare("before.html"), 0, "K1")?;
-    report(&desk, "plain.html")?;
-    Box::pin(switch(&run)).await?;
-    report(&desk, "legacy.html")?;
-    for (line, code, expected) in [
-        (verify("old"), 0, "PROVED"),
-        (verify("new"), 1, "has the format \"warifu-evidence-v2\""),
-        (verify("outside"), 4, "was imported"),
-        (format!("audit prove signed/new.xml --out released.evidence {officer}"), 3, "INCOMPLETE"),
-        (format!("audit reconcile signed {officer}"), 4, "2 logged"),
-        (format!("audit search --holder dr-1 --kind signature {officer}"), 0, "prescription"),
-        (format!("audit search --holder dr-1 {officer}"), 3, "of a later version"),
-        (prepare("after.html"), 3, "Warifu 0.5.0 or later"),
-        ("audit verify plain.html".to_owned(), 3, "the page shows exactly"),
-        ("audit verify legacy.html".to_owned(), 1, "upgrade"),
-        ("receipts verify former.json".to_owned(), 1, "key_receipts"),
-    ] {
-        released(&line, code, expected)?;
-    }
-    let page = fs::read_to_string(run.directory.path().join("after.html"))?;
-    ensure_contains!(page, "The registry of keys could not be read.");
-    ensure_contains!(page, "Sites whose audit log was not read in full");
-    ensure_lacks!(page, "No key was imported.");
-    Ok(())
 }

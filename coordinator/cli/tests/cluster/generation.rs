@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -15,10 +14,9 @@ use warifu_testkit::{ensure_contains, eventually, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use super::commands::{Desk, Ended, words};
-use super::{READY, Running, running, running_with};
+use super::{READY, Running, running};
 
-pub(super) const ENROL: &str =
-    "credential enrol --holder dr-1 --common-name Iryo --serial-number 1 --at-sites --suite rsa-2048";
+pub(super) const ENROL: &str = "credential enrol --holder dr-1 --common-name Iryo --serial-number 1";
 
 /// Waits until the sites have generated this many keys. The search takes a random time, so only a void attempt fails it,
 /// unless the machine was resumed from an image: the nodes then rightly start again.
@@ -44,11 +42,11 @@ pub(super) fn by_both(run: &Running, code: i32, line: &str) -> anyhow::Result<En
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one() -> anyhow::Result<()> {
+async fn order_waits_for_a_site_and_generated_keys_are_proved() -> anyhow::Result<()> {
     let mut run = running().await?;
     let mut doctor = run.holder("doctor", "Medical Doctor").await?;
-    by_both(&run, 2, &ENROL.replace("2048", "4096"))?;
-    Desk { run: &run }.ends(2, &words(&ENROL.replace("rsa-2048", "ed25519 --dry-run")))?;
+    by_both(&run, 2, &format!("{ENROL} --at-sites --suite rsa-4096"))?;
+    Desk { run: &run }.ends(2, &words(&format!("{ENROL} --at-sites --suite ed25519 --dry-run")))?;
     run.cluster.stop_node(node(3));
     let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
     let is_away = async |nodes: &[_]| Ok(client.generation().await?.is_some_and(|status| status.away == nodes));
@@ -57,20 +55,16 @@ async fn order_waits_for_a_site_and_an_imported_key_is_replaced_by_a_proved_one(
     desk.approves("security-2", &desk.posts("security-1", ENROL)?)?;
     let says = |line: &str, text: &str| Ok(Ended::of(&mut desk.command(&words(line)))?.out.contains(text));
     until("the status names it", async || says("status", "waits for node(s) 3")).await?;
-    by_both(&run, 1, "credential replace-key doctor")?.err_has("waits for node(s) 3")?;
     // The nodes enforce it until the log refuses it, and the CSR at the end needs that.
     desk.by("operator-1", 1, "credential suspend dr-1 --yes --approve-with")?;
     run.cluster.start_node(node(3))?;
     generated(&run, 1).await?;
     until("no node is missed", async || is_away(&[]).await).await?;
 
-    let desk = Desk { run: &run };
-    desk.by("security-1", 2, "credential replace-key doctor --yes --approve-with")?.err_has("in one run")?;
-    desk.ends(2, &words("credential replace-key doctor"))?;
-    for status in ["done", "already-done"] {
-        let report = by_both(&run, 0, "credential replace-key doctor dr-1 --no-wait")?.json()?;
-        ensure!(report["lines"][0]["status"] == status && report["lines"][1]["status"] == "already-done", "{report}");
-    }
+    // That frees her card and terminal for a generated key.
+    run.cluster.order(OrderCommand::Destroy { credential: doctor.credential }, None).await?;
+    eventually(async || by_both(&run, 0, "credential enrol --holder doctor --common-name Ishi --serial-number 2"))
+        .await?;
     generated(&run, 2).await?;
     let desk = Desk { run: &run };
     until("the origin is proved", async || Ok(desk.json(&words("credential show doctor"))?["origin_proved"] == true))
@@ -136,53 +130,6 @@ fn evidence_has_the_origin(desk: &Desk<'_>) -> anyhow::Result<()> {
     ] {
         let out = desk.ends(code, &words(&format!("audit verify {name}.evidence --document signed.xml --json")))?.out;
         ensure!(out.contains(text), "{name}: {out}");
-    }
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs WARIFU_RELEASED and some minutes"]
-async fn released_clients_list_and_use_a_generated_key() -> anyhow::Result<()> {
-    let run = running_with(None).await?;
-    let desk = Desk { run: &run };
-    let credential = by_both(&run, 0, &format!("{ENROL} --wait"))?.json()?["credentials"][0]["credential"].take();
-    let credential = credential.as_str().context("a credential")?;
-    desk.posts("security-1", &ENROL.replace("dr-1", "dr-2"))?;
-    let mut doctor = run.holder("doctor", "Medical Doctor").await?;
-    // That frees her card and terminal for the generated key.
-    run.cluster.order(OrderCommand::Destroy { credential: doctor.credential }, None).await?;
-    doctor.credential = credential.parse()?;
-    run.cluster.certify(doctor.credential, &["Medical Doctor"]).await?;
-    run.cluster.bind(doctor.credential, &mut doctor.card()?, &doctor.pin()?).await?;
-    let [key, card, pin] = [&doctor.terminal_file, &doctor.card_file, &doctor.pin_file].map(|path| path.display());
-    let files = &run.cluster.identity(doctor.client).files;
-    let as_clinic = format!("--cert {} --key {}", files.certificate.display(), files.key.display());
-    let login = format!(
-        "terminal login --credential ID --facility {} --terminal-key {key} --card {card} --pin-file {pin} --max 1 \
-         --out session.json {as_clinic}",
-        doctor.facility
-    );
-    let sign = format!("terminal sign in.xml --session session.json --kind prescription --out out.xml {as_clinic}");
-    for commit in ["d61ce2c", "49a755f", "87c1f2b", "51cd4c6"] {
-        let (directory, today) = (tempfile::tempdir()?, desk.command(&[]));
-        let program = crate::released::unpack(commit, &directory);
-        let mut lines = vec![
-            ("credential list", "dr-1"),
-            ("credential show ID", "generated"),
-            ("credential csr ID", "CERTIFICATE REQUEST"),
-        ];
-        lines.extend((commit == "87c1f2b").then_some(("officer inbox", "no such orders")));
-        // The first release knows no RSA signatures.
-        let signs = commit != "d61ce2c";
-        lines.extend([(login.as_str(), ""), (sign.as_str(), "")].into_iter().filter(|_| signs));
-        fs::write(directory.path().join("in.xml"), sample::prescription(commit))?;
-        for (line, text) in lines {
-            let mut command = Command::new(&program);
-            command.current_dir(&directory).envs(today.get_envs().filter_map(|(name, value)| Some((name, value?))));
-            let Ended { code, out, err } = Ended::of(command.args(words(&line.replace("ID", credential))))?;
-            ensure!(code == Some(0) && out.contains(text), "{commit} {line}: {out}{err}");
-        }
-        ensure!(!signs || fs::read_to_string(directory.path().join("out.xml"))?.contains("rsa-sha256"), "{commit}");
     }
     Ok(())
 }

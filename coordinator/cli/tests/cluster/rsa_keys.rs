@@ -15,9 +15,9 @@ use warifu_protocol::{CredentialId, DocumentKind};
 use warifu_trial::cluster::{Holder, LocalCluster};
 use warifu_trial::pki::list_times;
 
-use crate::cluster::commands::{Desk, Ended, words};
+use crate::cluster::commands::{Ended, words};
 use crate::cluster::token::{must_run, warifu};
-use crate::cluster::{Running, running, running_with};
+use crate::cluster::{Running, running};
 
 /// A key of a holder in a file of its own, with the certificate that it has beside it; in the place of the one that was
 /// there.
@@ -236,11 +236,11 @@ fn a_file_is_kept_until_its_certificate_is_installed(run: &Running) -> anyhow::R
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_rsa_key_is_made_dealt_and_forgotten_and_says_so() -> anyhow::Result<()> {
-    // Only a legacy cluster's desk deals by default, and can have an old roster.
-    let run = running_with(None).await?;
+    let run = running().await?;
     let enrol = |run: &Running| {
         let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-        command.args(words("credential enrol --suite rsa-3072 --holder dr-1 --serial-number 1 --common-name Ishi"));
+        command
+            .args(words("credential enrol --deal --suite rsa-3072 --holder dr-1 --serial-number 1 --common-name Ishi"));
         command
     };
     let alone = enrol(&run).output()?;
@@ -252,18 +252,6 @@ async fn a_new_rsa_key_is_made_dealt_and_forgotten_and_says_so() -> anyhow::Resu
     anyhow::ensure!(said.contains("warning: the role security officer has no reserve"), "{said}");
     let view = listed(&run, "dr-1")?;
     anyhow::ensure!(view["origin"]["dealt"]["officers"][0] == "security-1", "{view}");
-    an_old_roster_deals_nothing(&run)?;
     run.cluster.certify(view["credential"].as_str().context("an id")?.parse()?, &["Medical Doctor"]).await?;
     signs(&run, "dr-1").await
-}
-
-/// After a change of the roster the sites refuse a tool that does not know of it, and take one that does.
-fn an_old_roster_deals_nothing(run: &Running) -> anyhow::Result<()> {
-    let desk = Desk { run };
-    desk.change("minority", &words("roster minority-threshold allow"))?;
-    let enrol = words("credential enrol --suite rsa-2048 --holder dr-2 --serial-number 2 --common-name Ishi");
-    let refused = Ended::of(approved(run, &mut desk.command(&enrol)))?;
-    anyhow::ensure!(refused.code == Some(1) && refused.err.contains("roster has changed"), "{}", refused.err);
-    anyhow::ensure!(listed(run, "dr-2").is_err(), "nothing is left behind");
-    must_run(approved(run, desk.command(&enrol).args(["--roster", "roster.json"]))).map(drop)
 }

@@ -11,7 +11,7 @@ use warifu_client::connection::Connection;
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_desk::credential::bind_command;
 use warifu_desk::crl::crl_command;
-use warifu_desk::facts::Fallback;
+use warifu_desk::facts::Asker;
 use warifu_desk::orders::{OrderError, RsaKeys, await_generated};
 use warifu_desk::rsa_keys::KeysInMemory;
 use warifu_desk::{Desk, Progress, Request, Silent, StopWait};
@@ -74,8 +74,7 @@ impl LocalCluster {
             timeout,
         };
         // Benchmarks also run the daemons of earlier releases, and this process has started the coordinator itself.
-        let fallback = Fallback::Warn { memory: None, warn: |_| {} };
-        Desk::new(Trust::founded(genesis.clone()), connection, fallback, ORDER_LIFE_MILLIS)
+        Desk::new(Trust::founded(genesis.clone()), connection, Asker::default(), ORDER_LIFE_MILLIS)
     }
 
     /// Plans, approves and submits one order. It does not wait for a stop, and returns an incomplete one.

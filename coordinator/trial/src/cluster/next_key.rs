@@ -3,7 +3,7 @@
 use warifu_client::clock::now;
 use warifu_desk::facts::Fact;
 use warifu_desk::orders::{OrderError, await_next_keys};
-use warifu_desk::renewal::{RenewalFault, installation};
+use warifu_desk::renewal::installation;
 use warifu_desk::{Request, Silent};
 use warifu_pki::Certificate;
 use warifu_protocol::key_directory::KeysRow;
@@ -20,8 +20,7 @@ impl LocalCluster {
     /// Returns a credential's keys, as the sites sign them.
     pub async fn keys_of(&self, credential: CredentialId) -> Result<Fact<KeysRow>, LocalClusterError> {
         let desk = self.desk(ORDER_DEADLINE);
-        let row = async { desk.sites()?.keys_of(credential).await }.await.map_err(OrderError::from)?;
-        Ok(row.ok_or(OrderError::Renewal(RenewalFault::Unsupported))?)
+        Ok(async { desk.sites()?.keys_of(credential).await }.await.map_err(OrderError::from)?)
     }
 
     /// Puts a next key into the queue.

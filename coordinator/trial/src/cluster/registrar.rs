@@ -22,8 +22,6 @@ pub struct TrialRegistrar {
     pub config_file: PathBuf,
     /// The licence register.
     pub register_file: PathBuf,
-    /// The officers' application anchors, which a strict cluster does not need.
-    pub anchors_file: PathBuf,
     pub url: String,
     /// The CA of its HTTPS certificate.
     pub ca_file: PathBuf,
@@ -43,7 +41,6 @@ impl TrialRegistrar {
         let registrar = Self {
             config_file: directory.join("registrar.toml"),
             register_file: directory.join("licences.csv"),
-            anchors_file: cluster.officers.passphrase_file.with_file_name("application-anchors.toml"),
             url: format!("https://{address}"),
             ca_file: directory.join("https-ca.pem"),
             issuer: TrialJpkiSignature::load(&directory.join(APPLICANTS_CA_DIRECTORY))?,
@@ -69,8 +66,6 @@ impl TrialRegistrar {
             chain = if cluster.intermediate().is_some() { r#""--chain", "# } else { "" },
         );
         files::write_new(&registrar.config_file, config.as_bytes(), MODE_PUBLIC)?;
-        let anchors = format!(include_str!("application-anchors.toml"), policy = JPKI_SIGNATURE_POLICY);
-        files::write_new(&registrar.anchors_file, anchors.as_bytes(), MODE_PUBLIC)?;
         Ok(registrar)
     }
 

@@ -7,8 +7,8 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use maud::{Markup, html};
-use warifu_application::{Dossier, Stage};
-use warifu_desk::applications::{Registrar, Sitting};
+use warifu_application::{Dossier, RegistrarClient, Stage};
+use warifu_desk::applications::Sitting;
 use warifu_pages::{Text, text};
 use warifu_protocol::{Note, OfficerRole};
 
@@ -43,7 +43,7 @@ const PARTS: [(&str, &str, &str, &[Stage]); 4] = [
 /// Applications of one sitting, whose orders one page shows. The others wait for the next sitting.
 const SITTING_MAX: NonZeroUsize = NonZeroUsize::new(1_000).expect("it is not zero");
 
-fn registrar(app: &App) -> Result<Registrar, Failure> {
+fn registrar(app: &App) -> Result<RegistrarClient, Failure> {
     app.registrar.clone().ok_or_else(|| Failure::input(no_registrar()))
 }
 
@@ -56,7 +56,7 @@ fn no_registrar() -> Text {
 
 async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
     let title = page.t("申請", "Applications");
-    let Some(Registrar { client: registrar, .. }) = &app.registrar else {
+    let Some(registrar) = &app.registrar else {
         return Ok(page.show(Tab::Applications, title, &empty(no_registrar().get(page.language))));
     };
     let (part, .., stages) = PARTS.into_iter().find(|part| part.0 == page.query.text("show")).unwrap_or(PARTS[0]);
@@ -125,12 +125,12 @@ fn actions(page: &Page, dossiers: &[Dossier], is_whole: bool) -> Markup {
 }
 
 async fn show(State(app): State<Arc<App>>, Path(id): Path<String>, page: Page) -> Reply {
-    let dossier = registrar(&app)?.client.fresh_dossier(&id).await?;
+    let dossier = registrar(&app)?.fresh_dossier(&id).await?;
     Ok(page.show(Tab::Applications, dossier.application.name.as_str(), &application::view(&page, &dossier)))
 }
 
 async fn accept_all(State(app): State<Arc<App>>, _: Submission) -> Reply {
-    let mut dossiers = registrar(&app)?.client.dossiers(&[Stage::Review]).await?;
+    let mut dossiers = registrar(&app)?.dossiers(&[Stage::Review]).await?;
     dossiers.retain(Dossier::has_passed);
     let sitting =
         Sitting::accept_some(app.inbox().await?, registrar(&app)?, dossiers, SITTING_MAX, &app.officer).await?;
@@ -138,15 +138,14 @@ async fn accept_all(State(app): State<Arc<App>>, _: Submission) -> Reply {
 }
 
 async fn accept(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
-    let (dossiers, checked) = (vec![registrar(&app)?.client.dossier(&id).await?], note(&form, "checked")?);
+    let (dossiers, checked) = (vec![registrar(&app)?.dossier(&id).await?], note(&form, "checked")?);
     let sitting =
         Sitting::accept(app.inbox().await?, registrar(&app)?, dossiers, checked.as_ref(), &app.officer).await?;
     offer(&app, Tab::Applications, text!("申請を受理", "Accept applications"), sitting, checked).await
 }
 
 async fn refuse(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
-    let (dossiers, reason): (_, Note) =
-        (vec![registrar(&app)?.client.dossier(&id).await?], form.text("reason").parse()?);
+    let (dossiers, reason): (_, Note) = (vec![registrar(&app)?.dossier(&id).await?], form.text("reason").parse()?);
     let sitting = Sitting::refuse(app.inbox().await?, registrar(&app)?, dossiers, &reason, &app.officer).await?;
     offer(&app, Tab::Applications, text!("申請を却下", "Refuse the application"), sitting, Some(reason)).await
 }

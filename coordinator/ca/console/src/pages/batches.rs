@@ -11,11 +11,12 @@ use parking_lot::Mutex;
 use warifu_client::files::json_bytes;
 use warifu_desk::batch::{self, BatchRequest, EnrolmentPlan, Holders, Input, List, Status};
 use warifu_desk::directory::Search;
-use warifu_desk::orders::Attachment;
+use warifu_desk::orders::{Attachment, OrderError, may_deal};
 use warifu_desk::{Plan, Request, StopWait};
-use warifu_pages::{Text, text};
+use warifu_pages::{Explain as _, Text, text};
+use warifu_protocol::strict::Unconverted;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{ClusterRecord, CredentialId, Name, Note, OfficerRole};
+use warifu_protocol::{ClusterRecord, CredentialId, Name, Note};
 use warifu_threshold::rsa::KeySize;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
@@ -28,7 +29,7 @@ use crate::offers::Offer;
 use crate::orders::with_plan;
 use crate::page::{Page, Tab};
 use crate::submission::{Submission, no_file};
-use crate::widgets::{Tone, english, select};
+use crate::widgets::{Tone, banner, english, select};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/batches", get(choose)).route("/batches/{kind}", get(ask).post(upload))
@@ -213,31 +214,32 @@ pub(super) fn key_fields(page: &Page, cluster: &ClusterRecord) -> Markup {
         page.t("Ed25519（電子処方箋管理サービスでは使えません）", "Ed25519 (the national service rejects it)"),
     )]);
     let rules = cluster.key_rules();
+    let is_dealer = rules.dealers && may_deal(cluster, &page.officer.id);
     let suites = suites.filter(|(suite, _)| match *suite {
         ED25519 => rules.ed25519,
-        "rsa-4096" => rules.dealers,
+        "rsa-4096" => is_dealer,
         _ => true,
     });
-    let may_deal = |role| role != OfficerRole::Auditor && !cluster.only_loads_crls(role);
-    let others = cluster.officers.iter().filter(|officer| may_deal(officer.role) && officer.id != page.officer.id);
-    let dealers =
-        [&page.officer].into_iter().chain(others).map(|officer| (officer.id.to_string(), officer.id.as_str()));
+    let by_hand =
+        (page.officer.id.to_string(), page.t("この端末で生成して配布", "This machine: it generates and deals them"));
     let at_sites = (
         String::new(),
         page.t("全拠点が共同で生成（完全な鍵は存在しません）", "All sites together: the key is never whole"),
     );
-    let makers = [at_sites].into_iter().chain(dealers);
+    let makers = [at_sites, by_hand];
     html! {
+        @if cluster.check_converted().is_err() { (banner(Tone::Warning, &page.say(&OrderError::from(Unconverted).text()))) }
         (select(page.t("鍵の種類", "Suite"), "suite", &page.query, suites.map(|(value, name)| (value.to_owned(), name))))
-        @if rules.dealers {
-            (select(page.t("RSA 鍵の生成者（担当者を選ぶと、その端末で生成して配布します）", "Who generates the RSA keys (an officer does so on her machine, and deals them)"), "dealer", &page.query, makers))
+        @if is_dealer {
+            (select(page.t("RSA 鍵の生成者", "Who generates the RSA keys"), "dealer", &page.query, makers))
         }
     }
 }
 
 /// Starts the dry run of an enrolment, which leads to its review.
 pub(super) fn start_enrolment(app: &Arc<App>, tab: Tab, list: List, form: &Submission) -> Reply {
-    let (own, dealer, size) = (Arc::clone(app), form.optional("dealer")?, key_size(form.text("suite"))?);
+    let (own, size) = (Arc::clone(app), key_size(form.text("suite"))?);
+    let dealer = (!form.text("dealer").is_empty()).then(|| app.officer.id.clone());
     app.start(tab, Kind::of("enrol")?.title(), move |job| enrol(own, list, size, dealer, job))
 }
 

@@ -67,7 +67,7 @@ async fn verify(State(app): State<Arc<App>>, form: Submission) -> Reply {
             None => warifu_report::verify_with_roster(&file, &desk.trust.genesis, Some(&desk.cluster)),
         };
         let mut trust = desk.trust.clone();
-        if trust.pin.is_some()
+        if trust.has_own_pin()
             && let Ok(roster) = desk.sites()?.served_roster().await
         {
             trust.roster = roster;

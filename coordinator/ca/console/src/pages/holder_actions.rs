@@ -9,7 +9,7 @@ use maud::{Markup, html};
 use warifu_desk::batch::{BatchRequest, Holders};
 use warifu_desk::directory::{CredentialRef, HolderRow};
 use warifu_desk::person::Retirement;
-use warifu_desk::renewal::{KeySummary, RenewalFault};
+use warifu_desk::renewal::KeySummary;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Name, OfficerRole, OrderCommand, SessionId};
 
@@ -61,7 +61,7 @@ async fn act(
         "next-key" => return batch("next-keys-ordered", BatchRequest::NextKeys { holders, size: keys::size(&form)? }),
         "cancel-next-key" => return batch("next-key-cancelled", BatchRequest::CancelNextKeys(holders)),
         "next-csr" => {
-            let row = app.sites.keys_of(credential).await?.ok_or(RenewalFault::Unsupported)?;
+            let row = app.sites.keys_of(credential).await?;
             let bytes = app.sites.next_csr(&row).await?.pem.into();
             return Ok(download(Download { name: format!("{}-next.csr", row.holder.holder), bytes }));
         }

@@ -9,9 +9,10 @@ use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use maud::{Markup, html};
 use warifu_application::Dossier;
+use warifu_application::RegistrarClient;
 use warifu_core::directory::has_words;
 use warifu_desk::Silent;
-use warifu_desk::applications::{Registrar, hold_back, hold_back_unverified};
+use warifu_desk::applications::{hold_back, hold_back_unverified};
 use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, is_whole_batch};
 use warifu_desk::orders::OrderFile;
@@ -200,10 +201,9 @@ async fn offer(
     inbox: Inbox,
     mut items: Vec<Item>,
     officer: &OfficerEntry,
-    registrar: Option<Registrar>,
+    registrar: Option<RegistrarClient>,
 ) -> Result<Offer, Failure> {
-    let client = registrar.as_ref().map(|registrar| &registrar.client);
-    let behind = hold_back_unverified(&inbox, client, &mut items).await.map_err(|error| error.text());
+    let behind = hold_back_unverified(&inbox, registrar.as_ref(), &mut items).await.map_err(|error| error.text());
     let registrar = registrar.filter(|_| behind.as_ref().is_ok_and(|dossiers| !dossiers.is_empty()));
     for item in &mut items {
         if item.may_approve(officer)
@@ -244,9 +244,9 @@ async fn offer(
 }
 
 /// Fails if an application behind the items was refused or held while the page was open.
-async fn check_again(registrar: Option<Registrar>, items: &[Item]) -> Result<(), Failure> {
+async fn check_again(registrar: Option<RegistrarClient>, items: &[Item]) -> Result<(), Failure> {
     let (Some(registrar), mut checked) = (registrar, items.to_vec()) else { return Ok(()) };
-    hold_back(&registrar.client, &mut checked).await?;
+    hold_back(&registrar, &mut checked).await?;
     let changed = text!(
         "申請の状況が変わったため、何も署名していません。承認箱から開き直してください。",
         "An application has changed, so nothing was signed. Open the order from the inbox again.",

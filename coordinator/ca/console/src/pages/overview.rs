@@ -14,7 +14,7 @@ use warifu_desk::renewal::{CountNote, counts_to_show};
 use warifu_pages::{Explain as _, Language, text};
 use warifu_protocol::health::{KeyAlgorithm, RefreshProgress};
 use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
-use warifu_protocol::{ClusterRecord, ConsentRule, UnixMillis};
+use warifu_protocol::{ClusterRecord, UnixMillis};
 
 use super::problems::{CrlAge, Problem, node_state, problems, remedy};
 use super::{audit, runbooks};
@@ -45,17 +45,15 @@ const ALERTS_DEADLINE: Duration = Duration::from_secs(10);
 pub(super) struct Health {
     pub(super) status: StatusAnswer,
     pub(super) roster: Assessment,
-    pub(super) rule: Option<ConsentRule>,
 }
 
 async fn health(app: &App) -> Result<Health, Failure> {
-    let (status, rule) = tokio::join!(app.client.status(), app.client.consent_rule());
-    let mut status = status.map_err(|error| no_status().because(&error))?;
+    let mut status = app.client.status().await.map_err(|error| no_status().because(&error))?;
     let roster = app.sites.assess(status.cluster).await;
     if roster.is_retired {
         status.reasons.push("a recovery has retired these nodes".to_owned());
     }
-    Ok(Health { status, roster, rule: rule.ok().flatten() })
+    Ok(Health { status, roster })
 }
 
 fn no_status() -> Failure {
@@ -80,12 +78,12 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
     );
     let cluster = desk.unwrap_or_else(|_| app.known_desk()).cluster;
     let content = match health {
-        Ok(Health { status, roster, rule }) => {
+        Ok(Health { status, roster }) => {
             let crls = crls.map(|answer| CrlAge::of(&cluster, &answer.crls, page.now)).map_err(Failure::from);
             let generation = QueueNote::of_cluster(&status, generation.ok().flatten().as_ref(), roster.waiting_keys);
             let keys = keys.as_ref().map(CountNote::all_of).unwrap_or_default();
             let overview = Overview { cluster, status, crls, generation, keys, signatures };
-            html! { (roster_view(&page, &roster, rule.as_ref())) (recovery_view(&page, &roster.recovery)) (view(&page, &overview)) }
+            html! { (roster_view(&page, &roster)) (recovery_view(&page, &roster.recovery)) (view(&page, &overview)) }
         }
         Err(failure) => no_status_view(&page, &failure),
     };
@@ -100,7 +98,7 @@ pub(super) async fn alerts(app: &App, page: &Page) -> Markup {
     }
 }
 
-pub(super) fn alerts_view(page: &Page, cluster: &ClusterRecord, Health { status, roster, rule }: &Health) -> Markup {
+pub(super) fn alerts_view(page: &Page, cluster: &ClusterRecord, Health { status, roster }: &Health) -> Markup {
     let mut urgent = problems(cluster, status, &[], page.now);
     urgent.retain(|problem| problem.tone <= Tone::Warning);
     if !status.reasons.is_empty() {
@@ -109,7 +107,7 @@ pub(super) fn alerts_view(page: &Page, cluster: &ClusterRecord, Health { status,
     let is_sound = roster.is_strict == Some(true)
         && roster.refusal.is_none()
         && roster.unchecked.is_none()
-        && roster.warnings.is_empty();
+        && roster.conversion_steps().is_empty();
     let is_recoverable = roster.recovery.is_green(page.now) || roster.recovery.state == Recoverable::Trial;
     html! {
         @if let Some(worst) = urgent.first() {
@@ -118,24 +116,19 @@ pub(super) fn alerts_view(page: &Page, cluster: &ClusterRecord, Health { status,
                 a href="/overview" { (page.t("概況を見る", "See the overview")) }
             }))
         }
-        @if !is_sound { (roster_view(page, roster, rule.as_ref())) }
+        @if !is_sound { (roster_view(page, roster)) }
         @if !is_recoverable { (recovery_view(page, &roster.recovery)) }
     }
 }
 
 /// Shows the kind of cluster, and what is wrong with its roster.
-pub(super) fn roster_view(page: &Page, roster: &Assessment, rule: Option<&ConsentRule>) -> Markup {
+pub(super) fn roster_view(page: &Page, roster: &Assessment) -> Markup {
     let refused = text!(
         "コーディネーターが示す構成情報を信頼できません。セキュリティ責任者に報告してください。",
         "The coordinator's roster is refused. Report that to the security officers.",
     );
-    let unknown_rule = text!(
-        "ストアの交換に拠点の同意が必要かどうかは、未確認です。不要なら、セキュリティ責任者 2 名だけで、すべての鍵を入手できます。",
-        "It is unknown whether replacing a store needs consent. If not, two security officers can collect every key.",
-    );
-    let line = roster.line(rule);
-    let warning =
-        |text| banner(Tone::Warning, &html! { (page.say(text)) " " (runbooks::link(page, "legacy-cluster")) });
+    let (line, steps) = (roster.line(), roster.conversion_steps());
+    let warning = |text| banner(Tone::Warning, &html! { (page.say(text)) " " (runbooks::link(page, "upgrade")) });
     html! {
         @if roster.refusal.is_some() {
             (banner(Tone::Bad, &html! {
@@ -147,14 +140,16 @@ pub(super) fn roster_view(page: &Page, roster: &Assessment, rule: Option<&Consen
         } @else {
             (warning(&line))
         }
-        @if roster.is_strict.is_none() && rule.is_none() { (warning(&unknown_rule)) }
+        @if !steps.is_empty() {
+            p { (page.t("移行の残りの手順：", "Steps that the conversion still needs:")) }
+            ol { @for step in &steps { li { (page.say(step)) } } }
+        }
         @if roster.unchecked.is_some() {
             (banner(Tone::Warning, &html! {
                 (page.t("現在の構成情報は未確認です。", "The current roster was not checked."))
                 (english(page.language, roster.unchecked.iter()))
             }))
         }
-        @for text in &roster.warnings { (warning(text)) }
     }
 }
 

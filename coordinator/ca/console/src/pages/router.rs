@@ -92,16 +92,8 @@ async fn admit(app: &App, mut request: Request, next: Next) -> Response {
         &Method::GET => (local_path(request.uri()), query),
         _ => origin_of_form(request.headers()),
     };
-    let page = Page {
-        language,
-        officer: app.officer.clone(),
-        form_token,
-        path,
-        query,
-        waiting: app.waiting(),
-        is_unverified: app.sites.is_unverified(),
-        now: now(),
-    };
+    let page =
+        Page { language, officer: app.officer.clone(), form_token, path, query, waiting: app.waiting(), now: now() };
     request.extensions_mut().insert(page.clone());
     let is_form = request.method() == Method::POST;
     let mut response = next.run(request).await;

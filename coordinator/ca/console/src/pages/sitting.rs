@@ -19,7 +19,7 @@ use crate::offers::Offer;
 use crate::orders::after_dealing;
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
-use crate::widgets::{Tone, badge, banner, empty, lines, plain, remarks, table};
+use crate::widgets::{Tone, badge, empty, lines, plain, remarks, table};
 use crate::{japanese, words};
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -76,13 +76,11 @@ fn with_remarks(offer: Offer, sitting: &Sitting) -> Offer {
 fn with_grounds(offer: Offer, sitting: &Sitting, words: Option<Note>) -> Offer {
     let decided = sitting.decided().to_vec();
     let grounds = sitting.grounds();
-    let warning = sitting.warning();
     let batches = Vec::from_iter(sitting.approved().map(<[_]>::to_vec));
     let declined = Vec::from_iter(sitting.declined().map(japanese::title));
     let is_accepting = offer.tab == Tab::Work;
     offer.details(move |page| {
         html! {
-            @if let Some((japanese, english)) = warning { (banner(Tone::Warning, &html! { (page.t(japanese, english)) })) }
             @if !decided.is_empty() {
                 @if is_accepting { h2 { (page.t("受理する申請", "Applications that you accept")) } }
                 (application::rows(page, &decided))

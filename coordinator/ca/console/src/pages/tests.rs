@@ -413,16 +413,7 @@ fn cluster() -> ClusterRecord {
 
 fn page(language: Language, query: &str) -> Page {
     let (officer, query) = (cluster().officers[0].clone(), Fields::parse(query.as_bytes()));
-    Page {
-        language,
-        officer,
-        form_token: String::new(),
-        path: "/".to_owned(),
-        query,
-        waiting: 0,
-        is_unverified: false,
-        now: NOW,
-    }
+    Page { language, officer, form_token: String::new(), path: "/".to_owned(), query, waiting: 0, now: NOW }
 }
 
 #[tokio::test]
@@ -467,7 +458,7 @@ fn overview_names_a_legacy_cluster_and_a_refused_roster() {
         (of_kind(None), "検証できていません"),
         (Assessment { refusal: Some("forged".to_owned()), ..of_kind(None) }, "構成情報を信頼できません"),
     ] {
-        let shown = overview::roster_view(&page(Language::Japanese, ""), &roster, None).into_string();
+        let shown = overview::roster_view(&page(Language::Japanese, ""), &roster).into_string();
         assert!(shown.contains(words), "{shown}");
         japanese_text(&shown);
     }

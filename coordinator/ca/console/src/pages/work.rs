@@ -7,7 +7,7 @@ use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
 use warifu_desk::directory::csv;
-use warifu_desk::renewal::{OwedRevocation, RenewalFault};
+use warifu_desk::renewal::OwedRevocation;
 use warifu_desk::work::{Extent, Gap, Row, Step, Target, Topic, WorkList};
 use warifu_protocol::UnixMillis;
 use warifu_protocol::career::{DuePlace, Duty};
@@ -40,7 +40,7 @@ async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
 }
 
 async fn revocations(State(app): State<Arc<App>>) -> Reply {
-    let owed = OwedRevocation::all(&app.sites).await?.ok_or(RenewalFault::NoRevocations)?;
+    let owed = OwedRevocation::all(&app.sites).await?;
     Ok(download(Download { name: "revocations.csv".to_owned(), bytes: csv(&owed).into() }))
 }
 

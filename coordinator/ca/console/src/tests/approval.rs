@@ -3,7 +3,8 @@
 use http::StatusCode;
 use warifu_protocol::directory::{DirectoryQuery, Lookup};
 use warifu_protocol::{
-    CredentialId, InboxCommand, InboxEntry, InboxState, KeyRules, ObjectVersion, OrderCommand, Strictness,
+    ApprovalRule, CommandClass, CredentialId, InboxCommand, InboxEntry, InboxState, KeyRules, ObjectVersion,
+    OfficerRole, OrderCommand, Strictness,
 };
 use warifu_testkit::name;
 
@@ -30,7 +31,6 @@ async fn the_key_signs_exactly_what_the_page_showed_whatever_the_coordinator_say
     assert!(!page.body.contains("Add note"), "the coordinator's label of the order is not used");
 
     assert!(fixture.get(&format!("{}?lang=ja", page.review())).await.body.contains("一時停止を解除します"));
-    assert!(fixture.get("/inbox?lang=en").await.body.contains("Unverified: "), "this coordinator relays no facts");
 
     // The batch now has another order in its place, and a second tab shows that one.
     let swapped = fixture.entry(2, resume(2), Some(read.batch));
@@ -125,11 +125,23 @@ async fn only_an_officer_who_may_decline_an_order_is_offered_that() {
 }
 
 async fn under(key_rules: KeyRules) -> Fixture {
-    Fixture::entered_with(|desk| {
-        desk.cluster.strict = Some(Strictness { since: 0, key_rules });
-        desk.cluster.policy = desk.cluster.policy.effective(true);
-    })
-    .await
+    Fixture::entered_with(|desk| desk.cluster.strict = Some(Strictness { since: 0, key_rules })).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_an_officer_who_approves_keys_is_offered_to_deal_them() {
+    for (role, is_offered) in [(OfficerRole::Operator, true), (OfficerRole::SecurityOfficer, false)] {
+        let rule = ApprovalRule { role, count: 2 };
+        let fixture =
+            Fixture::entered_with(|desk| _ = desk.cluster.policy.approvals.insert(CommandClass::Import, rule)).await;
+        assert_eq!(fixture.get("/enrol").await.body.contains("name=\"dealer\""), is_offered);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_form_of_a_legacy_cluster_names_the_conversion() {
+    let fixture = Fixture::entered_with(|desk| desk.cluster.strict = None).await;
+    assert!(fixture.get("/enrol?lang=ja").await.body.contains("make-strict"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -138,7 +150,7 @@ async fn forms_and_inbox_offer_only_keys_that_the_rules_allow() {
         let fixture = under(rules).await;
         for path in ["/enrol", "/batches/enrol"] {
             let form = fixture.get(path).await.body;
-            assert_eq!(["ed25519", "name=\"dealer\""].map(|choice| form.contains(choice)), [is_allowed; 2], "{form}");
+            assert_eq!(form.contains("ed25519"), is_allowed, "{form}");
         }
         let entry = fixture.entry(1, OrderCommand::Enrol { enrolments: Vec::new() }, None);
         let path = format!("/inbox/{}", entry.batch);

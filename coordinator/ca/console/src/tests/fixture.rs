@@ -17,7 +17,7 @@ use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
 use warifu_desk::Desk;
-use warifu_desk::facts::Fallback;
+use warifu_desk::facts::Asker;
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, FacilityRow, HolderRow};
 use warifu_protocol::wire::SessionView;
 use warifu_protocol::{
@@ -92,8 +92,7 @@ impl Fixture {
         let genesis = Officers::default().found(|_| {});
         let (script, tls) = (Arc::default(), MockTls::default());
         let connection = start_coordinator(&tls, Arc::clone(&script));
-        let mut desk =
-            Desk::new(Trust::founded(genesis), connection, Fallback::Warn { memory: None, warn: |_| {} }, 3_600_000);
+        let mut desk = Desk::new(Trust::founded(genesis), connection, Asker::default(), 3_600_000);
         desk.cluster.officers.push(key.expect("a key").officer().clone());
         change(&mut desk);
         let access = Access::new(HERE.parse().expect("an address"));

@@ -237,7 +237,6 @@ fn page_text(desk: &Desk, orders: &[ShownOrder], language: Language) -> String {
         path: String::new(),
         query: Fields::default(),
         waiting: 0,
-        is_unverified: false,
         now: NOW,
     };
     let html = view(&page, orders, true).into_string();

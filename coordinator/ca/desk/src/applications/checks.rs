@@ -9,7 +9,7 @@ use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{InboxState, OrderCommand};
 
 use super::outcome::{LeftOut, about};
-use super::registrar::{Registrar, Verified};
+use super::registrar::{Verified, verify};
 use super::survey::applied_cluster;
 use crate::inbox::{Inbox, Item};
 
@@ -97,8 +97,8 @@ pub(super) fn hold_back_handovers(items: &mut [Item]) {
     }
 }
 
-/// As [`hold_back`], and blocks every handover, even if no registrar answers. In a strict cluster it also verifies the
-/// applications on this machine, and blocks the items of those that fail.
+/// As [`hold_back`], and blocks every handover, even if no registrar answers. It also verifies the applications on this
+/// machine, and blocks the items of those that fail.
 pub async fn hold_back_unverified(
     inbox: &Inbox,
     client: Option<&RegistrarClient>,
@@ -107,15 +107,11 @@ pub async fn hold_back_unverified(
     hold_back_handovers(items);
     let Some(client) = client else { return Ok(Vec::new()) };
     let stated = hold_back(client, items).await?;
-    if stated.is_empty() || !inbox.desk().cluster.is_strict() {
+    if stated.is_empty() {
         return Ok(stated);
     }
-    let registrar = Registrar { client: client.clone(), anchors: None };
-    let verify = async { registrar.verify(stated.clone(), &applied_cluster(inbox).await?).await };
-    let judge = |Verified { dossier, distrust }| {
-        let reason = distrust.map(|refusal| Text::new(refusal.japanese(), refusal.english()));
-        (dossier, reason.map(|reason| Obstacle::SignerUntrusted { reason }.text()))
-    };
+    let verify = async { verify(client, stated.clone(), &applied_cluster(inbox).await?).await };
+    let judge = |Verified { dossier, distrust }| (dossier, distrust.map(|obstacle| obstacle.text()));
     let judged: Vec<(Dossier, Option<Text>)> = match verify.await {
         Ok(verified) => verified.into_iter().map(judge).collect(),
         Err(error) => stated.into_iter().map(|dossier| (dossier, Some(error.text()))).collect(),

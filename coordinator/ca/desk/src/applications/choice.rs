@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use warifu_application::{Dossier, DossierPage, Stage, Verdict};
+use warifu_application::{Dossier, DossierPage, RegistrarClient, Stage, Verdict};
 use warifu_client::error::ErrorKind;
 use warifu_facts::applications::{Obstacle, carries_out};
 use warifu_pages::{Explain as _, Text, text};
@@ -13,7 +13,6 @@ use super::checks::{change, hold_back_handovers, is_accepted, is_irreversible};
 use super::error::ApplicationError;
 use super::orders::{Agenda, Selection};
 use super::outcome::{LeftOut, Row, RowState};
-use super::registrar::Registrar;
 use super::sitting::{Sitting, doubts};
 use super::spares::{asks_for_keys, moot};
 use super::survey::Survey;
@@ -51,10 +50,10 @@ struct Open {
 }
 
 impl Open {
-    async fn read(registrar: Option<&Registrar>, has_stop: bool) -> Self {
+    async fn read(registrar: Option<&RegistrarClient>, has_stop: bool) -> Self {
         let mut open = Self::default();
         let Some(registrar) = registrar else { return open };
-        match in_time(has_stop, Box::pin(registrar.client.all(&Stage::OPEN))).await {
+        match in_time(has_stop, Box::pin(registrar.all(&Stage::OPEN))).await {
             Ok(DossierPage { applications, damaged_credentials, .. }) => {
                 open.damaged = damaged_credentials;
                 for dossier in applications {
@@ -101,7 +100,7 @@ impl Sitting {
     /// continues the decided ones, and approves the batches. It waits for nothing, and a row that fails holds up no other.
     pub async fn of_rows(
         inbox: Inbox,
-        registrar: Option<Registrar>,
+        registrar: Option<RegistrarClient>,
         choice: &Choice,
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
@@ -133,13 +132,13 @@ impl Sitting {
 
     async fn of_applications(
         inbox: Inbox,
-        registrar: Registrar,
+        registrar: RegistrarClient,
         chosen: &[Dossier],
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
         let mut passed = Vec::new();
         let mut left_out = Vec::new();
-        let checked = registrar.client.check(chosen).await?;
+        let checked = registrar.check(chosen).await?;
         for (read, fresh) in chosen.iter().zip(checked) {
             match change(read, &fresh).filter(|_| read.standing.stage != Stage::Withdrawal) {
                 Some(reason) => left_out.push(reason),

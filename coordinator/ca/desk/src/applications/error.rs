@@ -5,9 +5,8 @@ use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
 use warifu_facts::applications::Obstacle;
 use warifu_pages::{Explain, Text};
-use warifu_protocol::KeyRule;
+use warifu_protocol::{KeyRule, Name};
 
-use super::terms::TermsFault;
 use crate::facts::FactsError;
 use crate::orders::OrderError;
 
@@ -35,20 +34,15 @@ pub enum ApplicationError {
     )]
     NoOtherHolder { id: String },
     #[error(
-        "the registrar asks for {stated}, but this machine's application anchors for {own}: the security officers must \
-         correct `[keys]` in one of them"
-    )]
-    OtherTerms { stated: KeyTerms, own: KeyTerms },
-    #[error(
         "the registrar asks for {stated}, which the cluster's key rule `{rule}` forbids: its operator must set an RSA \
          suite and `at_sites = true` in `[keys]`"
     )]
     TermsForbidden { stated: KeyTerms, rule: KeyRule },
     #[error(
-        "the registrar {departure}: its operator must change `keys.dealer`, or this machine's application anchors must \
-         name the same dealer"
+        "{dealer} may not approve keys, and so may not deal them: the registrar's operator must set `at_sites = true` in \
+         `[keys]`, or name a `dealer` who may"
     )]
-    Dealer { departure: TermsFault },
+    Dealer { dealer: Name },
 }
 
 impl Explain for ApplicationError {
@@ -71,11 +65,9 @@ impl Explain for ApplicationError {
             Self::TermsForbidden { .. } => "登録局が求める鍵の作り方は、クラスターの規則で禁止されています。\
                  登録局の運用担当者に、[keys] の修正を依頼してください。"
                 .to_owned(),
-            Self::OtherTerms { .. } | Self::Dealer { .. } => {
-                "登録局が求める鍵の種類か生成者を、この端末の設定では認められません。セキュリティ責任者に、\
-                 両方の [keys] の確認を依頼してください。"
-                    .to_owned()
-            }
+            Self::Dealer { dealer } => format!(
+                "{dealer} は鍵を承認できないため、配布もできません。登録局の運用担当者に、[keys] の修正を依頼してください。"
+            ),
         }
     }
 }
@@ -90,7 +82,6 @@ impl ApplicationError {
             Self::Facts(error) => error.kind(),
             Self::Key(_)
             | Self::Blocked { .. }
-            | Self::OtherTerms { .. }
             | Self::TermsForbidden { .. }
             | Self::Dealer { .. }
             | Self::CheckNeeded { .. }

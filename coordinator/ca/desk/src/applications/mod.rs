@@ -8,7 +8,6 @@
 //! only the registrar's word for the licence register's answer, for the signature certificate's revocation, and for the
 //! absence of a refusal.
 
-mod anchors;
 mod checks;
 mod choice;
 mod delivery;
@@ -25,13 +24,10 @@ mod spares;
 mod survey;
 mod terms;
 
-pub use anchors::Anchors;
 pub use checks::{hold_back, hold_back_unverified};
 pub use choice::Choice;
 pub use error::ApplicationError;
 pub use grounds::purpose;
 pub(crate) use orders::may_be_replayed;
 pub use outcome::{LeftOut, Outcome, Row, RowState};
-pub use registrar::Registrar;
 pub use sitting::Sitting;
-pub use terms::TermsFault;

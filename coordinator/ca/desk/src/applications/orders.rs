@@ -24,7 +24,7 @@ use crate::credential::CardPosition;
 use crate::directory::HolderRow;
 use crate::facts::{Fact, Sites};
 use crate::inbox::{Inbox, Item};
-use crate::orders::{Desk, OrderError, OrderFile, Request, RequestFault};
+use crate::orders::{Desk, OrderError, OrderFile, Request, RequestFault, may_deal};
 use crate::progress::Silent;
 
 /// What one officer can do for some applications now.
@@ -266,6 +266,18 @@ impl<'a> Planner<'a> {
         may
     }
 
+    /// Returns true if a change of the cluster, such as its conversion, keeps an order for keys from being applied. A new
+    /// order then takes its place, and the officer declines the old one if she may.
+    fn replaces(&mut self, item: &Item) -> bool {
+        let (cluster, Some(OrderFile(order, _))) = (&self.desk.cluster, &item.order) else { return false };
+        let is_stale = order.body.dealing_roster().is_some_and(|written| written < cluster.roster_version)
+            || cluster.check_key_rules(&order.body.command).is_err();
+        if is_stale {
+            self.decline(item, ORDER_SPARE);
+        }
+        is_stale
+    }
+
     /// Returns the reason why an officer declined the latest order for this application.
     fn objection(&self, dossier: &Dossier) -> Option<Text> {
         // With a later time of receipt, the registrar could hide declined orders. The signed acceptance bounds it.
@@ -292,7 +304,7 @@ impl<'a> Planner<'a> {
     /// `keys` has each application with whether its credential is still absent.
     async fn plan_keys(&mut self, keys: Vec<(&Dossier, bool)>, terms: &Terms) -> Result<(), ApplicationError> {
         let (cluster, officer) = (&self.desk.cluster, &self.officer.id);
-        let departure = |order: &OrderFile| terms.departure(&order.0.body.command, cluster, officer);
+        let departure = |order: &OrderFile| terms.departure(&order.0.body.command, cluster);
         let mut wanted = BTreeMap::new();
         for (dossier, _) in &keys {
             let subject = dossier
@@ -305,7 +317,8 @@ impl<'a> Planner<'a> {
         let mut enrolments = Vec::new();
         for (dossier, is_absent) in keys {
             let open = self.items_of(dossier).filter(|item| item.state.is_open() && enrolments_of(item).is_some());
-            let open = open.map(|item| (item, item.order.as_ref().and_then(departure)));
+            let open = Vec::from_iter(open.filter(|item| !(is_absent && self.replaces(item))));
+            let open = open.into_iter().map(|item| (item, item.order.as_ref().and_then(departure)));
             let is_wanted = |enrolment: &Enrolment| wanted.get(&enrolment.credential) == Some(enrolment);
             // After an interrupted dealing, only the keys that are left count.
             let is_dealt = |item: &Item, enrolment: &Enrolment| match &item.state {
@@ -350,11 +363,14 @@ impl<'a> Planner<'a> {
         if enrolments.is_empty() {
             return Ok(());
         }
-        self.agenda.terms = Some((terms.clone(), officer.clone()));
-        let plan = self.desk.plan(key_request(enrolments, terms, officer), &Silent).await?;
-        if let Some(departure) = plan.orders().iter().find_map(departure) {
-            return Err(ApplicationError::Dealer { departure });
+        let request = key_request(enrolments, terms, officer);
+        if let Request::NewRsaKeys { dealer, .. } = &request
+            && !may_deal(cluster, dealer)
+        {
+            return Err(ApplicationError::Dealer { dealer: dealer.clone() });
         }
+        self.agenda.terms = Some((terms.clone(), officer.clone()));
+        let plan = self.desk.plan(request, &Silent).await?;
         self.agenda.new.extend_from_slice(plan.orders());
         Ok(())
     }
@@ -372,7 +388,7 @@ impl<'a> Planner<'a> {
         for &(dossier, row) in wanted {
             let asks =
                 |item: &&Item| item.state.is_open() && item.command().is_some_and(|one| !one.next_keys().is_empty());
-            if let Some(item) = self.items_of(dossier).find(asks) {
+            if let Some(item) = self.items_of(dossier).filter(asks).find(|item| !self.replaces(item)) {
                 if item.command().is_some_and(is_exact) {
                     self.join(dossier, item);
                     continue;

@@ -3,7 +3,7 @@
 use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
 
-use warifu_application::{Dossier, Stage};
+use warifu_application::{Dossier, RegistrarClient, Stage};
 use warifu_facts::applications::{Need, Obstacle};
 use warifu_pages::text;
 use warifu_protocol::{OfficerEntry, Sha256};
@@ -12,7 +12,7 @@ use super::checks::is_accepted;
 use super::error::ApplicationError;
 use super::orders::Selection;
 use super::parts::Part;
-use super::registrar::Registrar;
+use super::registrar::terms;
 use super::sitting::Sitting;
 use super::survey::{Survey, needs};
 use crate::inbox::Inbox;
@@ -35,7 +35,7 @@ impl Sitting {
     /// With `only`, it takes just these applications, and writes their orders again even if an officer declined them.
     pub async fn resume(
         inbox: Inbox,
-        registrar: Registrar,
+        registrar: RegistrarClient,
         only: &[Sha256],
         officer: &OfficerEntry,
         progress: &dyn Progress,
@@ -50,7 +50,7 @@ impl Sitting {
     /// applications of their orders come with them.
     pub async fn resume_some(
         inbox: Inbox,
-        registrar: Registrar,
+        registrar: RegistrarClient,
         limit: NonZeroUsize,
         officer: &OfficerEntry,
         progress: &dyn Progress,
@@ -61,7 +61,7 @@ impl Sitting {
     /// As [`Self::resume`] for `only`, or else as [`Self::resume_some`], but it waits for nothing.
     pub async fn resume_ready(
         inbox: Inbox,
-        registrar: Registrar,
+        registrar: RegistrarClient,
         only: Option<Sha256>,
         limit: NonZeroUsize,
         officer: &OfficerEntry,
@@ -76,7 +76,7 @@ impl Sitting {
 
 struct Resumption<'a> {
     inbox: Inbox,
-    registrar: Registrar,
+    registrar: RegistrarClient,
     officer: &'a OfficerEntry,
     progress: &'a dyn Progress,
     /// `None` if it waits for neither keys nor certificates.
@@ -85,7 +85,7 @@ struct Resumption<'a> {
 
 impl Resumption<'_> {
     async fn some(&self, limit: NonZeroUsize) -> Result<Sitting, ApplicationError> {
-        let mut rest = Part::divide(&self.inbox, &self.registrar.client, limit).await?.into_iter();
+        let mut rest = Part::divide(&self.inbox, &self.registrar, limit).await?.into_iter();
         let mut skipped = None;
         loop {
             let part = rest.next().unwrap_or_else(|| Part::of(&[]));
@@ -99,9 +99,9 @@ impl Resumption<'_> {
 
     async fn part(&self, part: &Part, selection: Selection) -> Result<Sitting, ApplicationError> {
         let Self { inbox, registrar, .. } = self;
-        let stored = part.read(&registrar.client, &Stage::RUNNING).await?;
+        let stored = part.read(registrar, &Stage::RUNNING).await?;
         stored.warnings().for_each(|warning| self.progress.warn(&warning));
-        registrar.client.check(&stored.applications).await?;
+        registrar.check(&stored.applications).await?;
         let mut keys_until = None;
         loop {
             let dossiers = self.read(part, keys_until).await?;
@@ -122,11 +122,11 @@ impl Resumption<'_> {
     /// Reads the applications once no more certificates are on their way, nor keys before `keys_until`.
     async fn read(&self, part: &Part, keys_until: Option<Instant>) -> Result<Vec<Dossier>, ApplicationError> {
         let Self { inbox, registrar, .. } = self;
-        let terms = registrar.terms(&inbox.desk().cluster).await?;
+        let terms = terms(registrar, &inbox.desk().cluster).await?;
         let activity = Activity::start(self.progress, &text!("申請を読み込んでいます", "reading the applications"));
         let (mut fewest, mut until) = (usize::MAX, Instant::now());
         loop {
-            let dossiers = part.read(&registrar.client, &Stage::DECIDED).await?.applications;
+            let dossiers = part.read(registrar, &Stage::DECIDED).await?.applications;
             if self.waits_since.is_none() {
                 return Ok(dossiers);
             }

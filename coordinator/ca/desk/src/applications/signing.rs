@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_application::{Dossier, Leftover, RegistrarError, SignedDecision, Stage, Verdict};
+use warifu_application::{Dossier, Leftover, RegistrarClient, RegistrarError, SignedDecision, Stage, Verdict};
 use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_facts::applications::{Need, credentials_of};
@@ -12,7 +12,6 @@ use warifu_protocol::{CredentialId, Sha256};
 use super::delivery::{Delivered, Delivery};
 use super::error::ApplicationError;
 use super::outcome::{LeftOut, Outcome, Row, RowState, about};
-use super::registrar::Registrar;
 use super::sitting::{Sitting, checked_again};
 use super::survey::withdrawals;
 use crate::inbox::Item;
@@ -45,7 +44,7 @@ impl Sitting {
 
     async fn advance(
         &mut self,
-        registrar: &Registrar,
+        registrar: &RegistrarClient,
         delivery: Delivery<'_>,
         outcome: &mut Outcome,
     ) -> Result<(), ApplicationError> {
@@ -64,7 +63,7 @@ impl Sitting {
         let touched = BTreeSet::from_iter(done.items.iter().flat_map(Item::credentials));
         outcome.items.extend(done.items);
         // Any question makes the registrar look at the cluster at once. Otherwise it does so some seconds later.
-        let _ = registrar.client.page(&[Stage::Notice], 0).await;
+        let _ = registrar.page(&[Stage::Notice], 0).await;
         outcome.unfinished = self.unfinished(registrar, &touched).await?;
         Ok(())
     }
@@ -120,7 +119,7 @@ impl Sitting {
     /// Returns the applications whose decisions the registrar has rejected.
     async fn record(
         &mut self,
-        registrar: &Registrar,
+        registrar: &RegistrarClient,
         key: &OfficerKey,
         progress: &dyn Progress,
     ) -> Result<Vec<LeftOut>, ApplicationError> {
@@ -134,7 +133,7 @@ impl Sitting {
             ));
             let signed =
                 SignedDecision::new(self.inbox.desk().cluster.cluster, dossier.id(), verdict.clone(), key, now())?;
-            match registrar.client.decide(&signed).await {
+            match registrar.decide(&signed).await {
                 Ok(_) => {
                     let decided = match verdict {
                         Verdict::Accept { .. } => text!("受理を記録しました。", "the acceptance is recorded"),
@@ -155,7 +154,7 @@ impl Sitting {
     /// signed for count against their rows.
     async fn unfinished(
         &mut self,
-        registrar: &Registrar,
+        registrar: &RegistrarClient,
         touched: &BTreeSet<CredentialId>,
     ) -> Result<Vec<Text>, ApplicationError> {
         let is_hers =
@@ -169,7 +168,7 @@ impl Sitting {
         }
         let needs = withdrawals(&self.inbox, &mut refused).await;
         for (dossier, need) in refused.iter().zip(needs) {
-            let stored = registrar.client.dossier(&dossier.id().to_string()).await?;
+            let stored = registrar.dossier(&dossier.id().to_string()).await?;
             let left = match need {
                 Need::Withdrawal(left, _) if !left.is_empty() => left,
                 _ if stored.standing.stage == Stage::Refused => continue,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 
-use warifu_application::{Dossier, Doubt, ReceiptNumber, Stage, Verdict};
+use warifu_application::{Dossier, Doubt, ReceiptNumber, RegistrarClient, Stage, Verdict};
 use warifu_facts::applications::{Need, Obstacle};
 use warifu_pages::{Text, text};
 use warifu_protocol::{Note, OfficerEntry, OrderCommand, Sha256};
@@ -13,17 +13,17 @@ use super::error::ApplicationError;
 use super::grounds::ground;
 use super::orders::{Agenda, Planner, Selection};
 use super::outcome::{LeftOut, Row, RowState};
-use super::registrar::Registrar;
+use super::registrar::verify;
 use super::spares::moot;
 use super::survey::{Survey, withdrawals};
 use crate::inbox::{Inbox, Item, Scope};
-use crate::orders::OrderFile;
+use crate::orders::{OrderError, OrderFile};
 
 /// The decisions and orders that one officer is about to sign. Nothing changes before [`Self::run`].
 pub struct Sitting {
     pub(super) inbox: Inbox,
     /// `None` if it has no applications.
-    pub(super) registrar: Option<Registrar>,
+    pub(super) registrar: Option<RegistrarClient>,
     /// The applications that this sitting may advance or withdraw, as the officer reads them.
     pub(super) dossiers: Vec<Dossier>,
     /// True if she decides them all. Otherwise those with a verdict come first.
@@ -49,11 +49,12 @@ impl Sitting {
     /// doubts.
     pub async fn accept(
         inbox: Inbox,
-        registrar: Registrar,
+        registrar: RegistrarClient,
         dossiers: Vec<Dossier>,
         checked: Option<&Note>,
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
+        inbox.desk().cluster.check_converted().map_err(OrderError::from)?;
         check_not(&[Stage::Done, Stage::Refused, Stage::Withdrawal], &dossiers)?;
         let (mut dossiers, left_out) = checked_again(&registrar, &dossiers).await?;
         let mut again = BTreeSet::new();
@@ -86,10 +87,11 @@ impl Sitting {
     /// [`Self::waiting`] names them.
     pub async fn accept_passed(
         inbox: Inbox,
-        registrar: Registrar,
+        registrar: RegistrarClient,
         dossiers: Vec<Dossier>,
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
+        inbox.desk().cluster.check_converted().map_err(OrderError::from)?;
         check_not(&[Stage::Done, Stage::Refused, Stage::Withdrawal], &dossiers)?;
         let (dossiers, left_out) = checked_again(&registrar, &dossiers).await?;
         let mut survey = Survey::take(&inbox, &registrar, dossiers).await?;
@@ -107,7 +109,7 @@ impl Sitting {
     /// As [`Self::accept_passed`], for at most `limit` applications. Those that cannot be accepted hold up no others.
     pub async fn accept_some(
         inbox: Inbox,
-        registrar: Registrar,
+        registrar: RegistrarClient,
         mut dossiers: Vec<Dossier>,
         limit: NonZeroUsize,
         officer: &OfficerEntry,
@@ -135,7 +137,12 @@ impl Sitting {
         self
     }
 
-    pub(super) fn new(inbox: Inbox, registrar: Option<Registrar>, dossiers: Vec<Dossier>, agenda: Agenda) -> Self {
+    pub(super) fn new(
+        inbox: Inbox,
+        registrar: Option<RegistrarClient>,
+        dossiers: Vec<Dossier>,
+        agenda: Agenda,
+    ) -> Self {
         Self {
             inbox,
             registrar,
@@ -154,7 +161,7 @@ impl Sitting {
 
     pub(super) async fn of(
         inbox: Inbox,
-        registrar: Registrar,
+        registrar: RegistrarClient,
         survey: &Survey,
         officer: &OfficerEntry,
         selection: Selection,
@@ -187,7 +194,7 @@ impl Sitting {
     /// may be repeated.
     pub async fn refuse(
         inbox: Inbox,
-        registrar: Registrar,
+        registrar: RegistrarClient,
         dossiers: Vec<Dossier>,
         reason: &Note,
         officer: &OfficerEntry,
@@ -198,7 +205,7 @@ impl Sitting {
         {
             return Err(ApplicationError::NoOtherHolder { id: dossier.short_id() });
         }
-        let verified = registrar.verify(dossiers, &inbox.desk().cluster).await?;
+        let verified = verify(&registrar, dossiers, &inbox.desk().cluster).await?;
         let mut dossiers: Vec<Dossier> = verified.into_iter().map(|one| one.dossier).collect();
         for dossier in dossiers.iter_mut().filter(|dossier| Stage::RUNNING.contains(&dossier.standing.stage)) {
             (dossier.standing.stage, dossier.standing.hindrance) = (Stage::Withdrawal, None);
@@ -251,17 +258,6 @@ impl Sitting {
     /// Returns the items of the inbox that the officer declines.
     pub fn declined(&self) -> impl Iterator<Item = &Item> {
         self.batches.declined.values().chain(self.agenda.declined.values()).map(|(item, _)| item)
-    }
-
-    /// Returns the warning, in Japanese and in English, that the officer must read before she signs without anchors.
-    #[must_use]
-    pub fn warning(&self) -> Option<(&'static str, &'static str)> {
-        let has_anchors = self.registrar.as_ref().is_none_or(|registrar| registrar.anchors.is_some())
-            || self.inbox.desk().cluster.is_strict();
-        (!has_anchors && !self.is_empty()).then_some((
-            "未検証：この端末には申請用のトラストアンカーがありません。署名者が申請者本人であることは、登録局しか確認していません。",
-            "UNVERIFIED: this machine has no application anchors, so only the registrar has checked who signed",
-        ))
     }
 
     /// Returns the orders that the officer must read first.
@@ -328,11 +324,11 @@ impl Sitting {
 
 /// Has the registrar repeat its checks. Returns the applications that can go on, as they are now, and the others.
 pub(super) async fn checked_again(
-    registrar: &Registrar,
+    registrar: &RegistrarClient,
     read: &[Dossier],
 ) -> Result<(Vec<Dossier>, Vec<LeftOut>), ApplicationError> {
     let (mut passed, mut left_out) = (Vec::new(), Vec::new());
-    for (read, fresh) in read.iter().zip(registrar.client.check(read).await?) {
+    for (read, fresh) in read.iter().zip(registrar.check(read).await?) {
         match change(read, &fresh) {
             Some(reason) => left_out.push(reason),
             None => passed.push(fresh),

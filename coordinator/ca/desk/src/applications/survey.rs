@@ -1,15 +1,14 @@
 //! The verified state of the applications of one sitting.
 
-use warifu_application::{Dossier, Doubt, Leftover, RenewedKey, Stage, Task, Verdict};
+use warifu_application::{Dossier, Doubt, Leftover, RegistrarClient, RenewedKey, Stage, Task, Verdict};
 use warifu_client::clock::now;
 use warifu_facts::applications::{
     Changes, Need, Obstacle, Rules, cards, has_card, has_licence, leftovers, need, observe, placement,
 };
-use warifu_pages::Text;
 use warifu_protocol::ClusterRecord;
 
 use super::error::ApplicationError;
-use super::registrar::{Registrar, Verified};
+use super::registrar::{Verified, terms, verify};
 use super::terms::Terms;
 use crate::directory::HolderRow;
 use crate::inbox::{Inbox, Item, Scope};
@@ -24,12 +23,12 @@ pub(super) struct Survey {
 impl Survey {
     pub(super) async fn take(
         inbox: &Inbox,
-        registrar: &Registrar,
+        registrar: &RegistrarClient,
         dossiers: Vec<Dossier>,
     ) -> Result<Self, ApplicationError> {
         let cluster = &applied_cluster(inbox).await?;
-        let terms = registrar.terms(cluster).await?;
-        let verified = registrar.verify(dossiers, cluster).await?;
+        let terms = terms(registrar, cluster).await?;
+        let verified = verify(registrar, dossiers, cluster).await?;
         let (dossiers, distrust): (Vec<_>, Vec<_>) =
             verified.into_iter().map(|Verified { dossier, distrust }| (dossier, distrust)).unzip();
         // The inbox is read first: an order that is applied between the two reads must not be written again.
@@ -37,11 +36,9 @@ impl Survey {
         let needs = needs(inbox, &terms, &dossiers).await?;
         let mut applications = Vec::with_capacity(dossiers.len());
         for ((mut dossier, need), distrust) in dossiers.into_iter().zip(needs).zip(distrust) {
-            let untrusted = distrust
-                .map(|refusal| Obstacle::SignerUntrusted { reason: Text::new(refusal.japanese(), refusal.english()) });
             let obstacle = match dossier.standing.stage {
                 Stage::Withdrawal => refusal(&dossier).is_none().then_some(Obstacle::NotRefused),
-                _ => untrusted.or_else(|| refusal(&dossier)),
+                _ => distrust.or_else(|| refusal(&dossier)),
             };
             let need = obstacle.map_or(need, Need::Blocked);
             if dossier.acceptance().is_none() {
@@ -84,9 +81,7 @@ impl Survey {
 /// Returns the cluster whose CAs vouch for applicants. An inbox opens without facts too, so its roster may still have a CA
 /// that was dropped, or hide a conversion.
 pub(super) async fn applied_cluster(inbox: &Inbox) -> Result<ClusterRecord, ApplicationError> {
-    let applied = inbox.sites().applied_roster().await?;
-    let shown = &inbox.desk().cluster;
-    Ok(if applied.cluster().is_strict() { applied.cluster() } else { shown }.clone())
+    Ok(inbox.sites().applied_roster().await?.cluster().clone())
 }
 
 /// Returns the next step of each application, according to the sites.
@@ -104,7 +99,7 @@ pub(super) async fn withdrawals(inbox: &Inbox, dossiers: &mut [Dossier]) -> Vec<
     let mut observed = observe(inbox.sites(), &inbox.desk().cluster, dossiers).await.unwrap_or_default().into_iter();
     let need = |dossier: &mut Dossier| {
         let Some(observed) = observed.next() else { return Need::Withdrawal(vec![Leftover::Unknown], None) };
-        // A registrar that was restored from a backup, or one of version 0.3.0, may not know what the application began.
+        // A registrar that was restored from a backup may not know what the application began.
         if observed.is_noted && !observed.is_void {
             if dossier.standing.stage != Stage::Withdrawal && dossier.acceptance().is_none() {
                 (dossier.task, dossier.findings.existing) = (Task::FurtherCard, None);

@@ -186,9 +186,7 @@ impl Auditor {
         let consents = [self.chain().consents(), trust.roster.consents()].concat();
         let orders = self.chain().orders().to_vec();
         self.revisions.chain = RosterChain::verify(&trust.genesis, orders.clone(), &consents)?;
-        if trust.pin.is_some() {
-            trust.roster = trust.newest(orders, ConsentsFile { consents })?;
-        }
+        trust.roster = trust.newest_of_stored(orders, ConsentsFile { consents })?;
         Ok(Self { trust, ..self })
     }
 

@@ -23,8 +23,6 @@ pub enum AuditError {
     /// No node answered.
     #[error("no node was heard:{}", listed(.0))]
     NobodyHeard(Vec<(NodeId, String)>),
-    #[error("the coordinator is too old to relay audit queries; upgrade it, or use another one")]
-    CoordinatorOutdated,
     #[error("the roster orders do not verify against the genesis")]
     Roster(#[from] RosterChainError),
     #[error(transparent)]
@@ -86,9 +84,6 @@ impl warifu_pages::Explain for AuditError {
             Self::Refused(_) | Self::NobodyHeard(_) => {
                 "拠点が照会に応じません。数分後にやり直し、続く場合は運用担当者に連絡してください。".to_owned()
             }
-            Self::CoordinatorOutdated => {
-                "コーディネーターが古いため、照会できません。運用担当者に更新を依頼してください。".to_owned()
-            }
             Self::Roster(_) | Self::ArchivedRoster(_) => {
                 "構成情報がジェネシスと合いません。セキュリティ責任者に報告してください。".to_owned()
             }
@@ -115,8 +110,7 @@ impl AuditError {
             Self::Api(error) | Self::ServedRoster(FactsError::Api(error)) => ErrorKind::of_api(error),
             Self::ServedRoster(FactsError::Unsigned { kind: ErrorKind::Unknown, .. })
             | Self::NobodyHeard(_)
-            | Self::Holder(HolderFault::NoRegistry { .. })
-            | Self::CoordinatorOutdated => ErrorKind::Unknown,
+            | Self::Holder(HolderFault::NoRegistry { .. }) => ErrorKind::Unknown,
             Self::NeedsCluster | Self::EmptyPeriod | Self::Holder(_) => ErrorKind::Usage,
             _ => ErrorKind::Refused,
         }

@@ -3,7 +3,7 @@
 use warifu_client::cluster::{RosterError, Trust};
 use warifu_client::error::chain;
 use warifu_pages::{Text, text};
-use warifu_protocol::{ConsentsFile, RosterFile, chain_hash};
+use warifu_protocol::{ConsentsFile, RosterFile};
 use warifu_report::{Check, SignedReport, Verdict, Verification, is_report};
 
 use super::Auditor;
@@ -19,17 +19,13 @@ impl Auditor {
     }
 }
 
-/// Adds that check to the verification of evidence or of a report, if a pin is set and the file can be read.
+/// Adds that check to the verification of evidence or of a report, if the file can be read.
 pub fn add_pin_check(verification: &mut Verification, file: &[u8], trust: &Trust) {
-    let Some(pin) = trust.pin else { return };
+    let pin = trust.pin;
     let Some(RosterFile { orders, consents }) = roster_in(file) else { return };
-    let (verdict, Text { ja, en }) = match trust.newest(orders, ConsentsFile { consents }) {
-        // The file's own checks have compared it with a strict genesis already.
-        Ok(_) | Err(RosterError::Chain(_))
-            if trust.genesis.body().is_strict() && pin == chain_hash(trust.genesis.cluster(), &[]) =>
-        {
-            return;
-        }
+    let (verdict, Text { ja, en }) = match trust.newest_of_stored(orders, ConsentsFile { consents }) {
+        // The file's own checks have compared it with the genesis already.
+        Ok(_) | Err(RosterError::Chain(_)) if !trust.has_own_pin() => return,
         Ok(_) => (
             Verdict::Proved,
             text!(

@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use warifu_api::retry::patiently;
-use warifu_api::{ApiClient, AuditAnswers, AuditBody, ProblemCode};
+use warifu_api::{ApiClient, AuditAnswers, AuditBody};
 use warifu_client::clock::now;
 use warifu_client::keys::LocalKey;
 use warifu_protocol::audit_query::{AuditCall, AuditRefusal, AuditReply, CallBody, SignedCall, SignedGrant};
@@ -103,9 +103,7 @@ impl Remote {
     }
 
     async fn relay(&self, body: &AuditBody) -> Result<AuditAnswers, AuditError> {
-        patiently(|| self.client.audit(body)).await.map_err(|error| {
-            if error.is(ProblemCode::NotFound) { AuditError::CoordinatorOutdated } else { error.into() }
-        })
+        Ok(patiently(|| self.client.audit(body)).await?)
     }
 
     fn notes(&self) -> MutexGuard<'_, NodeNotes> {

@@ -77,7 +77,7 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
     Ok(())
 }
 
-/// Returns the orders' cards that are bound already. Nodes of earlier releases cannot say, and refuse such an order later.
+/// Returns the orders' cards that are bound already.
 async fn taken_cards(
     cluster: &ClusterRecord,
     sites: &Sites,
@@ -86,10 +86,7 @@ async fn taken_cards(
     let anchors = TrustAnchor::usable(cluster.node_anchors());
     let (cards, digests): (Vec<_>, Vec<_>) =
         orders.iter().flatten().filter_map(|(order, _)| card_of(order, &anchors)).unzip();
-    let owners = match sites.card_owners(&digests).await {
-        Err(_) if sites.is_unverified() => Vec::new(),
-        owners => owners?,
-    };
+    let owners = sites.card_owners(&digests).await?;
     Ok(cards.into_iter().zip(owners).filter_map(|(card, owner)| owner.map(|_| card)).collect())
 }
 

@@ -19,7 +19,6 @@ use super::input::Input;
 use super::licences::InstalledRoles;
 use super::line::Line;
 use super::reason::{Mention, Reason};
-use super::selection::signed_keys;
 use crate::facts::{Sites, key_id};
 use crate::renewal::{KeyNote, installation};
 
@@ -68,14 +67,13 @@ pub(super) async fn plan(
         rows.last().filter(|row| row.key.is_some_and(|in_use| in_use != *id)).map(|row| row.credential)
     });
     let renewing = Vec::from_iter(renewing);
-    let other_keys = signed_keys(sites, &renewing).await?;
+    let other_keys = sites.keys(&renewing).await?;
     let hashes = found.iter().zip(&ids).filter_map(|((_, one), id)| id.and(one.as_ref().ok()).map(Certificate::hash));
     let replaced = Vec::from_iter(rows.iter().zip(hashes).filter_map(|(rows, new)| {
         rows.last().filter(|row| row.certificate.is_some_and(|old| old != new)).map(|row| row.credential)
     }));
     let installed = InstalledRoles::fetch(sites, &replaced).await;
-    // These keys serve only a warning, which must not keep an older cluster from renewing.
-    let renewed_keys = signed_keys(sites, &replaced).await.unwrap_or_default();
+    let renewed_keys = sites.keys(&replaced).await?;
     let has_next_key = |row: &HolderRow| renewed_keys.get(&row.credential).is_some_and(|one| one.keys.next.is_some());
     let mut rows = rows.into_iter();
     let mut first: BTreeMap<CredentialId, (Mention, CertificateHash)> = BTreeMap::new();

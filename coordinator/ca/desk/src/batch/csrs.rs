@@ -19,7 +19,7 @@ use super::error::BatchError;
 use super::input::Input;
 use super::line::{Line, Report, Status};
 use super::reason::Reason;
-use super::selection::{Holders, ONLY_HOLDER, Selected, Source, signed_keys};
+use super::selection::{Holders, ONLY_HOLDER, Selected, Source};
 use crate::Progress;
 use crate::orders::AT_ONCE;
 use crate::progress::Counter;
@@ -39,7 +39,7 @@ pub async fn plan_csrs(sites: &Sites, holders: Holders, existing: &[Input]) -> R
     let certified = selected.iter().flat_map(|one| &one.row).filter(|row| row.certificate.is_some());
     let certified = Vec::from_iter(certified.map(|row| row.credential));
     // The keys only add a warning.
-    let keys = signed_keys(sites, &certified).await.unwrap_or_default();
+    let keys = sites.keys(&certified).await?;
     let plan = |Selected { mut line, row, .. }| {
         if let Some(row) = row {
             if keys.get(&row.credential).is_some_and(|row| row.keys.next.is_some()) {
@@ -119,7 +119,7 @@ pub async fn fetch_next_csrs(
     save: Save<'_>,
     progress: &dyn Progress,
 ) -> Result<Report, BatchError> {
-    let mut rows = signed_keys(sites, &planned(&lines)).await?;
+    let mut rows = sites.keys(&planned(&lines)).await?;
     let mut calls = Vec::new();
     for (place, line) in lines.iter_mut().enumerate().filter(|(_, line)| line.status == Status::Planned) {
         line.status = Status::NotSent;

@@ -7,7 +7,6 @@ use warifu_protocol::{Note, ObjectVersion, OrderCommand};
 
 use super::line::{Line, Status};
 use super::reason::Reason;
-use super::replacement::is_new_key;
 use crate::Desk;
 use crate::facts::Sites;
 use crate::orders::OrderFile;
@@ -19,8 +18,6 @@ pub(super) struct Draft<'a> {
     pub(super) repeats: Vec<Repeat>,
     lines: Vec<Line>,
     orders: Vec<OrderFile>,
-    /// The orders for new keys, which follow the destruction of the old ones.
-    new_keys: Vec<OrderFile>,
     /// Names and notes with the index of their line. Many share one order.
     names: Vec<(usize, Naming)>,
     notes: Vec<(usize, Annotation)>,
@@ -51,7 +48,6 @@ impl<'a> Draft<'a> {
             repeats: Vec::new(),
             lines: Vec::new(),
             orders: Vec::new(),
-            new_keys: Vec::new(),
             names: Vec::new(),
             notes: Vec::new(),
         }
@@ -77,12 +73,6 @@ impl<'a> Draft<'a> {
         self.lines.push(line);
     }
 
-    /// Gives the last line a second order, which is for its new key.
-    pub(super) fn add_new_key(&mut self, order: OrderFile) {
-        self.lines.last_mut().expect("a line was added").orders.push(order.0.body.id);
-        self.new_keys.push(order);
-    }
-
     /// Adds a line whose status is settled.
     pub(super) fn add_settled(&mut self, line: Line) {
         self.lines.push(line);
@@ -98,9 +88,7 @@ impl<'a> Draft<'a> {
     /// Returns the lines and their orders. Names and notes come last, because a stop must not wait for a leader.
     pub(super) fn finish(mut self) -> (Vec<Line>, Vec<OrderFile>) {
         let (names, notes) = (std::mem::take(&mut self.names), std::mem::take(&mut self.notes));
-        self.orders.append(&mut self.new_keys);
-        let with_keys = self.orders.iter().any(is_new_key);
-        self.share(&names, |names| OrderCommand::RecordNames { names, with_keys });
+        self.share(&names, |names| OrderCommand::RecordNames { names, with_keys: false });
         self.share(&notes, |notes| OrderCommand::AnnotateAll { notes });
         (self.lines, self.orders)
     }

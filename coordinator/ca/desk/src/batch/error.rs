@@ -11,7 +11,6 @@ use super::licences::LicenceNote;
 use super::reason::Reason;
 use crate::directory::DirectoryError;
 use crate::facts::FactsError;
-use crate::generation::QueueNote;
 use crate::orders::OrderError;
 
 /// An error that ends a batch.
@@ -36,12 +35,6 @@ pub enum BatchError {
     Name { line: usize, reason: Reason },
     #[error("the batch has more than {max} lines: split it")]
     TooLong { max: usize },
-    #[error("no key is replaced while the sites may be unable to generate new ones: {0}")]
-    CannotGenerate(QueueNote),
-    #[error(
-        "keys are replaced only with all approvals in one run, so that no destruction is approved without its new key"
-    )]
-    ApprovalsApart,
     #[error("{}", .0.refusal().en)]
     Licence(LicenceNote),
     #[error(transparent)]
@@ -71,10 +64,6 @@ impl Explain for BatchError {
             Self::Empty { name, .. } => format!("「{name}」には、処理できる内容がありません。"),
             Self::Name { line, reason } => format!("{line} 行目に誤りがあります。{}", reason.japanese()),
             Self::TooLong { max } => format!("{max} 行を超えています。ファイルを分けてください。"),
-            Self::CannotGenerate(note) => {
-                format!("新しい鍵を生成できないおそれがあるため、鍵を交換しません。{}", note.japanese())
-            }
-            Self::ApprovalsApart => "鍵の交換は、すべての承認をそろえて一度に実行してください。".to_owned(),
             Self::Licence(note) => note.refusal().ja,
             Self::File(error) => error.japanese(),
             Self::Connection(error) => error.japanese(),
@@ -92,7 +81,6 @@ impl BatchError {
             Self::Order(error) => error.kind(),
             Self::Connection(error) => error.kind(),
             Self::Api(error) => ErrorKind::of_api(error),
-            Self::ApprovalsApart => ErrorKind::Usage,
             Self::Licence(LicenceNote::Unknown) => ErrorKind::Unknown,
             Self::Licence(LicenceNote::Changes { .. })
             | Self::File(_)
@@ -100,8 +88,7 @@ impl BatchError {
             | Self::NoHolderColumn { .. }
             | Self::Empty { .. }
             | Self::Name { .. }
-            | Self::TooLong { .. }
-            | Self::CannotGenerate(_) => ErrorKind::Refused,
+            | Self::TooLong { .. } => ErrorKind::Refused,
         }
     }
 }

@@ -75,10 +75,6 @@ impl Desk {
     pub async fn licence_change(&self, credential: CredentialId, new: &Certificate) -> Option<LicenceNote> {
         let Ok(sites) = self.sites() else { return Some(LicenceNote::Unknown) };
         let Ok(rows) = sites.by_id(&[credential]).await else { return Some(LicenceNote::Unknown) };
-        if sites.is_unverified() {
-            let Ok(view) = sites.client().credential(credential).await else { return Some(LicenceNote::Unknown) };
-            return change(&roles(&Certificate::parse(view.certificate?.as_slice()).ok()?), new);
-        }
         let row = rows.get(&credential).filter(|row| row.certificate.is_some())?;
         InstalledRoles::fetch(sites, &[credential]).await.change(row, new)
     }

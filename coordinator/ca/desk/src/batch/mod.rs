@@ -19,7 +19,6 @@ mod names;
 mod next_keys;
 mod places;
 mod reason;
-mod replacement;
 mod request;
 mod run;
 mod selection;

@@ -16,7 +16,7 @@ use super::draft::{Changes, Draft};
 use super::error::BatchError;
 use super::line::{Line, Status};
 use super::reason::Reason;
-use super::selection::{Holders, signed_keys};
+use super::selection::Holders;
 use crate::Progress;
 use crate::facts::Sites;
 use crate::orders::{OrderError, OrderFile, await_next_keys};
@@ -159,7 +159,7 @@ pub(super) async fn plan_cancellation(
 pub async fn await_ordered_keys(sites: &Sites, lines: &[Line], progress: &dyn Progress) -> Result<usize, OrderError> {
     let ordered = Vec::from_iter(lines.iter().filter(|line| matches!(line.status, Status::Done | Status::AlreadyDone)));
     let credentials = Vec::from_iter(ordered.iter().filter_map(|line| line.credential));
-    let mut rows = signed_keys(sites, &credentials).await?;
+    let mut rows = sites.keys(&credentials).await?;
     let mut keys = Vec::new();
     let mut ended = Vec::new();
     for line in ordered {

@@ -170,49 +170,9 @@ messages! {
         NotAsSearched =>
             "拠点の署名によると、この加入者は条件に合いません。やり直し、続く場合は別のコーディネーターを使ってください。",
             "the sites sign that the holder does not meet the conditions: try again, and then use another coordinator";
-        OtherSize { suite: String } =>
-            "この加入者の鍵は {suite} で、指定と異なります。長さを変えるには、次の鍵を生成してください。",
-            "the holder's generated key is {suite}: for another size, order a next key with `warifu credential next-key`";
-        SizeUnknown =>
-            "新しい鍵を生成中で、その長さはまだ確認できません。生成後にもう一度実行してください。",
-            "its new key is being generated, and the sites do not show its size yet: check again afterwards";
-        AlreadyGenerated =>
-            "鍵は拠点で生成済みです。",
-            "the sites have generated its key";
-        KeyQueued =>
-            "新しい鍵を生成中です。",
-            "its new key is being generated";
-        OldKeyDestroyed =>
-            "鍵は廃棄済みです。鍵の交換が中断された場合、新しい鍵の指示は承認箱にあり、自動的に適用されます。承認箱になければ、廃棄済みの鍵も対象にしてやり直してください。",
-            "its key is destroyed. After an interrupted replacement, the new key's order is in the inbox and applies \
-             itself shortly. If it is not there, repeat the batch, also for destroyed keys";
-        HasNewCredential =>
-            "鍵は廃棄済みで、加入者には別の鍵が登録されています。",
-            "its key is destroyed, and its holder has another credential";
-        SeveralDestroyed =>
-            "この加入者には廃棄済みの鍵が複数あります。引き継ぐ鍵の ID を指定してください。",
-            "the holder has several destroyed credentials: give the id of the one to follow";
-        SuccessorTaken =>
-            "新しい鍵の ID は使用済みです。古い鍵を廃棄してから、加入者をもう一度登録してください。",
-            "the id of its successor is taken: enrol the holder again instead, once the old key is destroyed";
-        NoRsaKey =>
-            "RSA 鍵ではありません。",
-            "it has no RSA key";
         SizeNotGenerated =>
             "この長さの鍵は拠点で生成できません。RSA-2048 か RSA-3072 を指定してください。",
             "the sites generate no keys of its length: choose rsa-2048 or rsa-3072";
-        KeyKept =>
-            "新しい鍵の指示が承認箱に届かなかったため、古い鍵は廃棄していません。",
-            "the old key is not destroyed, because the order for the new one is not in the inbox";
-        KeyKeptInDoubt { reason: Text } =>
-            "古い鍵は廃棄していません。やり直すか、承認箱にある新しい鍵の指示を却下してください。{reason}",
-            "the old key is not destroyed: repeat the batch, or decline the new key's order in the inbox. The cause: {reason}";
-        KeyNotQueued { reason: Text } =>
-            "古い鍵は廃棄しましたが、新しい鍵の指示はまだ承認箱にある可能性があります。{reason}",
-            "the old key is destroyed, but the order for the new one may still be in the inbox: {reason}";
-        NewKeyAbandoned =>
-            "古い鍵は廃棄済みですが、新しい鍵は生成されずに取り消されました。廃棄済みの鍵も対象にしてやり直してください。",
-            "the old key is destroyed, and the new one was abandoned: repeat the batch, also for destroyed keys";
         NothingToSuspend =>
             "証明書がないため署名できず、一時停止の対象になりません。",
             "the credential has no certificate, so it cannot sign and cannot be suspended";

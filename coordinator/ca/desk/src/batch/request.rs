@@ -12,8 +12,8 @@ use super::input::{Input, LINES_MAX, List};
 use super::run::Batch;
 use super::selection::Holders;
 use super::stops::{self, Stop};
-use super::{bindings, certificates, names, next_keys, places, replacement, waiting};
-use crate::orders::Attachment;
+use super::{bindings, certificates, names, next_keys, places, waiting};
+use crate::orders::{Attachment, OrderError};
 use crate::progress::Activity;
 use crate::{Desk, Plan, Progress};
 
@@ -35,9 +35,6 @@ pub enum BatchRequest {
     Facilities(List),
     /// Records holders' names from the columns `holder`, `kanji` and `kana`.
     Names(List),
-    /// Destroys dealt or imported RSA keys, and orders generated ones, by default of the same size. With
-    /// `also_destroyed`, holders whose old key is destroyed already get a new one too.
-    ReplaceKeys { holders: Holders, size: Option<KeySize>, also_destroyed: bool },
     /// Orders a next key for each holder, by default of the size of her present one.
     NextKeys { holders: Holders, size: Option<KeySize> },
     /// Cancels next keys.
@@ -77,10 +74,10 @@ impl Desk {
             BatchRequest::Terminals(list) => places::plan_terminals(&mut draft, sites, &list).await?,
             BatchRequest::Facilities(list) => places::plan_facilities(&mut draft, sites, &list).await?,
             BatchRequest::Names(list) => names::plan(&mut draft, sites, list).await?,
-            BatchRequest::ReplaceKeys { holders, size, also_destroyed } => {
-                replacement::plan(&mut draft, sites, &holders, size, also_destroyed).await?
+            BatchRequest::NextKeys { holders, size } => {
+                self.cluster.check_converted().map_err(OrderError::from)?;
+                next_keys::plan(&mut draft, sites, &holders, size).await?;
             }
-            BatchRequest::NextKeys { holders, size } => next_keys::plan(&mut draft, sites, &holders, size).await?,
             BatchRequest::CancelNextKeys(holders) => next_keys::plan_cancellation(&mut draft, sites, &holders).await?,
             BatchRequest::EndFacility(facility) => places::plan_end(&mut draft, sites, facility).await?,
         }

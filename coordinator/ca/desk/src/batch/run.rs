@@ -13,7 +13,6 @@ use super::draft::Repeat;
 use super::error::BatchError;
 use super::line::{Line, Report, Status};
 use super::reason::Reason;
-use super::replacement::{Successors, confirm_new_keys, is_new_key};
 use crate::facts::{Claim, Sites};
 use crate::orders::{Attachment, OrderError, Pace, Sent, SentStop, approvals_text, stop_text};
 use crate::receipts::ReceiptsFile;
@@ -72,9 +71,7 @@ impl Batch {
     pub async fn run(self, desk: &Desk, wait: StopWait, progress: &dyn Progress) -> Result<Report, BatchError> {
         let sites = desk.sites()?;
         let Self { mut lines, plan, mut results, repeats, .. } = self;
-        let (successors, mut ready) = (Successors::of(&lines, plan.orders()), Vec::new());
-        let replaces_keys = plan.orders().iter().any(is_new_key);
-        successors.hold_back(sites, &mut results).await;
+        let mut ready = Vec::new();
         for order in plan.orders() {
             let id = order.0.body.id;
             if results.contains_key(&id) {
@@ -109,16 +106,10 @@ impl Batch {
                 receipts.push(ReceiptsFile { stop, receipts: report.receipts, gone: report.gone });
             }
         }
-        let new_keys = successors.submit(sites, &mut results, progress).await;
-        done.extend(new_keys.orders());
         for (place, error) in plan.unconfirmed(sites, &done).await {
             results.insert(done[place].0.body.id, (Status::Unknown, error.text()));
         }
         lines.iter_mut().for_each(|line| conclude(line, &results));
-        successors.explain(&mut lines, &results);
-        if replaces_keys {
-            confirm_new_keys(sites, &mut lines).await;
-        }
         conclude_repeats(sites, repeats, &mut lines).await;
         done.retain(|order| !repeated.contains(&order.0.body.id));
         crate::orders::report_journals(sites, &done, progress).await;

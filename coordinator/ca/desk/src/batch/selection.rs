@@ -16,8 +16,6 @@ use super::line::{Line, Status};
 use super::reason::{Mention, Reason};
 use crate::directory::{CredentialRef, DirectoryError, find_all, find_all_keys, look_up, look_up_to_stop};
 use crate::facts::{Fact, Sites};
-use crate::orders::OrderError;
-use crate::renewal::RenewalFault;
 
 /// The holders of a batch.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -134,7 +132,7 @@ impl Holders {
     pub(super) async fn select_keys(&self, sites: &Sites) -> Result<(Vec<LineWithKeys>, Option<String>), BatchError> {
         let (selected, reading) = self.select(sites, Source::Facts, ONLY_HOLDER).await?;
         let credentials = Vec::from_iter(selected.iter().filter_map(|one| Some(one.row.as_ref()?.credential)));
-        let mut rows = signed_keys(sites, &credentials).await?;
+        let mut rows = sites.keys(&credentials).await?;
         let with_keys = |Selected { mut line, row, .. }: Selected<1>| {
             let keys = row.and_then(|row| rows.remove(&row.credential));
             if keys.is_none() && line.status == Status::Planned {
@@ -147,17 +145,6 @@ impl Holders {
 }
 
 type LineWithKeys = (Line, Option<Fact<KeysRow>>);
-
-/// Returns the keys of these credentials, or fails in a cluster that has no next keys.
-pub(super) async fn signed_keys(
-    sites: &Sites,
-    credentials: &[CredentialId],
-) -> Result<BTreeMap<CredentialId, Fact<KeysRow>>, OrderError> {
-    if credentials.is_empty() {
-        return Ok(BTreeMap::new());
-    }
-    Ok(sites.keys(credentials).await?.ok_or(RenewalFault::Unsupported)?)
-}
 
 /// Refuses the lines that may mean another holder than their identifier finds. `stated` has their further columns.
 async fn check_people<const N: usize>(

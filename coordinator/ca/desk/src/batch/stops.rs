@@ -65,7 +65,7 @@ pub(super) async fn plan(
         draft.add(line, changes);
     }
     // A revocation that waits for its second operator has suspended its credential, and has recorded its reason.
-    if stop == Stop::Revoke && draft.desk.cluster.is_strict() && signed.values().any(|row| row.suspended_by_order) {
+    if stop == Stop::Revoke && signed.values().any(|row| row.suspended_by_order) {
         Box::pin(draft.omit_recorded_notes(sites)).await;
     }
     Ok(())

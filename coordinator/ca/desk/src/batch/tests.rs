@@ -21,13 +21,13 @@ use super::draft::{Changes, Draft};
 use super::selection::{Selected, settle};
 use super::stops::{self, Stop};
 use super::{BatchRequest, Holders, Input, Line, List, Reason, Status, bindings, name_orders, places, run};
-use crate::facts::{Fallback, key_id};
+use crate::facts::{Asker, key_id};
 use crate::{Desk, Silent, StopWait};
 
 fn desk_of(world: &World) -> Desk {
     let connection =
         Connection { url: None, ca: None, certificate: None, key: None, proxy: None, timeout: Duration::ZERO };
-    let mut desk = Desk::new(Trust::founded(world.genesis.clone()), connection, Fallback::Never, DAY);
+    let mut desk = Desk::new(Trust::founded(world.genesis.clone()), connection, Asker::default(), DAY);
     desk.cluster = world.store.cluster().expect("a cluster");
     desk
 }

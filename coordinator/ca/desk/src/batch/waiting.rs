@@ -11,9 +11,7 @@ use warifu_protocol::{CredentialId, OrderBody, OrderCommand, OrderId, Sha256, Un
 
 use super::bindings::REMAINING_MILLIS_MIN;
 use super::line::{Line, Status};
-use super::replacement::{Successors, is_new_key};
 use super::run::Batch;
-use super::selection::signed_keys;
 use crate::inbox::{Caveat, Inbox, InboxState, Item, Reference, Scope};
 use crate::orders::{Attachment, OrderError, OrderFile, awaits_backup};
 use crate::{Desk, Plan, Progress, StopWait};
@@ -22,7 +20,7 @@ use crate::{Desk, Plan, Progress, StopWait};
 const STOPS_PATIENCE: Duration = Duration::from_secs(5);
 
 impl Batch {
-    /// Posts the orders that lack approvals, follow a destruction or need a backup to the inbox, in the name of an officer
+    /// Posts the orders that lack approvals or need a backup to the inbox, in the name of an officer
     /// who has approved the batch. [`Self::run`] then sends the others, and reports on all.
     pub async fn post_incomplete(
         &mut self,
@@ -31,12 +29,8 @@ impl Batch {
         wait: StopWait,
         progress: &dyn Progress,
     ) {
-        if self.check_approvals(inbox.desk()).is_err() {
-            return;
-        }
         self.suspend_ended(inbox, officer).await;
-        let mut early = Successors::of(&self.lines, self.plan.orders()).ids();
-        early.extend(self.switches_before_backup(inbox).await);
+        let early = self.switches_before_backup(inbox).await;
         let must_wait = |order: &&OrderFile| !inbox.is_complete(order) || early.contains(&order.0.body.id);
         let orders: Vec<OrderFile> = self.plan.orders().iter().filter(must_wait).cloned().collect();
         if orders.is_empty() {
@@ -51,7 +45,6 @@ impl Batch {
                         InboxState::Done { .. } => return (id, (Status::Done, Text::default())),
                         InboxState::Waiting | InboxState::Submitting => Status::InInbox,
                         _ if awaits_backup(&item.state) => Status::AwaitsBackup,
-                        _ if awaits_destruction(&item) => Status::InInbox,
                         _ => Status::Failed,
                     };
                     let status = match &item.caveat {
@@ -76,7 +69,7 @@ impl Batch {
     /// those that come too early.
     async fn switches_before_backup(&self, inbox: &Inbox) -> BTreeSet<OrderId> {
         let credentials = Vec::from_iter(self.plan.orders().iter().filter_map(switched));
-        let rows = signed_keys(inbox.sites(), &credentials).await.unwrap_or_default();
+        let rows = inbox.sites().keys(&credentials).await.unwrap_or_default();
         let is_early = |order: &&OrderFile| {
             switched(order).and_then(|id| rows.get(&id)).is_some_and(|row| row.is_next_backed_up == Some(false))
         };
@@ -139,7 +132,7 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
     let until = now().plus(REMAINING_MILLIS_MIN);
     let waiting = items
         .into_iter()
-        .filter(|item| item.state == InboxState::Waiting || awaits_destruction(item) || is_approved_switch(item))
+        .filter(|item| item.state == InboxState::Waiting || is_approved_switch(item))
         .filter(|item| item.not_after > until);
     let waiting = waiting.filter_map(|item| item.order);
     let waiting = waiting
@@ -166,10 +159,6 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
         *id = replaced.get(id).copied().unwrap_or(*id);
     }
     Ok(())
-}
-
-fn awaits_destruction(item: &Item) -> bool {
-    matches!(item.state, InboxState::Blocked { .. }) && item.order.as_ref().is_some_and(is_new_key)
 }
 
 fn is_approved_switch(item: &Item) -> bool {

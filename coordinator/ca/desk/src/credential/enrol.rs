@@ -3,19 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use warifu_api::limits::CREDENTIALS_PAGE_MAX;
-use warifu_api::{ApiClient, ApiError, CredentialView, Open, ProblemCode};
 use warifu_client::files;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, Name, Sha256, SubjectFields};
 use warifu_sheet::{HolderList, LineFault, ListedHolder, RowFault, read_holders};
-use warifu_threshold::PublicKeyBytes;
-use warifu_threshold::rsa::PublicKey;
 
 use super::error::CredentialError;
-use crate::directory::{DirectoryError, look_up};
-use crate::facts::{Fact, FactsError, Sites};
+use crate::facts::{FactsError, Sites};
 
 /// The holders to enrol, and the lines that are skipped.
 #[derive(Default, Debug)]
@@ -46,8 +41,8 @@ pub fn enrolments(holders: Vec<ListedHolder>) -> Vec<Enrolment> {
 pub struct Enrolled {
     pub(super) credential: CredentialId,
     pub(super) subject: SubjectFields,
-    pub(super) state: Open<CredentialState>,
-    /// The identifier of its key, at least if that is an RSA key.
+    pub(super) state: CredentialState,
+    /// The identifier of its key.
     pub(super) key: Option<Sha256>,
 }
 
@@ -59,73 +54,13 @@ pub async fn find_enrolled(
     let wanted: BTreeSet<&Name> = holders.collect();
     let keys: Vec<Lookup> = wanted.iter().map(|holder| Lookup::Holder((*holder).clone())).collect();
     let mut found = BTreeMap::new();
-    let rows = match sites.signed_rows(&keys).await? {
-        Some(rows) => Some(rows.into_iter().flatten().map(Fact::into_inner).collect()),
-        None => unsigned_rows(sites.client(), &keys).await?.map(|found| found.concat()),
-    };
-    if let Some(rows) = rows {
-        for HolderRow { holder, credential, subject, state, key, .. } in rows {
-            if state != CredentialState::Destroyed {
-                found.insert(holder, Enrolled { credential, subject, state: Open::Known(state), key });
-            }
-        }
-        return Ok(found);
-    }
-    each_credential(sites.client(), |view| {
-        if view.state != CredentialState::Destroyed && wanted.contains(&view.holder) {
-            let key = rsa_key_of(&view).map(|key| Sha256::new(key.id().0));
-            let CredentialView { holder, credential, subject, state, .. } = view;
+    for row in sites.look_up(&keys).await?.into_iter().flatten() {
+        let HolderRow { holder, credential, subject, state, key, .. } = row.into_inner();
+        if state != CredentialState::Destroyed {
             found.insert(holder, Enrolled { credential, subject, state, key });
         }
-    })
-    .await?;
+    }
     Ok(found)
-}
-
-/// Looks credentials up at the coordinator. Returns `None` if they must be found by [`each_credential`].
-pub(super) async fn unsigned_rows(
-    client: &ApiClient,
-    keys: &[Lookup],
-) -> Result<Option<Vec<Vec<HolderRow>>>, DirectoryError> {
-    match look_up(client, keys).await {
-        Err(error) if lacks_directory(&error) => Ok(None),
-        found => Ok(Some(found?)),
-    }
-}
-
-/// Returns true if a coordinator responds, but not from the directory: it or its nodes may be older, or have just started.
-pub(super) fn lacks_directory(error: &DirectoryError) -> bool {
-    match error {
-        DirectoryError::Unsupported
-        | DirectoryError::Indexing
-        | DirectoryError::Api(ApiError::Unexpected { status: 404, .. }) => true,
-        // A coordinator that is merely busy must not be asked for everybody instead.
-        DirectoryError::Api(ApiError::Problem(problem)) => {
-            problem.is(ProblemCode::NodesDisagree) || problem.is(ProblemCode::Malformed)
-        }
-        _ => false,
-    }
-}
-
-/// Returns a credential's key, if that is an RSA key.
-pub(super) fn rsa_key_of(view: &CredentialView) -> Option<PublicKey> {
-    match PublicKeyBytes::of_rsa(view.public_key_package.as_ref()?.as_slice())? {
-        PublicKeyBytes::Rsa(modulus) => PublicKey::from_modulus(&modulus).ok(),
-        PublicKeyBytes::Ed25519(_) => None,
-    }
-}
-
-/// Goes through all credentials of the cluster, a page at a time.
-pub(super) async fn each_credential(client: &ApiClient, mut visit: impl FnMut(CredentialView)) -> Result<(), ApiError> {
-    let mut after = None;
-    loop {
-        let page = client.credentials(after, CREDENTIALS_PAGE_MAX).await?;
-        page.credentials.into_iter().for_each(&mut visit);
-        after = page.next;
-        if after.is_none() {
-            return Ok(());
-        }
-    }
 }
 
 /// Selects each listed holder who has no credential, once. If any line has a fault, it returns all faults instead.
@@ -143,7 +78,7 @@ pub fn select(
                 (RowFault::Repeated { holder: holder.clone(), line: earlier.line }, true)
             }
             (Some(earlier), _) => (RowFault::Contradicts { holder: holder.clone(), line: earlier.line }, false),
-            (None, Some(&Enrolled { credential, ref subject, ref state, .. })) => (
+            (None, Some(&Enrolled { credential, ref subject, state, .. })) => (
                 RowFault::Enrolled {
                     holder: holder.clone(),
                     credential,
@@ -198,13 +133,5 @@ mod tests {
             (chosen.holders.iter().map(|one| one.line).collect::<Vec<_>>(), lines(&chosen.left_out)),
             (vec![1, 2], vec![3])
         );
-    }
-
-    #[test]
-    fn a_busy_coordinator_is_not_asked_for_everybody() {
-        let error =
-            |code| ApiError::Problem(Box::new(warifu_api::Problem::of(503, code, warifu_protocol::Fault::Cluster, "")));
-        let codes = [ProblemCode::Busy, ProblemCode::RateLimited, ProblemCode::NodesDisagree];
-        assert_eq!(codes.map(|code| lacks_directory(&error(code).into())), [false, false, true]);
     }
 }

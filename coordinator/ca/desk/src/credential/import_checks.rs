@@ -8,8 +8,7 @@ use warifu_pki::{Certificate, PathError, SigningCertificateError, TrustAnchor, c
 use warifu_protocol::wire::{CredentialState, RevocationQuery, RevocationView};
 use warifu_protocol::{Blob, KeyToDeal, Name, Sha256, UnixMillis};
 
-use super::enrol::{each_credential, rsa_key_of, unsigned_rows};
-use crate::directory::{DirectoryError, Lookup};
+use crate::directory::{DirectoryError, Lookup, look_up};
 use crate::facts::FactsError;
 use crate::orders::Desk;
 use crate::rsa_keys::{KeyFault, KeyReason, KeyToImport, KnownCredential, PathCertificate};
@@ -27,7 +26,7 @@ struct Held {
     credential: KnownCredential,
     /// True while its key is being generated or dealt.
     is_pending: bool,
-    /// The identifier of its key, at least if that is an RSA key.
+    /// The identifier of its key.
     key: Option<Sha256>,
     has_certificate: bool,
 }
@@ -42,28 +41,18 @@ impl Known {
         let own = keys.iter().flat_map(|key| [Lookup::Holder(key.holder.clone()), Lookup::Key(key.id())]);
         let (lookups, mut known) =
             (Vec::from_iter(own.chain(others.iter().copied().map(Lookup::Key))), Self::default());
-        if let Some(rows) = unsigned_rows(client, &lookups).await? {
-            let found =
-                lookups.iter().zip(rows).flat_map(|(lookup, rows)| rows.into_iter().map(move |row| (lookup, row)));
-            for (lookup, row) in found {
-                let credential =
-                    KnownCredential { credential: row.credential, state: Open::Known(row.state), holder: row.holder };
-                let (is_pending, has_certificate) = (row.key.is_none(), row.certificate.is_some());
-                // The row of a former key has the key in use.
-                if let (Lookup::Key(key), false) = (lookup, is_pending) {
-                    known.by_key.insert(*key, credential.clone());
-                }
-                known.add(Held { credential, is_pending, key: row.key, has_certificate });
+        let rows = look_up(client, &lookups).await?;
+        let found = lookups.iter().zip(rows).flat_map(|(lookup, rows)| rows.into_iter().map(move |row| (lookup, row)));
+        for (lookup, row) in found {
+            let credential =
+                KnownCredential { credential: row.credential, state: Open::Known(row.state), holder: row.holder };
+            let (is_pending, has_certificate) = (row.key.is_none(), row.certificate.is_some());
+            // The row of a former key has the key in use.
+            if let (Lookup::Key(key), false) = (lookup, is_pending) {
+                known.by_key.insert(*key, credential.clone());
             }
-            return Ok(known);
+            known.add(Held { credential, is_pending, key: row.key, has_certificate });
         }
-        each_credential(client, |view| {
-            let key = rsa_key_of(&view).map(|key| Sha256::new(key.id().0));
-            let credential = KnownCredential { credential: view.credential, state: view.state, holder: view.holder };
-            let (is_pending, has_certificate) = (view.public_key_package.is_none(), view.certificate.is_some());
-            known.add(Held { credential, is_pending, key, has_certificate });
-        })
-        .await?;
         Ok(known)
     }
 

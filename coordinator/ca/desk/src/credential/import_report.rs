@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use warifu_api::Open;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{KeyToDeal, Name, Sha256};
 
@@ -64,12 +63,10 @@ impl ImportedFile {
 
     /// Nodes record an RSA key only after all of them have reported their shares, and its test signature has verified.
     fn standing(&self, enrolled: Option<&Enrolled>) -> Standing {
-        match enrolled.filter(|one| one.key == Some(self.key)).map(|one| &one.state) {
+        match enrolled.filter(|one| one.key == Some(self.key)).map(|one| one.state) {
             None => Standing::NotHeld,
-            Some(Open::Known(CredentialState::Certified | CredentialState::Active)) => {
-                Standing::InUse { is_backed_up: false }
-            }
-            Some(Open::Known(CredentialState::Generated)) => Standing::Uncertified,
+            Some(CredentialState::Certified | CredentialState::Active) => Standing::InUse { is_backed_up: false },
+            Some(CredentialState::Generated) => Standing::Uncertified,
             Some(state) => Standing::Stopped(state.to_string()),
         }
     }
@@ -90,8 +87,8 @@ pub async fn standings(desk: &Desk, files: &[ImportedFile], were_dealt: bool) ->
     let in_use = standings.iter_mut().zip(files).filter(|(standing, _)| matches!(standing, Standing::InUse { .. }));
     let (in_use, credentials): (Vec<_>, Vec<_>) =
         in_use.map(|(standing, file)| (standing, known[&file.holder].credential)).unzip();
-    let shares = sites.shares(&credentials).await?.unwrap_or_default();
-    let backed_up = sites.backed_up(&credentials).await?.unwrap_or_default();
+    let shares = sites.shares(&credentials).await?;
+    let backed_up = sites.backed_up(&credentials).await?;
     for ((standing, nodes), backed_up) in in_use.into_iter().zip(shares).zip(backed_up) {
         *standing = match *backed_up {
             _ if nodes.len() < desk.cluster.threshold.0.into() => Standing::TooFewShares,
@@ -113,10 +110,7 @@ async fn mark_former(
         known.get(&file.holder).filter(|one| one.key.is_some_and(|key| key != file.key)).map(|one| one.credential)
     };
     let credentials = Vec::from_iter(files.iter().filter_map(credential));
-    if credentials.is_empty() {
-        return Ok(());
-    }
-    let rows = sites.keys(&credentials).await?.unwrap_or_default();
+    let rows = sites.keys(&credentials).await?;
     for (standing, file) in standings.iter_mut().zip(files) {
         let row = credential(file).and_then(|credential| rows.get(&credential));
         if let Some(former) = row.and_then(|row| row.keys.former.iter().find(|former| former.key == file.key)) {

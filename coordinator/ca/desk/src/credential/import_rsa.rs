@@ -251,7 +251,7 @@ fn signing_anchors(desk: &Desk) -> Vec<TrustAnchor> {
 async fn revocation_faults(desk: &Desk, paths: &[KeyPath<'_>], progress: &dyn Progress) -> Option<Vec<KeyFault>> {
     match check_revocation(desk, paths, now()).await {
         Ok(faults) => Some(faults),
-        // Earlier releases lack this query. The nodes still refuse a revoked certificate, and the report shows it.
+        // The nodes still refuse a revoked certificate, and the report shows it.
         Err(error) => {
             progress.warn(&Text::new(
                 "CRL には照合していません。",

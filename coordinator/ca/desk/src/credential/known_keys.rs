@@ -11,7 +11,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use warifu_api::{ApiClient, CredentialView, Open};
+use warifu_api::limits::CREDENTIALS_PAGE_MAX;
+use warifu_api::{ApiClient, ApiError, CredentialView, Open};
 use warifu_client::error::chain;
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_pages::Text;
@@ -19,8 +20,9 @@ use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::key_directory::{KEY_ROWS_MAX, KeyFilter};
 use warifu_protocol::{CredentialId, Origin, Sha256};
+use warifu_threshold::PublicKeyBytes;
+use warifu_threshold::rsa::PublicKey;
 
-use super::enrol::{each_credential, lacks_directory, rsa_key_of};
 use super::error::CredentialError;
 use crate::directory::{DirectoryError, Lookup, Search, find, find_all, find_keys, look_up};
 use crate::facts::Sites;
@@ -37,7 +39,7 @@ const EXPECTED_MAX: usize = 100_000;
 /// A call for one credential costs about as much as this many credentials of a listing.
 const LISTED_PER_CALL: usize = 10;
 
-/// The wait for the nodes' search index after their start. Listing everybody instead would take longer.
+/// The wait for the nodes' search index after their start. The import fails after it.
 const INDEX_WAIT_SECONDS: u32 = 300;
 
 type KeyId = [u8; 32];
@@ -106,14 +108,8 @@ impl KnownKeys {
         let client = sites.client();
         let (covered, rsa) = (self.covered.take(), Search { suite: Some("rsa".to_owned()), ..Search::default() });
         // The count comes second, so that a key that arrives meanwhile cannot stand in for an unknown one.
-        let counts = async { Ok((self.take_arrivals(client).await?, count(client, &rsa).await?)) };
-        let (arrived, total) = match counts.await {
-            // A listing has no former keys.
-            Err(error) if lacks_directory(&error) && may_lack_former_keys(sites).await? => {
-                return Ok(each_credential(client, |view| self.add(&view)).await?);
-            }
-            counts => counts?,
-        };
+        let arrived = self.take_arrivals(client).await?;
+        let total = once_indexed(|| find(client, &rsa, None, 1)).await?.total;
         if covered.is_some_and(|(then, count)| Some(then) == revision && count + arrived == total) {
             self.covered = revision.zip(Some(total));
             return Ok(());
@@ -146,7 +142,7 @@ impl KnownKeys {
     async fn take_arrivals(&mut self, client: &ApiClient) -> Result<u64, DirectoryError> {
         let lookups = Vec::from_iter(self.expected.keys().map(|key| Lookup::Key(Sha256::new(*key))));
         let before = self.keys.len();
-        for key in look_up(client, &lookups).await?.iter().flatten().filter_map(|row| row.key) {
+        for key in once_indexed(|| look_up(client, &lookups)).await?.iter().flatten().filter_map(|row| row.key) {
             let arrived = self.expected.remove_entry(key.as_bytes());
             self.keys.extend(arrived.map(|(key, primes)| (key, Comparison::Primes(primes))));
         }
@@ -210,11 +206,6 @@ impl KnownKeys {
     }
 }
 
-/// Without facts the officer has been told that the result is unverified. A cluster that is so old has no next keys.
-async fn may_lack_former_keys(sites: &Sites) -> Result<bool, CredentialError> {
-    Ok(sites.has_next_keys().await? != Some(true))
-}
-
 /// Returns the moduli of imported keys that their holders have switched from. They stay public, so they still reveal a key
 /// that shares a prime with them. The number of `credentials` bounds the pages.
 async fn former_imports(sites: &Sites, credentials: usize) -> Result<BTreeMap<KeyId, Vec<u8>>, CredentialError> {
@@ -222,11 +213,7 @@ async fn former_imports(sites: &Sites, credentials: usize) -> Result<BTreeMap<Ke
     let mut moduli = BTreeMap::new();
     let mut after = None;
     for _ in 0..=credentials {
-        let page = match find_keys(sites.client(), &Search::default(), &filter, after, KEY_ROWS_MAX).await {
-            // Older nodes fail like an outage does.
-            Err(error) if lacks_directory(&error) && may_lack_former_keys(sites).await? => return Ok(moduli),
-            page => page?,
-        };
+        let page = find_keys(sites.client(), &Search::default(), &filter, after, KEY_ROWS_MAX).await?;
         for former in page.rows.iter().flat_map(|row| &row.keys.former) {
             if matches!(former.origin, Origin::Imported { .. }) {
                 let certificate =
@@ -242,11 +229,34 @@ async fn former_imports(sites: &Sites, credentials: usize) -> Result<BTreeMap<Ke
     Err(DirectoryError::Unexpected.into())
 }
 
-async fn count(client: &ApiClient, search: &Search) -> Result<u64, DirectoryError> {
+/// Returns a credential's key, if that is an RSA key.
+fn rsa_key_of(view: &CredentialView) -> Option<PublicKey> {
+    match PublicKeyBytes::of_rsa(view.public_key_package.as_ref()?.as_slice())? {
+        PublicKeyBytes::Rsa(modulus) => PublicKey::from_modulus(&modulus).ok(),
+        PublicKeyBytes::Ed25519(_) => None,
+    }
+}
+
+/// Goes through all credentials of the cluster, a page at a time.
+async fn each_credential(client: &ApiClient, mut visit: impl FnMut(CredentialView)) -> Result<(), ApiError> {
+    let mut after = None;
+    loop {
+        let page = client.credentials(after, CREDENTIALS_PAGE_MAX).await?;
+        page.credentials.into_iter().for_each(&mut visit);
+        after = page.next;
+        if after.is_none() {
+            return Ok(());
+        }
+    }
+}
+
+async fn once_indexed<T, F: Future<Output = Result<T, DirectoryError>>>(
+    ask: impl Fn() -> F,
+) -> Result<T, DirectoryError> {
     for _ in 0..INDEX_WAIT_SECONDS {
-        match find(client, search, None, 1).await {
+        match ask().await {
             Err(DirectoryError::Indexing) => tokio::time::sleep(Duration::from_secs(1)).await,
-            found => return Ok(found?.total),
+            found => return found,
         }
     }
     Err(DirectoryError::Indexing)

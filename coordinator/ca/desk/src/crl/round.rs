@@ -52,9 +52,9 @@ pub async fn fetch_round<'a>(sites: &Sites, sources: &'a [String], web: &Web) ->
     }
     // A coordinator could keep a revocation out by listing its CRL as active. Without facts, such a CRL is sent again.
     let claims: Vec<Claim> = old.iter().map(|(_, one)| Claim::crl_active(&one.crl)).collect();
-    let shown = sites.check(&claims).await.unwrap_or_else(|_| Some(vec![false; claims.len()]));
-    for (place, (source, one)) in old.into_iter().enumerate() {
-        if shown.as_ref().is_none_or(|shown| shown[place]) {
+    let shown = sites.check(&claims).await.unwrap_or_else(|_| vec![false; claims.len()]);
+    for ((source, one), is_active) in old.into_iter().zip(shown) {
+        if is_active {
             round.active.push((source, crl_name(&one.crl)));
         } else {
             round.new.push((source, one));
@@ -113,18 +113,8 @@ fn identity(crl: &Crl) -> Identity {
 }
 
 async fn active(client: &ApiClient) -> Result<BTreeSet<Identity>, ApiError> {
-    match client.crl_details().await {
-        Ok(all) => Ok(all.into_iter().map(|crl| (crl.issuer, crl.points, crl.number, crl.this_update)).collect()),
-        // Older coordinators and nodes have only this listing, and their CAs have few CRLs.
-        Err(ApiError::Problem(_)) => Ok(client
-            .crls()
-            .await?
-            .crls
-            .into_iter()
-            .map(|crl| (crl.issuer, Vec::new(), crl.number, crl.this_update))
-            .collect()),
-        Err(error) => Err(error),
-    }
+    let all = client.crl_details().await?;
+    Ok(all.into_iter().map(|crl| (crl.issuer, crl.points, crl.number, crl.this_update)).collect())
 }
 
 /// The number of concurrent fetches, kept low to spare the CAs' servers.

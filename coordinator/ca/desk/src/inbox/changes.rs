@@ -16,7 +16,7 @@ use warifu_protocol::{
 
 use super::Caveat;
 use super::item::Item;
-use super::reads::{Inbox, unsupported};
+use super::reads::Inbox;
 use super::suspensions::Suspensions;
 use crate::facts::Claim;
 use crate::orders::{Attachment, OrderError, OrderFile, Pace, Plan, RequestFault, StopWait, awaits_backup};
@@ -250,7 +250,7 @@ impl Inbox {
                 "承認箱へ送っています",
                 format!("sending part {} of {} to the inbox", sent + 1, commands.len()),
             ));
-            until_known(|| self.sites.client().change_inbox(command)).await.map_err(unsupported)?;
+            until_known(|| self.sites.client().change_inbox(command)).await?;
         }
         drop(activity);
         self.stop(&stops, wait, progress).await?;

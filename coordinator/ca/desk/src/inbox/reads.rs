@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use warifu_api::{ApiError, ProblemCode};
 use warifu_client::clock::now;
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, INBOX_ORDERS_PER_OFFICER_MAX};
 use warifu_protocol::{InboxEntry, InboxQuery, InboxSelection, InboxState, Reference, Sha256};
@@ -11,7 +10,7 @@ use super::Caveat;
 use super::item::{Item, block_void_bindings, false_entry};
 use crate::facts::{Fact, Sites};
 use crate::orders::conversion::is_unfinished;
-use crate::orders::{Desk, InboxFault, OrderError, OrderFile, RequestFault};
+use crate::orders::{Desk, InboxFault, OrderError, OrderFile};
 
 /// Pages of one read: a page for every order of ten officers' full inboxes. A coordinator cannot make a read endless.
 const PAGES_MAX: u64 = 10 * INBOX_ORDERS_PER_OFFICER_MAX;
@@ -74,7 +73,7 @@ impl Inbox {
     /// first. The flag is true if none is left out.
     pub async fn list_recent(&self, changes: u64) -> Result<(Vec<Item>, bool), OrderError> {
         let query = InboxQuery { select: InboxSelection::All, from: 0 };
-        let first = self.sites.client().read_inbox(&query).await.map_err(unsupported)?;
+        let first = self.sites.client().read_inbox(&query).await?;
         // An order's place is the revision at which it was posted.
         let from = first.revision.saturating_sub(changes);
         if first.next.is_none_or(|next| next >= from) {
@@ -118,12 +117,6 @@ impl Inbox {
         if items.is_empty() { Err(OrderError::NotInInbox { reference: *reference }) } else { Ok(items) }
     }
 
-    /// Returns true if one of these orders waits for consents in the log. The coordinator's word only chooses the way
-    /// and the display: nodes refuse a replacement without its consents on every way.
-    pub async fn needs_logged_consents(&self, orders: &[OrderFile]) -> Result<bool, OrderError> {
-        Ok(orders.iter().any(|order| order.0.body.command.replaces_store()) && self.consent_rule_holds().await?)
-    }
-
     /// The inbox calls a conversion done as soon as it is applied.
     pub(super) async fn mark_unfinished(&self, items: &mut [Item]) {
         for item in items {
@@ -135,31 +128,24 @@ impl Inbox {
         }
     }
 
-    async fn consent_rule_holds(&self) -> Result<bool, OrderError> {
-        Ok(self.desk.cluster.is_strict() || self.sites.client().consent_rule().await?.is_some_and(|rule| rule.holds))
-    }
-
-    async fn with_logged_consents(&self, mut items: Vec<Item>) -> Result<Vec<Item>, OrderError> {
+    async fn with_logged_consents(&self, mut items: Vec<Item>) -> Vec<Item> {
         let replaces_store = |item: &Item| item.order.iter().any(|order| order.0.body.command.replaces_store());
         let waiting: Vec<&mut Item> =
             items.iter_mut().filter(|item| item.state == InboxState::Waiting && replaces_store(item)).collect();
-        if waiting.is_empty() || !self.consent_rule_holds().await? {
-            return Ok(items);
-        }
         let digests: Vec<Sha256> = waiting.iter().map(|item| item.digest).collect();
         // Without facts no consent is shown, and the rest of the inbox stays readable.
-        let mut signed = self.sites.consents(&digests).await.ok().flatten().unwrap_or_default().into_iter();
+        let mut signed = self.sites.consents(&digests).await.unwrap_or_default().into_iter();
         for item in waiting {
             item.consented_by = signed.next().map(Fact::into_inner).unwrap_or_default();
             item.consents_missing = self.desk.cluster.threshold.0.saturating_sub(item.consented_by.len() as u8);
         }
-        Ok(items)
+        items
     }
 
     async fn read(&self, select: InboxSelection, from: u64) -> Result<Vec<Item>, OrderError> {
         let (mut query, mut items, mut seen) = (InboxQuery { select, from }, Vec::new(), BTreeSet::new());
         for _ in 0..PAGES_MAX {
-            let page = self.sites.client().read_inbox(&query).await.map_err(unsupported)?;
+            let page = self.sites.client().read_inbox(&query).await?;
             let unposted = Vec::from_iter(page.entries.iter().filter_map(unposted_generation));
             let redrafted = self.sites.redrafted(&unposted).await;
             for entry in page.entries.into_iter().filter(|entry| seen.insert(entry.digest)) {
@@ -167,7 +153,7 @@ impl Inbox {
                 items.push(Item::verify(&self.desk.cluster, entry, is_redraft, now())?);
             }
             match page.next {
-                None => return self.with_logged_consents(items).await,
+                None => return Ok(self.with_logged_consents(items).await),
                 Some(next) if next > query.from => query.from = next,
                 Some(_) => break,
             }
@@ -180,12 +166,4 @@ impl Inbox {
 fn unposted_generation(entry: &InboxEntry) -> Option<Sha256> {
     entry.order.as_ref()?.body.command.generated_bits()?;
     entry.posted_by.is_none().then_some(entry.digest)
-}
-
-/// Explains the response of a coordinator of an earlier release.
-pub(super) fn unsupported(error: ApiError) -> OrderError {
-    if error.is(ProblemCode::NotFound) {
-        return RequestFault::NoInbox.into();
-    }
-    error.into()
 }

@@ -24,11 +24,11 @@ pub(super) struct Suspensions {
 }
 
 impl Desk {
-    /// Returns the credential, if the order is a revocation in a strict cluster that lacks approvals.
+    /// Returns the credential, if the order is a revocation that lacks approvals.
     #[must_use]
     pub fn to_suspend(&self, order: &OrderFile) -> Option<CredentialId> {
         let OrderCommand::Revoke { credential } = order.0.body.command else { return None };
-        (self.cluster.is_strict() && !self.is_complete(order)).then_some(credential)
+        (!self.is_complete(order)).then_some(credential)
     }
 
     /// Signs the suspension for such a revocation. It names the same holder.

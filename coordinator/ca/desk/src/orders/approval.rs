@@ -1,8 +1,7 @@
 //! The second step of an order: an officer reads it and approves it.
 
-use std::time::Duration;
-
 use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
 use warifu_client::keys::OfficerKey;
 use warifu_core::{describe, officer_reserve};
 use warifu_pages::Text;
@@ -14,7 +13,7 @@ use super::departures::departures;
 use super::desk::Desk;
 use super::error::OrderError;
 use super::file::OrderFile;
-use super::holder_lookup::{HolderLookup, LOOKUP_SECONDS};
+use super::holder_lookup::HolderLookup;
 use super::plan::Plan;
 use crate::Progress;
 use crate::new_ca::before_installing;
@@ -61,24 +60,12 @@ impl Desk {
         }
     }
 
-    /// Returns each warning once about the agents that could not sign under the certificates that these orders install.
-    pub async fn agent_warnings(&self, orders: &[OrderFile]) -> Vec<Text> {
-        let mut warnings = Vec::new();
-        if !orders.iter().any(|order| installed(order).is_some()) {
-            return warnings;
-        }
-        // A legacy desk's own roster may be the genesis.
-        let served = async { self.sites().ok()?.served_roster().await.ok() };
-        let served = tokio::time::timeout(Duration::from_secs(LOOKUP_SECONDS), Box::pin(served)).await.ok().flatten();
-        let roster = served.as_ref().unwrap_or(&self.trust.roster);
-        for (certificate, intermediates) in orders.iter().filter_map(installed) {
-            for text in before_installing(&self.trust.genesis, roster, &certificate, &intermediates, now()) {
-                if !warnings.contains(&text) {
-                    warnings.push(text);
-                }
-            }
-        }
-        warnings
+    /// Returns the warning about agents that could not sign under a certificate that these orders install.
+    #[must_use]
+    pub fn agent_warning(&self, orders: &[OrderFile]) -> Option<Text> {
+        let Trust { genesis, roster, .. } = &self.trust;
+        let mut installed = orders.iter().filter_map(installed);
+        installed.find_map(|(certificate, through)| before_installing(genesis, roster, &certificate, &through, now()))
     }
 
     /// Checks an order's approvals. Without the current roster, those of a stop are only counted.
@@ -149,7 +136,7 @@ fn check_officer(cluster: &ClusterRecord, key: &OfficerKey, order: &OrderFile) -
     order.check_cluster(cluster)?;
     let own = key.officer();
     // A conversion makes an operator an administrator, and her key file keeps the old role.
-    let fits = |role| role == own.role || (cluster.is_strict() && role == OfficerRole::Administrator);
+    let fits = |role| role == own.role || role == OfficerRole::Administrator;
     let Some(officer) = cluster.officer(&own.id).filter(|entry| entry.key == own.key && fits(entry.role)) else {
         return Err(OrderError::OfficerUnknown { officer: own.id.clone() });
     };
@@ -180,7 +167,8 @@ pub fn approvals_text(cluster: &ClusterRecord, order: &OrderFile) -> String {
 
 #[cfg(test)]
 mod tests {
-    use warifu_client::cluster::Trust;
+    use std::time::Duration;
+
     use warifu_client::connection::Connection;
     use warifu_client::keys::{OfficerKeyFile, Passphrase};
     use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
@@ -188,7 +176,7 @@ mod tests {
     use warifu_testkit::{Officers, name};
 
     use super::*;
-    use crate::facts::Fallback;
+    use crate::facts::Asker;
     use crate::{Request, Silent};
 
     /// A desk without a coordinator, whose roster has this officer.
@@ -196,7 +184,7 @@ mod tests {
         let trust = Trust::founded(Officers::default().found(|_| {}));
         let connection =
             Connection { url: None, ca: None, certificate: None, key: None, proxy: None, timeout: Duration::ZERO };
-        let mut desk = Desk::new(trust, connection, Fallback::Never, u64::MAX);
+        let mut desk = Desk::new(trust, connection, Asker::default(), u64::MAX);
         desk.cluster.officers.push(officer.officer().clone());
         desk
     }

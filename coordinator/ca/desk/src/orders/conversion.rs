@@ -13,14 +13,14 @@ messages! {
     /// The reason why a conversion cannot go on, or is not done.
     pub enum ConversionFault {
         NeedsUpgrade =>
-            "ログがバージョン 5 になるまで、移行できません。全拠点のノードを更新して起動してください。",
-            "the cluster cannot be made strict before its log is at version 5: every site must upgrade and start its node";
+            "ログが更新されるまで、移行できません。全拠点のノードを更新して起動してください。",
+            "the cluster cannot be made strict before its log is upgraded: every site must upgrade and start its node";
         NeedsBackup =>
             "完全なバックアップポイントがないため、移行できません。各拠点で、データ用ディスクとは別のストレージにバックアップを取ってください。",
             "the cluster cannot be made strict without a complete backup point: the sites must back up first, to other storage than their data disks (runbooks/restore.md)";
         Unanswered { reason: Text } =>
-            "移行の状況を拠点の署名で確認できません。ノードとコーディネーターの更新を確認してください。{reason}",
-            "the sites do not sign how far the conversion is, which needs version 0.5.0 at nodes and coordinators: {reason}";
+            "移行の状況を拠点の署名で確認できません。{reason}",
+            "the sites do not sign how far the conversion is: {reason}";
         StrictAlready => "すでに厳格クラスターです。", "the cluster is strict already";
         OtherChain =>
             "この指示は、手元と異なる構成情報に基づいています。承認せず、最新の構成情報で起案し直してください。",

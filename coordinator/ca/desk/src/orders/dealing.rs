@@ -42,7 +42,7 @@ pub(super) async fn submit_dealing(
 ) -> Result<OrderAnswer, OrderError> {
     let (client, body) = (sites.client(), &order.0.body);
     let wanted = keys_of(order, keys)?;
-    check_roster(order, cluster, progress)?;
+    check_roster(order, cluster)?;
     check_recipients(sites, cluster).await?;
     let submitted = send_order(client, order).await.map_err(|error| match error {
         ApiError::Problem(problem) if problem.is(ProblemCode::ObjectVersionMoved) => {
@@ -82,19 +82,15 @@ pub async fn check_recipients(sites: &Sites, cluster: &ClusterRecord) -> Result<
 
 /// Checks that the order names the local roster. The nodes attest to the roster that the order names, so the one-time
 /// keys must be verified against the same one.
-fn check_roster(order: &OrderFile, cluster: &ClusterRecord, progress: &dyn Progress) -> Result<(), OrderError> {
+fn check_roster(order: &OrderFile, cluster: &ClusterRecord) -> Result<(), OrderError> {
     order.check_cluster(cluster)?;
     let known = cluster.roster_version;
     match order.0.body.dealing_roster() {
-        Some(written) if written < known => return Err(OrderError::RosterOutdated { written }),
-        Some(written) if written > known => return Err(OrderError::RosterUnknown { written, known }),
-        Some(_) => {}
-        None => progress.warn(&text!(
-            "旧バージョンの指示のため、拠点は構成情報が最新かどうかを確認しません。",
-            "an earlier release wrote this order, so the nodes do not check that roster version {known} is current"
-        )),
+        Some(written) if written < known => Err(OrderError::RosterOutdated { written }),
+        Some(written) if written > known => Err(OrderError::RosterUnknown { written, known }),
+        Some(_) => Ok(()),
+        None => Err(RequestFault::NoRosterVersion.into()),
     }
-    Ok(())
 }
 
 /// Finds the keys that an order deals. It runs before the order enters the log.
@@ -324,12 +320,11 @@ mod tests {
     fn an_order_is_dealt_only_by_the_roster_that_it_names() {
         let first = cluster();
         let second = ClusterRecord { roster_version: ObjectVersion(2), ..first.clone() };
-        let check = |order: &OrderFile, known: &ClusterRecord| check_roster(order, known, &crate::Silent);
-        assert!(check(&draft(&second), &second).is_ok());
-        assert!(matches!(check(&draft(&first), &second), Err(OrderError::RosterOutdated { .. })));
-        assert!(matches!(check(&draft(&second), &first), Err(OrderError::RosterUnknown { .. })));
-        let mut of_a_released_tool = draft(&first);
-        of_a_released_tool.0.body.id = OrderId::new([7; 16]);
-        assert!(check(&of_a_released_tool, &second).is_ok());
+        assert!(check_roster(&draft(&second), &second).is_ok());
+        assert!(matches!(check_roster(&draft(&first), &second), Err(OrderError::RosterOutdated { .. })));
+        assert!(matches!(check_roster(&draft(&second), &first), Err(OrderError::RosterUnknown { .. })));
+        let mut unversioned = draft(&first);
+        unversioned.0.body.id = OrderId::new([7; 16]);
+        assert!(matches!(check_roster(&unversioned, &second), Err(OrderError::Unfit(RequestFault::NoRosterVersion))));
     }
 }

@@ -97,9 +97,12 @@ impl Plan {
                 counter.add(part.len());
             }
             let next = self.orders.get(results.len());
+            let is_next_a_stop = next.is_some_and(|next| next.0.body.command.is_stopping());
             let goes_on = match results.last() {
                 _ if is_together => next.is_some() && !is_unavailable,
-                Some(Ok(last)) => last.is_draining() && next.is_some_and(|next| next.0.body.command.is_stopping()),
+                Some(Ok(last)) => last.is_draining() && is_next_a_stop,
+                // The stop has left, and so must the next one.
+                Some(Err(OrderError::StopUncounted { .. })) if is_next_a_stop => true,
                 Some(Err(_)) | None => break,
             };
             if goes_on {
@@ -127,6 +130,10 @@ impl Plan {
         pace: Pace<'_>,
         progress: &dyn Progress,
     ) -> Result<OrderAnswer, OrderError> {
+        // Only a stop leaves a machine that could not verify the result.
+        if !order.0.body.command.is_stopping() {
+            sites.required_trust()?;
+        }
         let progress = match pace {
             Pace::Together { repeated } if repeated.contains(&order.0.body.id) => {
                 return Ok(repeat_stop(sites.client(), order).await?);

@@ -13,7 +13,6 @@ pub(super) struct NodesNow {
     cluster: ClusterRecord,
     running: BTreeSet<NodeId>,
     queued_keys: u32,
-    is_queue_lasting: bool,
 }
 
 impl NodesNow {
@@ -24,13 +23,13 @@ impl NodesNow {
         let queued = desk.sites().ok()?.client().generation().await.ok().flatten().map_or(0, |queue| queue.queued);
         let queued_keys = queued.saturating_add(waiting.map_or(0, |keys| keys.count));
         let cluster = desk.refreshed().await.ok()?.cluster;
-        Some(Self { is_queue_lasting: cluster.is_strict() || waiting.is_some(), cluster, running, queued_keys })
+        Some(Self { cluster, running, queued_keys })
     }
 }
 
 pub(super) fn departures(now: Option<&NodesNow>, local: &ClusterRecord, command: &OrderCommand) -> Vec<Text> {
     let cluster = now.map_or(local, |now| &now.cluster);
-    let queue = now.map_or((0, false), |now| (now.queued_keys, now.is_queue_lasting));
+    let queue = (now.map_or(0, |now| now.queued_keys), true);
     let mut warnings = cluster.departure_warnings(command, queue, |id| Some(now?.running.contains(&id)));
     warnings.extend(warifu_core::origin::warning_after(cluster, command));
     warnings.iter().map(|warning| Text::new(japanese(warning), warning.describe("approve"))).collect()
@@ -67,30 +66,15 @@ pub(super) fn concerns_nodes(command: &OrderCommand) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::{ApprovalRule, ClusterId, CommandClass, NodeEntry, OfficerRole, StoreId};
+    use warifu_protocol::{ClusterId, NodeEntry, StoreId};
 
     use super::*;
-
-    #[test]
-    fn below_version_5_only_a_policy_with_another_rule_for_new_keys_warns_of_the_queue() {
-        let cluster = warifu_testkit::cluster_record(ClusterId::new([1; 32]));
-        let now =
-            NodesNow { cluster: cluster.clone(), running: BTreeSet::new(), queued_keys: 1, is_queue_lasting: false };
-        let mut stricter = cluster.policy.clone();
-        stricter.approvals.insert(CommandClass::Import, ApprovalRule { role: OfficerRole::Operator, count: 3 });
-        for (policy, warnings) in [(cluster.policy.clone(), 0), (stricter, 1)] {
-            let command = OrderCommand::UpdatePolicy { policy };
-            assert!(concerns_nodes(&command));
-            assert_eq!(departures(Some(&now), &cluster, &command).len(), warnings);
-        }
-    }
 
     #[test]
     fn the_warnings_about_a_store_depend_on_whether_its_node_runs() {
         let cluster = warifu_testkit::cluster_record(ClusterId::new([1; 32]));
         let node = NodeEntry { address: "elsewhere:1".to_owned(), ..cluster.nodes[0].clone() };
-        let now =
-            |running| Some(NodesNow { cluster: cluster.clone(), running, queued_keys: 1, is_queue_lasting: true });
+        let now = |running| Some(NodesNow { cluster: cluster.clone(), running, queued_keys: 1 });
         let command = OrderCommand::ReplaceStore { node: node.clone(), store: StoreId::new([1; StoreId::LEN]) };
         for (now, warnings) in [(None, 3), (now(BTreeSet::new()), 3), (now(BTreeSet::from([node.id])), 4)] {
             assert_eq!(departures(now.as_ref(), &cluster, &command).len(), warnings);

@@ -8,7 +8,6 @@ use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::chain;
-use warifu_core::recovery::count_recoveries;
 use warifu_pages::{Text, text};
 use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
@@ -16,20 +15,19 @@ use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{
     ClusterRecord, CredentialId, Enrolment, ImportPacket, KeyImport, KeyMaking, KeyToDeal, Name, NamedHolder,
-    ObjectVersion, OfficerRole, OrderCommand, OrderId, RosterChain,
+    ObjectVersion, OrderCommand, OrderId, RosterChain,
 };
 use warifu_threshold::rsa::{KeySize, SecretKey};
 
 use super::error::OrderError;
-use super::faults::RequestFault;
 use super::file::OrderFile;
 use super::plan::{Attachment, Plan, RsaKeys};
 use crate::directory::CredentialRef;
-use crate::facts::{FactsError, Fallback, Sites};
+use crate::facts::{Asker, FactsError, Sites};
 use crate::progress::{Activity, Progress};
 use crate::rsa_keys::KeysInMemory;
 
-/// The time for the roster where the work goes on without it: before a stop, and in a cluster that seems legacy.
+/// The time for the roster where the work goes on without it, as before a stop.
 const ROSTER_DEADLINE: Duration = Duration::from_secs(2);
 
 /// A desk that writes orders for one cluster.
@@ -45,7 +43,7 @@ pub struct Desk {
     /// Whether a change of the cluster takes its version from this desk's roster if no coordinator responds. The nodes
     /// refuse the order if that roster is outdated.
     pub plans_offline: bool,
-    fallback: Fallback,
+    asker: Asker,
     lacks_roster: bool,
     sites: Arc<OnceLock<Sites>>,
 }
@@ -67,7 +65,7 @@ pub enum Request {
     /// RSA keys that this process generates. The plan holds them until it is dropped, so a caller with many holders
     /// requests [`DEALING_KEYS_MAX`] at a time.
     GenerateRsa { enrolments: Vec<Enrolment>, size: KeySize },
-    /// RSA keys that the dealer generates after the last approval, with `Inbox::deal`. The plan holds no key.
+    /// RSA keys that one of the approving officers generates after the last approval, with `Inbox::deal`. The plan holds no key.
     NewRsaKeys { enrolments: Vec<Enrolment>, size: KeySize, dealer: Name },
     /// RSA keys that the nodes generate together. The order is for the desk's roster, which must be the current one.
     RsaAtSites { enrolments: Vec<Enrolment>, size: KeySize },
@@ -87,9 +85,9 @@ impl Request {
 
 impl Desk {
     #[must_use]
-    pub fn new(mut trust: Trust, connection: Connection, fallback: Fallback, order_life_millis: u64) -> Self {
+    pub fn new(mut trust: Trust, connection: Connection, asker: Asker, order_life_millis: u64) -> Self {
         // A damaged memory must not hold up a stop. It fails each step that needs the roster.
-        if let Ok(Some(newer)) = remembered(&trust, &fallback) {
+        if let Ok(Some(newer)) = remembered(&trust, &asker) {
             trust.roster = newer;
         }
         let cluster = trust.roster.cluster().clone();
@@ -99,7 +97,7 @@ impl Desk {
             connection,
             order_life_millis,
             plans_offline: false,
-            fallback,
+            asker,
             lacks_roster: false,
             sites: Arc::default(),
         }
@@ -110,55 +108,27 @@ impl Desk {
         if let Some(sites) = self.sites.get() {
             return Ok(sites);
         }
-        let sites = Sites::new(&self.connection, self.trust.clone(), self.fallback.clone())?;
+        let sites = Sites::new(&self.connection, self.trust.clone(), self.asker.clone())?;
         Ok(self.sites.get_or_init(|| sites))
     }
 
-    /// See [`Sites::is_unverified`].
-    #[must_use]
-    pub fn is_unverified(&self) -> bool {
-        self.sites.get().is_some_and(Sites::is_unverified)
-    }
-
-    /// Returns the desk with the roster that a strict cluster has applied. If the sites cannot be asked, that is the
-    /// newest one that this machine knows. The desk of a legacy cluster keeps its roster, unless it can follow a recovery.
+    /// Returns the desk with the roster that the cluster has applied. If the sites cannot be asked, that is the newest one
+    /// that this machine knows.
     ///
     /// # Errors
     /// If the coordinator's chain is forged, shorter or diverging, or the remembered one is damaged.
     pub async fn current(&self) -> Result<Self, FactsError> {
         let Ok(sites) = self.sites() else {
-            let desk = remembered(&self.trust, &self.fallback)?.map_or_else(|| self.clone(), |newer| self.under(newer));
-            desk.trust.warnings(&desk.trust.roster).iter().for_each(|text| self.fallback.warner()(&text.en));
+            let desk = remembered(&self.trust, &self.asker)?.map_or_else(|| self.clone(), |newer| self.under(newer));
+            desk.trust.warnings(&desk.trust.roster).iter().for_each(|text| (self.asker.warn)(&text.en));
             return Ok(desk);
         };
-        if !sites.known_roster()?.cluster().is_strict() {
-            // A pin beyond the known roster may hide a conversion, which changes what a command does.
-            let deadline = if self.trust.pinned().is_err() { self.connection.timeout } else { ROSTER_DEADLINE };
-            let served = tokio::time::timeout(deadline, sites.served_roster()).await;
-            match served {
-                Ok(Ok(roster)) if roster.cluster().is_strict() => {}
-                Ok(Ok(roster)) => return Ok(self.after_recovery(sites, &roster).await),
-                Ok(Err(error @ FactsError::Retired { .. })) => return Err(error),
-                Ok(Err(error)) if error.is_refusal() => {
-                    sites.warn_once(chain(&error));
-                    return Ok(self.clone());
-                }
-                Ok(Err(_)) | Err(_) => return Ok(self.clone()),
-            }
-        }
         self.under_applied(sites, Box::pin(sites.applied_roster()).await)
     }
 
-    /// As [`Self::current`], but it needs a coordinator, and takes [that one's roster](Sites::served_roster) in a legacy
-    /// cluster.
+    /// As [`Self::current`], but it needs a coordinator.
     pub async fn refreshed(&self) -> Result<Self, FactsError> {
         let sites = self.sites()?;
-        if !sites.known_roster()?.cluster().is_strict() {
-            let served = sites.served_roster().await?;
-            if !served.cluster().is_strict() {
-                return Ok(self.after_recovery(sites, &served).await.shown(&served));
-            }
-        }
         match Box::pin(sites.applied_roster()).await {
             Err(error @ FactsError::Api(_)) => Err(error),
             applied => self.under_applied(sites, applied),
@@ -168,36 +138,18 @@ impl Desk {
     /// Returns the desk for orders that stop signing. They wait for no facts, and go out whatever roster is served.
     pub async fn for_stop(&self) -> Self {
         let Ok(sites) = self.sites() else { return self.clone() };
-        let lacks_roster = match tokio::time::timeout(ROSTER_DEADLINE, sites.served_roster()).await {
+        match tokio::time::timeout(ROSTER_DEADLINE, sites.served_roster()).await {
             Ok(Ok(served)) => return self.shown(&served),
-            // The refused chain or the damaged memory may hide a conversion.
-            Ok(Err(error)) if error.is_refusal() => {
-                sites.warn_once(chain(&error));
-                true
-            }
-            Ok(Err(_)) | Err(_) => self.cluster.is_strict(),
-        };
-        Self { lacks_roster, ..self.clone() }
+            Ok(Err(error)) if error.is_refusal() => sites.warn_once(chain(&error)),
+            Ok(Err(_)) | Err(_) => {}
+        }
+        Self { lacks_roster: true, ..self.clone() }
     }
 
-    /// Returns true if [`Self::for_stop`] got no roster of a cluster that may be strict. Only the nodes can then tell who
-    /// is an officer.
+    /// Returns true if [`Self::for_stop`] got no roster. Only the nodes can then tell who is an officer.
     #[must_use]
     pub const fn lacks_roster(&self) -> bool {
         self.lacks_roster
-    }
-
-    /// Returns a legacy desk with the applied roster, if a recovery has outdated its own. Shares are sealed under that
-    /// roster, so every replacement on the way needs the consent of t sites.
-    async fn after_recovery(&self, sites: &Sites, served: &RosterChain) -> Self {
-        let own = &self.trust.roster;
-        if count_recoveries(served.orders()) <= count_recoveries(own.orders()) {
-            return self.clone();
-        }
-        match Box::pin(sites.applied_roster()).await {
-            Ok(applied) if self.trust.pin.is_some() || applied.check_pin(own.hash()).is_ok() => self.under(applied),
-            Ok(_) | Err(_) => self.clone(),
-        }
     }
 
     fn under_applied(&self, sites: &Sites, applied: Result<RosterChain, FactsError>) -> Result<Self, FactsError> {
@@ -278,9 +230,6 @@ impl Desk {
                 self.plan_dealing(&keys, RsaKeys::InMemory(secrets))
             }
             Request::NewRsaKeys { enrolments, size, dealer } => {
-                if self.cluster.officer(&dealer).is_none_or(|officer| officer.role == OfficerRole::Auditor) {
-                    return Err(RequestFault::NoDealer { dealer }.into());
-                }
                 let order = |part: &[Enrolment]| {
                     let (enrolments, bits, dealer) = (part.to_vec(), size.bits() as u16, dealer.clone());
                     draft(OrderCommand::NewRsaKeys { enrolments, bits, dealer }, UNVERSIONED)
@@ -365,8 +314,8 @@ impl Desk {
     }
 }
 
-fn remembered(trust: &Trust, fallback: &Fallback) -> Result<Option<RosterChain>, FactsError> {
-    let Some(memory) = fallback.chains(trust) else { return Ok(None) };
+fn remembered(trust: &Trust, asker: &Asker) -> Result<Option<RosterChain>, FactsError> {
+    let Some(memory) = asker.chains(trust) else { return Ok(None) };
     memory.newer_than(&trust.genesis, &trust.roster).map_err(|error| FactsError::Remembered(error.into()))
 }
 

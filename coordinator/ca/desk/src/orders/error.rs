@@ -6,6 +6,7 @@ use warifu_api::{ApiError, OrderAnswer};
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
+use warifu_protocol::strict::Unconverted;
 use warifu_protocol::{
     CeremonyId, ClusterId, KeyRule, Name, ObjectVersion, OfficerRole, Reference, Refusal, UnixMillis,
 };
@@ -146,9 +147,8 @@ pub enum OrderError {
     NotAtSites(#[from] Unsupported),
     /// Ordered keys have left the queue.
     #[error(
-        "the sites show no key for {count} holder(s), the first of whom is {holder}: 8 attempts were void, officers \
-         ended the credential, or the cluster changed before all its nodes were upgraded. \
-         Enrol those again who still need a key"
+        "the sites show no key for {count} holder(s), the first of whom is {holder}: 8 attempts were void, or officers \
+         ended the credential. Enrol those again who still need a key"
     )]
     KeysAbandoned { holder: Name, count: usize },
     #[error(
@@ -177,6 +177,8 @@ pub enum OrderError {
     },
     #[error("{}", Refusal::KeyRuleForbids { rule: *rule })]
     KeyRuleForbids { rule: KeyRule },
+    #[error(transparent)]
+    Unconverted(#[from] Unconverted),
     #[error(transparent)]
     Conversion(#[from] ConversionFault),
     #[error(transparent)]

@@ -35,7 +35,7 @@ pub enum RequestFault {
     Auditor { officer: Name },
     #[error("officer {officer} is an administrator, who may only load CRLs")]
     Administrator { officer: Name },
-    #[error("{dealer} cannot deal keys: name an officer of the roster who is no auditor")]
+    #[error("{dealer} cannot deal keys: the dealer must be an officer whose role approves new keys")]
     NoDealer { dealer: Name },
     #[error(
         "order {reference} lacks approvals under the current roster and policy: decline it, and order the keys again"
@@ -63,8 +63,8 @@ pub enum RequestFault {
     OtherCrls,
     #[error("the packets do not belong to this order")]
     OtherPackets,
-    #[error("this coordinator has no inbox: upgrade it, or use order files")]
-    NoInbox,
+    #[error("the order names no roster version, so the nodes cannot check who gets the shares: write it again")]
+    NoRosterVersion,
 }
 
 /// An entry of the roster or of the trust anchors.

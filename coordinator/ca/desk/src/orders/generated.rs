@@ -131,7 +131,7 @@ async fn ended(sites: &Sites, credentials: &[CredentialId]) -> Result<Vec<bool>,
 /// As [`ended`], for next keys. Another officer may have switched to one meanwhile.
 async fn next_ended(sites: &Sites, keys: &[NextKeyOrder]) -> Result<Vec<bool>, FactsError> {
     let credentials = Vec::from_iter(keys.iter().map(|one| one.credential));
-    let rows = sites.keys(&credentials).await?.ok_or(crate::directory::DirectoryError::Unsupported)?;
+    let rows = sites.keys(&credentials).await?;
     let mut have_keys = Vec::new();
     for NextKeyOrder { credential, key, .. } in keys {
         let row = rows.get(credential);

@@ -2,8 +2,8 @@
 //! officer needs to know the person.
 //!
 //! Each statement is shown with its source. Three sources are signed: the sites' facts, the holder that the order itself
-//! commits to, and the order that enrolled the credential. A coordinator's own answer is shown only beside a stop, or for
-//! a cluster without facts. If no source knows the holder, an officer without a network is warned and can still approve.
+//! commits to, and the order that enrolled the credential. A coordinator's own answer is shown only beside a stop.
+//! If no source knows the holder, an officer without a network is warned and can still approve.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -22,10 +22,8 @@ use warifu_protocol::{ClusterRecord, CredentialId, NamedHolder, SessionId, State
 use super::departures::{NodesNow, concerns_nodes};
 use super::desk::Desk;
 use super::file::OrderFile;
-use super::holder_sources::{
-    Identification, Named, SourceFile, credential_claim, holder_claim, named, row_claim, session_claim,
-};
-use crate::directory::{DirectoryError, look_up};
+use super::holder_sources::{Identification, Named, SourceFile, holder_claim, named, row_claim, session_claim};
+use crate::directory::look_up;
 use crate::facts::{Fact, FactsError, Sites};
 use crate::renewal::KeyNote;
 
@@ -36,8 +34,8 @@ pub struct HolderLookup {
     signed: BTreeMap<CredentialId, Fact<HolderRow>>,
     /// The keys of the credentials whose keys the orders change.
     pub(super) keys: BTreeMap<CredentialId, Fact<KeysRow>>,
-    /// The statements of the coordinator at `url`, with their rows if it has a directory.
-    unsigned: BTreeMap<CredentialId, (Identification, Option<HolderRow>)>,
+    /// The statements of the coordinator at `url`.
+    unsigned: BTreeMap<CredentialId, HolderRow>,
     url: String,
     /// A session's identifier is the hash of its statement, so the statement is authentic.
     sessions: BTreeMap<SessionId, SessionView>,
@@ -77,7 +75,7 @@ impl HolderLookup {
     /// Returns a credential, and whether the sites have signed for it.
     #[must_use]
     pub fn row(&self, credential: CredentialId) -> Option<(&HolderRow, bool)> {
-        let unsigned = || Some((self.unsigned.get(&credential)?.1.as_ref()?, false));
+        let unsigned = || Some((self.unsigned.get(&credential)?, false));
         self.signed.get(&credential).map(|row| (&**row, true)).or_else(unsigned)
     }
 
@@ -112,29 +110,18 @@ impl HolderLookup {
         let renewed = Vec::from_iter(orders.iter().flat_map(|order| KeyNote::credentials_of(&order.0.body.command)));
         if !renewed.is_empty() && self.failure.is_none() {
             match sites.keys(&renewed).await {
-                Ok(rows) => self.keys = rows.unwrap_or_default(),
+                Ok(rows) => self.keys = rows,
                 Err(error) => self.failure = Some(error),
             }
         }
         stopped.retain(|id| !self.signed.contains_key(id));
-        let unsigned = if sites.is_unverified() { [stopped, changed].concat() } else { stopped };
-        self.ask_coordinator(sites.client(), &unsigned).await;
+        self.ask_coordinator(sites.client(), &stopped).await;
     }
 
     async fn ask_coordinator(&mut self, client: &ApiClient, credentials: &[CredentialId]) {
         let keys: Vec<Lookup> = credentials.iter().copied().map(Lookup::Credential).collect();
         match timeout(Duration::from_secs(LOOKUP_SECONDS), look_up(client, &keys)).await {
-            Ok(Ok(found)) => {
-                self.unsigned
-                    .extend(found.into_iter().flatten().map(|row| (row.credential, (row_claim(&row), Some(row)))));
-            }
-            // Older coordinators and nodes have no directory.
-            Ok(Err(DirectoryError::Unsupported | DirectoryError::Api(ApiError::Problem(_)))) => {
-                let calls: Vec<_> = credentials.iter().map(|id| client.credential(*id)).collect();
-                for view in self.gather(calls).await {
-                    self.unsigned.insert(view.credential, (credential_claim(&view), None));
-                }
-            }
+            Ok(Ok(found)) => self.unsigned.extend(found.into_iter().flatten().map(|row| (row.credential, row))),
             Ok(Err(error)) => self.reason = Some(chain(&error)),
             Err(_) => self.reason = Some(LATE.to_owned()),
         }
@@ -162,15 +149,14 @@ impl HolderLookup {
         for one in body.command.next_keys() {
             own.push(holder_claim(one.credential, NamedHolder { holder: one.holder.clone(), subject: None }));
         }
-        let mut claims =
-            push_claims("signed with the order; nodes from version 0.4.0 refuse it if this is false", own, &mut lines);
+        let mut claims = push_claims("signed with the order; the nodes refuse it if this is false", own, &mut lines);
         for (path, file) in &self.source_files {
             let (source, found) = file.claims(path, cluster, &named);
             claims.extend(push_claims(&source, found, &mut lines));
         }
         let signed = self.claims(&named, |id| self.signed.get(&id).map(|row| row_claim(row)));
         claims.extend(push_claims(&format!("signed by {} sites", cluster.threshold.0), signed, &mut lines));
-        let unsigned = self.claims(&named, |id| self.unsigned.get(&id).map(|(claim, _)| claim.clone()));
+        let unsigned = self.claims(&named, |id| self.unsigned.get(&id).map(row_claim));
         let source = format!("according to the coordinator at {}; nobody has signed this", self.url);
         claims.extend(push_claims(&source, unsigned, &mut lines));
         let reason = self.reason.as_deref().unwrap_or("the cluster returned no information");

@@ -15,6 +15,7 @@ impl Explain for OrderError {
             Self::Connection(error) => error.japanese(),
             Self::Conversion(fault) => fault.japanese(),
             Self::Renewal(fault) => fault.japanese(),
+Self::Unconverted(_) => warifu_facts::applications::Obstacle::Unconverted.japanese(),
             Self::KeyRuleForbids { rule } => format!(
                 "鍵の規則「{rule}」により、この指示は禁止されています。全拠点が共同で生成する RSA 鍵を選ぶか、\
                  セキュリティ責任者に規則の変更を依頼してください。"
@@ -120,7 +121,9 @@ impl Explain for RequestFault {
             Self::NoEntry(_) => "指定した対象は、現在の構成情報にありません。ページを開き直してください。".to_owned(),
             Self::Auditor { officer } => format!("{officer} は監査者のため、閲覧しかできません。"),
             Self::Administrator { officer } => format!("{officer} は管理者のため、CRL の更新しかできません。"),
-            Self::NoDealer { dealer } => format!("{dealer} は鍵を配布できません。監査者以外の担当者を選んでください。"),
+            Self::NoDealer { dealer } => {
+                format!("{dealer} は鍵を配布できません。配布できるのは、新しい鍵を承認できる役割の担当者だけです。")
+            }
             Self::ApprovalsOutdated { reference } => format!(
                 "指示 {reference} の承認は、現在の構成情報とポリシーでは足りません。却下して、起案し直してください。"
             ),
@@ -133,9 +136,7 @@ impl Explain for RequestFault {
             Self::NoStop => "停止の指示ではないため、受領証はありません。".to_owned(),
             Self::NoBinding => "カードをひも付ける指示ではありません。".to_owned(),
             Self::OtherCrls | Self::OtherPackets => OTHER_FILES.to_owned(),
-            Self::NoInbox => {
-                "このコーディネーターには承認箱がありません。運用担当者に更新を依頼してください。".to_owned()
-            }
+            Self::NoRosterVersion => "この指示には構成情報のバージョンがありません。起案し直してください。".to_owned(),
         }
     }
 }

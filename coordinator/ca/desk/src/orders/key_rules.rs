@@ -1,6 +1,6 @@
-//! A strict cluster's rules on keys, which the desk applies before a key is made or an order approved.
+//! The cluster's rules on keys, which the desk applies before a key is made or an order approved.
 
-use warifu_protocol::{KeyRule, OrderCommand};
+use warifu_protocol::{ClusterRecord, CommandClass, KeyRule, Name, OrderCommand};
 
 use super::desk::{Desk, Request};
 use super::error::OrderError;
@@ -9,28 +9,45 @@ use super::faults::RequestFault;
 impl Desk {
     /// Fails if the cluster takes no keys in this way.
     pub fn check_key_rule(&self, rule: KeyRule) -> Result<(), OrderError> {
+        self.cluster.check_converted()?;
         if self.cluster.key_rules().allows(rule) { Ok(()) } else { Err(OrderError::KeyRuleForbids { rule }) }
     }
 
     pub(crate) fn check_command(&self, command: &OrderCommand) -> Result<(), OrderError> {
-        self.cluster.key_rules().forbidding(command).map_or(Ok(()), |rule| Err(OrderError::KeyRuleForbids { rule }))
+        self.cluster.check_converted_for(command)?;
+        if let Some(rule) = self.cluster.key_rules().forbidding(command) {
+            return Err(OrderError::KeyRuleForbids { rule });
+        }
+        if let OrderCommand::NewRsaKeys { dealer, .. } = command { self.check_dealer(dealer) } else { Ok(()) }
+    }
+
+    /// A dealer sees whole keys, so she must be one whom the policy trusts to approve them.
+    fn check_dealer(&self, dealer: &Name) -> Result<(), OrderError> {
+        if may_deal(&self.cluster, dealer) {
+            Ok(())
+        } else {
+            Err(RequestFault::NoDealer { dealer: dealer.clone() }.into())
+        }
     }
 
     pub(super) fn check_request(&self, request: &Request) -> Result<(), OrderError> {
-        let only_loads_crls = |id| self.cluster.officer(id).is_some_and(|one| self.cluster.only_loads_crls(one.role));
         match request {
             Request::Order { command, .. } => self.check_command(command),
             Request::GenerateEd25519(_) => self.check_key_rule(KeyRule::Ed25519),
             Request::ImportEd25519 { .. } => self.check_key_rule(KeyRule::Imports),
             Request::ImportRsa { keys, .. } => self.check_command(&OrderCommand::DealKeys { keys: keys.clone() }),
-            Request::NewRsaKeys { dealer, .. } if only_loads_crls(dealer) => {
-                Err(RequestFault::Administrator { officer: dealer.clone() }.into())
+            Request::GenerateRsa { .. } => self.check_key_rule(KeyRule::Dealers),
+            Request::NewRsaKeys { dealer, .. } => {
+                self.check_key_rule(KeyRule::Dealers).and_then(|()| self.check_dealer(dealer))
             }
-            Request::GenerateRsa { .. } | Request::NewRsaKeys { .. } => self.check_key_rule(KeyRule::Dealers),
-            Request::StopOfHolder { .. }
-            | Request::Crls { .. }
-            | Request::RsaAtSites { .. }
-            | Request::NextKeys { .. } => Ok(()),
+            Request::RsaAtSites { .. } | Request::NextKeys { .. } => Ok(self.cluster.check_converted()?),
+            Request::StopOfHolder { .. } | Request::Crls { .. } => Ok(()),
         }
     }
+}
+
+/// Returns true if this officer's role approves new RSA keys. No other officer deals them.
+#[must_use]
+pub fn may_deal(cluster: &ClusterRecord, officer: &Name) -> bool {
+    cluster.officer(officer).is_some_and(|one| cluster.role_approves(one.role, CommandClass::Import))
 }

@@ -39,6 +39,7 @@ pub use generated::{await_generated, await_next_keys};
 pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 pub use import::read_packets;
 pub(crate) use journals::report_journals;
+pub use key_rules::may_deal;
 pub use plan::{Attachment, Outcome, Plan, RsaKeys, SubmitError};
 pub use status::{OrderStatus, awaits_backup};
 pub(crate) use stop::SentStop;

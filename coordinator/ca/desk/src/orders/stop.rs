@@ -13,7 +13,7 @@ use warifu_protocol::{ClusterRecord, RosterChain, StopCommand, StopKind};
 use super::error::OrderError;
 use super::faults::{ReceiptFault, RequestFault};
 use super::file::OrderFile;
-use crate::facts::Sites;
+use crate::facts::{FactsError, Sites};
 use crate::progress::{Counter, Progress};
 
 /// The wait after an order that stops a credential, card, session or terminal.
@@ -28,7 +28,7 @@ pub enum StopWait {
 /// Verifies the stops that were sent. It fetches the roster once, and only after the first of them is on its way.
 pub(super) struct StopVerifier<'a> {
     sites: &'a Sites,
-    roster: Option<Option<Arc<CountedRoster>>>,
+    roster: Option<Arc<CountedRoster>>,
 }
 
 /// The chain under which the stops of one submission are counted.
@@ -41,9 +41,8 @@ struct CountedRoster {
 pub(crate) struct SentStop {
     /// The state that the verified receipts prove.
     pub(crate) report: StopReport,
-    /// Absent without a genesis.
-    counted: Option<StopProgress>,
-    roster: Option<Arc<CountedRoster>>,
+    counted: StopProgress,
+    roster: Arc<CountedRoster>,
     /// The error that ended the wait.
     failure: Option<OrderError>,
 }
@@ -62,52 +61,48 @@ impl<'a> StopVerifier<'a> {
         OrderFile(order, _): &OrderFile,
         claimed: Option<StopReport>,
     ) -> Result<SentStop, OrderError> {
-        let (client, mut counted) = (self.sites.client(), self.counter(StopCommand::Order(order.clone())).await?);
+        let client = self.sites.client();
+        let roster = self.roster().await.map_err(|source| OrderError::StopUncounted { source })?;
+        let mut counted = roster.counter(StopCommand::Order(order.clone()))?;
         let is_admitted = claimed.as_ref().is_some_and(|report| report.state == StopReportState::Incomplete);
-        let mut report = claimed.map(|claimed| recount(counted.as_mut(), claimed));
+        let mut report = claimed.map(|claimed| recount(&mut counted, claimed));
         let holds = |report: &StopReport| report.state != StopReportState::Incomplete;
         for other in client.each().into_iter().skip(1) {
             if !report.as_ref().is_some_and(holds)
                 && let Ok(OrderAnswer { stop: Some(claimed), .. }) = patiently(|| other.order(order)).await
-                && holds(report.insert(recount(counted.as_mut(), claimed)))
+                && holds(report.insert(recount(&mut counted, claimed)))
             {
                 client.prefer(&other);
             }
         }
         match report {
-            Some(report) if is_admitted || holds(&report) => Ok(self.sent(report, counted)),
+            Some(report) if is_admitted || holds(&report) => Ok(SentStop::new(self.sites, report, counted, roster)),
             report => Err(unproved(self.sites, report.as_ref())),
         }
     }
 
-    fn sent(&self, report: StopReport, counted: Option<StopProgress>) -> SentStop {
-        let sent = SentStop { report, counted, roster: self.roster.clone().flatten(), failure: None };
-        sent.remember_roster(self.sites);
-        sent
-    }
-
-    async fn counter(&mut self, stop: StopCommand) -> Result<Option<StopProgress>, OrderError> {
-        if self.roster.is_none() {
-            let roster = self.sites.roster_for_receipts().await;
-            let roster = roster.map_err(|source| OrderError::StopUncounted { source })?;
-            self.roster = Some(roster.map(|chain| Arc::new(CountedRoster { chain, remembered: Once::new() })));
-        }
-        let Some(Some(roster)) = &self.roster else { return Ok(None) };
-        StopProgress::new(StopRules::of(roster.chain.cluster()), stop)
-            .map(Some)
-            .ok_or_else(|| RequestFault::NoStop.into())
+    async fn roster(&mut self) -> Result<Arc<CountedRoster>, FactsError> {
+        let roster = match self.roster.take() {
+            Some(known) => known,
+            None => Arc::new(CountedRoster { chain: self.sites.roster_for_receipts().await?, remembered: Once::new() }),
+        };
+        Ok(Arc::clone(self.roster.insert(roster)))
     }
 }
 
-/// Fetches the report of an earlier stop, with the receipts that verify. Also returns the roster that they verify
-/// under, unless there is no genesis.
-pub async fn stop_report(sites: &Sites, stop: &StopCommand) -> Result<(StopReport, Option<ClusterRecord>), OrderError> {
+impl CountedRoster {
+    fn counter(&self, stop: StopCommand) -> Result<StopProgress, RequestFault> {
+        StopProgress::new(StopRules::of(self.chain.cluster()), stop).ok_or(RequestFault::NoStop)
+    }
+}
+
+/// Fetches the report of an earlier stop, with the receipts that verify. Also returns the roster that they verify under.
+pub async fn stop_report(sites: &Sites, stop: &StopCommand) -> Result<(StopReport, ClusterRecord), OrderError> {
+    let roster = StopVerifier::new(sites).roster().await?;
     let claimed = sites.client().stop(stop.id()).await?;
-    let mut verifier = StopVerifier::new(sites);
-    let counted = verifier.counter(stop.clone()).await?;
-    let mut sent = verifier.sent(claimed.clone(), counted);
+    let mut sent = SentStop::new(sites, claimed.clone(), roster.counter(stop.clone())?, roster);
     sent.update(sites, claimed)?;
-    Ok((sent.report, sent.roster.map(|roster| roster.chain.cluster().clone())))
+    Ok((sent.report, sent.roster.chain.cluster().clone()))
 }
 
 /// Waits until the stops are complete. They began together, so the others are complete or nearly so once the first is.
@@ -137,11 +132,16 @@ pub(super) async fn await_stops(sites: &Sites, stops: Vec<&mut SentStop>, progre
 }
 
 impl SentStop {
+    fn new(sites: &Sites, report: StopReport, counted: StopProgress, roster: Arc<CountedRoster>) -> Self {
+        let sent = Self { report, counted, roster, failure: None };
+        sent.remember_roster(sites);
+        sent
+    }
+
     /// Has the machine remember the chain, once enough receipts verify under it.
     fn remember_roster(&self, sites: &Sites) {
-        if let (Some(counted), Some(roster)) = (&self.counted, &self.roster)
-            && !matches!(counted.state(now()), StopState::Incomplete)
-        {
+        let Self { counted, roster, .. } = self;
+        if !matches!(counted.state(now()), StopState::Incomplete) {
             roster.remembered.call_once(|| {
                 let signers = Vec::from_iter(counted.receipts().iter().map(|receipt| receipt.node));
                 sites.remember_receipts(&roster.chain, &signers);
@@ -174,9 +174,8 @@ impl SentStop {
     /// Updates the report until the stop is complete or `until` has passed. The first query is immediate and is made even
     /// after `until`, because a stop that was sent long before may be over already.
     async fn wait(&mut self, sites: &Sites, until: Instant, updated: impl Fn(&StopReport)) -> Result<(), OrderError> {
-        let is_strict = self.roster.as_ref().is_some_and(|roster| roster.chain.cluster().is_strict());
         let (stop, mut pause) = (self.report.stop, Duration::ZERO);
-        while !is_over(&self.report, is_strict) && (pause.is_zero() || Instant::now() < until) {
+        while !is_over(&self.report) && (pause.is_zero() || Instant::now() < until) {
             tokio::time::sleep(std::mem::replace(&mut pause, STOP_PAUSE)).await;
             match patiently(|| sites.client().stop(stop)).await {
                 Ok(claimed) => self.update(sites, claimed)?,
@@ -192,24 +191,23 @@ impl SentStop {
 
     fn update(&mut self, sites: &Sites, claimed: StopReport) -> Result<(), OrderError> {
         let is_admitted = claimed.state == StopReportState::Incomplete;
-        self.report = recount(self.counted.as_mut(), claimed);
+        self.report = recount(&mut self.counted, claimed);
         self.remember_roster(sites);
         let is_true = is_admitted || self.report.state != StopReportState::Incomplete;
         if is_true { Ok(()) } else { Err(unproved(sites, Some(&self.report))) }
     }
 }
 
-/// Returns true if waiting adds nothing. A destruction also waits for every node's word that its shares are gone. In a strict
-/// cluster where none has given it by the end of the stop, that comes only with the next daily point.
-fn is_over(report: &StopReport, is_strict: bool) -> bool {
+/// Returns true if waiting adds nothing. A destruction also waits for every node's word that its shares are gone. If none
+/// has given it by the end of the stop, that comes only with the next daily point.
+fn is_over(report: &StopReport) -> bool {
     let is_attested = report.gone.len() == report.receipts.len() + report.missing.len();
-    let is_deferred = is_strict && report.gone.is_empty();
+    let is_deferred = report.gone.is_empty();
     report.state == StopReportState::Done && (report.kind != StopKind::Destroy || is_attested || is_deferred)
 }
 
 /// Adds the valid receipts of a coordinator's report, and returns the report that all receipts so far prove.
-fn recount(counted: Option<&mut StopProgress>, claimed: StopReport) -> StopReport {
-    let Some(counted) = counted else { return claimed };
+fn recount(counted: &mut StopProgress, claimed: StopReport) -> StopReport {
     claimed.missing.into_iter().for_each(|missing| counted.failed(missing.node, missing.reason));
     claimed.receipts.into_iter().for_each(|receipt| counted.receipt(now(), receipt.node, receipt));
     claimed.gone.into_iter().for_each(|gone| counted.gone(gone.node, gone));
@@ -287,7 +285,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_strict_destruction_waits_for_the_stop_but_not_for_the_daily_point() {
+    fn a_destruction_waits_for_the_stop_but_not_for_the_daily_point() {
         let done = StopReport {
             stop: StopId::new([1; 32]),
             object: StopObject::Credential(CredentialId::new([1; 16])),
@@ -301,8 +299,7 @@ mod tests {
             logged: None,
             gone: Vec::new(),
         };
-        assert!(is_over(&done, true));
-        assert!(!is_over(&done, false));
-        assert!(!is_over(&StopReport { state: StopReportState::Draining, ..done }, true));
+        assert!(is_over(&done));
+        assert!(!is_over(&StopReport { state: StopReportState::Draining, ..done }));
     }
 }

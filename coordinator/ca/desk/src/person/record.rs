@@ -39,9 +39,9 @@ warifu_pages::messages! {
 }
 
 impl PersonRecord {
-    /// Returns `None` if the sites are away or too old, so that the record is unknown.
+    /// Returns `None` if the sites are away, so that the record is unknown.
     pub async fn ask(sites: &Sites, holder: &Name) -> Option<Self> {
-        let found = timeout(RECORD_DEADLINE, sites.person(holder)).await.ok()?.ok()??;
+        let found = timeout(RECORD_DEADLINE, sites.person(holder)).await.ok()?.ok()?;
         Self::of(found.into_iter().map(Fact::into_inner).collect(), now())
     }
 

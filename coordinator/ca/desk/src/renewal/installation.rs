@@ -10,14 +10,6 @@ use crate::facts::key_id;
 messages! {
     /// The reason why a step of a change of key is refused.
     pub enum RenewalFault {
-        Unsupported =>
-            "次の鍵を確認できません。運用担当者に、全ノードとコーディネーターのバージョン 0.5.0 への更新を依頼してください。",
-            "the sites sign nothing about next keys: this machine needs the genesis, and all nodes and the coordinator \
-             must run version 0.5.0";
-        NoRevocations =>
-            "失効が必要な証明書を確認できません。運用担当者に、全ノードとコーディネーターのバージョン 0.5.0 への更新を依頼してください。",
-            "the sites sign no list of certificates to revoke: this machine needs the genesis, and all nodes and the \
-             coordinator must run version 0.5.0";
         FormerKey { holder: Name } =>
             "加入者 {holder} の以前の鍵の証明書です。その鍵は二度と使いません。このファイルを除いてください。",
             "the certificate is for a former key of holder {holder}, which never signs again: leave the file out";

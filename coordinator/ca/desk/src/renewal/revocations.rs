@@ -38,13 +38,13 @@ messages! {
 }
 
 impl OwedRevocation {
-    /// Lists all of them, the most urgent first. The result is `None` if the sites sign no such list.
-    pub async fn all(sites: &Sites) -> Result<Option<Vec<Self>>, FactsError> {
+    /// Lists all of them, the most urgent first.
+    pub async fn all(sites: &Sites) -> Result<Vec<Self>, FactsError> {
         let now = now();
-        let Some(rows) = sites.all_due(Duty::Revocation, now, now).await? else { return Ok(None) };
+        let rows = sites.all_due(Duty::Revocation, now, now).await?;
         let mut all = Vec::from_iter(rows.iter().flat_map(|row| Self::of(&row.career, now)));
         all.sort_by_key(|one| one.due);
-        Ok(Some(all))
+        Ok(all)
     }
 
     pub(crate) fn of(career: &Career, now: UnixMillis) -> Vec<Self> {

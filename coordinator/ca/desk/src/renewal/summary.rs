@@ -47,11 +47,8 @@ pub struct FormerSummary {
 impl KeySummary {
     /// Asks the sites. A failure is part of the summary, so that the rest of a page is still shown.
     pub async fn ask(sites: &Sites, credential: CredentialId) -> Self {
-        let row = match timeout(SUMMARY_DEADLINE, sites.keys_of(credential)).await {
-            Ok(Ok(Some(row))) => row,
-            // An older cluster has no such keys.
-            Ok(Ok(None)) => return Self::default(),
-            Ok(Err(_)) | Err(_) => return Self { notes: vec![KeyNote::Unchecked { credential }], ..Self::default() },
+        let Ok(Ok(row)) = timeout(SUMMARY_DEADLINE, sites.keys_of(credential)).await else {
+            return Self { notes: vec![KeyNote::Unchecked { credential }], ..Self::default() };
         };
         let calls =
             Vec::from_iter(row.keys.former.iter().map(|key| FormerSummary::ask(sites, credential, key.clone())));

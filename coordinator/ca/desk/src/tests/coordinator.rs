@@ -11,8 +11,8 @@ use http::StatusCode;
 use parking_lot::Mutex;
 use warifu_api::{
     CredentialAnswer, CredentialView, CredentialsAnswer, CsrAnswer, FactsAnswer, GenerationAnswer, InboxChanged,
-    KeyReceiptsAnswer, OrderAnswer, OriginsAnswer, PlanShown, PlansAnswer, RevocationsAnswer, RevocationsBody,
-    RosterAnswer, RosterConsentsAnswer, StopReport, StopReportState, paths,
+    KeyReceiptsAnswer, OrderAnswer, OriginsAnswer, PlanShown, PlansAnswer, RosterAnswer, RosterConsentsAnswer,
+    StopReport, StopReportState, paths,
 };
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
@@ -23,15 +23,15 @@ use warifu_core::registry::{GenerationReads as _, MemoryStore, Registry as _, in
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_protocol::facts::{Answers, FactQuery};
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
-use warifu_protocol::wire::{Applied, Read, RevocationView};
+use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    BootId, Command, Consent, CredentialId, FinishedPlan, InboxCommand, InboxEntry, InboxPage, InboxQuery, LogEntry,
-    NodeSigned, Order, PlanProof, Receipt, Sha256, StopCommand, StoreId, Threshold, chain_hash,
+    BootId, Command, Consent, CredentialId, FinishedPlan, GenesisBody, InboxCommand, InboxEntry, InboxPage, InboxQuery,
+    LogEntry, NodeSigned, Order, PlanProof, Receipt, Sha256, StopCommand, StoreId, Threshold, chain_hash,
 };
-use warifu_testkit::{DAY, MockTls, World, apply_to, identity};
+use warifu_testkit::{DAY, MockTls, World, apply_to, identity, make_legacy};
 
 use crate::Desk;
-use crate::facts::Fallback;
+use crate::facts::Asker;
 
 pub(super) struct Script {
     pub(super) store: MemoryStore,
@@ -42,8 +42,8 @@ pub(super) struct Script {
     pub(super) served: Vec<Order>,
     pub(super) consents: Vec<NodeSigned<Consent>>,
     pub(super) plans: Vec<PlanProof>,
-    /// The plans that it was shown, and that its served chain lacks. `None` is a coordinator before version 5.
-    pub(super) shown: Option<Vec<FinishedPlan>>,
+    /// The plans that it was shown, and that its served chain lacks.
+    pub(super) shown: Vec<FinishedPlan>,
     pub(super) facts: Facts,
     pub(super) has_directory: bool,
     pub(super) takes_posts: bool,
@@ -51,8 +51,6 @@ pub(super) struct Script {
     pub(super) pretended: Option<MemoryStore>,
     /// The next search finds the index incomplete.
     pub(super) is_indexing: bool,
-    /// The number of results in each unsigned answer on revocation, if it is not that of the certificates.
-    pub(super) revocation_results: Option<usize>,
     pub(super) csr: Option<CsrAnswer>,
     pub(super) key_receipts: KeyReceiptsAnswer,
     pub(super) proofs: Vec<OriginProof>,
@@ -66,14 +64,12 @@ pub(super) struct Script {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Facts {
     Relayed,
-    /// The route is unknown, as at a coordinator of version 3.
+    /// The route is unknown.
     Unknown,
     Hang,
     OfAnotherNonce,
     /// Only the roster is attested, as when the nodes disagree on a question.
     OfRosterOnly,
-    /// Questions of version 5 are refused as if the nodes were too old for them.
-    TooOldForQuestions,
 }
 
 pub(super) struct Coordinator {
@@ -85,11 +81,20 @@ type Shared = State<Arc<Mutex<Script>>>;
 
 /// Clusters of 2 of 3 and 3 of 5.
 pub(super) fn worlds() -> [World; 2] {
+    worlds_with(|_| {})
+}
+
+pub(super) fn legacy_worlds() -> [World; 2] {
+    worlds_with(make_legacy)
+}
+
+fn worlds_with(edit: fn(&mut GenesisBody)) -> [World; 2] {
     let small = World::founded_with(|body| {
+        edit(body);
         body.nodes.truncate(3);
         (body.threshold, body.liars) = (Threshold(2), 0);
     });
-    [small, World::founded()]
+    [small, World::founded_with(edit)]
 }
 
 pub(super) fn connection(tls: &MockTls, coordinators: &[&Coordinator]) -> Connection {
@@ -99,7 +104,7 @@ pub(super) fn connection(tls: &MockTls, coordinators: &[&Coordinator]) -> Connec
 }
 
 pub(super) fn desk(world: &World, tls: &MockTls, coordinators: &[&Coordinator]) -> Desk {
-    Desk::new(Trust::founded(world.genesis.clone()), connection(tls, coordinators), Fallback::Never, DAY)
+    Desk::new(Trust::founded(world.genesis.clone()), connection(tls, coordinators), Asker::default(), DAY)
 }
 
 impl Coordinator {
@@ -113,13 +118,12 @@ impl Coordinator {
             served,
             consents: Vec::new(),
             plans: Vec::new(),
-            shown: Some(Vec::new()),
+            shown: Vec::new(),
             facts: Facts::Relayed,
             has_directory: true,
             takes_posts: false,
             pretended: None,
             is_indexing: false,
-            revocation_results: None,
             csr: None,
             key_receipts: KeyReceiptsAnswer { receipts: Vec::new() },
             proofs: Vec::from_iter(world.store.latest_origin_proof().expect("a state")),
@@ -135,10 +139,7 @@ impl Coordinator {
             Json(RosterConsentsAnswer { consents: script.lock().consents.clone(), next: None })
         };
         let directory = async |State(script): Shared, Json(query): Json<DirectoryQuery>| {
-            let Script { store, pretended, has_directory, is_indexing, facts, .. } = &mut *script.lock();
-            if *facts == Facts::TooOldForQuestions && matches!(query, DirectoryQuery::Keys { .. }) {
-                return Err(StatusCode::NOT_FOUND);
-            }
+            let Script { store, pretended, has_directory, is_indexing, .. } = &mut *script.lock();
             let store = pretended.as_mut().unwrap_or(store);
             if !matches!(query, DirectoryQuery::LookUp(_)) && std::mem::take(is_indexing) {
                 return Ok(Json(Some(DirectoryAnswer::Indexing)));
@@ -170,7 +171,6 @@ impl Coordinator {
             .route(paths::CREDENTIALS, get(credentials))
             .route(paths::CREDENTIAL, get(credential))
             .route(paths::FACTS, post(facts))
-            .route(paths::REVOCATIONS, post(call_all_revoked))
             .route(paths::ORDERS, post(order))
             .route(paths::KEY_RECEIPTS, get(async |State(script): Shared| Json(script.lock().key_receipts.clone())))
             .route(paths::CSR, get(async |State(script): Shared| Json(script.lock().csr.clone())))
@@ -215,8 +215,7 @@ fn views(store: &MemoryStore) -> Vec<CredentialView> {
 async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Result<Json<FactsAnswer>, StatusCode> {
     let mode = script.lock().facts;
     match mode {
-        Facts::TooOldForQuestions if Read::Facts(query.clone()).since() > 4 => return Err(StatusCode::NOT_FOUND),
-        Facts::Relayed | Facts::TooOldForQuestions => {}
+        Facts::Relayed => {}
         Facts::OfRosterOnly => query.questions.clear(),
         Facts::Unknown => return Err(StatusCode::NOT_FOUND),
         Facts::Hang => std::future::pending().await,
@@ -227,12 +226,6 @@ async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Resul
     let answers = Answers { query: query.digest(), chain: script.chain, answers: answers.expect("no search") };
     let signed = script.signers.iter().map(|node| node.sign(answers.clone())).collect();
     Ok(Json(FactsAnswer { signed, failures: Vec::new() }))
-}
-
-async fn call_all_revoked(State(script): Shared, Json(body): Json<RevocationsBody>) -> Json<RevocationsAnswer> {
-    let revoked = RevocationView { listed: true, fresh_until: None };
-    let count = script.lock().revocation_results.unwrap_or(body.certificates.len());
-    Json(RevocationsAnswer { results: vec![revoked; count] })
 }
 
 async fn read_inbox(State(script): Shared, Json(query): Json<InboxQuery>) -> Json<InboxPage> {
@@ -254,15 +247,11 @@ async fn change_inbox(
     Ok(Json(InboxChanged { index: None }))
 }
 
-async fn show_plan(State(script): Shared, Json(plan): Json<FinishedPlan>) -> Result<Json<PlanShown>, StatusCode> {
+async fn show_plan(State(script): Shared, Json(plan): Json<FinishedPlan>) -> Json<PlanShown> {
     let mut script = script.lock();
     let has_plan = plan.is_in(&script.served);
-    script.shown.as_mut().ok_or(StatusCode::NOT_FOUND)?.extend((!has_plan).then_some(plan));
-    Ok(Json(PlanShown {
-        has_plan,
-        stopped: script.signers.iter().map(NodeIdentity::node).collect(),
-        failures: Vec::new(),
-    }))
+    script.shown.extend((!has_plan).then_some(plan));
+    Json(PlanShown { has_plan, stopped: script.signers.iter().map(NodeIdentity::node).collect(), failures: Vec::new() })
 }
 
 /// Applies an order, and reports a stop as done however few receipts it has.

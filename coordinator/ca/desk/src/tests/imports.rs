@@ -14,10 +14,10 @@ use warifu_protocol::{CredentialId, Origin};
 use warifu_testkit::{DAY, MockTls, World, trial_key_der};
 use warifu_threshold::rsa::SecretKey;
 
-use super::coordinator::{Coordinator, Facts, connection};
+use super::coordinator::{Coordinator, connection};
 use super::origins::holder;
-use crate::credential::{ClusterCheck, examine, find_enrolled};
-use crate::facts::{Fallback, Memory};
+use crate::credential::{ClusterCheck, examine};
+use crate::facts::{Asker, Memory};
 use crate::rsa_keys::{KeyFiles, KeyPassphrase};
 use crate::{Desk, Silent};
 
@@ -37,11 +37,10 @@ fn key(number: usize) -> RsaPrivateKey<'static> {
 impl Office {
     /// Holder 1 has key 1, of which there are 20 copies.
     fn open() -> Self {
-        let (mut world, tls, directory) = (World::founded(), MockTls::default(), TempDir::new().expect("a directory"));
-        world.upgrade();
+        let (world, tls, directory) = (World::founded(), MockTls::default(), TempDir::new().expect("a directory"));
         let coordinator = Coordinator::of(&world, &tls);
-        let fallback = Fallback::Warn { memory: Some(Memory(directory.path().to_owned())), warn: |_| {} };
-        let desk = Desk::new(Trust::founded(world.genesis.clone()), connection(&tls, &[&coordinator]), fallback, DAY);
+        let asker = Asker { memory: Some(Memory(directory.path().to_owned())), warn: |_| {} };
+        let desk = Desk::new(Trust::founded(world.genesis.clone()), connection(&tls, &[&coordinator]), asker, DAY);
         let mut office = Self { world, coordinator, desk, directory, _tls: tls };
         office.import(1);
         let record = office.world.credential(holder(1).credential);
@@ -130,23 +129,7 @@ async fn the_same_count_under_another_roster_is_not_the_same_keys() {
 }
 
 #[tokio::test]
-async fn everybody_is_listed_only_without_a_directory() {
-    let office = Office::open();
-    office.coordinator.script.lock().facts = Facts::Unknown;
-    office.coordinator.script.lock().store = office.world.store.clone();
-    for has_directory in [true, false] {
-        office.coordinator.script.lock().has_directory = has_directory;
-        let found = find_enrolled(office.desk.sites().expect("a client"), [&holder(1).holder].into_iter()).await;
-        assert_eq!(
-            (found.expect("found").len(), office.coordinator.calls(paths::CREDENTIALS)),
-            (1, usize::from(!has_directory))
-        );
-    }
-    office.finds_prime_of(1).await;
-}
-
-#[tokio::test]
-async fn an_import_waits_for_the_index_instead_of_listing_everybody() {
+async fn an_import_waits_for_the_index() {
     let office = Office::open();
     office.finds_prime_of(1).await;
     office.coordinator.script.lock().is_indexing = true;

@@ -6,7 +6,7 @@ use warifu_core::registry::KeyReads as _;
 use warifu_pki::{assemble_csr, render_csr};
 use warifu_protocol::career::{CAREERS_MAX, Duty};
 use warifu_protocol::renewal::KeyHandle;
-use warifu_protocol::{CredentialId, KeyDestructionReceipt, KeyRules, NodeSigned, StoreId};
+use warifu_protocol::{CredentialId, KeyDestructionReceipt, NodeSigned, StoreId};
 use warifu_testkit::{MockTls, World, bytes16, identity, node, trial_key_pair};
 
 use super::coordinator::{Coordinator, Facts, desk};
@@ -25,14 +25,13 @@ fn csr(world: &World, credential: CredentialId, handle: KeyHandle, trial_key: us
 #[tokio::test]
 async fn each_csr_needs_its_own_key_and_that_keys_proof() {
     let (mut world, [holder, _]) = World::ready();
-    world.upgrade();
     let credential = holder.credential;
     let proofs = [world.switch_as_if(credential, SECOND, 1), world.next_key_as_if(credential, THIRD, 2)];
     let tls = MockTls::default();
     let one = Coordinator::of(&world, &tls).with(|script| script.proofs = proofs.to_vec());
     let desk = desk(&world, &tls, &[&one]);
     let sites = desk.sites().expect("a client");
-    let row = sites.keys_of(credential).await.expect("facts").expect("version 5");
+    let row = sites.keys_of(credential).await.expect("facts");
     for (handle, trial_key) in [(SECOND, 1), (THIRD, 2)] {
         one.script.lock().csr = Some(csr(&world, credential, handle, trial_key));
         assert_eq!(sites.csr(&row.holder_row()).await.is_ok(), handle == SECOND);
@@ -43,16 +42,7 @@ async fn each_csr_needs_its_own_key_and_that_keys_proof() {
 
     let claims = |key| [Claim::NextKeyReady { credential, key }, Claim::Switched { credential, key }];
     let shown = sites.check(&[credential, SECOND, THIRD].map(claims).concat()).await.expect("facts");
-    assert_eq!(shown, Some(vec![false, false, true, true, true, false]));
-}
-
-#[tokio::test]
-async fn only_a_legacy_cluster_may_be_too_old_to_tell_its_keys() {
-    let tls = MockTls::default();
-    for (world, expected) in [(World::founded(), Some(None)), (World::strict(KeyRules::default()), None)] {
-        let one = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::TooOldForQuestions);
-        assert_eq!(desk(&world, &tls, &[&one]).sites().expect("a client").keys(&[SECOND]).await.ok(), expected);
-    }
+    assert_eq!(shown, vec![false, false, true, true, true, false]);
 }
 
 #[tokio::test]
@@ -94,13 +84,9 @@ async fn a_coordinator_can_withhold_what_is_due_but_cannot_deny_it() {
     let one = Coordinator::of(&world, &tls).with(|script| script.pretended = Some(World::founded().store));
     let desk = desk(&world, &tls, &[&one]);
     let sites = desk.sites().expect("a client");
-    for (facts, expected) in [
-        (Facts::Relayed, Some(usize::from(CAREERS_MAX) + 2)),
-        (Facts::TooOldForQuestions, None),
-        (Facts::OfAnotherNonce, None),
-    ] {
+    for (facts, expected) in [(Facts::Relayed, Some(usize::from(CAREERS_MAX) + 2)), (Facts::OfAnotherNonce, None)] {
         one.script.lock().facts = facts;
         let rows = sites.all_due(Duty::FirstCertificate, world.now, world.now).await;
-        assert_eq!(rows.ok().flatten().map(|rows| rows.len()), expected, "{facts:?}");
+        assert_eq!(rows.ok().map(|rows| rows.len()), expected, "{facts:?}");
     }
 }

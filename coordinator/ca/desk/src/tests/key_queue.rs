@@ -26,7 +26,6 @@ async fn the_tail_of_a_list_is_no_single_order() {
 #[tokio::test]
 async fn an_order_without_a_poster_can_be_approved_only_if_the_sites_wrote_it() {
     let mut world = World::founded_with(|body| body.minority_threshold = true);
-    world.upgrade();
     world.now = now();
     let order = world.generation_order(vec![holder(1)], 2048);
     world.must(Command::Order(order));

@@ -1,20 +1,17 @@
-//! A strict cluster's desk demands consents, and never goes back to an older roster.
+//! A desk demands consents, and never goes back to an older roster.
 
 use std::fs;
 
-use parking_lot::Mutex;
 use warifu_api::paths;
 use warifu_client::cluster::{ChainMemory, ClusterFileError, Trust};
 use warifu_client::error::chain;
 use warifu_client::files::json_bytes;
-use warifu_protocol::{
-    Consent, Conversion, CredentialId, KeyRules, NodeSigned, Order, OrderCommand, RosterChain, RosterFile, chain_hash,
-};
-use warifu_testkit::{DAY, MockTls, World, identity, name};
+use warifu_protocol::{Conversion, CredentialId, KeyRules, Order, OrderCommand, RosterChain, RosterFile, chain_hash};
+use warifu_testkit::{DAY, MockTls, World, name};
 
 use super::coordinator::{Coordinator, Facts, connection};
-use super::rosters::{must_refuse, replaced, replacements, revision};
-use crate::facts::{Fallback, Memory, Sites};
+use super::rosters::{consents, must_refuse, replaced, replacements};
+use crate::facts::{Asker, Memory, Sites};
 use crate::{Desk, Request, Silent, StopWait};
 
 /// One machine, on which each command is a new process with only the genesis.
@@ -30,12 +27,12 @@ impl Machine {
     }
 
     pub(super) fn strict() -> Self {
-        Self::of(World::founded_with(|body| body.make_strict(KeyRules::default())))
+        Self::of(World::strict(KeyRules::default()))
     }
 
     fn desk(&self, one: &Coordinator) -> Desk {
-        let fallback = Fallback::Warn { memory: Some(Memory(self.state.path().to_owned())), warn: |_| {} };
-        Desk::new(Trust::founded(self.world.genesis.clone()), connection(&self.tls, &[one]), fallback, DAY)
+        let asker = Asker { memory: Some(Memory(self.state.path().to_owned())), warn: |_| {} };
+        Desk::new(Trust::founded(self.world.genesis.clone()), connection(&self.tls, &[one]), asker, DAY)
     }
 
     pub(super) fn sites(&self, one: &Coordinator) -> Sites {
@@ -50,20 +47,12 @@ impl Machine {
         self.memory().load(&self.world.genesis).expect("a memory").map_or(0, |roster| roster.orders().len())
     }
 
-    /// Sites 3 to 5 keep their stores, and consent.
-    fn consents(&self, orders: &[Order]) -> Vec<NodeSigned<Consent>> {
-        let of_order = |order: &Order| {
-            [3, 4, 5].map(|site| identity(self.world.cluster(), site).sign(Consent { order: order.body.digest() }))
-        };
-        orders.iter().flat_map(of_order).collect()
-    }
-
     fn chain(&self, orders: &[Order]) -> RosterChain {
-        RosterChain::verify(&self.world.genesis, orders.to_vec(), &self.consents(orders)).expect("a chain")
+        RosterChain::verify(&self.world.genesis, orders.to_vec(), &consents(&self.world, orders)).expect("a chain")
     }
 
     fn applied(&self, orders: &[Order]) -> Coordinator {
-        replaced(&self.world, &self.tls, orders).with(|script| script.consents = self.consents(orders))
+        replaced(&self.world, &self.tls, orders).with(|script| script.consents = consents(&self.world, orders))
     }
 
     fn conversion(&mut self) -> Vec<Order> {
@@ -126,7 +115,7 @@ async fn receipts_vouch_only_for_the_chain_that_brought_in_their_keys() {
     let mut machine = Machine::strict();
     let orders = replacements(&mut machine.world, 2);
     let one = machine.applied(&orders[..1]).with(|script| {
-        script.consents = machine.consents(&orders);
+        script.consents = consents(&machine.world, &orders);
         script.served = orders;
     });
     assert_eq!(machine.desk(&one).for_stop().await.cluster.revision(), 2);
@@ -146,64 +135,36 @@ async fn damaged_memory_proves_nothing_and_holds_up_no_stop() {
 }
 
 #[tokio::test]
-async fn legacy_cluster_may_be_put_back() {
-    let mut machine = Machine::of(World::founded());
-    let orders = replacements(&mut machine.world, 2);
-    for count in [2, 0] {
-        assert_eq!(revision(&machine.sites(&machine.applied(&orders[..count]))).await, Ok(count));
+async fn no_cluster_is_believed_without_facts() {
+    for machine in [Machine::strict(), Machine::of(World::legacy())] {
+        let one = machine.applied(&[]).with(|script| script.facts = Facts::Unknown);
+        assert!(machine.sites(&one).by_id(&[CredentialId::new([1; 16])]).await.is_err());
+        assert_eq!(one.calls(paths::DIRECTORY), 0);
     }
 }
 
 #[tokio::test]
-async fn legacy_desk_warns_of_a_refused_chain_which_may_hide_a_conversion() {
-    static WARNINGS: Mutex<String> = Mutex::new(String::new());
-    let mut machine = Machine::of(World::founded());
-    let pin = Some(chain_hash(machine.world.cluster(), &machine.conversion()));
-    let withholding = machine.applied(&[]);
-    let trust = Trust { pin, ..Trust::founded(machine.world.genesis.clone()) };
-    let fallback = Fallback::Warn { memory: None, warn: |text| WARNINGS.lock().push_str(text) };
-    let desk = Desk::new(trust, connection(&machine.tls, &[&withholding]), fallback, DAY);
-    assert!(!desk.current().await.expect("the known roster").cluster.is_strict());
-    let warnings = WARNINGS.lock();
-    assert!(warnings.contains(&withholding.url) && warnings.contains("pin"), "{warnings}");
-}
-
-#[tokio::test]
-async fn strict_cluster_is_never_unverified() {
-    let mut converted = Machine::of(World::founded());
-    let conversion = converted.conversion();
-    for (machine, served) in [(Machine::strict(), Vec::new()), (converted, conversion)] {
-        let one = machine.applied(&[]).with(|script| (script.facts, script.served) = (Facts::Unknown, served));
-        let desk = machine.desk(&one).current().await.expect("the known roster");
-        let sites = desk.sites().expect("a client");
-        assert!(sites.by_id(&[CredentialId::new([1; 16])]).await.is_err());
-        assert!(!sites.is_unverified());
-    }
-}
-
-#[tokio::test]
-async fn conversion_counts_once_it_is_applied_and_asks_for_a_pin() {
-    let mut machine = Machine::of(World::founded());
+async fn conversion_counts_once_it_is_applied() {
+    let mut machine = Machine::of(World::legacy());
     let orders = machine.conversion();
     let cluster = machine.world.cluster();
     let one = machine.applied(&[]).with(|script| script.served.clone_from(&orders));
     assert_eq!(machine.sites(&one).assess(cluster).await.is_strict, Some(false));
     one.script.lock().chain = chain_hash(cluster, &orders);
-    let found = machine.sites(&one).assess(cluster).await;
-    assert!(found.is_strict == Some(true) && found.warnings[0].en.contains("no roster pin"), "{found:?}");
+    assert_eq!(machine.sites(&one).assess(cluster).await.is_strict, Some(true));
     assert!(machine.desk(&one).cluster.is_strict(), "offline too");
 }
 
 #[test]
 fn each_unconsented_replacement_after_the_pin_is_a_warning() {
-    let mut world = World::founded();
+    let mut world = World::legacy();
     let orders = replacements(&mut world, 2);
     let roster = RosterChain::verify(&world.genesis, orders.clone(), &[]).expect("a legacy chain");
-    let count = |at: Option<usize>| {
-        let pin = at.map(|at| chain_hash(world.cluster(), &orders[..at]));
+    let count = |at: usize| {
+        let pin = chain_hash(world.cluster(), &orders[..at]);
         Trust { pin, ..Trust::founded(world.genesis.clone()) }.warnings(&roster).len()
     };
-    assert_eq!([None, Some(0), Some(1), Some(2)].map(count), [2, 2, 1, 0]);
+    assert_eq!([0, 1, 2].map(count), [2, 1, 0]);
 }
 
 #[test]
@@ -215,7 +176,7 @@ fn one_roster_file_carries_the_consents() {
         fs::write(&path, json_bytes(&file)).expect("a file");
         Trust::of(machine.world.genesis.clone(), Some(&path), None).ok().map(|trust| trust.pin)
     };
-    assert_eq!(pin_with(RosterFile::of(&machine.chain(&orders))), Some(Some(machine.chain(&[]).hash())));
+    assert_eq!(pin_with(RosterFile::of(&machine.chain(&orders))), Some(machine.chain(&[]).hash()));
     assert_eq!(pin_with(RosterFile { orders, consents: Vec::new() }), None);
 }
 

@@ -16,15 +16,13 @@ use warifu_pki::{Certificate, CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
 use warifu_protocol::key_directory::{OriginKind, RSA_2048_ENDS};
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle, NextKeyOrder};
-use warifu_protocol::{
-    AnchorKind, Blob, Command, CredentialId, Genesis, InboxCommand, OrderCommand, Origin, Posting, UnixMillis,
-};
+use warifu_protocol::{AnchorKind, Blob, Command, CredentialId, Genesis, OrderCommand, Origin, UnixMillis};
 use warifu_testkit::{
     Ca, DAY, MockTls, World, founded_store, identity, set_validity, trial_key, trial_key_der, trial_key_pair,
 };
 use warifu_threshold::rsa::KeySize::{self, Rsa2048, Rsa3072, Rsa4096};
 
-use super::coordinator::{Coordinator, Facts, desk};
+use super::coordinator::{Coordinator, desk};
 use super::origins::{holder, holders};
 use super::results::{approved, operator_key};
 use crate::batch::Status::{self, AlreadyDone, AwaitsBackup, Done, InInbox, Invalid, NotSent, Planned, Unknown};
@@ -95,7 +93,6 @@ impl Office {
         world.genesis = Genesis::new(document).expect("a genesis");
         world.store = founded_store(&world.genesis);
         world.now = now();
-        world.upgrade();
         world.must_load_list(&ca.crl(1, world.now, &[]), 1);
         let proofs = [1, 2].map(|number| world.generate_as_if(holder(number), number.into()));
         let mut record = world.credential(id(1));
@@ -231,7 +228,7 @@ impl Office {
     }
 
     async fn owed(&self) -> Vec<OwedRevocation> {
-        OwedRevocation::all(self.sites()).await.expect("an answer").expect("a list")
+        OwedRevocation::all(self.sites()).await.expect("a list")
     }
 }
 
@@ -443,21 +440,6 @@ async fn the_ca_owes_a_revocation_unless_the_switch_was_routine() {
 }
 
 #[tokio::test]
-async fn a_replacement_is_not_done_for_another_size_and_spares_a_next_key() {
-    let mut office = Office::open();
-    office.generate(1, 3);
-    office.change(|world| {
-        let order = world.generation_order(vec![holder(3)], 2048);
-        world.must(Command::Order(order))
-    });
-    for (size, expected) in [(Rsa2048, (AlreadyDone, "")), (Rsa3072, (Invalid, "credential next-key"))] {
-        let request =
-            BatchRequest::ReplaceKeys { holders: holders(&[1, 2, 3]), size: Some(size), also_destroyed: false };
-        assert_lines(&office.plan(request).await, &[(Invalid, "has a next key"), expected, expected]);
-    }
-}
-
-#[tokio::test]
 async fn an_import_knows_a_former_key() {
     let mut office = Office::open();
     office.generate(1, 3);
@@ -490,48 +472,6 @@ async fn a_cancellation_that_comes_after_the_switch_is_not_done() {
     let mut office = Office::open();
     office.switch(1, 3);
     assert_lines(&office.run(BatchRequest::CancelNextKeys(holders(&[1]))).await, &[(Invalid, "in use since")]);
-}
-
-fn replace_first(size: KeySize) -> BatchRequest {
-    BatchRequest::ReplaceKeys { holders: holders(&[1]), size: Some(size), also_destroyed: false }
-}
-
-#[tokio::test]
-async fn the_word_that_the_nodes_are_too_old_hides_no_next_or_former_key() {
-    let mut office = Office::open();
-    office.coordinator.script.lock().facts = Facts::TooOldForQuestions;
-    assert_lines(&office.plan(replace_first(Rsa2048)).await, &[(Planned, "")]);
-    KnownKeys::default().update(office.sites(), Some(1)).await.expect("there are no former keys");
-    office.generate(1, 3);
-    assert!(office.desk.plan_batch(replace_first(Rsa2048), &Silent).await.is_err());
-    assert!(office.sites().keys_of(id(1)).await.is_err(), "a renewal would fall back to the present key");
-
-    office.order(switch_to(1, 3, office.certificate(1, 3)));
-    let mut known = KnownKeys::default();
-    for has_directory in [false, true] {
-        office.coordinator.script.lock().has_directory = has_directory;
-        assert!(known.update(office.sites(), Some(1)).await.is_err());
-    }
-    office.coordinator.script.lock().facts = Facts::Relayed;
-    known.update(office.sites(), Some(1)).await.expect("updated");
-    assert_eq!(known.moduli(), [trial_key(1).public_key().modulus()]);
-}
-
-#[tokio::test]
-async fn older_nodes_show_the_size_of_a_queued_key_by_its_applied_order() {
-    let mut office = Office::open();
-    office.coordinator.script.lock().facts = Facts::TooOldForQuestions;
-    let orders = [2048, 3072].map(|bits| office.world.generation_order(vec![holder(3)], bits));
-    for order in orders.clone() {
-        let batch = order.body.digest();
-        let by = office.operator.sign_posting(batch, batch).expect("signs");
-        office.change(|world| world.must(Command::Inbox(InboxCommand::Post(vec![Posting { order, batch, by }]))));
-    }
-    office.change(|world| world.must(Command::Order(orders[0].clone())));
-    for (size, expected) in [(Rsa2048, (AlreadyDone, "")), (Rsa3072, (Invalid, "rsa-2048"))] {
-        let request = BatchRequest::ReplaceKeys { holders: holders(&[3]), size: Some(size), also_destroyed: false };
-        assert_lines(&office.plan(request).await, &[expected]);
-    }
 }
 
 #[tokio::test]

@@ -13,7 +13,7 @@ use super::coordinator::{Coordinator, Facts, connection};
 use super::memory::Machine;
 use super::rosters::{must_refuse, revision};
 use crate::crl::{crl_set, one_crl};
-use crate::facts::{Fallback, Memory, Sites};
+use crate::facts::{Asker, Memory, Sites};
 use crate::{Desk, Silent, StopWait};
 
 impl Machine {
@@ -32,9 +32,9 @@ impl Machine {
         })
     }
 
-    /// Returns a legacy cluster's machine that keeps a plan.
+    /// Returns a machine that keeps a plan.
     fn with_plan() -> (Self, Recovery) {
-        let machine = Self::of(World::founded());
+        let machine = Self::strict();
         let recovery = Recovery::first(&machine.world);
         machine.memory().keep_plan(&recovery.finished).expect("a directory");
         (machine, recovery)
@@ -46,20 +46,20 @@ impl Machine {
 
     /// Returns the sites as a command without a genesis has them.
     fn recall(&self, coordinators: &[&Coordinator]) -> Sites {
-        let fallback = Fallback::Warn { memory: Some(Memory(self.state.path().to_owned())), warn: |_| {} };
-        Sites::recall(&connection(&self.tls, coordinators), None, None, fallback).expect("a client")
+        let asker = Asker { memory: Some(Memory(self.state.path().to_owned())), warn: |_| {} };
+        Sites::recall(&connection(&self.tls, coordinators), None, None, asker).expect("a client")
     }
 
     fn service(&self, coordinators: &[&Coordinator], warn: fn(&str)) -> Sites {
         let trust = Trust::founded(self.world.genesis.clone());
-        let sites = Sites::new(&connection(&self.tls, coordinators), trust, Fallback::Never).expect("a client");
+        let sites = Sites::new(&connection(&self.tls, coordinators), trust, Asker::default()).expect("a client");
         sites.of_service(self.memory(), warn)
     }
 
     /// Submits a CRL alone and in a set, both of which must fail with this text.
     async fn must_withhold_crls(&self, sites: &Sites, text: &str) {
         let desk =
-            Desk::new(Trust::founded(self.world.genesis.clone()), connection(&self.tls, &[]), Fallback::Never, DAY);
+            Desk::new(Trust::founded(self.world.genesis.clone()), connection(&self.tls, &[]), Asker::default(), DAY);
         let der = self.world.card_ca.crl(2, self.world.now, &[]);
         for request in [one_crl(&der, None), crl_set(&desk.cluster, &[der], &[])] {
             let plan = desk.plan(request.expect("a CRL"), &Silent).await.expect("a plan");
@@ -71,12 +71,12 @@ impl Machine {
 }
 
 fn shown(one: &Coordinator) -> Vec<FinishedPlan> {
-    one.script.lock().shown.clone().unwrap_or_default()
+    one.script.lock().shown.clone()
 }
 
 #[tokio::test]
 async fn desk_follows_two_recoveries_and_shows_each_retired_cluster_what_it_lacks() {
-    for machine in [Machine::strict(), Machine::of(World::founded())] {
+    for machine in [Machine::strict(), Machine::of(World::legacy())] {
         let first = Recovery::first(&machine.world);
         let second = first.second(&machine.world);
         let newest = machine.recovered(&[&first, &second]);
@@ -111,11 +111,10 @@ async fn service_shows_its_plans_to_a_cluster_that_signs_no_facts() {
 #[tokio::test]
 async fn retired_cluster_gets_no_crl() {
     let (machine, recovery) = Machine::with_plan();
-    for old in [machine.founded(), machine.founded().with(|script| script.shown = None)] {
-        machine.must_withhold_crls(&machine.recall(&[&old]), "RETIRED").await;
-        machine.must_withhold_crls(&machine.sites(&old), "RETIRED").await;
-        assert_eq!(old.calls(paths::ORDERS), 0);
-    }
+    let old = machine.founded();
+    machine.must_withhold_crls(&machine.recall(&[&old]), "no genesis").await;
+    machine.must_withhold_crls(&machine.sites(&old), "RETIRED").await;
+    assert_eq!(old.calls(paths::ORDERS), 0);
     let liar = machine.founded().with(|script| script.served.clone_from(&recovery.finished.orders));
     machine.must_withhold_crls(&machine.sites(&liar), "RETIRED").await;
 }
@@ -165,7 +164,7 @@ async fn false_or_unapplied_plan_is_not_kept_and_the_loader_says_that_it_lacks_o
 
 #[tokio::test]
 async fn status_of_a_legacy_cluster_keeps_the_plan() {
-    let machine = Machine::of(World::founded());
+    let machine = Machine::of(World::legacy());
     let recovery = Recovery::first(&machine.world);
     let new = machine.recovered(&[&recovery]).with(|script| script.facts = Facts::OfRosterOnly);
     let found = machine.sites(&new).assess(machine.world.cluster()).await;
@@ -174,9 +173,10 @@ async fn status_of_a_legacy_cluster_keeps_the_plan() {
 
 #[tokio::test]
 async fn legacy_desk_follows_no_recovery_without_consents() {
-    let machine = Machine::of(World::founded());
+    let machine = Machine::of(World::legacy());
     let forged = machine.recovered(&[&Recovery::first(&machine.world)]).with(|script| script.consents.clear());
-    assert_eq!((machine.current(&forged).await, machine.plans()), (Ok(0), Vec::new()));
+    assert!(machine.current(&forged).await.is_err_and(|error| error.contains("consent")));
+    assert_eq!(machine.plans(), []);
 }
 
 #[tokio::test]

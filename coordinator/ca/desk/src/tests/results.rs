@@ -8,13 +8,14 @@ use warifu_protocol::recovery_light::Recoverable;
 use warifu_protocol::{InboxEntry, InboxPage, InboxState, OfficerRole, OrderCommand, OrderId, Sha256, SubjectFields};
 use warifu_testkit::{MockTls, NOW, World, name, trial_key_pair};
 
-use super::coordinator::{Coordinator, Facts, desk};
+use super::coordinator::{Coordinator, Facts, connection, desk};
+use super::rosters::{consents, replaced, replacements};
 use crate::batch::{Batch, BatchRequest, Holders, Input, Line, List, Status};
 use crate::credential::{ImportedFile, Standing, standings};
 use crate::directory::CredentialRef;
-use crate::facts::{Claim, key_id};
+use crate::facts::{Asker, Claim, FactsError, Sites, key_id};
 use crate::inbox::Inbox;
-use crate::orders::{Attachment, OrderFile, Pace};
+use crate::orders::{Attachment, OrderError, OrderFile, Pace};
 use crate::{Desk, Plan, Silent, StopWait};
 
 pub(super) async fn run(world: &World, desk: &Desk, request: BatchRequest) -> Vec<Line> {
@@ -60,6 +61,21 @@ async fn stop_rests_on_receipts_whatever_the_facts_say() {
     let honest = Coordinator::of(&world, &tls);
     let line = run(&world, &desk(&world, &tls, &[&stale, &honest]), suspend()).await.remove(0);
     assert_eq!((line.status, honest.calls(paths::ORDERS)), (Status::AlreadyDone, 1));
+}
+
+#[tokio::test]
+async fn without_a_genesis_only_stops_leave() {
+    let (tls, (mut world, holders)) = (MockTls::default(), World::ready());
+    let one = Coordinator::of(&world, &tls);
+    let sites = Sites::recall(&connection(&tls, &[&one]), None, None, Asker::default()).expect("a client");
+    let mut send = async |commands: &[OrderCommand]| {
+        let plan = Plan::new(commands.iter().map(|one| world.order(one.clone()).into()).collect(), Attachment::None);
+        (plan.submit(&sites, StopWait::No, &Silent).await.expect_err("no proof").error, one.calls(paths::ORDERS))
+    };
+    let sent = send(&[OrderCommand::Resume { credential: holders[0].credential }]).await;
+    assert!(matches!(sent, (OrderError::Facts(FactsError::NoGenesis), 0)), "{sent:?}");
+    let sent = send(&holders.map(|holder| OrderCommand::Suspend { credential: holder.credential })).await;
+    assert!(matches!(sent, (OrderError::StopUncounted { .. }, 2)), "{sent:?}");
 }
 
 #[tokio::test]
@@ -149,7 +165,7 @@ async fn later_report_of_a_stop_needs_its_receipts_too() {
     liar.url = tls.serve(axum::Router::new().route(paths::STOP, route));
     let (desk, stop) = (desk(&world, &tls, &[&liar]), warifu_protocol::StopCommand::Order(order));
     let report = crate::orders::stop_report(desk.sites().expect("a client"), &stop).await;
-    assert!(matches!(report, Err(crate::orders::OrderError::StopUnproved { .. })), "{report:?}");
+    assert!(matches!(report, Err(OrderError::StopUnproved { .. })), "{report:?}");
 }
 
 #[tokio::test]
@@ -159,21 +175,21 @@ async fn order_that_the_sites_do_not_show_is_unconfirmed() {
     desk.connection.timeout = std::time::Duration::from_secs(2);
     let claim = Claim::Applied(Sha256::new([1; 32]));
     let confirmed = desk.sites().expect("a client").confirm(&[claim]).await;
-    assert!(matches!(confirmed, Err(crate::facts::FactsError::Unconfirmed { .. })), "{confirmed:?}");
+    assert!(matches!(confirmed, Err(FactsError::Unconfirmed { .. })), "{confirmed:?}");
 }
 
 #[tokio::test]
 async fn lost_binding_is_called_lost_and_a_batch_writes_it_again() {
     let tls = MockTls::default();
     let (mut world, [physician, _]) = World::certified();
-    let mut replacement = super::rosters::replacements(&mut world, 1).remove(0).body;
+    let mut replacement = replacements(&mut world, 1).remove(0).body;
     replacement.id = OrderId::new(*b"recovery--------");
     let chain = [world.officers.approve(replacement, &[])];
     world.now = warifu_client::clock::now();
     let binding = world.binding(physician.credential, &physician.card, None);
     let lost = world.order(binding);
     world.put(warifu_core::registry::table::ORDER, lost.body.digest().as_ref(), Vec::new());
-    let coordinator = super::rosters::replaced(&world, &tls, &chain);
+    let coordinator = replaced(&world, &tls, &chain).with(|script| script.consents = consents(&world, &chain));
 
     let files = vec![Input { name: "card.json".to_owned(), bytes: serde_json::to_vec(&lost).expect("JSON") }];
     let batch = approved(&world, &desk(&world, &tls, &[&coordinator]), BatchRequest::Bindings { files }).await;
@@ -183,7 +199,7 @@ async fn lost_binding_is_called_lost_and_a_batch_writes_it_again() {
     let mut desk = desk(&world, &tls, &[&coordinator]);
     desk.connection.timeout = std::time::Duration::from_secs(5);
     let confirmed = desk.sites().expect("a client").confirm(&[Claim::Applied(lost.body.digest())]).await;
-    assert!(matches!(confirmed, Err(crate::facts::FactsError::OrderLost { .. })), "{confirmed:?}");
+    assert!(matches!(confirmed, Err(FactsError::OrderLost { .. })), "{confirmed:?}");
 }
 
 #[tokio::test]

@@ -1,33 +1,24 @@
-//! The revocation status of certificates, through a coordinator that calls all of them revoked.
+//! The revocation status of certificates, as the sites sign it.
 
-use parking_lot::Mutex;
 use rcgen::PublicKeyData as _;
 use warifu_api::paths;
 use warifu_client::clock::now;
-use warifu_client::cluster::Trust;
 use warifu_client::files::{MODE_SECRET, replace};
 use warifu_pki::Certificate;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::RevocationQuery;
-use warifu_protocol::{AnchorKind, Blob, KeyRules};
+use warifu_protocol::{AnchorKind, Blob};
 use warifu_testkit::{Ca, Card, DAY, MockTls, World, set_validity, trial_key_der, trial_key_pair};
 
-use super::coordinator::{Coordinator, Facts, connection, desk};
+use super::coordinator::{Coordinator, Facts, desk};
 use super::origins::holder;
 use crate::Silent;
 use crate::credential::{ClusterCheck, examine};
-use crate::directory::DirectoryError;
-use crate::facts::{FactsError, Fallback, Sites};
 use crate::rsa_keys::{KeyFiles, KeyPassphrase};
 
 fn query(world: &World, serial: u64) -> RevocationQuery {
     let issuer = Certificate::parse(world.card_ca.der.as_slice()).expect("a CA").spki_hash();
     RevocationQuery { certificate: Card::rsa(&world.card_ca, serial, |_| {}).der, issuer }
-}
-
-/// Returns as many different certificates as fill this number of requests. No CRL lists them.
-fn full_queries(world: &World, requests: usize) -> Vec<RevocationQuery> {
-    (100..).take(requests * REVOCATION_QUERIES_MAX).map(|serial| query(world, serial)).collect()
 }
 
 #[tokio::test]
@@ -38,7 +29,7 @@ async fn a_certificate_is_revoked_only_if_the_sites_sign_that() {
     let one = Coordinator::of(&world, &tls);
     let desk = desk(&world, &tls, &[&one]);
     let sites = desk.sites().expect("a client");
-    let mut queries = full_queries(&world, 1);
+    let mut queries = Vec::from_iter((100..).take(REVOCATION_QUERIES_MAX).map(|serial| query(&world, serial)));
     queries.push(query(&world, 78));
 
     let views = sites.revocations(&queries).await.expect("facts");
@@ -61,56 +52,6 @@ async fn a_repeated_certificate_is_asked_about_once_and_answered_in_each_place()
     let views = desk(&world, &tls, &[&one]).sites().expect("a client").revocations(&queries).await.expect("facts");
     assert_eq!(Vec::from_iter(views.iter().map(|view| view.listed)), [true, false].repeat(REVOCATION_QUERIES_MAX));
     assert_eq!(one.calls(paths::FACTS), 1);
-}
-
-#[tokio::test]
-async fn an_unsigned_revocation_status_comes_with_one_warning_that_names_the_cause() {
-    static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
-    let tls = MockTls::default();
-    let world = World::founded();
-    let one = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::TooOldForQuestions);
-    let connection = connection(&tls, &[&one]);
-    let fallback = || Fallback::Warn { memory: None, warn: |text| WARNINGS.lock().push(text.to_owned()) };
-    let with_genesis = Sites::new(&connection, Trust::founded(world.genesis.clone()), fallback()).expect("a client");
-    let without_genesis = Sites::recall(&connection, None, None, fallback()).expect("a client");
-
-    for (sites, cause) in [(with_genesis, "older than version"), (without_genesis, "no genesis")] {
-        sites.revocations(&[query(&world, 77)]).await.expect("views");
-        let warnings = std::mem::take(&mut *WARNINGS.lock());
-        assert!(matches!(&warnings[..], [only] if only.contains(cause)), "{warnings:?}");
-    }
-}
-
-#[tokio::test]
-async fn only_a_legacy_cluster_may_be_too_old_to_sign_a_revocation() {
-    let tls = MockTls::default();
-    for (world, expected) in [(World::founded(), Some(true)), (World::strict(KeyRules::default()), None)] {
-        let one = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::TooOldForQuestions);
-        let views = desk(&world, &tls, &[&one]).sites().expect("a client").revocations(&[query(&world, 77)]).await;
-        assert_eq!(views.ok().map(|views| views[0].listed), expected);
-    }
-}
-
-#[tokio::test]
-async fn outdated_sites_are_asked_once_for_any_number_of_certificates() {
-    let (tls, world) = (MockTls::default(), World::founded());
-    let one = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::TooOldForQuestions);
-    let queries = full_queries(&world, 3);
-    desk(&world, &tls, &[&one]).sites().expect("a client").revocations(&queries).await.expect("views");
-    // The second call for facts asks whether there are next keys.
-    assert_eq!((one.calls(paths::FACTS), one.calls(paths::REVOCATIONS)), (2, 3));
-}
-
-#[tokio::test]
-async fn an_unsigned_answer_of_another_length_is_refused_even_if_the_total_is_right() {
-    let (tls, world) = (MockTls::default(), World::founded());
-    let one = Coordinator::of(&world, &tls).with(|script| {
-        script.facts = Facts::TooOldForQuestions;
-        script.revocation_results = Some(REVOCATION_QUERIES_MAX - 1);
-    });
-    let queries = &full_queries(&world, 2)[2..];
-    let views = desk(&world, &tls, &[&one]).sites().expect("a client").revocations(queries).await;
-    assert!(matches!(views, Err(FactsError::Directory(DirectoryError::Unexpected))), "{views:?}");
 }
 
 #[tokio::test]

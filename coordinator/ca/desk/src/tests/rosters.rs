@@ -1,17 +1,15 @@
-//! Whose signatures count, and when the desk does without them.
-
-use std::sync::atomic::{AtomicUsize, Ordering};
+//! Whose signatures count.
 
 use warifu_client::cluster::Trust;
 use warifu_client::error::chain;
 use warifu_core::identity::NodeIdentity;
 use warifu_protocol::{
-    ClusterId, Consent, ConsentsFile, ObjectVersion, Order, OrderCommand, RosterChain, StoreId, chain_hash,
+    ClusterId, Consent, ConsentsFile, NodeSigned, ObjectVersion, Order, OrderCommand, RosterChain, StoreId, chain_hash,
 };
 use warifu_testkit::{MockTls, World, identity, node, node_entry_of, node_key};
 
-use super::coordinator::{Coordinator, Facts, Script, connection, desk, worlds};
-use crate::facts::{FactsError, Fallback, Memory, Sites};
+use super::coordinator::{Coordinator, Facts, Script, connection, desk, legacy_worlds, worlds};
+use crate::facts::{Asker, FactsError, Memory, Sites};
 
 /// Orders that replace the stores of the first `count` nodes. They need only the officers.
 pub(super) fn replacements(world: &mut World, count: u8) -> Vec<Order> {
@@ -22,6 +20,14 @@ pub(super) fn replacements(world: &mut World, count: u8) -> Vec<Order> {
         world.officers.approve(body, &[])
     };
     (1..=count).map(replace).collect()
+}
+
+/// Returns the consents of the last t sites, which must keep their stores until the last order.
+pub(super) fn consents(world: &World, orders: &[Order]) -> Vec<NodeSigned<Consent>> {
+    let body = world.genesis.body();
+    let sites = body.nodes.iter().rev().take(body.threshold.0.into());
+    let sign = |site: u8, order: &Order| identity(world.cluster(), site).sign(Consent { order: order.body.digest() });
+    orders.iter().flat_map(|order| sites.clone().map(|site| sign(site.id.get(), order))).collect()
 }
 
 /// Starts a coordinator whose nodes have applied such orders, and answer from their new stores.
@@ -54,7 +60,7 @@ async fn false_facts_name_the_coordinator_unless_another_has_true_ones() {
             (&|script| script.signers.truncate(usize::from(threshold) - 1), "nodes signed the answer"),
             (&|script| script.signers = foreign(), "not signed by a node of this cluster"),
             (&|script| script.facts = Facts::OfAnotherNonce, "answered another query"),
-            (&|script| script.facts = Facts::Unknown, "older than version 0.4.0"),
+            (&|script| script.facts = Facts::Unknown, "404"),
         ];
         let honest = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(threshold.into()));
         for (lie, reason) in lies {
@@ -69,18 +75,17 @@ async fn false_facts_name_the_coordinator_unless_another_has_true_ones() {
 #[tokio::test]
 async fn pin_refuses_the_officers_own_machines() {
     let tls = MockTls::default();
-    for mut world in worlds() {
+    for mut world in legacy_worlds() {
         let (cluster, threshold) = (world.cluster(), world.genesis.body().threshold.0);
         let orders = replacements(&mut world, threshold);
         let pinned = |one: &Coordinator, at: usize| {
-            let trust =
-                Trust { pin: Some(chain_hash(cluster, &orders[..at])), ..Trust::founded(world.genesis.clone()) };
-            Sites::new(&connection(&tls, &[one]), trust, Fallback::Never).expect("a client")
+            let trust = Trust { pin: chain_hash(cluster, &orders[..at]), ..Trust::founded(world.genesis.clone()) };
+            Sites::new(&connection(&tls, &[one]), trust, Asker::default()).expect("a client")
         };
         let forged = replaced(&world, &tls, &orders);
         must_refuse(&pinned(&forged, 0), &["with the consent of 0 of", &forged.url]).await;
         let for_receipts = pinned(&forged, 0).roster_for_receipts().await.expect("the genesis");
-        assert_eq!(for_receipts.map(|roster| roster.cluster().revision()), Some(0));
+        assert_eq!(for_receipts.cluster().revision(), 0);
 
         let consent = |number| identity(cluster, number).sign(Consent { order: orders[0].body.digest() });
         let consented = replaced(&world, &tls, &orders[..1])
@@ -91,19 +96,18 @@ async fn pin_refuses_the_officers_own_machines() {
 }
 
 #[tokio::test]
-async fn new_desk_follows_old_replacements_and_then_ignores_retired_stores() {
+async fn new_desk_follows_old_replacements_only_up_to_its_pin_and_then_ignores_retired_stores() {
     let tls = MockTls::default();
-    for mut world in worlds() {
+    for mut world in legacy_worlds() {
         let count = world.genesis.body().nodes.len();
         let orders = replacements(&mut world, count as u8);
-        for pin in [None, Some(chain_hash(world.cluster(), &orders))] {
-            let (one, retired) = (replaced(&world, &tls, &orders), Coordinator::of(&world, &tls));
-            let trust = Trust { pin, ..Trust::founded(world.genesis.clone()) };
-            let sites = Sites::new(&connection(&tls, &[&one]), trust, Fallback::Never).expect("a client");
-            assert_eq!(revision(&sites).await, Ok(count));
-            std::mem::swap(&mut *one.script.lock(), &mut *retired.script.lock());
-            must_refuse(&sites, &["not signed by a node of this cluster"]).await;
-        }
+        let (one, retired) = (replaced(&world, &tls, &orders), Coordinator::of(&world, &tls));
+        must_refuse(desk(&world, &tls, &[&one]).sites().expect("a client"), &["consent", "set the roster pin"]).await;
+        let trust = Trust { pin: chain_hash(world.cluster(), &orders), ..Trust::founded(world.genesis.clone()) };
+        let sites = Sites::new(&connection(&tls, &[&one]), trust, Asker::default()).expect("a client");
+        assert_eq!(revision(&sites).await, Ok(count));
+        std::mem::swap(&mut *one.script.lock(), &mut *retired.script.lock());
+        must_refuse(&sites, &["not signed by a node of this cluster"]).await;
     }
 }
 
@@ -112,9 +116,10 @@ async fn refused_order_in_a_served_chain_gets_no_shares_and_blocks_nothing() {
     let tls = MockTls::default();
     for mut world in worlds() {
         let orders = replacements(&mut world, 1);
-        let one = Coordinator::of(&world, &tls).with(|script| script.served = orders);
+        let one = Coordinator::of(&world, &tls)
+            .with(|script| (script.consents, script.served) = (consents(&world, &orders), orders));
         let desk = desk(&world, &tls, &[&one]);
-        let (sites, deceived) = (desk.sites().expect("a client"), desk.refreshed().await.expect("officers signed it"));
+        let (sites, deceived) = (desk.sites().expect("a client"), desk.refreshed().await.expect("the sites consented"));
         assert!(crate::orders::check_recipients(sites, &deceived.cluster).await.is_err());
         assert!(crate::orders::check_recipients(sites, &desk.cluster).await.is_ok());
         assert_eq!(revision(sites).await, Ok(0));
@@ -123,47 +128,33 @@ async fn refused_order_in_a_served_chain_gets_no_shares_and_blocks_nothing() {
 
 #[test]
 fn recorded_chain_must_be_a_beginning_of_the_pinned_one() {
-    let mut world = World::founded();
+    let mut world = World::legacy();
     let (orders, fork) = (replacements(&mut world, 3), replacements(&mut world, 1));
     let roster = RosterChain::verify(&world.genesis, orders[..2].to_vec(), &[]).expect("a chain");
-    let trust = Trust { genesis: world.genesis, pin: Some(roster.hash()), roster };
+    let trust = Trust { genesis: world.genesis, pin: roster.hash(), roster };
     let passes = [&orders[..0], &orders[..1], &orders[..2], &orders, &fork]
         .map(|one| trust.newest(one.to_vec(), ConsentsFile::default()).is_ok());
     assert_eq!(passes, [true, true, true, false, false]);
 }
 
 #[tokio::test]
-async fn feigned_version_is_believed_only_without_a_pin_or_a_memory() {
-    static WARNINGS: AtomicUsize = AtomicUsize::new(0);
+async fn facts_need_a_genesis_which_the_machine_remembers() {
     let (tls, directory, [world, other]) = (MockTls::default(), tempfile::tempdir().expect("a directory"), worlds());
-    let warn = |text: &str| _ = WARNINGS.fetch_add(text.starts_with("UNVERIFIED").into(), Ordering::Relaxed);
-    let fallback = || Fallback::Warn { memory: Some(Memory(directory.path().join("state/warifu"))), warn };
-    let old = || Coordinator::of(&world, &tls).with(|script| script.facts = Facts::Unknown);
-    let given = |world: &World, one: &Coordinator, pin| {
-        let trust = Trust { pin, ..Trust::founded(world.genesis.clone()) };
-        Sites::new(&connection(&tls, &[one]), trust, fallback()).expect("a client")
+    let asker = || Asker { memory: Some(Memory(directory.path().join("state/warifu"))), warn: |_| {} };
+    let given = |world: &World, one: &Coordinator| {
+        Sites::new(&connection(&tls, &[one]), Trust::founded(world.genesis.clone()), asker()).expect("a client")
     };
-    let (one, pin) = (old(), Some(chain_hash(world.cluster(), &[])));
-    let recalled = |pin| Sites::recall(&connection(&tls, &[&one]), None, pin, fallback());
+    let one = Coordinator::of(&world, &tls);
+    let recalled = || Sites::recall(&connection(&tls, &[&one]), None, None, asker()).expect("a client");
 
-    let sites = given(&world, &one, None);
-    assert_eq!([revision(&sites).await, revision(&sites).await], [Ok(0), Ok(0)]);
-    assert_eq!((sites.is_unverified(), WARNINGS.load(Ordering::Relaxed)), (true, 1));
-    must_refuse(&given(&world, &one, pin), &["older than"]).await;
-    assert!(matches!(recalled(pin), Err(FactsError::NoGenesis)));
-
-    one.script.lock().facts = Facts::Relayed;
-    assert_eq!((revision(&sites).await, sites.is_unverified()), (Ok(0), false));
-    assert_eq!(revision(&recalled(pin).expect("a genesis")).await, Ok(0));
-    one.script.lock().facts = Facts::Unknown;
-    for sites in [sites, given(&world, &old(), None), recalled(None).expect("a genesis")] {
-        must_refuse(&sites, &["older than", "remembers the cluster in"]).await;
-    }
+    assert!(matches!(recalled().applied_roster().await, Err(FactsError::NoGenesis)));
+    assert!(matches!(recalled().by_id(&[[1; 16].into()]).await, Err(FactsError::NoGenesis)));
+    assert!(one.script.lock().calls.is_empty());
+    assert_eq!((revision(&given(&world, &one)).await, revision(&recalled()).await), (Ok(0), Ok(0)));
 
     // Another cluster takes the address.
     std::mem::swap(&mut *one.script.lock(), &mut *Coordinator::of(&other, &tls).script.lock());
-    must_refuse(&recalled(None).expect("a genesis"), &["genesis-127.0.0.1_"]).await;
-    assert_eq!(revision(&given(&other, &one, None)).await, Ok(0));
-    assert_eq!(revision(&recalled(None).expect("a genesis")).await, Ok(0));
-    assert_eq!(WARNINGS.load(Ordering::Relaxed), 1);
+    must_refuse(&recalled(), &["genesis-127.0.0.1_"]).await;
+    assert_eq!(revision(&given(&other, &one)).await, Ok(0));
+    assert_eq!(revision(&recalled()).await, Ok(0));
 }

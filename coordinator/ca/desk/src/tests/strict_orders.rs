@@ -1,24 +1,28 @@
-//! The conversion, and the orders whose rules are narrower in a strict cluster.
+//! The conversion, what waits for it, and the rules on keys and revocations.
 
 use warifu_api::paths;
 use warifu_client::clock::now;
+use warifu_client::cluster::Trust;
 use warifu_client::keys::OfficerKey;
 use warifu_core::registry::{Registry as _, backups, conversion_stage};
 use warifu_pages::Explain as _;
 use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
 use warifu_protocol::facts::ConversionStage;
 use warifu_protocol::{
-    Command, KeyRule, NamedHolder, ObjectVersion, OfficerEntry, OfficerRole, OrderCommand, RosterChain, StoreId,
+    Command, KeyRule, KeyRules, NamedHolder, ObjectVersion, OfficerEntry, OfficerRole, OrderCommand, RosterChain,
+    StoreId,
 };
 use warifu_testkit::{DAY, MockTls, World, identity, name, node, node_entry_of};
 use warifu_threshold::rsa::KeySize;
 
-use super::coordinator::{Coordinator, Facts, desk};
+use super::coordinator::{Coordinator, Facts, connection, desk};
 use super::memory::Machine;
+use super::origins::holder;
 use super::results::operator_key;
+use crate::facts::Asker;
 use crate::inbox::{Caveat, Inbox};
 use crate::orders::conversion::{ConversionFault, command};
-use crate::orders::{Attachment, OrderError, OrderFile};
+use crate::orders::{Attachment, OrderError, OrderFile, RequestFault};
 use crate::{Desk, Plan, Request, Silent, StopWait};
 
 fn open_point(world: &mut World) -> u64 {
@@ -52,20 +56,20 @@ fn conversion(world: &World) -> Result<OrderCommand, OrderError> {
 }
 
 fn convertible() -> World {
-    let mut world = World::founded();
-    world.upgrade();
+    let mut world = World::unconverted();
     back_up(&mut world);
     world
 }
 
-/// Returns the desk of a converted cluster, whose roster gives this role to an operator's key. Its coordinator takes
-/// nothing into the inbox.
-async fn converted(tls: &MockTls, role: OfficerRole) -> (Desk, OfficerKey, Coordinator) {
-    let mut world = convertible();
-    world.must_order(conversion(&world).expect("possible"));
-    let coordinator = Coordinator::of(&world, tls);
-    let mut desk = desk(&world, tls, &[&coordinator]).refreshed().await.expect("a roster");
-    let key = operator_key();
+/// Returns the desk of a cluster that allows only generated keys, and whose roster gives this role to an operator's key.
+/// Its coordinator takes nothing into the inbox.
+fn office(tls: &MockTls, role: OfficerRole) -> (Desk, OfficerKey, Coordinator) {
+    office_of(&World::strict(KeyRules::default()), tls, role)
+}
+
+fn office_of(world: &World, tls: &MockTls, role: OfficerRole) -> (Desk, OfficerKey, Coordinator) {
+    let coordinator = Coordinator::of(world, tls);
+    let (mut desk, key) = (desk(world, tls, &[&coordinator]), operator_key());
     desk.cluster.officers.push(OfficerEntry { role, ..key.officer().clone() });
     (desk, key, coordinator)
 }
@@ -86,9 +90,63 @@ fn fault<T>(result: Result<T, OrderError>) -> Option<ConversionFault> {
     }
 }
 
+#[tokio::test]
+async fn legacy_cluster_takes_no_key_but_stops_and_changes_its_roster() {
+    let (desk, key, coordinator) = office_of(&World::unconverted(), &MockTls::default(), OfficerRole::Operator);
+    let (enrolments, size) = (|| vec![holder(1)], KeySize::Rsa2048);
+    for request in [
+        Request::RsaAtSites { enrolments: enrolments(), size },
+        Request::GenerateRsa { enrolments: enrolments(), size },
+        Request::GenerateEd25519(enrolments()),
+        Request::NextKeys { keys: Vec::new(), size },
+    ] {
+        let text = desk.plan(request, &Silent).await.expect_err("a key").text();
+        assert!(text.ja.contains("make-strict") && text.en.contains("make-strict") && text.ja != text.en, "{text:?}");
+    }
+    let approved = approve(&desk, &key, OrderCommand::Enrol { enrolments: enrolments() });
+    assert!(matches!(approved, Err(OrderError::Unconverted(_))), "{approved:?}");
+    assert!(coordinator.script.lock().calls.is_empty());
+    approve(&desk, &key, OrderCommand::Suspend { credential: [1; 16].into() }).expect("a stop");
+    desk.plan(Request::order(OrderCommand::SetMinorityThreshold { allowed: true }), &Silent).await.expect("a change");
+}
+
+#[tokio::test]
+async fn status_lists_the_steps_that_the_conversion_lacks() {
+    let tls = MockTls::default();
+    let steps = async |world: &World| {
+        let desk = desk(world, &tls, &[&Coordinator::of(world, &tls)]);
+        desk.sites().expect("a client").assess(world.cluster()).await.conversion_steps().len()
+    };
+    let mut world = World::unconverted();
+    assert_eq!(steps(&world).await, 3);
+    back_up(&mut world);
+    assert_eq!(steps(&world).await, 2);
+    world.must_order(conversion(&world).expect("possible"));
+    assert_eq!(steps(&world).await, 1);
+    back_up(&mut world);
+    assert_eq!((steps(&world).await, steps(&World::founded()).await), (0, 0));
+}
+
+#[tokio::test]
+async fn only_an_officer_who_approves_keys_is_a_dealer() {
+    let world = World::founded();
+    let (desk, ..) = office_of(&world, &MockTls::default(), OfficerRole::Operator);
+    for officer in &desk.cluster.officers {
+        let (enrolments, dealer) = (vec![holder(1)], officer.id.clone());
+        let planned = desk.plan(Request::NewRsaKeys { enrolments, size: KeySize::Rsa2048, dealer }, &Silent).await;
+        match planned {
+            Ok(_) => assert_eq!(officer.role, OfficerRole::SecurityOfficer),
+            Err(OrderError::Unfit(RequestFault::NoDealer { .. })) => {
+                assert_ne!(officer.role, OfficerRole::SecurityOfficer)
+            }
+            Err(other) => panic!("{other:?}"),
+        }
+    }
+}
+
 #[test]
 fn conversion_needs_version_five_and_a_complete_point() {
-    let mut world = World::founded();
+    let mut world = World::legacy();
     assert_eq!(fault(conversion(&world)), Some(ConversionFault::NeedsUpgrade));
     world.upgrade();
     let point = open_point(&mut world);
@@ -128,13 +186,18 @@ async fn submitted_conversion_is_done_only_after_a_backup() {
 #[tokio::test]
 async fn approving_machine_compares_the_conversion_with_its_chain() {
     let tls = MockTls::default();
-    let mut world = convertible();
-    let outdated = conversion(&world).expect("possible");
+    let mut world = World::legacy();
+    let before = world.roster_chain();
     world.must_order(OrderCommand::ReplaceStore { node: node_entry_of(node(5), 0xb5), store: StoreId::new([5; 16]) });
+    world.upgrade();
+    back_up(&mut world);
+    let outdated = command(&before, stage(&world), Vec::new(), Vec::new()).expect("possible");
     let truthful = conversion(&world).expect("possible");
     let mut hiding = truthful.conversion().expect("a conversion").clone();
     assert_eq!(hiding.unconsented.pop().map(|one| one.node), Some(node(5)));
-    let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls).with(|script| script.signers.truncate(4))]);
+    let one = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(4));
+    let trust = Trust { pin: world.roster_chain().hash(), ..Trust::founded(world.genesis.clone()) };
+    let desk = Desk::new(trust, connection(&tls, &[&one]), Asker::default(), DAY);
     for (command, expected) in [
         (truthful, None),
         (outdated, Some(ConversionFault::OtherChain)),
@@ -146,7 +209,7 @@ async fn approving_machine_compares_the_conversion_with_its_chain() {
 
 #[tokio::test]
 async fn forbidden_keys_are_not_planned() {
-    let (desk, ..) = converted(&MockTls::default(), OfficerRole::Operator).await;
+    let (desk, ..) = office(&MockTls::default(), OfficerRole::Operator);
     let size = KeySize::Rsa2048;
     for (request, rule) in [
         (Request::GenerateEd25519(Vec::new()), "ed25519"),
@@ -160,14 +223,14 @@ async fn forbidden_keys_are_not_planned() {
 
 #[tokio::test]
 async fn forbidden_order_is_not_approved() {
-    let (desk, key, _) = converted(&MockTls::default(), OfficerRole::Operator).await;
+    let (desk, key, _) = office(&MockTls::default(), OfficerRole::Operator);
     let approved = approve(&desk, &key, OrderCommand::Enrol { enrolments: Vec::new() });
     assert!(matches!(approved, Err(OrderError::KeyRuleForbids { rule: KeyRule::Ed25519 })), "{approved:?}");
 }
 
 #[tokio::test]
 async fn former_operators_key_file_approves_only_crls() {
-    let (desk, key, _) = converted(&MockTls::default(), OfficerRole::Administrator).await;
+    let (desk, key, _) = office(&MockTls::default(), OfficerRole::Administrator);
     approve(&desk, &key, OrderCommand::update_crl(b"", 1, None)).expect("an administrator loads CRLs");
     let approved = approve(&desk, &key, OrderCommand::Suspend { credential: [1; 16].into() });
     assert!(matches!(approved, Err(OrderError::OfficerRole { role: OfficerRole::Administrator, .. })), "{approved:?}");
@@ -176,7 +239,7 @@ async fn former_operators_key_file_approves_only_crls() {
 #[tokio::test]
 async fn lone_revocation_suspends_on_receipts_even_if_the_inbox_fails() {
     let tls = MockTls::default();
-    let (desk, key, coordinator) = converted(&tls, OfficerRole::Operator).await;
+    let (desk, key, coordinator) = office(&tls, OfficerRole::Operator);
     let orders = [draft(&desk, OrderCommand::Revoke { credential: [1; 16].into() })];
     let inbox = Inbox::of(&desk).expect("a client");
     for (receipts, is_proved) in [(4, true), (3, false)] {
@@ -190,7 +253,7 @@ async fn lone_revocation_suspends_on_receipts_even_if_the_inbox_fails() {
 
 #[tokio::test]
 async fn suspension_names_the_holder_of_its_revocation() {
-    let (desk, key, _) = converted(&MockTls::default(), OfficerRole::Operator).await;
+    let (desk, key, _) = office(&MockTls::default(), OfficerRole::Operator);
     let holder = NamedHolder { holder: name("dr-1"), subject: None };
     let revocation = draft(&desk, OrderCommand::Revoke { credential: [1; 16].into() }).naming(holder.clone());
     assert!(desk.suspension(&revocation, &key).expect("signs").expect("a suspension").0.body.names(&holder));
@@ -199,7 +262,9 @@ async fn suspension_names_the_holder_of_its_revocation() {
 #[tokio::test]
 async fn officer_whom_a_refused_roster_hides_can_still_stop() {
     let tls = MockTls::default();
-    let (mut desk, key, coordinator) = converted(&tls, OfficerRole::Operator).await;
+    let mut world = World::founded();
+    world.must_order(OrderCommand::SetMinorityThreshold { allowed: true });
+    let (mut desk, key, coordinator) = office_of(&world, &tls, OfficerRole::Operator);
     desk.cluster.officers.pop();
     coordinator.script.lock().served[0].approvals.clear();
     let desk = desk.for_stop().await;

@@ -115,10 +115,9 @@ impl WorkList {
 }
 
 impl Sources {
-    pub(super) fn take_duties(&mut self, duties: &[Duty], pages: Result<Option<Vec<DuePage>>, Text>) {
+    pub(super) fn take_duties(&mut self, duties: &[Duty], pages: Result<Vec<DuePage>, Text>) {
         let pages = match pages {
-            Ok(Some(pages)) => pages,
-            Ok(None) => return self.gaps.push(Gap::OldNodes),
+            Ok(pages) => pages,
             Err(cause) => return self.gaps.push(Gap::Sites(cause)),
         };
         for (duty, page) in duties.iter().zip(pages) {
@@ -203,8 +202,8 @@ async fn unused_certificates(
     registrar.with_unused_certificates(extent.applications()).await
 }
 
-/// Returns a page for each of the extent's duties, unless the nodes are too old.
-async fn due_pages(desk: &Desk, extent: Extent) -> Result<Option<Vec<DuePage>>, OrderError> {
+/// Returns a page for each of the extent's duties.
+async fn due_pages(desk: &Desk, extent: Extent) -> Result<Vec<DuePage>, OrderError> {
     let (sites, duties, now) = (desk.sites()?, extent.duties(), now());
     let horizon = now.plus(CARD_NOTICE_MILLIS);
     let mut pages = Vec::new();
@@ -213,11 +212,11 @@ async fn due_pages(desk: &Desk, extent: Extent) -> Result<Option<Vec<DuePage>>, 
             // Only their number is shown, and after an upgrade they are everybody.
             if duty == Duty::CardUnknown {
                 let query = DueQuery { duty, now, horizon, after: None, limit: 1 };
-                let Some(signed) = sites.due(&[query]).await? else { return Ok(None) };
+                let signed = sites.due(&[query]).await?;
                 pages.extend(signed.into_iter().map(Fact::into_inner));
                 continue;
             }
-            let Some(rows) = sites.all_due(duty, now, horizon).await? else { return Ok(None) };
+            let rows = sites.all_due(duty, now, horizon).await?;
             pages.push(DuePage {
                 total: rows.len() as u64,
                 rows: rows.into_iter().map(Fact::into_inner).collect(),
@@ -227,10 +226,10 @@ async fn due_pages(desk: &Desk, extent: Extent) -> Result<Option<Vec<DuePage>>, 
     } else if let Some(limit) = CAREERS_MAX.checked_div(duties.len() as u16) {
         let after = if let Extent::Only(_, after) = extent { after } else { None };
         let queries = Vec::from_iter(duties.into_iter().map(|duty| DueQuery { duty, now, horizon, after, limit }));
-        let Some(signed) = sites.due(&queries).await? else { return Ok(None) };
+        let signed = sites.due(&queries).await?;
         pages.extend(signed.into_iter().map(Fact::into_inner));
     }
-    Ok(Some(pages))
+    Ok(pages)
 }
 
 /// The registrar's stage lags behind the cluster, and does not say whose turn it is.

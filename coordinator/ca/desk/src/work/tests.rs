@@ -116,10 +116,7 @@ fn a_read_that_fails_or_is_cut_short_leaves_a_gap() {
     assert_eq!(Vec::from_iter(sources.cases.iter().map(|case| case.dossier.standing.stage)), [Stage::Key]);
     sources.take_applications(Err(Text::default()));
     let next = Some(DuePlace { at: NOW, credential: ID });
-    sources.take_duties(
-        &[Duty::NoCard, Duty::CardUnknown],
-        Ok(Some(vec![DuePage { rows: Vec::new(), total: 99, next }; 2])),
-    );
+    sources.take_duties(&[Duty::NoCard, Duty::CardUnknown], Ok(vec![DuePage { rows: Vec::new(), total: 99, next }; 2]));
     assert!(matches!(
         sources.gaps[..],
         [

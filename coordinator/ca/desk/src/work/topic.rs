@@ -52,7 +52,6 @@ pub enum Gap {
     /// The next steps of decided applications are unknown.
     Steps(Text),
     Sites(Text),
-    OldNodes,
     /// This many holders have a card whose end is unknown.
     UnknownCards(u64),
     /// Only the first rows were read. The registrar gives neither a total nor a place.
@@ -94,10 +93,6 @@ impl Gap {
             Self::Sites(Text { ja, en }) => text!(
                 "証明書、鍵、カードの行が欠けている可能性があります。{ja}",
                 "Rows about certificates, keys and cards may be missing: {en}"
-            ),
-            Self::OldNodes => text!(
-                "証明書、鍵、カードの行は表示できません。運用担当者に、全ノードとコーディネーターのバージョン 0.5.0 への更新を依頼してください。",
-                "Rows about certificates, keys and cards are missing until all nodes and the coordinator run version 0.5.0."
             ),
             Self::UnknownCards(count) => {
                 let count = counted(*count);

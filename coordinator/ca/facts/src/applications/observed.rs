@@ -10,12 +10,10 @@ use warifu_protocol::facts::{Answer, Cards, Question};
 use warifu_protocol::handover::Handovers;
 use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::wire::{CredentialState, RevocationQuery};
-use warifu_protocol::{
-    Blob, ClusterRecord, CredentialChange, CredentialId, InboxEntry, InboxQuery, InboxSelection, UnixMillis,
-};
+use warifu_protocol::{Blob, ClusterRecord, CredentialId, InboxEntry, InboxQuery, InboxSelection, UnixMillis};
 
 use super::orders::carries_out;
-use crate::directory::{DirectoryError, HolderRow, Lookup, look_up};
+use crate::directory::{DirectoryError, HolderRow, Lookup};
 use crate::{Fact, FactsError, Sites};
 
 /// The state of one application in the cluster.
@@ -34,7 +32,7 @@ pub struct Observed {
     pub was_recovered: bool,
     /// The time that names the cluster's latest recovery.
     pub recovery: Option<UnixMillis>,
-    /// For an open renewal: the credential's keys, if the cluster knows next keys.
+    /// For an open renewal: the credential's keys.
     pub keys: Option<Fact<KeysRow>>,
     /// For an open application with a handover: those of the credential.
     pub handovers: Handovers,
@@ -106,13 +104,10 @@ pub async fn observe(
     let signed = sites.handovers(&with_code).await?;
     let handovers = BTreeMap::from_iter(with_code.into_iter().zip(signed));
     let questions = Vec::from_iter(dossiers.iter().flat_map(Observed::questions));
-    let answers = match sites.ask(&questions).await? {
-        Some(answers) => answers,
-        None => unsigned_answers(client, dossiers).await?,
-    };
+    let answers = sites.ask(&questions).await?;
     let recovered_at = sites.recovered_at();
     let renewals = open_credentials(dossiers, |one| matches!(one.task, Task::Renewal { .. }));
-    let keys = sites.keys(&renewals).await?.unwrap_or_default();
+    let keys = sites.keys(&renewals).await?;
     let revoked = revoked_certificates(sites, cluster, dossiers).await?;
     let mut all = Vec::with_capacity(dossiers.len());
     for (dossier, answers) in dossiers.iter().zip(answers.chunks(QUESTIONS)) {
@@ -198,24 +193,4 @@ pub async fn open_entries(client: &ApiClient) -> Result<Vec<InboxEntry>, FactsEr
         from = next;
     }
     Err(DirectoryError::Unexpected.into())
-}
-
-/// Returns the answers as the coordinator of a cluster without facts shows them.
-async fn unsigned_answers(client: &ApiClient, dossiers: &[Dossier]) -> Result<Vec<Answer>, FactsError> {
-    let mut answers = Vec::new();
-    for dossier in dossiers {
-        let credential = dossier.application.binding.credential;
-        let mut found =
-            look_up(client, &[Lookup::Credential(credential), Lookup::Holder(dossier.application.holder())]).await?;
-        let history = if found[0].is_empty() { Vec::new() } else { client.history(credential).await? };
-        answers.extend(Observed::questions(dossier).map(|question| match question {
-            Question::Note(Annotation { note, .. }) => {
-                let noted = CredentialChange::Annotated { note };
-                Answer::Note(history.iter().any(|event| event.change == noted))
-            }
-            Question::Credentials(_) => Answer::Credentials(found.remove(0)),
-            _ => Answer::Cards(Cards { enrolled_at: history.first().map(|event| event.at), cards: Vec::new() }),
-        }));
-    }
-    Ok(answers)
 }

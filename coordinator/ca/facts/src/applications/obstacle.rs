@@ -63,15 +63,18 @@ messages! {
             "この申請に使える引き継ぎがありません（無効、期限切れ、または使用済み）。申請を却下して、コードなしで申請し直してもらってください。",
             "the sites show no valid handover for it; refuse the application, and have her apply without a code";
         NoNextKeys =>
-            "クラスターが次の鍵に対応していません。クラスターを更新するか、登録局の設定で次の鍵を無効にしてください。",
-            "the cluster shows no next keys; upgrade it, or turn the registrar's `keys.next_keys` off";
+            "拠点の署名で、この加入者の鍵を確認できません。もう一度実行してください。",
+            "the sites do not show the holder's keys; try again";
         SmallNextKey =>
             "この加入者には、条件より短い次の鍵があります。セキュリティ責任者がそれを取り消してください。",
             "the holder has a next key that is too small; security officers must cancel it";
         Held { reason: Text } => "{reason}", "{reason}";
+        Unconverted =>
+            "従来型クラスターは、新しい鍵と申請を受け付けません。セキュリティ責任者に、厳格クラスターへの移行（warifu roster make-strict）を依頼してください。",
+            "a legacy cluster takes no new key and no application until its officers run `warifu roster make-strict`";
         SignerUntrusted { reason: Text } =>
-            "この端末のトラストアンカーでは署名者を確認できません（{reason}）。認証局の設定漏れでなければ、却下してください。",
-            "this machine's anchors do not vouch for its signer ({reason}); refuse it, unless they lack a genuine CA";
+            "クラスターに登録された認証局では署名者を確認できません（{reason}）。認証局の登録漏れでなければ、却下してください。",
+            "the cluster's anchors do not vouch for its signer ({reason}); refuse it, unless they lack a genuine CA";
         RefusalIgnored { officer: Name } =>
             "{officer} が却下しましたが、登録局では処理中です。もう一度却下してください。",
             "{officer} has refused it, but the registrar shows it as open; repeat the refusal";

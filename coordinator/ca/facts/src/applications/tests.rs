@@ -79,7 +79,6 @@ impl Model {
     /// A new card is for a new holder, or for one with the name `earlier`, whose bound card may approve it.
     fn new(seed: u64, earlier: Option<(&str, bool)>) -> Self {
         let mut world = World::equipped();
-        world.upgrade();
         let [old, card] = [11, 12].map(|serial| Card::rsa(&world.card_ca, serial, |_| {}));
         let approver = earlier.is_some_and(|(_, approves)| approves).then_some(&old);
         let OrderCommand::BindAuthenticator { binding, card_signature, bound_card, .. } =

@@ -14,8 +14,6 @@ pub enum DirectoryError {
     Reference { text: String },
     #[error("the nodes are still building their search index after a start; try again in a minute")]
     Indexing,
-    #[error("this coordinator is too old to look up holders: name credentials by their identifiers, or upgrade it")]
-    Unsupported,
     #[error("the coordinator's response does not answer the query; report this, and use another coordinator")]
     Unexpected,
     #[error(transparent)]
@@ -33,9 +31,6 @@ impl Explain for DirectoryError {
                 format!("「{text}」は加入者 ID ではありません。使える文字は a-z 0-9 - _ . です。")
             }
             Self::Indexing => "起動後の検索の準備中です。1 分ほど待ってください。".to_owned(),
-            Self::Unsupported => {
-                "コーディネーターが古いため、検索できません。運用担当者に更新を依頼してください。".to_owned()
-            }
             Self::Unexpected => {
                 "応答が照会と合いません。セキュリティ責任者に報告し、別のコーディネーターを使ってください。".to_owned()
             }
@@ -53,7 +48,7 @@ impl DirectoryError {
             Self::Connection(error) => error.kind(),
             Self::Reference { .. } => ErrorKind::Usage,
             Self::Indexing | Self::Unexpected => ErrorKind::Unknown,
-            Self::Unknown { .. } | Self::Unsupported => ErrorKind::Refused,
+            Self::Unknown { .. } => ErrorKind::Refused,
         }
     }
 }

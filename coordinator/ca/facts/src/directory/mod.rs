@@ -10,7 +10,6 @@ pub use queries::{
     Listing, drop_ended_cards, ending_cards, facilities, find, find_all, find_all_keys, find_keys, key_counts, look_up,
     look_up_to_stop, pending_bindings, sessions, terminals,
 };
-pub(crate) use queries::{facilities_by_id, terminals_by_id};
 pub use reference::CredentialRef;
 pub use warifu_protocol::directory::{
     CARD_NOTICE_MILLIS, CardRow, CardStatus, FacilityRow, HolderPage, HolderRow, Lookup, PAGE_ROWS_MAX, PendingRow,

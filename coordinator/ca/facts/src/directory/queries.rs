@@ -3,8 +3,8 @@
 use std::cmp::Ordering;
 use std::time::Duration;
 
+use warifu_api::ApiClient;
 use warifu_api::retry::patiently;
-use warifu_api::{ApiClient, ApiError, ProblemCode};
 use warifu_client::clock::now;
 use warifu_protocol::directory::{
     CardRow, DirectoryAnswer, DirectoryQuery, FacilityRow, HolderPage, HolderRow, LOOKUP_KEYS_MAX, Lookup,
@@ -13,7 +13,7 @@ use warifu_protocol::directory::{
 use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question};
 use warifu_protocol::key_directory::{KEY_ROWS_MAX, KeyCounts, KeyFilter, KeysPage};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Blob, Challenge, Name, TerminalId, UnixMillis};
+use warifu_protocol::{Blob, Challenge, Name, UnixMillis};
 
 use super::error::DirectoryError;
 
@@ -79,7 +79,7 @@ pub async fn find_all_keys(
     Err(DirectoryError::Unexpected)
 }
 
-/// Returns the numbers of keys. It asks only once, because a status must not wait for nodes that are down or too old.
+/// Returns the numbers of keys. It asks only once, because a status must not wait for nodes that are down.
 pub async fn key_counts(client: &ApiClient) -> Result<KeyCounts, DirectoryError> {
     match client.directory(&DirectoryQuery::KeyCounts).await? {
         DirectoryAnswer::KeyCounts(counts) => Ok(counts),
@@ -295,25 +295,6 @@ pub async fn ending_cards(client: &ApiClient, before: UnixMillis) -> Result<Vec<
     Listing::ending_cards(before).all(client).await
 }
 
-pub(crate) async fn facilities_by_id(client: &ApiClient, ids: &[Name]) -> Result<Vec<FacilityRow>, DirectoryError> {
-    let mut all = Vec::new();
-    for part in ids.chunks(LOOKUP_KEYS_MAX) {
-        all.extend(list(client, |_| DirectoryQuery::FacilitiesById(part.to_vec()), facility_rows).await?);
-    }
-    Ok(all)
-}
-
-pub(crate) async fn terminals_by_id(
-    client: &ApiClient,
-    ids: &[TerminalId],
-) -> Result<Vec<TerminalRow>, DirectoryError> {
-    let mut all = Vec::new();
-    for part in ids.chunks(LOOKUP_KEYS_MAX) {
-        all.extend(list(client, |_| DirectoryQuery::TerminalsById(part.to_vec()), terminal_rows).await?);
-    }
-    Ok(all)
-}
-
 /// The rows of a page and the position after it, or `None` for an answer of another kind.
 type Page<T> = Option<(Vec<T>, Option<Blob>)>;
 
@@ -345,7 +326,6 @@ async fn list<T>(
 async fn ask(client: &ApiClient, query: &DirectoryQuery) -> Result<DirectoryAnswer, DirectoryError> {
     match patiently(|| client.directory(query)).await {
         Ok(DirectoryAnswer::Indexing) => Err(DirectoryError::Indexing),
-        Err(ApiError::Problem(problem)) if problem.is(ProblemCode::NotFound) => Err(DirectoryError::Unsupported),
         answer => Ok(answer?),
     }
 }

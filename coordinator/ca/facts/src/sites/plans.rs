@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use warifu_api::retry::patiently;
-use warifu_api::{ApiClient, ApiError, FactsFailure, PlanShown};
+use warifu_api::{ApiClient, ApiError, FactsFailure};
 use warifu_client::cluster::{ChainMemory, Trust};
 use warifu_client::error::chain;
 use warifu_core::recovery::{count_recoveries, finished_plans};
 use warifu_protocol::finished_plan::PLANS_MAX;
 use warifu_protocol::{ClusterId, FinishedPlan, NodeId, Order, RosterChain};
 
+use super::Sites;
 use super::rosters::roster_of;
-use super::{Sites, from_any, is_too_old};
 use crate::error::{FactsError, Failure};
 
 /// The pause before a process asks again for a plan that it did not get.
@@ -36,9 +36,7 @@ impl Sites {
         if plans.is_empty() {
             return Ok(self.client.clone());
         }
-        if Box::pin(self.ask_part(&[])).await?.is_none() {
-            from_any(&self.client, |one| self.show(one, &plans)).await.map_err(|failures| self.error(failures))?;
-        }
+        Box::pin(self.ask_part(&[])).await?;
         let mut others = self.client.each();
         let chosen = others.remove(0);
         for other in others {
@@ -97,7 +95,7 @@ impl Sites {
         let Some(memory) = &self.chains else { return Ok(()) };
         let mut proofs = patiently(|| client.plans()).await?.proofs;
         proofs.truncate(PLANS_MAX * usize::from(NodeId::MAX));
-        // A legacy roster file may have come without its consents.
+        // A legacy cluster's roster file may have come without its consents.
         let served = roster_of(client, trust).await?.roster;
         // A plan that is only served may have been given up.
         for plan in finished_plans(&trust.genesis, &served, proofs).iter().filter(|plan| plan.is_in(applied.orders())) {
@@ -114,7 +112,7 @@ impl Sites {
         let mut stopped = BTreeSet::new();
         let mut reasons = BTreeMap::new();
         for plan in plans {
-            let shown = match show_one(&client, plan).await {
+            let shown = match patiently(|| client.show_plan(plan)).await {
                 Err(_) if lacked.is_some() => continue,
                 shown => shown?,
             };
@@ -145,16 +143,5 @@ impl Sites {
         let of_user = || self.memory().map(|memory| ChainMemory::new(&memory.0, cluster));
         let Some(memory) = self.chains.clone().or_else(of_user) else { return Ok(Vec::new()) };
         memory.plans().map_err(|error| FactsError::Remembered(error.into()))
-    }
-}
-
-/// Shows one plan. A coordinator before version 5 cannot relay it, but its chain still tells.
-async fn show_one(client: &ApiClient, plan: &FinishedPlan) -> Result<PlanShown, ApiError> {
-    match patiently(|| client.show_plan(plan)).await {
-        Err(error) if is_too_old(&error) => {
-            let served = patiently(|| client.roster()).await?;
-            Ok(PlanShown { has_plan: plan.is_in(&served), ..PlanShown::default() })
-        }
-        shown => shown,
     }
 }

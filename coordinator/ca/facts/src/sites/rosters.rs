@@ -1,7 +1,6 @@
-//! The roster chain under which facts and receipts count. In a strict cluster it never goes back, also between runs.
+//! The roster chain under which facts and receipts count. It never goes back, also between runs.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use warifu_api::ApiClient;
 use warifu_api::retry::patiently;
@@ -21,7 +20,7 @@ pub(super) struct Served {
     pub(super) roster: RosterChain,
     /// The number of its orders that the coordinator serves.
     length: usize,
-    /// Present if a strict cluster's coordinator serves only a beginning of the known chain.
+    /// Present if the coordinator serves only a beginning of the known chain.
     pub(super) shorter: Option<Failure>,
 }
 
@@ -29,7 +28,7 @@ impl Sites {
     /// Returns the newest chain that this machine knows without asking.
     pub fn known_roster(&self) -> Result<RosterChain, FactsError> {
         self.recall_chain()?;
-        let trust = self.trust().ok_or(FactsError::NoGenesis)?;
+        let trust = self.required_trust()?;
         self.warn_about(&trust, &trust.roster);
         Ok(trust.roster.clone())
     }
@@ -38,13 +37,12 @@ impl Sites {
     /// in an order that was never applied. It is not remembered.
     pub async fn served_roster(&self) -> Result<RosterChain, FactsError> {
         self.recall_chain()?;
-        let trust = self.trust().ok_or(FactsError::NoGenesis)?;
+        let trust = self.required_trust()?;
         let served = from_any(self.client(), |one| self.served_by(one, &trust)).await;
         let Served { roster, shorter, .. } = served.map_err(|failures| self.error(failures))?;
         if let Some(failure) = shorter {
             self.warn_once(failure.describe(self.client().url()));
         }
-        self.shared.was_shown_strict.fetch_or(roster.cluster().is_strict(), Ordering::Relaxed);
         self.warn_about(&trust, &roster);
         Ok(roster)
     }
@@ -58,41 +56,33 @@ impl Sites {
         Ok(served)
     }
 
-    /// Returns the roster that t nodes have applied. After a fallback it is [`Self::served_roster`].
+    /// Returns the roster that t nodes have applied.
     pub async fn applied_roster(&self) -> Result<RosterChain, FactsError> {
-        if self.ask_part(&[]).await?.is_some() {
-            return self.known_roster();
-        }
-        let served = self.served_roster().await?;
-        if served.cluster().is_strict() {
-            return Err(self.error(vec![(self.client().url().to_owned(), Failure::TooOld)]));
-        }
-        Ok(served)
+        self.ask_part(&[]).await?;
+        self.known_roster()
     }
 
-    /// Returns the roster under which receipts count, or `None` without a genesis. It asks for no facts.
-    pub async fn roster_for_receipts(&self) -> Result<Option<RosterChain>, FactsError> {
+    /// Returns the roster under which receipts count. It asks for no facts.
+    pub async fn roster_for_receipts(&self) -> Result<RosterChain, FactsError> {
         self.recall_chain()?;
-        let Some(trust) = self.trust_or_warn() else { return Ok(None) };
+        let trust = self.required_trust()?;
         match self.served_roster().await {
-            Ok(roster) => Ok(Some(roster)),
+            Ok(roster) => Ok(roster),
             Err(error) if trust.pinned().is_err() => Err(error),
-            // The roster of a legacy desk may be that of the retired stores.
-            Err(error @ FactsError::Retired { .. }) if !trust.is_strict() => Err(error),
             // The coordinator could as well have served this one.
             Err(error) => {
                 if error.is_refusal() {
                     self.warn_once(chain(&error));
                 }
-                Ok(Some(trust.roster.clone()))
+                Ok(trust.roster.clone())
             }
         }
     }
 
-    /// Remembers a strict chain under which enough nodes gave receipts. A receipt names no chain, so it vouches only for
+    /// Remembers a chain under which enough nodes gave receipts. A receipt names no chain, so it vouches only for
     /// the beginning that brought in its signer's key: later orders may never be applied.
     pub fn remember_receipts(&self, roster: &RosterChain, signers: &[NodeId]) {
-        let Some(trust) = self.trust().filter(|_| roster.cluster().is_strict()) else { return };
+        let Some(trust) = self.trust() else { return };
         let key = |cluster: &ClusterRecord, node: &NodeId| cluster.node(*node).map(|entry| entry.identity);
         let has_signers =
             |cluster: &ClusterRecord| signers.iter().all(|node| key(cluster, node) == key(roster.cluster(), node));
@@ -130,8 +120,7 @@ impl Sites {
     pub(super) fn adopt(&self, trust: &Trust, roster: &RosterChain) {
         self.move_on(roster);
         self.warn_about(trust, roster);
-        // Released runbooks put a legacy cluster back to an earlier state.
-        if let Some(memory) = self.chains.as_ref().filter(|_| roster.cluster().is_strict())
+        if let Some(memory) = self.chains.as_ref()
             && let Err(error) = memory.advance(&trust.genesis, roster)
         {
             self.warn_once(format!(
@@ -166,22 +155,13 @@ pub(super) async fn roster_of(client: ApiClient, trust: &Trust) -> Result<Served
     let orders = patiently(|| client.roster()).await?;
     let mut consents = Vec::new();
     if orders.iter().any(|order| order.body.command.replaces_store()) {
-        let is_converted = orders.iter().any(|order| order.body.command.conversion().is_some());
-        consents = match patiently(|| client.roster_consents()).await {
-            // Older clusters have no consents.
-            Err(_) if trust.pin.is_none() && !is_converted => Vec::new(),
-            answer => answer?,
-        };
+        consents = patiently(|| client.roster_consents()).await?;
     }
     let served = orders.len();
     let roster = match trust.newest(orders, ConsentsFile { consents }) {
-        Err(RosterError::Fork) if trust.is_strict() => return Err(Failure::Diverges),
+        Err(RosterError::Fork) => return Err(Failure::Diverges),
         newest => newest?,
     };
     let known = roster.orders().len();
-    Ok(Served {
-        roster,
-        length: served,
-        shorter: (trust.is_strict() && served < known).then_some(Failure::Shorter { served, known }),
-    })
+    Ok(Served { roster, length: served, shorter: (served < known).then_some(Failure::Shorter { served, known }) })
 }

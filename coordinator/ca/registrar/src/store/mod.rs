@@ -310,7 +310,7 @@ impl Store {
         for (id, stage, received_at) in rows {
             let erasure = Erasure {
                 id: id.parse().map_err(|_| damaged(&id))?,
-                // Released clients read these records.
+                // An erased application has ended, whatever was left to withdraw.
                 stage: serde_json::from_value(stage.replace("withdrawal", "refused").into())
                     .map_err(|_| damaged(&id))?,
                 received_at: UnixMillis(received_at.unsigned_abs()),

@@ -170,8 +170,5 @@ async fn a_namesake_is_a_doubt_and_a_former_surname_is_none() {
         format!("{REGISTER}dentist,101,高橋花子,1985-04-12,2010-04-20,valid\n"),
     )
     .unwrap();
-    let mut dossier = office.dossier(&office.application(100)).await;
-    assert_eq!(dossier.doubts, [Doubt::Namesake]);
-    dossier.for_released_client();
-    assert_eq!(dossier.doubts, [Doubt::LicenceUnclear]);
+    assert_eq!(office.dossier(&office.application(100)).await.doubts, [Doubt::Namesake]);
 }

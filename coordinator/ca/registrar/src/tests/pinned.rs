@@ -1,4 +1,4 @@
-//! Settings and signers under a strict cluster's roster.
+//! Settings and signers under the cluster's roster.
 
 use warifu_application::{KeyTerms, Reason};
 use warifu_pki::Certificate;
@@ -20,7 +20,6 @@ fn signer_needs_a_ca_and_a_policy_that_are_pinned_for_applicants() {
     let office = Office::new();
     let signer = Certificate::parse(&office.signer).unwrap();
     let check = |cluster: &ClusterRecord| check_signer(&signer, cluster, NOW).map_err(|refusal| refusal.reason);
-    assert_eq!(check(&office.cluster), Ok(()));
     assert_eq!(check(&strict(&office, &[JPKI.anchor()])), Ok(()));
     let for_holders = AnchorEntry { kind: AnchorKind::HpkiSigning, ..JPKI.anchor() };
     let other_policy = AnchorEntry { policies: vec!["1.2.3".to_owned()], ..JPKI.anchor() };
@@ -33,7 +32,8 @@ fn signer_needs_a_ca_and_a_policy_that_are_pinned_for_applicants() {
 fn forbidden_keys_and_unpinned_issuers_are_found_in_the_settings() {
     let office = Office::new();
     let misfits = |keys: &KeyTerms, cluster: &ClusterRecord| Misfits::of(keys, &office.issuers, cluster);
-    assert_eq!(misfits(&KeyTerms::default(), &office.cluster), Misfits::default());
+    let legacy = misfits(&KeyTerms::default(), &ClusterRecord { strict: None, ..office.cluster.clone() });
+    assert!(legacy.fatal.is_empty() && legacy.warnings.concat().contains("make-strict"), "{legacy:?}");
 
     let at_sites = KeyTerms { at_sites: true, ..KeyTerms::default() };
     let both = [JPKI.anchor(), AnchorEntry { kind: AnchorKind::ApplicantHpki, ..office.hpki.anchor() }];
@@ -41,8 +41,9 @@ fn forbidden_keys_and_unpinned_issuers_are_found_in_the_settings() {
         let found = misfits(&at_sites, &strict(&office, &both[..pinned]));
         assert_eq!((found.fatal.len(), found.warnings.len()), counts, "{found:?}");
     }
+    let dealt = KeyTerms { at_sites: false, ..KeyTerms::default() };
     let ed25519 = KeyTerms { suite: "Ed25519".to_owned(), ..at_sites };
-    for (keys, rule) in [(KeyTerms::default(), "`dealers`"), (ed25519, "`ed25519`")] {
+    for (keys, rule) in [(dealt, "`dealers`"), (ed25519, "`ed25519`")] {
         let found = misfits(&keys, &strict(&office, &both));
         assert!(found.fatal.concat().contains(rule), "{found:?}");
     }

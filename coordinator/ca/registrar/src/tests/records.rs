@@ -223,13 +223,11 @@ async fn a_finished_application_is_listed_until_its_unused_certificate_is_revoke
         dossier.standing.stage = Stage::Done;
         Ok(())
     };
-    let mut done = store.update(id, NOW, finish).unwrap();
+    let done = store.update(id, NOW, finish).unwrap();
     let rules = Rules::new(&office.cluster, "rsa-2048".parse().unwrap());
     for (is_unused_revoked, listed) in [(false, 1), (true, 0)] {
         let observed = Observed { is_unused_revoked, ..Observed::default() };
         crate::events::record(&mut store, &done, &observed, &rules, NOW).unwrap();
         assert_eq!(store.with_unused(0).unwrap().applications.len(), listed);
     }
-    done.for_version_4();
-    assert_eq!(done.findings.unused, None);
 }

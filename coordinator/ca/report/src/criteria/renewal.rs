@@ -46,11 +46,9 @@ pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
     found.keys(facts);
     let Some(renewals) = facts.renewals().filter(|all| !all.owed_revocations.is_empty()) else { return };
     let owed = &renewals.owed_revocations;
-    let has_annex = facts.strict_roster().is_some() || !renewals.has_no_renewal();
-    let named = if has_annex { SERIALS_NAMED_MAX } else { owed.len() };
     let count = Number::of(owed);
-    let serials = listed(owed.iter().take(named).map(|one| &one.serial));
-    let more = if owed.len() > named { ", …" } else { "" };
+    let serials = listed(owed.iter().take(SERIALS_NAMED_MAX).map(|one| &one.serial));
+    let more = if owed.len() > SERIALS_NAMED_MAX { ", …" } else { "" };
     found.note(text!(
         "認証局が失効すべき証明書: {count} 件（シリアル番号 {serials}{more}）。その鍵は使用を終えたが、複製があれば、失効まで有効な署名ができる。",
         "Revocations that the CA owes: {count} (serial numbers {serials}{more}). The cluster has given up these keys, but any copy signs validly until the revocation."

@@ -144,11 +144,6 @@ impl Renewals {
         let next = if origin == KeyOrigin::Generated { self.next_keys } else { 0 };
         self.former_keys.get(&origin).copied().unwrap_or_default() + next
     }
-
-    /// Returns true if a cluster of release 0.4.0 could have these facts.
-    pub(crate) fn has_no_renewal(&self) -> bool {
-        self.former_keys.is_empty() && self.handovers.is_empty()
-    }
 }
 
 impl OwedRevocation {

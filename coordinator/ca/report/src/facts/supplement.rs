@@ -29,7 +29,7 @@ pub struct Supplement {
     /// Exactly the report of a strict cluster has this, and with it the third format.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub strict: Option<StrictRoster>,
-    /// This needs the third format too, so a legacy cluster without a switch or handover has it only as findings.
+    /// This needs the third format too. Only stored reports lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renewals: Option<Renewals>,
 }

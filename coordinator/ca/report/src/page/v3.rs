@@ -9,7 +9,7 @@ use super::v2::Edition;
 use super::v2::words::excerpt;
 use crate::facts::{Facts, HandoverEvent, HandoverStep, KeyOrigin, OwedRevocation, Switch};
 
-/// The format of a report that release 0.4.0 cannot read: that of a strict cluster, or with a switch or handover.
+/// The format that is written.
 pub(crate) const FORMAT: &str = "warifu-report-v3";
 
 const TIME: [&str; 2] = ["日時", "Time"];

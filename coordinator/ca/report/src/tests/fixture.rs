@@ -12,7 +12,8 @@ use warifu_testkit::{NOW, Officers, Signer, name, node, order_body};
 
 use crate::facts::{
     Activity, Anchor, Binding, Crls, Ending, EndingKind, Erasure, EventCount, Facts, Holder, KeyGroup, KeyOrigin, Keys,
-    RetentionYears, RosterFacts, Sample, Site, SiteReceipt, SiteStatus, Source, Supplement, cluster_changes,
+    RetentionYears, RosterFacts, Sample, Site, SiteReceipt, SiteStatus, Source, StrictRoster, Supplement,
+    cluster_changes,
 };
 use crate::plot::Buckets;
 use crate::time::{DAY, HOUR};
@@ -108,13 +109,14 @@ pub(super) fn facts() -> Facts {
             application: Some(Sha256::new([0xa7; 32])),
         }],
         endings: vec![ending(EndingKind::Revocation), ending(EndingKind::Destruction)],
-        changes: cluster_changes(&[founded, cluster.clone()], &chain_of(order), &[Some(NOW)], PERIOD),
+        changes: cluster_changes(&[founded, cluster.clone()], &chain_of(order.clone()), &[Some(NOW)], PERIOD),
         incidents: Vec::new(),
         activity: activity(&cluster),
         supplement: Some(Supplement {
             service: "TRIAL".to_owned(),
             listings: Some(Vec::new()),
             sites_max: 5,
+            strict: StrictRoster::of(&chain_of(order)),
             ..Supplement::default()
         }),
         sample: Sample {

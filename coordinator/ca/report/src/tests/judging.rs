@@ -178,11 +178,7 @@ fn a_report_is_not_whole_without_a_retired_log_or_the_keys_histories() {
     let [mut retired, mut unread] = [facts(), facts()];
     more(&mut retired).retired_logs.push(Unread { node: Some(node(1)), reason: warifu_pages::Text::default() });
     more(&mut unread).listings = None;
-    assert!(facts().is_whole());
-    for facts in [retired, unread] {
-        assert!(!facts.is_whole());
-        assert_eq!(unsigned(facts).in_first_format().report.facts.gaps.len(), 1);
-    }
+    assert_eq!([facts(), retired, unread].map(|facts| facts.is_whole()), [true, false, false]);
 }
 
 #[test]

@@ -17,7 +17,6 @@ fn imported() -> Origin {
 /// A credential that has switched from a key of this origin to one whose certificate ends with this year.
 fn switched(origin: Origin, last_year: i32) -> (CredentialView, CredentialKeys) {
     let (mut world, [holder, _]) = World::ready();
-    world.upgrade();
     let mut record = world.credential(holder.credential);
     record.origin = origin;
     world.put_credential(holder.credential, &record);
@@ -154,19 +153,19 @@ fn keys_are_counted_by_size_and_rsa_2048_past_2030_is_named() {
 }
 
 #[test]
-fn a_legacy_report_takes_the_third_format_only_for_a_switch_or_handover() {
+fn a_report_shows_owed_revocations_switches_and_handovers() {
     let switch = counted(&switched(imported(), 2029), PERIOD, NOW);
     let owed = Renewals { owed_revocations: switch.owed_revocations.clone(), ..Renewals::default() };
     let event = HandoverEvent { at: NOW, holder: Holder::default(), step: HandoverStep::Used, officers: Vec::new() };
     let handover = Renewals { handovers: vec![event], ..Renewals::default() };
     let plain_rows = unsigned(facts()).annex().len();
-    for (renewals, format, shown, rows) in [
-        (owed, "warifu-report-v2", "Revocations that the CA owes: 1", 0),
-        (switch, "warifu-report-v3", "Former key<", 2),
-        (handover, "warifu-report-v3", "Used for the renewed card", 1),
+    for (renewals, shown, rows) in [
+        (owed, "Revocations that the CA owes: 1", 0),
+        (switch, "Former key<", 2),
+        (handover, "Used for the renewed card", 1),
     ] {
         let signed = fully_signed(with(&renewals));
-        assert_eq!((signed.format.as_str(), signed.annex().len()), (format, plain_rows + rows));
+        assert_eq!(signed.annex().len(), plain_rows + rows);
         assert!(signed.to_html().contains(shown), "{shown}");
         for file in [signed.to_html(), signed.to_json()] {
             assert_eq!(verify(file.as_bytes(), &genesis()).verdict, Verdict::Proved);

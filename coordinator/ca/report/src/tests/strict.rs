@@ -5,7 +5,7 @@ use warifu_protocol::{
     AnchorEntry, AnchorKind, ApprovalRule, CommandClass, Consent, Conversion, Genesis, KeyRules, OfficerEntry,
     OfficerRole, OrderBody, OrderCommand, RosterChain, Sha256, StoreId,
 };
-use warifu_testkit::{DAY, NOW, Officers, identity, node, node_entry_of, order_body};
+use warifu_testkit::{DAY, NOW, Officers, identity, make_legacy, node, node_entry_of, order_body};
 
 use super::fixture::{PERIOD, facts, officer, sign};
 use crate::facts::{Anchor, Facts, RosterFacts, StrictRoster, cluster_changes};
@@ -18,7 +18,7 @@ struct History {
 
 impl History {
     fn legacy() -> Self {
-        Self::of(Officers::default().found(|_| ()))
+        Self::of(Officers::default().found(make_legacy))
     }
 
     fn strict() -> Self {
@@ -170,16 +170,16 @@ fn the_cas_of_applicants_are_shown_but_not_counted_for_cards() {
 }
 
 #[test]
-fn a_strict_clusters_report_has_the_third_name_and_verifies_from_the_genesis() {
-    for (history, format, warnings) in [
-        (History::strict(), "warifu-report-v3", 0),
-        (History::strict().replaced(5, &[1, 2, 3]), "warifu-report-v3", 0),
-        (History::legacy().replaced(5, &[]).converted().replaced(4, &[1, 2, 3]), "warifu-report-v3", 2),
-        (History::legacy().replaced(5, &[]), "warifu-report-v2", 1),
+fn each_clusters_report_has_the_third_name_and_verifies_from_the_genesis() {
+    for (history, warnings) in [
+        (History::strict(), 0),
+        (History::strict().replaced(5, &[1, 2, 3]), 0),
+        (History::legacy().replaced(5, &[]).converted().replaced(4, &[1, 2, 3]), 1),
+        (History::legacy().replaced(5, &[]), 1),
     ] {
         let signed = history.signed(history.facts(None));
         for file in [signed.to_html(), signed.to_json()] {
-            assert!(file.split('"').find(|quoted| quoted.starts_with("warifu-report-v")) == Some(format));
+            assert!(file.split('"').find(|quoted| quoted.starts_with("warifu-report-v")) == Some("warifu-report-v3"));
             let verification = verify(file.as_bytes(), &history.genesis);
             let lines = verification.lines().join("\n");
             assert_eq!(verification.verdict, Verdict::Proved, "{lines}");

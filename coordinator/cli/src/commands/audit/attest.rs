@@ -100,10 +100,9 @@ pub(super) fn run(args: &AttestArgs, console: Console) -> Result<Exit, CommandEr
     args.out.as_deref().map_or_else(|| Ok(files::check_place(&args.report)?), check_new)?;
     let trust = Trust::of(genesis, args.roster.as_deref(), args.pin.roster_pin)?;
     let roster = signed.report.check_roster(&trust.genesis).map_err(ReportError::from)?;
-    if trust.pin.is_some() {
-        let consents = ConsentsFile { consents: roster.consents().to_vec() };
-        trust.newest(roster.orders().to_vec(), consents).map_err(CommandError::ReportRoster)?;
-    } else {
+    let consents = ConsentsFile { consents: roster.consents().to_vec() };
+    trust.newest_of_stored(roster.orders().to_vec(), consents).map_err(CommandError::ReportRoster)?;
+    if !trust.has_own_pin() {
         warn_of_replacements(&roster, console);
     }
     let current = args.roster.is_some().then(|| trust.roster.cluster());

@@ -56,6 +56,6 @@ pub(super) async fn run(args: &ProveArgs, console: Console) -> Result<Exit, Comm
     args.page.write(&verification, &[(&args.out, &evidence), (&args.document, &document)])?;
     let exit = show(&verification, console);
     console.print(format!("The evidence is in {}", args.out.display()));
-    // Scripts for release 0.3.0 expect this code.
+    // The command was asked for evidence that the cluster signed, and has none.
     Ok(if exit == Exit::Absent { Exit::Refused } else { exit })
 }

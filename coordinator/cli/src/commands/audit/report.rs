@@ -38,9 +38,6 @@ pub(crate) struct ReportArgs {
     /// Also write the long tables to this new CSV file: endings of keys, bindings, backups and alarms
     #[arg(long, value_name = "FILE")]
     annex: Option<PathBuf>,
-    /// Write the first format, which release 0.3.0 can attest and verify; only for a legacy cluster
-    #[arg(long)]
-    first_format: bool,
     #[command(flatten)]
     source: AuditSource,
 }
@@ -50,17 +47,10 @@ pub(super) async fn run(args: &ReportArgs, console: Console) -> Result<Exit, Com
     check_new(&args.out)?;
     args.annex.as_deref().map(check_new).transpose()?;
     let (auditor, key) = args.source.open_with_key(console).await?;
-    if args.first_format && auditor.cluster().is_strict() {
-        let reason = "a strict cluster's report has no first format, and needs version 0.5.0; leave out --first-format";
-        return Err(CommandError::Usage(reason.to_owned()));
-    }
     let mut signed = auditor.renewing(key.as_ref(), prepare(&auditor, period, &console)).await?;
     // Whoever reads copies has chosen the sites.
     let is_whole = !auditor.is_live() || signed.report.facts.is_whole();
     let annex = args.annex.as_deref().map(|path| (path, annex_csv(&signed)));
-    if args.first_format {
-        signed = signed.in_first_format();
-    }
     match &key {
         Some(key) => sign_as_preparer(&mut signed, key)?,
         None => console.warn("the report has no preparer's signature; pass --officer to add one"),

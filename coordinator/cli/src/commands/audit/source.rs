@@ -7,7 +7,7 @@ use warifu_client::error::chain;
 use warifu_client::keys::OfficerKey;
 use warifu_client::terminal::show;
 use warifu_desk::audit::{ArchiveCopy, Auditor};
-use warifu_desk::facts::{FactsError, served_roster};
+use warifu_desk::facts::served_roster;
 use warifu_protocol::CredentialId;
 
 use super::verify::warn_of_replacements;
@@ -68,7 +68,7 @@ impl AuditSource {
             let copies = self.copies()?;
             let key = self.officer.as_deref().map(|path| self.passphrase.open_key(path)).transpose()?;
             let auditor = Auditor::of_archives(&trust.genesis, &copies, &console).await?.with_pin(trust.clone())?;
-            if trust.pin.is_none() {
+            if !trust.has_own_pin() {
                 warn_of_replacements(auditor.chain(), console);
             }
             return Ok((auditor, key));
@@ -100,12 +100,12 @@ impl AuditSource {
     ) -> Result<Auditor, CommandError> {
         let mut trust = Trust::load(&self.genesis, self.roster.as_deref(), self.pin.roster_pin)?.with_user_memory()?;
         let client = self.connection.client()?;
-        // A terminal may have no pin, so it follows only what the sites consented to.
-        let pin = trust.pin.unwrap_or_else(|| trust.roster.hash());
-        match served_roster(&client, &Trust { pin: Some(pin), ..trust.clone() }).await {
+        // A terminal may have no pin. Its roster file then stands for one, as at its agent.
+        if !trust.has_own_pin() {
+            trust.pin = trust.roster.hash();
+        }
+        match served_roster(&client, &trust).await {
             Ok(served) => trust.roster = served,
-            // An older coordinator shows its roster to no platform.
-            Err(FactsError::Api(_)) => {}
             Err(error) => Console::new(true).warn(format!("the local roster is used: {}", chain(&error))),
         }
         let (cluster, mut card) = (trust.pinned()?, args.open()?);

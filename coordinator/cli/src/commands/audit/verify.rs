@@ -101,7 +101,7 @@ pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandEr
         (Some(document), false) => evidence::verify_either(&file, document, &genesis, current.as_ref()),
     };
     // The file is history, so the chain that this machine remembers has no say.
-    if args.pin.roster_pin.is_some() || (genesis.body().is_strict() && current.is_some()) {
+    if args.pin.roster_pin.is_some() || current.is_some() {
         add_pin_check(&mut verification, &file, &Trust::of(genesis, args.roster.as_deref(), args.pin.roster_pin)?);
     }
     let read =

@@ -1,4 +1,4 @@
-//! The commands on credentials that take one or many: `install`, `suspend`, `revoke`, `replace-key` and CSRs.
+//! The commands on credentials that take one or many: `install`, `suspend`, `revoke` and CSRs.
 
 use std::path::{Path, PathBuf};
 
@@ -69,18 +69,6 @@ pub(crate) struct StopCredentialsArgs {
 }
 
 #[derive(clap::Args, Debug)]
-pub(crate) struct ReplaceKeyArgs {
-    /// Type of the new keys: rsa-2048 or rsa-3072 [default: that of each old key]
-    #[arg(long)]
-    suite: Option<Suite>,
-    /// Also give new keys to listed holders whose old key is destroyed already, as after an abandoned generation
-    #[arg(long)]
-    also_destroyed: bool,
-    #[command(flatten)]
-    holders: HolderBatchArgs,
-}
-
-#[derive(clap::Args, Debug)]
 pub(crate) struct HolderBatchArgs {
     /// One or more credential IDs or holder IDs
     #[arg(value_name = "CREDENTIAL", required_unless_present = "list", conflicts_with = "list")]
@@ -114,17 +102,6 @@ pub(super) fn rsa_size(suite: Option<Suite>) -> Result<Option<KeySize>, CommandE
     }
 }
 
-pub(super) async fn replace_key(args: &ReplaceKeyArgs, console: Console) -> Result<(), CommandError> {
-    let size = rsa_size(args.suite)?;
-    console
-        .warn("a holder whose key is replaced cannot sign until she has a new certificate and her card is bound again");
-    console.warn("prefer `warifu credential next-key`, with which she signs throughout");
-    console.warn("afterwards, have the CA revoke the old certificates: until then, a copy of an old key still signs");
-    args.holders
-        .run(|holders| BatchRequest::ReplaceKeys { holders, size, also_destroyed: args.also_destroyed }, console)
-        .await
-}
-
 pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), CommandError> {
     let mut intermediates = read_authorities(&args.intermediates)?;
     let change_licence = args.change_licence;
@@ -147,7 +124,7 @@ pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), 
     }
     let credential = desk.credential(credential).await?;
     let keys = match async { desk.sites()?.keys(&[credential]).await }.await {
-        Ok(rows) => rows.and_then(|mut rows| rows.remove(&credential)),
+        Ok(mut rows) => rows.remove(&credential),
         Err(error) if args.order.object_version.is_some() => {
             console.warn(format!("the order is for the present key, because a next one is unknown: {}", chain(&error)));
             None
@@ -200,7 +177,7 @@ pub(super) async fn revoke(args: &StopCredentialsArgs, console: Console) -> Resu
     if let Some(one) = args.single() {
         let (desk, request) = order.request_for(one, |credential| OrderCommand::Revoke { credential }).await?;
         let needed = usize::from(desk.cluster.policy.approvals_for(CommandClass::Revoke).count);
-        if !desk.cluster.is_strict() || !order.submits() || order.approve_with.len() >= needed {
+        if !order.submits() || order.approve_with.len() >= needed {
             return match order.run(&desk, request, console).await {
                 // The nodes know of a conversion or a policy that this machine could not fetch.
                 Err(CommandError::Order(OrderError::Api(error))) if error.is(ProblemCode::RevocationIncomplete) => {

@@ -13,7 +13,7 @@ use warifu_desk::credential::{
 };
 use warifu_desk::directory::DirectoryError;
 use warifu_desk::generation::QueueNote;
-use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderFile, await_generated};
+use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderError, OrderFile, await_generated};
 use warifu_desk::{Desk, Plan, Request};
 use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
@@ -54,23 +54,20 @@ pub(crate) struct EnrolArgs {
     /// With --csv: accept values that look damaged by a spreadsheet
     #[arg(long, requires = "csv")]
     as_written: bool,
-    /// Key type: rsa-2048, rsa-3072, rsa-4096 or ed25519 [default: rsa-2048; in a legacy cluster, ed25519]
+    /// Key type: rsa-2048, rsa-3072, rsa-4096 or ed25519
+    #[arg(long, default_value = "rsa-2048")]
+    suite: Suite,
+    /// Have all sites generate each key together, so that it is never whole (rsa-2048 or rsa-3072). This is the
+    /// default
     #[arg(long)]
-    suite: Option<Suite>,
-    /// Have all sites generate each key together, so that it is never whole (rsa-2048 or rsa-3072). A strict cluster does
-    /// so by default
-    #[arg(long, conflicts_with = "dealer")]
     at_sites: bool,
-    /// Generate each RSA key whole on an officer's machine, and deal it; requires --approve-with or --dealer
+    /// Generate each RSA key whole on this machine, and deal it. With --inbox, the officer of the first key does so after
+    /// the last approval
     #[arg(long, conflicts_with = "at_sites")]
     deal: bool,
     /// Wait for the keys that the sites generate, and verify their proofs of origin
     #[arg(long, requires = "approve_with", conflicts_with = "inbox")]
     wait: bool,
-    /// RSA only: the officer who generates and deals the keys after the last approval, so that the approving officers
-    /// need not be at this machine [default with --deal and --inbox: the officer of the first key]
-    #[arg(long, value_name = "OFFICER")]
-    dealer: Option<Name>,
     /// List the holders that would be enrolled, without creating an order
     #[arg(long)]
     dry_run: bool,
@@ -94,25 +91,23 @@ struct PreviewLine<'a> {
 }
 
 impl EnrolArgs {
-    /// Returns the suite, and whether the sites generate RSA keys. Fails if a key rule forbids that choice.
-    fn keys(&self, desk: Option<&Desk>) -> Result<(Suite, bool), CommandError> {
-        let strict = desk.filter(|desk| desk.cluster.is_strict());
-        let suite = self.suite.unwrap_or_else(|| strict.map_or(Suite::Ed25519, |_| Suite::Rsa(KeySize::Rsa2048)));
-        let is_rsa = suite != Suite::Ed25519;
+    /// Returns true if the sites generate RSA keys. Fails if the cluster takes no such keys.
+    fn is_at_sites(&self, desk: Option<&Desk>) -> Result<bool, CommandError> {
+        let is_rsa = self.suite != Suite::Ed25519;
         if !is_rsa && (self.at_sites || self.deal) {
             let option = if self.deal { "--deal" } else { "--at-sites" };
             return Err(CommandError::Usage(format!("{option} is for RSA keys: pass `--suite rsa-2048`")));
         }
-        let at_sites = self.at_sites || (strict.is_some() && is_rsa && !self.deal && self.dealer.is_none());
+        let at_sites = is_rsa && !self.deal;
         if self.wait && !at_sites {
-            return Err(CommandError::Usage(
-                "--wait is for RSA keys that the sites generate: pass --at-sites".to_owned(),
-            ));
+            return Err(CommandError::Usage("--wait is only for RSA keys that the sites generate".to_owned()));
         }
-        if let Some(desk) = strict.filter(|_| !at_sites) {
-            desk.check_key_rule(if is_rsa { KeyRule::Dealers } else { KeyRule::Ed25519 })?;
+        match desk {
+            Some(desk) if at_sites => desk.cluster.check_converted().map_err(OrderError::from)?,
+            Some(desk) => desk.check_key_rule(if is_rsa { KeyRule::Dealers } else { KeyRule::Ed25519 })?,
+            None => {}
         }
-        Ok((suite, at_sites))
+        Ok(at_sites)
     }
 }
 
@@ -122,7 +117,7 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         Ok(local) => Ok(local.current().await?),
         unread => unread,
     };
-    let (suite, at_sites) = args.keys(desk.as_ref().ok())?;
+    let (suite, at_sites) = (args.suite, args.is_at_sites(desk.as_ref().ok())?);
     if let (Ok(desk), Suite::Rsa(size), true) = (&mut desk, suite, at_sites) {
         // The order names the roster's version. Without a coordinator, the local roster must do.
         match desk.refreshed().await {
@@ -149,16 +144,12 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         return Err(CredentialError::NoHolders.into());
     }
     let has_directory = warn_of_namesakes(args, &holders, console).await;
-    if args.suite.is_none() && suite == Suite::Ed25519 {
-        console
-            .warn("the national e-prescription service does not accept Ed25519, the default: pass `--suite rsa-2048`");
-    }
     let per_order = match suite {
         Suite::Ed25519 => CEREMONY_CREDENTIALS_MAX,
         Suite::Rsa(_) if at_sites => ORDER_KEYS_MAX,
         Suite::Rsa(_) => DEALING_KEYS_MAX,
     };
-    let deals = suite != Suite::Ed25519 && !at_sites && args.dealer.is_none() && !args.order.inbox;
+    let deals = args.deal && !args.order.inbox;
     if let Ok(desk) = &desk
         && deals
         && !holders.is_empty()
@@ -174,14 +165,9 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         console.data(&[(); 0], || format!("no holders to enrol: {} were skipped", left_out.len()));
         return Ok(());
     }
-    let dealer = match (&args.dealer, args.order.approve_with.first()) {
-        (Some(_), _) if suite == Suite::Ed25519 => {
-            return Err(CommandError::Usage("--dealer is for RSA keys: pass `--suite rsa-2048`".to_owned()));
-        }
-        (None, Some(key)) if args.order.inbox => Some(OfficerKeyFile::read(key)?.officer.id),
-        (dealer, _) => dealer.clone(),
-    };
-    if suite != Suite::Ed25519 && !args.order.submits() && dealer.is_none() && !at_sites {
+    let poster = args.order.approve_with.first().filter(|_| args.deal && args.order.inbox);
+    let dealer = poster.map(|key| OfficerKeyFile::read(key)).transpose()?.map(|file| file.officer.id);
+    if args.deal && !args.order.submits() {
         return Err(CommandError::KeysNotKept);
     }
     let (desk, enrolments) = (desk?, enrolments(holders));
@@ -201,12 +187,7 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
             }
         }
         (Suite::Rsa(size), Some(dealer)) => {
-            let next = format!("once the order is applied, officer {dealer} runs: warifu officer inbox deal --key KEY");
-            args.order.run_with(&desk, Request::NewRsaKeys { enrolments, size, dealer }, names, console).await?;
-            if !args.order.inbox {
-                console.print(next);
-            }
-            Ok(())
+            args.order.run_with(&desk, Request::NewRsaKeys { enrolments, size, dealer }, names, console).await
         }
         (Suite::Rsa(size), None) => enrol_rsa(&args.order, &desk, &enrolments, size, names, console).await,
         (Suite::Ed25519, _) => args.order.run_with(&desk, Request::GenerateEd25519(enrolments), names, console).await,

@@ -61,7 +61,7 @@ pub(crate) async fn report_import(
             matches!(standing, Standing::NotHeld | Standing::TooFewShares)
                 || (standing == Standing::Uncertified && file.has_certificate),
         );
-        console.print(report_line(desk, file, &standing));
+        console.print(report_line(file, &standing));
     }
     skipped.iter().for_each(|path| console.print(format!("KEEP `{}`: it was skipped", path.display())));
     let advice = if safe > 0 || has_former {
@@ -78,13 +78,10 @@ pub(crate) async fn report_import(
 }
 
 /// Says whether a file must be kept, and why.
-pub(super) fn report_line(desk: &Desk, file: &ImportedFile, standing: &Standing) -> String {
+pub(super) fn report_line(file: &ImportedFile, standing: &Standing) -> String {
     let place = format!("`{}`", file.path.display());
     let holder = &file.holder;
     match standing {
-        Standing::InUse { .. } if desk.is_unverified() => {
-            format!("safe to destroy: {place} (holder {holder}), UNVERIFIED: only the coordinator says so")
-        }
         Standing::TooFewShares => {
             format!("KEEP {place}: too few nodes have a share of this key; see `warifu status`")
         }

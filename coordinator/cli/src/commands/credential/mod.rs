@@ -38,13 +38,12 @@ pub(super) use self::import_report::report_import;
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum CredentialCommand {
     /// Enrol holders and generate their signing keys
-    #[command(after_help = "In a strict cluster, all sites generate each RSA key together, so the complete private \
-        key never exists; a key takes seconds to minutes, and waits while a site is away. Dealt keys and Ed25519 keys \
-        need a key rule that allows them (`warifu policy keys`). In a legacy cluster, pass `--suite rsa-2048 \
-        --at-sites` for the same.\n\n\
+    #[command(after_help = "All sites generate each RSA key together, so the complete private key never exists; a \
+        key takes seconds to minutes, and waits while a site is away. Other kinds of key need a key rule that allows \
+        them (`warifu policy keys`).\n\n\
         If a holder list has invalid lines, the command reports all of them and enrols nobody. An order holds at \
-        most 16 generated RSA keys, 64 dealt ones or 256 Ed25519 keys; a longer list becomes several orders, which \
-        are approved together.\n\n\
+        most 16 generated keys or 64 dealt ones; a longer list becomes several orders, which are approved \
+        together.\n\n\
         Examples:\n  \
         warifu credential enrol --wait --holder dr-1 \\\n    \
         --common-name 'Hanako Iryo' --serial-number 123456 --genesis genesis.toml \\\n    \
@@ -53,9 +52,7 @@ pub(crate) enum CredentialCommand {
         --inbox --approve-with so-1.key\n  \
         warifu credential enrol --suite rsa-3072 --csv holders.csv --genesis genesis.toml --dry-run\n  \
         warifu credential enrol --suite rsa-3072 --deal --csv holders.csv --genesis genesis.toml \\\n    \
-        --approve-with so-1.key so-2.key\n  \
-        warifu credential enrol --suite ed25519 --csv holders.csv --genesis genesis.toml \\\n    \
-        --approve-with op-1.key")]
+        --approve-with so-1.key so-2.key")]
     Enrol(Box<EnrolArgs>),
     /// Have the sites generate a holder's next key, while her present key goes on signing
     #[command(
@@ -89,14 +86,6 @@ pub(crate) enum CredentialCommand {
         #[command(flatten)]
         connection: ConnectionArgs,
     },
-    /// Destroy imported or dealt RSA keys, and enrol their holders again (prefer `next-key`)
-    #[command(after_help = "Needs both security officers in one run, and every site. The old key is destroyed at \
-        once. Its holder CANNOT SIGN until the new key is generated, the CA has certified it, and her card is bound \
-        again.\n\n\
-        Examples:\n  \
-        warifu credential replace-key --list holders.csv --genesis genesis.toml --dry-run\n  \
-        warifu credential replace-key dr-1 dr-2 --genesis genesis.toml --approve-with so-1.key so-2.key")]
-    ReplaceKey(Box<batches::ReplaceKeyArgs>),
     /// Import existing private keys by splitting them into shares for the nodes
     #[command(after_help = "Needs two security officers. Anyone who kept a copy of an imported key can sign without \
         the cluster, so prefer `enrol`. The credential is permanently marked `imported`.\n\n\
@@ -276,7 +265,7 @@ pub(crate) enum CredentialCommand {
     /// Revoke credentials permanently and close their sessions
     #[command(after_help = "A list has the columns `holder` and optionally `reason`. All revocations are sent first, \
         and then waited for together.\n\n\
-        A strict cluster needs two operators. With one key, the command suspends at once, posts the revocation to the \
+        Needs two operators. With one key, the command suspends at once, posts the revocation to the \
         inbox, and exits with code 1: \"suspended, not revoked\".\n\n\
         Examples:\n  \
         warifu credential revoke dr-1 --genesis genesis.toml --order-out revoke.json\n  \
@@ -390,7 +379,6 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
         CredentialCommand::Revocations { trust, rows, connection } => {
             next_key::revocations(rows, &trust, &connection, console).await
         }
-        CredentialCommand::ReplaceKey(args) => batches::replace_key(&args, console).await,
         CredentialCommand::Install(args) => install(&args, console).await,
         CredentialCommand::BindCollected { from, batch, order } => {
             batch.run(BatchRequest::Bindings { files: read_inputs(&from, &["json"])? }, &order, console).await

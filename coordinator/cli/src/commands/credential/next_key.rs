@@ -4,8 +4,7 @@ use warifu_client::error::ErrorKind;
 use warifu_desk::batch::{BatchRequest, Holders, Status, await_ordered_keys};
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::generation::QueueNote;
-use warifu_desk::orders::OrderError;
-use warifu_desk::renewal::{OwedRevocation, RenewalFault};
+use warifu_desk::renewal::OwedRevocation;
 use warifu_protocol::UnixMillis;
 use warifu_threshold::Suite;
 
@@ -85,7 +84,6 @@ pub(super) async fn revocations(
     console: Console,
 ) -> Result<(), CommandError> {
     let owed = OwedRevocation::all(&trust.sites(connection)?).await?;
-    let owed = owed.ok_or(OrderError::Renewal(RenewalFault::NoRevocations))?;
     let advice = if owed.is_empty() { "" } else { "; keyCompromise voids a holder's open prescriptions" };
     rows.print_with(&owed, &owed, &format!("{} found{advice}", owed.len()), console)
 }

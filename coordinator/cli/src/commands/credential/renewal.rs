@@ -7,8 +7,6 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_desk::batch::Holders;
 use warifu_desk::directory::{CredentialRef, Search};
-use warifu_desk::orders::OrderError;
-use warifu_desk::renewal::RenewalFault;
 use warifu_protocol::{CredentialId, OrderCommand, SubjectFields, UnixMillis};
 
 use super::batches::write_csrs;
@@ -82,7 +80,7 @@ pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandE
             // Checked first, so that no signature is wasted.
             let path = args.out.as_deref().map(|out| place(out, *credential, is_one)).transpose()?;
             let answer = if args.next {
-                let row = sites.keys_of(*credential).await?.ok_or(OrderError::Renewal(RenewalFault::Unsupported))?;
+                let row = sites.keys_of(*credential).await?;
                 sites.next_csr(&row).await?
             } else {
                 sites.csr_of(*credential).await?

@@ -117,7 +117,7 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
 
 /// A key that signs unasked, on a machine that fetches from the Internet, should be able to do nothing else.
 fn warn_of_powerful_keys(desk: &Desk, order: &OrderArgs, console: Console) {
-    if !(order.yes && desk.cluster.is_strict()) {
+    if !order.yes {
         return;
     }
     for file in order.approve_with.iter().filter_map(|path| OfficerKeyFile::read(path).ok()) {

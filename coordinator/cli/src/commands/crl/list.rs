@@ -3,11 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use warifu_api::{ActiveCrl, ApiError};
+use warifu_api::ActiveCrl;
 use warifu_client::clock::now;
+use warifu_protocol::UnixMillis;
 use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
-use warifu_protocol::wire::CrlView;
-use warifu_protocol::{Sha256, UnixMillis};
 
 use crate::args::ConnectionArgs;
 use crate::console::{Console, table};
@@ -44,19 +43,9 @@ pub(super) async fn list(args: &ListArgs, console: Console) -> Result<(), Comman
         console.data(&client.crls().await?, String::new);
         return Ok(());
     }
-    let crls = match client.crl_details().await {
-        Err(ApiError::Problem(_)) => {
-            // An older coordinator, or older nodes.
-            client.crls().await?.crls.into_iter().map(without_details).collect()
-        }
-        crls => crls?,
-    };
+    let crls = client.crl_details().await?;
     console.data(&(), || by_ca(&crls, now()));
     Ok(())
-}
-
-fn without_details(CrlView { issuer, number, this_update, next_update, revoked }: CrlView) -> ActiveCrl {
-    ActiveCrl { issuer, points: Vec::new(), number, hash: Sha256::new([0; 32]), this_update, next_update, revoked }
 }
 
 /// Returns true if a CRL is past its nextUpdate, unless its CA abandoned it long ago.
@@ -122,6 +111,8 @@ const FEW_MAX: usize = 8;
 
 #[cfg(test)]
 mod tests {
+    use warifu_protocol::Sha256;
+
     use super::*;
 
     #[test]

@@ -38,7 +38,7 @@ pub(crate) enum CrlCommand {
     },
     /// Download CRLs from their CAs and upload the new ones to the cluster
     #[command(after_help = "CRLs that are already active are skipped. More than four new CRLs share one order. Run \
-        this command from a timer, with an administrator's key, which in a strict cluster can only load CRLs.\n\n\
+        this command from a timer, with an administrator's key, which can only load CRLs.\n\n\
         Examples:\n  \
         warifu crl fetch http://crl.example.jp/cards.crl --dir crls --genesis genesis.toml \\\n    \
         --approve-with crl-loader.key --yes\n  \
@@ -52,8 +52,7 @@ pub(crate) enum CrlCommand {
     },
     /// Run `fetch` periodically until interrupted, retrying after failures
     #[command(after_help = "Requires --approve-with and --yes, and stops on Ctrl-C or SIGTERM. Give it an \
-        administrator's key, which in a strict cluster can only load CRLs. A legacy cluster needs an operator's key, \
-        which can do much more.\n\n\
+        administrator's key, which can only load CRLs.\n\n\
         Example:\n  \
         warifu crl watch http://crl.example.jp/cards.crl --dir crls --every 21600 \\\n    \
         --genesis genesis.toml --approve-with crl-loader.key \\\n    \

@@ -5,16 +5,16 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use warifu_application::{Dossier, Stage};
+use warifu_application::{Dossier, RegistrarClient, Stage};
 use warifu_client::error::ErrorKind;
 use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
-use warifu_desk::applications::{self, LeftOut, Registrar, RowState, Sitting};
+use warifu_desk::applications::{self, LeftOut, RowState, Sitting};
 use warifu_desk::inbox::{Inbox, InboxState, Item};
 use warifu_protocol::{Note, OfficerEntry, Sha256};
 
 use super::{Place, view};
-use crate::args::{ApplicationAnchorsArg, PassphraseArgs, RosterPinArg};
+use crate::args::{PassphraseArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -28,8 +28,6 @@ pub(crate) struct OfficerArgs {
     genesis: PathBuf,
     #[command(flatten)]
     pin: RosterPinArg,
-    #[command(flatten)]
-    anchors: ApplicationAnchorsArg,
     /// Show what would be signed, and change nothing
     #[arg(long)]
     pub(super) dry_run: bool,
@@ -73,7 +71,7 @@ impl OfficerArgs {
     ) -> Result<(), CommandError> {
         let (inbox, registrar, officer) = self.open().await?;
         let sitting = if ids.is_empty() {
-            let page = registrar.client.all(&[Stage::Review]).await?;
+            let page = registrar.all(&[Stage::Review]).await?;
             page.warnings().for_each(|warning| console.warn(warning.en));
             let count = page.applications.len();
             let sitting = match limit {
@@ -119,8 +117,8 @@ impl OfficerArgs {
         self.sit(sitting, &officer, "", console).await
     }
 
-    async fn open(&self) -> Result<(Inbox, Registrar, OfficerEntry), CommandError> {
-        let registrar = self.anchors.registrar(self.at.client()?)?;
+    async fn open(&self) -> Result<(Inbox, RegistrarClient, OfficerEntry), CommandError> {
+        let registrar = self.at.client()?;
         let (inbox, officer) = self.open_inbox().await?;
         Ok((inbox, registrar, officer))
     }
@@ -132,8 +130,8 @@ impl OfficerArgs {
         Ok((Inbox::open(&desk).await?, officer))
     }
 
-    pub(super) fn optional_registrar(&self) -> Result<Option<Registrar>, CommandError> {
-        self.at.registrar.optional(&self.at.connection)?.map(|client| self.anchors.registrar(client)).transpose()
+    pub(super) fn optional_registrar(&self) -> Result<Option<RegistrarClient>, CommandError> {
+        self.at.registrar.optional(&self.at.connection)
     }
 
     /// Asks the officer, who must have been shown the sitting, and runs it with her key.
@@ -167,7 +165,6 @@ impl OfficerArgs {
             .for_each(|line| console.print(line));
         sitting.left_out().iter().for_each(|one| console.warn(&one.text.en));
         waiting.iter().for_each(|line| console.print(line));
-        warn_unverified(&sitting, console);
         let ids = |all: &[LeftOut]| all.iter().map(|one| one.id).collect();
         let mut outcome = Outcome { waiting, left_out: ids(sitting.left_out()), ..Outcome::default() };
         if sitting.is_empty() || self.dry_run {
@@ -216,22 +213,15 @@ pub(super) fn print_grounds(sitting: &Sitting, verb: &str, console: Console) {
     sitting.declined().for_each(|item| console.print(format!("DECLINE: {}", item.title)));
 }
 
-pub(super) fn warn_unverified(sitting: &Sitting, console: Console) {
-    if let Some((_, warning)) = sitting.warning() {
-        console.warn(warning);
-        console.hint("pass `--application-anchors FILE` or set WARIFU_APPLICATION_ANCHORS");
-    }
-}
-
 fn check_none(left_out: &[LeftOut]) -> Result<(), CommandError> {
     let kind = left_out.iter().map(|one| one.kind).min_by_key(|kind| *kind == ErrorKind::Unknown);
     kind.map_or(Ok(()), |kind| Err(CommandError::LeftOut { count: left_out.len(), kind }))
 }
 
-async fn named(registrar: &Registrar, ids: &[String]) -> Result<Vec<Dossier>, CommandError> {
+async fn named(registrar: &RegistrarClient, ids: &[String]) -> Result<Vec<Dossier>, CommandError> {
     let mut found = BTreeMap::new();
     for id in ids {
-        let dossier = registrar.client.dossier(id).await?;
+        let dossier = registrar.dossier(id).await?;
         found.insert((dossier.standing.received_at, dossier.id()), dossier);
     }
     Ok(found.into_values().collect())

@@ -8,7 +8,7 @@ use warifu_desk::inbox::{Inbox, Item, Scope, is_whole_batch};
 use warifu_desk::work::{Extent, Gap, Target, WorkList};
 use warifu_protocol::{Name, Reference, Sha256};
 
-use super::decide::{OfficerArgs, print_grounds, warn_unverified};
+use super::decide::{OfficerArgs, print_grounds};
 use super::view;
 use crate::args::{announce_suspension, print_review, reviews};
 use crate::console::Console;
@@ -71,7 +71,7 @@ impl SitArgs {
                 self.rows.is_empty() || self.rows.iter().any(|text| is_named(Target::Batch(item.batch), text))
             };
             let has_stop = items.iter().any(|item| item.is_stop_for(&officer) && is_chosen(item));
-            let client = registrar.as_ref().map(|one| &one.client);
+            let client = registrar.as_ref();
             list = WorkList::read(inbox.desk(), client, Extent::Signatures { has_stop }).await;
         }
         let missing = Vec::from_iter(list.gaps.iter().map(|gap| gap.text().en));
@@ -171,6 +171,5 @@ async fn show(inbox: &Inbox, sitting: &Sitting, console: Console) -> Result<(), 
     for row in sitting.rows() {
         row.notes.iter().for_each(|note| console.print(format!("{}: {}", row.reference, note.en)));
     }
-    warn_unverified(sitting, console);
     Ok(())
 }

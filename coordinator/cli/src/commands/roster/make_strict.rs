@@ -98,11 +98,4 @@ fn advise(desk: &Desk, administrators: &[Name], applicant_cas: &[AnchorEntry], c
     if !applicant_cas.iter().all(|anchor| cluster.anchors.contains(anchor)) {
         console.warn("not all of these CAs are pinned; only `warifu anchors update` changes that now");
     }
-    if cluster.is_converted() {
-        console.print(format!(
-            "the genesis does not say that the cluster is strict, so every desk, registrar and auditor needs a roster pin: \
-             set WARIFU_ROSTER_PIN to the one that {} sites now print alike (`warifu-node admin roster-pin`)",
-            cluster.threshold.0
-        ));
-    }
 }

@@ -14,7 +14,7 @@ use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_desk::Desk;
 use warifu_desk::roster::{self, Change, Preview};
 use warifu_protocol::{
-    ConsentsFile, CoordinatorEntry, Name, NodeEntry, NodeId, OfficerEntry, OrderCommand, PublicKey, RosterFile, StoreId,
+    CoordinatorEntry, Name, NodeEntry, NodeId, OfficerEntry, OrderCommand, PublicKey, RosterFile, StoreId,
 };
 
 use crate::args::{ConnectionArgs, OrderArgs, RosterPinArg};
@@ -55,8 +55,8 @@ pub(crate) enum RosterCommand {
     /// Make this machine forget the newest roster that it has seen applied
     Forget(forget::ForgetArgs),
     /// Add a node to the cluster
-    #[command(after_help = "Once the order is applied, start the new node with `--found` and a newly exported \
-        roster.\n\n\
+    #[command(after_help = "Once the order is applied, give the new node a newly exported roster, and run \
+        `warifu-node found` there.\n\n\
         Examples:\n  \
         warifu-node init --dir keys --id 6 --address site-6.example:7400 > node-6.toml\n  \
         warifu roster add-node node-6.toml --genesis genesis.toml --order-out add-6.json")]
@@ -77,14 +77,12 @@ pub(crate) enum RosterCommand {
         order: Box<OrderArgs>,
     },
     /// Readmit a node with a new store after it lost its disk
-    #[command(
-        after_help = "Needs two security officers, and the consent of t sites. A legacy cluster may waive the consent.\n\n\
+    #[command(after_help = "Needs two security officers, and the consent of t sites.\n\n\
         Examples:\n  \
         warifu-node init --replace data --genesis genesis.toml --dir keys-2 --id 3 \\\n    \
         --address site-3.example:7400 > replacement-3.toml\n  \
         warifu roster replace-store replacement-3.toml --genesis genesis.toml \\\n    \
-        --approve-with so-1.key --inbox"
-    )]
+        --approve-with so-1.key --inbox")]
     ReplaceStore {
         /// Output of `warifu-node init --replace`
         file: PathBuf,
@@ -103,15 +101,13 @@ pub(crate) enum RosterCommand {
         order: Box<OrderArgs>,
     },
     /// Make a legacy cluster strict, or say how far that is
-    #[command(
-        after_help = "This cannot be undone. It needs version 0.5.0 at every site, a complete backup point, two \
+    #[command(after_help = "This cannot be undone. It needs upgraded sites, a complete backup point, two \
         security officers and the consent of t sites. Without --approve-with or --order-out, the command only reports, \
         and exits with code 0 once the conversion is journalled and in a complete backup point.\n\n\
         Examples:\n  \
         warifu roster make-strict --administrator crl-loader --approve-with so-1.key --inbox \\\n    \
         --applicant-ca applicant-hpki:1.2.392.100495.1.5.1.1.3.1:hpki-ca.pem\n  \
-        warifu roster make-strict"
-    )]
+        warifu roster make-strict")]
     MakeStrict(Box<make_strict::MakeStrictArgs>),
     /// Give a node another address. Its store and keys stay
     #[command(
@@ -301,12 +297,6 @@ async fn export(desk: &Desk, out: &Path, console: Console) -> Result<(), Command
         }
         roster => roster?,
     };
-    // The consents come first, because a node may read the roster file at once.
-    if !roster.cluster().is_strict() && !roster.consents().is_empty() {
-        let (path, consents) = (ConsentsFile::beside(out), roster.consents().to_vec());
-        files::replace(&path, &files::json_bytes(&ConsentsFile { consents }), MODE_PUBLIC)?;
-        console.print(format!("the sites' consents are in {}: keep that file beside the roster", path.display()));
-    }
     files::replace(out, &files::json_bytes(&RosterFile::of(&roster)), MODE_PUBLIC)?;
     let cluster = roster.cluster();
     let revision = cluster.revision();

@@ -8,7 +8,7 @@ use warifu_client::card::{Card as _, SoftwareCard};
 use warifu_client::clock::now;
 use warifu_client::keys::KeyKind;
 use warifu_desk::Silent;
-use warifu_desk::applications::{Registrar, Sitting};
+use warifu_desk::applications::Sitting;
 use warifu_desk::crl::crl_command;
 use warifu_desk::inbox::Inbox;
 use warifu_pki::{Certificate, CertificateSerial};
@@ -300,9 +300,9 @@ impl Office {
         })
     }
 
-    pub(super) async fn parts(&self) -> anyhow::Result<(Inbox, Registrar)> {
+    pub(super) async fn parts(&self) -> anyhow::Result<(Inbox, warifu_application::RegistrarClient)> {
         let inbox = Inbox::open(&self.run.cluster.desk(std::time::Duration::from_secs(15))).await?;
-        Ok((inbox, Registrar { client: self.desk.clone(), anchors: None }))
+        Ok((inbox, self.desk.clone()))
     }
 
     pub(super) fn all_continue(&self, officers: &[usize]) -> anyhow::Result<()> {

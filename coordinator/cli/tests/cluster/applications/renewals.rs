@@ -1,4 +1,4 @@
-//! Holders who apply again: with a renewed card, for a next key, after `replace-key`, and before a recovery.
+//! Holders who apply again: with a renewed card, for a next key, after a destruction, and before a recovery.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -27,9 +27,8 @@ use crate::cluster::recovery::sites::with_journals;
 impl Office {
     async fn with_next_keys() -> anyhow::Result<Self> {
         let office = Self::open(1).await?;
-        for file in [&office.files.config_file, &office.files.anchors_file] {
-            fs::write(file, fs::read_to_string(file)?.replace("[keys]", "[keys]\nnext_keys = true"))?;
-        }
+        let file = &office.files.config_file;
+        fs::write(file, fs::read_to_string(file)?.replace("[keys]", "[keys]\nnext_keys = true"))?;
         Ok(office)
     }
 
@@ -215,7 +214,7 @@ async fn the_certificate_of_a_cancelled_next_key_is_on_the_work_list_until_a_crl
     let issued = eventually(async || office.desk.dossier(&id).await?.issued.context("no certificate")).await?;
     let serial = warifu_pki::names_and_serial(issued.certificate.as_slice()).1;
     let (inbox, _) = office.parts().await?;
-    let next = inbox.desk().sites()?.keys_of(credential).await?.and_then(|row| row.keys.next).context("no next key")?;
+    let next = inbox.desk().sites()?.keys_of(credential).await?.keys.next.context("no next key")?;
     office.run.cluster.order(OrderCommand::CancelNextKey { credential, key: next.handle }, None).await?;
     until("the present key is certified", async || Ok(office.signs(OPERATORS[0], "continue")? > 0)).await?;
     office.all_are_done().await?;
@@ -229,7 +228,7 @@ async fn the_certificate_of_a_cancelled_next_key_is_on_the_work_list_until_a_crl
     until("its row is gone", async || Ok(!is_listed()?)).await
 }
 
-/// The keys are imported, which leaves the same records as `replace-key` without a generation.
+/// The keys are imported, since a generation is dear.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_holder_whose_key_was_replaced_continues_with_the_waiting_key() -> anyhow::Result<()> {
     let office = Office::open(7).await?;

@@ -16,7 +16,7 @@ use warifu_pages::Text;
 use warifu_protocol::{Enrolment, ObjectVersion, OrderCommand, Reference, Sha256, SubjectFields};
 use warifu_testkit::{HOUR, ensure_contains, ensure_eq, ensure_matches, eventually, until};
 
-use super::{OPERATORS, Office, SECURITY_OFFICERS, hand_in_many};
+use super::{DEALT, OPERATORS, Office, SECURITY_OFFICERS, hand_in_many};
 use crate::cluster::browser::Browser;
 use crate::cluster::commands::Ended;
 
@@ -32,9 +32,8 @@ impl Office {
     }
 
     async fn set_keys(&mut self, setting: &str) -> anyhow::Result<()> {
-        for file in [&self.files.config_file, &self.files.anchors_file] {
-            fs::write(file, fs::read_to_string(file)?.replace("dealer = \"security-2\"", setting))?;
-        }
+        let file = &self.files.config_file;
+        fs::write(file, fs::read_to_string(file)?.replace(DEALT, setting))?;
         self.crash().await
     }
 

@@ -11,14 +11,14 @@ use warifu_api::Problem;
 use warifu_application::{Application, LicenceFinding, RegistrarClient, SignedDecision, Stage, Verdict};
 use warifu_client::clock::now;
 use warifu_console::ConsoleConfig;
-use warifu_desk::applications::{Anchors, Sitting, hold_back};
+use warifu_desk::applications::{Sitting, hold_back};
 use warifu_desk::inbox::Inbox;
 use warifu_desk::work::{Extent, WorkList};
 use warifu_desk::{Request, Silent, StopWait};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
-use warifu_protocol::{Blob, Enrolment, Fault, InboxState, OrderCommand, SubjectFields};
+use warifu_protocol::{Blob, Enrolment, Fault, InboxState, OfficerRole, OrderCommand, SubjectFields};
 use warifu_registrar::Config;
-use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, eventually, until};
+use warifu_testkit::{ensure_contains, ensure_matches, eventually, until};
 use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::{TrialJpkiSignature, signing_validity};
@@ -54,8 +54,7 @@ impl Believed {
     }
 }
 
-/// Has the registrar show only the dossier of `real`, with these fields changed, and with `file` as its signed file. It
-/// has the routes of version 0.3.0.
+/// Has the registrar show only the dossier of `real`, with these fields changed, and with `file` as its signed file.
 async fn show(office: &Office, real: &Signed, file: &Signed, changes: &[(&str, Value)]) -> anyhow::Result<()> {
     let (mut dossier, original) = (json!(office.dossier(real).await?), json!(file.submission));
     for (field, new) in changes {
@@ -63,10 +62,10 @@ async fn show(office: &Office, real: &Signed, file: &Signed, changes: &[(&str, V
     }
     office.desk_to_registrar.behave(move |request, forward| {
         let body = match request.route().as_str() {
-            "GET /v1/dossiers" => json!({ "applications": [dossier], "next": null }),
+            "GET /v1/dossiers" | "POST /v1/checks" => json!({ "applications": [dossier], "next": null }),
             "GET /v1/dossiers/{id}" => dossier.clone(),
             "GET /v1/dossiers/{id}/original" => original.clone(),
-            "POST /v1/originals" | "POST /v1/checks" => return Some(not_found()),
+            "POST /v1/originals" => json!({ "originals": [original] }),
             _ => return forward(request),
         };
         Some(Answer { status: 200, body })
@@ -111,17 +110,17 @@ async fn enrol(office: &Office, signed: &Signed, enrolment: Enrolment) -> anyhow
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_officer_signs_only_for_what_the_applicant_signed_and_officers_accepted() -> anyhow::Result<()> {
-    let (mut office, mut believed) = (Office::open().await?, Believed::default());
+    let (office, mut believed) = (Office::open().await?, Believed::default());
     let real = office.apply(&[]).await?;
-    before_acceptance(&mut office, &real, &mut believed).await?;
+    before_acceptance(&office, &real, &mut believed).await?;
     after_acceptance(&office, &real, &mut believed).await?;
     hidden_refusal(&office, &mut believed).await?;
     other_enrolments(&office, &mut believed).await?;
-    other_dealers(&mut office, &mut believed).await?;
+    other_dealers(&office, &mut believed).await?;
     believed.none()
 }
 
-async fn before_acceptance(office: &mut Office, real: &Signed, believed: &mut Believed) -> anyhow::Result<()> {
+async fn before_acceptance(office: &Office, real: &Signed, believed: &mut Believed) -> anyhow::Result<()> {
     let other_card = office.fill_in(Some(&real.application))?;
     let by_stranger = office.sign(other_card.clone(), &office.files.issuer, "別人三郎")?;
     invent(office, real, &by_stranger, "new").await?;
@@ -139,14 +138,10 @@ async fn before_acceptance(office: &mut Office, real: &Signed, believed: &mut Be
 
     let forged = office.sign(other_card, &TrialJpkiSignature::new(now())?, NAME)?;
     invent(office, real, &forged, "new").await?;
-    believed.unless(office.prepare(Step::Accept, &forged).await, "anchors do not vouch");
-    ensure_matches!(office.prepare(Step::Refuse, &forged).await?.warning(), None);
+    believed.unless(office.prepare(Step::Accept, &forged).await, "do not vouch");
+    office.prepare(Step::Refuse, &forged).await.context("a forgery can be refused")?;
     let page = offer_in_console(office).await?;
     believed.0.extend((!page.contains("署名者を確認できません")).then(|| "the console offers a forgery".to_owned()));
-    let anchors = office.registrar.anchors.take();
-    let page = offer_in_console(office).await?;
-    believed.0.extend((!page.contains("署名者を確認できません")).then(|| "the console needs a file".to_owned()));
-    office.registrar.anchors = anchors;
     office.desk_to_registrar.be_honest();
     Ok(())
 }
@@ -222,7 +217,7 @@ async fn after_acceptance(office: &Office, real: &Signed, believed: &mut Believe
     show(office, real, real, &[reopened, ("/licence/source", json!("command"))]).await?;
     believed.unless(office.prepare(Step::Install, real).await, "it was carried out before");
     let extent = Extent::Signatures { has_stop: false };
-    let list = Box::pin(WorkList::read(office.true_inbox.desk(), Some(&office.registrar.client), extent)).await;
+    let list = Box::pin(WorkList::read(office.true_inbox.desk(), Some(&office.registrar), extent)).await;
     let rows = Vec::from_iter(list.rows.iter().filter(|row| !row.is_ready));
     ensure_contains!(format!("{rows:?}"), "it was carried out before");
     office.desk_to_registrar.be_honest();
@@ -271,7 +266,7 @@ async fn other_enrolments(office: &Office, believed: &mut Believed) -> anyhow::R
     believed.unless(office.prepare(Step::Accept, &signed).await, "no name in kanji");
     let checked = "seen".parse()?;
     let accept_checked = async || {
-        let dossiers = vec![office.registrar.client.dossier(&signed.id.to_string()).await?];
+        let dossiers = vec![office.registrar.dossier(&signed.id.to_string()).await?];
         let (inbox, officer) = (Inbox::open(&office.desk).await?, office.officer(Step::Accept).officer());
         Ok(Sitting::accept(inbox, office.registrar.clone(), dossiers, Some(&checked), officer).await?)
     };
@@ -288,35 +283,30 @@ async fn other_enrolments(office: &Office, believed: &mut Believed) -> anyhow::R
     Ok(())
 }
 
-async fn other_dealers(office: &mut Office, believed: &mut Believed) -> anyhow::Result<()> {
+async fn other_dealers(office: &Office, believed: &mut Believed) -> anyhow::Result<()> {
+    // The poster's desk believes that the second operator approves keys.
+    let mut desk = office.true_inbox.desk().clone();
+    desk.cluster
+        .officers
+        .iter_mut()
+        .filter(|one| one.id.as_str() == "operator-2")
+        .for_each(|one| one.role = OfficerRole::SecurityOfficer);
     for (bits, dealer, words) in [
         (3072, "security-2", "posted by operator-1, is not for rsa-2048 keys"),
-        (2048, "operator-1", "posted by operator-1, names operator-1 as the dealer instead of security-2"),
+        (2048, "operator-2", "posted by operator-1, names operator-2 as the dealer instead of security-2"),
     ] {
         let (signed, size) = (office.apply(&[]).await?, KeySize::from_bits(bits).context("a size")?);
         let request = Request::NewRsaKeys { enrolments: vec![enrolment(&signed)?], size, dealer: dealer.parse()? };
-        let plan = office.true_inbox.desk().plan(request, &Silent).await?;
-        office.true_inbox.post(plan.orders(), office.officer(Step::Install), &Silent).await?;
+        let plan = desk.plan(request, &Silent).await?;
+        Inbox::of(&desk)?.post(plan.orders(), office.officer(Step::Install), &Silent).await?;
         let approved = office.sit(Step::Accept, &signed).await?;
         believed.0.extend(approved.iter().map(|item| format!("approved: {}", item.title)));
         believed.unless(office.prepare(Step::Deal, &signed).await, words);
     }
     let signed = office.apply(&[]).await?;
-    office.desk_to_registrar.edit(|_, body| edit_at(body, "/dealer", &|value| *value = json!("operator-1")));
-    believed.unless(office.prepare(Step::Accept, &signed).await, "asks for rsa-2048 keys dealt by operator-1");
-    office.registrar.anchors = None;
-    believed.unless(office.prepare(Step::Accept, &signed).await, "the registrar names operator-1 as the dealer");
+    office.desk_to_registrar.edit(|_, body| edit_at(body, "/dealer", &|value| *value = json!("operator-2")));
+    believed.unless(office.prepare(Step::Accept, &signed).await, "may not approve keys, and so may not deal them");
     believed.unless(office.prepare(Step::Deal, &signed).await, "who may not approve keys under the policy");
-
-    let file = &office.files.anchors_file;
-    let own = fs::read_to_string(file)?.replace("security-2", "operator-1");
-    for (text, words) in [("issuers = []".to_owned(), "no issuer"), (format!("{own}suite = 'rsa'"), "keys.suite")] {
-        fs::write(file, text)?;
-        ensure!(Anchors::load(file).is_err_and(|error| error.to_string().contains(words)), "{words}");
-    }
-    fs::write(file, own)?;
-    office.registrar.anchors = Some(Anchors::load(file)?);
-    ensure_eq!(office.prepare(Step::Accept, &signed).await?.orders().len(), 1, "an officer may choose another dealer");
     Ok(())
 }
 
@@ -338,8 +328,7 @@ async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_pro
     let (inbox, dealer) = (&office.true_inbox, office.officer(Step::Deal));
     let approved = inbox.approve(&office.open_orders(&signed).await?, dealer, StopWait::No, &Silent).await?;
     inbox.deal(&approved, dealer, &Silent).await?;
-    waits_for("older than version 0.4.0").await?;
-    ensure_contains!(first_answer(&office, &signed, "old", "").await?, "older than", "a new registrar falls back");
+    waits_for("this path does not exist").await?;
 
     // An earlier run has left the foreign CSR behind, and the coordinator offers it again.
     let der = foreign_csr(&office, &signed)?;
@@ -367,33 +356,19 @@ async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_pro
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_record_a_hidden_holder_and_a_released_desk_let_nobody_pass() -> anyhow::Result<()> {
-    let mut office = Office::open_in(crate::cluster::running_with(None).await?).await?;
-    let signed = office.apply(&[]).await?;
-    let anchors = office.registrar.anchors.take();
-    ensure_contains!(offer_in_console(&office).await?, "トラストアンカーがありません", "a legacy cluster's console");
-    office.registrar.anchors = anchors;
-    office.complete(Step::Accept, &signed).await?;
+async fn a_damaged_record_and_a_hidden_holder_let_nobody_pass() -> anyhow::Result<()> {
+    let office = Office::open().await?;
+    let signed = office.apply(&[Step::Accept]).await?;
     let damaged = json!({ "applications": [], "next": null, "damaged_credentials": [signed.credential()] });
     office.desk_to_registrar.edit(move |_, body| *body = damaged.clone());
     let mut items = office.open_orders(&signed).await?;
-    hold_back(&office.registrar.client, &mut items).await?;
+    hold_back(&office.registrar, &mut items).await?;
     ensure_matches!(items[0].state, InboxState::Blocked { reason } if reason.contains("damaged"));
     office.desk_to_registrar.be_honest();
     office.complete(Step::Deal, &signed).await?;
     office.complete(Step::Install, &signed).await?;
 
-    let is_refused_to_released_desk = |verdict| {
-        let decision =
-            SignedDecision::new(signed.application.cluster, signed.id, verdict, office.officer(Step::Refuse), now())?;
-        let answer = office.desk_to_registrar.post("/v1/decisions", &json!(decision))?;
-        ensure!(answer.status == 409 && answer.body.to_string().contains("0.4.0"), "{answer:?}");
-        Ok(())
-    };
     let register = fs::read_to_string(&office.files.register_file)?;
-    fs::write(&office.files.register_file, "half a file")?;
-    office.true_registrar.fresh_dossier(&signed.id.to_string()).await?;
-    is_refused_to_released_desk(Verdict::Accept { checked: Some("seen".parse()?) })?;
 
     fs::write(&office.files.register_file, register.replace("valid", "withdrawn"))?;
     office
@@ -401,7 +376,7 @@ async fn a_damaged_record_a_hidden_holder_and_a_released_desk_let_nobody_pass() 
         .edit(|_, body| edit_at(body, "/holders/holders/*/suspended_by_order", &|value| *value = true.into()));
     let rows = eventually(async || Ok(office.true_registrar.licences("").await?.rows)).await?;
     ensure!(matches!(&rows[..], [row] if row.finding == LicenceFinding::Withdrawn), "{rows:?}");
-    is_refused_to_released_desk(Verdict::Refuse { reason: "withdrawn".parse()? })
+    Ok(())
 }
 
 /// Starts another registrar with a further setting, and returns its answer to an application.

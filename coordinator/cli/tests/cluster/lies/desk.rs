@@ -17,7 +17,7 @@ use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_desk::credential::card_of;
 use warifu_protocol::{InboxState, SubjectFields, UnixMillis};
-use warifu_testkit::{eventually, until};
+use warifu_testkit::eventually;
 use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, NewHolder};
 use warifu_trial::pki::list_times;
@@ -33,7 +33,7 @@ const OTHER_ROUTES: [(&[&str], &str); 7] = [
     (&[paths::ORIGINS], "forged in `warifu_desk::tests::origins`, which need not wait for a key"),
     (&[paths::SESSIONS, paths::CRLS, paths::OFFICERS, paths::CONSENT_RULE, paths::OPENAPI], "display only"),
     (&[paths::CREDENTIALS], "display, and the moduli that only add refusals to an import"),
-    (&[paths::OBJECT_VERSION, paths::REVOCATIONS], "used only where the result is called unverified"),
+    (&[paths::OBJECT_VERSION, paths::REVOCATIONS], "asked as facts by a desk"),
     (
         &[paths::ROSTER_CONSENTS, paths::ROSTER_PLANS],
         "forged in the tests of `warifu_desk::facts`, as it needs a replaced store",
@@ -252,29 +252,6 @@ async fn a_change_that_the_coordinator_only_lists_as_made_is_not_believed() -> a
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn old_key_is_kept_if_the_order_for_the_new_one_loses_an_approval() -> anyhow::Result<()> {
-    let run = running().await?;
-    let (case, relay) = (Case::new(&run, Given::Certificate).await?, Relay::of_coordinator(&run.cluster)?);
-    let before = case.row(&run).await?;
-    relay.behave(|request, forward| {
-        let mut request = request.clone();
-        if request.path == paths::INBOX {
-            let mut body: Value = serde_json::from_slice(&request.body).ok()?;
-            body["post"][0]["order"]["approvals"].as_array_mut()?.remove(0);
-            request.body = body.to_string().into();
-        }
-        forward(&request)
-    });
-    let command = "credential replace-key {holder} --no-wait --json --timeout 8 +2 +3";
-    let Ended { code, out, err } = case.run(&run, command, Some(&relay), READY).await?;
-    ensure!(
-        code == Some(3) && out.contains("the old key is not destroyed") && case.row(&run).await? == before,
-        "{out}{err}"
-    );
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn an_answer_of_the_wrong_form_leads_to_the_next_coordinator() -> anyhow::Result<()> {
     let run = running().await?;
     let relay = Relay::of_coordinator(&run.cluster)?;
@@ -304,8 +281,7 @@ fn template(route: &str) -> String {
 async fn record(run: &Running, workflow: &Workflow) -> anyhow::Result<(Case, Vec<Exchange>)> {
     let (mut case, relay) = (Case::prepared(run, workflow).await?, Relay::of_coordinator(&run.cluster)?);
     let ended = case.run(run, workflow.command, Some(&relay), READY).await?;
-    let is_verified = ended.code == Some(0) && !ended.err.contains("UNVERIFIED");
-    ensure!(is_verified, "`{}` fails without a lie: {}{}", workflow.command, ended.out, ended.err);
+    ensure!(ended.code == Some(0), "`{}` fails without a lie: {}{}", workflow.command, ended.out, ended.err);
     case.keep_reference(&ended);
     eventually(async || case.judge(run, &workflow.truth).await).await?;
     Ok((case, relay.take_exchanges()))
@@ -423,12 +399,6 @@ impl Case {
     }
 
     async fn run(&self, run: &Running, line: &str, relay: Option<&Relay>, deadline: Duration) -> anyhow::Result<Ended> {
-        if line.contains("replace-key") {
-            // Nodes ask each other every two seconds, so in a new cluster they may still miss one.
-            let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
-            let has_all = async || Ok(client.generation().await?.is_some_and(|status| status.away.is_empty()));
-            until("no node is missed", has_all).await?;
-        }
         let (officers, mut command) = (&run.cluster.officers, Desk { run }.command(&[]));
         for word in self.fill(line).split(' ') {
             match word.split_at(1) {

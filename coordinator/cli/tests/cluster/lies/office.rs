@@ -1,7 +1,7 @@
 //! A cluster, a registrar and a desk, with a relay on each line between them.
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -12,9 +12,9 @@ use warifu_client::card::Pin;
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_client::keys::OfficerKey;
-use warifu_desk::applications::{Anchors, Registrar, Sitting};
+use warifu_desk::applications::Sitting;
 use warifu_desk::directory::{HolderRow, Lookup};
-use warifu_desk::facts::{Fact, Fallback};
+use warifu_desk::facts::{Asker, Fact};
 use warifu_desk::inbox::{Inbox, Item, Scope};
 use warifu_desk::{Desk, Silent};
 use warifu_pki::CertificateSerial;
@@ -26,7 +26,7 @@ use warifu_trial::cluster::{LocalCluster, TrialRegistrar};
 use warifu_trial::pki::{Resident, TrialJpkiSignature, signing_validity};
 
 use super::relay::Relay;
-use crate::cluster::applications::{Held, born};
+use crate::cluster::applications::{Held, born, dealing_registrar};
 use crate::cluster::{Running, running};
 
 pub(super) const NAME: &str = "高橋花子";
@@ -41,7 +41,7 @@ pub(super) struct Office {
     pub(super) desk_to_coordinator: Relay,
     pub(super) registrar_to_coordinator: Relay,
     /// The registrar as officers reach it, through the relay.
-    pub(super) registrar: Registrar,
+    pub(super) registrar: RegistrarClient,
     pub(super) desk: Desk,
     /// The registrar and the cluster without a relay.
     pub(super) true_registrar: RegistrarClient,
@@ -77,15 +77,12 @@ impl Signed {
 
 impl Office {
     pub(super) async fn open() -> anyhow::Result<Self> {
-        Self::open_in(running().await?).await
-    }
-
-    pub(super) async fn open_in(run: Running) -> anyhow::Result<Self> {
+        let run = running().await?;
         let cluster = &run.cluster;
         let register: String = (1..=DENTISTS)
             .map(|number| format!("dentist,{number},{NAME},{},2010-04-20,valid\n", born(number)))
             .collect();
-        let files = TrialRegistrar::create(cluster, Path::new(env!("CARGO_BIN_EXE_warifu")), &register)?;
+        let files = dealing_registrar(cluster, &register)?;
         let (desk_to_coordinator, registrar_to_coordinator) =
             (Relay::of_coordinator(cluster)?, Relay::of_coordinator(cluster)?);
         let desk_to_registrar = Relay::of_registrar(cluster, &files)?;
@@ -97,11 +94,8 @@ impl Office {
         let relayed = through(&desk_to_coordinator, &desk.connection);
         Ok(Self {
             _serving: warifu_registrar::start(Config::load(&files.config_file)?)?,
-            registrar: Registrar {
-                client: RegistrarClient::new(&through(&desk_to_registrar, &direct))?,
-                anchors: Some(Anchors::load(&files.anchors_file)?),
-            },
-            desk: Desk::new(desk.trust.clone(), relayed, Fallback::Never, desk.order_life_millis),
+            registrar: RegistrarClient::new(&through(&desk_to_registrar, &direct))?,
+            desk: Desk::new(desk.trust.clone(), relayed, Asker::default(), desk.order_life_millis),
             true_registrar: RegistrarClient::new(&direct)?,
             true_inbox: Inbox::open(&desk).await?,
             key: trial_key_pair(0),
@@ -173,7 +167,7 @@ impl Office {
     pub(super) async fn prepare(&self, step: Step, signed: &Signed) -> anyhow::Result<Sitting> {
         let (inbox, registrar) = (Inbox::open(&self.desk).await?, self.registrar.clone());
         let officer = self.officer(step).officer();
-        let named = async || anyhow::Ok(vec![self.registrar.client.dossier(&signed.id.to_string()).await?]);
+        let named = async || anyhow::Ok(vec![self.registrar.dossier(&signed.id.to_string()).await?]);
         Ok(match step {
             Step::Accept => Sitting::accept(inbox, registrar, named().await?, None, officer).await?,
             Step::Refuse => Sitting::refuse(inbox, registrar, named().await?, &"not hers".parse()?, officer).await?,

@@ -1,4 +1,4 @@
-//! A registrar that goes on with a CA or a dealer that a strict cluster has dropped.
+//! A registrar that goes on with a CA or a dealer that the cluster has dropped.
 
 use anyhow::Context as _;
 use serde_json::{Value, json};
@@ -6,18 +6,16 @@ use warifu_client::error::chain;
 use warifu_desk::applications::hold_back_unverified;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{InboxState, Sha256};
-use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches};
+use warifu_testkit::{ensure_contains, ensure_matches};
 
 use super::office::{NAME, Office, Step};
 use crate::cluster::commands::{Desk, words};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn officer_without_files_signs_only_what_the_applied_roster_allows() -> anyhow::Result<()> {
-    let mut office = Office::open().await?;
-    office.registrar.anchors = None;
+async fn officer_signs_only_what_the_applied_roster_allows() -> anyhow::Result<()> {
+    let office = Office::open().await?;
     let accepted = office.apply(&[Step::Accept]).await?;
     let waiting = office.apply(&[]).await?;
-    ensure_eq!(office.prepare(Step::Accept, &waiting).await?.warning(), None);
     let refusal = async || office.prepare(Step::Accept, &waiting).await.err().context("the officer would sign");
 
     let desk = Desk { run: &office.run };
@@ -33,7 +31,7 @@ async fn officer_without_files_signs_only_what_the_applied_roster_allows() -> an
     ensure_contains!(refusal().await?.to_string(), "do not vouch");
     // This inbox was opened while the CA was pinned.
     let mut items = office.open_orders(&accepted).await?;
-    hold_back_unverified(&office.true_inbox, Some(&office.registrar.client), &mut items).await?;
+    hold_back_unverified(&office.true_inbox, Some(&office.registrar), &mut items).await?;
     ensure_matches!(items[0].state, InboxState::Blocked { reason } if reason.contains("do not vouch"));
 
     desk.change("forbid", &words("policy keys --forbid dealers"))?;

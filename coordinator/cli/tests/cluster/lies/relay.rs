@@ -139,12 +139,6 @@ impl Relay {
         });
     }
 
-    /// Sends a request to the daemon as a released client does, which names no version.
-    pub(crate) fn post(&self, path: &str, body: &Value) -> anyhow::Result<Answer> {
-        let request = Request { method: "POST".to_owned(), path: path.to_owned(), body: body.to_string().into() };
-        self.shared.forward(&request, &["host: localhost", JSON])
-    }
-
     /// Returns the exchanges since the last call.
     pub(crate) fn take_exchanges(&self) -> Vec<Exchange> {
         std::mem::take(&mut self.shared.exchanges.lock())

@@ -47,7 +47,7 @@ const COLLECT: &str =
 const CRL: &str = "trial-ca crl --kind jpki --dir ../cluster/trial-jpki --number {number} --out cards.crl";
 const OTHER_CRL: &str = "trial-ca crl --kind hpki --dir ../cluster/trial-hpki --number {number} --out signing.crl";
 const RENAME: &str = "credential rename {holder} --common-name Renamed --inbox +0";
-const NEW_KEY: &str = "credential enrol --csv list.csv --suite rsa-2048 --inbox +2 +3 --dealer operator-1";
+const NEW_KEY: &str = "credential enrol --csv list.csv --deal --inbox +2";
 const NEW_TERMINAL: &str = "terminal enrol --list terminals.csv +0";
 const NEXT_KEY: &str = "credential next-key {holder} +2 +3";
 const HAS_KEY: Truth = holder_has(r#""state":"generated""#);
@@ -65,7 +65,7 @@ pub(super) const WORKFLOWS: &[Workflow] = {
     &[
         workflow(Nothing, &[], "credential import --rsa-key keys +2 +3", CERTIFIED),
         workflow(Nothing, &[], "credential enrol --csv list.csv --skip-existing --deal --suite rsa-2048 +2 +3", HAS_KEY),
-        workflow(Nothing, &[NEW_KEY], "officer inbox deal --yes @0", HAS_KEY),
+        workflow(Nothing, &[NEW_KEY, "officer inbox approve {reference} --yes @3"], "officer inbox deal --yes @2", HAS_KEY),
         workflow(Nothing, &[], "credential import --seed seed --holder {holder} --common-name A --serial-number {number} +2 +3", HAS_KEY),
         workflow(Nothing, &[], "credential enrol --csv list.csv --suite ed25519 +0", HAS_KEY),
         workflow(RsaKey, &[CSR], "credential csr {holder} --out one.csr", Csr("one.csr")),
@@ -92,8 +92,7 @@ pub(super) const WORKFLOWS: &[Workflow] = {
         workflow(Nothing, &[], "roster put-officer officer.toml --inbox +2", Shown("officer inbox show {reference}", "{holder}")),
         workflow(Nothing, &[CRL], "crl fetch cards.crl --dir crls +4", CRL_ACTIVE),
         workflow(Nothing, &[CRL, OTHER_CRL], "crl update cards.crl signing.crl +0", CRL_ACTIVE),
-        workflow(Nothing, &[], "credential enrol --csv list.csv --suite rsa-2048 --at-sites +2 +3", KEY_ORDERED),
-        workflow(Certificate, &[], "credential replace-key {holder} --no-wait +2 +3", KEY_ORDERED),
+        workflow(Nothing, &[], "credential enrol --csv list.csv +2 +3", KEY_ORDERED),
         workflow(Certificate, &[], NEXT_KEY, Gone("credential find {holder} --next-key absent", "{holder}")),
         workflow(Certificate, &[NEXT_KEY], "credential cancel-next-key {holder} +2 +3", Shown("credential find {holder} --next-key absent", "{holder}")),
     ]

@@ -37,7 +37,7 @@ impl ChainMemory {
         Self { directory: directory.to_owned(), path: directory.join(format!("roster-{cluster}.json")) }
     }
 
-    /// Returns the memory of this user's commands and console. Of a legacy cluster it holds only the plans.
+    /// Returns the memory of this user's commands and console.
     #[must_use]
     pub fn of_user(cluster: ClusterId) -> Option<Self> {
         Some(Self::new(&user_state_directory()?, cluster))

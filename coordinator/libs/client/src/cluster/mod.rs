@@ -5,7 +5,7 @@ mod memory;
 use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
-use warifu_pages::{Text, text};
+use warifu_pages::Text;
 use warifu_protocol::cluster::{ROSTER_FILE_BYTES_MAX, RosterFileError};
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{
@@ -57,8 +57,8 @@ pub struct Trust {
     pub genesis: Genesis,
     /// The chain of the local roster file or of the memory, or else the genesis alone. It may be older than the pin.
     pub roster: RosterChain,
-    /// The roster pin, which t sites have printed alike. A strict genesis is its own first pin.
-    pub pin: Option<Sha256>,
+    /// The roster pin, which t sites have printed alike. Without one, the genesis is the pin.
+    pub pin: Sha256,
 }
 
 /// A roster from somebody else is not believed.
@@ -77,8 +77,7 @@ impl Trust {
     #[must_use]
     pub fn founded(genesis: Genesis) -> Self {
         let roster = RosterChain::founded(&genesis);
-        let pin = roster.cluster().is_strict().then(|| roster.hash());
-        Self { genesis, roster, pin }
+        Self { genesis, pin: roster.hash(), roster }
     }
 
     /// Reads a genesis, and a roster file with the consents in it or beside it.
@@ -89,17 +88,12 @@ impl Trust {
     /// As [`Self::load`], with a genesis that was read before.
     pub fn of(genesis: Genesis, roster: Option<&Path>, pin: Option<Sha256>) -> Result<Self, ClusterFileError> {
         let mut trust = Self::founded(genesis);
-        trust.pin = pin.or(trust.pin);
+        trust.pin = pin.unwrap_or(trust.pin);
         let Some(path) = roster else { return Ok(trust) };
         let mut file = read_roster(path)?;
         let beside = ConsentsFile::beside(path);
         if file.consents.is_empty() && beside.exists() {
-            match files::read_json(&beside, "consents", ROSTER_FILE_BYTES_MAX) {
-                Ok(ConsentsFile { consents }) => file.consents = consents,
-                Err(error) if pin.is_some() => return Err(error.into()),
-                // Without a pin, that file only spares the reader a warning.
-                Err(_) => {}
-            }
+            file.consents = files::read_json::<ConsentsFile>(&beside, "consents", ROSTER_FILE_BYTES_MAX)?.consents;
         }
         trust.roster = verify_roster(&trust.genesis, file, path)?;
         Ok(trust)
@@ -121,45 +115,50 @@ impl Trust {
         self.roster.cluster().is_strict()
     }
 
-    /// Returns what the reader of a chain must be told: each replacement that neither t sites nor the pin vouch for, and
-    /// that a converted cluster needs a pin.
+    /// Returns true if the pin is later than the genesis.
+    #[must_use]
+    pub fn has_own_pin(&self) -> bool {
+        self.pin != chain_hash(self.genesis.cluster(), &[])
+    }
+
+    /// Returns a warning for each replacement in a chain that neither t sites nor the pin vouch for.
     #[must_use]
     pub fn warnings(&self, chain: &RosterChain) -> Vec<Text> {
-        let is_pin = |count: usize| self.pin == Some(chain_hash(self.genesis.cluster(), &chain.orders()[..count]));
+        let is_pin = |count: usize| self.pin == chain_hash(self.genesis.cluster(), &chain.orders()[..count]);
         let is_pinned = |one: &UnconsentedReplacement| {
-            self.pin.is_some_and(|pin| {
-                chain.check_pin(pin).is_ok() || (one.revision as usize..=chain.orders().len()).any(is_pin)
-            })
+            chain.check_pin(self.pin).is_ok() || (one.revision as usize..=chain.orders().len()).any(is_pin)
         };
-        let unvouched = chain.unconsented().iter().filter(|one| !is_pinned(one));
-        let mut warnings: Vec<Text> = unvouched.map(UnconsentedReplacement::describe).collect();
-        if self.pin.is_none() && chain.cluster().is_converted() {
-            warnings.push(text!(
-                "このクラスターは設立後に厳格クラスターになりましたが、このマシンには構成情報のピンがありません。偽の構成情報を見分けるため、しきい値以上の拠点で一致するピンを設定してください。",
-                "this cluster became strict after its genesis, and this machine has no roster pin, so it could be shown a forged roster: set the pin that t sites print alike (runbook legacy-cluster)"
-            ));
-        }
-        warnings
+        chain.unconsented().iter().filter(|one| !is_pinned(one)).map(UnconsentedReplacement::describe).collect()
     }
 
     /// Returns the cluster of the local roster, if that satisfies the pin. Shares are sealed and receipts are counted only
     /// under such a roster.
     pub fn pinned(&self) -> Result<&ClusterRecord, PinError> {
-        self.pin.map_or(Ok(()), |pin| self.roster.check_pin(pin)).map(|()| self.roster.cluster())
+        self.roster.check_pin(self.pin).map(|()| self.roster.cluster())
     }
 
     /// Compares a chain from somebody else with the local one, and returns the newer if it satisfies the pin. `consents`
     /// came with the chain.
-    pub fn newest(&self, orders: Vec<Order>, mut consents: ConsentsFile) -> Result<RosterChain, RosterError> {
+    pub fn newest(&self, orders: Vec<Order>, consents: ConsentsFile) -> Result<RosterChain, RosterError> {
+        let newest = self.newer(orders, consents)?;
+        newest.check_pin(self.pin)?;
+        Ok(newest)
+    }
+
+    /// As [`Self::newest`], for the chain of stored evidence, a report or an archive. Those of a legacy cluster may have no
+    /// room for consents, so without a later pin the caller only warns of a replacement that lacks them.
+    pub fn newest_of_stored(&self, orders: Vec<Order>, consents: ConsentsFile) -> Result<RosterChain, RosterError> {
+        if self.has_own_pin() { self.newest(orders, consents) } else { self.newer(orders, consents) }
+    }
+
+    fn newer(&self, orders: Vec<Order>, mut consents: ConsentsFile) -> Result<RosterChain, RosterError> {
         consents.consents.extend_from_slice(self.roster.consents());
         let other = RosterChain::verify(&self.genesis, orders, &consents.consents)?;
-        let newest = match (other.goes_through(self.roster.hash()), self.roster.goes_through(other.hash())) {
-            (true, _) => other,
-            (false, true) => self.roster.clone(),
-            (false, false) => return Err(RosterError::Fork),
-        };
-        self.pin.map_or(Ok(()), |pin| newest.check_pin(pin))?;
-        Ok(newest)
+        match (other.goes_through(self.roster.hash()), self.roster.goes_through(other.hash())) {
+            (true, _) => Ok(other),
+            (false, true) => Ok(self.roster.clone()),
+            (false, false) => Err(RosterError::Fork),
+        }
     }
 }
 

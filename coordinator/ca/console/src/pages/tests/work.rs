@@ -3,7 +3,6 @@
 use warifu_desk::facts::Assessment;
 use warifu_desk::work::{Gap, Party, Row, Target, Topic, WorkList};
 use warifu_pages::{Language, text};
-use warifu_protocol::ConsentRule;
 use warifu_testkit::{NOW, name};
 
 use super::{cluster, id, label, overview_of, page};
@@ -40,8 +39,7 @@ fn a_list_with_a_gap_never_says_that_there_is_no_work() {
     let shown = |gaps| japanese_text(&view(&page(Language::Japanese, ""), &WorkList { rows: Vec::new(), gaps }).0);
     assert!(shown(Vec::new()).contains("見つかりませんでした"));
     let cause = || text!("応答がありません。", "it does not answer");
-    let failures =
-        [Gap::Registrar(cause()), Gap::Inbox(cause()), Gap::Steps(cause()), Gap::Sites(cause()), Gap::OldNodes];
+    let failures = [Gap::Registrar(cause()), Gap::Inbox(cause()), Gap::Steps(cause()), Gap::Sites(cause())];
     for gap in failures
         .into_iter()
         .chain([Gap::NoRegistrar, Gap::More { topic: Topic::Applications, total: None, next: None }])
@@ -57,14 +55,13 @@ fn a_list_with_a_gap_never_says_that_there_is_no_work() {
 #[test]
 fn the_first_page_has_the_warnings_of_the_status() {
     let cluster = cluster();
-    for (is_strict, holds) in [(Some(true), Some(true)), (Some(false), Some(false)), (None, None)] {
+    for is_strict in [Some(true), Some(false), None] {
         let health = Health {
             status: overview_of(&cluster, 1).status,
             roster: Assessment { is_strict, ..Assessment::default() },
-            rule: holds.map(|holds| ConsentRule { holds, demanded_by: Vec::new() }),
         };
         let text = japanese_text(&alerts_view(&page(Language::Japanese, ""), &cluster, &health).0);
-        assert_eq!(text.contains("すべての鍵を入手できます"), holds != Some(true), "{text}");
+        assert_eq!(text.contains("従来型クラスター"), is_strict == Some(false), "{text}");
         assert!(text.contains("ノード 4: 応答なし"), "{text}");
     }
 }

@@ -14,7 +14,7 @@ use super::testimonies::{Weighed, check_testimony, store_in_japanese};
 use super::verify::{check, conclude, follow, of_cluster, of_document};
 
 pub(super) const FORMAT: &str = "warifu-absence-v1";
-/// The format for a strict cluster, whose genesis or conversion release 0.4.0 cannot read.
+/// The format for a strict cluster.
 pub(super) const STRICT_FORMAT: &str = "warifu-absence-v2";
 
 /// The sites' signed statements that their logs are whole for a signature's time, and do not have it.

@@ -3,16 +3,15 @@
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use warifu_protocol::generation::OriginProof;
-use warifu_protocol::{Blob, ClusterId, Consent, LogEntry, NodeSigned, Order, Sha256, text};
+use warifu_protocol::{Blob, ClusterId, ClusterRecord, Consent, NodeSigned, Order, Sha256, text};
 use warifu_report::{Verification, is_newer_format};
 
 use super::absence;
 
-/// The format that release 0.4.0 verifies. It is frozen.
-pub(super) const FORMAT: &str = "warifu-evidence-v1";
-/// The newest log version of the records and orders in that format.
-pub(super) const FIRST_FORMAT_LOG_VERSION: u16 = 4;
-/// The format of evidence that release 0.4.0 cannot read.
+/// The format that is written. Its records may be log entries of version 6.
+pub(super) const FORMAT: &str = "warifu-evidence-v3";
+/// The formats of stored evidence, which are only read.
+pub(super) const FIRST_FORMAT: &str = "warifu-evidence-v1";
 pub(super) const SECOND_FORMAT: &str = "warifu-evidence-v2";
 /// Largest file that is read. Evidence has some 20 kB beside its CRLs, and the largest CRL takes 43 MiB.
 pub const EVIDENCE_BYTES_MAX: usize = 128 * 1024 * 1024;
@@ -24,12 +23,11 @@ const ITEMS_MAX: usize = 64;
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Evidence {
-    /// The oldest format that has this content.
     pub format: String,
     pub cluster: ClusterId,
     /// The orders that changed the roster, the policy or the trust anchors, from the genesis on.
     pub cluster_orders: Vec<Order>,
-    /// The sites' consents to the replacements among those orders. Exactly the evidence of a strict cluster has the field.
+    /// The sites' consents to the replacements among those orders. Stored evidence of a legacy cluster lacks the field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consents: Option<Vec<NodeSigned<Consent>>>,
     pub logs: Vec<LogExcerpt>,
@@ -80,32 +78,21 @@ impl Evidence {
         bytes
     }
 
-    /// Returns the oldest format that has this content, so that older verifiers accept all that they can read.
-    pub(super) fn oldest_format(&self) -> &'static str {
-        // Every field is named, so that a new one cannot be forgotten here.
-        let Self { format: _, cluster: _, cluster_orders, consents, logs, crls: _, origin } = self;
-        let records = logs.iter().flat_map(|log| &log.entries).filter_map(|entry| entry.record.as_ref());
-        let orders = cluster_orders.iter().chain(origin.iter().map(|proof| &proof.order));
-        let mut versions = records
-            .filter_map(|record| LogEntry::version_of(record.as_slice()).ok())
-            .chain(orders.map(|order| order.body.command.since()));
-        if consents.is_none() && versions.all(|version| version <= FIRST_FORMAT_LOG_VERSION) {
-            FORMAT
-        } else {
-            SECOND_FORMAT
+    /// Returns true if the file has `consents` exactly where its format has them.
+    pub(super) fn is_in_form(&self, cluster: &ClusterRecord) -> bool {
+        match self.format.as_str() {
+            FIRST_FORMAT => self.consents.is_none() && !cluster.is_strict(),
+            SECOND_FORMAT => self.consents.is_some() == cluster.is_strict(),
+            _ => self.consents.is_some(),
         }
     }
 
     /// Parses a file, or returns the reason why it is not evidence.
     pub(in crate::audit) fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let evidence: Self = parse(bytes, &[FORMAT, SECOND_FORMAT])?;
+        let evidence: Self = parse(bytes, &[FIRST_FORMAT, SECOND_FORMAT, FORMAT])?;
         let mut counts = evidence.logs.iter().map(|log| log.entries.len());
         if evidence.logs.len().max(evidence.crls.len()) > ITEMS_MAX || counts.any(|count| count > ITEMS_MAX) {
             return Err(format!("the file has more than {ITEMS_MAX} logs, entries of one log or CRLs"));
-        }
-        let needed = evidence.oldest_format();
-        if evidence.format != needed {
-            return Err(format!("the file claims the format {}, but its content is of {needed}", evidence.format));
         }
         Ok(evidence)
     }
@@ -114,7 +101,7 @@ impl Evidence {
 /// Returns the verdict on evidence or a proof of absence that is newer than this program.
 pub(super) fn unsupported(bytes: &[u8]) -> Option<Verification> {
     let Versioned { format } = from_json(bytes).ok()?;
-    let is_newer = [SECOND_FORMAT, absence::STRICT_FORMAT].iter().any(|newest| is_newer_format(&format, newest));
+    let is_newer = [FORMAT, absence::STRICT_FORMAT].iter().any(|newest| is_newer_format(&format, newest));
     is_newer.then(|| Verification::unsupported(&format))
 }
 

@@ -23,7 +23,7 @@ use super::absence::Absence;
 use super::card::{BINDINGS, BindingOrder, Warrant, hash_of};
 use super::checks::{INSTALLATIONS, installed_by};
 use super::document::SignedDocument;
-use super::file::{Evidence, LogExcerpt, ProvedEntry};
+use super::file::{Evidence, FORMAT, LogExcerpt, ProvedEntry};
 use super::flaw::Flaw;
 use super::handover::HANDOVERS_MAX;
 use super::logs::VerifiedLog;
@@ -186,16 +186,15 @@ impl Collector<'_> {
             Some(key) => self.origin(credential, key).await?,
             None => None,
         };
-        let evidence = Evidence {
-            format: String::new(),
+        Ok(Evidence {
+            format: FORMAT.to_owned(),
             cluster: self.auditor.cluster().cluster,
             cluster_orders: self.auditor.chain().orders().to_vec(),
-            consents: self.auditor.cluster().is_strict().then(|| self.auditor.chain().consents().to_vec()),
+            consents: Some(self.auditor.chain().consents().to_vec()),
             logs: self.excerpts(&shares, &records).await?,
             crls,
             origin,
-        };
-        Ok(Evidence { format: evidence.oldest_format().to_owned(), ..evidence })
+        })
     }
 
     /// Returns each log's first partial signature of the document.

@@ -85,7 +85,7 @@ fn lack(finding: Option<Presence>) -> Option<Text> {
         Some(Presence::Logged) => text!("署名の記録があります", "it has the signature"),
         None => text!(
             "応答がないか、古い版か、アーカイブが残っていません",
-            "not heard, of an older release, or retired without a restored archive"
+            "not heard, or retired without a restored archive"
         ),
         Some(Presence::TooEarly) => {
             text!(
@@ -155,13 +155,7 @@ impl Auditor {
         let _activity =
             Activity::start(progress, &text!("拠点がログを読んでいます", "the sites are reading their logs"));
         while !asked.is_empty() && start.elapsed() < READING_DEADLINE {
-            let heard = match self.call(&call, &std::mem::take(&mut asked)).await {
-                // Sites of an earlier release cannot decode the call.
-                Err(AuditError::Refused(warifu_protocol::audit_query::AuditRefusal::Refused(
-                    warifu_protocol::Refusal::Malformed { .. },
-                ))) => Vec::new(),
-                answers => answers?.heard,
-            };
+            let heard = self.call(&call, &std::mem::take(&mut asked)).await?.heard;
             for (node, reply) in heard {
                 let AuditReply::Testimony(signed) = reply else { continue };
                 match check_testimony(&self.revisions, &signed, sought) {

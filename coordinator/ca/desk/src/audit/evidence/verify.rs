@@ -42,8 +42,7 @@ fn run(
     let revisions =
         follow(evidence.cluster, &evidence.cluster_orders, consents, genesis).map_err(|flaw| ("cluster", flaw))?;
     let cluster = revisions.latest();
-    let is_in_form = evidence.consents.is_some() == cluster.is_strict();
-    require(is_in_form, "the evidence of a strict cluster has the field `consents`, and no other has it")
+    require(evidence.is_in_form(cluster), "the file's format does not fit its cluster and its field `consents`")
         .map_err(|flaw| ("file", flaw))?;
     checks.push(of_cluster(cluster));
     let entries = evidence.logs.iter().flat_map(|log| &log.entries);

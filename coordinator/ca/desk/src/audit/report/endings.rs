@@ -51,7 +51,7 @@ pub(super) async fn signatures_since(
     let mut all = BTreeMap::new();
     for part in Vec::from_iter(times.keys().copied()).chunks(CREDENTIALS_ASKED_MAX) {
         let answers = reader.auditor.call(&AuditCall::LastSignatures(part.to_vec()), &[]).await.ok();
-        // A site of an earlier release answers only searches.
+        // A site that was not heard may have signatures that only a search finds.
         let answers = answers.filter(|answers| answers.unheard.iter().all(|(node, _)| reader.has_gap(*node)));
         for (place, credential) in part.iter().enumerate() {
             let from = Some(times[credential]);

@@ -59,10 +59,10 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         let is_listed = history.listed.iter().any(|(hash, _)| Some(*hash) == certificate);
         listed_keys += u64::from(is_listed && view.state == CredentialState::Suspended);
     };
-    let mut knows_renewals = true;
-    let keys =
-        state::keys(auditor, &mut knows_renewals, visit, &step, progress).await?.map(|keys| Keys { refreshed, ..keys });
-    if knows_renewals && let Some(owed) = renewals::owed_revocations(&reader, prepared_at).await {
+    let keys = state::keys(auditor, visit, &step, progress).await?.map(|keys| Keys { refreshed, ..keys });
+    if keys.is_some()
+        && let Some(owed) = renewals::owed_revocations(&reader, prepared_at).await
+    {
         renewals.owed_revocations = owed;
     }
     let active = crls.as_deref().unwrap_or_default();
@@ -93,7 +93,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         progress.warn(&legacy_notice(replacements_need_consent == Some(true)));
     }
     let chain = auditor.chain();
-    let pin = auditor.trust.pin.filter(|_| auditor.trust.pinned().is_ok());
+    let pin = (auditor.trust.has_own_pin() && auditor.trust.pinned().is_ok()).then_some(auditor.trust.pin);
     let mut changes = cluster_changes(history.records, chain, &history.times, period);
     changes.extend(retention_orders.iter().filter(|one| period.contains(one.at)).map(Into::into));
     changes.sort_by_key(|change| change.at);

@@ -22,8 +22,6 @@ use crate::audit::auditor::OwnedKey;
 use crate::audit::{AuditError, Auditor};
 use crate::progress::{Activity, Progress};
 
-/// Credentials in one answer: about half a megabyte with RSA keys.
-const CREDENTIALS_PAGE: u16 = PROOFS_ASKED_MAX as u16;
 /// Problems of one archive that the report lists.
 const PROBLEMS_MAX: usize = 5;
 
@@ -77,7 +75,7 @@ pub(super) async fn refresh(auditor: &Auditor) -> Option<RefreshProgress> {
     auditor.api()?.status().await.ok()?.refresh
 }
 
-/// Older nodes and coordinators refuse the question, which must not fail the report.
+/// Returns nothing if the sites do not answer alike, which must not fail the report.
 pub(super) async fn replacements_need_consent(auditor: &Auditor) -> Option<bool> {
     // A conversion proves less than a genesis, because its order may never have been applied.
     if auditor.genesis().body().is_strict() {
@@ -113,7 +111,7 @@ pub(super) async fn crls(auditor: &Auditor, progress: &dyn Progress) -> Result<O
     Ok(None)
 }
 
-/// Returns nothing if the sites are of an earlier release.
+/// Returns nothing if the sites do not answer alike.
 pub(super) async fn histories(auditor: &Auditor) -> Option<BTreeMap<CredentialId, KeyHistory>> {
     let mut all = BTreeMap::new();
     loop {
@@ -129,10 +127,9 @@ pub(super) async fn histories(auditor: &Auditor) -> Option<BTreeMap<CredentialId
     }
 }
 
-/// Counts the keys, and shows each to `visit`. It clears `knows_renewals` if the sites are of an earlier release.
+/// Counts the keys, and shows each to `visit`.
 pub(super) async fn keys(
     auditor: &Auditor,
-    knows_renewals: &mut bool,
     mut visit: impl FnMut(&CredentialView, &CredentialKeys),
     step: &Activity<'_>,
     progress: &dyn Progress,
@@ -141,7 +138,7 @@ pub(super) async fn keys(
     let (mut generated_rsa, mut proved_origins) = (0, 0);
     loop {
         step.update(&text!("鍵を読み込んでいます（{count} 本）", "reading keys: {count}"));
-        let Some(page) = credentials(auditor, after, knows_renewals, progress).await? else { return Ok(None) };
+        let Some(page) = credentials(auditor, after, progress).await? else { return Ok(None) };
         let Some((last, _)) = page.last() else {
             return Ok(Some(Keys { generated_rsa, proved_origins, ..census.finish() }));
         };
@@ -161,31 +158,20 @@ pub(super) async fn keys(
     }
 }
 
-/// Returns a page of credentials. Sites of an earlier release know only first keys; later ones leave that release's
-/// question unanswered once it would hide anything.
+/// Returns a page of credentials, with their keys.
 async fn credentials(
     auditor: &Auditor,
     after: Option<CredentialId>,
-    knows_renewals: &mut bool,
     progress: &dyn Progress,
 ) -> Result<Option<Vec<(CredentialView, CredentialKeys)>>, AuditError> {
-    if *knows_renewals && let Ok(Some(AuditReply::Keys(page))) = auditor.agreed(&AuditCall::Keys { after }).await {
-        return Ok(Some(page));
-    }
-    *knows_renewals = false;
     if !auditor.is_live() {
         return Ok(None);
     }
-    let read = Read::Credentials { after, limit: CREDENTIALS_PAGE };
-    let Some(View::Credentials(page)) = agreed(auditor, read, &crate::Silent).await? else {
-        warn_of_disagreement(auditor, progress);
-        return Ok(None);
-    };
-    let with_keys = |view: CredentialView| {
-        let keys = CredentialKeys::first(view.credential);
-        (view, keys)
-    };
-    Ok(Some(page.into_iter().map(with_keys).collect()))
+    if let Some(AuditReply::Keys(page)) = auditor.agreed(&AuditCall::Keys { after }).await? {
+        return Ok(Some(page));
+    }
+    warn_of_disagreement(auditor, progress);
+    Ok(None)
 }
 
 /// Returns a credential's RSA keys that the registry shows as generated: the one in use, the next and the former ones.

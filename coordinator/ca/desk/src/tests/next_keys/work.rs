@@ -2,7 +2,6 @@
 
 use warifu_application::RegistrarClient;
 use warifu_client::clock::now;
-use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
 use warifu_protocol::career::{DuePlace, Duty};
 use warifu_protocol::{ObjectVersion, OfficerRole, OrderCommand, Sha256};
@@ -10,8 +9,7 @@ use warifu_testkit::DAY;
 
 use super::{Office, id, next_keys, switch_to};
 use crate::Silent;
-use crate::applications::{Choice, Registrar, Sitting};
-use crate::facts::{Fallback, Sites};
+use crate::applications::{Choice, Sitting};
 use crate::inbox::Inbox;
 use crate::orders::OrderFile;
 use crate::renewal::OwedRevocation;
@@ -79,24 +77,10 @@ async fn one_topic_is_read_on_from_a_place() {
 async fn sites_that_sign_no_list_leave_a_gap_and_the_approvals() {
     let office = Office::open();
     office.post(next_keys(&[1], None)).await;
-    office.coordinator.script.lock().facts = Facts::TooOldForQuestions;
-    let list = office.work().await;
-    assert_eq!((list.rows.len(), list.gaps), (1, vec![Gap::OldNodes, Gap::NoRegistrar]));
-    assert!(matches!(OwedRevocation::all(office.sites()).await, Ok(None)));
     office.coordinator.script.lock().facts = Facts::OfAnotherNonce;
-    assert!(matches!(office.work().await.gaps[0], Gap::Sites(_)));
-}
-
-#[tokio::test]
-async fn next_keys_are_unknown_without_facts() {
-    let office = Office::open();
-    let trust = Trust::founded(office.world.genesis.clone());
-    let sites =
-        Sites::new(&office.desk.connection, trust, Fallback::Warn { memory: None, warn: |_| {} }).expect("a client");
-    for (facts, expected) in [(Facts::Unknown, None), (Facts::Relayed, Some(false))] {
-        office.coordinator.script.lock().facts = facts;
-        assert_eq!(sites.has_next_keys().await.expect("an answer"), expected);
-    }
+    let list = office.work().await;
+    assert!(list.rows.len() == 1 && matches!(list.gaps[..], [Gap::Sites(_), Gap::NoRegistrar]), "{:?}", list.gaps);
+    assert!(OwedRevocation::all(office.sites()).await.is_err());
 }
 
 #[tokio::test]
@@ -113,7 +97,7 @@ async fn a_stop_goes_ahead_of_a_registrar_that_hangs() {
     let choice = Choice { applications: [Sha256::new([1; 32])].into(), batches: [batch].into() };
     let (list, sitting) = tokio::join!(
         Box::pin(WorkList::read(&office.desk, Some(&client), Extent::Signatures { has_stop: true })),
-        Box::pin(Sitting::of_rows(inbox, Some(Registrar { client: client.clone(), anchors: None }), &choice, officer)),
+        Box::pin(Sitting::of_rows(inbox, Some(client.clone()), &choice, officer)),
     );
     assert!(matches!(&list.gaps[0], Gap::Registrar(cause) if cause.en.contains("no answer came in time")));
     let sitting = sitting.expect("a sitting");

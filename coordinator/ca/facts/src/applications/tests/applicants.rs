@@ -86,10 +86,6 @@ fn an_accepted_application_gives_way_to_another_card_only_once_its_own_is_lost()
         let mut finders = new.clone();
         finders.doubts = vec![Doubt::FormerCard];
         assert!(!gives_way(&model.dossier, &finders));
-        finders.standing.stage = Stage::Review;
-        finders.for_version_4();
-        assert!(finders.problem.unwrap().contains("UNBOUND"));
-        assert_eq!(finders.doubts, [Doubt::CredentialSuspended]);
         model.take(Step::Refuse);
         assert!(gives_way(&model.dossier, &new));
         model.dossier.task = Task::New;

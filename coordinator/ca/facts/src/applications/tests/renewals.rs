@@ -203,9 +203,6 @@ fn a_wrong_code_and_the_handover_of_a_lost_card_are_refused() {
     model.dossier = unaccepted;
     model.check();
     assert_eq!(model.dossier.failed_check(), Some(Reason::HandoverVoid));
-    model.dossier.for_version_4();
-    assert_eq!(model.dossier.failed_check(), Some(Reason::CardRefused));
-    assert_eq!(model.dossier.application.handover, None);
 }
 
 #[test]

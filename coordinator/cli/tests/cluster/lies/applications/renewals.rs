@@ -74,8 +74,6 @@ async fn a_handover_needs_the_sites_word_and_the_holders_name_at_each_operator()
     show(&office, &real, &real, &[("/standing/outlook", json!("now"))]).await?;
     believed.unless(office.prepare(Step::Install, &real).await, "waits for the CRL");
     office.desk_to_registrar.be_honest();
-    let released = office.desk_to_registrar.post("/v1/checks", &json!({ "applications": [real.id] }))?;
-    ensure!(released.status == 200 && !released.body.to_string().contains("handover"), "{released:?}");
 
     let (from, until_next) = list_times(now());
     let serial = *Certificate::parse(first.application.card_certificate.as_slice())?.serial();
@@ -114,9 +112,9 @@ async fn a_handover_needs_the_sites_word_and_the_holders_name_at_each_operator()
         ensure_matches!(items[0].state, InboxState::Blocked { reason } if reason.contains("compares the names"));
         anyhow::Ok(())
     };
-    is_held_back(Some(&office.registrar.client)).await?;
+    is_held_back(Some(&office.registrar)).await?;
     office.desk_to_registrar.behave(|_, _| Some(super::not_found()));
-    is_held_back(Some(&office.registrar.client)).await?;
+    is_held_back(Some(&office.registrar)).await?;
     is_held_back(None).await?;
     office.desk_to_registrar.be_honest();
     ensure_eq!(from_the_list().await?.orders().len(), 1);
@@ -135,8 +133,6 @@ async fn an_officer_approves_only_the_next_key_that_the_terms_ask_for() -> anyho
         }
         edit_at(body, "/applications/*/findings", &|findings| findings["key"] = json!("next"));
     });
-    believed.unless(office.prepare(Step::Accept, &renewal).await, "and next keys at renewals");
-    office.registrar.anchors = None;
     let order = office.prepare(Step::Accept, &renewal).await?.orders().pop().context("an order")?;
     let keys: Vec<NextKeyOrder> = order.0.body.command.next_keys().to_vec();
     let larger = office.true_inbox.desk().plan(Request::NextKeys { keys, size: KeySize::Rsa3072 }, &Silent).await?;

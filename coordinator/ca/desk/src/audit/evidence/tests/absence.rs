@@ -7,9 +7,9 @@ use proptest::sample::Index;
 use warifu_client::cluster::Trust;
 use warifu_protocol::audit_query::{ExaminedLog, Presence, Testimony};
 use warifu_protocol::{LogId, Order, OrderCommand, StoreId, chain_hash};
-use warifu_testkit::{DAY, NOW, identity, node, node_entry_of};
+use warifu_testkit::{DAY, NOW, World, identity, node, node_entry_of};
 
-use super::super::absence::FORMAT;
+use super::super::absence::{FORMAT, STRICT_FORMAT};
 use super::super::document::SignedDocument;
 use super::super::verify::follow;
 use super::super::{Absence, Verdict, verify_either};
@@ -41,7 +41,11 @@ pub(super) fn absence(story: &Story, orders: &[Order], edit: impl Fn(&mut Testim
         identity(cluster, number).sign(testimony)
     };
     let testimonies = [1, 3, 4, 5].map(testify).into();
-    Absence { format: FORMAT.to_owned(), cluster, cluster_orders: orders.to_vec(), consents: Vec::new(), testimonies }
+    let is_strict = story.world.genesis.body().is_strict();
+    let consented = orders.iter().filter(|_| is_strict).map(|order| story.world.consent(order.clone(), &[1, 4, 5]));
+    let consents = consented.flat_map(|order| order.consents).collect();
+    let format = if is_strict { STRICT_FORMAT } else { FORMAT }.to_owned();
+    Absence { format, cluster, cluster_orders: orders.to_vec(), consents, testimonies }
 }
 
 pub(super) fn verdict(story: &Story, file: &impl serde::Serialize) -> Verdict {
@@ -110,11 +114,11 @@ fn a_lost_store_counts_only_near_its_time() {
 
 #[test]
 fn only_a_pin_that_holds_lifts_the_caveat_about_officers() {
-    let mut story = Story::new();
+    let mut story = Story::of(World::legacy());
     let orders = [replacement(&mut story, 2)];
     let file = serde_json::to_vec(&absence(&story, &orders, |_| {})).unwrap();
-    let pin_after = |orders| Some(chain_hash(story.world.cluster(), orders));
-    for (pin, has_caveat) in [(None, true), (pin_after(&[]), true), (pin_after(&orders), false)] {
+    let pin_after = |orders| chain_hash(story.world.cluster(), orders);
+    for (pin, has_caveat) in [(pin_after(&[]), true), (pin_after(&orders), false)] {
         let trust = Trust { pin, ..Trust::founded(story.world.genesis.clone()) };
         let mut verification = verify_either(&file, &story.document(), &trust.genesis, None);
         add_pin_check(&mut verification, &file, &trust);
@@ -127,7 +131,10 @@ fn only_a_pin_that_holds_lifts_the_caveat_about_officers() {
 fn a_key_that_a_newer_roster_has_retired_does_not_testify() {
     let mut story = Story::new();
     let (orders, file) = ([replacement(&mut story, 3)], serde_json::to_vec(&absence(&story, &[], |_| {})).unwrap());
-    let revisions = follow(story.world.cluster(), &orders, &[], &story.world.genesis).ok().unwrap();
+    let revisions =
+        follow(story.world.cluster(), &orders, &absence(&story, &orders, |_| {}).consents, &story.world.genesis)
+            .ok()
+            .unwrap();
     assert_eq!(
         verify_either(&file, &story.document(), &story.world.genesis, Some(revisions.latest())).verdict,
         Verdict::Incomplete

@@ -73,8 +73,7 @@ type Key = (usize, Blob);
 
 impl Site {
     fn new() -> (Self, Card) {
-        let (mut world, [holder, _]) = World::ready();
-        world.upgrade();
+        let (world, [holder, _]) = World::ready();
         let directory = tempfile::tempdir().unwrap();
         (Self { world, credential: holder.credential, log: Log::default(), applied: 0, directory }, holder.card)
     }
@@ -153,7 +152,7 @@ impl Site {
 
 async fn judged(auditor: &Auditor, document: &[u8]) -> Verification {
     let evidence = prove(auditor, document, &Silent).await.unwrap();
-    assert_eq!(evidence.format, "warifu-evidence-v2", "release 0.4.0 cannot read a switch");
+    assert_eq!(evidence.format, "warifu-evidence-v3", "release 0.5.0 would call a record of version 6 refuted");
     verify(&evidence.to_bytes(), document, auditor.genesis())
 }
 

@@ -7,6 +7,7 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 use serde_json::Value;
 
+use super::super::file::SECOND_FORMAT;
 use super::super::{Evidence, Verdict, verify};
 use super::story::Story;
 
@@ -35,10 +36,12 @@ pub(super) fn change(value: &mut Value, place: Index, digit: u8) {
     };
 }
 
-/// Returns "refuted", unless the changed digit has made the name of a future format.
+/// Returns "refuted", unless the changed digit has made the name of a future format, or the stored name of the same
+/// content.
 pub(super) fn verdict_after_change(file: &Value) -> Verdict {
     match file["format"].as_str().unwrap().as_bytes().split_last() {
-        Some((b'3'..=b'9', b"warifu-evidence-v" | b"warifu-absence-v")) => Verdict::Unsupported,
+        Some((b'4'..=b'9', b"warifu-evidence-v") | (b'3'..=b'9', b"warifu-absence-v")) => Verdict::Unsupported,
+        Some((b'2', b"warifu-evidence-v")) => Verdict::Proved,
         _ => Verdict::Refuted,
     }
 }
@@ -75,6 +78,7 @@ fn fuzz() {
             edited[usize::from(*place) % file.len()] = value & 0x7f;
         }
         let is_proved = verify(&edited, &document, genesis).verdict == Verdict::Proved;
-        assert_eq!(is_proved, Evidence::parse(&edited).is_ok_and(|read| read == whole));
+        let is_whole = |read| read == whole || read == Evidence { format: SECOND_FORMAT.to_owned(), ..whole.clone() };
+        assert_eq!(is_proved, Evidence::parse(&edited).is_ok_and(is_whole));
     });
 }

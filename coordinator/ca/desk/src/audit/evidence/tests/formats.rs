@@ -4,26 +4,26 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use warifu_protocol::audit_query::{ExaminedLog, KnownKey, Presence, Sought, Testimony};
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{Command, LogEntry, OrderCommand, Origin};
-use warifu_testkit::{NOW, golden};
+use warifu_protocol::{Command, LogEntry, Origin};
+use warifu_testkit::{NOW, World, golden};
 
-use super::super::file::{FIRST_FORMAT_LOG_VERSION, FORMAT, SECOND_FORMAT};
+use super::super::file::{FIRST_FORMAT, FORMAT, SECOND_FORMAT};
 use super::super::{Absence, Evidence, LogExcerpt, ProvedEntry, Verdict, verify_either};
 use super::story::{Story, recorded};
 use super::verified;
 use crate::receipts::ReceiptsFile;
 
-const ADVICE: &str = "release 0.4.0 cannot read this: give files that have it a new format name, then adapt this test";
+const ADVICE: &str = "release 0.5.0 cannot read this: give files that have it a new format name, then adapt this test";
 
 #[test]
 fn only_a_newer_format_is_unsupported() {
     let story = Story::new();
     for (format, verdict) in [
-        ("warifu-evidence-v3", Verdict::Unsupported),
+        ("warifu-evidence-v4", Verdict::Unsupported),
         ("warifu-evidence-v10", Verdict::Unsupported),
         ("warifu-absence-v3", Verdict::Unsupported),
         ("warifu-absence-v2", Verdict::Refuted),
-        ("warifu-evidence-v2", Verdict::Refuted),
+        ("warifu-evidence-v3", Verdict::Refuted),
         ("warifu-absence-v1", Verdict::Refuted),
         ("warifu-evidence-vx", Verdict::Refuted),
         ("another-v3", Verdict::Refuted),
@@ -35,16 +35,22 @@ fn only_a_newer_format_is_unsupported() {
 }
 
 #[test]
-fn evidence_has_the_second_name_exactly_if_a_record_needs_it() {
-    let mut story = Story::new();
-    for (version, right, wrong) in [(4, FORMAT, SECOND_FORMAT), (5, SECOND_FORMAT, FORMAT)] {
-        let mut evidence = story.evidence();
+fn records_of_each_version_are_proved_under_the_written_name_and_the_stored_ones() {
+    for (world, version, format, has_consents) in [
+        (World::founded(), 6, FORMAT, true),
+        (World::unconverted(), 6, FORMAT, true),
+        (World::strict_at_5(), 5, SECOND_FORMAT, true),
+        (World::legacy(), 5, SECOND_FORMAT, false),
+        (World::legacy(), 4, FIRST_FORMAT, false),
+    ] {
+        let mut story = Story::of(world);
+        let mut evidence = Evidence { format: format.to_owned(), ..story.evidence() };
         let record = LogEntry::new(NOW, Command::Order(story.terminal.clone())).in_version(version);
         evidence.logs[1] = story.excerpt(3, vec![recorded(10, &record), (story.share(), None)]);
-        assert_eq!(evidence.oldest_format(), right);
-        for (format, verdict) in [(right, Verdict::Proved), (wrong, Verdict::Refuted)] {
-            let named = Evidence { format: format.to_owned(), ..evidence.clone() };
-            assert_eq!(verified(&story, &named).verdict, verdict, "version {version} in {format}");
+        let consents = evidence.consents.take();
+        for (consents, is_right) in [(consents, has_consents), (None, !has_consents)] {
+            let verdict = verified(&story, &Evidence { consents, ..evidence.clone() }).verdict;
+            assert_eq!(verdict, if is_right { Verdict::Proved } else { Verdict::Refuted }, "{version} in {format}");
         }
     }
 }
@@ -58,7 +64,7 @@ fn members<T: DeserializeOwned>() -> String {
 #[test]
 fn released_formats_gain_no_field_or_value() {
     for (found, released) in [
-        // Only the second format has `consents`.
+        // The first format lacks `consents`.
         (members::<Evidence>(), "format cluster cluster_orders consents logs crls origin"),
         (members::<LogExcerpt>(), "checkpoint entries"),
         (members::<ProvedEntry>(), "position entry proof record"),
@@ -80,15 +86,11 @@ fn released_formats_gain_no_field_or_value() {
 fn released_formats_gain_no_kind_of_cluster_order() {
     let changes_cluster = |entry: &LogEntry| {
         let Command::Order(order) = &entry.command else { return false };
-        // Only a strict cluster has these, and its files have new names.
-        if matches!(order.body.command, OrderCommand::MakeStrict(_) | OrderCommand::SetKeyRules { .. }) {
-            return false;
-        }
         matches!(
             order.body.command.versioned_object(),
             Some(ObjectRef::Roster | ObjectRef::Policy | ObjectRef::Anchors)
         )
     };
     let newest = golden().into_iter().filter(changes_cluster).map(|entry| entry.command.since()).max();
-    assert!(newest.unwrap() <= FIRST_FORMAT_LOG_VERSION, "{ADVICE}");
+    assert!(newest.unwrap() <= 5, "{ADVICE}");
 }

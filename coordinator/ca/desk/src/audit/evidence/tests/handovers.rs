@@ -5,7 +5,6 @@ use warifu_protocol::{AnchorKind, Command, CredentialId, Order, OrderCommand};
 use warifu_testkit::{Ca, Card, DAY, NOW, Signer};
 
 use super::super::Verdict::{Incomplete, Proved, Refuted};
-use super::super::file::SECOND_FORMAT;
 use super::story::{CREDENTIAL, Story, applied};
 use super::verified;
 
@@ -85,7 +84,6 @@ fn a_renewed_card_needs_the_old_cards_own_handover() {
         records.extend(earlier.map(|order| applied(22, Command::Order(order))));
         let mut evidence = story.evidence();
         evidence.logs.push(story.excerpt(4, records));
-        SECOND_FORMAT.clone_into(&mut evidence.format);
         let verification = verified(&story, &evidence);
         let lines = verification.lines();
         assert!(verification.verdict == verdict && lines.concat().contains(reason), "{reason}: {lines:#?}");

@@ -102,7 +102,7 @@ impl Story {
         first.extend([(AuditEvent::Login(self.login()), None), (self.share(), None)]);
         Evidence {
             origin: None,
-            consents: None,
+            consents: Some(self.world.consent(replacement.clone(), &[2, 3, 4]).consents),
             format: FORMAT.to_owned(),
             cluster: self.world.cluster(),
             cluster_orders: vec![replacement],

@@ -1,25 +1,20 @@
 //! Evidence and proofs of absence whose chain replaces a store, in each kind of cluster.
 
 use warifu_client::cluster::Trust;
-use warifu_protocol::{Command, Conversion, KeyRules, Order, OrderCommand, RosterChain, chain_hash};
+use warifu_protocol::{Command, Conversion, Order, OrderCommand, RosterChain, chain_hash};
 use warifu_testkit::{DAY, NOW, World};
 
-use super::super::absence::STRICT_FORMAT;
-use super::super::file::SECOND_FORMAT;
+use super::super::absence::{FORMAT, STRICT_FORMAT};
+use super::super::file::FIRST_FORMAT;
 use super::super::{Absence, Check, Evidence, Verdict, Verification};
 use super::absence::{absence, replacement, verdict};
 use super::story::Story;
 use super::{named, verified};
 use crate::audit::add_pin_check;
 
-fn strict() -> Story {
-    Story::of(World::founded_with(|body| body.make_strict(KeyRules::default())))
-}
-
 /// Returns the story with its chain. The operator who approved its orders has become an administrator since.
 fn converted() -> (Story, Vec<Order>) {
-    let mut story = Story::new();
-    story.world.upgrade();
+    let mut story = Story::of(World::unconverted());
     let order = story.world.order(OrderCommand::MakeStrict(Conversion {
         chain: chain_hash(story.world.cluster(), &[]),
         unconsented: Vec::new(),
@@ -33,7 +28,6 @@ fn converted() -> (Story, Vec<Order>) {
 fn consented(story: &mut Story, earlier: &[Order], sites: &[u8]) -> Evidence {
     let evidence = story.evidence();
     Evidence {
-        format: SECOND_FORMAT.to_owned(),
         consents: Some(story.world.consent(evidence.cluster_orders[0].clone(), sites).consents),
         cluster_orders: [earlier, &evidence.cluster_orders].concat(),
         ..evidence
@@ -48,12 +42,10 @@ fn verified_with(story: &Story, evidence: &Evidence, trust: &Trust) -> Verificat
 
 #[test]
 fn strict_evidence_needs_the_consents_of_t_sites_and_no_pin() {
-    for (mut story, earlier) in [(strict(), Vec::new()), converted()] {
+    for (mut story, earlier) in [(Story::new(), Vec::new()), converted()] {
         let evidence = consented(&mut story, &earlier, &[2, 3, 4]);
         let whole = verified_with(&story, &evidence, &Trust::founded(story.world.genesis.clone()));
-        let warnings = whole.checks.iter().filter(|check| check.is_warning()).count();
-        assert_eq!(warnings, usize::from(!story.world.genesis.body().is_strict()), "a converted cluster needs a pin");
-        assert_eq!((whole.verdict, whole.lines().len()), (Verdict::Proved, 10 + warnings), "{whole:#?}");
+        assert_eq!((whole.verdict, whole.lines().len()), (Verdict::Proved, 10), "{whole:#?}");
         for sites in [&[][..], &[2, 3], &[2, 3, 3], &[2, 3, 6], &[2, 3, 4].repeat(11)] {
             let forged = consented(&mut story, &earlier, sites);
             assert_eq!(named(&verified(&story, &forged), Verdict::Refuted), ["cluster"], "{sites:?}");
@@ -62,23 +54,13 @@ fn strict_evidence_needs_the_consents_of_t_sites_and_no_pin() {
 }
 
 #[test]
-fn exactly_strict_evidence_has_the_field_for_consents() {
-    let mut story = strict();
-    let first = Evidence { cluster_orders: Vec::new(), ..story.evidence() };
-    assert_eq!(named(&verified(&story, &first), Verdict::Refuted), ["file"]);
-    let mut story = Story::new();
-    let second = consented(&mut story, &[], &[2, 3, 4]);
-    assert_eq!(named(&verified(&story, &second), Verdict::Refuted), ["file"]);
-}
-
-#[test]
 fn a_strict_proof_of_absence_needs_its_consents_and_the_second_name() {
-    for (mut story, mut orders) in [(strict(), Vec::new()), converted()] {
+    for (mut story, mut orders) in [(Story::new(), Vec::new()), converted()] {
         let order = replacement(&mut story, 2);
         let consents = story.world.consent(order.clone(), &[1, 3, 4]).consents;
         orders.push(order);
         story.request.signing_time = NOW.plus(10 * DAY);
-        let mut file = Absence { consents, ..absence(&story, &orders, |_| {}) };
+        let mut file = Absence { consents, format: FORMAT.to_owned(), ..absence(&story, &orders, |_| {}) };
         assert_eq!(verdict(&story, &file), Verdict::Refuted);
         STRICT_FORMAT.clone_into(&mut file.format);
         assert_eq!(verdict(&story, &file), Verdict::Absent);
@@ -89,13 +71,13 @@ fn a_strict_proof_of_absence_needs_its_consents_and_the_second_name() {
 
 #[test]
 fn an_older_chain_is_history_and_a_diverging_one_is_refuted() {
-    let mut story = strict();
+    let mut story = Story::new();
     let [later, diverging] = [(); 2].map(|()| consented(&mut story, &[], &[2, 3, 4]));
     let older = Evidence { cluster_orders: Vec::new(), consents: Some(Vec::new()), ..later.clone() };
     let genesis = story.world.genesis.clone();
     let roster = RosterChain::verify(&genesis, later.cluster_orders, &later.consents.unwrap()).unwrap();
     for pin in [chain_hash(genesis.cluster(), &[]), roster.hash()] {
-        let trust = Trust { genesis: genesis.clone(), roster: roster.clone(), pin: Some(pin) };
+        let trust = Trust { genesis: genesis.clone(), roster: roster.clone(), pin };
         assert_eq!(verified_with(&story, &older, &trust).verdict, Verdict::Proved);
         assert_eq!(named(&verified_with(&story, &diverging, &trust), Verdict::Refuted), ["pin"]);
     }
@@ -103,10 +85,12 @@ fn an_older_chain_is_history_and_a_diverging_one_is_refuted() {
 
 #[test]
 fn legacy_evidence_warns_of_a_replacement_until_a_pin_covers_it() {
-    let mut story = Story::new();
-    let evidence = story.evidence();
-    for pin in [None, Some(chain_hash(story.world.cluster(), &evidence.cluster_orders))] {
-        let found = verified_with(&story, &evidence, &Trust { pin, ..Trust::founded(story.world.genesis.clone()) });
-        assert_eq!((found.verdict, found.checks.iter().any(Check::is_warning)), (Verdict::Proved, pin.is_none()));
+    let mut story = Story::of(World::legacy());
+    let written = Evidence { consents: Some(Vec::new()), ..story.evidence() };
+    let stored = Evidence { format: FIRST_FORMAT.to_owned(), consents: None, ..written.clone() };
+    for (evidence, covered) in [(&written, 0), (&written, 1), (&stored, 0), (&stored, 1)] {
+        let pin = chain_hash(story.world.cluster(), &evidence.cluster_orders[..covered]);
+        let found = verified_with(&story, evidence, &Trust { pin, ..Trust::founded(story.world.genesis.clone()) });
+        assert_eq!((found.verdict, found.checks.iter().any(Check::is_warning)), (Verdict::Proved, covered == 0));
     }
 }

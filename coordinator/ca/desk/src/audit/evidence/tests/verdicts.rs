@@ -31,7 +31,7 @@ fn use_card_of(story: &mut Story, ca: &Ca) {
 #[test]
 fn whole_evidence_tells_the_story_in_ten_lines() {
     let mut story = Story::new();
-    let evidence = Evidence { cluster_orders: Vec::new(), ..story.evidence() };
+    let evidence = Evidence { cluster_orders: Vec::new(), consents: Some(Vec::new()), ..story.evidence() };
     let verification = verified(&story, &evidence);
     let lines = verification.lines();
     assert_eq!((verification.verdict, lines.len()), (Verdict::Proved, 10), "{lines:#?}");
