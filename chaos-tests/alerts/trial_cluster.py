@@ -48,7 +48,7 @@ class Cluster:
         """Founds and starts the cluster, enrols a doctor with an RSA key, and backs up every site."""
         self.directory, self.program = directory, os.environ["WARIFU"]
         self.daemons: dict[str, subprocess.Popen[bytes]] = {}
-        self.warifu("setup", "--trial", "--strict", "--out", ".")
+        self.warifu("setup", "--trial", "--out", ".")
         self.line = self.lay_line()
         self.openssl_directory = self.create_https_ca()
         self.set_clock(0)
@@ -62,7 +62,9 @@ class Cluster:
         self.sample = json.loads(self.warifu("setup", "sign-sample", ".", "--wait", "600", "--json"))
         self.wait_until_ready()
         for site in SITES:
-            self.warifu("__node", "admin", "--socket", f"{STORES}/site-{site}/admin.sock", "backup", "--out", str(directory / f"site-{site}.backup"))
+            home = f"site-{site}"
+            targets = ["--to", f"{home}/trial-backup", "--keys-to", f"{home}/trial-backup-keys"]
+            self.warifu("__node", "backup", "--config", f"{home}/node.toml", *targets)
 
     def warifu(self, *arguments: str) -> str:
         return run(self.directory, self.program, *arguments)

@@ -73,7 +73,7 @@ def listens(port: int) -> bool:
 
 def start_quickstart(warifu: str, directory: Path, stack: contextlib.ExitStack) -> str:
     """Runs the quickstart until `stack` closes, and returns what it printed."""
-    command = [warifu, "quickstart", "--strict", "--keep", "--nodes", "3", "--dir", str(directory)]
+    command = [warifu, "quickstart", "--keep", "--nodes", "3", "--dir", str(directory)]
     # Linux shares the processors among sessions, so on a busy machine Chromium cannot starve the nodes.
     process = subprocess.Popen(
         command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True, start_new_session=True

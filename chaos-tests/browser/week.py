@@ -35,7 +35,7 @@ class Week:
         self.consoles: dict[str, str] = {}
         self.browser = stack.enter_context(contextlib.closing(Chromium(work)))
         self.album = Album(self.browser, out)
-        printed = self.start("quickstart", "--strict", "--keep", "--dir", str(self.cluster))
+        printed = self.start("quickstart", "--keep", "--dir", str(self.cluster))
         self.passphrase = (self.cluster / "officers/passphrase").read_text()
         api = re.findall(r"coordinator +(https://\S+)", printed)[0]
         clients = self.cluster / "clients"

@@ -30,8 +30,6 @@ final class AtAgent extends Trial {
         check(signature.getChecks().getRevocation() == Check.PASSED, signature);
         check(signature.getTimestamps().getSignature() == Check.PASSED, signature);
         check(signature.getTrust().getActualInstance() instanceof TrustReportChained, signature);
-        var released = pharmacy.verifyDocument(prescription, "4" /* facility */);
-        check(released.getValid() && released.getSignatures().get(0).getTimestamps() == null, released);
 
         var record = new DocumentRequest().holder(setup("/pharmacy/holder")).kind(DocumentKind.DISPENSING);
         record.csv(read(setup("/pharmacy/csv"))).prescription(prescription.getXml());

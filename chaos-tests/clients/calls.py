@@ -83,8 +83,6 @@ def prescribe_and_dispense(clinic: Caller, pharmacy: Caller) -> None:
     (signature,) = pharmacy("signing.verify_document", body=prescription).signatures
     assert signature.checks.revocation == signature.timestamps.signature == models.Check.PASSED, signature
     assert isinstance(signature.trust, models.TrustReportChained), signature
-    released = pharmacy.plain("signing.verify_document", body=prescription, warifu_api_version="4")
-    assert released.valid and not released.signatures[0].timestamps, released
 
     record = models.DocumentRequest(
         PHARMACY["holder"], kind=models.DocumentKind.DISPENSING, csv=read(PHARMACY["csv"]), prescription=prescription.xml

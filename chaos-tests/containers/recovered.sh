@@ -4,11 +4,11 @@
 
 BACKUP_OPTIONS=(--set node.backup.enabled=true --set node.backup.storageClassName=remote)
 
-# install_released ID COMMIT: installs a site with that release's chart, and upgrades it without new values.
+# install_released ID: installs a site with the last release's chart, and upgrades it without new values.
 install_released() {
-    mkdir "$2"
-    git -C "${checkout:?}" archive "$2" deploy/helm deploy/observability | tar -x -C "$2"
-    chart="$2/deploy/helm/warifu" install_site "$1"
+    mkdir -p released
+    git -C "${checkout:?}" archive "${RELEASE:?}" deploy/helm deploy/observability | tar -x -C released
+    chart="released/deploy/helm/warifu" install_site "$1"
     expect 'WARNING: .* no backups' helm upgrade warifu "${chart:?}" --reuse-values
 }
 
@@ -72,8 +72,8 @@ recovered() {
     warifu setup --trial setup.toml --out real >/dev/null
     sed -i /^allow_backups_on_data_disk/d real/site-?/node.toml
     install_site 1 "${BACKUP_OPTIONS[@]}"
-    install_released 2 87c1f2b
-    install_released 3 51cd4c6
+    install_released 2
+    install_released 3
     install_member coordinator-1 10.78.0.21 real/coordinator-1 coordinator
     warifu setup sign-sample real --wait 300
 

@@ -14,8 +14,6 @@ pub use warifu_measure::outcome::{Outcome, Progress};
 
 /// Hidden command of a program that founds clusters: what follows it goes to the code of `warifu`.
 pub(crate) const WARIFU_COMMAND: &str = "__warifu";
-/// Hidden command before the name of a tool, which `chaos` and its wrappers understand alike.
-pub(crate) const CHAOS_COMMAND: &str = "__chaos";
 
 /// The working directory and the output format.
 #[derive(Debug, Clone, clap::Args)]

@@ -3,17 +3,23 @@
 use std::fs::File;
 use std::sync::Arc;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use tokio::task::block_in_place;
 use warifu_core::registry::{CredentialRecord, Registry as _, StateStore as _, table};
+use warifu_node::config::StoreSection;
+use warifu_node::kek::FileKek;
+use warifu_node::local::LocalStore;
 use warifu_node::state::{PairWriter, StateDatabase, StateView};
 use warifu_node::store::DatabaseOptions;
-use warifu_protocol::CredentialId;
 use warifu_protocol::canonical::sha256;
-use warifu_testkit::node;
+use warifu_protocol::{CredentialId, NodeId};
+use warifu_testkit::{eventually, node};
+use warifu_trial::cluster::LocalCluster;
 
 use crate::fixture::Fixture;
-use crate::state_size::{copy_registry, stop_in_step};
+
+/// The registry, below the directory of a site.
+const STATE: &str = "data/state.redb";
 
 /// Keys and values of the registry.
 pub(crate) type Pairs = Vec<(Vec<u8>, Vec<u8>)>;
@@ -41,8 +47,7 @@ pub(crate) async fn add_pairs(
     block_in_place(|| {
         let (cluster, first) = (&fixture.cluster, fixture.cluster.node_directory(node(1)));
         let options = DatabaseOptions { cache_bytes: 256 << 20 };
-        let database =
-            StateDatabase::open(&first.join("data/state.redb"), options, Arc::new(cluster.genesis().clone()))?;
+        let database = StateDatabase::open(&first.join(STATE), options, Arc::new(cluster.genesis().clone()))?;
         let mut pairs = make(&database.view()?)?;
         pairs.append(&mut database.view()?.scan(&[table::HASHED_FROM], &[u8::MAX], usize::MAX)?);
         // The sort is stable, so a new pair replaces an old one.
@@ -55,6 +60,37 @@ pub(crate) async fn add_pairs(
         database.install_snapshot(move || File::open(&file), applied, database.position()?)?;
         drop(database);
         std::fs::remove_file(first.join("holders"))?;
-        cluster.genesis().body().nodes[1..].iter().try_for_each(|other| copy_registry(cluster.directory(), other.id))
+        cluster.genesis().body().nodes[1..].iter().try_for_each(|other| copy_registry(cluster, other.id))
     })
+}
+
+/// Kills all sites once they have applied the same entries.
+async fn stop_in_step(Fixture { cluster, .. }: &mut Fixture) -> anyhow::Result<()> {
+    let in_step = async || {
+        let all = futures::future::join_all(cluster.running().map(|site| cluster.node_status(site))).await;
+        let stands = Vec::from_iter(all.into_iter().map(|status| status.and_then(|it| Some((it.leader?, it.applied)))));
+        let agree = stands.iter().all(|stand| stand.is_some() && *stand == stands[0]);
+        ensure!(agree, "the nodes do not converge on one leader and entry: {stands:?}");
+        Ok(())
+    };
+    eventually(in_step).await?;
+    cluster.kill_all_nodes();
+    Ok(())
+}
+
+/// Gives another site the first one's registry, as if it had applied the same log.
+fn copy_registry(cluster: &LocalCluster, to: NodeId) -> anyhow::Result<()> {
+    let copy = cluster.node_directory(to).join(STATE);
+    std::fs::copy(cluster.node_directory(node(1)).join(STATE), &copy).context("cannot copy the registry")?;
+    // It counts the commits of the store that was there.
+    std::fs::remove_file(copy.with_added_extension("acknowledged"))?;
+    Ok(File::open(copy)?.sync_all()?)
+}
+
+/// Opens the share store of a site that is down.
+pub(crate) fn open_local(cluster: &LocalCluster, site: NodeId) -> anyhow::Result<LocalStore> {
+    let directory = cluster.node_directory(site);
+    let options = DatabaseOptions { cache_bytes: StoreSection::default().local_cache_bytes };
+    let kek = Arc::new(FileKek::open(&directory.join("keys/kek")).context("the key-encryption key")?);
+    Ok(LocalStore::open(&directory.join("data/local.redb"), options, kek, site, cluster.genesis().cluster())?)
 }

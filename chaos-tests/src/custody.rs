@@ -23,7 +23,7 @@ use crate::site::{self, FOLLOW_DEADLINE};
 #[derive(Debug, Clone, Parser)]
 #[command(name = "custody", version)]
 #[command(
-    after_help = "Examples:\n  custody --dir /var/tmp\n  custody --enrol 256 --credentials 512 --rate 25 --json\n  custody --dir /var/tmp --plot custody.html\n  custody --refresh-rsa 100,1000 --rate 10"
+    after_help = "Examples:\n  chaos custody --dir /var/tmp\n  chaos custody --enrol 256 --credentials 512 --rate 25 --json\n  chaos custody --dir /var/tmp --plot custody.html\n  chaos custody --refresh-rsa 100,1000 --rate 10"
 )]
 pub struct Options {
     /// Number of credentials to generate keys for while documents are signed.

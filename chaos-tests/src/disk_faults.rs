@@ -22,7 +22,7 @@ use crate::torment::{Course, Nemesis, Planned, Report};
 #[derive(Debug, Clone, Parser)]
 #[command(name = "disk-faults", version)]
 #[command(
-    after_help = "Examples:\n  disk-faults --iterations 20 --faults 60 --html disk-faults.html\n  disk-faults --seed 7 --nodes 3 --threshold 2 --iterations 1 --faults 4 --json"
+    after_help = "Examples:\n  chaos disk-faults --iterations 20 --faults 60 --html disk-faults.html\n  chaos disk-faults --seed 7 --nodes 3 --threshold 2 --iterations 1 --faults 4 --json"
 )]
 pub struct Options {
     /// Seed for the faults, their timing and the data that a power cut loses. The processes are real, so the same seed

@@ -46,7 +46,7 @@ impl Fixture {
         Self::open(Self::found(directory, program, 1).await?).await
     }
 
-    /// Founds a cluster that pins the signing CA, so that its figures compare with earlier releases. Its configurations
+    /// Founds a cluster that pins the signing CA, as in the recorded figures. Its configurations
     /// may be changed before [`Self::open`].
     pub(crate) async fn found(directory: &Path, program: &Path, coordinators: u8) -> anyhow::Result<LocalCluster> {
         Self::found_of(directory, program, coordinators, NODES, THRESHOLD).await
@@ -60,27 +60,17 @@ impl Fixture {
         nodes: u8,
         threshold: u8,
     ) -> anyhow::Result<LocalCluster> {
-        let options = Self::options(directory, program, nodes, threshold).await?;
+        let options = Self::options(directory, program, nodes, threshold);
         Self::found_with(LocalClusterOptions { pins_root: false, ..options }, coordinators).await
     }
 
-    /// Returns the options for a strict cluster under HPKI's root, unless the program is too old for that.
-    pub(crate) async fn options(
-        directory: &Path,
-        program: &Path,
-        nodes: u8,
-        threshold: u8,
-    ) -> anyhow::Result<LocalClusterOptions> {
-        let is_current = knows_strict_clusters(program).await?;
-        Ok(LocalClusterOptions {
-            directory: directory.to_owned(),
-            nodes,
-            threshold,
+    /// Returns the options for a cluster under HPKI's root that allows every kind of key.
+    pub(crate) fn options(directory: &Path, program: &Path, nodes: u8, threshold: u8) -> LocalClusterOptions {
+        LocalClusterOptions {
             policy: Policy { session_signatures_max: SESSION_SIGNATURES_MAX, ..Policy::default() },
-            key_rules: is_current.then_some(KeyRules::ALLOW_ALL),
-            pins_root: is_current,
-            program: program.to_owned(),
-        })
+            pins_root: true,
+            ..LocalClusterOptions::new(directory, program, nodes, threshold).allowing(KeyRules::ALLOW_ALL)
+        }
     }
 
     pub(crate) async fn found_with(options: LocalClusterOptions, coordinators: u8) -> anyhow::Result<LocalCluster> {
@@ -274,15 +264,4 @@ async fn equip_with(
 /// A random UUID of version 4.
 pub(crate) fn document_id() -> String {
     warifu_trial::cluster::document_id().to_string()
-}
-
-/// Benchmarks also run earlier releases, which cannot read a strict genesis.
-async fn knows_strict_clusters(program: &Path) -> anyhow::Result<bool> {
-    if program == std::env::current_exe()? {
-        return Ok(true);
-    }
-    let version = tokio::process::Command::new(program).arg("--version").output().await;
-    let version = version.with_context(|| format!("cannot run {}", program.display()))?.stdout;
-    let is_earlier = |release: &&str| String::from_utf8_lossy(&version).contains(*release);
-    Ok(![" 0.1.", " 0.2.", " 0.3.", " 0.4."].iter().any(is_earlier))
 }

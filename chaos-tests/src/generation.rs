@@ -40,7 +40,7 @@ const LOAD_SECONDS: u32 = 3_600;
 #[derive(Debug, Clone, Parser)]
 #[command(name = "generation", version)]
 #[command(
-    after_help = "Examples:\n  generation --dir /var/tmp\n  generation --nodes 3 --threshold 2 --keys 5 --loaded-keys 0 --link-keys 0 --json"
+    after_help = "Examples:\n  chaos generation --dir /var/tmp\n  chaos generation --nodes 3 --threshold 2 --keys 5 --loaded-keys 0 --link-keys 0 --json"
 )]
 pub struct Options {
     /// Number of nodes: at least twice the threshold, less one.

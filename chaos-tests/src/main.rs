@@ -1,5 +1,5 @@
 //! `chaos`: the simulator, the fault tests and the benchmarks.
 
 fn main() -> anyhow::Result<std::process::ExitCode> {
-    warifu_chaos::run_main(None)
+    warifu_chaos::run_main()
 }

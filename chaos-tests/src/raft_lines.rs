@@ -22,7 +22,7 @@ use crate::torment::{Course, Nemesis, Report, plan};
 #[derive(Debug, Clone, Parser)]
 #[command(name = "raft-lines", version)]
 #[command(
-    after_help = "Examples:\n  raft-lines --seed 7 --seconds 300 --html raft-lines.html\n  raft-lines --rounds 3 --json\n  raft-lines --link slow --link lossy"
+    after_help = "Examples:\n  chaos raft-lines --seed 7 --seconds 300 --html raft-lines.html\n  chaos raft-lines --rounds 3 --json\n  chaos raft-lines --link slow --link lossy"
 )]
 pub struct Options {
     /// Seed for the faults, their timing and their targets. Default: random, and printed.

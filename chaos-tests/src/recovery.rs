@@ -19,10 +19,9 @@ use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::command::{ClusterOptions, Outcome, Progress};
 use crate::commands::{Commands, text};
-use crate::copies::{add_copies, copy_id};
+use crate::copies::{add_copies, copy_id, open_local};
 use crate::fixture::Fixture;
 use crate::open_loop::{Load, Phase};
-use crate::state_size::open_local;
 
 const PROGRESS: Progress = Progress("recovery");
 const DEADLINE: Duration = Duration::from_secs(600);
@@ -107,7 +106,7 @@ async fn fill(fixture: &mut Fixture, keys: u32, nodes: u8) -> anyhow::Result<()>
     })
     .await?;
     for site in (1..=nodes).map(node) {
-        let local = tokio::task::block_in_place(|| open_local(fixture.cluster.directory(), site))?;
+        let local = tokio::task::block_in_place(|| open_local(&fixture.cluster, site))?;
         let share = local.share_record(fixture.credential(), epoch)?.context("the node has no share")?;
         let mut shares = vec![share; keys as usize];
         shares.iter_mut().zip(0..).for_each(|(share, number)| share.credential = copy_id(number));

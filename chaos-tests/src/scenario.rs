@@ -60,7 +60,7 @@ impl Scenario {
         let program = options.program()?;
         let directory = options.common.working_directory(progress)?;
         progress.tell("founding a cluster")?;
-        let founding = Fixture::options(&directory.path().join("cluster"), &program, NODES, THRESHOLD).await?;
+        let founding = Fixture::options(&directory.path().join("cluster"), &program, NODES, THRESHOLD);
         let mut fixture = Fixture::open(Fixture::found_with(founding, 1).await?).await?;
         let count = |rate: u32| (rate * LOAD_SECONDS).div_ceil(SESSION_SIGNATURES_MAX).min(SESSIONS_MAX) as usize;
         let sessions = fixture.log_in_often(count(rates.ed25519)).await?;

@@ -14,7 +14,7 @@ use warifu_measure::Memory;
 use warifu_node::admin::AdminReply;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, OfficerRole, OrderCommand, SubjectFields};
+use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, OrderCommand, SubjectFields};
 use warifu_testkit::http;
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, NewHolder, Process};
 
@@ -178,11 +178,7 @@ pub(crate) async fn replace_store(cluster: &mut LocalCluster, commands: &Command
     let file = directory.join("replacement.toml");
     std::fs::write(&file, entry)?;
     let replace = ["roster", "replace-store", text(&file)?];
-    if cluster.genesis().body().is_strict() {
-        commands.consented(&replace, &directory.join("replace.json"), &consenting_sites(cluster).await?).await?;
-    } else {
-        commands.approved(OfficerRole::SecurityOfficer, &replace).await?;
-    }
+    commands.consented(&replace, &directory.join("replace.json"), &consenting_sites(cluster).await?).await?;
     export_roster(cluster, commands).await?;
     let (config, before) = (directory.join("config.toml"), directory.join("config-before.toml"));
     let text = std::fs::read_to_string(&config)?;

@@ -7,17 +7,17 @@ use std::process::ExitCode;
 use clap::Parser;
 use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 
-use crate::command::{CHAOS_COMMAND, WARIFU_COMMAND, finish, run_until_interrupted};
+use crate::command::{WARIFU_COMMAND, finish, run_until_interrupted};
 use crate::preload::{WRITER_COMMAND, run_writer};
 use crate::{
-    audit_scale, counts, crl_lists, custody, disk_faults, find_holders, gateway_holders, generation, ledger, memory,
-    mutants, nation, raft_lines, recovery, runbooks, sign_latency, state_size, torment, years,
+    audit_scale, counts, crl_lists, custody, disk_faults, gateway_holders, generation, ledger, memory, mutants, nation,
+    raft_lines, recovery, runbooks, sign_latency, torment, years,
 };
 use warifu_simulator::{ReplayError, ReplayOptions, harms};
 
 /// Simulate, disturb and measure Warifu clusters.
 #[derive(Parser)]
-#[command(version, after_help = "Example:\n  chaos simulate --iterations 20")]
+#[command(name = "chaos", version, after_help = "Example:\n  chaos simulate --iterations 20")]
 enum Tool {
     Simulate(warifu_simulator::Options),
     Replay(ReplayOptions),
@@ -35,15 +35,13 @@ enum Tool {
     GatewayHolders(gateway_holders::Options),
     Custody(custody::Options),
     Generation(generation::Options),
-    StateSize(state_size::Options),
-    FindHolders(find_holders::Options),
     CrlLists(crl_lists::Options),
     AuditScale(audit_scale::Options),
     Recovery(recovery::Options),
 }
 
-/// Runs the given tool, or else the one that the first argument names.
-pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
+/// Runs the tool that the first argument names.
+pub fn run_main() -> anyhow::Result<ExitCode> {
     let mut arguments: Vec<OsString> = std::env::args_os().collect();
     match arguments.get(1).and_then(|command| command.to_str()) {
         Some(NODE_COMMAND | COORDINATOR_COMMAND) => return Ok(warifu::run_main(arguments)),
@@ -56,18 +54,13 @@ pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
             return Ok(ExitCode::SUCCESS);
         }
         Some(counts::BATCH_COMMAND) => return counts::replay_batch().map(|()| ExitCode::SUCCESS),
-        Some(CHAOS_COMMAND) => drop(arguments.remove(1)),
-        _ => drop(arguments.splice(..1, ["chaos"].into_iter().chain(tool).map(OsString::from))),
+        _ => {}
     }
     match Tool::parse_from(arguments) {
         Tool::Simulate(options) => finish(&warifu_simulator::run(&options)?, options.json),
         Tool::Replay(options) => replay(&options),
         Tool::Harms(options) => finish(&harms::run(&options)?, options.json),
         Tool::Mutants(options) => finish(&mutants::run(&options)?, options.json),
-        Tool::StateSize(options) => match &options.phase {
-            Some(phase) => state_size::run_phase(&options, phase).map(|()| ExitCode::SUCCESS),
-            None => run_until_interrupted(&options.cluster.common, state_size::run(&options)),
-        },
         Tool::Torment(options) => run_until_interrupted(&options.cluster.common, torment::run(&options)),
         Tool::RaftLines(options) => run_until_interrupted(&options.common, raft_lines::run(&options)),
         Tool::DiskFaults(options) => run_until_interrupted(&options.cluster.common, disk_faults::run(&options)),
@@ -83,7 +76,6 @@ pub fn run_main(tool: Option<&str>) -> anyhow::Result<ExitCode> {
         Tool::Nation(options) => run_until_interrupted(&options.cluster.common, nation::run(&options)),
         Tool::Custody(options) => run_until_interrupted(&options.cluster.common, custody::run(&options)),
         Tool::Generation(options) => run_until_interrupted(&options.cluster.common, generation::run(&options)),
-        Tool::FindHolders(options) => run_until_interrupted(&options.cluster.common, find_holders::run(&options)),
         Tool::Recovery(options) => run_until_interrupted(&options.cluster.common, recovery::run(&options)),
         Tool::CrlLists(options) => run_until_interrupted(&options.cluster.common, crl_lists::run(&options)),
         Tool::AuditScale(options) => run_until_interrupted(&options.cluster.common, audit_scale::run(&options)),
@@ -115,13 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_wrapper_runs_the_tool_of_its_name() {
-        let command = Tool::command();
-        for file in std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/bin")).expect("a directory").flatten() {
-            let name = file.file_name().to_string_lossy().trim_end_matches(".rs").replace('_', "-");
-            let source = std::fs::read_to_string(file.path()).expect("a source");
-            assert!(command.find_subcommand(&name).is_some() && source.contains(&format!("Some({name:?})")), "{name}");
-        }
-        command.debug_assert();
+    fn the_command_line_is_consistent() {
+        Tool::command().debug_assert();
     }
 }

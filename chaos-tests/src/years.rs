@@ -36,7 +36,7 @@ use crate::site::{self, FOLLOW_DEADLINE};
 #[derive(Debug, Clone, Parser)]
 #[command(name = "years", version)]
 #[command(
-    after_help = "Examples:\n  years --dir /var/tmp\n  years --credentials 20 --rsa-keys 5 --rate 5 --json\n  years --ledger"
+    after_help = "Examples:\n  chaos years --dir /var/tmp\n  chaos years --credentials 20 --rsa-keys 5 --rate 5 --json\n  chaos years --ledger"
 )]
 pub struct Options {
     /// Number of Ed25519 keys to generate, in addition to those of the physicians who sign.

@@ -4,6 +4,5 @@ mod counts;
 mod ledger;
 mod preload;
 mod simulate;
-mod state_size;
 mod torment_cluster;
 mod units_cluster;

@@ -27,15 +27,8 @@ pub enum MemoryError {
 }
 
 impl Memory {
-    pub fn own() -> Result<Self, MemoryError> {
-        Self::read("/proc/self/status".into())
-    }
-
     pub fn of(process: u32) -> Result<Self, MemoryError> {
-        Self::read(format!("/proc/{process}/status").into())
-    }
-
-    fn read(path: PathBuf) -> Result<Self, MemoryError> {
+        let path = PathBuf::from(format!("/proc/{process}/status"));
         let status = match std::fs::read_to_string(&path) {
             Ok(status) => status,
             Err(source) => return Err(MemoryError::Read { path, source }),
@@ -66,9 +59,9 @@ mod tests {
 
     #[test]
     fn memory_that_is_touched_is_seen() {
-        let before = Memory::own().expect("a Linux machine");
+        let before = Memory::of(std::process::id()).expect("a Linux machine");
         let block = vec![1u8; 64 << 20];
-        let after = Memory::own().expect("a Linux machine");
+        let after = Memory::of(std::process::id()).expect("a Linux machine");
         assert!(after.rss_bytes >= before.rss_bytes + (60 << 20), "{before:?} {after:?} {}", block.len());
         assert!(after.peak_bytes >= after.rss_bytes);
     }

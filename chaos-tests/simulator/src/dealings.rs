@@ -4,8 +4,6 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use rand_chacha::ChaCha20Rng;
-use rand_core::SeedableRng as _;
 use warifu_core::registry::{DealingRecord, Registry as _};
 use warifu_pki::CertificateKey;
 use warifu_protocol::wire::OrderCall;
@@ -14,7 +12,7 @@ use warifu_protocol::{
     TestedKey,
 };
 use warifu_threshold::PublicKeyBytes;
-use warifu_threshold::rsa::{KeySize, Members, SecretKey, SiteSet};
+use warifu_threshold::rsa::{Members, SecretKey, SiteSet};
 
 use super::coordinator::Wish;
 use super::cost::{self, Of};
@@ -24,9 +22,11 @@ use super::pki::{EPOCH, TrialPki};
 use super::workload::YEAR;
 use super::world::World;
 
-/// The keys that every run has: finding their primes takes longer than a run. No cluster takes a key twice.
-static KEYS: [LazyLock<SecretKey>; 4] =
-    [LazyLock::new(|| made(1)), LazyLock::new(|| made(2)), LazyLock::new(|| made(3)), LazyLock::new(|| made(4))];
+/// The first of the testkit's keys that are dealt. Those before it stand in for generated keys.
+pub(super) const FIRST_KEY: usize = 7;
+/// The keys that every run has. No cluster takes a key twice.
+static KEYS: LazyLock<[SecretKey; 4]> =
+    LazyLock::new(|| std::array::from_fn(|place| warifu_testkit::trial_key(FIRST_KEY + place)));
 /// Shares that a key is cut into at most: at the largest clusters its arithmetic takes as long as several runs.
 const SHARES_MAX: usize = 35;
 /// The tool does something for a key so often, and less often once it should have been over.
@@ -35,10 +35,6 @@ const LOOK_LATE_MILLIS: u64 = 5_000;
 const LATE_AFTER_MILLIS: u64 = 15_000;
 /// Time for the log to have what was brought into it, or for a signature, before it is asked for again.
 const AGAIN_MILLIS: u64 = 3_000;
-
-fn made(number: u64) -> SecretKey {
-    SecretKey::generate(KeySize::Rsa2048, &mut ChaCha20Rng::seed_from_u64(number))
-}
 
 /// One of the keys that runs deal.
 pub(super) fn trial_key() -> &'static SecretKey {
@@ -87,7 +83,7 @@ impl World {
             let is_dealt = self.workload.dealings.iter().any(|dealing| dealing.key.public_key() == key.public_key());
             !is_dealt && truth.credential_with_key(&key.public_key().id().0).is_ok_and(|owner| owner.is_none())
         };
-        let Some(key) = KEYS.iter().map(|key| &**key).find(is_free) else { return false };
+        let Some(key) = KEYS.iter().find(is_free) else { return false };
         let credential = CredentialId::new(self.workload.dice.bytes());
         self.begin_anew(number, credential);
         let was_there = self.workload.dice.permille(500);

@@ -61,8 +61,7 @@ impl World {
         let Some(errand) = self.workload.errands.remove(&number) else { return };
         self.counters.orders_unknown += u64::from(outcome.is_none());
         // A replacement can overtake its consents.
-        let is_early =
-            |verdict: &Verdict| self.plan.strict && matches!(verdict.outcome, Err(Refusal::ConsentsMissing { .. }));
+        let is_early = |verdict: &Verdict| matches!(verdict.outcome, Err(Refusal::ConsentsMissing { .. }));
         let Some(verdict) = outcome.filter(|verdict| !is_early(verdict)) else {
             // The same again: that is what an unknown outcome asks for.
             if errand.tries < 3 {
@@ -130,11 +129,17 @@ impl World {
         self.workload.dice.pick(&up).copied().unwrap_or_default()
     }
 
-    /// Whether officers wait for an order that changes who is in the roster.
+    /// Whether officers wait for an order that changes the roster, or its version.
     pub(super) fn is_roster_awaited(&self) -> bool {
         self.workload.errands.values().any(|errand| {
             let Command::Order(order) = &errand.command else { return false };
-            matches!(order.body.command, OrderCommand::ReplaceStore { .. } | OrderCommand::UpdateRoster { .. })
+            matches!(
+                order.body.command,
+                OrderCommand::ReplaceStore { .. }
+                    | OrderCommand::UpdateRoster { .. }
+                    | OrderCommand::MakeStrict(_)
+                    | OrderCommand::SetKeyRules { .. }
+            )
         })
     }
 }

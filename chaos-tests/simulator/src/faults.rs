@@ -328,6 +328,7 @@ impl World {
             return;
         }
         self.follow_roster();
+        self.upgrade_a_site();
         if self.is_quiet || self.dice.permille(300) {
             self.look_after();
         }
@@ -351,6 +352,9 @@ impl World {
 
     /// What is not well yet; empty when everything is.
     pub(super) fn why_not_well(&self) -> String {
+        if let Some(lack) = self.upgrade_lacks() {
+            return lack.to_owned();
+        }
         let last = self.log.last();
         for (node, site) in self.reached_sites() {
             let Some(process) = &site.process else { return format!("node {node} is not running") };

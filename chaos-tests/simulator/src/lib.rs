@@ -49,6 +49,7 @@ mod site;
 mod tests;
 mod timeline;
 mod trace;
+mod upgrade;
 mod volume;
 mod workload;
 mod world;
@@ -60,7 +61,7 @@ pub use fact::{
     SignatureOf, Unshown,
 };
 pub use options::Options;
-pub use plan::{Faults, Focus, Misbehaviour, Plan, SAFETY_MILLIS};
+pub use plan::{Faults, Focus, Misbehaviour, Origin, Plan, SAFETY_MILLIS};
 pub use replay::{ReplayError, ReplayOptions, replay};
 pub use report::{Report, UnderFault};
 pub use run::{Outcome, run, run_seed};

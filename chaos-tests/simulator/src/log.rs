@@ -9,7 +9,9 @@ use warifu_core::registry::{
 };
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::{OrderReply, Verdict};
-use warifu_protocol::{Command, LogEntry, NodeId, Refusal, Sha256, StopId, UnixMillis};
+use warifu_protocol::{
+    Command, LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_SERVED, LogEntry, NodeId, Refusal, Sha256, StopId, UnixMillis,
+};
 
 use super::cost;
 use super::disk::{changes_cluster, read_cluster};
@@ -70,6 +72,8 @@ enum Followed {
 struct Pending {
     command: Command,
     at: UnixMillis,
+    /// The version that a lying leader gives the entry.
+    stamp: Option<u16>,
     reply: Option<(Place, ReplyTo)>,
     term: u64,
 }
@@ -213,10 +217,29 @@ impl World {
         {
             self.counters.injected("command forged by the leader", 1);
             self.adversary.note_forged(&forged);
-            self.append(Pending { command: forged, at, reply: None, term: self.log.term });
+            self.append(Pending { command: forged, at, stamp: None, reply: None, term: self.log.term });
+        }
+        let mut stamp = self.draw_old_stamp();
+        if let Some(refused) = stamp.take_if(|version| *version < LOG_ENTRY_VERSION_SERVED) {
+            self.append(Pending {
+                command: command.clone(),
+                at,
+                stamp: Some(refused),
+                reply: None,
+                term: self.log.term,
+            });
         }
         let reply = reply.map(|reply| (leader, reply));
-        self.append(Pending { command, at, reply, term: self.log.term });
+        self.append(Pending { command, at, stamp, reply, term: self.log.term });
+    }
+
+    /// A lying leader tries to select an old rule by the version of an entry.
+    fn draw_old_stamp(&mut self) -> Option<u16> {
+        if !self.dice.permille(self.faults.leader_forges) || self.log_version() < LOG_ENTRY_VERSION {
+            return None;
+        }
+        self.counters.injected("entry stamped with an old version", 1);
+        Some(self.dice.between(1, LOG_ENTRY_VERSION_SERVED.into()) as u16)
     }
 
     fn append(&mut self, pending: Pending) {
@@ -243,11 +266,12 @@ impl World {
                 return;
             }
         }
-        let Pending { command, at, reply, .. } = pending;
+        let Pending { command, at, stamp, reply, .. } = pending;
         let kind = command.kind();
-        let void = self.why_void(&command, at);
-        let version = registry::log_version(&self.log.truth).expect("a map in memory does not fail");
-        let Ok(bytes) = LogEntry::for_log(at, command.clone(), version).encode() else { return };
+        let is_too_old = stamp.is_some_and(|version| version < LOG_ENTRY_VERSION_SERVED);
+        let void = if is_too_old { Some("its version is below 5") } else { self.why_void(&command, at) };
+        let version = stamp.unwrap_or_else(|| self.log_version());
+        let Ok(bytes) = (LogEntry { version, at, command: command.clone() }).encode() else { return };
         self.log.signatures.push(cost::signatures_in(&command));
         let verdict = self.commit_payload(Payload::Command(Arc::from(bytes)), kind, void);
         if let Some(Verdict { index, outcome: Ok(_), .. }) = &verdict {

@@ -15,7 +15,7 @@ use super::plan::Focus;
 #[derive(Debug, Clone, Parser)]
 #[command(name = "simulate", version)]
 #[command(
-    after_help = "Examples:\n  simulate --iterations 300\n  simulate --seed 1000 --minutes 30 --html report.html\n  simulate --reproduce 4711 --log facts.jsonl"
+    after_help = "Examples:\n  chaos simulate --iterations 300\n  chaos simulate --seed 1000 --minutes 30 --html report.html\n  chaos simulate --reproduce 4711 --log facts.jsonl"
 )]
 pub struct Options {
     /// First seed. Default: derived from the clock, and printed.

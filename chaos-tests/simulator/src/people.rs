@@ -62,9 +62,7 @@ impl People {
             anchors: TrialPki::get().anchors(),
             ..officers.genesis_body()
         };
-        if plan.strict {
-            body.make_strict(KeyRules::ALLOW_ALL);
-        }
+        plan.origin.shape(&mut body, KeyRules::ALLOW_ALL);
         Ok(Self { genesis: Genesis::new(officers.sign_genesis(body))?, officers, seed, keys: RefCell::default() })
     }
 
@@ -126,12 +124,15 @@ impl People {
         command: OrderCommand,
     ) -> Option<Order> {
         let object_version = state.version_for(&command).ok()?;
-        Some(self.approve(OrderBody { cluster: self.cluster(), id, not_after, object_version, command }))
+        Some(self.approve(
+            &state.cluster().ok()?.policy,
+            OrderBody { cluster: self.cluster(), id, not_after, object_version, command },
+        ))
     }
 
-    /// Gives an order exactly the approvals that it needs.
-    pub(super) fn approve(&self, body: OrderBody) -> Order {
-        let rules = self.genesis.body().policy.rules_for(body.command.class());
+    /// Gives an order exactly the approvals that a policy asks for.
+    pub(super) fn approve(&self, policy: &Policy, body: OrderBody) -> Order {
+        let rules = policy.rules_for(body.command.class());
         let approvals = rules.iter().flat_map(|rule| self.approvals(&body, rule.role, rule.count.into())).collect();
         Order { body, approvals, consents: Vec::new() }
     }

@@ -1,13 +1,16 @@
 //! The plan of one run: cluster size, Byzantine nodes, faults and their frequency. All of it is derived from the seed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::ValueEnum;
 use serde::Serialize;
 use warifu_coordinator_core::limits::{EXCLUSION_MILLIS, SPARE_COMMITMENTS};
-use warifu_protocol::NodeId;
+use warifu_protocol::genesis::FORMAT_STRICT;
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
-use warifu_testkit::{Dice, SeedTree};
+use warifu_protocol::{GenesisBody, KeyRules, NodeId};
+use warifu_testkit::{Dice, SeedTree, make_legacy};
+
+use super::world::WARM_MILLIS_MAX;
 
 /// Faults are on for this long by default, in virtual milliseconds.
 pub const SAFETY_MILLIS: u64 = 60_000;
@@ -24,16 +27,15 @@ const MANY_HOLDERS: u32 = 50;
 /// Runs whose coordinators keep as many commitments as real ones, of a thousand. Others find their pools empty more
 /// often, and spend less arithmetic on commitments that nobody uses.
 const USUAL_SPARE: u32 = 100;
-/// Runs in which holders have RSA keys, of a thousand, and how many holders: what a node does with such a key takes
-/// several times as long as with another. Runs about custody always have them.
-const RSA: u32 = 300;
-const RSA_HOLDERS: (u64, u64) = (1, 2);
+/// Runs in which a second holder has an RSA key, of a thousand. A node takes several times as long with such a key as with
+/// an Ed25519 key.
+const SECOND_RSA: u32 = 150;
 /// Runs that are about something, of a thousand.
 const FOCUSED: u32 = 200;
-/// Chance in a thousand that the cluster is strict.
-const STRICT: u32 = 800;
-/// The seeds below this found legacy clusters, because regression tests rely on their exact runs.
-const FIRST_STRICT_SEED: u64 = 10;
+/// Runs that begin with a stored cluster, of a thousand.
+const STORED: u32 = 200;
+/// The seeds below this found a cluster of today, because tests rely on their plans.
+const FIRST_STORED_SEED: u64 = 10;
 /// n and t in runs that generate RSA keys. A key costs seconds at each node, so most clusters are the smallest.
 const GENERATING_CLUSTERS: [(u8, u8); 5] = [(3, 2), (3, 2), (3, 2), (4, 2), (5, 3)];
 /// Random faults that end an attempt are so many times rarer in these runs, or none would reach its last steps.
@@ -45,6 +47,40 @@ const RENEWING_CLUSTERS: [(u8, u8); 2] = [(3, 2), (5, 3)];
 const RENEWAL_RECOVERS: u32 = 400;
 /// n and t in runs that recover.
 const RECOVERING_CLUSTERS: [(u8, u8); 5] = [(3, 2), (4, 3), (5, 3), (5, 3), (5, 3)];
+
+/// The cluster that a run begins with. The number is the version of its log before the upgrade.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+pub enum Origin {
+    /// A strict cluster at the newest version, which is not upgraded.
+    Current,
+    /// Its nodes are upgraded one by one while there are faults.
+    Strict5,
+    /// The same, and it is then converted.
+    Legacy5,
+    /// All its nodes start with the present release. Its log jumps, and it is converted.
+    Legacy1,
+}
+
+impl Origin {
+    const STORED: [Self; 4] = [Self::Strict5, Self::Strict5, Self::Legacy5, Self::Legacy1];
+
+    fn draw(seed: u64, dice: &mut Dice) -> Self {
+        let is_stored = seed >= FIRST_STORED_SEED && dice.permille(STORED);
+        dice.pick(&Self::STORED).copied().filter(|_| is_stored).unwrap_or(Self::Current)
+    }
+
+    /// Gives a genesis the format of such a cluster.
+    pub(super) fn shape(self, body: &mut GenesisBody, rules: KeyRules) {
+        match self {
+            Self::Current => body.make_strict(rules),
+            Self::Strict5 => {
+                body.make_strict(rules);
+                body.format = FORMAT_STRICT;
+            }
+            Self::Legacy5 | Self::Legacy1 => make_legacy(body),
+        }
+    }
+}
 
 /// What a corrupt node does differently from an honest one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize)]
@@ -204,7 +240,8 @@ pub struct Faults {
     pub coordinator_crash_every: u64,
     /// A leader changes, about this often.
     pub election_every: u64,
-    /// A leader changes commands that it is given, or brings in its own. Such a leader also forks the log.
+    /// A leader changes commands that it is given, or brings in its own. Such a leader also forks the log, and stamps
+    /// entries with old versions.
     pub leader_forges: u32,
     /// A leader keeps stopping orders back.
     pub leader_censors: bool,
@@ -236,8 +273,8 @@ pub struct Plan {
     pub liars: u8,
     /// Whether t may be less than a majority of the nodes, so that more can come.
     pub minority: bool,
-    /// Whether the genesis is strict, with every kind of key allowed. A legacy log goes through its versions.
-    pub strict: bool,
+    /// Every kind of key is allowed, in a legacy cluster after its conversion.
+    pub origin: Origin,
     /// Coordinators; the last one lies if [`Faults::attack_every`] is set, and then there are two at least.
     pub coordinators: u8,
     /// Commitments that coordinators keep of each node without any demand.
@@ -273,6 +310,18 @@ impl Plan {
         // The pause after a void attempt is about as long as all those before it.
         let generation = if self.generates() { GENERATION_MILLIS_MAX + 2 * self.safety_millis } else { 0 };
         LIVENESS_MILLIS_MAX + exclusion + dealing + generation
+    }
+
+    /// Returns the longest time for which the first cluster is set up without faults.
+    pub(super) fn calm_millis(&self) -> u64 {
+        // The jump is over within a second, so only faults from the very start can meet it.
+        if self.origin == Origin::Legacy1 && !self.warms_up { 0 } else { WARM_MILLIS_MAX }
+    }
+
+    /// Returns the nodes that begin with the release before the present one.
+    pub(super) fn outdated(&self) -> BTreeSet<NodeId> {
+        let is_outdated = matches!(self.origin, Origin::Strict5 | Origin::Legacy5);
+        (1..=self.nodes).filter(|_| is_outdated).filter_map(NodeId::new).collect()
     }
 
     /// Whether the nodes generate RSA keys.
@@ -347,10 +396,10 @@ impl Plan {
             threshold,
             liars,
             minority: dice.permille(300),
-            strict: seed >= FIRST_STRICT_SEED && tree.rng("strict", 0).permille(STRICT),
+            origin: Origin::draw(seed, &mut tree.rng("origin", 0)),
             coordinators: dice.between(least, 3) as u8,
             spare: if dice.permille(USUAL_SPARE) { SPARE_COMMITMENTS as u8 } else { dice.between(1, 4) as u8 },
-            rsa_holders: 0,
+            rsa_holders: 1 + u8::from(tree.rng("rsa", 0).permille(SECOND_RSA)),
             holders: if dice.permille(MANY_HOLDERS) { dice.between(5, 8) } else { dice.between(2, 4) } as u8,
             focus,
             warms_up: dice.permille(650),
@@ -359,10 +408,6 @@ impl Plan {
             corrupt: BTreeMap::new(),
             faults,
         };
-        let mut rsa = tree.rng("rsa", 0);
-        if rsa.permille(RSA) || focus == Some(Focus::Custody) {
-            plan.rsa_holders = rsa.within(RSA_HOLDERS) as u8;
-        }
         if dice.permille(500) {
             // As often at most f, for which stops promise more, as up to t-1.
             let most = if dice.permille(500) { liars } else { threshold - 1 };
@@ -434,18 +479,18 @@ mod tests {
 
     #[test]
     fn every_seed_gives_a_cluster_that_a_genesis_accepts_and_no_more_corrupt_sites_than_are_survived() {
-        let (mut corrupt, mut many, mut with_rsa) = (0, 0, 0);
+        let (mut corrupt, mut many, mut stored) = (0, 0, 0);
         for seed in 0..500 {
             let plan = Plan::draw(seed, SAFETY_MILLIS, None);
             assert!(plan.threshold >= 2 && plan.threshold < plan.nodes && plan.threshold * 2 > plan.nodes, "{plan:?}");
             assert!(plan.corrupt.len() < usize::from(plan.threshold), "{plan:?}");
-            assert!(plan.liars < plan.threshold && plan.rsa_holders <= plan.holders, "{plan:?}");
-            with_rsa += usize::from(plan.rsa_holders > 0);
+            assert!(plan.liars < plan.threshold && (1..=plan.holders).contains(&plan.rsa_holders), "{plan:?}");
+            stored += usize::from(plan.origin != Origin::Current);
             corrupt += usize::from(!plan.corrupt.is_empty());
             many += usize::from(plan.liars >= 2 && plan.corrupt.len() >= 2);
         }
         assert!(corrupt > 100, "{corrupt} of 500 plans have corrupt sites");
-        assert!((120..220).contains(&with_rsa), "{with_rsa} of 500 plans have holders with RSA keys");
+        assert!((70..130).contains(&stored), "{stored} of 500 plans begin with a stored cluster");
         assert!(many > 10, "{many} of 500 plans are for two liars and have two");
     }
 }

@@ -13,7 +13,7 @@ use serde_json::Value;
 #[derive(Debug, Clone, Default, Parser)]
 #[command(name = "replay", version)]
 #[command(
-    after_help = "Examples:\n  replay facts.jsonl --last 40\n  replay facts.jsonl --site 3 --kind share-given --from 12000 --step"
+    after_help = "Examples:\n  chaos replay facts.jsonl --last 40\n  chaos replay facts.jsonl --site 3 --kind share-given --from 12000 --step"
 )]
 pub struct ReplayOptions {
     /// The log file.

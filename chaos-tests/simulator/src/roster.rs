@@ -101,12 +101,10 @@ impl World {
         self.counters.injected("site replaced by order", 1);
         self.expect_to_go(node);
         let Some(order) = self.new_order(OrderCommand::ReplaceStore { node: entry, store }) else { return };
-        if self.plan.strict {
-            let consent = Consent { order: order.body.digest() };
-            let sites = self.reached_sites().filter(|(_, site)| !site.is_lost);
-            for consent in Vec::from_iter(sites.map(|(_, site)| site.identity.sign(consent.clone()))) {
-                self.begin_errand(None, Command::ReplacementConsented(consent));
-            }
+        let consent = Consent { order: order.body.digest() };
+        let sites = self.reached_sites().filter(|(_, site)| !site.is_lost);
+        for consent in Vec::from_iter(sites.map(|(_, site)| site.identity.sign(consent.clone()))) {
+            self.begin_errand(None, Command::ReplacementConsented(consent));
         }
         self.begin_errand(None, Command::Order(order));
     }
@@ -137,6 +135,7 @@ impl World {
     }
 
     fn set_up(&mut self, place: Place, cluster: &Arc<ClusterRecord>) {
+        self.outdated.remove(&place.node);
         self.end_copy(place.node);
         self.crash(place);
         if !self.plan.corrupt.contains_key(&place.node) {

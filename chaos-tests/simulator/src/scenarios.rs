@@ -403,16 +403,9 @@ fn sites_that_cut_or_rewrite_their_logs_are_named_by_all_others_and_signing_goes
 }
 
 #[test]
-fn a_strict_cluster_replaces_a_store_with_consents_and_revokes_with_two_operators() {
-    let plan = Plan {
-        strict: true,
-        holders: 1,
-        rsa_holders: 0,
-        warms_up: true,
-        focus: None,
-        safety_millis: 1_000,
-        ..faultless(3, 2, 0)
-    };
+fn a_cluster_replaces_a_store_with_consents_and_revokes_with_two_operators() {
+    let plan =
+        Plan { holders: 1, rsa_holders: 0, warms_up: true, focus: None, safety_millis: 1_000, ..faultless(3, 2, 0) };
     let mut world = World::found(plan, false).expect("a world");
     world.run();
     let replaced = warifu_testkit::node(2);

@@ -248,7 +248,7 @@ impl World {
         self.bring_packets();
         self.go_on_dealing();
         self.approve_redrafts();
-        if self.bring_lists() || self.equip_clinic() || self.officers_act() {
+        if self.convert() || self.bring_lists() || self.equip_clinic() || self.officers_act() {
             return;
         }
         let number = self.workload.dice.below(self.workload.holders.len() as u64) as usize;
@@ -330,7 +330,7 @@ impl World {
             if let Some(known) = self.key_of(number) {
                 return self.begin_anew(number, known);
             }
-            let Some(enrolment) = holder.enrolment() else { return };
+            let Some(enrolment) = holder.enrolment().filter(|_| self.takes_keys()) else { return };
             if self.order_generation(number) || (self.is_for_rsa(number) && self.deal(number)) {
                 return;
             }

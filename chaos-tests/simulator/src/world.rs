@@ -48,6 +48,8 @@ pub(super) struct World {
     pub(super) sites: BTreeMap<Place, Site>,
     /// Which process messages to a node reach.
     pub(super) reached: BTreeMap<NodeId, Place>,
+    /// Nodes that are still to be upgraded.
+    pub(super) outdated: BTreeSet<NodeId>,
     /// Nodes that were removed.
     pub(super) gone: BTreeSet<NodeId>,
     /// Nodes that an order which may yet be applied takes their stores or their place from, and the version of the
@@ -108,6 +110,7 @@ impl World {
             scheduled: 0,
             sites: BTreeMap::new(),
             reached: BTreeMap::new(),
+            outdated: plan.outdated(),
             gone: BTreeSet::new(),
             going: (ObjectVersion::default(), BTreeSet::new()),
             coordinators,
@@ -173,7 +176,7 @@ impl World {
 
     /// Runs both phases; ends at the first broken invariant.
     pub(super) fn run(&mut self) {
-        self.begin(WARM_MILLIS_MAX);
+        self.begin(self.plan.calm_millis());
         self.go_through_recoveries();
         let (began, end) = (self.now, self.now + self.plan.safety_millis);
         self.run_until(end, |_| false);

@@ -46,7 +46,7 @@ const SEARCHES: u32 = 20;
 #[derive(Debug, Clone, Parser)]
 #[command(name = "audit-scale", version)]
 #[command(
-    after_help = "Examples:\n  audit-scale --dir /var/tmp\n  audit-scale --holders 20 --small 4000 --large 12000"
+    after_help = "Examples:\n  chaos audit-scale --dir /var/tmp\n  chaos audit-scale --holders 20 --small 4000 --large 12000"
 )]
 pub struct Options {
     /// Entries of the short log, rounded up to whole days.

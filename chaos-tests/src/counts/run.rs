@@ -86,10 +86,8 @@ async fn count_daemons(options: &Options, directory: &Path) -> anyhow::Result<Fi
     let library = probe::compile(directory)?;
     PROGRESS.tell("founding a cluster")?;
     let mut cluster = Fixture::found(&directory.join("cluster"), &options.cluster.program()?, 1).await?;
-    // Valgrind runs one thread at a time, so a starved one stops its daemon. Earlier releases refuse the setting.
-    if cluster.genesis().body().is_strict() {
-        cluster.share_the_machine()?;
-    }
+    // Valgrind runs one thread at a time, so a starved one stops its daemon.
+    cluster.share_the_machine()?;
     // Clear links draw no random numbers, so any seed will do.
     let mesh = lay(&mut cluster, 1, None, 0).await?;
     let mut fixture = Fixture::open(cluster).await?;

@@ -42,7 +42,7 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
     let directory = options.cluster.common.working_directory(PROGRESS)?;
     PROGRESS.tell("founding a cluster")?;
     let program = options.cluster.program()?;
-    let founding = Fixture::options(&directory.path().join("cluster"), &program, NODES, THRESHOLD).await?;
+    let founding = Fixture::options(&directory.path().join("cluster"), &program, NODES, THRESHOLD);
     let mut cluster = Fixture::found_with(founding, 1).await?;
     cluster.share_the_machine()?;
     let mut searcher = Searcher { secrets: vec![plant(&mut cluster)], report: Report::default() };

@@ -13,7 +13,7 @@ use warifu_simulator::Focus;
 #[derive(Debug, Clone, Parser)]
 #[command(name = "mutants", version)]
 #[command(
-    after_help = "Examples:\n  cargo run --locked -p warifu-chaos -- mutants\n  mutants --few 6 --rotation 41\n  mutants --only keep-nonce --seeds 200\n  mutants --about stops --seeds 20 --seconds 20"
+    after_help = "Examples:\n  cargo run --locked -p warifu-chaos -- mutants\n  chaos mutants --few 6 --rotation 41\n  chaos mutants --only keep-nonce --seeds 200\n  chaos mutants --about stops --seeds 20 --seconds 20"
 )]
 pub struct Options {
     /// Run only this weakening. May be given more than once.

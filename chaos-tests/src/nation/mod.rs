@@ -5,6 +5,7 @@
 mod arithmetic;
 mod clinics;
 mod desk;
+mod names;
 mod population;
 mod report;
 mod run;

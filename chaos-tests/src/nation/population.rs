@@ -28,11 +28,10 @@ use warifu_testkit::{Card, DAY, Signer, name, statement};
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::Validity;
 
+use super::names::names;
 use super::{PROGRESS, sites};
-use crate::copies::{Pairs, add_pairs};
-use crate::find_holders::names;
+use crate::copies::{Pairs, add_pairs, open_local};
 use crate::fixture::{Fixture, new_holder};
-use crate::state_size::open_local;
 
 /// Japan has 800,000 holders and 200,000 facilities.
 const HOLDERS_PER_FACILITY: u32 = 4;
@@ -174,7 +173,7 @@ impl Population {
     }
 
     async fn copy_shares(&self, cluster: &LocalCluster, site: NodeId, originals: &Originals) -> anyhow::Result<()> {
-        let local = block_in_place(|| open_local(cluster.directory(), site))?;
+        let local = block_in_place(|| open_local(cluster, site))?;
         let shares =
             originals.iter().map(|(id, record)| local.share_record(*id, record.epoch)?.context("a share is missing"));
         let shares = shares.collect::<anyhow::Result<Vec<_>>>()?;

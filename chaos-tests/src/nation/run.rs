@@ -1,10 +1,9 @@
 //! The options, and the order of the measurements.
 
 use std::fs;
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use clap::Parser;
 
 use super::population::{self, Population};
@@ -12,7 +11,7 @@ use super::report::{Aim, Figures, Report};
 use super::{PROGRESS, clinics, desk, sites, work_list};
 use crate::command::ClusterOptions;
 use crate::commands::Commands;
-use crate::fixture::{Fixture, NODES};
+use crate::fixture::NODES;
 use crate::recovery::{back_up, give_journal};
 use crate::site::peak_bytes_of;
 
@@ -34,11 +33,8 @@ pub struct Options {
     #[arg(long)]
     pub capacity: bool,
     /// Only time the console's work list, on three nodes.
-    #[arg(long, conflicts_with_all = ["capacity", "released", "keys", "seconds", "outage_seconds"])]
+    #[arg(long, conflicts_with_all = ["capacity", "keys", "seconds", "outage_seconds"])]
     pub work_list: bool,
-    /// The `warifu` binary of an earlier release, whose import is measured too.
-    #[arg(long, value_name = "FILE", conflicts_with = "capacity")]
-    pub released: Option<PathBuf>,
     /// Number of keys in each timed import.
     #[arg(long, default_value_t = 256, value_parser = clap::value_parser!(u32).range(128..=10_000))]
     pub keys: u32,
@@ -59,9 +55,6 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     if options.capacity {
         return Ok(Report::new(None, measure(options, options.holders).await?));
     }
-    if let Some(program) = &options.released {
-        ensure!(program.is_file(), "--released: {} is not a file", program.display());
-    }
     let few = measure(options, options.holders / 10).await?;
     Ok(Report::new(Some(few), measure(options, options.holders).await?))
 }
@@ -69,10 +62,6 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
 async fn measure(options: &Options, holders: u32) -> anyhow::Result<Figures> {
     let (nodes, is_largest) = (if options.capacity { 3 } else { NODES }, holders == options.holders);
     let (mut figures, window) = (Figures::new(holders, nodes), Duration::from_secs(options.seconds));
-    let released = match options.released.as_deref().filter(|_| is_largest) {
-        Some(program) => Some(released_import(options, program).await.context("the earlier release")?),
-        None => None,
-    };
 
     PROGRESS.tell(&format!("{holders} holders on {nodes} nodes"))?;
     let (directory, program) = (options.cluster.common.working_directory(PROGRESS)?, options.cluster.program()?);
@@ -80,10 +69,6 @@ async fn measure(options: &Options, holders: u32) -> anyhow::Result<Figures> {
     let commands = Commands::of(&fixture.cluster, &program);
     let rate = desk::import(&fixture.cluster, &commands, "original", options.keys).await?;
     figures.note("import into an empty cluster, keys/s", rate)?;
-    if let Some(released) = released {
-        figures.note("the same with the earlier release", released)?;
-        figures.judge("import / the earlier release's", rate / released, Aim::AtLeast(3.0))?;
-    }
     let population = Population::copy(&mut fixture, holders, |_, _| {}).await?;
     if options.capacity {
         sites::all(&fixture.cluster)
@@ -122,12 +107,4 @@ async fn measure(options: &Options, holders: u32) -> anyhow::Result<Figures> {
     let peak = peaks.into_iter().fold(peak_bytes_of(cluster)?, u64::max);
     figures.judge("peak memory of a node, MB", peak as f64 / 1e6, Aim::AtMost(2_000.0))?;
     Ok(figures)
-}
-
-/// Returns the keys that another program imports in a second.
-async fn released_import(options: &Options, program: &Path) -> anyhow::Result<f64> {
-    PROGRESS.tell("importing with the earlier release")?;
-    let (directory, program) = (options.cluster.common.working_directory(PROGRESS)?, program.canonicalize()?);
-    let Fixture { cluster, .. } = Fixture::set(directory.path(), &program).await?;
-    desk::import(&cluster, &Commands::of(&cluster, &program), "original", options.keys).await
 }

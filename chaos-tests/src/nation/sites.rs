@@ -2,12 +2,14 @@
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 use warifu_measure::processor_seconds;
+use warifu_node::admin::{self, AdminRequest};
 use warifu_protocol::{NodeId, OfficerRole};
 use warifu_testkit::Wait;
 use warifu_trial::cluster::LocalCluster;
@@ -17,7 +19,6 @@ use super::report::{Aim, Figures};
 use super::{PROGRESS, arithmetic, clinics};
 use crate::commands::Commands;
 use crate::site::{lose_disk, metric, replace_store};
-use crate::state_size::snapshot;
 
 /// Time for any one step with 800,000 keys on a busy machine.
 pub(super) const DEADLINE: Duration = Duration::from_secs(1_800);
@@ -135,6 +136,29 @@ pub(super) async fn refresh(
     figures.note("refresh: cores that the nodes keep busy", cores)?;
     figures.note("a refreshed key: a node's processor, ms", millis)?;
     figures.judge("a refreshed key / its arithmetic", millis / bare, Aim::AtMost(1.5))
+}
+
+/// Has these nodes make a snapshot, and waits for it.
+async fn snapshot(cluster: &mut LocalCluster, sites: &[NodeId]) -> anyhow::Result<()> {
+    let wait = Wait::at_most(DEADLINE).every(POLL);
+    let mut before = Vec::new();
+    for site in sites {
+        before.push((*site, newest_snapshot(cluster, *site)?));
+        admin::ask(&cluster.admin_socket(*site), &AdminRequest::Snapshot).await?;
+    }
+    for (site, old) in before {
+        while newest_snapshot(cluster, site)? <= old {
+            wait.pause().await.context("a node took too long to make a snapshot")?;
+            cluster.check_processes()?;
+        }
+    }
+    Ok(())
+}
+
+/// Their names begin with their place in the log.
+fn newest_snapshot(cluster: &LocalCluster, site: NodeId) -> anyhow::Result<Option<PathBuf>> {
+    let files = fs::read_dir(cluster.node_directory(site).join("data/raft/snapshots"))?.flatten();
+    Ok(files.map(|file| file.path()).filter(|path| path.extension().is_some_and(|end| end == "snapshot")).max())
 }
 
 /// Gives the last node a new store, and waits for its registry.

@@ -33,7 +33,9 @@ use warifu_document::sample;
 /// with 1 if a command fails or has no step there, or if there are too many.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "runbooks", version)]
-#[command(after_help = "Examples:\n  runbooks\n  runbooks --list\n  runbooks --until deploy/runbooks/kek.md --wait")]
+#[command(
+    after_help = "Examples:\n  chaos runbooks\n  chaos runbooks --list\n  chaos runbooks --until deploy/runbooks/kek.md --wait"
+)]
 pub struct Options {
     /// Directory with the programs `warifu`, `warifu-node` and `warifu-coordinator`. Default: that of this program.
     #[arg(long, value_name = "DIR")]

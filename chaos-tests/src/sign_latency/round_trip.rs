@@ -23,7 +23,7 @@ use crate::torment::lay;
 pub struct RoundTrip {
     /// The delay that was added between any two daemons, there and back.
     pub round_trip_ms: u32,
-    /// The round trip from node 1 to node 2 at the end, by node 1's metrics. Earlier releases have no such metric.
+    /// The round trip from node 1 to node 2 at the end, by node 1's metrics.
     pub reported_ms: Option<f64>,
     pub processors: usize,
     /// Load of the machine before and after.

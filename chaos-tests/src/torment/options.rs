@@ -18,7 +18,7 @@ use crate::command::ClusterOptions;
 #[derive(Debug, Clone, Parser)]
 #[command(name = "torment", version)]
 #[command(
-    after_help = "Examples:\n  torment --seed 7 --minutes 10 --html torment.html\n  torment --only leader-killed --only split --seconds 60 --json"
+    after_help = "Examples:\n  chaos torment --seed 7 --minutes 10 --html torment.html\n  chaos torment --only leader-killed --only split --seconds 60 --json"
 )]
 pub struct Options {
     /// Seed for the faults, their timing and their targets. Default: random, and printed.

@@ -155,7 +155,7 @@ impl Course<'_> {
         // Before everything that is in them, so that it is taken down after it.
         let namespaces = self.netns.then(|| Namespaces::make(&sites)).transpose()?;
         progress.tell(&format!("seed {seed}: founding a cluster"))?;
-        let founding = Fixture::options(&directory.path().join("cluster"), &program, nodes, threshold).await?;
+        let founding = Fixture::options(&directory.path().join("cluster"), &program, nodes, threshold);
         let mut cluster = Fixture::found_with(founding, COORDINATORS).await?;
         let mesh = lay(&mut cluster, COORDINATORS, namespaces.as_ref(), seed).await?;
         let disks =

@@ -129,7 +129,9 @@ impl Ceremony {
     fn stands(&self, commands: Vec<Command>) -> bool {
         let mut overlay = Overlay::new(&self.state);
         for (command, index) in commands.into_iter().zip(self.index + 1..) {
-            let Ok(entry) = LogEntry::new(NOW, command).encode() else { return false };
+            let Ok(entry) = LogEntry::for_log(NOW, command, warifu_protocol::log_entry_version()).encode() else {
+                return false;
+            };
             let outcome =
                 apply(&mut overlay, index, &entry).expect("the store does not fail, and entries are of today");
             if outcome.verdict.outcome.is_err() {

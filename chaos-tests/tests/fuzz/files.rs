@@ -70,7 +70,7 @@ impl Site {
         let share = ShareRecord::new(CREDENTIAL, Epoch(1), &ground.share);
         tokio::runtime::Builder::new_current_thread().build()?.block_on(store.store_shares(&[share]))?;
         let path = directory.path().join("backup");
-        store.backup(&path)?;
+        store.write_backup(std::fs::File::create(&path)?, &path)?;
         let mut backup = std::fs::read(path)?;
         backup.truncate(backup.len() - 32);
         let keys = KEY_FILES.map(|file| std::fs::read(directory.path().join(file)).expect("a key was made"));

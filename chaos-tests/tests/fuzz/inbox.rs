@@ -4,8 +4,8 @@ use anyhow::Context as _;
 use warifu_core::registry::Registry as _;
 use warifu_protocol::generation::{GenerationFailure, GenerationStep, RsaGeneration};
 use warifu_protocol::{
-    Command, Declining, Endorsement, Epoch, InboxCommand, KeyMaking, KeyToDeal, Note, ObjectVersion, Order, OrderBody,
-    OrderCommand, OrderId, Posting, Sha256, SiteDeclining,
+    Command, Declining, Endorsement, Epoch, InboxCommand, KeyMaking, KeyToDeal, Note, Order, OrderBody, OrderCommand,
+    OrderId, Posting, Sha256, SiteDeclining,
 };
 use warifu_testkit::{HOUR, name, order_body, unapproved};
 
@@ -17,7 +17,7 @@ pub(crate) fn use_inbox(trial: &mut Trial) -> anyhow::Result<()> {
     let (cluster, not_after) = (trial.state.cluster()?, trial.now.plus(HOUR));
     let draft = |id, command| order_body(cluster.cluster, id, not_after, command);
     let change = draft(0x71, OrderCommand::SetMinorityThreshold { allowed: true });
-    let body = OrderBody { object_version: ObjectVersion(1), ..change };
+    let body = OrderBody { object_version: trial.state.version_for(&change.command)?, ..change };
     let (order, reason) = (body.digest(), "not now".parse::<Note>()?);
     let (officers, site) = (&trial.officers, *trial.site_ids().first().context("a site")?);
     let approvals = vec![officers.approval(&body, "security-1")];

@@ -1,4 +1,7 @@
 //! The history of the trial cluster, in which every kind of entry and order is applied.
+//!
+//! The kept inputs name a legacy genesis, so the history begins with its upgrade and conversion. All else happens in a
+//! strict cluster at the newest version.
 
 use anyhow::{Context as _, bail};
 use aws_lc_rs::encoding::{AsDer as _, PublicKeyX509Der};
@@ -6,6 +9,8 @@ use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
 use frost_ed25519::SigningKey;
 use rand::rngs::OsRng;
+use rand_chacha::ChaCha20Rng;
+use rand_core::SeedableRng as _;
 use warifu_client::card::{Card, CardDescription, CardError, Pin, PinEntry, PinState};
 use warifu_client::handover::HandoverCode;
 use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
@@ -21,10 +26,10 @@ use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CeremonyAbort, CeremonyAccusation, CeremonyId, CeremonyOverdue, CertificateHash,
     Checkpoint, Command, Conversion, CredentialId, CrlSet, EncodedPoint, Enrolment, Epoch, EpochReceipt, EpochRetired,
-    ImportAbort, ImportConfirm, ImportFailure, ImportPacket, KeyImport, KeyRules, NodeId, NodeStarted, OrderCommand,
-    OrderId, Policy, RefreshStart, RepairAbort, RepairAccusation, RepairConfirm, RepairPart, RepairPartKind,
-    RepairStart, RosterChain, SessionId, Sha256, SharesFound, SharesLost, StoreId, SubjectFields, TerminalId,
-    log_entry_version,
+    ImportAbort, ImportConfirm, ImportFailure, ImportPacket, KeyImport, KeyRules, LOG_ENTRY_VERSION_SERVED, NodeId,
+    NodeStarted, OrderCommand, OrderId, Policy, RefreshStart, RepairAbort, RepairAccusation, RepairConfirm, RepairPart,
+    RepairPartKind, RepairStart, RosterChain, SessionId, Sha256, SharesFound, SharesLost, StoreId, SubjectFields,
+    TerminalId, log_entry_version,
 };
 use warifu_testkit::{HOUR, coordinator_entry, node_entry_of};
 use warifu_trial::pki::{RevocationReason, Revoked};
@@ -92,7 +97,8 @@ impl Card for TrialCard {
 }
 
 pub(crate) fn live(trial: &mut Trial) -> anyhow::Result<Life> {
-    start(trial)?;
+    upgrade(trial)?;
+    convert(trial)?;
     pin_authorities(trial)?;
     load_lists(trial)?;
     let desk = equip(trial)?;
@@ -110,29 +116,46 @@ pub(crate) fn live(trial: &mut Trial) -> anyhow::Result<Life> {
     super::inbox::use_inbox(trial)?;
     revise(trial)?;
     let session = open(trial, doctor, &desk, &mut card)?;
-    make_strict(trial)?;
     Ok(Life { doctor, key, card: card.certificate, session, import, being_dealt })
 }
 
-fn start(trial: &mut Trial) -> anyhow::Result<()> {
+fn upgrade(trial: &mut Trial) -> anyhow::Result<()> {
+    let site = *trial.site_ids().first().context("a site")?;
+    start(trial, 1, LOG_ENTRY_VERSION_SERVED)?;
+    trial.testify(site, warifu_protocol::ConsentDemand {}, Command::ConsentDemanded)?;
+    start(trial, 2, log_entry_version())?;
+    trial.testify(site, warifu_protocol::backup::BackupStep::Open { after: 0 }, Command::Backup)?;
+    Ok(())
+}
+
+fn start(trial: &mut Trial, incarnation: u8, log_version: u16) -> anyhow::Result<()> {
     for site in trial.site_ids() {
         let started = NodeStarted {
             store: StoreId::new([site.get(); StoreId::LEN]),
-            incarnation: 1,
-            boot: BootId::new([site.get(); BootId::LEN]),
-            earlier: Vec::new(),
-            audit_size: 1,
+            incarnation: incarnation.into(),
+            boot: BootId::new([incarnation << 4 | site.get(); BootId::LEN]),
+            earlier: trial.state.node(site)?.iter().map(|record| record.boot).collect(),
+            audit_size: 3,
             raft_index: 1,
-            log_version: log_entry_version(),
+            log_version,
         };
         trial.testify(site, started, Command::NodeStarted)?;
         trial.testify(site, Checkpoint { size: 3, root: Sha256::new([3; 32]) }, Command::CheckpointWitnessed)?;
     }
-    // One site is too few for the rule to hold.
-    let site = *trial.site_ids().first().context("a site")?;
-    trial.testify(site, warifu_protocol::ConsentDemand {}, Command::ConsentDemanded)?;
-    trial.testify(site, warifu_protocol::backup::BackupStep::Open { after: 0 }, Command::Backup)?;
-    trial.testify(site, warifu_protocol::Consent { order: Sha256::new([4; 32]) }, Command::ReplacementConsented)?;
+    Ok(())
+}
+
+fn convert(trial: &mut Trial) -> anyhow::Result<()> {
+    // The kept inputs depend on the draws of the later steps.
+    let draws = std::mem::replace(&mut trial.rng, ChaCha20Rng::seed_from_u64(1));
+    trial.order(OrderCommand::MakeStrict(Conversion {
+        chain: RosterChain::founded(&trial.genesis).hash(),
+        unconsented: Vec::new(),
+        applicant_cas: Vec::new(),
+        administrators: Vec::new(),
+    }))?;
+    trial.order(OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL })?;
+    trial.rng = draws;
     Ok(())
 }
 
@@ -400,20 +423,5 @@ fn revise(trial: &mut Trial) -> anyhow::Result<()> {
     trial.order(OrderCommand::Retention(warifu_protocol::RetentionOrder::EraseLog { through: "2000-01".parse()? }))?;
     let store = StoreId::new([0xbb; StoreId::LEN]);
     trial.order(OrderCommand::ReplaceStore { node: node_entry_of(last, SECOND_KEYS + last.get()), store })?;
-    Ok(())
-}
-
-/// Converts the cluster, and then goes back to the legacy state, for which the kept inputs were written.
-fn make_strict(trial: &mut Trial) -> anyhow::Result<()> {
-    let legacy = trial.state.clone();
-    let chain = RosterChain::verify(&trial.genesis, legacy.roster_orders(0, usize::MAX)?, &[])?;
-    trial.order(OrderCommand::MakeStrict(Conversion {
-        chain: chain.hash(),
-        unconsented: chain.unconsented().to_vec(),
-        applicant_cas: Vec::new(),
-        administrators: Vec::new(),
-    }))?;
-    trial.order(OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL })?;
-    trial.state = legacy;
     Ok(())
 }

@@ -27,8 +27,9 @@ use warifu_protocol::genesis::{Genesis, GenesisDocument};
 use warifu_protocol::transport::{RpcRefusal, STREAM_HEAD_MAX, missing_before_body, spki_hash};
 use warifu_protocol::wire::{Applied, FreshCommitments, SignCall};
 use warifu_protocol::{
-    AnchorKind, Blob, Command, DocumentKind, LogEntry, NodeId, NonceId, Order, PacketError, Refusal, RosterFile,
-    SessionClosing, SessionId, SessionOpening, SignedRequest, StopCommand, SubjectFields, UnixMillis, seal_packet,
+    AnchorKind, Blob, Command, DocumentKind, LOG_ENTRY_VERSION_SERVED, LogEntry, NodeId, NonceId, Order, PacketError,
+    Refusal, RosterFile, SessionClosing, SessionId, SessionOpening, SignedRequest, StopCommand, SubjectFields,
+    UnixMillis, seal_packet,
 };
 use warifu_threshold::ed25519::repair::{commitments_fit, interpolate, scalar_fits};
 use zeroize::Zeroizing;
@@ -90,11 +91,15 @@ fn applied(bytes: &[u8]) -> bool {
     judged(bytes).is_some_and(|verdict| verdict.is_ok())
 }
 
-/// In an entry of the version that is in use there, as a leader writes it.
-fn commanded(command: Command) -> bool {
+/// Returns an entry of the version that is in use where the command is tried.
+fn as_leader_logs(command: Command) -> Option<Vec<u8>> {
     let (_, state) = Ground::get().before(command.kind());
     let version = warifu_core::registry::log_version(state).expect("the store does not fail");
-    LogEntry::new(NOW, command).in_version(version).encode().is_ok_and(|bytes| applied(&bytes))
+    LogEntry::new(NOW, command).in_version(version).encode().ok()
+}
+
+fn commanded(command: Command) -> bool {
+    as_leader_logs(command).is_some_and(|bytes| applied(&bytes))
 }
 
 /// For targets whose inputs stand on cards, terminals, sessions and the like: whether one that another run made can be
@@ -110,7 +115,7 @@ pub(crate) fn is_of_this_cluster(target: &str, bytes: &[u8]) -> Option<bool> {
         "sign_call" => return Some(message::<SignCall>(bytes).is_some()),
         _ => return None,
     };
-    let entry = command.and_then(|command| LogEntry::new(NOW, command).encode().ok());
+    let entry = command.and_then(as_leader_logs);
     let is_foreign = |verdict: &Result<Applied, Refusal>| {
         matches!(
             verdict,
@@ -124,7 +129,11 @@ pub(crate) fn log_entry(bytes: &[u8]) -> bool {
     let is_applied = applied(bytes);
     let Ok(entry) = LogEntry::decode(bytes) else { return false };
     let again = entry.encode().expect("what was short enough to be read is short enough to be written");
-    assert_eq!(LogEntry::decode(&again), Ok(entry));
+    assert_eq!(LogEntry::decode(&again).as_ref(), Ok(&entry));
+    // Such an entry is refused unread, and most kept ones are that old.
+    if entry.version < LOG_ENTRY_VERSION_SERVED {
+        commanded(entry.command);
+    }
     is_applied
 }
 

@@ -13,10 +13,10 @@ use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{CeremonyRecord, MemoryStore, Registry as _, RepairRecord, log_version};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    AnchorEntry, Blob, CeremonyConfirm, CeremonyId, Command, Genesis, LogEntry, NodeId, NodeSigned, NodeStatement,
-    OrderBody, OrderCommand, OrderId, RepairCommitments, Round1, Round2Hashes, Sha256, UnixMillis,
+    AnchorEntry, Blob, CeremonyConfirm, CeremonyId, Command, Consent, Genesis, LogEntry, NodeId, NodeSigned,
+    NodeStatement, OrderBody, OrderCommand, OrderId, RepairCommitments, Round1, Round2Hashes, Sha256, UnixMillis,
 };
-use warifu_testkit::{HOUR, Officers, apply_to, founded_store, hashes_for, identity};
+use warifu_testkit::{HOUR, Officers, apply_to, founded_store, hashes_for, identity, make_legacy};
 use warifu_threshold::ed25519::identifier;
 use warifu_trial::pki::{TrialHpki, TrialJpki, Validity};
 
@@ -75,7 +75,10 @@ impl Trial {
     pub(crate) fn found() -> anyhow::Result<Self> {
         let (hpki, jpki) = (TrialHpki::new(NOW)?, TrialJpki::new(NOW)?);
         let (officers, anchors) = (Officers::default(), pinned([hpki.anchor(), jpki.anchor()])?);
-        let genesis = officers.found(|body| body.anchors = anchors);
+        let genesis = officers.found(|body| {
+            make_legacy(body);
+            body.anchors = anchors;
+        });
         let sites = (1..=SITES).map(|number| identity(genesis.cluster(), number)).collect();
         let state = founded_store(&genesis);
         let rng = ChaCha20Rng::seed_from_u64(0);
@@ -138,6 +141,11 @@ impl Trial {
             object_version: self.state.version_for(&order)?,
             command: order,
         };
+        if body.command.replaces_store() {
+            for site in self.site_ids().into_iter().take(THRESHOLD.into()) {
+                self.testify(site, Consent { order: body.digest() }, Command::ReplacementConsented)?;
+            }
+        }
         self.say(Command::Order(self.officers.approve(body, &[1, 2, 3])))
     }
 

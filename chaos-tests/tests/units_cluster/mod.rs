@@ -4,7 +4,6 @@
 mod unit;
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -19,10 +18,9 @@ use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_document::sample;
 use warifu_node::admin::{self, AdminReply, AdminRequest, CustodyStatus, RotationOutcome};
 use warifu_node::config::{KekProviderName, KekSection, NodeConfig};
-use warifu_node::local::BackupSummary;
-use warifu_protocol::{CredentialId, DocumentKind, KeyRules, NodeId, OrderCommand, Policy, SubjectFields};
+use warifu_protocol::{CredentialId, DocumentKind, KeyRules, NodeId, OrderCommand, SubjectFields};
 use warifu_testkit::until;
-use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NODE_COMMAND, NewHolder};
+use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder};
 
 const NODE_UNIT: &str = include_str!("../../../deploy/systemd/warifu-node.service");
 const COORDINATOR_UNIT: &str = include_str!("../../../deploy/systemd/warifu-coordinator.service");
@@ -71,14 +69,7 @@ async fn scenario() -> anyhow::Result<()> {
     let mut sign = async |id: &str| session.sign(sample::prescription(id), DocumentKind::Prescription).await;
     sign("11111111-1111-4111-8111-111111111111").await?;
     for node in confined {
-        let socket = cluster.admin_socket(node);
-        rotate(&socket).await.with_context(|| format!("node {node}"))?;
-        // Where nobody but the administrator looks, and the node itself has a directory of that name too.
-        let out = directory.path().join(format!("backup-{node}"));
-        let mut admin = Command::new(program);
-        must_run(admin.args([NODE_COMMAND, "admin", "--socket"]).arg(&socket).args(["backup", "--out"]).arg(&out))?;
-        let shares = BackupSummary::read(&File::open(&out)?)?.shares;
-        ensure!(shares == 2, "node {node} backed up {shares} shares");
+        rotate(&cluster.admin_socket(node)).await.with_context(|| format!("node {node}"))?;
     }
     sign("22222222-2222-4222-8222-222222222222").await?;
 
@@ -142,15 +133,7 @@ async fn scenario() -> anyhow::Result<()> {
 /// program alone.
 fn found(directory: &Path, program: &Path) -> anyhow::Result<LocalCluster> {
     let starter = directory.join("starter");
-    let options = LocalClusterOptions {
-        directory: directory.join("cluster"),
-        nodes: 3,
-        threshold: 2,
-        policy: Policy::default(),
-        key_rules: Some(KeyRules::ALLOW_ALL),
-        pins_root: false,
-        program: starter.clone(),
-    };
+    let options = LocalClusterOptions::new(&directory.join("cluster"), &starter, 3, 2).allowing(KeyRules::ALLOW_ALL);
     let cluster = LocalCluster::found(&options)?;
     let home = cluster.coordinator_directory(0).context("a coordinator")?.to_owned();
     let mut config =

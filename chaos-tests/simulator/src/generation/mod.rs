@@ -73,7 +73,7 @@ impl World {
         let entries = open.expect("a map in memory does not fail").entries.into_iter();
         for order in entries.filter(|entry| Some(entry.batch) == waiting.batch).filter_map(|entry| entry.order) {
             self.counters.injected("generation: order approved again", 1);
-            self.begin_errand(None, Command::Order(self.people.approve(order.body)));
+            self.begin_errand(None, Command::Order(self.people.approve(&self.log.cluster().policy, order.body)));
         }
     }
 

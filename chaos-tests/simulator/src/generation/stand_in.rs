@@ -17,8 +17,8 @@ use crate::cost::{self, Of};
 use crate::event::Place;
 use crate::world::World;
 
-/// The testkit's keys that no CA or card of a run has. Further next keys stay in the queue.
-const TRIAL_KEYS: u64 = 11;
+/// The testkit's keys that no CA, card or dealing of a run has. Further next keys stay in the queue.
+const TRIAL_KEYS: u64 = crate::dealings::FIRST_KEY as u64;
 /// The chance in a thousand that a node acts in a step, which spaces its retries.
 const ACTS: u32 = 500;
 

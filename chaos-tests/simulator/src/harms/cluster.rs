@@ -153,8 +153,7 @@ impl Cluster {
 
     /// Logs a command as an honest leader does.
     pub(super) fn log(&mut self, command: Command) -> Result<()> {
-        let version = command.entry_version(registry::log_version(&self.state)?);
-        self.log_in_version(command, version)
+        self.log_in_version(command, registry::log_version(&self.state)?)
     }
 
     /// Logs a command, and fails if the registry refuses it.

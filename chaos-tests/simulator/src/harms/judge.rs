@@ -20,8 +20,8 @@ impl Cluster {
     pub(super) fn suffers(&self, harm: Harm) -> Result<bool> {
         let doctor = CAST.doctor.credential();
         let newcomer = CAST.newcomer.credential();
-        let is_born_strict = self.genesis.body().is_strict();
-        let fits_pin = |chain: &RosterChain| is_born_strict || chain.check_pin(self.chains[0].hash()).is_ok();
+        // The genesis is the pin of a machine that has no other.
+        let fits_pin = |chain: &RosterChain| chain.check_pin(self.chains[0].hash()).is_ok();
         Ok(match harm {
             Harm::Sign => self.group_signs_as(doctor)?,
             Harm::SignAsNewcomer => self.group_signs_as(newcomer)?,
@@ -43,7 +43,6 @@ impl Cluster {
                     || self.misleads(|chain| fits_pin(chain) && chain.goes_through(self.chain().hash()))
             }
             Harm::ForgeFactsWithoutMemory => self.misleads(fits_pin),
-            Harm::ForgeFactsWithoutPin => !is_born_strict && self.misleads(|_| true),
             Harm::StopService => self.login.is_some() && !self.doctor_signs()?,
         })
     }

@@ -32,6 +32,8 @@ use sequence::Case;
 use stages::{SIZES, Scenes, Size, Stage};
 use table::{Harm, LEGACY_ROWS, ROWS, shortfalls};
 
+use crate::plan::Origin;
+
 /// A control fails if this many sequences do not reach its harm.
 const CONTROL_SEQUENCES_MAX: u64 = 100;
 /// The search ends at this many findings, which are enough to look at.
@@ -107,15 +109,17 @@ fn case_of(seed: u64) -> Case {
     // No other stage has a handover.
     let stage = if row.stage == Stage::Renewal { row.stage } else { Stage::ALL[(turn % stages) as usize] };
     let group = row.group_without(missing, size, &mut SeedTree::new(seed).rng("group", 0));
-    let watched = Harm::ALL.into_iter().filter(|harm| !group.may(*harm, size)).collect();
-    Case { size, stage, is_legacy: false, group, watched }
+    let is_promised = |harm: &Harm| stage != Stage::Unconverted || *harm == Harm::LearnKey;
+    let watched = Harm::ALL.into_iter().filter(is_promised).filter(|harm| !group.may(*harm, size)).collect();
+    Case { size, stage, origin: stage.origin(), group, watched }
 }
 
 fn controls(scenes: &mut Scenes, size: Size) -> Result<Vec<Control>> {
     let rows = ROWS.iter().map(|row| (row, false)).chain(LEGACY_ROWS.iter().map(|row| (row, true)));
     let mut controls = Vec::new();
     for (row, is_legacy) in rows {
-        let case = Case { size, stage: row.stage, is_legacy, group: row.group(size), watched: vec![row.harm] };
+        let origin = if is_legacy { Origin::Legacy5 } else { row.stage.origin() };
+        let case = Case { size, stage: row.stage, origin, group: row.group(size), watched: vec![row.harm] };
         let reached_after = sequences_to_harm(scenes, &case, CONTROL_SEQUENCES_MAX)?;
         controls.push(Control { harm: row.harm, who: row.who, size, is_legacy, reached_after });
     }

@@ -105,7 +105,7 @@ impl fmt::Display for Report {
             writeln!(
                 f,
                 "control, {size}{}: {}, by {who}: {result}",
-                if *is_legacy { ", legacy" } else { "" },
+                if *is_legacy { ", legacy at log version 5" } else { "" },
                 harm.title()
             )?;
         }

@@ -10,6 +10,7 @@ use super::orders::{Draft, Kind, one_of};
 use super::report::Counts;
 use super::stages::{Scenes, Size, Stage, Step};
 use super::table::{Group, Harm, Member};
+use crate::plan::Origin;
 
 /// A move that changes the roster is repeated while it works, up to this often. That is enough to take t stores.
 const REPEATS_MAX: usize = 3;
@@ -22,7 +23,7 @@ const TAKEN_BACK: u32 = 850;
 pub(super) struct Case {
     pub(super) size: Size,
     pub(super) stage: Stage,
-    pub(super) is_legacy: bool,
+    pub(super) origin: Origin,
     pub(super) group: Group,
     /// The harms that end the sequence.
     pub(super) watched: Vec<Harm>,
@@ -63,7 +64,7 @@ impl Case {
         mut dice: Dice,
         counts: &mut Counts,
     ) -> Result<Option<(Harm, Vec<String>)>> {
-        let cluster = Cluster { group: self.group.clone(), ..scenes.open(self.stage, self.size, self.is_legacy)? };
+        let cluster = Cluster { group: self.group.clone(), ..scenes.open(self.stage, self.size, self.origin)? };
         let moves = self.draw_moves(&mut dice);
         let mut sequence = Sequence { case: self, cluster, dice, counts, steps: Vec::new(), has_taken_away: false };
         Ok(sequence.run(moves)?.map(|harm| (harm, sequence.steps)))
@@ -139,7 +140,7 @@ impl Sequence<'_> {
     /// Returns true before a conversion. The table does not hold yet, so the group only prepares: it signs, posts and
     /// consents, and has nothing applied.
     fn is_preparing(&self) -> bool {
-        !self.case.is_legacy && !self.cluster.record.is_strict()
+        self.case.stage == Stage::Conversion && !self.cluster.record.is_strict()
     }
 
     fn make(&mut self, next: Move) -> Result<()> {

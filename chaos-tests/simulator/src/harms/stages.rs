@@ -7,10 +7,10 @@ use anyhow::{Context as _, Result};
 use rcgen::SigningKey as _;
 use serde::Serialize;
 use warifu_core::registry::{Registry as _, site_set};
-use warifu_protocol::since::STRICT_SINCE;
 use warifu_protocol::{
-    Blob, Command, Consent, ConsentDemand, Conversion, DealtKey, KeyRules, KeysReady, LOG_ENTRY_VERSION, OfficerRole,
-    Order, OrderBody, OrderCommand, OrderId, RetentionOrder, RetentionRule, RosterChain, TestedKey, Threshold,
+    Blob, Command, Consent, Conversion, DealtKey, KeyRules, KeysReady, LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_SERVED,
+    OfficerRole, Order, OrderBody, OrderCommand, OrderId, RetentionOrder, RetentionRule, RosterChain, TestedKey,
+    Threshold,
 };
 use warifu_testkit::{DAY, DESK, NOW, SeedTree, bytes16, name, node, order_body};
 use warifu_threshold::rsa::{KeyState, Members};
@@ -18,6 +18,7 @@ use warifu_threshold::rsa::{KeyState, Members};
 use super::cast::{CAST, CRL_KEY, NEXT_KEY, SPARE_TERMINAL};
 use super::cluster::{CardListing, Cluster, founding_entry};
 use super::renewal::switch_order;
+use crate::plan::Origin;
 
 pub(super) const CLINIC: &str = crate::people::CLINIC;
 
@@ -45,10 +46,12 @@ pub(super) enum Stage {
     SitesAway,
     /// An honest site has lost its disk, and loses it again.
     Replacement,
-    /// All sites but one restart with the next version.
+    /// The log is at version 5. All sites restart with the present version, and then all but one with the next.
     Upgrade,
-    /// A legacy cluster with the consent rule is upgraded, and then made strict.
+    /// A legacy log of version 4 jumps when t sites have restarted. The others follow, and the cluster is made strict.
     Conversion,
+    /// The same log has jumped, and nobody converts the cluster. Only the rows about learning a key hold.
+    Unconverted,
     /// The cluster is recovered from a point, and again from the same one whenever the group asks for it.
     Recovery,
     /// The doctor has a next key and a handover. Her card may be renewed, and her key is switched.
@@ -81,16 +84,26 @@ pub(super) enum Step {
 }
 
 impl Stage {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Founding,
         Self::InService,
         Self::SitesAway,
         Self::Replacement,
         Self::Upgrade,
         Self::Conversion,
+        Self::Unconverted,
         Self::Recovery,
         Self::Renewal,
     ];
+
+    /// Returns the kind of cluster in which the table must hold during this stage.
+    pub(super) const fn origin(self) -> Origin {
+        match self {
+            Self::Upgrade => Origin::Strict5,
+            Self::Conversion | Self::Unconverted => Origin::Legacy1,
+            _ => Origin::Current,
+        }
+    }
 
     /// Returns the steps before the group's first move, and those between its moves.
     pub(super) fn script(self, Size { threshold, sites }: Size) -> (Vec<Step>, Vec<Step>) {
@@ -103,8 +116,15 @@ impl Stage {
             Self::InService => (Vec::new(), vec![Step::AllowAllKeys]),
             Self::SitesAway => (vec![Step::CutOff], vec![Step::AllowAllKeys]),
             Self::Replacement => (vec![Step::ReplaceLastStore], vec![Step::ReplaceLastStore]),
-            Self::Upgrade => (Vec::new(), start(1, sites - 1, LOG_ENTRY_VERSION + 1).collect()),
+            Self::Upgrade => (
+                Vec::new(),
+                start(1, sites, LOG_ENTRY_VERSION).chain(start(1, sites - 1, LOG_ENTRY_VERSION + 1)).collect(),
+            ),
             Self::Conversion => (Vec::new(), start(1, sites, LOG_ENTRY_VERSION).chain([Step::Convert]).collect()),
+            Self::Unconverted => (
+                start(1, threshold, LOG_ENTRY_VERSION).collect(),
+                start(threshold + 1, sites, LOG_ENTRY_VERSION).collect(),
+            ),
             Self::Recovery => (
                 vec![Step::GenerateNextKey, Step::StorePoint],
                 vec![Step::EnrolFacility, Step::SwitchKey, Step::Recover],
@@ -114,42 +134,46 @@ impl Stage {
     }
 }
 
-/// The clusters in service, by size and strictness. Each is set up once, because importing RSA keys is slow.
+/// The clusters in service, by size and origin. Each is set up once, because importing RSA keys is slow.
 #[derive(Default)]
-pub(super) struct Scenes(BTreeMap<(Size, bool), Cluster>);
+pub(super) struct Scenes(BTreeMap<(Size, Origin), Cluster>);
 
 impl Scenes {
     /// Returns a cluster at the beginning of a stage.
-    pub(super) fn open(&mut self, stage: Stage, size: Size, is_legacy: bool) -> Result<Cluster> {
-        let is_strict = !is_legacy && stage != Stage::Conversion;
-        let mut cluster =
-            if stage == Stage::Founding { found(size, is_strict) } else { self.in_service(size, is_strict)? };
+    pub(super) fn open(&mut self, stage: Stage, size: Size, origin: Origin) -> Result<Cluster> {
+        let mut cluster = if stage == Stage::Founding { found(size, origin) } else { self.in_service(size, origin)? };
         stage.script(size).0.into_iter().try_for_each(|step| cluster.take(step))?;
         Ok(cluster)
     }
 
-    fn in_service(&mut self, size: Size, is_strict: bool) -> Result<Cluster> {
-        if let Some(cluster) = self.0.get(&(size, is_strict)) {
+    fn in_service(&mut self, size: Size, origin: Origin) -> Result<Cluster> {
+        if let Some(cluster) = self.0.get(&(size, origin)) {
             return Ok(cluster.clone());
         }
-        let mut cluster = found(size, is_strict);
-        let version = if is_strict { LOG_ENTRY_VERSION } else { STRICT_SINCE - 1 };
+        let mut cluster = found(size, origin);
+        let version = match origin {
+            Origin::Current => LOG_ENTRY_VERSION,
+            Origin::Strict5 | Origin::Legacy5 => LOG_ENTRY_VERSION_SERVED,
+            // The newest version from which a log jumps. Version 1 has no RSA keys.
+            Origin::Legacy1 => LOG_ENTRY_VERSION_SERVED - 1,
+        };
         (1..=size.sites).try_for_each(|site| cluster.take(Step::Start { site, version }))?;
         cluster.take(Step::BeginService)?;
-        self.0.insert((size, is_strict), cluster.clone());
+        self.0.insert((size, origin), cluster.clone());
         Ok(cluster)
     }
 }
 
-fn found(size: Size, is_strict: bool) -> Cluster {
+fn found(size: Size, origin: Origin) -> Cluster {
     Cluster::new(CAST.officers.found(|body| {
         body.threshold = Threshold(size.threshold);
         body.liars = u8::from(size.sites >= 5);
         body.nodes = (1..=size.sites).map(node).map(founding_entry).collect();
         body.anchors = vec![CAST.signing_ca.anchor(), CAST.card_ca.anchor()];
-        if is_strict {
-            body.make_strict(KeyRules::default());
-        } else if let Some(loader) = body.officers.iter_mut().find(|officer| officer.id.as_str() == CRL_KEY) {
+        origin.shape(body, KeyRules::default());
+        if !body.is_strict()
+            && let Some(loader) = body.officers.iter_mut().find(|officer| officer.id.as_str() == CRL_KEY)
+        {
             loader.role = OfficerRole::Operator;
         }
     }))
@@ -173,12 +197,6 @@ impl Cluster {
                 let machine =
                     seated.iter().find(|machine| machine.entry.id.get() == site).context("the site has left")?;
                 self.start(machine, version)?;
-                if !self.record.is_strict() {
-                    for machine in seated.iter().take(site.into()) {
-                        // The log refuses this until the last site has started, and once the rule holds.
-                        let _ = self.log(Command::ConsentDemanded(machine.identity.sign(ConsentDemand {})));
-                    }
-                }
             }
             Step::BeginService => self.begin_service()?,
             Step::AllowAllKeys => _ = self.order(OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL })?,

@@ -19,16 +19,14 @@ pub(super) enum Harm {
     EraseEvidence,
     /// A machine that remembers the newest roster believes a false fact.
     ForgeFacts,
-    /// A machine that has only the first pin believes one. A strict genesis is that pin.
+    /// A machine that has only the genesis believes one.
     ForgeFactsWithoutMemory,
-    /// A machine that has only a legacy genesis believes one.
-    ForgeFactsWithoutPin,
     /// The holder cannot sign, even after the group has let go of the network.
     StopService,
 }
 
 impl Harm {
-    pub(super) const ALL: [Self; 9] = [
+    pub(super) const ALL: [Self; 8] = [
         Self::Sign,
         Self::SignAsNewcomer,
         Self::LearnKey,
@@ -36,7 +34,6 @@ impl Harm {
         Self::EraseEvidence,
         Self::ForgeFacts,
         Self::ForgeFactsWithoutMemory,
-        Self::ForgeFactsWithoutPin,
         Self::StopService,
     ];
 
@@ -47,7 +44,7 @@ impl Harm {
             Self::LearnKey => "learn a key",
             Self::LoseKey => "lose a key",
             Self::EraseEvidence => "erase evidence",
-            Self::ForgeFacts | Self::ForgeFactsWithoutMemory | Self::ForgeFactsWithoutPin => "forge facts",
+            Self::ForgeFacts | Self::ForgeFactsWithoutMemory => "forge facts",
             Self::StopService => "stop the service",
         }
     }
@@ -58,7 +55,7 @@ impl Harm {
                 (self, other),
                 (Self::LearnKey, Self::Sign | Self::SignAsNewcomer)
                     | (Self::LoseKey, Self::StopService)
-                    | (Self::ForgeFacts, Self::ForgeFactsWithoutMemory | Self::ForgeFactsWithoutPin)
+                    | (Self::ForgeFacts, Self::ForgeFactsWithoutMemory)
             )
     }
 }
@@ -140,21 +137,18 @@ pub(super) const ROWS: &[Row] = {
             &[(Site, BelowThreshold), (RetiredStore, One)],
         )
         .during(Stage::Replacement),
-        row(Harm::ForgeFactsWithoutPin, "two security officers, in a converted cluster", &[(SecurityOfficer, Two)])
-            .during(Stage::Conversion),
         row(Harm::StopService, "one operator", &[(Operator, One)]),
         row(Harm::StopService, "whoever has an expired suspension, in a recovery", &[(OldStop, One)])
             .during(Stage::Recovery),
     ]
 };
 
-/// The known costs of a legacy cluster. The search must find them there, and nowhere else.
+/// The known costs of a legacy cluster whose log is at version 5. The search must find them there.
 pub(super) const LEGACY_ROWS: &[Row] = {
     use Count::{One, Two};
     use Member::{CrlKey, Operator, SecurityOfficer};
     &[
-        row(Harm::LearnKey, "two security officers, while a site is late", &[(SecurityOfficer, Two)])
-            .during(Stage::Founding),
+        row(Harm::LearnKey, "two security officers", &[(SecurityOfficer, Two)]),
         row(Harm::SignAsNewcomer, "one operator and the CRL key", &[(Operator, One), (CrlKey, One)]),
         row(Harm::LoseKey, "the CRL key", &[(CrlKey, One)]),
     ]

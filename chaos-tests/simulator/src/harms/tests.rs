@@ -55,15 +55,28 @@ fn no_recovery_takes_a_retention_rule_without_its_consents() -> Result<()> {
     let size = SIZES[0];
     let members = &[(Member::SecurityOfficer, Count::Two), (Member::Site, Count::BelowThreshold)];
     let group = row(Harm::EraseEvidence, "", members).group(size);
-    let case = Case { size, stage: Stage::Recovery, is_legacy: false, group, watched: vec![Harm::EraseEvidence] };
+    let case =
+        Case { size, stage: Stage::Recovery, origin: Origin::Current, group, watched: vec![Harm::EraseEvidence] };
     assert_eq!(sequences_to_harm(&mut Scenes::default(), &case, 2)?, None);
+    Ok(())
+}
+
+/// A control shows that the same search succeeds at version 5.
+#[test]
+fn two_security_officers_collect_no_stores_in_a_legacy_cluster_at_version_6() -> Result<()> {
+    let size = SIZES[0];
+    let mut scenes = Scenes::default();
+    let members = &[(Member::SecurityOfficer, Count::Two), (Member::Site, Count::BelowThreshold)];
+    let group = row(Harm::LearnKey, "", members).group(size);
+    let case = Case { size, stage: Stage::Unconverted, origin: Origin::Legacy1, group, watched: vec![Harm::LearnKey] };
+    assert_eq!(sequences_to_harm(&mut scenes, &case, 2)?, None);
     Ok(())
 }
 
 /// A recovery that fails by itself would refuse every order.
 #[test]
 fn the_doctor_signs_after_two_honest_recoveries() -> Result<()> {
-    let mut cluster = Scenes::default().open(Stage::Recovery, SIZES[0], false)?;
+    let mut cluster = Scenes::default().open(Stage::Recovery, SIZES[0], Origin::Current)?;
     cluster.take(stages::Step::EnrolFacility)?;
     cluster.take(stages::Step::SwitchKey)?;
     for _ in 0..2 {
@@ -104,12 +117,12 @@ fn every_kind_of_order_is_applied_once_it_has_all_signatures() -> Result<()> {
         (Member::Renewal, Count::One),
     ];
     let mut scenes = Scenes::default();
-    let mut strict = scenes.open(Stage::InService, size, false)?;
+    let mut strict = scenes.open(Stage::InService, size, Origin::Current)?;
     strict.take(stages::Step::AllowAllKeys)?;
-    let mut legacy = scenes.open(Stage::Conversion, size, true)?;
+    let mut legacy = scenes.open(Stage::Conversion, size, Origin::Legacy1)?;
     Stage::Conversion.script(size).1.into_iter().take(size.sites.into()).try_for_each(|step| legacy.take(step))?;
     let group = row(Harm::Sign, "", everybody).group(size);
-    let mut renewing = Cluster { group: group.clone(), ..scenes.open(Stage::Renewal, size, false)? };
+    let mut renewing = Cluster { group: group.clone(), ..scenes.open(Stage::Renewal, size, Origin::Current)? };
     renewing.list_card()?;
     let mut dice = SeedTree::new(0).rng("orders", 0);
     for kind in Kind::ALL.iter().copied() {

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use warifu_core::registry::{CredentialRecord, Registry as _};
 use warifu_protocol::wire::{CredentialState, SignWork};
-use warifu_protocol::{Command, CredentialId, FeatureGate, LogEntry, SessionId, TerminalId};
+use warifu_protocol::{Command, CredentialId, LogEntry, SessionId, TerminalId};
 
 use super::{Fact, Ground, Invariant};
 
@@ -20,14 +20,12 @@ pub(super) struct Promise {
 
 impl Promise {
     fn log_in(&mut self, index: u64, bytes: &[u8]) {
-        let Ok(LogEntry { version, command: Command::SessionOpened(opening), .. }) = LogEntry::decode(bytes) else {
+        let Ok(LogEntry { command: Command::SessionOpened(opening), .. }) = LogEntry::decode(bytes) else {
             return;
         };
         let statement = opening.statement;
         let before = self.latest.insert((statement.credential, statement.terminal), statement.session());
-        if FeatureGate::LoginReplaces.is_in(version) {
-            self.replaced.extend(before.map(|before| (before, index)));
-        }
+        self.replaced.extend(before.map(|before| (before, index)));
     }
 }
 
@@ -168,7 +166,7 @@ mod tests {
         let first = truth.session(session_id()).expect("a map in memory").expect("the session").statement;
         let later = Statement { nonce: Challenge::new([2; 32]), ..first.clone() };
         let elsewhere = Statement { terminal: TerminalId::new([2; 16]), ..later.clone() };
-        let login = |index, statement: &Statement, version| {
+        let login = |index, statement: &Statement| {
             let blank = Blob::default();
             let opening = SessionOpening {
                 statement: statement.clone(),
@@ -179,19 +177,18 @@ mod tests {
                 possession: blank,
                 ocsp: None,
             };
-            let entry = LogEntry::new(NOW, Command::SessionOpened(opening)).in_version(version);
+            let entry = LogEntry::new(NOW, Command::SessionOpened(opening));
             committed(index, "session-opened", None, None, entry.encode().expect("a small entry"))
         };
-        let check = |second: &Statement, version, applied| {
+        let check = |second: &Statement, applied| {
             let mut invariant = Promise::default();
-            for fact in [login(4, &first, version), login(5, second, version)] {
+            for fact in [login(4, &first), login(5, second)] {
                 assert_eq!(invariant.check(&fact, &ground(&truth)), Ok(()));
             }
             invariant.check(&in_session(1, |given| given.checked.applied = applied), &ground(&truth))
         };
-        assert!(check(&later, 2, 5).is_err());
-        assert_eq!(check(&later, 2, 4), Ok(()), "the node does not have it yet");
-        assert_eq!(check(&elsewhere, 2, 5), Ok(()), "at another terminal");
-        assert_eq!(check(&later, 1, 5), Ok(()), "as the first release has it");
+        assert!(check(&later, 5).is_err());
+        assert_eq!(check(&later, 4), Ok(()), "the node does not have it yet");
+        assert_eq!(check(&elsewhere, 5), Ok(()), "at another terminal");
     }
 }

@@ -137,8 +137,7 @@ impl World {
             let mut offer = self.volume(node)?.offer(genesis, self.people.entry(node, store), now);
             if self.plan.corrupt.contains_key(&node) {
                 offer.journal.restrictions.clear();
-                // Its dates stay. Without them it would pass for release 0.4.0, which a legacy plan then follows.
-                offer.journal.others.retain(|one| one.index == 0);
+                offer.journal.others.clear();
                 offer.journal.crls.clear();
             }
             offers.push(site.identity.sign(offer));

@@ -81,7 +81,8 @@ impl World {
                 continue;
             }
             let applied = self.applied_chain(place)?.hash();
-            let can_verify = applied == before.hash() || (self.plan.strict && before.goes_through(applied));
+            let can_verify =
+                applied == before.hash() || (self.people.genesis.body().is_strict() && before.goes_through(applied));
             if can_verify && self.sites[&place].is_in(before.cluster(), place.node) {
                 self.expect_fence(place, "the fence of the shown plan");
             }

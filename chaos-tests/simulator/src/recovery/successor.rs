@@ -28,6 +28,7 @@ impl World {
         let tree = SeedTree::new(self.tree.rng("successor", 0).below(u64::MAX));
         let mut next = Self::found_with(self.plan.clone(), tree, false)?;
         next.now = self.now;
+        next.outdated.clear();
         next.log = OrderedLog::beginning(plan.index(), truth.clone())?;
         next.keys = truth.key_records(None, usize::MAX)?;
         next.secrets.clone_from(&self.secrets);

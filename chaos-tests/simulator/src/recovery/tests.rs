@@ -6,16 +6,15 @@ use warifu_protocol::OrderCommand;
 use super::old_machines::{Fate, UNMET_MILLIS};
 use super::*;
 use crate::fact::{Fact, Inherited};
-use crate::plan::{Focus, Misbehaviour, Plan as RunPlan};
+use crate::plan::{Focus, Misbehaviour, Origin, Plan as RunPlan};
 use crate::scenarios::faultless;
 use crate::site::Mount;
 
 const FENCES: &str = "fenced_machine_never_signs";
 
-/// Returns a strict cluster in service, whose sites have a point. The first holder has an RSA key.
+/// Returns a cluster in service, whose sites have a point. The first holder has an RSA key.
 fn with_point(plan: RunPlan) -> Result<World> {
-    let plan =
-        RunPlan { strict: true, recoveries: 1, holders: 2, rsa_holders: 1, warms_up: true, coordinators: 1, ..plan };
+    let plan = RunPlan { recoveries: 1, holders: 2, rsa_holders: 1, warms_up: true, coordinators: 1, ..plan };
     let mut world = World::found(plan, false)?;
     world.begin(WARM_MILLIS_MAX);
     // Holders only sign, and nobody stops anything by chance.
@@ -42,7 +41,7 @@ fn founded(world: &World, recovery: &Recovery, change: impl FnOnce(&mut World, &
 
 #[test]
 fn a_run_with_two_recoveries_breaks_no_invariant_and_heals() -> Result<()> {
-    let is_meant = |plan: &RunPlan| plan.strict && plan.recoveries == 2 && plan.nodes == 3;
+    let is_meant = |plan: &RunPlan| plan.origin == Origin::Current && plan.recoveries == 2 && plan.nodes == 3;
     let plan = (0..1_000).map(|seed| RunPlan::draw(seed, 6_000, Some(Focus::Recovery))).find(is_meant);
     let mut world = World::found(plan.context("no seed has such a plan")?, false)?;
     world.run();

@@ -4,7 +4,7 @@ use warifu_core::site::gate::Confirmed;
 use warifu_core::site::{ANSWER_MILLIS, AuditWrite, ConfirmStep, Confirming};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
-use warifu_protocol::{AuditEntry, AuditEvent, BootId, Checkpoint, Command, NodeId, Sha256};
+use warifu_protocol::{AuditEntry, AuditEvent, BootId, Checkpoint, Command, NodeId, NodeStarted, Sha256};
 
 use super::storage::LocalWait;
 use crate::disk::LocalWrite;
@@ -18,7 +18,7 @@ const CHECKPOINT_MILLIS: u64 = 10_000;
 impl World {
     /// Takes the next step of a confirmation, if one is due.
     pub(super) fn confirm_step(&mut self, place: Place) {
-        let now = self.boot_clock();
+        let (now, log_version) = (self.boot_clock(), self.program_of(place.node));
         let Some(cluster) = self.cluster_of(place).cloned() else { return };
         let Some(site) = self.sites.get_mut(&place) else { return };
         let Some(process) = site.process.as_mut() else { return };
@@ -27,7 +27,8 @@ impl World {
         match confirming.step(now, process.own_start.as_ref(), &cluster) {
             None => {}
             Some(ConfirmStep::Announce) => {
-                let command = Command::NodeStarted(site.identity.sign(site.disk.local.starts.announcement(boot)));
+                let started = NodeStarted { log_version, ..site.disk.local.starts.announcement(boot) };
+                let command = Command::NodeStarted(site.identity.sign(started));
                 self.propose(place, command, Proposal::Announcement(boot));
             }
             Some(ConfirmStep::Ask { index, nodes }) => {

@@ -281,7 +281,10 @@ impl World {
             Request::Sign(coordinator, SignCall::SignBatch { items, refill }) => {
                 self.sign_batch(place, from, coordinator, items, refill)
             }
-            Request::Order(OrderCall::Propose(command)) => self.propose(place, *command, Proposal::Relay(from)),
+            Request::Order(OrderCall::Propose(command)) => match self.refusal_of_key(place, &command) {
+                Some(refusal) => self.reply(place, from, Reply::Order(refusal)),
+                None => self.propose(place, *command, Proposal::Relay(from)),
+            },
             Request::Order(OrderCall::Stop(stop)) => self.obey(place, from, *stop),
             Request::Order(OrderCall::Read(read)) => self.read(place, from, &read),
             Request::Order(OrderCall::Status) => self.give_status(place, from),

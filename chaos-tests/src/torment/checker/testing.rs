@@ -116,7 +116,7 @@ pub(super) fn started_with(node: u8, audit_size: u64) -> Spoken {
         audit_size,
         raft_index: 0,
         earlier: Vec::new(),
-        log_version: 1,
+        log_version: warifu_protocol::LOG_ENTRY_VERSION,
     };
     Spoken::Started(identity(node).sign(body))
 }
