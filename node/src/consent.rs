@@ -89,8 +89,8 @@ impl ConsentService {
         let mut warnings = officer_reserve::warnings_after(&view.cluster()?, &order.body.command);
         let runs =
             |node| if node == self.identity.node() { Some(true) } else { self.orders.peer_watch.has_answered(node) };
-        let queue = (view.generation()?.queued + view.waiting_keys()?.count, true);
-        let mut departures = view.cluster()?.departure_warnings(&order.body.command, queue, runs);
+        let queued = view.generation()?.queued + view.waiting_keys()?.count;
+        let mut departures = view.cluster()?.departure_warnings(&order.body.command, queued, runs);
         departures.extend(origin::warning_after(&view.cluster()?, &order.body.command));
         warnings.extend(departures.iter().map(|warning| warning.describe("consent")));
         lines.extend(warnings.iter().map(|warning| format!("warning: {warning}")));

@@ -206,7 +206,7 @@ pub(crate) fn finish(plan: &Plan, officers: &Officers, sites: &[(NodeIdentity, N
     }
     let mut file = PlanFile { plan: plan.body.clone(), approvals, consents: Vec::new() };
     for (old, new) in sites {
-        plan.check_journal(old.node(), &plan.offer(old.node())?.journal, false)?;
+        plan.check_journal(old.node(), &plan.offer(old.node())?.journal)?;
         let consents = plan.consent(&file, old, new);
         file.consents.extend(consents);
     }

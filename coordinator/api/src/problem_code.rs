@@ -47,7 +47,6 @@ codes! {
         DocumentSigned = "document-signed",
         DocumentTooLarge = "document-too-large",
         FacilityNotYours = "facility-not-yours",
-        FactsUnsupported = "facts-unsupported",
         HolderUnknown = "holder-unknown",
         InboxUnavailable = "inbox-unavailable",
         Internal = "internal",

@@ -9,9 +9,6 @@ const RETRY_AFTER_SECONDS: u32 = 1;
 
 impl From<&Refusal> for Problem {
     fn from(refusal: &Refusal) -> Self {
-        if *refusal == Refusal::order_lost(false) {
-            return Self::from(&Refusal::OrderLost);
-        }
         let fault = refusal.fault();
         let status = match fault {
             Fault::Request => request_status(refusal),

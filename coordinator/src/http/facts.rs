@@ -48,11 +48,7 @@ pub(super) async fn facts(
         );
         return Err(malformed(detail).into());
     }
-    let too_old = || {
-        let detail = "the nodes sign facts only once all of them run version 0.4.0; upgrade the remaining nodes";
-        Problem::of(409, ProblemCode::FactsUnsupported, Fault::Cluster, detail)
-    };
-    Ok(Json(app.nodes.gather_facts(&query).await.ok_or_else(too_old)?))
+    Ok(Json(app.nodes.gather_facts(&query).await))
 }
 
 /// Returns the guards under which a platform's query may go to the nodes.

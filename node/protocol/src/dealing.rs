@@ -30,9 +30,8 @@ impl OrderId {
     /// three bytes, and the random bytes.
     ///
     /// Sites refuse the order under another roster and make no one-time keys for it, so that a tool with an old roster
-    /// seals nothing for the keys of sites that were removed or replaced. The version is in the identifier because
-    /// programs of version 2 refuse a new field: the tool would need a second form of the order for them, and a lying
-    /// coordinator could always ask for that one.
+    /// seals nothing for the keys of sites that were removed or replaced. The version is in the identifier because a
+    /// stored type does not grow.
     #[must_use]
     pub fn of_dealing(roster: ObjectVersion, random: [u8; 8]) -> Self {
         // A version beyond 16 million is cut short, and so refused.

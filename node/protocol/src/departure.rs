@@ -33,20 +33,12 @@ impl ClusterRecord {
             || matches!(command, OrderCommand::UpdateRoster { nodes, .. } if nodes.len() != self.nodes.len())
     }
 
-    fn abandons_queue(&self, command: &OrderCommand) -> bool {
-        if let OrderCommand::UpdatePolicy { policy } = command {
-            policy.rules_for(CommandClass::Import) != self.policy.rules_for(CommandClass::Import)
-        } else {
-            command.versioned_object() == Some(ObjectRef::Roster)
-        }
-    }
-
-    /// Returns the warnings for an order, while `queued` keys wait in a queue that may be
-    /// [lasting](crate::since::LASTING_QUEUE_SINCE). `runs` gives `None` for a node that could not be asked.
+    /// Returns the warnings for an order, while `queued` keys wait to be generated. `runs` gives `None` for a node that
+    /// could not be asked.
     pub fn departure_warnings(
         &self,
         command: &OrderCommand,
-        (queued, is_lasting): (u32, bool),
+        queued: u32,
         runs: impl Fn(NodeId) -> Option<bool>,
     ) -> Vec<DepartureWarning> {
         let mut warnings = Vec::from_iter(self.leaving(command).and_then(|id| match runs(id) {
@@ -66,11 +58,8 @@ impl ClusterRecord {
             }
             warnings.push(DepartureWarning::NewStore(new.id));
         }
-        if queued > 0 && is_lasting && self.changes_nodes(command) {
+        if queued > 0 && self.changes_nodes(command) {
             warnings.push(DepartureWarning::QueueWaits(queued));
-        }
-        if queued > 0 && !is_lasting && self.abandons_queue(command) {
-            warnings.push(DepartureWarning::AbandonsQueue(queued));
         }
         warnings
     }
@@ -87,8 +76,6 @@ pub enum DepartureWarning {
     Moves { id: NodeId, from: String, to: String },
     /// The new store gets shares.
     NewStore(NodeId),
-    /// This many queued keys are abandoned.
-    AbandonsQueue(u32),
     /// This many queued keys need a new approval.
     QueueWaits(u32),
     /// The new roster cannot generate RSA keys.
@@ -114,10 +101,6 @@ impl DepartureWarning {
             Self::CannotGenerate { threshold, nodes } => format!(
                 "{threshold} of {nodes} nodes CANNOT GENERATE RSA KEYS, so this roster gives nobody a first or next key \
                  that way; if a site has lost its disk, give it a new store instead of removing it"
-            ),
-            Self::AbandonsQueue(queued) => format!(
-                "this change abandons the {queued} RSA key(s) that wait to be generated, and deletes their credentials: \
-                 let the queue empty first, or save the list of credentials in the state `generating`"
             ),
         }
     }

@@ -93,10 +93,6 @@ pub enum Question {
     Revocation(crate::wire::RevocationQuery),
 }
 
-/// The digest of no order. [`Question::Order`] shows it as applied once any credential has a next or a former key. Nodes
-/// and coordinators of version 4 answer that question too, so a client need not believe that they are too old for keys.
-pub const NEXT_KEYS_MARK: Sha256 = Sha256::new(*b"warifu: a next key was ordered.\n");
-
 /// A node's answer to a question.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

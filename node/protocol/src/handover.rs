@@ -242,7 +242,6 @@ pub enum HandoverObstacle {
     CardStillValid,
 }
 
-/// Released programs read refusals in the audit logs, and would fail on a new one.
 impl From<HandoverObstacle> for Refusal {
     fn from(obstacle: HandoverObstacle) -> Self {
         Self::CardRefused { reason: obstacle.to_string() }

@@ -88,16 +88,6 @@ pub enum Origin {
     },
 }
 
-impl Origin {
-    /// Makes it what a peer that speaks this version of frames can read: the first knew of keys that were whole only as
-    /// imported ones.
-    pub fn told_in(&mut self, version: u8) {
-        if let (Self::Dealt { order, officers }, 1) = (&mut *self, version) {
-            *self = Self::Imported { order: *order, officers: std::mem::take(officers) };
-        }
-    }
-}
-
 impl std::fmt::Display for Origin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(match self {

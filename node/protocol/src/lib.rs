@@ -58,7 +58,7 @@ mod schema;
 #[cfg(unix)]
 pub mod secret_file;
 pub mod session;
-pub mod since;
+mod since;
 pub mod stop;
 pub mod stop_progress;
 pub mod strict;
@@ -104,7 +104,6 @@ pub use session::{
     CardClosing, OpenSession, Purpose, SessionClosing, SessionEnquiry, SessionOpening, SignedEnquiry, Statement,
     card_closing_message, closing_message,
 };
-pub use since::FeatureGate;
 pub use stop::*;
 pub use strict::{Conversion, KeyRule, KeyRules, Strictness, UnconsentedReplacement, Unconverted};
 pub use subject::*;

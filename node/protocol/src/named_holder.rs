@@ -2,8 +2,7 @@
 //!
 //! An order names a credential by its identifier, which the desk may have from a coordinator. So the order's own
 //! identifier commits to the holder, and every node compares that with its record of the credential. The commitment is
-//! not a new field for the reason given at [`OrderId::of_dealing`], and because released programs must go on reading
-//! the inbox, the audit logs and evidence.
+//! not a field, because stored orders have none and a stored type does not grow.
 
 use std::fmt;
 

@@ -519,7 +519,7 @@ pub enum Refusal {
         "the revocation has {present} of {needed} approvals, and has stopped nothing; suspend the credential now, then collect the other approvals"
     )]
     RevocationIncomplete { needed: u8, present: u8 },
-    /// A recovery went back to a point before the order took effect; see [`Self::order_lost`].
+    /// A recovery went back to a point before the order took effect.
     #[error("the order was lost in the recovery; write a new one")]
     OrderLost,
     /// A credential has at most one next key.
@@ -537,13 +537,6 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// Returns the refusal of a lost order. Released nodes, coordinators and auditors cannot read [`Self::OrderLost`], so
-    /// a legacy cluster puts its words into a refusal that they know.
-    #[must_use]
-    pub fn order_lost(is_strict: bool) -> Self {
-        if is_strict { Self::OrderLost } else { Self::InboxRefused { reason: Self::OrderLost.to_string() } }
-    }
-
     /// The stable code, in kebab-case.
     ///
     /// # Panics

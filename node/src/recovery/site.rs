@@ -109,7 +109,7 @@ impl Site {
         );
         let (old, new) = (self.saved_identity(entry)?, self.offered_keys(plan)?.identity(node, self.genesis.cluster()));
         let journal = self.journals(plan.offer(node)?.journal.since)?.into_extract();
-        plan.check_journal(node, &journal, true)?;
+        plan.check_journal(node, &journal)?;
         self.fence(entry).admits(plan)?;
         confirm()?;
         self.fence(entry).raise(plan)?;

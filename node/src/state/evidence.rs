@@ -10,7 +10,6 @@ use redb::{ReadableTable as _, TableDefinition};
 use serde::{Deserialize, Serialize};
 use warifu_archive::is_to_be_kept;
 use warifu_core::registry::{self, EntryOutcome, StateStore, StateStoreError};
-use warifu_protocol::since::RECORDS_SINCE;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{AuditEntry, AuditEvent, Blob, LogEntry, Login, UnixMillis};
 
@@ -40,8 +39,7 @@ impl EntryEvidence {
             return Ok(None);
         };
         let login = match applied {
-            // The nodes that applied an older entry first recorded no login, and a replay must agree with them.
-            Applied::SessionOpened(session) if entry.version >= RECORDS_SINCE => {
+            Applied::SessionOpened(session) if registry::is_login_recorded(&entry) => {
                 Some(registry::login(state, outcome.verdict.index, *session)?)
             }
             _ => None,

@@ -137,8 +137,7 @@ impl Contribution {
     #[must_use]
     pub fn takes(&mut self, nonces: &Nonces, encoded: &[u8]) -> bool {
         let Signers::Ed25519 { own, commitments } = &mut self.signers else { return false };
-        // A coordinator of an earlier version received no cofactor witnesses.
-        let is_named = own.as_slice() == encoded || own.as_slice() == Commitments::without_witnesses(encoded);
+        let is_named = own.as_slice() == encoded;
         if is_named {
             commitments.insert(self.site, nonces.commitments());
         }
@@ -220,7 +219,7 @@ impl Contribution {
 
 fn read(site: u8, bytes: &[u8]) -> Result<Commitments, SignersError> {
     let invalid = |reason| SignersError::Commitments { site, reason };
-    if ![Commitments::BYTES, Commitments::BYTES_WITH_WITNESSES].contains(&bytes.len()) {
+    if bytes.len() != Commitments::BYTES_WITH_WITNESSES {
         return Err(invalid("have the wrong length"));
     }
     Commitments::decode(bytes).ok_or_else(|| invalid("are not two valid points"))

@@ -333,23 +333,6 @@ impl Dossier {
         self.findings.unused = None;
     }
 
-    /// Removes what a client before version 4 does not know. A doubt stays a doubt.
-    pub fn for_released_client(&mut self) {
-        let unchecked = self.findings.hold.is_some() || self.standing.stage == Stage::Withdrawal;
-        let doubts = std::mem::take(&mut self.doubts).into_iter().map(|doubt| match doubt {
-            Doubt::NewName => Doubt::NameDiffers,
-            Doubt::SubjectTaken => Doubt::HolderUncertain,
-            Doubt::NumberDiffers | Doubt::Namesake | Doubt::SignerRevoked | Doubt::LicenceDenied => {
-                Doubt::LicenceUnclear
-            }
-            released => released,
-        });
-        self.add_doubts(doubts.chain(unchecked.then_some(Doubt::LicenceUnclear)));
-        self.standing.for_released_client();
-        (self.application.kana, self.signer.identity.number) = (None, None);
-        (self.licence.has_namesake, self.findings) = (false, Findings::default());
-    }
-
     /// Adds those of the doubts that it does not have yet.
     pub fn add_doubts(&mut self, doubts: impl IntoIterator<Item = Doubt>) {
         for doubt in doubts {

@@ -154,13 +154,6 @@ impl Standing {
         }
     }
 
-    /// Removes what a client before version 4 does not know.
-    pub fn for_released_client(&mut self) {
-        self.hindrance = None;
-        if self.stage == Stage::Withdrawal {
-            self.stage = Stage::Review;
-        }
-    }
 }
 
 /// The holders of one page whose licence the register does not confirm.

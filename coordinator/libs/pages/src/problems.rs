@@ -52,7 +52,7 @@ fn known(code: &str) -> Option<&'static str> {
         "unauthenticated" | "wrong-role" | "facility-not-yours" => {
             "このクライアント証明書では実行できません。運用担当者に連絡してください。"
         }
-        "api-version" | "facts-unsupported" | "log-version-unused" | "program-outdated" => {
+        "api-version" | "log-version-unused" | "program-outdated" => {
             "この機能には、拠点かコーディネーターの更新が必要です。運用担当者に連絡してください。"
         }
         "body-too-large" | "too-large" | "document-too-large" => {

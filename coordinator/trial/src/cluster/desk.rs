@@ -73,7 +73,6 @@ impl LocalCluster {
             proxy: None,
             timeout,
         };
-        // Benchmarks also run the daemons of earlier releases, and this process has started the coordinator itself.
         Desk::new(Trust::founded(genesis.clone()), connection, Asker::default(), ORDER_LIFE_MILLIS)
     }
 

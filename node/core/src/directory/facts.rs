@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use warifu_protocol::career::{CAREERS_MAX, DUE_TOTAL_MAX, DuePage, DueQuery, DueRow};
-use warifu_protocol::facts::{Answer, Cards, CrlIssue, NEXT_KEYS_MARK, Question};
+use warifu_protocol::facts::{Answer, Cards, CrlIssue, Question};
 use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::{CredentialChange, CredentialId, Name, Sha256};
 
@@ -43,7 +43,6 @@ pub fn answer_all(
             Question::Order(digest) => {
                 let mut progress = inbox_progress(state, *digest)?;
                 progress.is_applied |= state.order_applied(*digest)?;
-                progress.is_applied |= *digest == NEXT_KEYS_MARK && !state.renewed_credentials(None, 1)?.is_empty();
                 if !progress.is_applied {
                     let consents = replacement_consents(state, &cluster, *digest)?;
                     progress.consented_by = consents.iter().map(|consent| consent.node).collect();

@@ -57,8 +57,8 @@ impl Plan {
         Ok(orders)
     }
 
-    /// Checks the plan against a site's journal as it is now. `demands_consent` is its setting `replacements_need_consent`.
-    pub fn check_journal(&self, site: NodeId, journal: &Extract, demands_consent: bool) -> Result<(), RecoveryError> {
+    /// Checks the plan against a site's journal as it is now.
+    pub fn check_journal(&self, site: NodeId, journal: &Extract) -> Result<(), RecoveryError> {
         // An earlier plan would begin the log under old rules. One that the sites have consented to can still be applied.
         if self.body.log_version != Some(LOG_ENTRY_VERSION) {
             return Err(RecoveryError::PlanOutdated);
@@ -72,9 +72,7 @@ impl Plan {
         if !is_offered {
             return Err(RecoveryError::JournalChanged);
         }
-        if demands_consent || offered.has_consent_rule {
-            self.chain.check_pin(chain_hash(self.chain.cluster().cluster, &offered.roster))?;
-        }
+        self.chain.check_pin(chain_hash(self.chain.cluster().cluster, &offered.roster))?;
         Ok(())
     }
 

@@ -279,6 +279,13 @@ pub(super) fn judge<S: StateStore>(state: &S, version: u16) -> Result<ByVersion,
     })
 }
 
+/// Returns true if sites record the CRLs by which this entry's login was judged. Those that first applied an entry before
+/// version 3 did not, and a replay must agree with them.
+#[must_use]
+pub const fn is_login_recorded(entry: &LogEntry) -> bool {
+    entry.version >= 3
+}
+
 /// Returns the refusal of a stop that the log could not take yet, and that a node would hold for ever.
 pub(super) fn stop_too_new<S: StateStore>(state: &S, stop: &StopCommand) -> Result<Option<Refusal>, StateStoreError> {
     let (found, active) = (stop.since(), log_version(state)?);

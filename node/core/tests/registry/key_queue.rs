@@ -163,7 +163,7 @@ fn the_queue_survives_other_officers_addresses_and_approval_rules() {
     });
     let moved = roster(&world, |nodes| nodes[0].address = "127.0.0.1:9".to_owned());
     for (change, keeps_attempt) in [(without_approver(&world), false), (moved, false), (stricter, true)] {
-        assert_eq!(world.store.cluster().unwrap().departure_warnings(&change, (3, true), |_| None), []);
+        assert_eq!(world.store.cluster().unwrap().departure_warnings(&change, 3, |_| None), []);
         let mut world = with_both_kinds();
         world.begin_generation();
         revise(&mut world, change);
@@ -243,7 +243,7 @@ fn keys_outwait_a_roster_that_cannot_generate() {
     let cluster = world.store.cluster().unwrap();
     let removal = without(&world, 5);
     assert_eq!(warning_after(&cluster, &removal), Some(DepartureWarning::CannotGenerate { threshold: 3, nodes: 4 }));
-    assert_eq!(cluster.departure_warnings(&removal, (1, true), |_| Some(false)), [DepartureWarning::QueueWaits(1)]);
+    assert_eq!(cluster.departure_warnings(&removal, 1, |_| Some(false)), [DepartureWarning::QueueWaits(1)]);
     revise(&mut world, removal);
     assert_eq!(world.store.waiting_keys().unwrap(), WaitingKeys { count: 1, batch: None });
     assert_eq!(open_orders(&world), []);

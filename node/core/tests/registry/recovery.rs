@@ -273,12 +273,10 @@ fn a_plan_needs_its_own_approvals_every_consent_and_each_sites_journal() {
     let unsubmitted = disaster.world.order(replacement(5, 1));
     disaster.note(&unsubmitted, None);
     let grown = read(lines(&disaster.journal)).into_extract();
-    assert_eq!(plan.check_journal(node(2), &grown, false), Err(RecoveryError::JournalChanged));
-    for (has_rule, has_setting) in [(false, false), (true, false), (false, true)] {
-        let (plan, _) = disaster.signed(disaster.body(|offer| offer.journal.has_consent_rule = has_rule));
-        let checked = plan.check_journal(node(1), &plan.offer(node(1)).unwrap().journal, has_setting);
-        assert_eq!(checked.is_err(), has_rule || has_setting);
-    }
+    assert_eq!(plan.check_journal(node(2), &grown), Err(RecoveryError::JournalChanged));
+    let (plan, _) = disaster.signed(disaster.body(|offer| offer.journal.has_consent_rule = false));
+    let checked = plan.check_journal(node(1), &plan.offer(node(1)).unwrap().journal);
+    assert!(checked.is_err(), "a site takes no replacement without consent, whatever its journal says of the rule");
 }
 
 #[test]

@@ -414,7 +414,7 @@ fn no_site_consents_to_a_plan_of_another_version() {
     let disaster = Disaster::after(World::founded());
     let checked = |log_version| {
         let plan = Plan::of(&disaster.world.genesis, PlanBody { log_version, ..disaster.body(|_| {}) })?;
-        plan.check_journal(node(1), &Journals::default().into_extract(), false)
+        plan.check_journal(node(1), &Journals::default().into_extract())
     };
     assert_eq!(checked(Some(LOG_ENTRY_VERSION)), Ok(()));
     for earlier in [None, Some(5)] {

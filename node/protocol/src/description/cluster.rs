@@ -33,8 +33,8 @@ pub fn node_change(
         ),
         None => text!(
             "RSA 鍵のシェアを更新します。全ノードの稼働が必要で、完了までは元からあるノードだけが署名します。",
-            "RSA keys: all are refreshed in the background, which needs ALL {sites} nodes running version 0.3.0 or \
-             later; until then only the remaining old nodes sign with them",
+            "RSA keys: all are refreshed in the background, which needs ALL {sites} nodes running; until then only \
+             the nodes that were there before sign with them",
         ),
     };
     let mut facts = vec![Fact::from(signers), Fact::from(rsa)];

@@ -14,7 +14,7 @@ impl Fact {
         Self { japanese, english, is_warning: false }
     }
 
-    /// Keeps a released line that has no Japanese line of its own; the headline or the caution often says the same.
+    /// A line that has no Japanese line of its own; the headline or the caution often says the same.
     /// A test refuses further ones.
     pub(super) fn english_only(line: impl Into<String>) -> Self {
         Self::new(Vec::new(), vec![line.into()])

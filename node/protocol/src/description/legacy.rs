@@ -15,8 +15,8 @@ pub fn legacy_notice(consent_rule_holds: bool) -> Text {
         text!("セキュリティ責任者 2 名だけで、すべての鍵を入手できます", "two security officers can collect every key")
     };
     text!(
-        "従来型クラスター：{ja}。厳格クラスターへ移行してください（runbooks/legacy-cluster.md）。",
-        "legacy cluster: {en}; make it strict (runbooks/legacy-cluster.md)",
+        "従来型クラスター：{ja}。厳格クラスターへ移行してください（runbooks/upgrade.md）。",
+        "legacy cluster: {en}; make it strict (runbooks/upgrade.md)",
     )
 }
 

@@ -346,7 +346,7 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
             .english_only("its old disk and its old keys are refused from then on; its shares must be repaired")
             .english_only("Ed25519 keys: repaired and then refreshed in the background")
             .english_only(
-                "RSA keys: repaired and refreshed too; the refresh needs ALL nodes running version 0.3.0 or later",
+                "RSA keys: repaired and refreshed too; the refresh needs ALL nodes running",
             )
             .fact(text!(
                 "古いディスクのシェアは、すべての鍵のシェアの更新が終わるまで有効です。",

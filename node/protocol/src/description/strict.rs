@@ -48,11 +48,6 @@ pub(super) fn conversion(conversion: &Conversion, sources: &dyn Sources) -> Desc
             "it names no CA of applicants, so officers can approve no application until one is pinned",
         )
     }))
-    .fact(text!(
-        "バージョン 0.5.0 より前のプログラムは、以後の構成情報を読めません。古いエージェントは今の認証局のまま署名を続けますが、認証局の変更には追随できません。",
-        "programs before version 0.5.0 cannot read the roster from now on: upgrade every coordinator and desk first; an \
-         older agent goes on signing, but cannot follow a change of the CAs",
-    ))
     .caution(text!(
         "すべてのノードが正しい拠点のものであることを、各拠点に確認してから承認してください。",
         "Confirm with each site that its node in the roster is its own before you approve.",

@@ -38,15 +38,11 @@ impl Commitments {
     /// by three doublings.
     pub const BYTES_WITH_WITNESSES: usize = Self::BYTES + 2 * POINT_BYTES;
 
-    /// Reads the serialized commitments of a signer, with or without cofactor witnesses.
+    /// Reads the serialized commitments of a signer with their cofactor witnesses.
     #[must_use]
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (points, witnesses) = bytes.strip_prefix(HEADER.as_slice())?.split_first_chunk::<{ 2 * POINT_BYTES }>()?;
-        let [hiding, binding] = if witnesses.is_empty() {
-            [read_point(&point_at(points, 0)?)?, read_point(&point_at(points, 1)?)?]
-        } else {
-            eightfold(witnesses.try_into().ok()?, points)?
-        };
+        let [hiding, binding] = eightfold(witnesses.try_into().ok()?, points)?;
         Some(Self { hiding, binding, encoded: *points })
     }
 
@@ -54,10 +50,10 @@ impl Commitments {
     /// read.
     #[must_use]
     pub fn have_form(bytes: &[u8]) -> bool {
-        [Self::BYTES, Self::BYTES_WITH_WITNESSES].contains(&bytes.len()) && bytes.starts_with(HEADER.as_slice())
+        bytes.len() == Self::BYTES_WITH_WITNESSES && bytes.starts_with(HEADER.as_slice())
     }
 
-    /// The part of serialized commitments that versions without cofactor witnesses read.
+    /// The part of serialized commitments that frost-core reads.
     #[must_use]
     pub fn without_witnesses(bytes: &[u8]) -> &[u8] {
         bytes.get(..Self::BYTES).unwrap_or(bytes)
@@ -73,15 +69,6 @@ impl Commitments {
 
 fn point_at(bytes: &[u8], place: usize) -> Option<[u8; POINT_BYTES]> {
     bytes.chunks_exact(POINT_BYTES).nth(place)?.try_into().ok()
-}
-
-/// Reads a point as RFC 9591 section 6.1 asks for.
-fn read_point(bytes: &[u8; POINT_BYTES]) -> Option<EdwardsPoint> {
-    let point = CompressedEdwardsY(*bytes).decompress().filter(|point| !point.is_identity())?;
-    // The order of the group less one, times the point, is the negative of exactly those points that are in the group.
-    // That leaves out every encoding that is not canonical as well (section 3 of https://eprint.iacr.org/2020/1244).
-    let times_order_less_one = EdwardsPoint::vartime_double_scalar_mul_basepoint(&-Scalar::ONE, &point, &Scalar::ZERO);
-    (times_order_less_one == -point).then_some(point)
 }
 
 /// The points that `encoded` has the canonical encodings of, if they are eight times `witnesses` and none is the identity.
@@ -194,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn commitments_are_those_of_frost_core_and_read_alike_with_witnesses_and_without() {
+    fn commitments_are_those_of_frost_core_with_witnesses() {
         let mut rng = ChaCha20Rng::seed_from_u64(3);
         let hedge = NonceHedge::new(&mut rng);
         for _ in 0..8 {
@@ -206,31 +193,6 @@ mod tests {
             assert_eq!(Commitments::decode(&encoded), Some(nonces.commitments()));
             let first = Commitments::without_witnesses(&encoded);
             assert_eq!(first, theirs.commitments().serialize().expect("serializes"));
-            assert_eq!(Commitments::decode(first), Some(nonces.commitments()));
-        }
-    }
-
-    #[test]
-    fn only_points_of_the_prime_order_group_are_commitments() {
-        let good = ED25519_BASEPOINT_POINT * Scalar::from(7_u64);
-        assert!(Commitments::decode(&plain(good, -good)).is_some());
-        // Every point of small order, the identity among them, and each of them added to a good point.
-        for small in EIGHT_TORSION {
-            for bad in [small, good + small].into_iter().filter(|point| *point != good) {
-                for bytes in [plain(bad, good), plain(good, bad)] {
-                    assert!(
-                        Commitments::decode(&bytes).is_none() && SigningCommitments::deserialize(&bytes).is_err(),
-                        "{small:?}"
-                    );
-                }
-            }
-        }
-        // y = 1 + p is another way to write the identity; the sign of x = 0 may be set in none.
-        let (mut beyond, mut signed) = ([0xff; POINT_BYTES], [0; POINT_BYTES]);
-        (beyond[0], beyond[31]) = (0xee, 0x7f);
-        (signed[0], signed[31]) = (1, 0x80);
-        for bytes in [beyond, signed, [0xff; POINT_BYTES]] {
-            assert_eq!(read_point(&bytes), None, "{bytes:02x?}");
         }
     }
 
@@ -266,7 +228,7 @@ mod tests {
     fn what_is_cut_or_has_another_header_is_no_commitment() {
         let mut rng = ChaCha20Rng::seed_from_u64(4);
         let bytes = NonceHedge::new(&mut rng).draw(&mut rng).encoded_commitments();
-        for length in (0..bytes.len()).filter(|length| *length != Commitments::BYTES) {
+        for length in 0..bytes.len() {
             assert!(Commitments::decode(&bytes[..length]).is_none(), "{length} bytes");
         }
         assert!(Commitments::decode(&[bytes.as_slice(), &[0]].concat()).is_none());

@@ -29,8 +29,8 @@ impl NodesNow {
 
 pub(super) fn departures(now: Option<&NodesNow>, local: &ClusterRecord, command: &OrderCommand) -> Vec<Text> {
     let cluster = now.map_or(local, |now| &now.cluster);
-    let queue = (now.map_or(0, |now| now.queued_keys), true);
-    let mut warnings = cluster.departure_warnings(command, queue, |id| Some(now?.running.contains(&id)));
+    let queued = now.map_or(0, |now| now.queued_keys);
+    let mut warnings = cluster.departure_warnings(command, queued, |id| Some(now?.running.contains(&id)));
     warnings.extend(warifu_core::origin::warning_after(cluster, command));
     warnings.iter().map(|warning| Text::new(japanese(warning), warning.describe("approve"))).collect()
 }
@@ -53,15 +53,12 @@ fn japanese(warning: &DepartureWarning) -> String {
         DepartureWarning::CannotGenerate { threshold, nodes } => format!(
             "{nodes} 拠点・しきい値 {threshold} の構成情報では、拠点で RSA 鍵を生成できません。ディスクを失った拠点は、削除せずにストアを交換してください。"
         ),
-        DepartureWarning::AbandonsQueue(queued) => format!(
-            "生成待ちの RSA 鍵 {queued} 本の登録が取り消されます。生成を待つか、「鍵生成中」の一覧を保存してください。"
-        ),
     }
 }
 
 /// Returns true if the warnings for this order need [`NodesNow`].
 pub(super) fn concerns_nodes(command: &OrderCommand) -> bool {
-    matches!(command.versioned_object(), Some(ObjectRef::Roster | ObjectRef::Policy))
+    command.versioned_object() == Some(ObjectRef::Roster)
 }
 
 #[cfg(test)]

@@ -125,8 +125,8 @@ fn consent_rule(facts: &Facts, found: &mut Findings) {
             "When this report was prepared, replacing a store needed the consent of {threshold} sites."
         )),
         Some(false) => found.add(Outcome::Failed, text!(
-            "ストアの交換に拠点の同意が不要であるため、セキュリティ責任者 2 名がすべての鍵を集められる。{threshold} 拠点が replacements_need_consent を設定する必要がある。",
-            "Replacing a store needs no consent of sites, so two security officers can collect every key. {threshold} sites must set replacements_need_consent."
+            "ストアの交換に拠点の同意が不要であるため、セキュリティ責任者 2 名がすべての鍵を集められる。全拠点のノードを更新する必要がある。",
+            "Replacing a store needs no consent of sites, so two security officers can collect every key. All sites must upgrade their nodes."
         )),
         None => found.add(Outcome::Unknown, text!(
             "ストアの交換に拠点の同意が必要かどうかを読み取れなかった。この規則がなければ、セキュリティ責任者 2 名がすべての鍵を集められる。",

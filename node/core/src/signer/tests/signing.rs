@@ -217,3 +217,24 @@ fn the_audit_event_names_what_will_be_signed() {
     );
     assert!(format!("{prepared:?}").contains("<redacted>"));
 }
+
+#[test]
+fn a_stop_does_not_wait_for_a_share_that_is_being_made_and_that_share_does_not_leave() {
+    let mut fixture = Fixture::new();
+    let [first, second] = [fixture.good_item(), fixture.good_item()];
+    let (gate, holds) = (&Gate::new(BootId::new([1; BootId::LEN])), &Holds::new(Vec::new(), 0, MONOTONIC));
+    gate.confirm(gate.boot(), Confirmed { index: 1, by: Vec::new() });
+    let pools = &fixture.pools.remove(&node(1)).unwrap().into();
+    let giver = ShareIssuer { node: node(1), gate, holds, pools, refusals: &RateBound::new(1), mapper: InTurn };
+    let beside_stop_of = |object, item| {
+        let (batch, _) = giver.prepare(|| Ok(fixture.store.clone()), &coordinator(), vec![item], NOW, MONOTONIC);
+        let unseal = |_, _| {
+            holds.note(object, MONOTONIC);
+            Ok(stored(&fixture.shares[&node(1)]))
+        };
+        giver.answer(batch, Some(vec![SpendOutcome::Recorded]), || MONOTONIC, || [0; 32], unseal).remove(0)
+    };
+    must_share(beside_stop_of(StopObject::Credential(warifu_protocol::CredentialId::new([9; 16])), first));
+    let object = StopObject::Credential(CREDENTIAL);
+    assert_eq!(beside_stop_of(object, second), SignAnswer::Refused(Refusal::Stopped { object }));
+}
