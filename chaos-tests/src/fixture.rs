@@ -69,7 +69,8 @@ impl Fixture {
         LocalClusterOptions {
             policy: Policy { session_signatures_max: SESSION_SIGNATURES_MAX, ..Policy::default() },
             pins_root: true,
-            ..LocalClusterOptions::new(directory, program, nodes, threshold).allowing(KeyRules::ALLOW_ALL)
+            ..LocalClusterOptions::new(directory.to_owned(), program.to_owned(), nodes, threshold)
+                .allowing(KeyRules::ALLOW_ALL)
         }
     }
 

@@ -133,7 +133,8 @@ async fn scenario() -> anyhow::Result<()> {
 /// program alone.
 fn found(directory: &Path, program: &Path) -> anyhow::Result<LocalCluster> {
     let starter = directory.join("starter");
-    let options = LocalClusterOptions::new(&directory.join("cluster"), &starter, 3, 2).allowing(KeyRules::ALLOW_ALL);
+    let options =
+        LocalClusterOptions::new(directory.join("cluster"), starter.clone(), 3, 2).allowing(KeyRules::ALLOW_ALL);
     let cluster = LocalCluster::found(&options)?;
     let home = cluster.coordinator_directory(0).context("a coordinator")?.to_owned();
     let mut config =

@@ -40,7 +40,7 @@ impl Nodes {
         let mut answer = FactsAnswer { signed: Vec::new(), failures: Vec::new() };
         // The asker waits only briefly for journals, and must learn that too few have answered.
         let is_brief = matches!(query.questions.first(), Some(Question::Journalled(_)));
-        let mut until = Instant::now() + if is_brief { 2 * READ_SETTLE } else { READ_TRANSFER_DEADLINE };
+        let until = Instant::now() + if is_brief { 2 * READ_SETTLE } else { READ_TRANSFER_DEADLINE };
         while let Ok(Some((node, reply))) = timeout_at(until, asked.next()).await {
             let reason = match reply {
                 Ok(OrderReply::View(Some(View::Facts(signed)))) if signed.node == node => {

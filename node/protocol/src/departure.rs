@@ -1,7 +1,6 @@
 //! Warnings for orders that take away a node, its store or queued keys. One wrong digit there names a healthy node.
 
-use crate::wire::ObjectRef;
-use crate::{ClusterRecord, CommandClass, NodeId, OrderCommand};
+use crate::{ClusterRecord, NodeId, OrderCommand};
 
 impl OrderCommand {
     /// Returns true if it replaces a node's store. The consents to that travel beside the order.

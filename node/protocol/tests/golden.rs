@@ -21,14 +21,12 @@ use warifu_protocol::wire::{
     StopAnswer, View, Workplace,
 };
 use warifu_protocol::{
-    AuditEntry, AuditEvent, CeremonyId, ClusterId, Command, CredentialId, Epoch, LogEntry, LogEntryError, NodeSigned,
-    NodeStatement, ObjectVersion, Order, OrderCommand, OrderDocument, Policy, SessionEnquiry, card_closing_message,
-    chain_hash, closing_message,
+    AuditEntry, AuditEvent, CeremonyId, ClusterId, Command, LogEntry, LogEntryError, NodeSigned, NodeStatement, Order,
+    OrderCommand, OrderDocument, Policy, SessionEnquiry, card_closing_message, chain_hash, closing_message,
 };
 use warifu_testkit::{assert_each_variant, golden, golden_lines, node};
 
 const CLUSTER: ClusterId = ClusterId::new([0x0c; 32]);
-const CREDENTIAL: CredentialId = CredentialId::new([0xcd; 16]);
 
 /// Hashes of a sample's bytes, which must read back as the same value, and of what is `signed` in it.
 fn hashes<T: Serialize + DeserializeOwned + PartialEq + Debug>(json: &str, signed: fn(T) -> Vec<Vec<u8>>) -> String {

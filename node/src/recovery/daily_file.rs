@@ -206,7 +206,7 @@ pub(super) mod tests {
         let path = data.path().join("local.redb");
         let local = LocalStore::open(&path, Default::default(), kek, warifu_testkit::node(1), ClusterId::new([1; 32]))?;
         let [prepared, parts] = [data.path(), directory].map(|place| PointFiles::new(place, STORE, POINT.index));
-        local.write_backup(std::fs::File::create(&prepared.shares)?, &prepared.shares)?;
+        local.write_backup(fs::File::create(&prepared.shares)?, &prepared.shares)?;
         fs::write(&prepared.registry, [7; 1000])?;
         prepared.copy_to(&parts, prepared.digests()?)?;
         Ok((parts, DailyFile::write_latest(directory, STORE, &[POINT], &mut Vec::new())?.context("no daily file")?))

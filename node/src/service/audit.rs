@@ -18,7 +18,7 @@ use warifu_protocol::audit_query::{
 };
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::OrderReply;
-use warifu_protocol::{AuditEntry, AuditEvent, Challenge, Name, NodeSigned, PeerId, Refusal, chain_hash};
+use warifu_protocol::{AuditEntry, AuditEvent, Challenge, Name, NodeSigned, PeerId, chain_hash};
 
 use super::context::NodeContext;
 use super::order::OrderService;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_node::admin::{self, AdminRequest};
 use warifu_node::kek::FileKek;
 use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, StopAnswer};
 use warifu_protocol::{

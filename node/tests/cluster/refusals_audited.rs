@@ -431,7 +431,12 @@ async fn what_nodes_and_coordinators_may_not_send_stands_in_the_audit_log() -> a
     let index = cluster.confirmed_start(liar).await?;
     let about = AuditSubject { ceremony: Some(ceremony), node: Some(liar), ..AuditSubject::default() };
     let bound = |secret: CeremonySecret| {
-        let binding = SecretBinding { to, roster: ObjectVersion(1), terms: [0; 32].into(), secret: secret.digest() };
+        let binding = SecretBinding {
+            to,
+            roster: warifu_protocol::ObjectVersion(1),
+            terms: [0; 32].into(),
+            secret: secret.digest(),
+        };
         CeremonyCall::Bound(Box::new(BoundSecret { secret, binding: identity.sign(binding) }))
     };
     for (called, call, code, subject) in [

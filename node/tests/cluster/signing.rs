@@ -4,12 +4,11 @@ use crate::cluster::clinic::load_lists;
 use crate::cluster::keys::{answer, give_key, item, signature};
 use crate::cluster::support::{TestCluster, free_port, name, node_id, page};
 use anyhow::{Context as _, bail};
-use warifu_node::admin::{self, AdminReply, AdminRequest};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{CredentialState, CredentialView, NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, Policy, SubjectFields};
-use warifu_testkit::{ensure_matches, eventually, metric_value};
+use warifu_testkit::{eventually, metric_value};
 use warifu_threshold::GroupKey;
 
 pub(crate) const CREDENTIAL: CredentialId = CredentialId::new([9; 16]);

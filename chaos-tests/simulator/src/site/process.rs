@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, VecDeque};
 use parking_lot::Mutex;
 use rand_core::SeedableRng as _;
 use warifu_core::ceremony::{CeremonyEffect, RsaGenerations};
-use warifu_core::registry::log_version;
 use warifu_core::signer::NoncePools;
 use warifu_core::site::gate::Gate;
 use warifu_core::site::holds::Holds;
@@ -13,6 +12,7 @@ use warifu_core::site::{
     ANSWER_MILLIS, Admission, AuditWrite, Ceremonies, Confirming, HoldRecord, InTurn, OwnStart,
     REFUSALS_AUDITED_PER_SECOND, RateBound, ShareIssuer,
 };
+use warifu_protocol::wire::CeremonyCall;
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, NodeId};
 use warifu_testkit::Dice;
 
@@ -191,8 +191,7 @@ impl World {
         let Some(cluster) = self.cluster_of(place).cloned() else { return };
         let Some(site) = self.sites.get_mut(&place) else { return };
         let Some(process) = site.process.as_mut() else { return };
-        let version = log_version(&site.disk.state.registry).expect("a map in memory does not fail");
-        let call = Admission::call(version, process.gate.boot(), site.disk.local.starts.earlier());
+        let call = CeremonyCall::Starting { boot: process.gate.boot(), earlier: site.disk.local.starts.earlier() };
         let others = process.admission.insert(Admission::new(place.node, &cluster)).silent().clone();
         for node in others {
             let request = Request::Ceremony(call.clone());

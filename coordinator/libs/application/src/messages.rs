@@ -153,7 +153,6 @@ impl Standing {
             self.refusal = Some(Reason::CardRefused.because(reason.code()));
         }
     }
-
 }
 
 /// The holders of one page whose licence the register does not confirm.

@@ -15,7 +15,7 @@ use warifu_coordinator::{CallFailure, CallNode};
 use warifu_pki::render_csr;
 use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::facts::Answers;
-use warifu_protocol::health::{KeyAlgorithm, KeyGroup, NodeHealth};
+use warifu_protocol::health::{KeyAlgorithm, KeyGroup, LogVersion, NodeHealth};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{
     Applied, AuthenticatorView, CredentialSelector, CredentialState, CredentialView, CrlDetails, CrlView,
@@ -24,9 +24,9 @@ use warifu_protocol::wire::{
 };
 use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CardClosing, CeremonyId, CertificateHash, Checkpoint, ClusterId, ClusterRecord,
-    Command, Epoch, NodeId, NodeSigned, NonceId, ObjectVersion, OpenSession, OrderCommand, Origin, Receipt, Refusal,
-    RequestHash, RosterFile, SessionClosing, SessionId, Sha256, SpkiHash, Statement, StopCommand, StopId, StoreId,
-    SubjectFields, UnixMillis, canonical, chain_hash, closing_message,
+    Command, Epoch, LOG_ENTRY_VERSION, NodeId, NodeSigned, NonceId, ObjectVersion, OpenSession, OrderCommand, Origin,
+    Receipt, Refusal, RequestHash, RosterFile, SessionClosing, SessionId, Sha256, SpkiHash, Statement, StopCommand,
+    StopId, StoreId, SubjectFields, UnixMillis, canonical, chain_hash, closing_message,
 };
 use warifu_testkit::{identity, node};
 use warifu_threshold::ed25519::{NonceHedge, Nonces};
@@ -359,6 +359,9 @@ impl Sites {
 
     fn handle_order(&self, node: NodeId, fault: Option<Fault>, call: OrderCall) -> OrderReply {
         match call {
+            OrderCall::LogVersion => {
+                OrderReply::LogVersion(LogVersion { in_use: LOG_ENTRY_VERSION, waits_for: Vec::new() })
+            }
             OrderCall::Stop(_) if fault == Some(Fault::Unconfirmed) => OrderReply::Stop(StopAnswer::Unconfirmed),
             OrderCall::Stop(stop) => OrderReply::Stop(match self.check_stop(&stop) {
                 Ok(()) => StopAnswer::Obeyed(self.obey(node, *stop)),

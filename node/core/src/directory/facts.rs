@@ -11,9 +11,8 @@ use super::careers::career;
 use super::index::HolderIndex;
 use super::{queries, rows};
 use crate::registry::{
-    GenerationReads as _, KeyReads as _, Registry as _, SerialOwner, StateStore, StateStoreError, crl_number,
-    crls_after, expects_backups, inbox_progress, recoverable_point, recovery_light, replacement_consents,
-    revocation_view,
+    GenerationReads as _, Registry as _, SerialOwner, StateStore, StateStoreError, crl_number, crls_after,
+    expects_backups, inbox_progress, recoverable_point, recovery_light, replacement_consents, revocation_view,
 };
 
 /// Answers questions, or returns `None` if one needs the index and that is not complete. The index must have all changes

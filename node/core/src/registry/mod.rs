@@ -71,7 +71,7 @@ pub use intermediates::intermediates_of;
 pub use key_reads::KeyReads;
 pub(crate) use names::is_spelt_alike;
 pub use names::{HolderNames, facility_name, holder_names, terminal_name};
-pub use old_rules::{is_login_recorded, ProgramOutdated, awaited_nodes, log_version};
+pub use old_rules::{ProgramOutdated, awaited_nodes, is_login_recorded, log_version};
 pub use orders::is_order_lost;
 pub(crate) use past::{Past, past_of};
 pub use plan::membership_applied;

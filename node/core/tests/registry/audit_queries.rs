@@ -1,14 +1,12 @@
 //! Authorization of audit queries by a single node.
 
 use warifu_core::directory::{keys_of_credentials, known_key};
-use warifu_core::registry::{KeyReads as _, Registry as _};
+use warifu_core::registry::KeyReads as _;
 use warifu_core::site::QueryGuard;
 use warifu_protocol::audit_query::{
-    Asker, AuditCall, AuditRefusal, AuditReply, CALL_BYTES_MAX, CallBody, Filter, Grant, LogState, Page, Records,
-    SignedCall, SignedGrant,
+    Asker, AuditCall, AuditRefusal, CALL_BYTES_MAX, CallBody, Filter, Grant, Records, SignedCall, SignedGrant,
 };
-use warifu_protocol::wire::{Read, View};
-use warifu_protocol::{Blob, Challenge, Checkpoint, ClusterId, OfficerRole, OrderCommand, Origin, UnixMillis};
+use warifu_protocol::{Blob, Challenge, ClusterId, OfficerRole, OrderCommand, Origin, UnixMillis};
 use warifu_testkit::{Card, HOUR, Holder, Signer, World, make_legacy, name, node};
 
 use crate::support::Steps as _;

@@ -345,9 +345,7 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
             .fact(cluster::english_listing(&new))
             .english_only("its old disk and its old keys are refused from then on; its shares must be repaired")
             .english_only("Ed25519 keys: repaired and then refreshed in the background")
-            .english_only(
-                "RSA keys: repaired and refreshed too; the refresh needs ALL nodes running",
-            )
+            .english_only("RSA keys: repaired and refreshed too; the refresh needs ALL nodes running")
             .fact(text!(
                 "古いディスクのシェアは、すべての鍵のシェアの更新が終わるまで有効です。",
                 "the shares on the old disk stay valid until these refreshes finish",

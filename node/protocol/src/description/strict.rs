@@ -18,10 +18,16 @@ pub(super) fn conversion(conversion: &Conversion, sources: &dyn Sources) -> Desc
         "厳格クラスターへ移行します。元には戻せません。",
         "MAKE THE CLUSTER STRICT: this cannot be undone",
     ))
-    .fact(text!("現在までの構成情報（ハッシュ {chain}）を正しいものと認めます。", "it accepts the roster chain with hash {chain}"))
+    .fact(text!(
+        "現在までの構成情報（ハッシュ {chain}）を正しいものと認めます。",
+        "it accepts the roster chain with hash {chain}"
+    ))
     .facts(unconsented.iter().map(|one| Fact { is_warning: true, ..one.describe().into() }))
     .facts(unconsented.is_empty().then(|| {
-        text!("拠点の同意なしに交換されたストアはありません。", "that chain replaces no store without the sites' consent")
+        text!(
+            "拠点の同意なしに交換されたストアはありません。",
+            "that chain replaces no store without the sites' consent"
+        )
     }))
     .fact(text!(
         "今後、ストアの交換には必ず、しきい値以上の拠点の同意が必要です。",
@@ -34,7 +40,11 @@ pub(super) fn conversion(conversion: &Conversion, sources: &dyn Sources) -> Desc
     .facts(rule_facts(KeyRules::default()))
     .fact(unfinished_keys())
     .fact(text!("管理者ができるのは CRL の更新だけになります。", "administrators can load CRLs and do nothing else"))
-    .facts(administrators.iter().map(|id| text!("オペレーター {id} を管理者にします。", "operator {id} becomes an administrator")))
+    .facts(
+        administrators
+            .iter()
+            .map(|id| text!("オペレーター {id} を管理者にします。", "operator {id} becomes an administrator")),
+    )
     .facts(administrators.is_empty().then(|| {
         text!(
             "管理者になるオペレーターはいません。無人で使うオペレーターの鍵があれば、その権限は残ります。",

@@ -9,7 +9,7 @@ use warifu_client::files::files_in;
 use warifu_client::keys::KeyKind;
 use warifu_protocol::directory::Naming;
 use warifu_protocol::{DocumentKind, Fault, OrderCommand, UnixMillis};
-use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, ensure_lacks, eventually, set_validity};
+use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, eventually, set_validity};
 use warifu_trial::pki::{TimestampAuthority, signing_validity};
 
 use super::hospital::{Hospital, Served};

@@ -53,7 +53,10 @@ impl Agent {
             let _no_login = state.login.lock().await;
             state.discard(&self.stores.disk, |session| session.id == closed);
         }
-        let outcome = terminal.and(self.check_holder(credential.as_ref()).await);
+        let outcome = match (terminal, credential) {
+            (Ok(()), Some(found)) => self.check_holder(&found).await,
+            (terminal, _) => terminal,
+        };
         *known = Some((Instant::now(), outcome.clone().err()));
         outcome
     }

@@ -1,9 +1,7 @@
-use std::collections::BTreeSet;
-
 use ed25519_dalek::VerifyingKey;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use warifu_protocol::limits::{NONCE_LIFE_MILLIS, RSA_REQUEST_AGE_MILLIS_MAX};
-use warifu_protocol::wire::{CredentialState, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork};
+use warifu_protocol::wire::{CredentialState, NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{AuditEvent, Blob, BootId, Epoch, NonceId, Refusal, RequestHash, StopObject};
 
 use super::fixture::{CREDENTIAL, Fixture, MONOTONIC, NOW, certificate_hash, coordinator, node, stored};
@@ -12,7 +10,7 @@ use crate::signer::{KeyShare, MonotonicMillis, SignError, UnusedNonces};
 use crate::site::gate::{Confirmed, Gate};
 use crate::site::holds::Holds;
 use crate::site::{InTurn, RateBound, ShareIssuer, SpendOutcome};
-use warifu_threshold::ed25519::{Commitments, identifier};
+use warifu_threshold::ed25519::identifier;
 use warifu_threshold::rsa::{Members, Shares, SiteSet};
 
 fn must_share(answer: SignAnswer) -> [u8; 32] {

@@ -123,8 +123,8 @@ async fn a_handover_needs_the_sites_word_and_the_holders_name_at_each_operator()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_officer_approves_only_the_next_key_that_the_terms_ask_for() -> anyhow::Result<()> {
-    let mut office = Office::open().await?;
-    let mut believed = Believed::default();
+    let office = Office::open().await?;
+    let believed = Believed::default();
     let (holder, _) = holder_with_card(&office).await?;
     let renewal = office.hand_in(fill_in(&office, &holder)?).await?;
     office.desk_to_registrar.edit(|request, body| {

@@ -414,10 +414,6 @@ impl Attempt {
     /// Tells the others whose package is wrong, with the proof: its round-2 message, or its round-1 message in the log.
     /// Where that cannot be told, the attempt is given up without an accusation.
     fn accuse<S: StateStore>(&mut self, context: &StepContext<'_, S>, blame: Blame, evidence: Option<Received>) {
-        // Without terms, packages that look wrong here may be an honest node's, made under another log.
-        if evidence.as_ref().is_some_and(|evidence| evidence.terms.is_none()) {
-            return self.give_up(context);
-        }
         let evidence = evidence.map(|evidence| evidence.message);
         let (ceremony, attempt, credential) = (context.ceremony, self.number, blame.credential);
         let command = match (blame.culprit, credential) {

@@ -228,13 +228,10 @@ impl Repairs {
                 return Ok(CeremonyReply::Refused(Refusal::Malformed { what, reason }));
             }
             if !scalar_fits(scalar, due) {
-                // Without terms, it may be the right scalar of an honest helper that saw another log.
-                if terms.is_some() {
-                    let place = u32::try_from(place).expect("a repair has far fewer credentials than 2³²");
-                    let message =
-                        self.identity.sign(RepairAccusation { part: message.part.clone(), place, scalar: *scalar });
-                    self.accusations.insert((ceremony, from), Accusation { attempt, message, proposed_at: None });
-                }
+                let place = u32::try_from(place).expect("a repair has far fewer credentials than 2³²");
+                let message =
+                    self.identity.sign(RepairAccusation { part: message.part.clone(), place, scalar: *scalar });
+                self.accusations.insert((ceremony, from), Accusation { attempt, message, proposed_at: None });
                 let (what, reason) =
                     ("the repair message".to_owned(), "a scalar does not match its commitments".to_owned());
                 return Ok(CeremonyReply::Refused(Refusal::Malformed { what, reason }));
