@@ -130,7 +130,7 @@ enum NodeCommand {
         /// The node's configuration file.
         #[arg(long)]
         config: PathBuf,
-        /// The backup file.
+        /// The `.shares` file of a backup point.
         #[arg(long)]
         from: PathBuf,
     },

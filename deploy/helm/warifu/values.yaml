@@ -7,7 +7,7 @@ imagePullSecrets: []
 genesis: ""
 # The text of roster.json, for a member that was added or replaced by order.
 roster: ""
-# The text of roster.consents.json, which only a legacy cluster has.
+# The text of roster.consents.json, which releases before 0.6.0 exported beside a legacy cluster's roster file.
 rosterConsents: ""
 
 # The members of this release, by name. The name is also that of the member's Service.

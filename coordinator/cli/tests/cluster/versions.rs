@@ -56,7 +56,7 @@ async fn a_program_that_is_older_than_the_log_says_what_it_lacks_and_applies_not
     let later = cluster.node_status(node(2)).await.context("it stays up")?;
     assert!(!later.confirmed && later.applied < logged, "it has followed the others to {logged}: {later:?}");
     let log = std::fs::read_to_string(cluster.node_directory(node(2)).join("log"))?;
-    let warned = log.lines().filter(|line| line.contains("uses an unsupported protocol version")).count();
+    let warned = log.lines().filter(|line| line.contains("uses a protocol version that is not spoken here")).count();
     assert!((1..=60).contains(&warned), "newer peers are named once for each connection, not {warned} times");
 
     upgrade(cluster, node(2)).await?;
