@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
 use serde::Serialize;
-use tokio::sync::OnceCell;
 use warifu_api::{SignBody, SignDocument, SignResult};
 use warifu_client::clock::now;
 use warifu_client::terminal::check_answer;
@@ -190,19 +189,10 @@ pub(crate) async fn sign(session: &OpenSession, seq: u32, count: u32) -> anyhow:
     Ok(Signed { time: called.time, sets, retried })
 }
 
-/// Whether the sites of a cluster take requests that were signed together: those of an earlier `--program` do not. A run
-/// has one cluster.
-async fn take_tree_signatures(session: &OpenSession) -> anyhow::Result<bool> {
-    static TAKE: OnceCell<bool> = OnceCell::const_new();
-    let ask = async || anyhow::Ok(session.client.status().await?.tree_signatures == Some(true));
-    TAKE.get_or_try_init(ask).await.copied()
-}
-
 async fn call(session: &OpenSession, first_seq: u32, count: u32) -> anyhow::Result<Called> {
-    let together = if count > 1 && take_tree_signatures(session).await? { count as usize } else { 1 };
     let start = Instant::now();
     let (id, kind, signing_time) = (session.session(), DocumentKind::Prescription, UnixMillis(now().as_secs() * 1000));
-    let (mut texts, mut requests, mut signed) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut texts, mut requests) = (Vec::new(), Vec::new());
     for seq in first_seq..first_seq + count {
         let reference = document_id();
         let xml = sample::prescription(&reference);
@@ -210,9 +200,7 @@ async fn call(session: &OpenSession, first_seq: u32, count: u32) -> anyhow::Resu
         requests.push(Request { session: id, seq, kind, document_id: reference.parse()?, digest, signing_time });
         texts.push(xml);
     }
-    for requests in requests.chunks(together) {
-        signed.extend(SignedRequest::sign_all(requests.to_vec(), |message| session.file.secret.key.sign(message))?);
-    }
+    let signed = SignedRequest::sign_all(requests, |message| session.file.secret.key.sign(message))?;
     let documents = texts.into_iter().zip(signed).map(|(xml, request)| SignDocument { xml, request }).collect();
     let body = SignBody { documents };
     let preparing = start.elapsed();

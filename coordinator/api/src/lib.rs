@@ -52,5 +52,5 @@ pub use problem::{PROBLEM_CONTENT_TYPE, PROBLEM_TYPE_PREFIX, Problem};
 pub use problem_code::ProblemCode;
 pub use suites::SuiteReport;
 pub use tls_key::read_tls_key;
-pub use version::{API_VERSION, API_VERSION_HEADER, InterfaceVersion};
+pub use version::{API_VERSION, API_VERSION_HEADER};
 pub use views::{AuthenticatorView, CredentialEvent, CredentialView, PendingView};

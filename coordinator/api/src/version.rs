@@ -14,20 +14,3 @@ pub const API_VERSION: u16 = 5;
 pub(crate) fn is_outdated(header: &HeaderValue) -> bool {
     header.to_str().is_ok_and(|text| text.parse().is_ok_and(|number: u16| number < API_VERSION))
 }
-
-/// The registrar's.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-#[expect(missing_docs, reason = "only the registrar uses it")]
-pub enum InterfaceVersion {
-    V1,
-    V4,
-    V5,
-}
-
-impl InterfaceVersion {
-    /// Returns the newest.
-    #[must_use]
-    pub const fn asked_for(_: &HeaderValue) -> Option<Self> {
-        Some(Self::V5)
-    }
-}

@@ -39,11 +39,10 @@ pub enum DirectoryQuery {
     /// Returns those of at most 256 terminals that exist.
     TerminalsById(Vec<TerminalId>),
     /// Lists the cards that are revoked or may end before this time, unless a later card of their kind has replaced them.
-    /// Since version 4.
     EndingCards { before: UnixMillis, after: Option<Blob> },
-    /// Searches for holders by their keys too, and returns `limit` of them, 1 to 256. Since version 5.
+    /// Searches for holders by their keys too, and returns `limit` of them, 1 to 256.
     Keys { search: Search, filter: crate::key_directory::KeyFilter, after: Option<Blob>, limit: u16 },
-    /// Counts the keys. Since version 5.
+    /// Counts the keys.
     KeyCounts,
 }
 

@@ -66,30 +66,30 @@ pub enum Question {
     Cards(CredentialId),
     /// Which credential has the card with this digest of issuer and serial number?
     CardOwner(Sha256),
-    /// How far is the conversion to a strict cluster? Since version 5.
+    /// How far is the conversion to a strict cluster?
     Conversion,
-    /// Did a recovery lose the order with this digest? Since version 5.
+    /// Did a recovery lose the order with this digest?
     Lost(Sha256),
-    /// Could the cluster be recovered now, and to when? Since version 5.
+    /// Could the cluster be recovered now, and to when?
     RecoveryLight,
-    /// Which keys does this credential have, and which has it had? Since version 5.
+    /// Which keys does this credential have, and which has it had?
     Keys(CredentialId),
-    /// Which handovers does this credential have? Since version 5.
+    /// Which handovers does this credential have?
     Handovers(CredentialId),
-    /// Whose handovers were made or used after this position? Since version 5.
+    /// Whose handovers were made or used after this position?
     HandoverNews(crate::handover::HandoverNews),
-    /// Which ordered keys wait for a new approval? Since version 5.
+    /// Which ordered keys wait for a new approval?
     WaitingKeys,
-    /// Did the sites write the order with this digest, for such keys? Since version 5.
+    /// Did the sites write the order with this digest, for such keys?
     Redrafted(Sha256),
-    /// To whom is this duty owed? Since version 5.
+    /// To whom is this duty owed?
     Due(crate::career::DueQuery),
-    /// What does this credential have, and what has it had? Since version 5.
+    /// What does this credential have, and what has it had?
     Career(CredentialId),
-    /// Which credentials has this holder had? Since version 5.
+    /// Which credentials has this holder had?
     CredentialsOf(Name),
     /// Does an active CRL of this issuer list this certificate, which has at most 8,192 bytes? Nodes do not verify that
-    /// the issuer signed it. It counts as 8 questions. Since version 5.
+    /// the issuer signed it. It counts as 8 questions.
     Revocation(crate::wire::RevocationQuery),
 }
 

@@ -226,32 +226,32 @@ pub enum OrderCommand {
         notes: Vec<Annotation>,
     },
     /// Creates credentials, and queues RSA keys for them that the nodes generate together. The order's identifier names
-    /// the version of the roster. Since version 4.
+    /// the version of the roster.
     GenerateRsaKeys {
         /// 1 to 16 credentials.
         enrolments: Vec<Enrolment>,
         /// Length of each modulus: 2048 or 3072.
         bits: u16,
     },
-    /// Makes a legacy cluster strict, for good. Since version 5.
+    /// Makes a legacy cluster strict, for good.
     MakeStrict(crate::Conversion),
-    /// Replaces a strict cluster's rules on keys. Since version 5.
+    /// Replaces a strict cluster's rules on keys.
     SetKeyRules { rules: crate::KeyRules },
     /// Queues a next RSA key for each credential, which the nodes generate together. The order's identifier names the
-    /// version of the roster. Since version 5.
+    /// version of the roster.
     GenerateNextKeys {
         /// 1 to 16 keys.
         keys: Vec<crate::renewal::NextKeyOrder>,
         /// Length of each modulus: 2048 or 3072.
         bits: u16,
     },
-    /// Destroys a credential's next key, or takes it out of the queue. Since version 5.
+    /// Destroys a credential's next key, or takes it out of the queue.
     CancelNextKey {
         credential: CredentialId,
         /// The handle of the next key.
         key: CredentialId,
     },
-    /// Installs the certificate of a credential's next key, which becomes the key in use. Since version 5.
+    /// Installs the certificate of a credential's next key, which becomes the key in use.
     SwitchKey {
         credential: CredentialId,
         /// The handle of the next key.

@@ -67,7 +67,7 @@ impl World {
         }
     }
 
-    /// [`Self::handover_statement`] as a signed command. The log needs [`Self::upgrade`] for it.
+    /// [`Self::handover_statement`] as a signed command.
     pub fn handover(&self, credential: CredentialId, card: &Card, code: Option<&Signer>) -> Command {
         Command::Handover(card.handover(self.handover_statement(credential, code), &Signer::ed25519(0xd1)))
     }

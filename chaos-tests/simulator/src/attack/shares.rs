@@ -64,7 +64,7 @@ impl World {
                 request.request.signing_time = UnixMillis(request.request.signing_time.0 + 3_600_000);
                 self.sign_with_stolen_key(&mut request);
             }
-            // A CSR of a key that has its certificate.
+            // A CSR that names no version of the credential.
             5 => work = Some(SignWork::Csr { credential }),
             6 => {
                 let certificate = CertificateHash::new(self.adversary.dice.bytes());

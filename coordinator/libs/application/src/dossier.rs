@@ -9,7 +9,7 @@ use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, CredentialId, Na
 
 use crate::application::Application;
 use crate::doubt::Doubt;
-use crate::findings::{Findings, Hindrance, Hold, Outlook, RenewedKey};
+use crate::findings::{Findings, Hindrance, Hold, Outlook};
 use crate::messages::{Decision, SignedDecision, Stage, Standing, Verdict};
 use crate::receipt::ReceiptNumber;
 use crate::refusal::{Reason, Refusal};
@@ -306,31 +306,6 @@ impl Dossier {
             self.standing.outlook.map(Outlook::text),
         ];
         all.into_iter().flatten().filter(|_| self.standing.stage <= Stage::Done).collect()
-    }
-
-    /// Returns true if a desk before version 5 would take it for a forgery, or its certificate for a wrong one.
-    #[must_use]
-    pub fn needs_version_5(&self) -> bool {
-        let stage = self.standing.stage;
-        (self.application.handover.is_some() && Stage::OPEN.contains(&stage))
-            || (self.findings.key == Some(RenewedKey::Next) && Stage::RUNNING.contains(&stage))
-    }
-
-    /// Removes what a client before version 5 does not know.
-    pub fn for_version_4(&mut self) {
-        self.standing.for_version_4();
-        let had_former_card = self.doubts.contains(&Doubt::FormerCard);
-        self.doubts.retain(|doubt| *doubt != Doubt::FormerCard);
-        self.add_doubts(had_former_card.then_some(Doubt::CredentialSuspended));
-        if had_former_card && self.standing.stage == Stage::Review {
-            // The nearest doubt makes its officer check, and this tells her what.
-            self.set_problem(Some(Doubt::all_texts(&[Doubt::FormerCard])));
-        }
-        self.application.handover = None;
-        self.findings.key = None;
-        self.findings.had_card = false;
-        self.findings.earlier_recovery = None;
-        self.findings.unused = None;
     }
 
     /// Adds those of the doubts that it does not have yet.

@@ -10,7 +10,7 @@ use warifu_protocol::{
 };
 
 use crate::findings::{Hindrance, Outlook};
-use crate::refusal::{Reason, Refusal};
+use crate::refusal::Refusal;
 
 /// A signed application, as a portal hands it in.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
@@ -140,18 +140,6 @@ impl Standing {
     pub fn text(&self) -> Text {
         let (japanese, english) = self.stage.texts();
         self.hindrance.as_ref().map_or_else(|| Text::new(japanese, english), Explain::text)
-    }
-
-    /// Removes what a client before version 5 does not know.
-    pub fn for_version_4(&mut self) {
-        self.outlook = None;
-        if let Some(Refusal {
-            reason: reason @ (Reason::HandoverUnknown | Reason::HandoverUsed | Reason::HandoverVoid),
-            ..
-        }) = self.refusal
-        {
-            self.refusal = Some(Reason::CardRefused.because(reason.code()));
-        }
     }
 }
 

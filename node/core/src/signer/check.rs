@@ -1,5 +1,6 @@
 //! The checks before an item is signed. Each node performs them independently, on its applied state.
 
+use std::cmp::Ordering;
 use warifu_prescription::{SignatureFields, render_hashed};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{
@@ -130,10 +131,13 @@ pub fn check<S: StateStore>(state: &S, context: &CheckContext, item: &SignItem) 
     }
     match &item.work {
         SignWork::Document { request, certificate } => check_document(state, context, item, request, *certificate),
-        SignWork::Csr { credential } => check_csr(state, context, item, *credential, None, None),
-        SignWork::CsrAt { credential, version } => check_csr(state, context, item, *credential, Some(*version), None),
+        SignWork::Csr { .. } => {
+            let reason = "it does not name the version of the credential".to_owned();
+            Err(Refusal::Malformed { what: "request for a CSR".to_owned(), reason }.into())
+        }
+        SignWork::CsrAt { credential, version } => check_csr(state, context, item, *credential, *version, None),
         SignWork::NextCsr { credential, key, version } => {
-            check_csr(state, context, item, *credential, Some(*version), Some(*key))
+            check_csr(state, context, item, *credential, *version, Some(*key))
         }
         SignWork::KeyTest { credential } => check_key_test(state, context, item, *credential),
         SignWork::Proof(of) => check_proof(state, context, item, of),
@@ -317,29 +321,26 @@ fn check_csr<S: StateStore>(
     context: &CheckContext,
     item: &SignItem,
     credential: CredentialId,
-    version: Option<ObjectVersion>,
+    seen: ObjectVersion,
     next: Option<KeyHandle>,
 ) -> Result<CheckedWork, CheckError> {
     let record = state.credential(credential)?.ok_or_else(CheckError::behind)?;
-    let is_first = record.state == CredentialState::Generated && record.certificate.is_none();
-    match (record.state, version) {
+    match record.state {
         // This node may not have applied the generation's last confirmation yet.
-        (CredentialState::Generating, _) => return Err(CheckError::behind()),
-        // A later CSR must state the credential's version, because the holder's name may have changed since the
-        // coordinator read it.
-        (_, None) if !is_first => return Err(wrong_state(&record, "generated and without a certificate")),
-        (CredentialState::Revoked | CredentialState::Destroyed, _) => {
+        CredentialState::Generating => return Err(CheckError::behind()),
+        CredentialState::Revoked | CredentialState::Destroyed => {
             return Err(wrong_state(&record, "a key that is not revoked"));
         }
-        (_, Some(seen)) if seen > record.version => return Err(CheckError::behind()),
-        (_, Some(seen)) if seen < record.version => return Err(Refusal::CertificateMoved.into()),
-        (
-            CredentialState::Generated
-            | CredentialState::Certified
-            | CredentialState::Active
-            | CredentialState::Suspended,
-            _,
-        ) => {}
+        CredentialState::Generated
+        | CredentialState::Certified
+        | CredentialState::Active
+        | CredentialState::Suspended => {}
+    }
+    // The holder's name may have changed since the coordinator read it.
+    match seen.cmp(&record.version) {
+        Ordering::Greater => return Err(CheckError::behind()),
+        Ordering::Less => return Err(Refusal::CertificateMoved.into()),
+        Ordering::Equal => {}
     }
     let keys = state.credential_keys(credential)?;
     let handle = next.unwrap_or(keys.in_use);

@@ -266,7 +266,11 @@ fn a_next_key_signs_only_its_csr_and_stops_cover_that() {
     let next = record(&clinic.all, NEXT);
     let expected = render_csr(&subject, &next.key.as_ref().unwrap().public_key()).info;
     assert_eq!(clinic.check(&csr).unwrap().message(), expected);
-    for work in [SignWork::Csr { credential: NEXT }, SignWork::KeyTest { credential: NEXT }, clinic.document().work] {
+    for work in [
+        SignWork::CsrAt { credential: NEXT, version: warifu_protocol::ObjectVersion(1) },
+        SignWork::KeyTest { credential: NEXT },
+        clinic.document().work,
+    ] {
         clinic.assert_behind(&item(work, &next));
     }
     clinic.assert_refused(&clinic.next_csr(credential), "next-key-unknown");

@@ -47,15 +47,15 @@ pub enum AuditCall {
     State(Read),
     /// Describes the site.
     Facts,
-    /// Reads the logs themselves for these signatures. This call and the next two exist since version 4.
+    /// Reads the logs themselves for these signatures.
     Examine { sought: Vec<Sought>, margin_millis: u64 },
     /// Returns the time of each credential's latest partial signature at this site.
     LastSignatures(Vec<CredentialId>),
     /// Summarizes the histories of the credentials that follow this one.
     Histories { after: Option<CredentialId> },
-    /// Returns a page of the credentials that follow this one, each with all its keys. Since version 5.
+    /// Returns a page of the credentials that follow this one, each with all its keys.
     Keys { after: Option<CredentialId> },
-    /// Returns a page of a duty's list. Since version 5.
+    /// Returns a page of a duty's list.
     Due(crate::career::DueQuery),
 }
 

@@ -43,7 +43,7 @@ pub enum SignWork {
         /// The certificate that the coordinator will put into the document.
         certificate: CertificateHash,
     },
-    /// The CSR of an enrolled credential, rendered from its order; only before it has a certificate.
+    /// A placeholder. Nodes refuse it for [`Self::CsrAt`].
     Csr { credential: CredentialId },
     /// The CSR of a credential, rendered from its record; as long as its key lives.
     CsrAt {
@@ -97,8 +97,8 @@ pub struct SignerCommitments {
 pub struct FreshCommitments {
     /// Names the nonce pair.
     pub nonce: NonceId,
-    /// `round1::SigningCommitments` as frost-core serializes them. A cofactor witness of each of the two points may
-    /// follow, which shows that they are in the prime-order group.
+    /// `round1::SigningCommitments` as frost-core serializes them. A cofactor witness of each of the two points
+    /// follows, which shows that they are in the prime-order group.
     pub commitments: Blob,
 }
 

@@ -40,7 +40,7 @@ const SCHEMA_2: &str = "
     CREATE TABLE notices (id TEXT NOT NULL UNIQUE, queued_at INTEGER NOT NULL, due_at INTEGER, sealed BLOB);
     CREATE INDEX by_due ON notices (due_at);";
 
-/// Earlier releases ignore these tables, so they need no new version. `unused` has the applications with an unused certificate.
+/// A store of any version gets these tables when it is opened. `unused` has the applications with an unused certificate.
 const ADDITIONS: &str = "
     CREATE TABLE IF NOT EXISTS marks (kind INTEGER PRIMARY KEY, at INTEGER NOT NULL);
     CREATE TABLE IF NOT EXISTS unused (position INTEGER PRIMARY KEY);";

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
-use tokio::sync::OnceCell;
 use warifu_client::files::{self, FileError};
 use warifu_client::terminal::{Prepared, SessionFile, TerminalError, journal_path};
 use warifu_protocol::{ClusterRecord, SessionId, Statement, UnixMillis};
@@ -26,8 +25,6 @@ pub(crate) struct Session {
     pub(crate) file: Mutex<SessionFile>,
     /// Documents that were sent and whose outcome is unknown.
     pub(crate) unanswered: Mutex<BTreeMap<Reference, Unanswered>>,
-    /// True if the nodes accept requests that were signed together. Unset until a coordinator reports it.
-    pub(crate) tree_signatures: OnceCell<bool>,
 }
 
 /// A document that was sent and whose outcome is unknown.
@@ -51,7 +48,6 @@ impl Session {
             statement: file.secret.statement.clone(),
             file: Mutex::new(file),
             unanswered: Mutex::default(),
-            tree_signatures: OnceCell::new(),
         })
     }
 

@@ -301,12 +301,11 @@ impl Agent {
         if documents.iter().any(|document| self.stores.results.find(&document.reference).is_some()) {
             return Err(ErrorBody::new(Code::Busy));
         }
-        let together = documents.len() > 1 && self.accepts_tree_signatures(session).await;
         let drafts = documents.iter().map(|document| document.draft.clone());
         let prepared = block_in_place(|| {
             let mut file = session.file.lock();
             // A write after a logout could bring the session's file back.
-            (!has_logged_out(&logout)).then(|| file.prepare_all(drafts, now(), together))
+            (!has_logged_out(&logout)).then(|| file.prepare_all(drafts, now()))
         });
         let prepared = prepared.ok_or_else(|| self.logged_out(holder))?.map_err(|error| self.session_failed(&error))?;
         let mut outcomes: Vec<Result<SignedDocument, ErrorBody>> = Vec::with_capacity(prepared.len());
@@ -408,16 +407,6 @@ impl Agent {
             }
         }
         Ok(())
-    }
-
-    /// Asks once per session if the nodes accept tree signatures. Without a response, each request is signed on its
-    /// own.
-    async fn accepts_tree_signatures(&self, session: &Session) -> bool {
-        let ask = || self.coordinators.status();
-        let known = session
-            .tree_signatures
-            .get_or_try_init(async || ask().await.map(|status| status.tree_signatures.unwrap_or_default()));
-        known.await.is_ok_and(|takes| *takes)
     }
 
     /// Resends the requests with unknown outcomes before a new login ends their session. A document that was signed in

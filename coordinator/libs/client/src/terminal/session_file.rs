@@ -281,11 +281,10 @@ impl SessionFile {
     /// # Errors
     /// As [`Prepared::of`] and [`SessionSecret::take_seqs`], or [`TerminalError::File`].
     pub fn prepare(&mut self, draft: Draft, now: UnixMillis) -> Result<(Prepared, Numbering), TerminalError> {
-        self.prepare_all([draft], now, false)?.pop().expect("one for one")
+        self.prepare_all([draft], now)?.pop().expect("one for one")
     }
 
-    /// As [`Self::prepare`], for several documents with one write. They are [signed together](Prepared::sign_together)
-    /// if the nodes support that.
+    /// As [`Self::prepare`], for several documents with one write. They are [signed together](Prepared::sign_together).
     ///
     /// # Errors
     /// [`TerminalError::File`] or [`TerminalError::Key`], after which nothing may be sent. A problem with one document
@@ -294,14 +293,13 @@ impl SessionFile {
         &mut self,
         drafts: impl IntoIterator<Item = Draft>,
         now: UnixMillis,
-        together: bool,
     ) -> Result<Vec<PreparedDraft>, TerminalError> {
         let first = self.secret.next_seq;
         let mut prepared: Vec<_> = drafts.into_iter().map(|draft| self.secret.prepare(draft, now)).collect();
         let is_new = |(_, numbering): &&mut (Prepared, Numbering)| *numbering != Numbering::Again;
         let mut new: Vec<&mut Prepared> =
             prepared.iter_mut().flatten().filter(is_new).map(|(prepared, _)| prepared).collect();
-        if together && new.len() > 1 {
+        if new.len() > 1 {
             Prepared::sign_together(&mut new, &self.secret.key)?;
             new.iter().for_each(|prepared| self.secret.replace(&prepared.request));
         }
@@ -503,7 +501,7 @@ mod tests {
         let mut file = SessionFile::open(&path).expect("reads");
         let draft = |number| Draft::new(sample::prescription(&format!("{number:036}")), DocumentKind::Prescription);
         let mut prepare = |numbers: std::ops::Range<usize>| -> Vec<_> {
-            let prepared = file.prepare_all(numbers.map(draft), UnixMillis(1000), true).expect("writes");
+            let prepared = file.prepare_all(numbers.map(draft), UnixMillis(1000)).expect("writes");
             prepared.into_iter().map(|one| one.expect("fits").1).collect()
         };
         for first in (0..PENDING_MAX).step_by(SIGN_BATCH_MAX) {
@@ -530,7 +528,7 @@ mod tests {
             ids.iter().map(|id| Draft::new(sample::prescription(id), DocumentKind::Prescription)).collect::<Vec<_>>()
         };
         let mut file = open();
-        let sent = file.prepare_all(drafts(&["a", "b"]), UnixMillis(1000), true).expect("writes");
+        let sent = file.prepare_all(drafts(&["a", "b"]), UnixMillis(1000)).expect("writes");
         let written = std::fs::read(&path).expect("reads");
         file.prepare(drafts(&["c"]).remove(0), UnixMillis(1000)).expect("writes");
         assert_eq!(std::fs::read(&path).expect("reads"), written, "the file itself is as it was");
@@ -541,7 +539,7 @@ mod tests {
         std::fs::write(&journal, &bytes[..bytes.trim_ascii_end().len() - 9]).expect("writes");
         let mut file = open();
         assert_eq!((file.secret.next_seq, file.secret.pending.len()), (3, 2));
-        let again = file.prepare_all(drafts(&["b", "c"]), UnixMillis(1000), true).expect("writes");
+        let again = file.prepare_all(drafts(&["b", "c"]), UnixMillis(1000)).expect("writes");
         let [(b, numbering), (c, _)] =
             again.into_iter().map(|one| one.expect("fits")).collect::<Vec<_>>().try_into().expect("two");
         assert_eq!((numbering, c.request.request.seq), (Numbering::Again, 3));

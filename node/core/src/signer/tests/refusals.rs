@@ -399,37 +399,9 @@ fn a_node_whose_clock_is_behind_the_log_signs_nothing() {
         assert_eq!(verdict(|fixture, _| fixture.put_time(NOW.plus(millis))), Err(expected.clone()));
         let csr = |fixture: &mut Fixture, item: &mut SignItem| {
             fixture.put_time(NOW.plus(millis));
-            item.work = SignWork::Csr { credential: CREDENTIAL };
+            item.work = SignWork::CsrAt { credential: CREDENTIAL, version: ObjectVersion(1) };
         };
         assert_eq!(verdict(csr), Err(expected));
-    }
-}
-
-#[test]
-fn a_csr_is_signed_once_the_key_is_there_and_until_it_is_certified() {
-    let csr = |state: CredentialState, certified: bool| {
-        verdict(|fixture, item| {
-            fixture.put_credential(|record| {
-                record.state = state;
-                if !certified {
-                    record.certificate = None;
-                }
-            });
-            item.work = SignWork::Csr { credential: CREDENTIAL };
-        })
-    };
-    assert_eq!(csr(CredentialState::Generated, false), Ok(()));
-    assert_behind(csr(CredentialState::Generating, false));
-    assert_behind(verdict(|_, item| item.work = SignWork::Csr { credential: CredentialId::new([9; 16]) }));
-    for (state, certified) in [
-        (CredentialState::Generated, true),
-        (CredentialState::Certified, true),
-        (CredentialState::Active, true),
-        (CredentialState::Suspended, false),
-        (CredentialState::Revoked, false),
-    ] {
-        let needs = "generated and without a certificate".to_owned();
-        assert_refused(csr(state, certified), Refusal::CredentialState { state: state.to_string(), needs });
     }
 }
 
@@ -448,6 +420,8 @@ fn a_csr_is_signed_at_any_time_while_the_key_lives_and_under_the_name_that_the_c
         assert_behind(csr(state, 5));
         assert_refused(csr(state, 3), Refusal::CertificateMoved);
     }
+    let unversioned = verdict(|_, item| item.work = SignWork::Csr { credential: CREDENTIAL });
+    assert!(matches!(unversioned, Err(CheckError::Refused(Refusal::Malformed { .. }))), "{unversioned:?}");
     assert_behind(csr(CredentialState::Generating, 4));
     for state in [CredentialState::Revoked, CredentialState::Destroyed] {
         let needs = "a key that is not revoked".to_owned();
@@ -489,6 +463,6 @@ fn a_refusal_is_recorded_without_bytes_that_the_coordinator_chose() {
     assert_eq!(event(&item), expected(Some(request), None));
     set_signature(&mut item, vec![0; SIGNATURE_BYTES_MAX + 1]);
     assert_eq!(event(&item), expected(None, None));
-    item.work = SignWork::Csr { credential: CREDENTIAL };
+    item.work = SignWork::CsrAt { credential: CREDENTIAL, version: ObjectVersion(1) };
     assert_eq!(event(&item), expected(None, Some(CREDENTIAL)));
 }

@@ -44,13 +44,13 @@ fn three_of_five_nodes_sign_a_prescription_that_verifies_strictly() {
 
 #[test]
 fn the_first_signature_of_a_key_is_its_csr() {
-    let mut fixture = Fixture::new();
+    let (mut fixture, version) = (Fixture::new(), warifu_protocol::ObjectVersion(1));
     fixture.put_credential(|record| {
         record.state = CredentialState::Generated;
-        record.certificate = None;
+        (record.certificate, record.version) = (None, version);
     });
     let signers = fixture.signers(&[1, 3, 4]);
-    let item = SignItem { work: SignWork::Csr { credential: CREDENTIAL }, epoch: Epoch(2), signers };
+    let item = SignItem { work: SignWork::CsrAt { credential: CREDENTIAL, version }, epoch: Epoch(2), signers };
     let (message, signature) = must_sign(&mut fixture, &item);
     let csr = warifu_pki::assemble_csr(&message, &signature).unwrap();
     let (subject, key) = warifu_pki::verify_csr(&csr).unwrap();
