@@ -1,8 +1,17 @@
 //! Logs whose verdicts and state roots are frozen. A new store replays its cluster's log from the genesis, so the old rules
 //! of the registry are part of the stored format.
 //!
-//! A failure means that a stored cluster could no longer take a new store. Undo the change that caused it: nothing
-//! rewrites the archive. `frozen_logs/README.md` says where they come from.
+//! A failure means that a stored cluster could no longer take a new store. Undo the change that caused it.
+//!
+//! `frozen_logs/6e432e56.tar.xz` is never rewritten; a later release adds its own archive. It has:
+//!
+//! - `cluster-*`: the Raft logs of the stored clusters. Each ends at the root that its release left in `state.redb`.
+//! - `seed-*`: simulator runs, with each log version and each kind of recovery plan.
+//! - `test-*`: what that release's registry tests applied, where inverting a switch between versions changed a result.
+//!
+//! They reach neither side of `ListedIssuer`, of `RsaRefresh` in a change of the roster, of `MoreInCertificates` for HPKI
+//! cards, and of two places where a recovery follows version 4. They reach only the new side of `WiderProfile`, of one
+//! place each of `RsaRefresh`, `HoldsReleased`, `CeremonyOrders` and `PinnedCrlsFirst`, and of three more in a recovery.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, DirEntry};

@@ -4,7 +4,6 @@ use std::sync::{Arc, OnceLock};
 
 use anyhow::Context as _;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
-use frost_ed25519::round1;
 use rand::rngs::OsRng;
 use tempfile::TempDir;
 use warifu_core::identity::NodeIdentity;
@@ -54,7 +53,7 @@ impl Ground {
             pinned.iter().map(|anchor| Certificate::parse(anchor.certificate.as_slice())).collect::<Result<_, _>>()?;
         let (mut shares, _) = generate_with_dealer(5, 3, IdentifierList::Default, OsRng)?;
         let share = KeyPackage::try_from(shares.pop_first().context("five shares")?.1)?;
-        let commitments = round1::commit(share.signing_share(), &mut OsRng).1.serialize()?;
+        let commitments = warifu_threshold::ed25519::NonceHedge::new(&mut OsRng).draw(&mut OsRng).encoded_commitments();
         let witness = trial.sites.first().context("a site")?.clone();
         let sealing = SealingKey::generate()?;
         let directory = TempDir::new()?;

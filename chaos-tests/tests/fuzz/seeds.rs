@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use curve25519_dalek::{EdwardsPoint, Scalar};
 use ed25519_dalek::pkcs8::EncodePrivateKey as _;
-use rand::rngs::OsRng;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warifu_api::{PacketsBody, SignBody, SignDocument};
@@ -26,7 +25,6 @@ use warifu_protocol::{
     SessionClosing, SessionOpening, Sha256, StopCommand, SubjectFields, seal_packet,
 };
 use warifu_testkit::HOUR;
-use warifu_threshold::ed25519::NonceHedge;
 
 use super::cluster::Ground;
 use super::corpus::{kept, kept_seeds};
@@ -171,6 +169,7 @@ pub(crate) fn seeds() -> Seeds {
     let commands = commands(ground);
     let order_file = |command: &Command| if let Command::Order(order) = command { Some(json(order)) } else { None };
     let revisions = ground.trial.state.roster_orders(0, usize::MAX).expect("a store in memory");
+    let consents = warifu_core::registry::applied_consents(&ground.trial.state).expect("a store in memory");
     let sealed = seal_packet(ground.sealing.public().as_slice(), CONTEXT, b"a share").expect("a packet");
     let stop = StopCommand::SessionClosing(closing(ground));
     let mut seeds = Seeds::from([
@@ -212,10 +211,7 @@ pub(crate) fn seeds() -> Seeds {
         ("coordinator_config", vec![include_bytes!("../../../deploy/config/coordinator.toml").to_vec()]),
         ("raft_frame", raft_frames()),
         ("group_key", vec![package.as_slice().to_vec()]),
-        (
-            "commitments",
-            vec![ground.commitments.clone(), NonceHedge::new(&mut OsRng).draw(&mut OsRng).encoded_commitments()],
-        ),
+        ("commitments", vec![ground.commitments.clone()]),
         ("round1_package", vec![ground.ceremony.right[0].as_slice().to_vec()]),
         ("round2_package", vec![ground.ceremony.right[1].as_slice().to_vec()]),
         ("repair_parts", repair_parts()),
@@ -233,7 +229,7 @@ pub(crate) fn seeds() -> Seeds {
             "roster_file",
             vec![
                 json(&RosterFile { orders: Vec::new(), consents: Vec::new() }),
-                json(&RosterFile { orders: revisions, consents: Vec::new() }),
+                json(&RosterFile { orders: revisions, consents }),
             ],
         ),
         ("roster_entry", roster_entries(ground)),

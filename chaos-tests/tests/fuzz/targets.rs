@@ -175,6 +175,8 @@ pub(crate) fn sign_call(bytes: &[u8]) -> bool {
     items
         .iter()
         .filter(|item| check(state, &context, item).is_err() && check(renewing, &context, item).is_err())
+        // Nodes refuse the placeholder by design.
+        .filter(|item| !matches!(item.work, warifu_protocol::wire::SignWork::Csr { .. }))
         .count()
         == 0
 }

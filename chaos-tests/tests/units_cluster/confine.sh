@@ -5,8 +5,7 @@ if [ -z "${IN_PLACE:-}" ]; then
     IN_PLACE=1 exec unshare --mount --uts sh "$0" "$@"
 fi
 . "$1"
-command=$3
-shift 5 # settings, program, command, --config and its file
+command=$3 word=$4
 
 is() { eval "[ \"\${$1:-}\" = \"$2\" ]"; }
 empty() { mount -t tmpfs -o "mode=$2" none "$1"; }
@@ -64,7 +63,7 @@ umask "${UMask:-0022}"
 ulimit -c "${LimitCORE:-0}"
 # Where this machine lets nobody have more, less must do.
 ulimit -l "$(echo "${LimitMEMLOCK:-64}" | sed s/infinity/unlimited/)" 2>/dev/null || true
-set -- "$program" "$command" $arguments "$@"
+set -- "$program" "$command" "$word" $arguments
 if [ -n "$groups" ]; then groups="--groups=$groups"; else groups=--clear-groups; fi
 exec env -i PATH=/usr/local/bin:/usr/bin:/bin setpriv --reuid="$uid" --regid="$uid" "$groups" \
     ${NoNewPrivileges:+--no-new-privs} ${CapabilityBoundingSet+--bounding-set=-all} ${AmbientCapabilities+--inh-caps=-all --ambient-caps=-all} \

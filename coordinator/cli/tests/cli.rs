@@ -246,7 +246,7 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
     write_client(&desk);
     let connection = format!("--api {} --ca client.pem --cert client.pem --key client.key --timeout 2", nowhere());
     let status = format!("status {connection}");
-    let list = format!("credential list --genesis genesis.toml {connection}");
+    let list = format!("credential list {connection}");
     let order = format!(
         "facility enrol f1 --genesis genesis.toml --approve-with op-1.key --passphrase-file passphrase --yes {connection}"
     );
@@ -581,7 +581,10 @@ fn a_role_without_a_spare_officer_is_named_to_founders_and_before_each_change_th
     }
     desk.write_genesis(officers);
     let founded = desk.run("genesis show genesis.toml");
-    assert!(founded.status.success() && !String::from_utf8_lossy(&founded.stderr).contains("reserve"), "{founded:?}");
+    assert!(
+        founded.status.success() && !String::from_utf8_lossy(&founded.stderr).contains("officers have it"),
+        "{founded:?}"
+    );
     for id in ["op-1", "op-2", "op-3", "so-1", "so-2", "so-3"] {
         desk.must(&format!("{} --yes", sign_genesis(id)));
     }

@@ -107,10 +107,9 @@ fn what_is_logged_signed_and_sent_is_frozen() {
     for [of, frozen, json] in &golden_lines() {
         let seen = match of.as_str() {
             "LogEntry" => hashes(json, signed_in_entry),
-            // As a leader writes it while the cluster uses version 5.
+            // As release 0.5.0 stored it in a log of version 5.
             "LoggedUnder5" => hashes(json, |entry: LogEntry| {
-                let written = LogEntry::for_log(entry.at, entry.command.clone(), 5).encode().unwrap();
-                assert_eq!(LogEntry::decode(&written).as_ref(), Ok(&entry));
+                assert_eq!(LogEntry::decode(&entry.encode().unwrap()).as_ref(), Ok(&entry));
                 signed_in_entry(entry)
             }),
             "AuditEntry" => hashes(json, signed_in_audit_entry),

@@ -207,7 +207,7 @@ impl TestCluster {
         let run = async move {
             if found {
                 let config = config.clone();
-                tokio::task::spawn_blocking(move || founding::found(&config)).await??;
+                warifu_node::blocking::run(move || founding::found(&config)).await??;
             }
             daemon::run(config, stopped).await
         };

@@ -57,7 +57,10 @@ fn the_settings_of_the_other_kek_are_accepted_too() {
 
 #[test]
 fn every_field_that_the_program_knows_stands_in_the_sample() {
-    let missing = fields_not_shown(SAMPLE, "peers", |text| NodeConfig::from_toml(text).expect_err(text).to_string());
+    let mut missing =
+        fields_not_shown(SAMPLE, "peers", |text| NodeConfig::from_toml(text).expect_err(text).to_string());
+    // Only stored settings have it.
+    missing.remove("node.replacements_need_consent");
     assert!(
         missing.is_subset(&alternatives("kek").keys().map(|field| format!("kek.{field}")).collect()),
         "{missing:?}"

@@ -44,7 +44,10 @@ mod tests {
     #[test]
     fn a_certificate_of_a_new_ca_names_the_agents_that_need_a_roster_file() {
         let [old, new] = ["Old", "New"].map(|name| Ca::new(AnchorKind::HpkiSigning, name));
-        let genesis = Officers::default().found(|body| body.anchors[0] = old.anchor());
+        let genesis = Officers::default().found(|body| {
+            warifu_testkit::make_legacy(body);
+            body.anchors[0] = old.anchor();
+        });
         let with = |roster: &RosterChain, command| {
             let mut body = order_body(genesis.cluster(), roster.orders().len() as u8, NOW, command);
             body.object_version = roster.cluster().version_for(&body.command).expect("a chained order");

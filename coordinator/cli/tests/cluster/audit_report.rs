@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, Note, OrderCommand, Sha256};
-use warifu_report::facts::{EndingKind, Facts, IncidentKind, KeyOrigin};
+use warifu_report::facts::{EndingKind, Facts, KeyOrigin};
 use warifu_report::{SignedReport, Status, Verdict, verify};
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, document_id};
@@ -124,7 +124,7 @@ fn check_facts(facts: &Facts, signatures_max: u64) -> anyhow::Result<()> {
     ensure!(destroyed.holder.name.as_deref() == Some(NAME), "{destroyed:?}");
     let [change] = &facts.changes[..] else { anyhow::bail!("{:?}", facts.changes) };
     ensure!(change.at.is_some() && change.differences[0].en.ends_with("2000 → 500"), "{change:?}");
-    ensure!(matches!(&facts.incidents[..], [only] if only.kind == IncidentKind::BackedUp), "{:?}", facts.incidents);
+    ensure!(facts.incidents.is_empty(), "{:?}", facts.incidents);
     ensure!((facts.sample.documents, facts.sample.roles_checked) == (2, 2), "{:?}", facts.sample);
     let [signatures, logins] = [&facts.activity.signatures, &facts.activity.logins].map(|all| all.iter().sum::<u64>());
     ensure!(

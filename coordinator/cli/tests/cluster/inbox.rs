@@ -146,7 +146,7 @@ async fn a_replacement_waits_for_consents_and_earlier_receipts_follow_it() -> an
     desk.ends(1, &verify)?.err_has("--revision")?;
     all_receipts(&desk).await?;
     desk.ends(0, &verify)?.out_has("UNLESS RESUMED")?;
-    desk.json(&words("receipts verify r.before-revision-1.json")).map(drop)
+    desk.json(&words("receipts verify r.before-revision-1.json --roster cluster/roster.json --revision 0")).map(drop)
 }
 
 /// Follows the status's advice, and then ends the key, whose generation would be dear.
@@ -205,24 +205,22 @@ async fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The successor, who has no roster file, asks for keys and deals them. Returns one of the credentials.
+/// A security officer asks for keys, and deals them after the other's approval. Returns one of the credentials.
 fn make_rsa_keys(desk: &Desk<'_>) -> anyhow::Result<String> {
     std::fs::write(desk.path("holders.csv"), "dr-1,TRIAL One,1\ndr-2,TRIAL Two,2\n")?;
-    let reference = desk.posts(SUCCESSOR, "credential enrol --csv holders.csv --deal --suite rsa-2048")?;
+    let enrol = "credential enrol --csv holders.csv --deal";
+    desk.by(SUCCESSOR, 2, &format!("{enrol} --inbox --yes --approve-with"))?.err_has("cannot deal keys")?;
+    let reference = desk.posts("security-1", enrol)?;
     let deals = |officer| desk.by(officer, 0, "officer inbox deal --yes --key")?.json();
-    std::thread::scope(|scope| {
-        let reference = reference.as_str();
-        let both = ["security-1", "security-2"].map(|officer| scope.spawn(move || desk.approves(officer, reference)));
-        both.into_iter().try_for_each(|approval| approval.join().expect("no panic").map(drop))
-    })?;
+    desk.approves("security-2", &reference)?;
     let approved = desk.reaches(&reference, "dealing")?;
     ensure!(approved["approved_by"].as_array().is_some_and(|names| names.len() == 2), "{approved}");
-    ensure_eq!(deals("security-1")?["orders"], json!([]));
+    ensure_eq!(deals("security-2")?["orders"], json!([]));
     ensure!(desk.credential_of("dr-1").is_err());
-    let dealt = deals(SUCCESSOR)?;
+    let dealt = deals("security-1")?;
     ensure!(is_in(&dealt["orders"][0], "done"), "{dealt}");
     let view = desk.credential_of("dr-2")?;
-    ensure!(view["state"] == "generated" && view["origin"]["dealt"]["officers"][2] == SUCCESSOR, "{view}");
+    ensure!(view["state"] == "generated" && view["origin"]["dealt"]["officers"][0] == "security-1", "{view}");
     text(&view["credential"])
 }
 

@@ -81,10 +81,6 @@ async fn running() -> anyhow::Result<Running> {
     running_under(Policy::default()).await
 }
 
-async fn running_with(key_rules: Option<KeyRules>) -> anyhow::Result<Running> {
-    if key_rules.is_some() { running().await } else { running_legacy().await }
-}
-
 /// Starts a cluster that has not been converted yet, and so takes no key.
 async fn running_legacy() -> anyhow::Result<Running> {
     let (directory, options) = Running::options(NODES, THRESHOLD.0)?;

@@ -7,7 +7,7 @@ use warifu_threshold::PublicKeyBytes;
 
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use frost_ed25519::round1::{SigningCommitments, SigningNonces};
-use frost_ed25519::{Identifier, SigningPackage, round2};
+use frost_ed25519::{Ed25519Group, Ed25519ScalarField, Field as _, Group as _, Identifier, SigningPackage, round2};
 use rand_chacha::ChaCha20Rng;
 use rand_core::{RngCore, SeedableRng};
 use warifu_coordinator_core::{
@@ -232,6 +232,19 @@ impl World {
     }
 }
 
+/// The length of frost-core's commitments: a header and two points.
+const PLAIN_BYTES: usize = 5 + 2 * 32;
+
+/// Appends each point divided by the cofactor, as a node does.
+fn with_witnesses(mut commitments: Vec<u8>) -> Vec<u8> {
+    let eighth = Ed25519ScalarField::invert(&8_u64.into()).expect("it is not zero");
+    for start in [PLAIN_BYTES - 64, PLAIN_BYTES - 32] {
+        let point = Ed25519Group::deserialize(commitments[start..start + 32].try_into().expect("32 bytes"));
+        commitments.extend(Ed25519Group::serialize(&(point.expect("a point") * eighth)).expect("a point"));
+    }
+    commitments
+}
+
 impl Node {
     fn commit(&mut self, id: NodeId, rng: &mut ChaCha20Rng) -> Commitments {
         let (nonces, commitments) = frost_ed25519::round1::commit(self.key.signing_share(), rng);
@@ -241,7 +254,7 @@ impl Node {
         name[8..].copy_from_slice(&self.made.to_be_bytes());
         let nonce = NonceId::new(name);
         self.nonces.insert(nonce, nonces);
-        let mut commitments = commitments.serialize().expect("serializes");
+        let mut commitments = with_witnesses(commitments.serialize().expect("serializes"));
         if self.behaviour == Behaviour::FalseCommitments {
             commitments.iter_mut().skip(5).for_each(|byte| *byte = 0xff);
         }
@@ -275,7 +288,8 @@ impl Node {
         };
         let commitments = item.signers.iter().map(|signer| {
             let identifier = Identifier::try_from(u16::from(signer.node.get())).expect("not zero");
-            SigningCommitments::deserialize(signer.commitments.as_slice()).map(|points| (identifier, points))
+            SigningCommitments::deserialize(&signer.commitments.as_slice()[..PLAIN_BYTES])
+                .map(|points| (identifier, points))
         });
         let Ok(commitments) = commitments.collect() else {
             return SignAnswer::Refused(Refusal::CommitmentsInvalid { reason: "no points".to_owned() });

@@ -140,7 +140,7 @@ fn a_handover_approves_only_its_own_my_number_card_and_the_file_lacks_the_code()
 
 #[test]
 fn the_sites_generate_the_keys_unless_the_terms_ask_for_something_else() {
-    let read = |text: &str| serde_json::from_str::<crate::KeyTerms>(text).unwrap();
+    let read = |text: &str| serde_json::from_str::<crate::KeyTerms>(text).expect("terms");
     assert_eq!(read("{}"), crate::KeyTerms::default());
     for (text, at_sites) in [
         ("{}", true),
@@ -152,6 +152,6 @@ fn the_sites_generate_the_keys_unless_the_terms_ask_for_something_else() {
     ] {
         let terms = read(text);
         assert_eq!((terms.at_sites, terms.is_contradictory()), (at_sites, false), "{text}");
-        assert_eq!(read(&serde_json::to_string(&terms).unwrap()), terms, "a desk reads what the registrar meant");
+        assert_eq!(read(&serde_json::to_string(&terms).expect("JSON")), terms, "a desk reads what the registrar meant");
     }
 }

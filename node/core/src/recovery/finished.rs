@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn a_plan_that_names_no_site_is_not_finished() {
-        let mut world = World::founded();
+        let mut world = World::legacy_at(5);
         let plan = Sha256::new([1; 32]);
         let mut orders = Vec::new();
         for old in ClusterRecord::founded(&world.genesis).nodes {

@@ -37,6 +37,8 @@ pub(super) enum Rule {
     DealerApprovals,
     /// The state keeps the order of each open ceremony.
     CeremonyOrders,
+    /// Sites log their consents to the replacement of a store.
+    LoggedConsents,
     /// A [void binding](warifu_protocol::Binding::void_note) is refused.
     VoidBindings,
     /// Only open orders count towards an officer's quota in the inbox.
@@ -70,6 +72,7 @@ impl Rule {
             Self::NamedHolders
             | Self::DealerApprovals
             | Self::CeremonyOrders
+            | Self::LoggedConsents
             | Self::VoidBindings
             | Self::OpenOrdersCounted => 4,
             Self::Intermediates

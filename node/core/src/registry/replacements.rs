@@ -60,12 +60,12 @@ pub struct LoggedConsents {
     pub missing: u8,
 }
 
-/// Returns the consents to an order, or `None` if it replaces no store.
+/// Returns the consents to an order, or `None` if it replaces no store or the log is too old to take them.
 ///
 /// # Errors
 /// When the store fails.
 pub fn logged_consents<S: StateStore>(state: &S, order: &Order) -> Result<Option<LoggedConsents>, StateStoreError> {
-    if !order.body.command.replaces_store() {
+    if !order.body.command.replaces_store() || !Rule::LoggedConsents.holds(state)? {
         return Ok(None);
     }
     let cluster = state.cluster()?;

@@ -4,7 +4,7 @@ use http::StatusCode;
 use warifu_protocol::directory::{DirectoryQuery, Lookup};
 use warifu_protocol::{
     ApprovalRule, CommandClass, CredentialId, InboxCommand, InboxEntry, InboxState, KeyRules, ObjectVersion,
-    OfficerRole, OrderCommand, Strictness,
+    OfficerRole, OrderCommand,
 };
 use warifu_testkit::name;
 
@@ -125,7 +125,7 @@ async fn only_an_officer_who_may_decline_an_order_is_offered_that() {
 }
 
 async fn under(key_rules: KeyRules) -> Fixture {
-    Fixture::entered_with(|desk| desk.cluster.strict = Some(Strictness { since: 0, key_rules })).await
+    Fixture::entered_with(|genesis| genesis.key_rules = Some(key_rules)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -133,14 +133,14 @@ async fn only_an_officer_who_approves_keys_is_offered_to_deal_them() {
     for (role, is_offered) in [(OfficerRole::Operator, true), (OfficerRole::SecurityOfficer, false)] {
         let rule = ApprovalRule { role, count: 2 };
         let fixture =
-            Fixture::entered_with(|desk| _ = desk.cluster.policy.approvals.insert(CommandClass::Import, rule)).await;
+            Fixture::entered_with(|genesis| _ = genesis.policy.approvals.insert(CommandClass::Import, rule)).await;
         assert_eq!(fixture.get("/enrol").await.body.contains("name=\"dealer\""), is_offered);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_form_of_a_legacy_cluster_names_the_conversion() {
-    let fixture = Fixture::entered_with(|desk| desk.cluster.strict = None).await;
+    let fixture = Fixture::entered_with(warifu_testkit::make_legacy).await;
     assert!(fixture.get("/enrol?lang=ja").await.body.contains("make-strict"));
 }
 

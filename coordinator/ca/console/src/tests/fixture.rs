@@ -11,20 +11,22 @@ use http::header::{COOKIE, HOST, LOCATION, ORIGIN, SET_COOKIE};
 use http::{HeaderMap, Request, StatusCode};
 use parking_lot::Mutex;
 use tower::ServiceExt as _;
-use warifu_api::{ConsentRuleAnswer, InboxChanged, Proxy, RosterAnswer, SessionAnswer, paths};
+use warifu_api::{FactsAnswer, InboxChanged, Proxy, RosterAnswer, SessionAnswer, paths};
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
+use warifu_core::directory::{HolderIndex, answer_all};
 use warifu_desk::Desk;
 use warifu_desk::facts::Asker;
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, FacilityRow, HolderRow};
+use warifu_protocol::facts::{Answer as FactAnswer, Answers, FactQuery, Question};
 use warifu_protocol::wire::SessionView;
 use warifu_protocol::{
-    Blob, InboxCommand, InboxEntry, InboxPage, InboxQuery, InboxSelection, InboxState, ObjectVersion, OfficerRole,
-    OfficerSignature, OrderCommand, Posting, Sha256,
+    Blob, Genesis, GenesisBody, InboxCommand, InboxEntry, InboxPage, InboxQuery, InboxSelection, InboxState,
+    ObjectVersion, OfficerRole, OfficerSignature, OrderCommand, Posting, Sha256, chain_hash,
 };
-use warifu_testkit::{MockTls, Officers, name, order_body, unapproved};
+use warifu_testkit::{MockTls, Officers, founded_store, identity, name, order_body, unapproved};
 
 use crate::access::Access;
 use crate::app::App;
@@ -79,22 +81,26 @@ impl Fixture {
         Self::entered_with(|_| {}).await
     }
 
-    pub(super) async fn entered_with(change: impl FnOnce(&mut Desk)) -> Self {
+    pub(super) async fn entered_with(change: impl FnOnce(&mut GenesisBody)) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let (officer_key, passphrase) = (directory.path().join("officer.key"), Passphrase::new(PASSPHRASE.to_owned()));
+        let officer_key = directory.path().join("officer.key");
+        let passphrase = Passphrase::new(PASSPHRASE.to_owned()).expect("valid");
         let key = OfficerKeyFile::create_with(
             warifu_client::keys::Kdf::Cheap,
             &officer_key,
             name("desk-1"),
             OfficerRole::Operator,
-            &passphrase.expect("valid"),
+            &passphrase,
         );
-        let genesis = Officers::default().found(|_| {});
+        let (key, mut body) = (key.expect("a key"), Officers::default().genesis_body());
+        body.officers.push(key.officer().clone());
+        change(&mut body);
+        let mut document = Officers::default().sign_genesis(body);
+        document.signatures.push(key.sign_genesis(&document.genesis).expect("signs"));
+        let genesis = Genesis::new(document).expect("a genesis");
         let (script, tls) = (Arc::default(), MockTls::default());
-        let connection = start_coordinator(&tls, Arc::clone(&script));
-        let mut desk = Desk::new(Trust::founded(genesis), connection, Asker::default(), 3_600_000);
-        desk.cluster.officers.push(key.expect("a key").officer().clone());
-        change(&mut desk);
+        let connection = start_coordinator(&tls, &genesis, Arc::clone(&script));
+        let desk = Desk::new(Trust::founded(genesis), connection, Asker::default(), 3_600_000);
         let access = Access::new(HERE.parse().expect("an address"));
         let app =
             Arc::new(App::open(ConsoleConfig { port: 0, desk, officer_key, registrar: None }, access).expect("opens"));
@@ -193,8 +199,9 @@ impl Answer {
     }
 }
 
-/// Serves the roster and the inbox over TLS. It takes every change, and then shows all entries as done.
-fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
+/// Serves the roster, the inbox and the facts of a cluster without holders. It takes every change, and then shows all
+/// entries as done.
+fn start_coordinator(tls: &MockTls, genesis: &Genesis, script: Arc<Mutex<Script>>) -> Connection {
     type Shared = State<Arc<Mutex<Script>>>;
 
     let read = async |State(script): Shared, Json(query): Json<InboxQuery>| {
@@ -261,11 +268,30 @@ fn start_coordinator(tls: &MockTls, script: Arc<Mutex<Script>>) -> Connection {
         script.lock().roster_reads += 1;
         Json(RosterAnswer { orders: Vec::new() })
     };
+    let (cluster, store) = (genesis.cluster(), founded_store(genesis));
+    let facts = move |State(script): Shared, Json(query): Json<FactQuery>| {
+        let mut answers =
+            answer_all(&store, &HolderIndex::default(), &query.questions).expect("a state").unwrap_or_default();
+        for (question, answer) in query.questions.iter().zip(&mut answers) {
+            match (question, answer) {
+                (Question::Order(_), FactAnswer::Order(order)) => order.is_applied = !script.lock().received.is_empty(),
+                (Question::Credentials(key), FactAnswer::Credentials(rows)) => {
+                    let Script { lookups, holder, .. } = &mut *script.lock();
+                    lookups.push(DirectoryQuery::LookUp(vec![key.clone()]));
+                    rows.extend(holder.clone());
+                }
+                _ => {}
+            }
+        }
+        let answers = Answers { query: query.digest(), chain: chain_hash(cluster, &[]), answers };
+        let signed = (1..=5).map(|site| identity(cluster, site).sign(answers.clone())).collect();
+        std::future::ready(Json(FactsAnswer { signed, failures: Vec::new() }))
+    };
     let routes = Router::new()
+        .route(paths::FACTS, post(facts))
         .route(paths::SESSION, get(session))
         .route(paths::DIRECTORY, post(look_up))
         .route(paths::ROSTER, get(roster))
-        .route(paths::CONSENT_RULE, get(async || Json(ConsentRuleAnswer { rule: None })))
         .route(paths::INBOX_LOOKUP, post(read))
         .route(paths::INBOX, post(change))
         .with_state(script);

@@ -105,7 +105,13 @@ async fn coordinator_cannot_move_a_result_to_another_order() {
     use axum::routing::{get, post};
     use axum::{Json, Router};
 
-    let (tls, world) = (MockTls::default(), World::founded());
+    let (tls, mut world, key) = (MockTls::default(), World::founded(), operator_key());
+    let mut founding = world.genesis.body().clone();
+    founding.officers.push(key.officer().clone());
+    let mut document = world.officers.sign_genesis(founding);
+    document.signatures.push(key.sign_genesis(&document.genesis).expect("signs"));
+    world.genesis = warifu_protocol::Genesis::new(document).expect("a genesis");
+    world.store = warifu_testkit::founded_store(&world.genesis);
     let mut liar = Coordinator::of(&world, &tls);
     let list = List { input: Input { name: "list".to_owned(), bytes: b"1310000001".into() }, as_written: true };
     let planner = desk(&world, &tls, &[&liar]);
@@ -132,9 +138,7 @@ async fn coordinator_cannot_move_a_result_to_another_order() {
         .route(paths::INBOX, post(async || Json(InboxChanged { index: None })))
         .route(paths::INBOX_LOOKUP, post(move || std::future::ready(page.clone())));
     liar.url = tls.serve(routes);
-    let key = operator_key();
-    let mut desk = desk(&world, &tls, &[&liar]);
-    desk.cluster.officers.push(key.officer().clone());
+    let desk = desk(&world, &tls, &[&liar]);
     batch.post_incomplete(&Inbox::open(&desk).await.expect("an inbox"), &key, StopWait::No, &Silent).await;
     let line = batch.run(&desk, StopWait::No, &Silent).await.expect("a report").lines.remove(0);
     assert!(line.status == Status::Failed && line.detail.en.starts_with("expired"), "{line:?}");
@@ -216,7 +220,7 @@ async fn lookup_needs_facts_but_the_names_beside_a_stop_do_not_wait_for_them() {
 
 #[tokio::test]
 async fn csr_needs_the_key_and_the_subject() {
-    let (tls, (mut world, [physician, _])) = (MockTls::default(), World::generated());
+    let (tls, (mut world, [physician, _])) = (MockTls::default(), World::generated_ed25519(World::founded()));
     let [own, foreign] = [1, 2].map(trial_key_pair);
     let public = |key: &KeyPair| CertificateKey::parse_spki(&key.subject_public_key_info()).expect("a key");
     let (credential, mut record) = (physician.credential, world.credential(physician.credential));

@@ -107,7 +107,7 @@ async fn new_desk_follows_old_replacements_only_up_to_its_pin_and_then_ignores_r
         let sites = Sites::new(&connection(&tls, &[&one]), trust, Asker::default()).expect("a client");
         assert_eq!(revision(&sites).await, Ok(count));
         std::mem::swap(&mut *one.script.lock(), &mut *retired.script.lock());
-        must_refuse(&sites, &["not signed by a node of this cluster"]).await;
+        must_refuse(&sites, &["serves a shorter roster", "retired stores"]).await;
     }
 }
 
@@ -116,11 +116,13 @@ async fn refused_order_in_a_served_chain_gets_no_shares_and_blocks_nothing() {
     let tls = MockTls::default();
     for mut world in worlds() {
         let orders = replacements(&mut world, 1);
-        let one = Coordinator::of(&world, &tls)
-            .with(|script| (script.consents, script.served) = (consents(&world, &orders), orders));
+        let consents = consents(&world, &orders);
+        let unapplied = RosterChain::verify(&world.genesis, orders.clone(), &consents).expect("a chain");
+        let one = Coordinator::of(&world, &tls).with(|script| (script.consents, script.served) = (consents, orders));
         let desk = desk(&world, &tls, &[&one]);
-        let (sites, deceived) = (desk.sites().expect("a client"), desk.refreshed().await.expect("the sites consented"));
-        assert!(crate::orders::check_recipients(sites, &deceived.cluster).await.is_err());
+        let sites = desk.sites().expect("a client");
+        assert_eq!(desk.refreshed().await.expect("a roster").cluster, desk.cluster);
+        assert!(crate::orders::check_recipients(sites, unapplied.cluster()).await.is_err());
         assert!(crate::orders::check_recipients(sites, &desk.cluster).await.is_ok());
         assert_eq!(revision(sites).await, Ok(0));
     }
@@ -131,7 +133,7 @@ fn recorded_chain_must_be_a_beginning_of_the_pinned_one() {
     let mut world = World::legacy();
     let (orders, fork) = (replacements(&mut world, 3), replacements(&mut world, 1));
     let roster = RosterChain::verify(&world.genesis, orders[..2].to_vec(), &[]).expect("a chain");
-    let trust = Trust { genesis: world.genesis, pin: roster.hash(), roster };
+    let trust = Trust { genesis: world.genesis, pin: roster.hash(), is_pin_set: true, roster };
     let passes = [&orders[..0], &orders[..1], &orders[..2], &orders, &fork]
         .map(|one| trust.newest(one.to_vec(), ConsentsFile::default()).is_ok());
     assert_eq!(passes, [true, true, true, false, false]);

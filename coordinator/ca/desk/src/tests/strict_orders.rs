@@ -92,7 +92,8 @@ fn fault<T>(result: Result<T, OrderError>) -> Option<ConversionFault> {
 
 #[tokio::test]
 async fn legacy_cluster_takes_no_key_but_stops_and_changes_its_roster() {
-    let (desk, key, coordinator) = office_of(&World::unconverted(), &MockTls::default(), OfficerRole::Operator);
+    let tls = MockTls::default();
+    let (desk, key, coordinator) = office_of(&World::unconverted(), &tls, OfficerRole::Operator);
     let (enrolments, size) = (|| vec![holder(1)], KeySize::Rsa2048);
     for request in [
         Request::RsaAtSites { enrolments: enrolments(), size },
@@ -145,10 +146,8 @@ async fn only_an_officer_who_approves_keys_is_a_dealer() {
 }
 
 #[test]
-fn conversion_needs_version_five_and_a_complete_point() {
-    let mut world = World::legacy();
-    assert_eq!(fault(conversion(&world)), Some(ConversionFault::NeedsUpgrade));
-    world.upgrade();
+fn conversion_needs_a_complete_point() {
+    let mut world = World::unconverted();
     let point = open_point(&mut world);
     assert_eq!(fault(conversion(&world)), Some(ConversionFault::NeedsBackup));
     store_point(&mut world, point);

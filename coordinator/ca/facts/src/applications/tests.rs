@@ -371,7 +371,6 @@ fn an_application_that_a_recovery_undid_is_not_called_done() {
     // A new key, an additional card, and a renewal.
     for earlier in [None, Some(("Hanako", true)), Some(("Maiden", true))] {
         let mut model = Model::new(0, earlier);
-        model.world.convert();
         let before = model.observe();
         [&[Step::Accept], ROUND, ROUND, ROUND, &[Step::Wait], ROUND]
             .concat()
@@ -401,7 +400,6 @@ fn an_application_that_a_recovery_undid_is_not_called_done() {
 #[test]
 fn a_key_that_a_recovery_lost_is_ordered_again_only_before_its_certificate() {
     let mut model = Model::new(0, None);
-    model.world.convert();
     let point = Observed { was_recovered: true, ..model.observe() };
     let next = |model: &Model| need(&model.dossier, &point, &model.rules, model.world.now);
     [&[Step::Accept], ROUND].concat().into_iter().for_each(|step| model.take(step));

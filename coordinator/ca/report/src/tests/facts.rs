@@ -31,7 +31,7 @@ fn the_census_counts_keys_and_finds_second_keys_and_undestroyed_ones() {
     };
     let keys = census(&[&first, &second], NOW);
     assert_eq!((keys.groups.len(), keys.live(), keys.cards, keys.repeated_holders, keys.expired), (1, 2, 2, 0, 0));
-    assert_eq!(keys.groups[0].suite.as_deref(), Some("ed25519"));
+    assert_eq!(keys.groups[0].suite.as_deref(), Some("rsa-2048"));
     assert!(keys.longest_certificate_millis > DAY);
     assert_eq!(census(&[&first], NOW.plus(36_500 * DAY)).expired, 1);
 

@@ -103,14 +103,12 @@ fn an_owed_revocation_is_due_for_a_week_and_then_overdue() {
 }
 
 #[test]
-fn a_report_whose_annex_lacks_the_owed_revocations_names_them_all() {
+fn the_annex_has_the_owed_revocations_that_the_finding_leaves_out() {
     let mut renewals = counted(&switched(imported(), 2029), PERIOD, NOW);
     renewals.owed_revocations = vec![renewals.owed_revocations[0].clone(); 11];
     renewals.owed_revocations[10].serial = "c0ffee".to_owned();
     assert!(outcome(&renewals, "K8", "c0ffee").is_none());
     assert!(unsigned(with(&renewals)).annex().concat().concat().contains("c0ffee"));
-    renewals.former_keys.clear();
-    assert!(outcome(&renewals, "K8", "c0ffee").is_some());
 }
 
 #[test]
@@ -160,7 +158,7 @@ fn a_report_shows_owed_revocations_switches_and_handovers() {
     let handover = Renewals { handovers: vec![event], ..Renewals::default() };
     let plain_rows = unsigned(facts()).annex().len();
     for (renewals, shown, rows) in [
-        (owed, "Revocations that the CA owes: 1", 0),
+        (owed, "Revocations that the CA owes: 1", 1),
         (switch, "Former key<", 2),
         (handover, "Used for the renewed card", 1),
     ] {

@@ -70,7 +70,9 @@ impl History {
             changes: cluster_changes(&records, &self.chain, &times, PERIOD),
             ..facts()
         };
-        facts.supplement.as_mut().expect("a supplement").strict = StrictRoster::of(&self.chain);
+        let supplement = facts.supplement.as_mut().expect("a supplement");
+        supplement.strict = StrictRoster::of(&self.chain);
+        supplement.renewals.get_or_insert_default();
         facts
     }
 

@@ -113,7 +113,7 @@ async fn at_an_agent(run: &Running, doctor: &Holder, mut browser: Browser) -> an
     let url = format!("http://{}/handover?lang=ja", agent.address);
     browser.get(&url)?.must_refuse("login-needed")?;
     let (status, session) = agent.log_in("dr-1")?;
-    ensure!(status == 200 && session["card_ends"].is_null(), "{session}");
+    ensure!(status == 200 && session["card_ends"].is_u64(), "{session}");
     browser.get(&format!("http://{}/", agent.address))?.must_say("href=\"/handover")?;
     let reminding = ["/", "/login?holder=dr-1"].map(|path| format!("http://{}{path}", agent.address));
     reminding.iter().try_for_each(|url| browser.get(url)?.must_say(REMINDER))?;

@@ -18,7 +18,8 @@ use super::hospital::Hospital;
 use super::*;
 use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
 use crate::cluster::lies::relay::Relay;
-use crate::cluster::{running, running_with};
+use crate::cluster::recovery::sites::start_with_journals;
+use crate::cluster::{found_legacy, running};
 
 pub(super) const DOCTOR: &str = "Medical Doctor";
 
@@ -51,7 +52,7 @@ pub(super) async fn under_a_new_root(run: &Running) -> anyhow::Result<TrialHpki>
 }
 
 /// Has the desk install a certificate of this CA for the key in use.
-async fn recertify(run: &Running, doctor: &Holder, ca: &TrialHpki) -> anyhow::Result<Ended> {
+async fn recertify(run: &Running, doctor: &Holder, ca: &TrialHpki) -> anyhow::Result<()> {
     let desk = Desk { run };
     let csr = run.cluster.client(LocalCluster::CLIENT_CA, READY)?.csr(doctor.credential).await?.der;
     fs::write(
@@ -59,13 +60,12 @@ async fn recertify(run: &Running, doctor: &Holder, ca: &TrialHpki) -> anyhow::Re
         ca.issue_production_certificate(csr.as_slice(), &[DOCTOR], signing_validity(now()))?,
     )?;
     fs::write(desk.path("ca.der"), ca.certificate_der())?;
-    let ended = desk.by(
+    desk.by(
         "operator-1",
         0,
         "credential install dr-1 --certificate own.der --intermediate ca.der --yes --approve-with",
     )?;
-    until_all_applied(&run.cluster).await?;
-    Ok(ended)
+    until_all_applied(&run.cluster).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,7 +74,7 @@ async fn certificates_and_hpki_cards_under_a_pinned_root_need_no_setting() -> an
     let desk = Desk { run: &run };
     let mut doctor = run.holder("dr-1", DOCTOR).await?;
     drop(doctor.log_in(&run.cluster, &desk.path("session.json"), warifu_client::keys::KeyKind::Ed25519, 5).await?);
-    recertify(&run, &doctor, &under_a_new_root(&run).await?).await?.err_has("an intermediate CA issued")?;
+    recertify(&run, &doctor, &under_a_new_root(&run).await?).await?;
     fs::write(desk.path("in.xml"), sample::prescription("1"))?;
     let files = &run.cluster.identity(LocalCluster::CLIENT_CLINIC).files;
     let mut sign = desk.command(&words("terminal sign --session session.json --kind prescription in.xml out.xml"));
@@ -116,11 +116,20 @@ async fn certificates_and_hpki_cards_under_a_pinned_root_need_no_setting() -> an
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ca_beyond_an_unconsented_replacement_means_paper_before_the_pin_until_a_roster_file_comes()
 -> anyhow::Result<()> {
-    let run = running_with(None).await?;
+    let (directory, options) = Running::options(3, 2)?;
+    let run = start_with_journals(found_legacy(&options)?, directory).await?;
     let relay = Relay::for_client(&run.cluster, LocalCluster::CLIENT_CLINIC)?;
-    let doctor = run.holder("dr-1", DOCTOR).await?;
     let ca = under_a_new_root(&run).await?;
     show_unconsented_replacement(&run, &relay).await?;
+    // No node takes such a replacement any more, so only the relay shows it. The holder's key needs the conversion.
+    run.complete_point(&[1, 2]).await?;
+    let desk = Desk { run: &run };
+    eventually(async || desk.json(&words("roster make-strict --order-out strict.json"))).await?;
+    desk.approve("strict.json", &[2, 3])?;
+    desk.consent("strict.json", &[1, 2])?;
+    desk.ends(3, &words("officer submit --order strict.json"))?;
+    until_all_applied(&run.cluster).await?;
+    let doctor = run.holder("dr-1", DOCTOR).await?;
     let config = configure(&run, "clinic", &run.clinic, &[(&doctor, true)])?;
     fs::write(&config, fs::read_to_string(&config)?.replace(&run.cluster.url(), &relay.url()))?;
     let agent = Agent::start(&config, None)?;

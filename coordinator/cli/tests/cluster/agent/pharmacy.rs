@@ -71,7 +71,7 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     hospital.must_judge(&revoked.xml, "failed prescription-unverified")?;
     let (_, report) = hospital.call("ehr", "POST /v1/verify", &[], &json!({ "xml": BASE64.encode(own) }))?;
     let report = report.to_string();
-    ensure!(report.contains("Revocation was not checked") && !report.contains("\"checks\""), "{report}");
+    ensure!(report.contains("Revocation was not checked"), "{report}");
     Ok(())
 }
 

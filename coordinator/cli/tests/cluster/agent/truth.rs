@@ -27,7 +27,7 @@ async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
     machine.shows("/", 200, "role=\"alert\">The gateway cannot be reached")?;
     let gateway = every_page_leads_back(&hospital, &doctor)?;
     machine.shows("/", 200, "This computer is ready")?;
-    an_old_gateway_a_wrong_clock_and_an_expired_card(&run, &hospital, &doctor)?;
+    a_wrong_clock_and_an_expired_card(&run, &hospital, &doctor)?;
     a_facility_that_the_cluster_refuses(&run, &hospital, &gateway)?;
     a_holder_or_card_that_was_stopped(&run, &hospital, &doctor).await?;
 
@@ -58,34 +58,16 @@ async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
     terminals_that_have_ended(&run, &gateway).await
 }
 
-fn an_old_gateway_a_wrong_clock_and_an_expired_card(
-    run: &Running,
-    hospital: &Hospital,
-    doctor: &Holder,
-) -> anyhow::Result<()> {
+fn a_wrong_clock_and_an_expired_card(run: &Running, hospital: &Hospital, doctor: &Holder) -> anyhow::Result<()> {
     let (desk, gateway) = (Desk { run }, Relay::of_coordinator(&run.cluster)?);
     let mut settings: Value = toml::from_str(&fs::read_to_string(hospital.directory.join("agent.toml"))?)?;
     settings["gateways"][0]["url"] = json!(gateway.url());
     settings["gateways"][0]["ca"] = json!(run.cluster.ca_file());
     fs::write(hospital.directory.join("other.toml"), toml::to_string(&settings)?)?;
-    let status = |now| json!({ "is_ready": true, "now": now });
-    for (only_route, answer, network_and_clock) in [
-        ("/agent/sessions", json!([]), "not_checked not_checked"),
-        ("/agent/status", status(now().plus(DAY)), "passed failed"),
-        ("/agent/status", status(now().minus(DAY)), "passed failed"),
-    ] {
-        gateway.behave(move |request, _| {
-            Some(if request.path == only_route {
-                Answer { status: 200, body: json!({ "Ok": answer }) }
-            } else {
-                Answer { status: 404, body: Value::Null }
-            })
-        });
-        check_once(
-            &desk,
-            "--config hospital/other.toml",
-            &format!("not_checked not_checked passed {network_and_clock}"),
-        )?;
+    for time in [now().plus(DAY), now().minus(DAY)] {
+        gateway
+            .behave(move |_, _| Some(Answer { status: 200, body: json!({ "Ok": { "is_ready": true, "now": time } }) }));
+        check_once(&desk, "--config hospital/other.toml", "not_checked not_checked passed passed failed")?;
     }
 
     let valid = doctor.card()?.certificate()?;

@@ -328,7 +328,7 @@ async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_pro
     let (inbox, dealer) = (&office.true_inbox, office.officer(Step::Deal));
     let approved = inbox.approve(&office.open_orders(&signed).await?, dealer, StopWait::No, &Silent).await?;
     inbox.deal(&approved, dealer, &Silent).await?;
-    waits_for("this path does not exist").await?;
+    waits_for("does not know this request").await?;
 
     // An earlier run has left the foreign CSR behind, and the coordinator offers it again.
     let der = foreign_csr(&office, &signed)?;

@@ -59,6 +59,8 @@ pub struct Trust {
     pub roster: RosterChain,
     /// The roster pin, which t sites have printed alike. Without one, the genesis is the pin.
     pub pin: Sha256,
+    /// True if the pin was set, even if it names the genesis.
+    pub is_pin_set: bool,
 }
 
 /// A roster from somebody else is not believed.
@@ -77,7 +79,7 @@ impl Trust {
     #[must_use]
     pub fn founded(genesis: Genesis) -> Self {
         let roster = RosterChain::founded(&genesis);
-        Self { genesis, pin: roster.hash(), roster }
+        Self { genesis, pin: roster.hash(), is_pin_set: false, roster }
     }
 
     /// Reads a genesis, and a roster file with the consents in it or beside it.
@@ -88,7 +90,7 @@ impl Trust {
     /// As [`Self::load`], with a genesis that was read before.
     pub fn of(genesis: Genesis, roster: Option<&Path>, pin: Option<Sha256>) -> Result<Self, ClusterFileError> {
         let mut trust = Self::founded(genesis);
-        trust.pin = pin.unwrap_or(trust.pin);
+        (trust.pin, trust.is_pin_set) = (pin.unwrap_or(trust.pin), pin.is_some());
         let Some(path) = roster else { return Ok(trust) };
         let mut file = read_roster(path)?;
         let beside = ConsentsFile::beside(path);
@@ -115,10 +117,10 @@ impl Trust {
         self.roster.cluster().is_strict()
     }
 
-    /// Returns true if the pin is later than the genesis.
+    /// Returns true if the pin was set, or is later than the genesis.
     #[must_use]
     pub fn has_own_pin(&self) -> bool {
-        self.pin != chain_hash(self.genesis.cluster(), &[])
+        self.is_pin_set || self.pin != chain_hash(self.genesis.cluster(), &[])
     }
 
     /// Returns a warning for each replacement in a chain that neither t sites nor the pin vouch for.
@@ -146,7 +148,7 @@ impl Trust {
     }
 
     /// As [`Self::newest`], for the chain of stored evidence, a report or an archive. Those of a legacy cluster may have no
-    /// room for consents, so without a later pin the caller only warns of a replacement that lacks them.
+    /// room for consents, so without a pin of its own the caller only warns of a replacement that lacks them.
     pub fn newest_of_stored(&self, orders: Vec<Order>, consents: ConsentsFile) -> Result<RosterChain, RosterError> {
         if self.has_own_pin() { self.newest(orders, consents) } else { self.newer(orders, consents) }
     }

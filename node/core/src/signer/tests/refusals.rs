@@ -361,11 +361,11 @@ fn commitments_are_two_points() {
     let points = "are not two valid points";
     let spoiled = [
         (Vec::new(), length),
-        (vec![0; 68], length),
-        (vec![0; 70], length),
+        (vec![0; 69], length),
+        (vec![0; 134], length),
         (vec![0; 100_000], length),
-        (vec![0; 69], points),
-        (vec![0xff; 69], points),
+        (vec![0; 133], points),
+        (vec![0xff; 133], points),
     ];
     for (bytes, what) in spoiled {
         // The node compares its own commitments with its pool only when it signs.

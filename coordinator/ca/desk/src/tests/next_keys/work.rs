@@ -77,7 +77,7 @@ async fn one_topic_is_read_on_from_a_place() {
 async fn sites_that_sign_no_list_leave_a_gap_and_the_approvals() {
     let office = Office::open();
     office.post(next_keys(&[1], None)).await;
-    office.coordinator.script.lock().facts = Facts::OfAnotherNonce;
+    office.coordinator.script.lock().facts = Facts::OfRosterOnly;
     let list = office.work().await;
     assert!(list.rows.len() == 1 && matches!(list.gaps[..], [Gap::Sites(_), Gap::NoRegistrar]), "{:?}", list.gaps);
     assert!(OwedRevocation::all(office.sites()).await.is_err());

@@ -8,7 +8,7 @@ use axum::{Json, Router};
 use http::{StatusCode, Uri};
 use warifu_api::{FactsAnswer, Problem, ProblemCode, RosterHead};
 use warifu_protocol::facts::Answers;
-use warifu_protocol::{Consent, Fault, KeyRules, NodeSigned, Order, OrderCommand, RosterFile, StoreId, chain_hash};
+use warifu_protocol::{Consent, Fault, NodeSigned, Order, OrderCommand, RosterFile, StoreId, chain_hash};
 use warifu_testkit::{MockTls, NOW, Officers, identity, node, node_entry_of, order_body};
 
 use super::*;
@@ -28,8 +28,8 @@ struct Served {
 impl Served {
     fn founded(is_strict: bool) -> Self {
         let genesis = Officers::default().found(|body| {
-            if is_strict {
-                body.make_strict(KeyRules::ALLOW_ALL);
+            if !is_strict {
+                warifu_testkit::make_legacy(body);
             }
         });
         Self { genesis, orders: Vec::new(), consents: Vec::new(), applied_at: vec![1, 2, 3], replayed: None }

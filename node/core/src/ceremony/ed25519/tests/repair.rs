@@ -446,9 +446,6 @@ fn a_confirmation_counts_from_the_receiver_and_after_all_commitments_only() {
 #[test]
 fn helpers_have_their_whole_time_to_send_after_the_last_commitments() {
     let mut cluster = repairing_node_2(31);
-    for site in cluster.sites.values_mut() {
-        site.store.0.insert(key(table::LOG_VERSION, &[]), encode(&3_u16));
-    }
     cluster.now = open(&cluster, 1).1.deadline.minus(1_000);
     cluster.run_while(|cluster| open(cluster, 1).1.committed.len() < 3);
     assert_eq!(open(&cluster, 1).1.deadline, cluster.now.plus(20_000));

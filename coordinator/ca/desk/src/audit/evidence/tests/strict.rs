@@ -77,7 +77,7 @@ fn an_older_chain_is_history_and_a_diverging_one_is_refuted() {
     let genesis = story.world.genesis.clone();
     let roster = RosterChain::verify(&genesis, later.cluster_orders, &later.consents.unwrap()).unwrap();
     for pin in [chain_hash(genesis.cluster(), &[]), roster.hash()] {
-        let trust = Trust { genesis: genesis.clone(), roster: roster.clone(), pin };
+        let trust = Trust { genesis: genesis.clone(), roster: roster.clone(), pin, is_pin_set: true };
         assert_eq!(verified_with(&story, &older, &trust).verdict, Verdict::Proved);
         assert_eq!(named(&verified_with(&story, &diverging, &trust), Verdict::Refuted), ["pin"]);
     }
@@ -93,4 +93,7 @@ fn legacy_evidence_warns_of_a_replacement_until_a_pin_covers_it() {
         let found = verified_with(&story, evidence, &Trust { pin, ..Trust::founded(story.world.genesis.clone()) });
         assert_eq!((found.verdict, found.checks.iter().any(Check::is_warning)), (Verdict::Proved, covered == 0));
     }
+    // Whoever has set the genesis as her pin knows of no such replacement.
+    let pinned = Trust { is_pin_set: true, ..Trust::founded(story.world.genesis.clone()) };
+    assert_eq!(verified_with(&story, &stored, &pinned).verdict, Verdict::Incomplete);
 }

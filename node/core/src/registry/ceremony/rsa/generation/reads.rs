@@ -31,7 +31,7 @@ pub trait GenerationReads: StateStore {
     where
         Self: Sized,
     {
-        Ok(Rule::LastingQueue.holds(self)?)
+        Rule::LastingQueue.holds(self)
     }
 
     /// Returns the keys that wait for a new approval. [`GenerationRecord::queued`] does not count them.
