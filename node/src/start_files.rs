@@ -8,8 +8,7 @@ use anyhow::{Context as _, ensure};
 use serde::Serialize;
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
 use warifu_protocol::{
-    ClusterId, ClusterRecord, ConsentsFile, Genesis, NodeId, PinError, PublicKey, RosterChain, RosterFile, SpkiHash,
-    text,
+    ClusterId, ClusterRecord, ConsentsFile, Genesis, NodeId, PublicKey, RosterChain, RosterFile, SpkiHash, text,
 };
 
 use crate::cluster::roster_trust::{FILE_REFUSED, RosterTrust};
@@ -42,21 +41,6 @@ impl StartFiles {
             identity: keys.identity(config.node.id, genesis.cluster()).public_key(),
         };
         Ok(Self { genesis, roster, keys })
-    }
-
-    /// Returns a note if the legacy roster file at `path` has a replacement whose consents are not beside it. Only the store
-    /// knows whether the node needs them.
-    fn missing_consents(&self, path: &Path) -> Option<String> {
-        let pin = self.roster.pin.unwrap_or_else(|| RosterChain::founded(&self.genesis).hash());
-        let file = self.roster.file.as_ref().filter(|file| !file.cluster().is_strict())?;
-        let Err(PinError::Unconsented { node, .. }) = file.check_pin(pin) else { return None };
-        let beside = ConsentsFile::beside(path);
-        Some(format!(
-            "the roster file replaces the store of node {node}, but {} {}; a node that has not \
-             applied that order refuses the roster file: install both files of `warifu roster export`",
-            beside.display(),
-            if beside.exists() { "has too few consents" } else { "is missing" }
-        ))
     }
 
     /// Compares the pin and the keys with the roster as these files have it. A store may know a newer one.
@@ -100,7 +84,6 @@ pub fn check(config: &NodeConfig) -> anyhow::Result<Checked> {
         Err(error) if has_store => notes.push(format!("the node starts only if its store knows better: {error:#}")),
         checked => checked?,
     }
-    notes.extend(config.node.roster.as_deref().and_then(|path| files.missing_consents(path)));
     notes.extend(unused_setting(config).map(str::to_owned));
     match config.kek_source()? {
         KekSource::File(directory) => match FileKek::open(&directory) {

@@ -38,7 +38,7 @@ impl Goal {
         let (singles, batches) = (&report.steady.phase, &report.steady_batches.phase);
         let retried = |phase: &Phase| 100.0 * phase.retried as f64 / phase.attempted.max(1) as f64;
         let kept_speed = |steady: &Steady| steady.at_kept_speed.map_or(f64::NAN, |call| call.p99_us / 1e3);
-        let mut goals = vec![
+        vec![
             Self::new("saturated, % of the arithmetic limit", 100.0 * report.of_floor, AtLeast(75.0)),
             Self::new("idle, p50 / (arithmetic + a durable write)", report.idle_ratio, AtMost(3.0)),
             Self::new("80 % load of single documents, p99 in ms", singles.call.p99_us / 1e3, AtMost(100.0)),
@@ -61,13 +61,8 @@ impl Goal {
             ),
             Self::new("logins a second while signing", report.logins.per_second, AtLeast(150.0)),
             Self::new("two nodes down, % of the healthy figure", 100.0 * report.away.ratio, AtLeast(90.0)),
-        ];
-        let of_whole_key = report.rsa.as_ref().map(|rsa| rsa.bare.of_whole_key);
-        goals.extend(
-            of_whole_key
-                .map(|ratio| Self::new("RSA, arithmetic / a signature with an unsplit key", ratio, AtMost(11.0))),
-        );
-        goals
+            Self::new("RSA, arithmetic / a signature with an unsplit key", report.rsa.bare.of_whole_key, AtMost(11.0)),
+        ]
     }
 }
 

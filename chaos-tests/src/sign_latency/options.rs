@@ -25,9 +25,6 @@ pub struct Options {
     /// Number of logins for each of 128 physicians.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1_000))]
     pub logins: u32,
-    /// Skip the agent and RSA keys, which a --program of the first release does not support.
-    #[arg(long)]
-    pub basic: bool,
     /// Add this round trip, in milliseconds, between all daemons, and measure only latency and throughput.
     ///
     /// The client stays beside the coordinator. `--round-trip 40 --documents 200 --seconds 3` takes about a minute.

@@ -55,7 +55,7 @@ pub struct Report {
     pub durable_write: Spread,
     pub single: Sequential,
     /// The same through the agent of a clinic's machine.
-    pub by_agent: Option<ByAgent>,
+    pub by_agent: ByAgent,
     /// Whole path over arithmetic, at the median.
     pub ratio_p50: f64,
     /// The same at the 99th of 100.
@@ -76,8 +76,8 @@ pub struct Report {
     /// As many sites gone as may be.
     pub away: NodesDown,
     /// With RSA-2048 keys.
-    pub rsa: Option<Rsa>,
-    pub rsa_3072: Option<Rsa>,
+    pub rsa: Rsa,
+    pub rsa_3072: Rsa,
     /// Memory of the cluster's processes at the end.
     pub daemons: Daemons,
     pub goals: Vec<Goal>,
@@ -92,7 +92,7 @@ pub struct Daemons {
 impl Outcome for Report {
     /// A document that is not signed ends the run with an error.
     fn passes(&self) -> bool {
-        self.by_agent.as_ref().is_none_or(ByAgent::is_quick)
+        self.by_agent.is_quick()
     }
 }
 
@@ -121,7 +121,7 @@ impl fmt::Display for Report {
         line(f, "terminal's own work", single.terminal)?;
         writeln!(f, "    {} of {} needed a second signer set", single.retried, single.call.count)?;
         writeln!(f, "  ratio, end to end to arithmetic: p50 {:.1}, p99 {:.1}", self.ratio_p50, self.ratio_p99)?;
-        self.by_agent.iter().try_for_each(|by_agent| write!(f, "{by_agent}"))?;
+        write!(f, "{}", self.by_agent)?;
         writeln!(f, "  throughput, each client sending its next request after the previous response")?;
         for one in &self.throughput {
             writeln!(f, "    {one}")?;
@@ -142,7 +142,7 @@ impl fmt::Display for Report {
         writeln!(f, "    {}", self.logins)?;
         writeln!(f, "  two nodes killed")?;
         writeln!(f, "    {}", self.away)?;
-        self.rsa.iter().chain(&self.rsa_3072).try_for_each(|rsa| write!(f, "{rsa}"))?;
+        write!(f, "{}{}", self.rsa, self.rsa_3072)?;
         let megabytes: Vec<String> =
             self.daemons.memory.iter().map(|memory| format!("{:.0}", memory.rss_bytes as f64 / 1e6)).collect();
         write!(f, "  memory of the {} daemons at the end, MB: {}", megabytes.len(), megabytes.join(" "))?;

@@ -28,7 +28,7 @@ pub struct RoundTrip {
     pub processors: usize,
     /// Load of the machine before and after.
     pub load_average: [Option<LoadAverage>; 2],
-    pub rsa: Option<Suite>,
+    pub rsa: Suite,
     pub ed25519: Suite,
 }
 
@@ -52,12 +52,8 @@ pub(super) async fn run(options: &Options, round_trip_ms: u32) -> anyhow::Result
     }
     let mut fixture = Fixture::open(cluster).await?;
     let ed25519 = measure(&mut fixture, "Ed25519", options).await?;
-    let rsa = if options.basic {
-        None
-    } else {
-        fixture.take_rsa_doctor().await?;
-        Some(measure(&mut fixture, "RSA", options).await?)
-    };
+    fixture.take_rsa_doctor().await?;
+    let rsa = measure(&mut fixture, "RSA", options).await?;
     let first = NodeId::new(1).context("a node id")?;
     let reported = metric(&fixture.cluster, first, "warifu_node_link_round_trip_seconds{peer=\"2\"}").await;
     fixture.cluster.check_processes()?;
@@ -81,7 +77,7 @@ async fn measure(fixture: &mut Fixture, name: &str, options: &Options) -> anyhow
 
 impl RoundTrip {
     fn suites(&self) -> impl Iterator<Item = (&str, &Suite)> {
-        self.rsa.iter().map(|rsa| ("RSA-2048", rsa)).chain([("Ed25519", &self.ed25519)])
+        [("RSA-2048", &self.rsa), ("Ed25519", &self.ed25519)].into_iter()
     }
 }
 

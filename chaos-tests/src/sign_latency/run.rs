@@ -65,14 +65,9 @@ async fn on_loopback(options: &Options) -> anyhow::Result<Report> {
     let single = sequential(&mut session, options.documents).await?;
     let idle_ratio = idle_ratio(&mut fixture.log_in().await?, &floor_message, directory.path()).await?;
     PROGRESS.tell(&format!("  {}; {idle_ratio:.1} times arithmetic and a write", single.call))?;
-    let by_agent = if options.basic {
-        None
-    } else {
-        PROGRESS.tell("the same through a clinic's agent")?;
-        let by_agent = by_agent(&mut fixture, &directory.path().join("agent"), options.documents).await?;
-        PROGRESS.tell(&format!("  {:.2} times a direct request to the coordinator and a write", by_agent.ratio))?;
-        Some(by_agent)
-    };
+    PROGRESS.tell("the same through a clinic's agent")?;
+    let by_agent = by_agent(&mut fixture, &directory.path().join("agent"), options.documents).await?;
+    PROGRESS.tell(&format!("  {:.2} times a direct request to the coordinator and a write", by_agent.ratio))?;
     let time = Duration::from_secs(options.seconds);
     let mut measured = Vec::new();
     for (clients, batch) in THROUGHPUT {
@@ -98,12 +93,8 @@ async fn on_loopback(options: &Options) -> anyhow::Result<Report> {
     PROGRESS.tell("two nodes are killed")?;
     let away = away(&mut fixture, THROUGHPUT[2], time / 2).await?;
     PROGRESS.tell(&format!("  {:.0} % of the healthy figure", 100.0 * away.ratio))?;
-    let mut rsa = None;
-    let mut rsa_3072 = None;
-    if !options.basic {
-        rsa = Some(with_rsa(&mut fixture, KeySize::Rsa2048, options, &floor_message, durable_write).await?);
-        rsa_3072 = Some(with_rsa(&mut fixture, KeySize::Rsa3072, options, &floor_message, durable_write).await?);
-    }
+    let rsa = with_rsa(&mut fixture, KeySize::Rsa2048, options, &floor_message, durable_write).await?;
+    let rsa_3072 = with_rsa(&mut fixture, KeySize::Rsa3072, options, &floor_message, durable_write).await?;
     fixture.cluster.check_processes()?;
     let mut memory: Vec<Memory> = children()?.into_iter().filter_map(|child| Memory::of(child).ok()).collect();
     memory.sort_unstable_by_key(|memory| std::cmp::Reverse(memory.rss_bytes));

@@ -368,23 +368,18 @@ pub struct StatusAnswer {
     /// The reasons why signing is not possible; empty if it is possible. Once RSA keys exist, they decide this.
     pub reasons: Vec<String>,
     /// The reasons why nobody can log in; empty if holders can log in.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub login_reasons: Option<Vec<String>>,
+    pub login_reasons: Vec<String>,
     /// Problems that affect only some holders.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub refused_to_some: Option<Vec<String>>,
+    pub refused_to_some: Vec<String>,
     /// RSA keys in use, grouped by the number of nodes that hold their shares; absent until known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rsa_keys: Option<Vec<RsaKeysAtSites>>,
-    /// True if every node accepts a batch of requests under one signature of the session key.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub tree_signatures: Option<bool>,
+    /// Always true: every node accepts a batch of requests under one signature of the session key.
+    pub tree_signatures: bool,
     /// The readiness of each suite.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub suites: Option<Vec<crate::SuiteReport>>,
+    pub suites: Vec<crate::SuiteReport>,
     /// Conditions that need attention but do not cause refusals yet.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub warnings: Option<Vec<String>>,
+    pub warnings: Vec<String>,
     /// The progress of background refreshes, if enough nodes report it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refresh: Option<warifu_protocol::health::RefreshProgress>,

@@ -243,13 +243,12 @@ impl Signing {
             return self.handle_proof(attempt, node, &answer, now);
         }
         match answer {
-            SignAnswer::Share(share) => self.take(attempt, node, share.to_vec(), now),
             SignAnswer::CommittedShare { share, commitment } => {
                 self.take(attempt, node, [share, commitment].concat(), now)
             }
             SignAnswer::Part(part) => self.take(attempt, node, part.0, now),
-            // No honest node sends a proof that was not asked for.
-            SignAnswer::Proof(_) => self.accuse(attempt, [node].into(), now),
+            // No honest node sends the placeholder, or a proof that was not asked for.
+            SignAnswer::Share(_) | SignAnswer::Proof(_) => self.accuse(attempt, [node].into(), now),
             SignAnswer::NotYet { reason, retry_after_millis } => {
                 self.handle_not_yet(node, reason, u64::from(retry_after_millis), now);
                 self.put_off += u32::from(self.void(attempt));

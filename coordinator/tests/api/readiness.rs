@@ -40,7 +40,7 @@ impl Said {
         let (status, page) = &self.ready;
         let on_page = if logins { !page.contains("no logins: ") } else { page.contains("no logins: ") || !signing };
         self.status.reasons.is_empty() == signing
-            && self.status.login_reasons.as_ref().is_some_and(Vec::is_empty) == logins
+            && self.status.login_reasons.is_empty() == logins
             && (*status == 200) == signing
             && on_page
             && self.has_metric("signing_possible", signing)

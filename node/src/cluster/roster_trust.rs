@@ -34,7 +34,7 @@ pub(crate) enum TrustError {
 }
 
 /// What the administrator does about a roster file that is not believed.
-pub(crate) const FILE_REFUSED: &str = "the roster file is refused; install all that `warifu roster export` writes now, \
+pub(crate) const FILE_REFUSED: &str = "the roster file is refused; install the one that `warifu roster export` writes now, \
     and set `roster_pin` to what t sites print with `admin roster-pin`";
 
 impl RosterTrust {

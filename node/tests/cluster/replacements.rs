@@ -197,7 +197,10 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
         let file = roster_file(&cluster, &format!("roster-{site}.json"), &chain)?;
         cluster.config_mut(node).node.roster = Some(file.clone());
         cluster.config_mut(node).node.roster_pin = None;
-        ensure_contains!(check_notes(&cluster, node)?, "consents.json is missing");
+        ensure_contains!(
+            format!("{:?}", warifu_node::start_files::check(cluster.config(node))),
+            "with the consent of 0"
+        );
         for (pin, words) in [(Sha256::new([1; 32]), "does not go through"), (founded, "with the consent of 0")] {
             cluster.config_mut(node).node.roster_pin = Some(pin);
             start_fails(&mut cluster, node, words).await?;
@@ -208,7 +211,6 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
         } else {
             export(&cluster, 1, &file).await?;
         }
-        ensure_lacks!(check_notes(&cluster, node)?, "consents.json");
         cluster.start_node(node, false);
         cluster.until_confirmed(&[node]).await?;
         let (installed, _) = newest_snapshot(&cluster, node).context("the new store got a snapshot")?;
@@ -221,10 +223,6 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
     cluster.config_mut(first).node.roster = Some(old);
     cluster.start_node(first, false);
     until_pinned(&cluster, nodes, &chain).await.map(drop)
-}
-
-fn check_notes(cluster: &TestCluster, node: NodeId) -> anyhow::Result<String> {
-    Ok(warifu_node::start_files::check(cluster.config(node))?.notes.join("\n"))
 }
 
 #[tokio::test(flavor = "multi_thread")]

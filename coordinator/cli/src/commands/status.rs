@@ -148,14 +148,14 @@ fn text(status: &StatusAnswer, rule: Option<&ConsentRule>, roster: &Assessment) 
         [] => format!("signing is possible: {} nodes are ready, {} are needed", status.signers_ready, status.threshold),
         reasons => format!("SIGNING IS NOT POSSIBLE: {}", reasons.join("; ")),
     });
-    lines.extend(status.login_reasons.as_ref().map(|reasons| match reasons.as_slice() {
+    lines.push(match status.login_reasons.as_slice() {
         [] => "logins are possible".to_owned(),
         reasons if *reasons == status.reasons => "LOGINS ARE NOT POSSIBLE, for the same reason".to_owned(),
         reasons => format!("LOGINS ARE NOT POSSIBLE: {}", reasons.join("; ")),
-    }));
-    lines.extend(status.suites.iter().flatten().map(ToString::to_string));
-    lines.extend(status.warnings.iter().flatten().map(|text| format!("WARNING: {text}")));
-    lines.extend(status.refused_to_some.iter().flatten().map(|text| format!("SOME HOLDERS ARE REFUSED: {text}")));
+    });
+    lines.extend(status.suites.iter().map(ToString::to_string));
+    lines.extend(status.warnings.iter().map(|text| format!("WARNING: {text}")));
+    lines.extend(status.refused_to_some.iter().map(|text| format!("SOME HOLDERS ARE REFUSED: {text}")));
     lines.extend(status.rsa_keys.iter().flatten().map(|at| rsa_keys(*at, status.threshold)));
     lines.extend(status.refresh.iter().flat_map(refresh));
     lines.join("\n")
@@ -322,13 +322,13 @@ mod tests {
             threshold: 3,
             signers_ready: 5,
             reasons: reasons.iter().map(|&reason| reason.to_owned()).collect(),
-            login_reasons: None,
-            refused_to_some: None,
+            login_reasons: Vec::new(),
+            refused_to_some: Vec::new(),
             rsa_keys: None,
-            tree_signatures: None,
-            suites: None,
+            tree_signatures: true,
+            suites: Vec::new(),
             refresh: None,
-            warnings: None,
+            warnings: Vec::new(),
             nodes: nodes.collect(),
         }
     }
@@ -336,9 +336,9 @@ mod tests {
     #[test]
     fn the_summary_follows_the_table() {
         let mut status = answer(&[], 0);
-        assert!(text(&status).ends_with("signing is possible: 5 nodes are ready, 3 are needed"), "{}", text(&status));
-        status.login_reasons = Some(vec!["no leader".to_owned()]);
-        status.refused_to_some = Some(vec!["cards of one city".to_owned()]);
+        assert!(text(&status).ends_with("5 nodes are ready, 3 are needed\nlogins are possible"), "{}", text(&status));
+        status.login_reasons = vec!["no leader".to_owned()];
+        status.refused_to_some = vec!["cards of one city".to_owned()];
         let said = text(&status);
         assert!(said.contains("signing is possible") && said.contains("LOGINS ARE NOT POSSIBLE: no leader"), "{said}");
         assert!(said.ends_with("SOME HOLDERS ARE REFUSED: cards of one city"), "{said}");
@@ -390,7 +390,7 @@ mod tests {
             (suite("ed25519", 0, 2, &[]), "Ed25519 keys (9 in use): can sign; 2 more nodes can be lost"),
         ];
         for (suite, line) in table {
-            let said = text(&StatusAnswer { suites: Some(vec![suite]), ..answer(&[], 0) });
+            let said = text(&StatusAnswer { suites: vec![suite], ..answer(&[], 0) });
             assert!(said.lines().any(|said| said == line), "{said}");
         }
         let mut status = answer(&[], 0);

@@ -67,9 +67,7 @@ impl Hint for CommandError {
             Self::Receipt(ReceiptError::NodeUnknown { .. } | ReceiptError::Signature { .. }) => {
                 Some("if the roster has changed, name that of the receipts with `--roster FILE --revision NUMBER`")
             }
-            Self::RosterPin(_) => Some(
-                "pass the current roster from `warifu roster export` with `--roster`, and keep its consents file beside it",
-            ),
+            Self::RosterPin(_) => Some("pass the current roster from `warifu roster export` with `--roster`"),
             Self::Terminal(error) => error.hint(),
             Self::TrialCard(error) => error.hint(),
             _ => None,

@@ -175,13 +175,13 @@ mod tests {
             threshold: 3,
             signers_ready: 3,
             reasons: Vec::new(),
-            login_reasons: None,
-            refused_to_some: None,
+            login_reasons: Vec::new(),
+            refused_to_some: Vec::new(),
             rsa_keys: None,
-            tree_signatures: None,
-            suites: None,
+            tree_signatures: true,
+            suites: Vec::new(),
             refresh: None,
-            warnings: None,
+            warnings: Vec::new(),
             nodes,
         }
     }

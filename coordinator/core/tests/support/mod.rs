@@ -279,7 +279,7 @@ impl Node {
                 self.nonces.clear();
                 return SignAnswer::NotYet { reason: NotYet::NonceUnknown, retry_after_millis: 0 };
             }
-            Behaviour::Garbage => return SignAnswer::Share([0xff; 32]),
+            Behaviour::Garbage => return SignAnswer::CommittedShare { share: [0xff; 32], commitment: [0; 32] },
             _ => {}
         }
         let own = item.signers.iter().find(|signer| signer.node == id).expect("this node is among the signers");
@@ -296,6 +296,7 @@ impl Node {
         };
         let message: &[u8] = if self.behaviour == Behaviour::FalseShare { b"something else" } else { MESSAGE };
         let share = round2::sign(&SigningPackage::new(commitments, message), &nonces, &self.key).expect("a share");
-        SignAnswer::Share(share.serialize().try_into().expect("32 bytes"))
+        // The coordinator works the group commitment out when the one that it is told is wrong.
+        SignAnswer::CommittedShare { share: share.serialize().try_into().expect("32 bytes"), commitment: [0; 32] }
     }
 }

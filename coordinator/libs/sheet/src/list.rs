@@ -279,8 +279,8 @@ mod tests {
 
     use super::*;
 
-    /// The first release's reading: commas alone, no quotation marks, no header.
-    fn first_release(text: &str) -> Option<Vec<(Name, SubjectFields)>> {
+    /// A plain reading: commas alone, no quotation marks, no header.
+    fn plainly(text: &str) -> Option<Vec<(Name, SubjectFields)>> {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
         let holder = |line: &str| {
             let fields: Vec<&str> = line.split(',').map(str::trim).collect();
@@ -298,11 +298,11 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 1000, failure_persistence: None, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn whatever_the_first_release_read_is_read_alike(lines in prop::collection::vec("# ?[a,;\"\t]{0,5}|[a1. ]{1,3}(,[aA1;.'# ]{1,3}){2,4}|[a1,;\t# ]{0,9}", 0..5)) {
+        fn a_plain_list_is_read_plainly(lines in prop::collection::vec("# ?[a,;\"\t]{0,5}|[a1. ]{1,3}(,[aA1;.'# ]{1,3}){2,4}|[a1,;\t# ]{0,9}", 0..5)) {
             let text = lines.join("\n");
             // A spreadsheet that was too narrow for an identifier was a comment then, and nobody got a key.
             let is_lost = lines.iter().any(|line| line.split([',', ';', '\t']).next().is_some_and(|first| is_error(first.trim())));
-            if let Some(expected) = first_release(&text).filter(|_| !is_lost) {
+            if let Some(expected) = plainly(&text).filter(|_| !is_lost) {
                 match read_holders(text.as_bytes(), true) {
                     Ok(list) => {
                         prop_assert_eq!(&list.faults, &[], "{:?}", text);

@@ -47,5 +47,5 @@ pub(super) fn lacks_nodes(status: &StatusAnswer, needed: usize) -> Option<String
 }
 
 pub(super) fn cannot_sign(status: &StatusAnswer) -> Option<String> {
-    status.reasons.iter().chain(status.login_reasons.iter().flatten()).next().cloned()
+    status.reasons.iter().chain(&status.login_reasons).next().cloned()
 }

@@ -202,13 +202,6 @@ fn the_log_marks_the_first_complete_point_of_each_of_the_last_seven_days_in_japa
 }
 
 #[test]
-fn a_log_of_version_4_marks_no_daily_point() {
-    let mut world = World::legacy_at(4);
-    complete_one(&mut world);
-    assert!(marked(&world).is_empty());
-}
-
-#[test]
 fn a_former_key_outlasts_a_complete_point_that_no_recovery_could_use() {
     let (mut world, credential) = crate::recovery_orders::with_rsa_key();
     world.next_key_as_if(credential, crate::next_keys::NEXT, 1);

@@ -33,8 +33,8 @@ fn a_dealing_for_an_old_roster_is_refused_once_all_sites_know_that_rule() {
     }
     let of_today = dealing(&mut world, OrderId::of_dealing(current, [2; 8]), 2);
     world.must(of_today);
-    let of_a_released_tool = dealing(&mut world, OrderId::new([3; 16]), 3);
-    world.must(of_a_released_tool);
+    let of_no_roster = dealing(&mut world, OrderId::new([3; 16]), 3);
+    world.must(of_no_roster);
 
     // A stored log of version 2 took it.
     world.use_version(2);

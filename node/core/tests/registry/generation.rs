@@ -9,14 +9,11 @@ use warifu_protocol::directory::Naming;
 use warifu_protocol::generation::GenerationStep::{Abort, Confirm, Join, Overdue, Start};
 use warifu_protocol::generation::{GenerationFailure, GenerationStep, OriginProof, QUEUE_KEYS_MAX};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{
-    ApprovalRule, Blob, Command, CommandClass, CredentialId, Enrolment, Epoch, OfficerRole, OrderCommand, Origin,
-    Sha256, Threshold,
-};
+use warifu_protocol::{Blob, Command, CredentialId, Enrolment, Epoch, OrderCommand, Origin, Sha256, Threshold};
 use warifu_testkit::{DAY, World, name, node};
 
 use crate::roster::{reach, replacement, roster};
-use crate::support::{Steps as _, enrolment, policy};
+use crate::support::{Steps as _, enrolment};
 
 pub(crate) fn holder(number: u64) -> Enrolment {
     enrolment(number, &format!("dr-{number}"))
@@ -210,33 +207,6 @@ fn assert_is_empty(world: &World) {
         (tables.map(|table| world.records_in(table)), queue(world).queued, queue(world).attempt),
         ([0; 5], 0, None)
     );
-}
-
-#[test]
-fn below_version_5_a_change_of_roster_or_approval_rule_abandons_the_queue() {
-    let stricter = policy(|policy| {
-        policy.approvals.insert(CommandClass::Import, ApprovalRule { role: OfficerRole::Operator, count: 3 });
-    });
-    for change in [replacement(5, 1), stricter] {
-        let mut world = World::legacy_at(4);
-        enqueue(&mut world, &[1, 2]);
-        enqueue(&mut world, &[3]);
-        world.begin_generation();
-        reach(&mut world);
-        world.must_order(policy(|policy| policy.clock_skew_millis_max += 1));
-        assert!(queue(&world).attempt.is_some(), "other changes of the policy do not matter");
-        world.must_order(change);
-        assert_is_empty(&world);
-        assert_eq!(queue(&world).abandoned.unwrap().count, 3);
-    }
-}
-
-#[test]
-fn roster_change_writes_nothing_new_where_no_key_was_ordered() {
-    let mut world = World::legacy_at(3);
-    reach(&mut world);
-    world.must_order(replacement(5, 1));
-    assert_eq!(world.records_in(table::GENERATION), 0, "a stored log would reach another root");
 }
 
 #[test]

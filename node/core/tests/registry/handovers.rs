@@ -6,7 +6,7 @@ use warifu_core::registry::{Registry as _, handover_news, handovers, table};
 use warifu_protocol::handover::{
     HandoverAction, HandoverNews, HandoverObstacle, HandoverState, HandoverStatement, HandoverVoid,
 };
-use warifu_protocol::{CertificateHash, Command, CredentialChange, CredentialId, LogEntry, OrderCommand, Refusal};
+use warifu_protocol::{CertificateHash, Command, CredentialChange, CredentialId, OrderCommand, Refusal};
 use warifu_testkit::{Card, DAY, HOUR, NOW, RETIRED, Signer, World, name, set_validity};
 
 use crate::recovery::Disaster;
@@ -224,13 +224,6 @@ fn only_a_valid_my_number_card_of_an_active_holder_makes_one() {
     her.world.now = NOW.plus(31 * DAY);
     her.list(&[]);
     her.world.refuses("expired", "card-refused", her.making());
-}
-
-#[test]
-fn a_log_below_version_5_has_none() {
-    let (mut world, [holder, _]) = World::ready_from(World::generated_in(World::legacy_at(4)));
-    let entry = LogEntry::for_log(NOW, world.handover(holder.credential, &holder.card, None), 5);
-    world.refuses_bytes("version", "log-version-unused", entry.encode().unwrap(), false);
 }
 
 #[test]

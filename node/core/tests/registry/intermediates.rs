@@ -177,17 +177,6 @@ fn a_ca_that_is_put_on_hold_after_a_recovery_returns_with_its_last_crl() {
 }
 
 #[test]
-fn a_log_of_version_4_forgets_the_crl_numbers_of_a_revoked_ca() {
-    let (mut world, _) = World::ready_from(World::generated_in(World::legacy_at(4)));
-    let ca = world.card_ca.under(561, "Trial JPKI Sub CA", |_| {});
-    let [older, last] = [5, 6].map(|number| ca.crl(number, world.now, &[]));
-    load(&mut world, &last, 6, &ca.der).unwrap();
-    world.must_load_card_list(2, &[561]);
-    world.must_load_card_list(3, &[]);
-    assert_eq!(load(&mut world, &older, 5, &ca.der), Ok(Applied::CrlActive));
-}
-
-#[test]
 fn an_intermediate_ca_stays_revoked_if_its_own_crl_comes_in_the_same_set() {
     for is_root_first in [true, false] {
         let (mut world, _) = World::ready();
@@ -266,7 +255,7 @@ fn from_version_5_an_installation_or_a_crl_keeps_the_certificate_of_its_ca() {
         |world: &World| [&certificate, &of_second].map(|der| intermediates_of(&world.store, der).unwrap().unwrap());
     let [list, second_list] = [&first, &second].map(|ca| ca.crl(1, world.now, &[]));
     load(&mut world, &list, 1, &first.der).unwrap();
-    assert_eq!(found(&world), [vec![], vec![]], "a released node stores nothing");
+    assert_eq!(found(&world), [vec![], vec![]], "a log of version 4 keeps none");
 
     world.upgrade();
     world.must_order(OrderCommand::InstallCertificate {

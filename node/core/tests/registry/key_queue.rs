@@ -131,14 +131,6 @@ fn a_single_order_inherits_no_void_attempts() {
 }
 
 #[test]
-fn below_version_5_no_order_passes() {
-    let mut world = World::legacy_at(4);
-    enqueue(&mut world, &[1]);
-    enqueue_single(&mut world, 2);
-    assert_eq!(drain(&mut world), [1, 2].map(id));
-}
-
-#[test]
 fn waiting_keys_keep_their_room_and_single_orders_have_a_reserve() {
     let mut world = queued(&[1]);
     revise(&mut world, replacement(5, 1));

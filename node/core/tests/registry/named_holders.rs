@@ -4,7 +4,7 @@ use warifu_core::registry::{StopStanding, check_stop, is_stop_misnamed};
 use warifu_protocol::{
     Command, CredentialId, Enrolment, Name, NamedHolder, Order, OrderCommand, StopCommand, SubjectFields,
 };
-use warifu_testkit::{World, name};
+use warifu_testkit::World;
 
 fn naming(world: &mut World, command: OrderCommand, holder: &Name, subject: &SubjectFields) -> Order {
     let body = world.order_body(command);
@@ -29,14 +29,6 @@ fn order_for_another_holder_or_subject_is_refused() {
         world.refuses(case, "credential-state", Command::Order(order));
     }
     let order = naming(&mut world, bind, &own.holder, &own.subject);
-    world.must(Command::Order(order));
-}
-
-#[test]
-fn older_log_applies_a_named_order_without_comparing() {
-    let (mut world, [physician, _]) = World::ready_ed25519(World::legacy());
-    let (credential, subject) = (physician.credential, world.credential(physician.credential).subject);
-    let order = naming(&mut world, OrderCommand::Suspend { credential }, &name("somebody-else"), &subject);
     world.must(Command::Order(order));
 }
 

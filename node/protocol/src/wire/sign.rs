@@ -114,7 +114,7 @@ pub struct SignReply {
 /// Three-valued answer to one item.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum SignAnswer {
-    /// The signature share alone. Nodes send [`Self::CommittedShare`] instead.
+    /// A placeholder. Nodes send [`Self::CommittedShare`].
     Share([u8; 32]),
     /// Not refused, but not possible now: state behind, nonce unknown.
     NotYet {

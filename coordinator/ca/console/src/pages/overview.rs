@@ -179,7 +179,7 @@ pub(super) fn view(page: &Page, Overview { cluster, status, crls, generation, ke
     html! {
         div.tiles {
             (tile(page.t("署名", "Signing"), tone, signing, &html! { (sites) }))
-            @for suite in status.suites.iter().flatten() { (suite_tile(page, suite)) }
+            @for suite in &status.suites { (suite_tile(page, suite)) }
         }
         @for one in urgent { (problem(page, one)) }
         @for note in generation.iter().filter(|note| note.is_warning()) {
@@ -307,7 +307,7 @@ fn span(page: &Page, later: UnixMillis, earlier: UnixMillis) -> String {
 }
 
 fn refresh(page: &Page, status: &StatusAnswer) -> Markup {
-    let keys = status.suites.iter().flatten().filter_map(|suite| suite.keys).fold(0, u64::saturating_add);
+    let keys = status.suites.iter().filter_map(|suite| suite.keys).fold(0, u64::saturating_add);
     match status.refresh {
         None => {
             html! { (page.t("更新の状況を報告しているノードが足りません。", "Too few nodes report on refreshes.")) }

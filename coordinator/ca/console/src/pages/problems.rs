@@ -86,21 +86,20 @@ pub(super) fn problems(
             found.push(Problem { tone, text: Text::new(japanese, english), details, runbook });
         }
     };
-    let listed = |texts: &Option<Vec<String>>| texts.clone().unwrap_or_default();
     add(Tone::Bad, "署名できません", "Signing is not possible", status.reasons.clone(), TRIAGE);
-    let logins = listed(&status.login_reasons).into_iter().filter(|reason| !status.reasons.contains(reason));
+    let logins = status.login_reasons.iter().filter(|reason| !status.reasons.contains(reason)).cloned();
     add(Tone::Bad, "ログインできません", "Logins are not possible", logins.collect(), TRIAGE);
     add(
         Tone::Bad,
         "一部の加入者が拒否されています",
         "Some holders are refused",
-        listed(&status.refused_to_some),
+        status.refused_to_some.clone(),
         TRIAGE,
     );
     let issuers = |tone| crls.iter().filter(|age| age.tone(now) == tone).map(|age| age.issuer.clone()).collect();
     add(Tone::Bad, "CRL が古くなっています", "CRLs are stale", issuers(Tone::Bad), "crl-stale");
     add(Tone::Warning, "CRL がまもなく古くなります", "CRLs will be stale soon", issuers(Tone::Warning), "crl-stale");
-    let suites = status.suites.iter().flatten().filter(|suite| suite.keys != Some(0) && suite.reserve == 0);
+    let suites = status.suites.iter().filter(|suite| suite.keys != Some(0) && suite.reserve == 0);
     let suites = suites.map(ToString::to_string).collect();
     add(
         Tone::Warning,
@@ -133,7 +132,7 @@ pub(super) fn problems(
         blocking,
         "rsa-refresh-stalled",
     );
-    let warnings = listed(&status.warnings).into_iter().chain(remarks).collect();
+    let warnings = status.warnings.iter().cloned().chain(remarks).collect();
     add(Tone::Warning, "クラスターからの警告", "The cluster has warnings", warnings, TRIAGE);
     let reserve = officer_reserve::warnings(&cluster.policy, &cluster.officers);
     add(Tone::Info, "予備の担当者がいない役割があります", "A role has no officer to spare", reserve, "officer-key");

@@ -21,8 +21,8 @@ use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    Blob, Checkpoint, ClusterRecord, ConsentsFile, CredentialId, Genesis, LogId, Name, NodeId, OfficerRole,
-    RosterChain, Sha256, Threshold, UnixMillis,
+    Blob, Checkpoint, ClusterRecord, CredentialId, Genesis, LogId, Name, NodeId, OfficerRole, RosterChain, Sha256,
+    Threshold, UnixMillis,
 };
 
 use super::copies::{ArchiveCopy, Copies};
@@ -186,7 +186,7 @@ impl Auditor {
         let consents = [self.chain().consents(), trust.roster.consents()].concat();
         let orders = self.chain().orders().to_vec();
         self.revisions.chain = RosterChain::verify(&trust.genesis, orders.clone(), &consents)?;
-        trust.roster = trust.newest_of_stored(orders, ConsentsFile { consents })?;
+        trust.roster = trust.newest_of_stored(orders, &consents)?;
         Ok(Self { trust, ..self })
     }
 

@@ -3,7 +3,7 @@
 use warifu_client::cluster::{RosterError, Trust};
 use warifu_client::error::chain;
 use warifu_pages::{Text, text};
-use warifu_protocol::{ConsentsFile, RosterFile};
+use warifu_protocol::RosterFile;
 use warifu_report::{Check, SignedReport, Verdict, Verification, is_report};
 
 use super::Auditor;
@@ -23,7 +23,7 @@ impl Auditor {
 pub fn add_pin_check(verification: &mut Verification, file: &[u8], trust: &Trust) {
     let pin = trust.pin;
     let Some(RosterFile { orders, consents }) = roster_in(file) else { return };
-    let (verdict, Text { ja, en }) = match trust.newest_of_stored(orders, ConsentsFile { consents }) {
+    let (verdict, Text { ja, en }) = match trust.newest_of_stored(orders, &consents) {
         // The file's own checks have compared it with the genesis already.
         Ok(_) | Err(RosterError::Chain(_)) if !trust.has_own_pin() => return,
         Ok(_) => (

@@ -4,7 +4,7 @@ use warifu_client::cluster::Trust;
 use warifu_client::error::chain;
 use warifu_core::identity::NodeIdentity;
 use warifu_protocol::{
-    ClusterId, Consent, ConsentsFile, NodeSigned, ObjectVersion, Order, OrderCommand, RosterChain, StoreId, chain_hash,
+    ClusterId, Consent, NodeSigned, ObjectVersion, Order, OrderCommand, RosterChain, StoreId, chain_hash,
 };
 use warifu_testkit::{MockTls, World, identity, node, node_entry_of, node_key};
 
@@ -134,8 +134,8 @@ fn recorded_chain_must_be_a_beginning_of_the_pinned_one() {
     let (orders, fork) = (replacements(&mut world, 3), replacements(&mut world, 1));
     let roster = RosterChain::verify(&world.genesis, orders[..2].to_vec(), &[]).expect("a chain");
     let trust = Trust { genesis: world.genesis, pin: roster.hash(), is_pin_set: true, roster };
-    let passes = [&orders[..0], &orders[..1], &orders[..2], &orders, &fork]
-        .map(|one| trust.newest(one.to_vec(), ConsentsFile::default()).is_ok());
+    let passes =
+        [&orders[..0], &orders[..1], &orders[..2], &orders, &fork].map(|one| trust.newest(one.to_vec(), &[]).is_ok());
     assert_eq!(passes, [true, true, true, false, false]);
 }
 

@@ -7,7 +7,7 @@ use warifu_api::retry::patiently;
 use warifu_client::cluster::{RosterError, Trust};
 use warifu_client::error::chain;
 use warifu_protocol::cluster::revisions;
-use warifu_protocol::{ClusterRecord, ConsentsFile, NodeId, RosterChain};
+use warifu_protocol::{ClusterRecord, NodeId, RosterChain};
 
 use super::{Sites, from_any};
 use crate::error::{FactsError, Failure};
@@ -158,7 +158,7 @@ pub(super) async fn roster_of(client: ApiClient, trust: &Trust) -> Result<Served
         consents = patiently(|| client.roster_consents()).await?;
     }
     let served = orders.len();
-    let roster = match trust.newest(orders, ConsentsFile { consents }) {
+    let roster = match trust.newest(orders, &consents) {
         Err(RosterError::Fork) => return Err(Failure::Diverges),
         newest => newest?,
     };

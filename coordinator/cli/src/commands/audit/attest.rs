@@ -8,7 +8,6 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::audit::report::{ReportError, attest};
-use warifu_protocol::ConsentsFile;
 use warifu_report::{
     ANSWERS_BYTES_MAX, Answers, Form, Opinion, Party, REPORT_BYTES_MAX, SignedReport, answers_template,
 };
@@ -100,8 +99,7 @@ pub(super) fn run(args: &AttestArgs, console: Console) -> Result<Exit, CommandEr
     args.out.as_deref().map_or_else(|| Ok(files::check_place(&args.report)?), check_new)?;
     let trust = Trust::of(genesis, args.roster.as_deref(), args.pin.roster_pin)?;
     let roster = signed.report.check_roster(&trust.genesis).map_err(ReportError::from)?;
-    let consents = ConsentsFile { consents: roster.consents().to_vec() };
-    trust.newest_of_stored(roster.orders().to_vec(), consents).map_err(CommandError::ReportRoster)?;
+    trust.newest_of_stored(roster.orders().to_vec(), roster.consents()).map_err(CommandError::ReportRoster)?;
     if !trust.has_own_pin() {
         warn_of_replacements(&roster, console);
     }

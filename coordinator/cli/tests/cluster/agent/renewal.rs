@@ -9,12 +9,10 @@ use std::time::Instant;
 
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
-use warifu_client::keys::Kdf;
 use warifu_desk::Silent;
 use warifu_desk::audit::Auditor;
 use warifu_desk::audit::evidence::{Verdict, prove_either};
-use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::{Blob, KeyRules, NodeId, OrderCommand, Policy};
+use warifu_protocol::{Blob, NodeId, OrderCommand, Policy};
 use warifu_testkit::{eventually, until_some};
 use warifu_threshold::rsa::KeySize;
 use warifu_trial::pki::signing_validity;
@@ -30,13 +28,10 @@ const STANDSTILL_MAX: Duration = Duration::from_secs(7 * 60);
 const PAUSE: Duration = Duration::from_millis(200);
 /// The pause while the sites search for keys. Each document takes their time, and is proved afterwards.
 const SEARCH_PAUSE: Duration = Duration::from_secs(5);
-const USUAL: (KeyAlgorithm, KeySize) = (KeyAlgorithm::Rsa, KeySize::Rsa2048);
 
 struct Scenario {
-    /// Each holder's first kind of key, and the size of her next one.
-    keys: Vec<(KeyAlgorithm, KeySize)>,
-    /// The commit of a released agent. That needs a legacy cluster, and the CA stays.
-    released_agent: Option<&'static str>,
+    /// The size of each holder's next key.
+    keys: Vec<KeySize>,
     /// Each step meets a refresh, the loss of the leader's site, and an election.
     is_disturbed: bool,
 }
@@ -44,49 +39,30 @@ struct Scenario {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
 async fn a_holder_signs_on_through_a_new_key_and_a_new_ca() -> anyhow::Result<()> {
-    Scenario { keys: vec![USUAL], released_agent: None, is_disturbed: false }.run().await
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs WARIFU_RELEASED and some minutes"]
-async fn the_released_agent_signs_on_through_a_new_key_while_sites_fail() -> anyhow::Result<()> {
-    Scenario {
-        keys: vec![USUAL, (KeyAlgorithm::Ed25519, KeySize::Rsa2048)],
-        released_agent: Some("51cd4c6"),
-        is_disturbed: true,
-    }
-    .run()
-    .await
+    Scenario { keys: vec![KeySize::Rsa2048], is_disturbed: false }.run().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs some minutes"]
 async fn twenty_holders_sign_on_through_new_keys_and_a_new_ca_while_sites_fail() -> anyhow::Result<()> {
-    let keys = [vec![USUAL; 19], vec![(KeyAlgorithm::Rsa, KeySize::Rsa3072)]].concat();
-    Scenario { keys, released_agent: None, is_disturbed: true }.run().await
+    let keys = [vec![KeySize::Rsa2048; 19], vec![KeySize::Rsa3072]].concat();
+    Scenario { keys, is_disturbed: true }.run().await
 }
 
 impl Scenario {
     async fn run(&self) -> anyhow::Result<()> {
-        ensure!(self.released_agent.is_none() || Kdf::for_trials() == Kdf::Full, "unset {}", Kdf::CHEAP_VARIABLE);
         let _alone = ALONE.lock().await;
         let (directory, mut options) = Running::options(3, 2)?;
         options.policy = Policy { session_signatures_max: 10_000, ceremony_millis_max: 60_000, ..Policy::default() };
-        options.key_rules = self.released_agent.is_none().then_some(KeyRules::ALLOW_ALL);
-        options.pins_root = self.released_agent.is_none();
+        options.pins_root = true;
         let cluster = LocalCluster::found(&options)?;
         cluster.share_the_machine()?;
         let mut run = Running::start(cluster, directory).await?;
         let mut holders = Vec::new();
-        for (place, (algorithm, _)) in self.keys.iter().enumerate() {
-            run.algorithm = *algorithm;
+        for place in 0..self.keys.len() {
             holders.push(run.holder(&name(place), DOCTOR).await?);
         }
-        let program = match self.released_agent {
-            Some(commit) => crate::released::unpack(commit, &run.directory),
-            None => options.program,
-        };
-        let mut clinic = Clinic::open(&run, &program, &holders)?;
+        let mut clinic = Clinic::open(&run, &options.program, &holders)?;
         clinic.until_all_have_signed().await?;
         let certificates = Box::pin(self.change_keys(&mut run, &holders, &mut clinic)).await?;
         let documents = clinic.close()?;
@@ -95,7 +71,7 @@ impl Scenario {
         for (place, document) in last_round.map(|(number, document)| (number % holders.len(), document)) {
             let der = certificates[place].as_slice();
             ensure_contains!(String::from_utf8_lossy(document), &BASE64.encode(der), "her last document");
-            ensure_eq!(Certificate::parse(der)?.key().suite(), Some(warifu_threshold::Suite::Rsa(self.keys[place].1)));
+            ensure_eq!(Certificate::parse(der)?.key().suite(), Some(warifu_threshold::Suite::Rsa(self.keys[place])));
         }
         let log = fs::read_to_string(run.cluster.coordinator_directory(0).context("a coordinator")?.join("log"))?;
         ensure_lacks!(log, "temporarily excluded");
@@ -109,11 +85,11 @@ impl Scenario {
         holders: &[Holder],
         clinic: &mut Clinic,
     ) -> anyhow::Result<Vec<Blob>> {
-        let new_ca = if self.released_agent.is_none() { Some(under_a_new_root(run).await?) } else { None };
+        let new_ca = under_a_new_root(run).await?;
 
         let lost = self.lose_the_leader(run).await?;
         let mut orders = Vec::new();
-        for (holder, (_, size)) in holders.iter().zip(&self.keys) {
+        for (holder, size) in holders.iter().zip(&self.keys) {
             orders.push(run.cluster.order_next_key(holder.credential, *size).await?);
         }
         bring_back(run, lost, clinic).await?;
@@ -134,16 +110,13 @@ impl Scenario {
         for holder in holders {
             let csr = run.cluster.next_csr(holder.credential).await?;
             let validity = signing_validity(now());
-            certificates.push(Blob(match &new_ca {
-                Some(ca) => ca.issue_production_certificate(csr.as_slice(), &[DOCTOR], validity)?,
-                None => run.cluster.hpki.issue_signing_certificate(csr.as_slice(), &[DOCTOR], validity)?,
-            }));
+            certificates.push(Blob(new_ca.issue_production_certificate(csr.as_slice(), &[DOCTOR], validity)?));
         }
         bring_back(run, lost, clinic).await?;
 
         let lost = self.lose_the_leader(run).await?;
         for (holder, certificate) in holders.iter().zip(&certificates) {
-            let intermediates = new_ca.iter().map(|ca| Blob::from(ca.certificate_der())).collect();
+            let intermediates = vec![Blob::from(new_ca.certificate_der())];
             run.cluster.install(holder.credential, certificate.clone(), intermediates).await?;
         }
         bring_back(run, lost, clinic).await?;

@@ -95,17 +95,13 @@ pub async fn check_machine(config: &AnyAgentConfig) -> Result<Vec<Finding>, Agen
     let mut all = check_card(Cards::new(&names, config.reader.as_ref()).0).await;
     let status = coordinators.status().await;
     let ahead = status.as_ref().ok().and_then(|status| clock_ahead(status, now()));
-    all.push(Part::Network.found(
-        match status.map(|status| [status.reasons, status.login_reasons.unwrap_or_default()].concat()) {
-            Err(error) => Err(ErrorBody::with_detail(Code::ClusterUnreachable, warifu_client::error::chain(&error))),
-            Ok(none) if none.is_empty() => {
-                check_terminal(&coordinators, &config.facility, &terminal).await.map(|()| coordinators.url().to_owned())
-            }
-            Ok(reasons) => {
-                Err(ErrorBody::with_detail(Code::ClusterUnreachable, reasons.join("; ")).with_message(OUTAGE))
-            }
-        },
-    ));
+    all.push(Part::Network.found(match status.map(|status| [status.reasons, status.login_reasons].concat()) {
+        Err(error) => Err(ErrorBody::with_detail(Code::ClusterUnreachable, warifu_client::error::chain(&error))),
+        Ok(none) if none.is_empty() => {
+            check_terminal(&coordinators, &config.facility, &terminal).await.map(|()| coordinators.url().to_owned())
+        }
+        Ok(reasons) => Err(ErrorBody::with_detail(Code::ClusterUnreachable, reasons.join("; ")).with_message(OUTAGE)),
+    }));
     all.extend(terminal_relay(config, &roster)?.check_gateways().await.0);
     all.push(check_clock(ahead, |ahead| suite_refuses_clock(Some("rsa-2048"), ahead)));
     Ok(all)

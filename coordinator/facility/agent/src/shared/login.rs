@@ -138,8 +138,8 @@ impl Agent {
         check_clock(&status, now(), self.roster.clock_skew_millis_max())
             .map_err(|error| self.name_clock(ErrorBody::from(&error)))?;
         let (ahead_millis, start) = (clock_ahead(&status, now()).unwrap_or(0), Instant::now());
-        while status.login_reasons.as_ref().is_some_and(|reasons| !reasons.is_empty())
-            && let Some(outage) = self.outage(|status| status.login_reasons.unwrap_or_default()).await
+        while !status.login_reasons.is_empty()
+            && let Some(outage) = self.outage(|status| status.login_reasons).await
         {
             if start.elapsed() > ELECTION_WAIT || self.is_in_outage.load(Ordering::Relaxed) {
                 return Err(outage);

@@ -198,10 +198,7 @@ impl Agent {
         };
         let ahead_millis = status.as_ref().ok().and_then(|status| clock_ahead(status, now()));
         let mut cluster = match status {
-            Ok(status) => ClusterReport {
-                reachable: true,
-                reasons: [status.reasons, status.login_reasons.unwrap_or_default()].concat(),
-            },
+            Ok(status) => ClusterReport { reachable: true, reasons: [status.reasons, status.login_reasons].concat() },
             Err(reason) => ClusterReport { reachable: false, reasons: vec![reason] },
         };
         // A gateway probes its disk all the time.

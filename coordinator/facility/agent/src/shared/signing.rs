@@ -195,7 +195,7 @@ impl Agent {
     async fn sign_or_explain(&self, state: &HolderState, documents: &[Job]) -> Result<Vec<Outcome>, ErrorBody> {
         let suite = state.signer.current().and_then(|signer| signer.suite).unwrap_or_default();
         let reasons = |status: StatusAnswer| {
-            let own = status.suites.into_iter().flatten().find(|report| suite.starts_with(&report.suite));
+            let own = status.suites.into_iter().find(|report| suite.starts_with(&report.suite));
             own.map_or(status.reasons, |own| own.reasons)
         };
         if self.is_in_outage.load(Ordering::Relaxed) {

@@ -9,8 +9,8 @@ use warifu_pages::Text;
 use warifu_protocol::cluster::{ROSTER_FILE_BYTES_MAX, RosterFileError};
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{
-    ClusterRecord, ConsentsFile, Genesis, GenesisError, Order, PinError, RosterChain, RosterChainError, RosterFile,
-    Sha256, UnconsentedReplacement, chain_hash,
+    ClusterRecord, Consent, ConsentsFile, Genesis, GenesisError, NodeSigned, Order, PinError, RosterChain,
+    RosterChainError, RosterFile, Sha256, UnconsentedReplacement, chain_hash,
 };
 
 pub use self::memory::{ChainMemory, user_state_directory};
@@ -141,7 +141,7 @@ impl Trust {
 
     /// Compares a chain from somebody else with the local one, and returns the newer if it satisfies the pin. `consents`
     /// came with the chain.
-    pub fn newest(&self, orders: Vec<Order>, consents: ConsentsFile) -> Result<RosterChain, RosterError> {
+    pub fn newest(&self, orders: Vec<Order>, consents: &[NodeSigned<Consent>]) -> Result<RosterChain, RosterError> {
         let newest = self.newer(orders, consents)?;
         newest.check_pin(self.pin)?;
         Ok(newest)
@@ -149,13 +149,16 @@ impl Trust {
 
     /// As [`Self::newest`], for the chain of stored evidence, a report or an archive. Those of a legacy cluster may have no
     /// room for consents, so without a pin of its own the caller only warns of a replacement that lacks them.
-    pub fn newest_of_stored(&self, orders: Vec<Order>, consents: ConsentsFile) -> Result<RosterChain, RosterError> {
+    pub fn newest_of_stored(
+        &self,
+        orders: Vec<Order>,
+        consents: &[NodeSigned<Consent>],
+    ) -> Result<RosterChain, RosterError> {
         if self.has_own_pin() { self.newest(orders, consents) } else { self.newer(orders, consents) }
     }
 
-    fn newer(&self, orders: Vec<Order>, mut consents: ConsentsFile) -> Result<RosterChain, RosterError> {
-        consents.consents.extend_from_slice(self.roster.consents());
-        let other = RosterChain::verify(&self.genesis, orders, &consents.consents)?;
+    fn newer(&self, orders: Vec<Order>, consents: &[NodeSigned<Consent>]) -> Result<RosterChain, RosterError> {
+        let other = RosterChain::verify(&self.genesis, orders, &[consents, self.roster.consents()].concat())?;
         match (other.goes_through(self.roster.hash()), self.roster.goes_through(other.hash())) {
             (true, _) => Ok(other),
             (false, true) => Ok(self.roster.clone()),
