@@ -252,7 +252,7 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
     );
     desk.refuses(&status, 3, "cannot be reached");
     desk.refuses(&list, 3, "cannot be reached");
-    desk.refuses(&format!("credential show dr-1 {connection}"), 2, "`--genesis`");
+    desk.refuses(&format!("credential show dr-1 {connection}"), 3, "cannot be reached");
     desk.refuses(&order, 3, "cannot be reached");
     let kept = fs::read_dir(desk.path("")).unwrap().map(|entry| entry.unwrap().path());
     let kept =

@@ -188,9 +188,9 @@ async fn whatever_a_node_refuses_stands_in_its_audit_log_with_the_reason_and_who
         async move { anyhow::Ok(vec![clinic.item(physician, &nodes, &request).await?]) }
     };
     let credential = physician.view.credential;
-    let mut second_csr = item(used.clone()).await?;
-    second_csr[0].work = SignWork::Csr { credential };
-    let too_many = vec![second_csr[0].clone(); SIGN_BATCH_MAX + 1];
+    let mut placeholder = item(used.clone()).await?;
+    placeholder[0].work = SignWork::Csr { credential };
+    let too_many = vec![placeholder[0].clone(); SIGN_BATCH_MAX + 1];
     let mut order = cluster.order(101, OrderCommand::EnrolFacility { facility: name("clinic-2") }, 1);
     order.approvals[0].signature.0[0] ^= 1;
     let unapproved = cluster.order(102, OrderCommand::Suspend { credential }, 0);
@@ -221,9 +221,9 @@ async fn whatever_a_node_refuses_stands_in_its_audit_log_with_the_reason_and_who
         ("a closed session", Sent::Items(item(late.clone()).await?), "session-closed", document(&late)),
         ("over the session's limit", Sent::Items(item(above.clone()).await?), "seq-out-of-range", document(&above)),
         (
-            "a second CSR",
-            Sent::Items(second_csr),
-            "credential-state",
+            "the placeholder for a CSR",
+            Sent::Items(placeholder),
+            "malformed",
             Entry::Share { request: None, credential: Some(credential) },
         ),
         ("a batch too large", Sent::Items(too_many), "too-large", Entry::Share { request: None, credential: None }),

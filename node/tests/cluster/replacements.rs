@@ -12,7 +12,7 @@ use warifu_protocol::{
     Command, Consent, ConsentsFile, InboxCommand, InboxState, NodeEntry, NodeId, Order, OrderCommand, Posting,
     RosterFile, Sha256, StoreId, chain_hash, verify_roster_chain,
 };
-use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually, node_entry, until, until_some};
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, node_entry, until, until_some};
 
 use crate::cluster::corrupt_members::changed;
 use crate::cluster::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, log_until_snapshot, newest_snapshot};

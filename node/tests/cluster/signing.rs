@@ -6,7 +6,9 @@ use crate::cluster::support::{TestCluster, free_port, name, node_id, page};
 use anyhow::{Context as _, bail};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::wire::{CredentialState, CredentialView, NotYet, SignAnswer, SignItem, SignWork};
+use warifu_protocol::wire::{
+    CredentialState, CredentialView, NotYet, OrderCall, OrderReply, Read, SignAnswer, SignItem, SignWork, View,
+};
 use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, Policy, SubjectFields};
 use warifu_testkit::{eventually, metric_value};
 use warifu_threshold::GroupKey;
@@ -48,7 +50,9 @@ pub(crate) async fn until_credential(
 }
 
 pub(crate) async fn csr_item(cluster: &TestCluster, nodes: &[NodeId]) -> anyhow::Result<SignItem> {
-    item(cluster, SignWork::Csr { credential: CREDENTIAL }, Epoch(1), nodes).await
+    let read = cluster.call(nodes[0], &OrderCall::Read(Read::Credential(CREDENTIAL))).await?;
+    let OrderReply::View(Some(View::Credential(view))) = read else { bail!("{read:?}") };
+    item(cluster, SignWork::CsrAt { credential: CREDENTIAL, version: view.version }, Epoch(1), nodes).await
 }
 
 pub(crate) async fn until_generated_at(cluster: &TestCluster, nodes: &[NodeId]) -> anyhow::Result<()> {

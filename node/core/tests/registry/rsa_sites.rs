@@ -391,7 +391,8 @@ impl Sites {
             nonce: NonceId::new([0; 16]),
             commitments: Blob::default(),
         };
-        let item = SignItem { work: SignWork::Csr { credential }, epoch, signers: nodes.iter().map(signer).collect() };
+        let work = SignWork::CsrAt { credential, version: self.world.credential(credential).version };
+        let item = SignItem { work, epoch, signers: nodes.iter().map(signer).collect() };
         let check =
             |node| signer::check(state, &CheckContext::read(state, node, self.world.now).unwrap(), &item).unwrap();
         let mut gathering = Gathering::new(&key, site_set(&nodes), check(nodes[0]).message()).unwrap();

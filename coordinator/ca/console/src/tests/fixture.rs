@@ -270,6 +270,8 @@ fn start_coordinator(tls: &MockTls, genesis: &Genesis, script: Arc<Mutex<Script>
     };
     let (cluster, store) = (genesis.cluster(), founded_store(genesis));
     let facts = move |State(script): Shared, Json(query): Json<FactQuery>| {
+        // The sites' answer names their roster chain.
+        script.lock().roster_reads += 1;
         let mut answers =
             answer_all(&store, &HolderIndex::default(), &query.questions).expect("a state").unwrap_or_default();
         for (question, answer) in query.questions.iter().zip(&mut answers) {

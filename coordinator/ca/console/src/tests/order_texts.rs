@@ -39,7 +39,9 @@ async fn the_texts_of_orders_do_not_change() {
         text += &shown(&desk, &[order(&desk, command)], &HolderLookup::default());
     }
     text += &with_known_holders(&fixture, &desk).await;
-    text += &with_too_many_nodes_for_rsa(desk);
+    // The officer's key is random, and so is the cluster's id.
+    let cluster = desk.cluster.cluster.to_string();
+    let text = (text + &with_too_many_nodes_for_rsa(desk)).replace(&cluster, "CLUSTER");
     expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/src/tests/order_texts.txt")].assert_eq(&text);
 }
 
@@ -191,7 +193,7 @@ async fn with_known_holders(fixture: &Fixture, desk: &Desk) -> String {
     // The fixture answers for one credential at a time, and the session leads to this one.
     let lookup = HolderLookup::ask(desk, &orders[1..2], &[]).await.expect("no files");
     assert!(lookup.row(credential).is_some());
-    shown(desk, &orders, &lookup).replace(desk.sites().expect("a client").client().url(), "URL")
+    shown(desk, &orders, &lookup).replace(&session.to_string(), "SESSION")
 }
 
 fn order(desk: &Desk, command: OrderCommand) -> OrderFile {

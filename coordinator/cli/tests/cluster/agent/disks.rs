@@ -82,7 +82,7 @@ async fn a_request_that_a_login_or_a_logout_overtakes_repeats_nothing() -> anyho
     agent.repair()?;
     let batch =
         || agent.call("POST /v1/sign-batch", &json!({ "documents": [document("dr-1", "a"), document("dr-1", "b")] }));
-    let logout = overtake(&relay, "/v1/status", batch, || agent.call("DELETE /v1/sessions/dr-1", &Value::Null))??;
+    let logout = overtake(&relay, "/v1/sign", batch, || agent.call("DELETE /v1/sessions/dr-1", &Value::Null))??;
     ensure_eq!(logout.0, 204);
     ensure!(!has_secrets(&agent.file("state")), "the key is back");
 
