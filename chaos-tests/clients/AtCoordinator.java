@@ -23,12 +23,12 @@ final class AtCoordinator extends Trial {
     private static final HexFormat HEX = HexFormat.of();
 
     static void run() throws Exception {
-        var status = new StatusApi(connect("operations")).status(5);
+        var status = new StatusApi(connect("operations")).status();
         check(status.getCluster().equals(setup("/cluster")), status);
         var registry = new RegistryApi(connect("operations"));
-        var credential = registry.credential(setup("/clinic/credential"), 5).getCredential();
+        var credential = registry.credential(setup("/clinic/credential")).getCredential();
         check(credential.getState() == CredentialState.ACTIVE, credential);
-        var error = thrown(ApiException.class, () -> registry.credential("0".repeat(32), 5)).getResponseBody();
+        var error = thrown(ApiException.class, () -> registry.credential("0".repeat(32))).getResponseBody();
         check(JSON.readValue(error, Problem.class).getStatus() == 404, error);
 
         var clinic = new PlatformApi(connect("clinic"));
@@ -36,11 +36,11 @@ final class AtCoordinator extends Trial {
         var session = logIn(clinic, key);
         var good = document(session, key, 1, setup("/unsigned/element"));
         var batch = new SignBody().documents(List.of(good, document(session, key, 2, "another element")));
-        var results = clinic.sign(batch, 5).getResults();
+        var results = clinic.sign(batch).getResults();
         check(results.get(0).getSignResultSigned().getXml().contains("rsa-sha256"), results);
         check(results.get(1).getSignResultFailed().getProblem().getFault() == Fault.REQUEST, results);
         var closing = new SessionClosing().session(session).signature(sign(key.getPrivate(), "close", session));
-        clinic.closeSession(session, closing, 5);
+        clinic.closeSession(session, closing);
     }
 
     private static String logIn(PlatformApi clinic, KeyPair key) throws Exception {
@@ -51,7 +51,7 @@ final class AtCoordinator extends Trial {
         var spki = key.getPublic().getEncoded();
         var statement = new Statement()
                 .cluster(setup("/cluster"))
-                .credential(clinic.credentialByCard(new CardShown().cardCertificate(certificate), 5).getCredential())
+                .credential(clinic.credentialByCard(new CardShown().cardCertificate(certificate)).getCredential())
                 .sessionKey("ed25519:" + HEX.formatHex(spki, spki.length - 32, spki.length))
                 .facility(setup("/clinic/facility"))
                 .terminal(terminal.get("terminal").asText())
@@ -67,8 +67,8 @@ final class AtCoordinator extends Trial {
                 .cardSignature(sign((PrivateKey) card.getKey("card", PASSWORD), "session", statement))
                 .terminalSignature(sign(KeyFactory.getInstance("Ed25519").generatePrivate(seed), "terminal", statement))
                 .possession(sign(key.getPrivate(), "possession", statement));
-        var session = clinic.openSession(opening, 5).getSession();
-        var stored = clinic.readSession(session, 5).getSession();
+        var session = clinic.openSession(opening).getSession();
+        var stored = clinic.readSession(session).getSession();
         check(stored.getStatement().equals(statement), stored);
         return session;
     }

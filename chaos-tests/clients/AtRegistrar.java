@@ -10,12 +10,12 @@ final class AtRegistrar extends Trial {
 
     static void run() throws Exception {
         var portal = new PortalApi(connect("clinic"));
-        var standing = portal.submit(new Submission().cms(encode(read("application.cms"))), 5);
+        var standing = portal.submit(new Submission().cms(encode(read("application.cms"))));
         check(standing.getStage() == Stage.REVIEW && Math.abs(standing.getReceivedAt() - now()) < HOUR, standing);
-        var dossier = new DeskApi(connect("ca-desk")).dossier(standing.getId(), 5);
+        var dossier = new DeskApi(connect("ca-desk")).dossier(standing.getId());
         check(dossier.getTask().getActualInstance() == TaskAsString.NEW, dossier);
         var malformed = new Submission().cms(encode("not CMS".getBytes()));
-        var error = thrown(ApiException.class, () -> portal.submit(malformed, 5)).getResponseBody();
+        var error = thrown(ApiException.class, () -> portal.submit(malformed)).getResponseBody();
         check(JSON.readValue(error, ProblemBody.class).getRefusal().getReason() == Reason.CMS_MALFORMED, error);
     }
 

@@ -26,26 +26,23 @@ HOUR = 3_600_000
 class Caller:
     """Calls the operations of a generated package, each of which is a module."""
 
-    def __init__(self, package: str, client: Any, version: int | str) -> None:
-        self.package, self.client, self.version = package, client, version
+    def __init__(self, package: str, client: Any) -> None:
+        self.package, self.client = package, client
         self.models = importlib.import_module(f"{package}.models")
 
-    def plain(self, operation: str, *path: Any, **arguments: Any) -> Any:
-        return importlib.import_module(f"{self.package}.api.{operation}").sync(*path, client=self.client, **arguments)
-
     def __call__(self, operation: str, *path: Any, **arguments: Any) -> Any:
-        return self.plain(operation, *path, warifu_api_version=self.version, **arguments)
+        return importlib.import_module(f"{self.package}.api.{operation}").sync(*path, client=self.client, **arguments)
 
 
 def with_token(package: str, url: str, token_file: str) -> Caller:
     tls, token = ssl.create_default_context(cafile=SETUP["gateway"]["ca"]), Path(token_file).read_text().strip()
-    return Caller(package, importlib.import_module(package).AuthenticatedClient(url, token, verify_ssl=tls), "5")
+    return Caller(package, importlib.import_module(package).AuthenticatedClient(url, token, verify_ssl=tls))
 
 
 def with_certificate(package: str, name: str) -> Caller:
     tls, stem = ssl.create_default_context(cafile=SETUP[package]["ca"]), f"{SETUP['directory']}/cluster/clients/{name}"
     tls.load_cert_chain(f"{stem}.pem", f"{stem}.key")
-    return Caller(package, importlib.import_module(package).Client(SETUP[package]["url"], verify_ssl=tls), 5)
+    return Caller(package, importlib.import_module(package).Client(SETUP[package]["url"], verify_ssl=tls))
 
 
 def encode(data: bytes) -> str:
@@ -70,7 +67,7 @@ def stamp(xml: str, name: str) -> str:
 def prescribe_and_dispense(clinic: Caller, pharmacy: Caller) -> None:
     models, doctor, name = clinic.models, CLINIC["holder"], f"python-{clinic.package}"
     assert clinic("signing.status").cluster.reachable
-    session = clinic.plain("signing.log_in", body=models.SessionRequest(holder=doctor, hours=8))
+    session = clinic("signing.log_in", body=models.SessionRequest(holder=doctor, hours=8))
     assert session.not_after > now() and session.signer.credential == CLINIC["credential"], session
 
     good = models.DocumentRequest(holder=doctor, id=name, csv=read(CLINIC["csv"]))

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use utoipa::openapi::path::{Parameter, ParameterBuilder, ParameterIn};
+use utoipa::openapi::path::Parameter;
 use utoipa::openapi::schema::{
     AdditionalProperties, ArrayItems, Discriminator, OneOfBuilder, Schema, SchemaFormat, SchemaType,
 };
@@ -14,19 +14,15 @@ use warifu_protocol::limits::{
 use warifu_protocol::{Note, SubjectFields};
 
 use crate::limits::{CREDENTIALS_PAGE_MAX, DOCUMENTS_MAX};
-use crate::{API_VERSION, API_VERSION_HEADER};
 
 type Schemas = BTreeMap<String, RefOr<Schema>>;
 
-/// Adjusts the schemas, and gives each operation the version header and the response descriptions that OpenAPI requires.
+/// Adjusts the schemas, and gives each operation the response descriptions that OpenAPI requires.
 pub fn complete(description: &mut OpenApi) {
-    let version = version_header(ObjectBuilder::new().schema_type(Type::Integer).default(Some(API_VERSION.into())));
     adjust_schemas(description);
     for item in description.paths.paths.values_mut() {
         for operation in [&mut item.get, &mut item.put, &mut item.post, &mut item.delete].into_iter().flatten() {
-            let parameters = operation.parameters.get_or_insert_default();
-            parameters.iter_mut().filter_map(schema_of).for_each(say_plainly);
-            parameters.push(RefOr::T(version.clone()));
+            operation.parameters.iter_mut().flatten().filter_map(schema_of).for_each(say_plainly);
             for (status, response) in &mut operation.responses.responses {
                 if let RefOr::T(response) = response
                     && response.description.is_empty()
@@ -41,17 +37,6 @@ pub fn complete(description: &mut OpenApi) {
             }
         }
     }
-}
-
-/// Describes the version header, whose schema has the default with which a generated client suits a server of 0.5.0 too.
-#[must_use]
-pub fn version_header(schema: ObjectBuilder) -> Parameter {
-    ParameterBuilder::new()
-        .name(API_VERSION_HEADER)
-        .parameter_in(ParameterIn::Header)
-        .description(Some("This release ignores it. A server of 0.5.0 leaves fields out unless it is 5."))
-        .schema(Some(schema.build()))
-        .build()
 }
 
 fn schema_of(parameter: &mut RefOr<Parameter>) -> Option<&mut RefOr<Schema>> {

@@ -114,8 +114,6 @@ fn described() -> OpenApiRouter<Arc<App>> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use warifu_api::API_VERSION_HEADER;
-
     use super::*;
 
     #[test]
@@ -127,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn every_answer_is_described_and_a_generated_client_asks_for_all_fields() {
+    fn every_answer_is_described() {
         let mut description = described().into_openapi();
         complete(&mut description);
         let description = serde_json::to_value(description).expect("serializes");
@@ -140,9 +138,6 @@ mod tests {
                 responses.len() >= 2 && responses.values().all(|response| response["description"].is_string()),
                 "{operation}"
             );
-            let parameters = operation["parameters"].as_array().expect("parameters");
-            let version = parameters.iter().find(|parameter| parameter["name"] == API_VERSION_HEADER);
-            assert_eq!(version.expect("the header")["schema"]["default"], 5, "{operation}");
         }
     }
 

@@ -29,8 +29,7 @@ use crate::messages::{
 use crate::{
     ActiveCrl, CardAnswer, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
     CrlPieceAnswer, FactsAnswer, HolderCredential, KeyReceiptsAnswer, OfficersAnswer, PlanShown, PlansAnswer,
-    RevocationsAnswer, RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer,
-    TerminalsBody, paths,
+    RevocationsBody, RosterConsentsAnswer, RosterHead, SignersAnswer, TerminalsAnswer, TerminalsBody, paths,
 };
 
 /// # Errors
@@ -217,7 +216,7 @@ impl ApiClient {
         self.post(paths::ROSTER_PLANS, plan).await
     }
 
-    /// Reads the consent rule, unverified. Returns `None` if the coordinator does not know it.
+    /// Reads the consent rule, unverified. Returns `None` if no node reports it.
     pub async fn consent_rule(&self) -> Result<Option<ConsentRule>, ApiError> {
         Ok(self.get::<ConsentRuleAnswer>(paths::CONSENT_RULE).await?.rule)
     }
@@ -237,11 +236,6 @@ impl ApiClient {
     /// Relays questions to the nodes. The caller must count their answers with [`FactQuery::tally`].
     pub async fn facts(&self, query: &FactQuery) -> Result<FactsAnswer, ApiError> {
         self.post(paths::FACTS, query).await
-    }
-
-    /// Looks certificates up in the active CRLs.
-    pub async fn revocations(&self, body: &RevocationsBody) -> Result<RevocationsAnswer, ApiError> {
-        self.post(paths::REVOCATIONS, body).await
     }
 
     /// Checks that holders can log in at these terminals.

@@ -6,9 +6,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
 use utoipa::OpenApi as _;
-use utoipa::openapi::{ObjectBuilder, Type};
-use warifu_api::API_VERSION;
-use warifu_api::description::{adjust_schemas, version_header};
+use warifu_api::description::adjust_schemas;
+use warifu_api::{API_VERSION, API_VERSION_HEADER};
 use warifu_document::sample;
 
 use crate::shared::api::Operations;
@@ -45,8 +44,14 @@ fn describe(url: &str, at_gateway: bool) -> Value {
         "description": "The facility to sign for. An application with only one facility can leave it out.",
         "schema": { "$ref": "#/components/schemas/Name" },
     });
-    let text = ObjectBuilder::new().schema_type(Type::String).default(Some(API_VERSION.to_string().into()));
-    let version = json!(version_header(text));
+    // Clinics upgrade their agents at any time, so a generated client must go on asking for the warnings.
+    let version = json!({
+        "name": API_VERSION_HEADER,
+        "in": "header",
+        "description": "This release ignores it. A server of 0.5.0 leaves fields out unless it is 5.",
+        "required": false,
+        "schema": { "type": "string", "default": API_VERSION.to_string() },
+    });
     let paths = description["paths"].as_object_mut().into_iter().flat_map(|paths| paths.values_mut());
     for operation in paths.filter_map(Value::as_object_mut).flat_map(|methods| methods.values_mut()) {
         operation["tags"] = json!(["signing"]);
