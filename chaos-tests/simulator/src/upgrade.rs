@@ -3,7 +3,7 @@
 use warifu_core::registry::{Registry as _, applied_consents, log_version};
 use warifu_protocol::wire::{OrderReply, Verdict};
 use warifu_protocol::{Command, Conversion, KeyRules, LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_SERVED};
-use warifu_protocol::{NodeId, OrderCommand, RosterChain};
+use warifu_protocol::{NodeId, OrderCommand, RosterChain, StopKind, StopObject};
 
 use super::event::Place;
 use super::world::World;
@@ -52,6 +52,16 @@ impl World {
         };
         self.order_with_consents(order);
         true
+    }
+
+    /// Two operators repeat a revocation that the conversion has overtaken, as the node's log asks them to.
+    pub(super) fn stop_again(&mut self, object: StopObject, kind: StopKind) {
+        if let (StopObject::Credential(credential), StopKind::Revoke) = (object, kind)
+            && let Some(number) = self.workload.holders.iter().position(|holder| holder.credential == credential)
+        {
+            self.counters.injected("revocation overtaken", 1);
+            self.stop_something(number, OrderCommand::Revoke { credential });
+        }
     }
 
     fn conversion(&self) -> anyhow::Result<Conversion> {

@@ -94,6 +94,9 @@ impl World {
         for stop in due.propose {
             self.propose(place, stop.into_command(), Proposal::Own);
         }
+        for (object, kind) in due.stranded {
+            self.stop_again(object, kind);
+        }
         if due.replace_leader {
             self.counters.injected("leader replaced for a stop", 1);
             self.depose();
