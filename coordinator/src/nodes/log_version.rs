@@ -46,8 +46,8 @@ fn warning(LogVersion { in_use, waits_for }: &LogVersion, Threshold(threshold): 
     let nodes = Vec::from_iter(waits_for.iter().take(NodeId::MAX.into()).map(ToString::to_string)).join(", ");
     (!waits_for.is_empty()).then(|| {
         format!(
-            "the log stays at version {in_use} until {needed} nodes have started the new program, and waits for \
-             node(s) {nodes}: follow runbooks/upgrade.md"
+            "the log stays at version {in_use} until {needed} nodes have started the new program, and has no such \
+             start yet of node(s) {nodes}: follow runbooks/upgrade.md"
         )
     })
 }

@@ -26,7 +26,7 @@ impl Misfits {
         misfits.fatal.extend(keys.forbidden_by(cluster.key_rules()).map(|rule| {
             format!(
                 "the cluster's key rule `{rule}` forbids the registrar's keys; its operator must set an RSA suite and \
-                 `at_sites = true` in [keys]"
+                 `at_sites = true` in [keys], and remove any `dealer` there"
             )
         }));
         let pinned = SignerAnchor::pinned(cluster);

@@ -119,7 +119,7 @@ impl Hint for OrderError {
                 "`warifu policy keys` shows and changes the rules; a machine without a coordinator needs a current `--roster`"
             }
             Self::Unconverted(_) => {
-                "`warifu status` lists the missing steps; if the cluster is converted already, pass its current `--roster`"
+                "`warifu status` lists the missing steps; a machine without a coordinator needs a current `--roster`"
             }
             Self::NotAtSites(_) => {
                 "`credential enrol --deal` makes such keys on this machine, unless the key rule `dealers` forbids it"

@@ -35,12 +35,12 @@ pub enum ApplicationError {
     NoOtherHolder { id: String },
     #[error(
         "the registrar asks for {stated}, which the cluster's key rule `{rule}` forbids: its operator must set an RSA \
-         suite and `at_sites = true` in `[keys]`"
+         suite and `at_sites = true` in `[keys]`, and remove any `dealer` there"
     )]
     TermsForbidden { stated: KeyTerms, rule: KeyRule },
     #[error(
-        "{dealer} may not approve keys, and so may not deal them: the registrar's operator must set `at_sites = true` in \
-         `[keys]`, or name a `dealer` who may"
+        "{dealer} may not approve keys, and so may not deal them: the registrar's operator must name a `dealer` who may \
+         in `[keys]`, or replace that line by `at_sites = true`"
     )]
     Dealer { dealer: Name },
 }

@@ -59,7 +59,7 @@ pub(super) async fn run(args: MakeStrictArgs, console: Console) -> Result<(), Co
     let command = conversion::command(&applied, stage, administrators, applicant_cas).inspect_err(|_| report())?;
     if order.order_out.is_none() {
         let unordered =
-            "the inbox has no such order; pass `--approve-with KEY --inbox` or `--order-out FILE` to write one";
+            "no conversion waits in the inbox; pass `--approve-with KEY --inbox` or `--order-out FILE` to write one";
         if let Some(reason) = waiting(&desk, order.submits().then_some(&command))
             .await?
             .or_else(|| (!order.submits()).then(|| unordered.to_owned()))

@@ -101,7 +101,7 @@ pub(crate) enum RosterCommand {
         order: Box<OrderArgs>,
     },
     /// Make a legacy cluster strict, or say how far that is
-    #[command(after_help = "This cannot be undone. It needs upgraded sites, a complete backup point, two \
+    #[command(after_help = "This cannot be undone. It needs a complete backup point, two \
         security officers and the consent of t sites. Without --approve-with or --order-out, the command only reports, \
         and exits with code 0 once the conversion is journalled and in a complete backup point.\n\n\
         Examples:\n  \
