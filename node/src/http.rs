@@ -8,7 +8,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use warifu_core::registry::{Registry as _, inbox_used_percent};
+use warifu_core::registry::{Registry as _, consent_rule, inbox_used_percent};
 use warifu_daemon::health;
 use warifu_metrics::whole;
 use warifu_protocol::limits::CRLS_MAX;
@@ -106,6 +106,7 @@ impl Pages {
             metrics.kek_awaits_daily_point.set(self.local.awaits_daily_point(clock::now()).unwrap_or(false).into());
         }
         if let Ok(view) = self.state.view() {
+            metrics.replacements_need_consent.set(consent_rule(&view).is_ok_and(|rule| rule.holds).into());
             metrics.strict.set(view.cluster().is_ok_and(|applied| applied.is_strict()).into());
             let inbox = cluster.officers.iter().filter_map(|officer| inbox_used_percent(&view, &officer.id).ok());
             metrics.limit_used.with_label_values(&["inbox"]).set(whole(inbox.max().unwrap_or(0)));

@@ -169,6 +169,8 @@ pub struct NodeMetrics {
     pub cluster_nodes: IntGauge,
     /// Nodes needed for a signature.
     pub cluster_threshold: IntGauge,
+    /// 1 once replacing a store needs the consent of t sites.
+    pub replacements_need_consent: IntGauge,
     /// 1 if the applied state is a strict cluster's.
     pub strict: IntGauge,
     /// Appends to the Raft log.
@@ -492,6 +494,10 @@ impl NodeMetrics {
             ),
             cluster_nodes: gauge("cluster_nodes", "Nodes in the roster (n)"),
             cluster_threshold: gauge("cluster_threshold", "Nodes needed for a signature (t)"),
+            replacements_need_consent: gauge(
+                "replacements_need_consent",
+                "1 once replacing a store needs the consent of t sites",
+            ),
             strict: gauge("strict", "1 in a strict cluster, 0 in a legacy cluster"),
             raft_writes: RaftWrites {
                 seconds: histogram("raft_write_seconds", "Time from an append to the Raft log until it is on disk"),
