@@ -336,14 +336,15 @@ converts() {
 # Chance decides how long the sites search for a key.
 eventually() { patience=1000 soon "$@"; }
 
+# generates_a_key [OPTION...]: the options are those of the trial CA.
+# shellcheck disable=SC2120 # Some callers have no options.
 generates_a_key() {
     stage "generating a key"
     run "the enrolment" enrol || return
-    eventually "the key" enrol --wait
-    soon "the proof of origin" is '.origin_proved and .credential.origin == "generated"' desk credential show dr-after --json
+    eventually "the proof of origin" is '.origin_proved and .credential.origin == "generated"' desk credential show dr-after --json
     lists 'dr-after .*rsa-2048'
     soon "the new key's CSR" csr dr-after
-    run "its certificate" "$warifu" trial-ca certify --dir q/trial-hpki --csr new.csr --role 'Medical Doctor' --out new.pem
+    run "its certificate" "$warifu" trial-ca certify --dir q/trial-hpki --csr new.csr --role 'Medical Doctor' --out new.pem "$@"
     soon "the installation" by "${operators%,*}" credential install dr-after --certificate new.pem
     install -m 600 /dev/stdin new.pin <<<1234
     run "a new card" "$warifu" card new-trial --kind mnc --trial-ca q/trial-jpki --pin-file new.pin --out new-card.json

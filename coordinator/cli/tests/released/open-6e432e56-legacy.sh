@@ -65,7 +65,7 @@ run "the CRL key enrols a facility" exits_with 1 by crl-loader facility enrol 13
 loads_crls 902
 imports_a_key
 for holder in "${holders[@]}"; do signs_with "$holder"; done
-[ -z "${GENERATE:-}" ] || generates_a_key
+[ -z "${GENERATE:-}" ] || generates_a_key --production
 
 stage "opening the cluster that the release converted"
 stop_all
@@ -76,5 +76,5 @@ for holder in "${holders[@]}"; do has_evidence "$holder" --roster q/roster.json;
 opens true 1799103887147
 soon "the stored conversion is not done" is_converted
 imports_a_key
-[ -z "${GENERATE:-}" ] || generates_a_key
+[ -z "${GENERATE:-}" ] || generates_a_key --production
 conclude "converted now, and as converted by the release"
