@@ -41,7 +41,7 @@ is_strict() {
     run "writing a revocation" desk credential revoke r-imported --order-out "revoke-$1.json"
     run "approving it" with_key_of operator-1 officer approve --order "revoke-$1.json"
     run "one operator revokes" prints suspend exits_with 1 desk officer submit --order "revoke-$1.json" --no-wait
-    signs q/applicant-3/card.json q/applicant-3/pin
+    signs new-card.json new.pin
     # A clinic has only the genesis.
     serve agent env -u WARIFU_ROSTER_PIN "$released" terminal serve --config q/agent/agent.toml
     soon "signing at the released agent" agent_signs "visit-$1"
@@ -61,6 +61,8 @@ start_registrar
 converts_under_load
 stage "finishing the applications"
 eventually "the accepted applications" continue_both
+# shellcheck disable=SC2119 # The trial CA needs no option.
+generates_a_key
 is_strict converted
 stage "losing a disk"
 loses_a_disk 5
