@@ -301,7 +301,7 @@ impl AdminService {
             if taken == 0 {
                 return Ok(());
             }
-            let reply = match serde_json::from_str(&line) {
+            let reply = match serde_json::from_slice(line.as_bytes()) {
                 Ok(request) => self.answer(request).await,
                 Err(error) => AdminReply::Error(format!("the request cannot be read: {error}")),
             };
@@ -500,7 +500,7 @@ pub async fn ask(path: &Path, request: &AdminRequest) -> Result<AdminReply, Admi
         stream.write_all(text.as_bytes()).await?;
         let mut line = String::new();
         BufReader::new(stream).read_line(&mut line).await?;
-        serde_json::from_str(&line).map_err(std::io::Error::other)
+        serde_json::from_slice(line.as_bytes()).map_err(std::io::Error::other)
     };
     let deadline = match request {
         AdminRequest::Archive(_) | AdminRequest::Backups(_) => CLIENT_DEADLINE_BACKUP,

@@ -1,8 +1,11 @@
 //! Blocking work, such as disk access. It never runs on an async thread, where it would delay all other tasks.
 
+use std::any::Any;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures::TryFutureExt as _;
+use futures::future::MapOk;
 use tokio::task::JoinHandle;
 use warifu_threshold::wiping_stack;
 
@@ -18,14 +21,18 @@ thread_local! {
     static MAY_WAIT: Cell<bool> = const { Cell::new(false) };
 }
 
+type AnyResult = Box<dyn Any + Send>;
+/// Work that has begun. As a future, it gives what its [`JoinHandle`] would.
+pub type Running<T> = MapOk<JoinHandle<AnyResult>, fn(AnyResult) -> T>;
+
 /// Does it on a thread that may wait, as [`tokio::task::spawn_blocking`] does. Stores are read in here, and on threads
 /// that are no runtime's.
-pub fn run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
-    run_boxed(Box::new(work))
+pub fn run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Running<T> {
+    run_boxed(Box::new(|| Box::new(work()))).map_ok(|result| *result.downcast().expect("the work returns a T"))
 }
 
-/// Takes a box, so that Tokio's task is compiled once for each type of result and not for each caller.
-fn run_boxed<T: Send + 'static>(work: Box<dyn FnOnce() -> T + Send>) -> JoinHandle<T> {
+/// Takes and returns boxes, so that Tokio's task is compiled once and not for each caller.
+fn run_boxed(work: Box<dyn FnOnce() -> AnyResult + Send>) -> JoinHandle<AnyResult> {
     tokio::task::spawn_blocking(move || {
         // A thread that may wait now may run async code later.
         let _end = End(MAY_WAIT.replace(true));
@@ -34,7 +41,7 @@ fn run_boxed<T: Send + 'static>(work: Box<dyn FnOnce() -> T + Send>) -> JoinHand
 }
 
 /// As [`run`], for work that takes up to minutes, and that no signature waits for.
-pub(crate) fn run_behind_signing<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
+pub(crate) fn run_behind_signing<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Running<T> {
     run(move || behind_signing(work))
 }
 
@@ -96,29 +103,33 @@ mod noted {
 
     use parking_lot::Mutex;
 
-    /// Reads that are noted with where they come from, which takes milliseconds. Those from one place count one by
-    /// one, for tests and tools read thousands of times from theirs.
+    /// Reads that are noted with where they come from. Those from one place count one by one, because tests and tools
+    /// read thousands of times from theirs.
     const NOTED_MAX: usize = 64;
     /// Calls of this program that are kept of each, from the store upwards.
     const CALLS: usize = 8;
 
-    static NOTED: Mutex<Vec<String>> = Mutex::new(Vec::new());
+    /// They stay unresolved until somebody asks, because that reads all symbols of the program.
+    static NOTED: Mutex<Vec<Backtrace>> = Mutex::new(Vec::new());
 
     pub(super) fn here() {
-        if NOTED.lock().len() >= NOTED_MAX {
-            return;
+        let mut noted = NOTED.lock();
+        if noted.len() < NOTED_MAX {
+            noted.push(Backtrace::force_capture());
         }
-        let trace = Backtrace::force_capture().to_string();
+    }
+
+    pub(super) fn all() -> Vec<String> {
+        BTreeSet::from_iter(NOTED.lock().iter().map(our_calls)).into_iter().collect()
+    }
+
+    fn our_calls(trace: &Backtrace) -> String {
+        let trace = trace.to_string();
         let ours = trace
             .lines()
             .map(str::trim)
             .filter(|line| line.contains("warifu_node::") && !line.contains("::blocking::"));
-        let calls: Vec<&str> = ours.take(CALLS).collect();
-        NOTED.lock().push(calls.join(" < "));
-    }
-
-    pub(super) fn all() -> Vec<String> {
-        BTreeSet::from_iter(NOTED.lock().clone()).into_iter().collect()
+        Vec::from_iter(ours.take(CALLS)).join(" < ")
     }
 }
 

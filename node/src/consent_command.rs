@@ -87,7 +87,7 @@ pub(crate) fn read_order(path: &Path) -> anyhow::Result<Order> {
         path.display()
     );
     let text = text::read_file(path).with_context(|| format!("cannot read {}", path.display()))?;
-    let document: OrderDocument = serde_json::from_str(&text)
+    let document: OrderDocument = serde_json::from_slice(text.as_bytes())
         .with_context(|| format!("{} is not an order; ask the officers for the file again", path.display()))?;
     Ok(document.into_parts().0)
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures::FutureExt as _;
 use tokio::sync::watch;
 use warifu_archive::{Archive, StoreInfo};
 use warifu_core::registry::Registry as _;
@@ -387,16 +388,16 @@ impl Node {
     /// Starts the tasks that a node needs even while it only waits.
     fn follow_log(&self) {
         let current = Arc::clone(&self.context.current);
-        tokio::spawn(membership::run(self.raft.clone(), current, self.context.changes(), self.stopping.subscribe()));
-        tokio::spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.stopping.subscribe()));
+        spawn(membership::run(self.raft.clone(), current, self.context.changes(), self.stopping.subscribe()));
+        spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.stopping.subscribe()));
         let (compared, context) = (Arc::clone(&self.orders.peer_watch), self.context.clone());
-        tokio::spawn(crate::cluster::peer_watch::run(compared, context, self.raft.clone(), self.stopping.subscribe()));
+        spawn(crate::cluster::peer_watch::run(compared, context, self.raft.clone(), self.stopping.subscribe()));
         if let Some(confirm) = self.confirm.lock().take() {
-            tokio::spawn(confirm.run(self.replicated.progress(), self.stopping.subscribe()));
+            spawn(confirm.run(self.replicated.progress(), self.stopping.subscribe()));
         }
-        tokio::spawn(Arc::clone(&self.journal_watch).run(self.stopping.subscribe()));
+        spawn(Arc::clone(&self.journal_watch).run(self.stopping.subscribe()));
         if let Some(journal) = &self.backups.journal {
-            tokio::spawn(Arc::clone(journal).run(self.replicated.progress(), self.stopping.subscribe()));
+            spawn(Arc::clone(journal).run(self.replicated.progress(), self.stopping.subscribe()));
         }
     }
 
@@ -407,27 +408,27 @@ impl Node {
             self.replicated.progress().wait_for(|_| self.context.gate.waiting().is_none()).await?;
             tracing::info!(version = self.context.current.log_version(), "the log has a version that this node serves");
         }
-        tokio::spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress(), self.stopping.subscribe()));
-        tokio::spawn(Arc::clone(&self.key_generation).run(self.replicated.progress(), self.stopping.subscribe()));
-        tokio::spawn(Arc::clone(&self.plans).run(self.stopping.subscribe()));
-        tokio::spawn(Arc::clone(&self.origins).run(self.stopping.subscribe()));
-        tokio::spawn(Arc::clone(&self.stops).run(self.stopping.subscribe()));
-        tokio::spawn(Arc::clone(&self.witness).run(self.stopping.subscribe()));
-        tokio::spawn(Arc::clone(&self.archiver).run(self.stopping.subscribe()));
+        spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress(), self.stopping.subscribe()));
+        spawn(Arc::clone(&self.key_generation).run(self.replicated.progress(), self.stopping.subscribe()));
+        spawn(Arc::clone(&self.plans).run(self.stopping.subscribe()));
+        spawn(Arc::clone(&self.origins).run(self.stopping.subscribe()));
+        spawn(Arc::clone(&self.stops).run(self.stopping.subscribe()));
+        spawn(Arc::clone(&self.witness).run(self.stopping.subscribe()));
+        spawn(Arc::clone(&self.archiver).run(self.stopping.subscribe()));
         let (state, thread) =
             (self.context.state.clone(), BulkThread::start().context("the thread for the audit index")?);
-        tokio::spawn(Arc::clone(&self.searched).run(state, thread, self.context.changes(), self.stopping.subscribe()));
-        tokio::spawn(Arc::clone(&self.backfill).run(self.stopping.subscribe()));
-        tokio::spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.stopping.subscribe()));
+        spawn(Arc::clone(&self.searched).run(state, thread, self.context.changes(), self.stopping.subscribe()));
+        spawn(Arc::clone(&self.backfill).run(self.stopping.subscribe()));
+        spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.stopping.subscribe()));
         let shred = ShredService::new(self.context.clone(), Arc::clone(&self.custodian));
-        tokio::spawn(Arc::new(shred).run(self.stopping.subscribe()));
-        tokio::spawn(Arc::new(Retention::new(self.context.clone())).run(self.stopping.subscribe()));
-        tokio::spawn(crate::background::census::run(self.context.state.clone(), self.stopping.subscribe()));
+        spawn(Arc::new(shred).run(self.stopping.subscribe()));
+        spawn(Arc::new(Retention::new(self.context.clone())).run(self.stopping.subscribe()));
+        spawn(crate::background::census::run(self.context.state.clone(), self.stopping.subscribe()));
         let (orders, state) = (Arc::clone(&self.orders), self.context.state.clone());
-        tokio::spawn(crate::background::inbox::run(orders, state, self.context.changes(), self.stopping.subscribe()));
-        tokio::spawn(crate::background::directory::run(self.context.clone(), self.stopping.subscribe()));
-        tokio::spawn(Arc::clone(&self.custodian).run(self.stopping.subscribe()));
-        tokio::spawn(Arc::clone(&self.backups).run(self.stopping.subscribe()));
+        spawn(crate::background::inbox::run(orders, state, self.context.changes(), self.stopping.subscribe()));
+        spawn(crate::background::directory::run(self.context.clone(), self.stopping.subscribe()));
+        spawn(Arc::clone(&self.custodian).run(self.stopping.subscribe()));
+        spawn(Arc::clone(&self.backups).run(self.stopping.subscribe()));
         Ok(())
     }
 
@@ -553,4 +554,9 @@ async fn record_start(local: &LocalStore) -> anyhow::Result<()> {
     let write = AuditWrite::plain(AuditEntry::new(clock::now(), event));
     local.record(vec![write]).await.context("the audit log cannot be written")?;
     Ok(())
+}
+
+/// Boxes a task, because Tokio's code for tasks is large and would be compiled once for each type of future.
+fn spawn(task: impl Future<Output = ()> + Send + 'static) {
+    tokio::spawn(task.boxed());
 }

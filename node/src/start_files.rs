@@ -140,7 +140,7 @@ fn read_roster(path: &Path, genesis: &Genesis) -> anyhow::Result<RosterChain> {
         RosterFile::parse(&read_bounded(path, "roster")?).with_context(refused)?;
     let beside = ConsentsFile::beside(path);
     let ConsentsFile { consents } = if beside.exists() {
-        serde_json::from_str(&read_bounded(&beside, "consents file")?)
+        serde_json::from_slice(read_bounded(&beside, "consents file")?.as_bytes())
             .with_context(|| format!("the consents file {} is refused; export the roster again", beside.display()))?
     } else {
         ConsentsFile::default()

@@ -146,7 +146,7 @@ impl RecoverCommand {
 fn read_plan(path: &Path, genesis: &Genesis) -> anyhow::Result<(PlanFile, Plan)> {
     let read = || {
         ensure!(path.metadata()?.len() <= FILE_BYTES_MAX as u64, "it has more than {FILE_BYTES_MAX} bytes");
-        Ok(serde_json::from_str::<PlanFile>(&text::read_file(path)?)?)
+        Ok(serde_json::from_slice::<PlanFile>(text::read_file(path)?.as_bytes())?)
     };
     let file = read().with_context(|| format!("cannot read the recovery plan {}", path.display()))?;
     let plan = Plan::of(genesis, file.plan.clone())?;
