@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tempfile::NamedTempFile;
 use warifu_protocol::text;
-use zeroize::Zeroizing;
+use zeroize::{Zeroize as _, Zeroizing};
 
 pub mod ber;
 pub(crate) mod bundle;
@@ -147,9 +147,12 @@ pub fn read_with_mode(
 
 fn read_zeroized(file: File, path: &Path, what: &'static str, limit: usize) -> Result<Zeroizing<Vec<u8>>, FileError> {
     // Full capacity from the start: growing would leave copies of the secret behind.
-    let mut bytes = Zeroizing::new(Vec::with_capacity(limit + 1));
-    file.take(limit as u64 + 1).read_to_end(&mut bytes).map_err(|source| system("read", path, source))?;
-    if bytes.len() > limit {
+    let mut buffer = Vec::with_capacity(limit + 1);
+    let read = file.take(limit as u64 + 1).read_to_end(&mut buffer);
+    // Wiping a `Vec` writes to its whole capacity, although only what was read is secret.
+    let bytes = Zeroizing::new(buffer.clone());
+    buffer.as_mut_slice().zeroize();
+    if read.map_err(|source| system("read", path, source))? > limit {
         return Err(FileError::TooLarge { path: path.to_owned(), what, limit });
     }
     Ok(bytes)
