@@ -56,7 +56,10 @@ struct Arguments {
     command: Command,
 }
 
+// `defer` makes a start build the options of one command, and not of all. A doc comment on those options would then
+// replace the command's own in its help, so they have plain comments.
 #[derive(clap::Subcommand, Debug)]
+#[command(defer = true)]
 enum Command {
     /// Run a trial cluster on this machine, sign documents and simulate an outage
     #[cfg(feature = "embedded")]
@@ -148,7 +151,7 @@ enum Command {
     Coordinator(Daemon),
 }
 
-/// The subcommands of one noun.
+// The subcommands of one noun.
 #[derive(clap::Args, Debug)]
 struct Group<C: clap::Subcommand> {
     /// Print the result as JSON; messages go to standard error
@@ -166,7 +169,7 @@ struct Daemon {
     arguments: Vec<OsString>,
 }
 
-/// Returns the definition of the command line, for completions and tests.
+/// Returns the definition of the command line, for completions and tests. A command gets its options when it is built.
 #[must_use]
 pub fn command() -> clap::Command {
     group_commands(Arguments::command().arg(connection_file::option()))

@@ -6,7 +6,7 @@ use std::time::Duration;
 use warifu_api::{ApiClient, Proxy};
 use warifu_client::connection::{Connection, ConnectionError};
 
-/// The coordinator's address and the client's TLS identity.
+// The coordinator's address and the client's TLS identity.
 #[derive(clap::Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Connection options")]
 pub(crate) struct ConnectionArgs {

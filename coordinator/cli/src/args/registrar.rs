@@ -8,7 +8,7 @@ use warifu_client::connection::Connection;
 use super::connection::ConnectionArgs;
 use crate::error::CommandError;
 
-/// The registrar's address. The client certificate is the one for the coordinator.
+// The registrar's address. The client certificate is the one for the coordinator.
 #[derive(clap::Args, Clone, Debug)]
 #[command(next_help_heading = "Registrar options")]
 pub(crate) struct RegistrarArgs {

@@ -11,7 +11,7 @@ use super::connection::ConnectionArgs;
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// The roster pin of a command that verifies a roster.
+// The roster pin of a command that verifies a roster.
 #[derive(clap::Args, Clone, Copy, Debug, Default)]
 pub(crate) struct RosterPinArg {
     /// Believe only a roster that goes through this pin, which t sites print alike (`warifu-node admin roster-pin`)
@@ -40,7 +40,7 @@ impl RosterPinArg {
     }
 }
 
-/// The options of a command that can take the genesis from this machine's memory.
+// The options of a command that can take the genesis from this machine's memory.
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct TrustArgs {
     /// Signed genesis file of the cluster, to verify the result [default: the one last used with this coordinator]

@@ -336,7 +336,11 @@ mod tests {
     #[test]
     fn the_summary_follows_the_table() {
         let mut status = answer(&[], 0);
-        assert!(text(&status).ends_with("5 nodes are ready, 3 are needed\nlogins are possible"), "{}", text(&status));
+        assert!(
+            text(&status).ends_with("signing is possible: 5 nodes are ready, 3 are needed\nlogins are possible"),
+            "{}",
+            text(&status)
+        );
         status.login_reasons = vec!["no leader".to_owned()];
         status.refused_to_some = vec!["cards of one city".to_owned()];
         let said = text(&status);
