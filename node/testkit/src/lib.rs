@@ -69,7 +69,7 @@ pub use outside::{must_signal, public_sample, released_command};
 pub use own_process::{must_pass, must_pass_with, this_test};
 pub use recovery::Recovery;
 pub use roster::{cluster_record, coordinator_entry, identity, name, node, node_entry, node_entry_of, node_key};
-pub use rsa_keys::{trial_key, trial_key_der, trial_key_pair};
+pub use rsa_keys::{trial_ca_keys, trial_key, trial_key_der, trial_key_pair};
 pub use samples::{assert_each_variant, golden, golden_lines, variants};
 pub use seed::{Dice, SeedTree};
 pub use signer::Signer;

@@ -21,6 +21,11 @@ pub fn trial_key_pair(number: usize) -> KeyPair {
     KeyPair::try_from(trial_key_der(number)).unwrap()
 }
 
+/// Returns the keys for the four trial CAs of a cluster of processes.
+pub fn trial_ca_keys() -> Vec<&'static [u8]> {
+    (17..21).map(trial_key_der).collect()
+}
+
 /// Returns a key for a holder. A cluster takes each key only once.
 pub fn trial_key(number: usize) -> SecretKey {
     SecretKey::from_der(trial_key_der(number + 1)).unwrap()

@@ -48,9 +48,10 @@ use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_protocol::genesis::FORMAT_LEGACY;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{CredentialId, KeyRules, Policy, SubjectFields, Threshold};
-use warifu_testkit::{cluster_directory, trial_key};
+use warifu_testkit::{cluster_directory, trial_ca_keys, trial_key};
 use warifu_threshold::rsa::SecretKey;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder};
+use warifu_trial::pki::CaKeys;
 
 /// Time for every process to start and be confirmed on a busy machine.
 const READY: Duration = Duration::from_secs(90);
@@ -119,6 +120,7 @@ impl Running {
         let directory = cluster_directory()?;
         let program = PathBuf::from(env!("CARGO_BIN_EXE_warifu"));
         let options = LocalClusterOptions::new(directory.path().join("cluster"), program, nodes, threshold);
+        let options = LocalClusterOptions { ca_keys: CaKeys(trial_ca_keys()), ..options };
         Ok((directory, options.allowing(KeyRules::ALLOW_ALL)))
     }
 

@@ -25,7 +25,7 @@ use super::error::LocalClusterError;
 use super::officers::Officers;
 use super::process::Process;
 use super::{COORDINATOR_COMMAND, NODE_COMMAND};
-use crate::pki::{TrialHpki, TrialJpki};
+use crate::pki::{CaKeys, TrialHpki, TrialJpki};
 
 /// The options for founding a local cluster.
 #[derive(Clone, Debug)]
@@ -40,6 +40,7 @@ pub struct LocalClusterOptions {
     pub key_rules: Option<KeyRules>,
     /// Whether the genesis pins HPKI's root instead of the signing CA below it.
     pub pins_root: bool,
+    pub ca_keys: CaKeys,
     /// The `warifu` binary, built with the feature `embedded`.
     pub program: PathBuf,
 }
@@ -48,7 +49,16 @@ impl LocalClusterOptions {
     /// Returns the options for a cluster with the default policy and rules on keys, which pins the signing CA.
     #[must_use]
     pub fn new(directory: PathBuf, program: PathBuf, nodes: u8, threshold: u8) -> Self {
-        Self { directory, nodes, threshold, policy: Policy::default(), key_rules: None, pins_root: false, program }
+        Self {
+            directory,
+            nodes,
+            threshold,
+            policy: Policy::default(),
+            key_rules: None,
+            pins_root: false,
+            ca_keys: CaKeys::default(),
+            program,
+        }
     }
 
     /// Returns these options with other rules on keys.

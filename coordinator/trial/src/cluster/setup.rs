@@ -15,7 +15,7 @@ use super::clients::ClientFiles;
 use super::error::LocalClusterError;
 use super::local::write_toml;
 use super::officers::{PASSPHRASE_FILE, shared_passphrase};
-use crate::pki::{HttpsCa, TrialHpki, TrialJpki, TrialJpkiSignature};
+use crate::pki::{CaKeys, HttpsCa, TrialHpki, TrialJpki, TrialJpkiSignature};
 
 pub(super) const HPKI_DIRECTORY: &str = "trial-hpki";
 pub(super) const JPKI_DIRECTORY: &str = "trial-jpki";
@@ -33,7 +33,7 @@ const PEM_BYTES_MAX: usize = 256 * 1024;
 /// # Errors
 /// [`LocalClusterError::Setup`] before anything is written, or an error in creating a key.
 pub fn set_up(file: Option<&Path>, directory: &Path) -> Result<Report, LocalClusterError> {
-    Ok(set_up_with_keys(file, directory, false)?.0)
+    Ok(set_up_with_keys(file, directory, false, CaKeys::default())?.0)
 }
 
 /// As [`set_up`]. It also returns the officers' keys that it has generated, because opening their files is slow by design.
@@ -41,15 +41,24 @@ pub(super) fn set_up_with_keys(
     file: Option<&Path>,
     directory: &Path,
     pins_root: bool,
+    mut ca_keys: CaKeys,
 ) -> Result<(Report, Vec<OfficerKey>), LocalClusterError> {
     let (hpki_directory, jpki_directory) = (directory.join(HPKI_DIRECTORY), directory.join(JPKI_DIRECTORY));
-    let hpki = if hpki_directory.exists() { TrialHpki::load(&hpki_directory) } else { TrialHpki::new(now()) }?;
-    let jpki = if jpki_directory.exists() { TrialJpki::load(&jpki_directory) } else { TrialJpki::new(now()) }?;
+    let hpki = if hpki_directory.exists() {
+        TrialHpki::load(&hpki_directory)
+    } else {
+        TrialHpki::with_keys(now(), &mut ca_keys)
+    }?;
+    let jpki = if jpki_directory.exists() {
+        TrialJpki::load(&jpki_directory)
+    } else {
+        TrialJpki::with_keys(now(), &mut ca_keys)
+    }?;
     let applicants_directory = directory.join(APPLICANTS_CA_DIRECTORY);
     let applicants = if applicants_directory.exists() {
         TrialJpkiSignature::load(&applicants_directory)
     } else {
-        TrialJpkiSignature::new(now())
+        TrialJpkiSignature::with_keys(now(), &mut ca_keys)
     }?;
     let signing = if pins_root { hpki.root_anchor()? } else { hpki.anchor() };
     let mode = Mode::Trial(vec![signing, jpki.anchor(), applicants.anchor()]);

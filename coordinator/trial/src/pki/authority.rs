@@ -15,6 +15,22 @@ use warifu_protocol::{AnchorEntry, AnchorKind, Blob, UnixMillis};
 use super::error::TrialPkiError;
 use super::profile;
 
+/// RSA keys in PKCS#8 that new CAs take before any is generated. Tests bring stored ones, which saves their time.
+#[derive(Clone, Default)]
+pub struct CaKeys(pub Vec<&'static [u8]>);
+
+impl CaKeys {
+    fn take(&mut self) -> Result<KeyPair, TrialPkiError> {
+        self.0.pop().map_or_else(rsa_key, |stored| KeyPair::try_from(stored).map_err(not_certified))
+    }
+}
+
+impl fmt::Debug for CaKeys {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} stored key(s)", self.0.len())
+    }
+}
+
 /// An issuing CA, RSA-2048 with SHA-256 as the real ones.
 pub struct Authority {
     pub(super) key: KeyPair,
@@ -50,17 +66,16 @@ impl Revoked {
 
 impl Authority {
     /// Creates a CA: self-signed for JPKI, under a new root for HPKI.
-    pub(super) fn new(kind: AnchorKind, now: UnixMillis) -> Result<Self, TrialPkiError> {
+    pub(super) fn new(kind: AnchorKind, now: UnixMillis, keys: &mut CaKeys) -> Result<Self, TrialPkiError> {
         let params = profile::authority(kind, now)?;
         if !profile::has_root(kind) {
-            return Self::self_signed(params);
+            return Self::self_signed(params, keys.take()?);
         }
-        Self::self_signed(profile::hpki_root(now)?)?.certify_below(params)
+        Self::self_signed(profile::hpki_root(now)?, keys.take()?)?.certify_below(params, keys.take()?)
     }
 
     /// Creates a CA that has this one as its root.
-    pub(super) fn certify_below(self, params: CertificateParams) -> Result<Self, TrialPkiError> {
-        let key = rsa_key()?;
+    pub(super) fn certify_below(self, params: CertificateParams, key: KeyPair) -> Result<Self, TrialPkiError> {
         let certificate = self.issue(&params, &key)?;
         Ok(Self { key, certificate, root: Some(Root { certificate: self.certificate, key: Some(self.key) }), params })
     }
@@ -72,8 +87,7 @@ impl Authority {
         Ok(Self::from_parts(profile::hpki_root(UnixMillis(0))?, key, certificate.clone(), None))
     }
 
-    pub(super) fn self_signed(params: CertificateParams) -> Result<Self, TrialPkiError> {
-        let key = rsa_key()?;
+    pub(super) fn self_signed(params: CertificateParams, key: KeyPair) -> Result<Self, TrialPkiError> {
         let certificate = params.self_signed(&key).map_err(not_certified)?.der().to_vec();
         Ok(Self { key, certificate, root: None, params })
     }
@@ -169,7 +183,14 @@ macro_rules! authority_methods {
             ///
             /// [`TrialPkiError`] when keys or certificates cannot be made.
             pub fn new(now: UnixMillis) -> Result<Self, TrialPkiError> {
-                Authority::new(Self::KIND, now).map(Self)
+                Self::with_keys(now, &mut super::authority::CaKeys::default())
+            }
+
+            pub(crate) fn with_keys(
+                now: warifu_protocol::UnixMillis,
+                keys: &mut super::authority::CaKeys,
+            ) -> Result<Self, TrialPkiError> {
+                Authority::new(Self::KIND, now, keys).map(Self)
             }
 
             /// Writes key (mode 0600) and certificates into a directory, which is made when it is absent.
@@ -211,7 +232,8 @@ macro_rules! authority_methods {
 
             /// Creates the CA's next generation, which has the same name and root, and a new key.
             pub fn successor(&self, now: UnixMillis) -> Result<Self, TrialPkiError> {
-                self.0.root()?.certify_below(profile::authority(Self::KIND, now)?).map(Self)
+                let key = super::authority::rsa_key()?;
+                self.0.root()?.certify_below(profile::authority(Self::KIND, now)?, key).map(Self)
             }
 
             /// Returns the CA as an issuer of CRLs with dates and reasons.

@@ -17,7 +17,7 @@ mod timestamp;
 #[cfg(all(test, unix))]
 mod tests;
 
-pub use authority::{Authority, Revoked};
+pub use authority::{Authority, CaKeys, Revoked};
 pub use error::TrialPkiError;
 pub use hpki::{TrialHpki, TrialHpkiAuthentication};
 #[cfg(feature = "cluster")]

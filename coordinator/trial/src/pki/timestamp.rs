@@ -38,7 +38,7 @@ impl TimestampAuthority {
     /// Creates two RSA-2048 keys. Their certificates are valid for ten years before and after `now`, so that a trial
     /// can stamp in the past.
     pub fn new(now: UnixMillis) -> Result<Self, TrialPkiError> {
-        let (ca, key) = (Authority::self_signed(profile::timestamp_ca(now)?)?, rsa_key()?);
+        let (ca, key) = (Authority::self_signed(profile::timestamp_ca(now)?, rsa_key()?)?, rsa_key()?);
         let certificate = ca.issue(&profile::timestamp_signer(&random_serial()?, now)?, &key)?;
         Ok(Self { ca, signer: TimestampSigner { key, certificate } })
     }

@@ -83,7 +83,7 @@ impl LocalCluster {
         let (sites, coordinators) = addresses.as_chunks().0.split_at(options.nodes.into());
         let (file, output) = (directory.join(SETUP_FILE), directory.join(OUTPUT));
         files::write_new(&file, setup_file(options, sites, coordinators, officers).as_bytes(), MODE_PUBLIC)?;
-        let (_, mut keys) = set_up_with_keys(Some(&file), &output, options.pins_root)?;
+        let (_, mut keys) = set_up_with_keys(Some(&file), &output, options.pins_root, options.ca_keys.clone())?;
         keys.sort_by_key(|key| officers.iter().position(|(name, _)| *name == key.officer().id.as_str()));
 
         let layout = Layout(&directory);
