@@ -6,7 +6,10 @@ use anyhow::Context as _;
 
 /// Several elections and a ceremony on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(120);
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+/// A look may cost as much as a pause, so pauses grow to this part of the time waited.
+const PAUSE_PART: u32 = 8;
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// The time limit and the pace of a polling loop.
 ///
@@ -15,19 +18,19 @@ const LOOK_EVERY: Duration = Duration::from_millis(50);
 pub struct Wait {
     since: Instant,
     limit: Duration,
-    interval: Duration,
+    interval: Option<Duration>,
 }
 
 impl Wait {
     /// Starts the clock.
     pub fn at_most(limit: Duration) -> Self {
-        Self { since: Instant::now(), limit, interval: LOOK_EVERY }
+        Self { since: Instant::now(), limit, interval: None }
     }
 
-    /// Sets the length of a pause.
+    /// Gives all pauses one length.
     #[must_use]
     pub const fn every(self, interval: Duration) -> Self {
-        Self { interval, ..self }
+        Self { interval: Some(interval), ..self }
     }
 
     pub fn elapsed(self) -> Duration {
@@ -58,7 +61,7 @@ impl Wait {
 
     fn next_pause(self) -> anyhow::Result<Duration> {
         anyhow::ensure!(self.elapsed() < self.limit, "the limit of {:?} has passed", self.limit);
-        Ok(self.interval)
+        Ok(self.interval.unwrap_or_else(|| (self.elapsed() / PAUSE_PART).clamp(PAUSE_MIN, PAUSE_MAX)))
     }
 }
 

@@ -16,6 +16,7 @@ crash_after() {
     start_nodes 1 2
     until now="$(applied 1)" && [ "$now" -gt "$1" ]; do
         [ "$SECONDS" -lt "$deadline" ] || give_up "nothing is applied after entry $1: $(tail -n 2 node-?.log)"
+        sleep 0.1
     done
     signal KILL node-1 node-2
     index="$now"

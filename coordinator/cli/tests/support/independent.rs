@@ -8,6 +8,8 @@ use std::process::Command;
 /// Returns the JDK's verdicts on these files in `directory`: a line `FILE valid SIGNATURES` or `FILE invalid` for each.
 pub(crate) fn jdk_verdicts(directory: &Path, files: &[&str]) -> String {
     let output = Command::new("java")
+        // The run is too short for the optimizing compiler to pay.
+        .args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"])
         .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/jdk/VerifyXmlSignature.java"))
         .args(files)
         .current_dir(directory)

@@ -19,7 +19,7 @@ fn the_guides_examples_run_in_a_sandbox_that_outlasts_a_crash_and_a_long_pause()
         &first,
         &[
             ("python", "sign.py", &["python3"]),
-            ("java", "Sign.java", &["java", "-cp", "/usr/share/java/gson.jar"]),
+            ("java", "Sign.java", &["java", "-XX:TieredStopAtLevel=1", "-cp", "/usr/share/java/gson.jar"]),
             ("typescript", "sign.mjs", &["node"]),
             ("sh", "sign.sh", &["sh"]),
         ],
