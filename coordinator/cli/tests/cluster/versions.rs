@@ -12,7 +12,7 @@ use crate::cluster::{READY, running};
 use crate::released::{With, must_run};
 
 #[test]
-#[ignore = "needs WARIFU_RELEASED"]
+#[ignore = "needs WARIFU_RELEASED and a release run"]
 fn no_document_or_login_fails_in_a_rolling_upgrade_from_the_last_release() {
     must_run("upgrade-6e432e56", With::LastRelease);
 }

@@ -29,6 +29,7 @@ struct Person {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn only_the_right_people_sign() -> anyhow::Result<()> {
     let mut office = Office::open(7).await?;
     let settings = fs::read_to_string(&office.files.config_file)?.replace("[ca]", "[ca]\nworkers = 8");

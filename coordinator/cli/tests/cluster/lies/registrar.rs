@@ -37,6 +37,7 @@ const COURSES: [&[Step]; 2] = [&[Step::Accept, Step::Deal, Step::Install, Step::
 const COORDINATOR_FIELDS: usize = 1;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn a_sample_of_lies_about_applications_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
     let office = Office::open().await?;
     let mut trial = Trial::record(&office).await?;

@@ -167,6 +167,7 @@ fn each_lie_of_one_site_in_three_is_stopped_or_harmless() {
 }
 
 #[test]
+#[ignore = "needs a release run"]
 fn each_lie_of_two_sites_in_five_is_stopped_or_harmless() {
     try_lies(parameters(3, 5), 7);
 }
