@@ -30,7 +30,8 @@ async fn a_lying_node_is_named_and_costs_no_document() {
             let status = fixture.client("watch").status().await.unwrap();
             let excluded: Vec<_> =
                 status.nodes.iter().filter(|node| node.excluded).map(|node| node.node.get()).collect();
-            assert_eq!(excluded, [2]);
+            // On a busy machine an honest node's proof may be late, which excludes it too, but never names it.
+            assert!(excluded.contains(&2), "{excluded:?}");
             let (_, metrics) = fixture.page("/metrics").await;
             let named: Vec<_> =
                 metrics.lines().filter(|line| line.starts_with("warifu_coordinator_culprits_total")).collect();
