@@ -3,7 +3,7 @@
 //! A node that has voted must never get an empty store under the same keys, because it could vote twice in one term.
 //! Each start therefore leaves a marker outside the data directory, where it outlasts the loss of that disk.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
@@ -53,7 +53,7 @@ pub fn found(config: &NodeConfig) -> anyhow::Result<Founded> {
         bail!("the token has a KEK of this node, so {LOST}");
     }
     kek.check_writable().context("the key-encryption key")?;
-    fs::create_dir_all(data).with_context(|| format!("cannot create {}", data.display()))?;
+    crate::durable::create_directory(data)?;
     let database = Database::open(&config.local_store(), DatabaseOptions::default()).context("the local store")?;
     let local = LocalStore::open_on(database, kek, node, cluster).context("the local store")?;
     leave_markers(config, cluster);

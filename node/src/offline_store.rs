@@ -38,8 +38,7 @@ pub fn restore(config: &NodeConfig, from: &Path) -> anyhow::Result<Restored> {
     // Both before anything is founded: with a store there, `init --replace` would refuse the directory.
     let kek = connect(&config.kek_source()?, cluster, config.node.id).context("the key-encryption key")?;
     std::fs::File::open(from).with_context(|| format!("the backup {}", from.display()))?;
-    std::fs::create_dir_all(&config.node.data)
-        .with_context(|| format!("cannot create {}", config.node.data.display()))?;
+    crate::durable::create_directory(&config.node.data)?;
     let database = Database::open(&config.local_store(), options(config))
         .context("cannot open the local store; is the node stopped?")?;
     let store = LocalStore::open_locked(database, config.node.id, cluster).context("the local store")?;

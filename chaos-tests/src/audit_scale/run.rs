@@ -219,7 +219,7 @@ async fn export(cluster: &LocalCluster, commands: &Commands, options: &str, rows
     let (line, file) = (format!("search --kind signature --csv {options}"), cluster.directory().join("export.csv"));
     // Opening an officer's key would take more time than a search in a copy.
     let mut command = if options.contains("--archive") {
-        commands.in_directory(cluster, &format!("audit {line}"))
+        commands.in_directory(cluster, &format!("audit {line} --waive coverage"))
     } else {
         commands.audit(cluster, &line)
     };

@@ -171,6 +171,12 @@ pub(crate) enum CommandError {
     /// Keys or their certificates are not in the cluster after their import.
     #[error("{count} key(s) are not in use: keep the files that the report marks KEEP")]
     NotInUse { count: usize },
+    /// The dry run of an import found no fault, but could not make every check.
+    #[error(
+        "the keys were not checked against the cluster's credentials and CRLs: repeat the dry run when `warifu status` \
+         shows that the sites are ready"
+    )]
+    KeysUnchecked,
     /// The binding of an additional card was to be submitted without a bound card's approval.
     #[error(
         "the holder already has a card ({cards}), which must approve an additional card before any officer does: \
@@ -251,7 +257,7 @@ impl CommandError {
             | Self::RowsNotDone { kind, .. }
             | Self::NoSuchRow { kind, .. } => *kind,
             Self::Caveat(caveat) => caveat.kind(),
-            Self::LicencesUnchecked { .. } | Self::NotStrictYet(_) => ErrorKind::Unknown,
+            Self::LicencesUnchecked { .. } | Self::KeysUnchecked | Self::NotStrictYet(_) => ErrorKind::Unknown,
             Self::Order(error) => error.kind(),
             Self::Terminal(error) => error.kind(),
             #[cfg(feature = "embedded")]

@@ -398,14 +398,17 @@ fn an_offline_officer_reads_the_holder_from_the_order_or_from_an_rsa_import() {
 }
 
 #[test]
-fn the_dry_run_of_an_import_says_if_no_crl_was_checked() {
+fn the_dry_run_of_an_import_is_unknown_if_no_crl_was_checked() {
     let desk = Desk::founded();
     let key = desk.write("dr-1.key", warifu_testkit::trial_key_der(2));
     fs::set_permissions(key, fs::Permissions::from_mode(0o600)).unwrap();
     let import = "credential import --rsa-key dr-1.key --holder dr-1 --common-name A --serial-number 1 \
         --genesis genesis.toml --dry-run";
-    assert_says(&desk.must(import), &["an unknown number already", "0 problem(s); revocation is NOT CHECKED"]);
-    let preview: serde_json::Value = serde_json::from_str(&desk.must(&format!("{import} --json"))).unwrap();
+    let output = desk.run(import);
+    assert_eq!(output.status.code(), Some(3));
+    let said = ["1 key(s) were read, an unknown number already", "0 problem(s); revocation is NOT CHECKED"];
+    assert_says(&String::from_utf8_lossy(&output.stdout), &said);
+    let preview: serde_json::Value = serde_json::from_slice(&desk.run(&format!("{import} --json")).stdout).unwrap();
     assert_eq!(preview["crls_not_checked"], true);
 }
 
@@ -422,7 +425,7 @@ fn an_import_warns_of_a_copy_of_the_key_that_others_can_read() {
     let warnings =
         ["`dr-1.pem` has a copy of the key in `dr-1.key`", "`dr-1.pem`: others can read the key (mode 0644)"];
     assert_says(&String::from_utf8_lossy(&output.stderr), &warnings);
-    assert!(output.status.success());
+    assert_says(&String::from_utf8_lossy(&output.stdout), &["0 problem(s)"]);
 }
 
 #[test]

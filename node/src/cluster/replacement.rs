@@ -42,7 +42,7 @@ pub fn prepare(
         data.display()
     );
     let node = NodeKeys::init(keys, id, address).context("cannot generate the keys")?;
-    std::fs::create_dir_all(data).with_context(|| format!("cannot create {}", data.display()))?;
+    crate::durable::create_directory(data)?;
     super::store_pin::write(data, pin)?;
     let database = Database::open(&path, DatabaseOptions::default()).context("the local store")?;
     let local = LocalStore::open_locked(database, id, genesis.cluster()).context("the local store")?;

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use warifu_client::error::ErrorKind;
-use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
+use warifu_client::files::{self, MODE_PERSONAL, MODE_SECRET};
 use warifu_desk::batch::{BatchError, BatchRequest, Line, List, Report, Status};
 use warifu_desk::directory::csv;
 use warifu_desk::inbox::{Caveat, Inbox};
@@ -196,7 +196,7 @@ impl<'a> ReceiptsPlace<'a> {
                 }
                 _ => place.to_path_buf(),
             };
-            files::replace(&path, &files::json_bytes(receipts), MODE_PUBLIC)?;
+            files::update(&path, &files::json_bytes(receipts), MODE_PERSONAL)?;
         }
         console.print(format!("the receipts of {} stop(s) were written to {}", all.len(), place.display()));
         Ok(())

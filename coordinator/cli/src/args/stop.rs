@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::facts::Sites;
 use warifu_desk::orders::{OrderError, SubmitError};
 use warifu_desk::receipts::ReceiptsFile;
@@ -53,7 +53,7 @@ impl StopArgs {
         if let (Some(path), Some(report), [order]) = (&self.receipts, report, plan.orders()) {
             let stop = StopCommand::Order(order.0.clone());
             let file = ReceiptsFile { stop, receipts: report.receipts.clone(), gone: report.gone.clone() };
-            files::write_new(path, &files::json_bytes(&file), MODE_PUBLIC)?;
+            files::write_new(path, &files::json_bytes(&file), MODE_PERSONAL)?;
             console.print(format!("receipts written to {}", path.display()));
         }
         result.map_err(|SubmitError { applied, order, error }| {

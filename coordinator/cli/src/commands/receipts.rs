@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use warifu_client::cluster::Trust;
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::facts::Sites;
 use warifu_desk::orders::{stop_report, stop_text};
@@ -112,7 +112,7 @@ pub(crate) async fn run(command: ReceiptsCommand, console: Console) -> Result<bo
             let sites = trust.sites(&connection)?;
             let (report, roster) = stop_report(&sites, &file.stop).await?;
             let updated = retire(&path, &file, &roster, console)?.with(&report);
-            files::replace(&path, &files::json_bytes(&updated), MODE_PUBLIC)?;
+            files::update(&path, &files::json_bytes(&updated), MODE_PERSONAL)?;
             if updated.is_suspension() {
                 console.print("receipts cannot tell whether the suspension was resumed: see `warifu credential show`");
             } else {
@@ -158,7 +158,7 @@ async fn fetch(
     let proof = file.prove(trust.roster.cluster())?;
     let is_proved = proof.level != KeyProofLevel::Nothing;
     if is_proved {
-        files::write_new(out, &files::json_bytes(&file), MODE_PUBLIC)?;
+        files::write_new(out, &files::json_bytes(&file), MODE_PERSONAL)?;
     } else {
         console.warn(
             "nothing was written; a node attests after the backup point that has the switch, its next KEK rotation and \
@@ -180,7 +180,7 @@ fn retire(
     if valid != *file {
         let copy = path.with_extension(format!("before-revision-{}.json", cluster.revision()));
         if !read(&copy).is_ok_and(|kept| kept == *file) {
-            files::write_new(&copy, &files::json_bytes(file), MODE_PUBLIC)?;
+            files::write_new(&copy, &files::json_bytes(file), MODE_PERSONAL)?;
         }
         console.warn(format!("some receipts do not count under the current roster; `{}` keeps them", copy.display()));
     }

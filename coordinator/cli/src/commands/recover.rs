@@ -113,7 +113,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
                 },
             )?;
             let file = PlanFile { plan: plan.body.clone(), approvals: Vec::new(), consents: Vec::new() };
-            let write = if drill { files::replace } else { files::write_new };
+            let write = if drill { files::update } else { files::write_new };
             write(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
             plan.describe().iter().for_each(|line| console.print(line));
             console.print(if drill {
@@ -134,7 +134,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
                 file.approvals.push(plan.replacements().map(|order| officer.approve(order)).collect::<Result<_, _>>()?);
             }
             let missing = missing_approvals(&plan, &file)?;
-            files::replace(&path, &files::json_bytes(&file), MODE_PUBLIC)?;
+            files::update(&path, &files::json_bytes(&file), MODE_PUBLIC)?;
             console.print(missing.map_or_else(
                 || "the plan has all approvals; next: each named site runs `warifu-node recover consent`".to_owned(),
                 |missing| format!("approved; {missing}"),
@@ -155,8 +155,8 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
             }
             let plan = Plan::of(&genesis, file.plan.clone())?;
             let chain = plan.signed_chain(&genesis, &file)?;
-            files::replace(&roster_out, &files::json_bytes(&RosterFile::of(&chain)), MODE_PUBLIC)?;
-            files::replace(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
+            files::update(&roster_out, &files::json_bytes(&RosterFile::of(&chain)), MODE_PUBLIC)?;
+            files::update(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
             if let Err(error) = remember(&genesis, &chain, &plan.finished(&genesis, &file)?) {
                 console.warn(format!(
                     "this machine cannot remember the new roster: {}; if it remembers a plan that was given up, run \

@@ -1,6 +1,7 @@
 //! `warifu audit search` by an officer, by a holder, and in a copy of an archive.
 
 use std::collections::BTreeMap;
+use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -22,7 +23,7 @@ use warifu_protocol::{AuditEvent, Blob, Challenge, DocumentKind, SubjectFields};
 use warifu_testkit::{ensure_eq, ensure_matches, node};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder, document_id};
 
-use crate::cluster::commands::{Desk, Ended};
+use crate::cluster::commands::{Desk, Ended, words};
 use crate::cluster::{READY, Running};
 
 const CALL: Duration = Duration::from_secs(15);
@@ -132,7 +133,16 @@ async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_hea
     );
 
     run.cluster.stop_node(node(1));
-    let copied = Desk { run: &run }.ends(0, &archives.iter().map(String::as_str).collect::<Vec<_>>())?;
+    let (desk, archives) = (Desk { run: &run }, Vec::from_iter(archives.iter().map(String::as_str)));
+    let short = desk.ends(3, &archives)?;
+    ensure!(short.json()?["complete"] == false && short.err.contains("--waive coverage"), "{}", short.err);
+    let copied = desk.ends(0, &[&archives[..], &["--waive", "coverage"]].concat())?;
+    ensure!(copied.json()?["complete"] == false && copied.json()?["waived"] == "coverage", "{}", copied.out);
+    desk.ends(3, &words("audit search --archive cluster/node-1/data/archive --limit 1 --waive coverage"))?;
+    let unverified =
+        Ended::of(desk.command(&words("audit check cluster/node-1/data/archive")).env_remove("WARIFU_GENESIS"))?;
+    ensure!(unverified.code == Some(3) && unverified.out.contains("UNVERIFIED"), "{}", unverified.out);
+    ensure_eq!(std::fs::metadata(run.cluster.node_directory(node(1)).join("data"))?.permissions().mode() & 0o077, 0);
     let found = signatures(&copied, &[DEFERRED])?;
     ensure!(found.len() == 1 && found[0]["name"] == NAME && found[0]["facility"] == LocalCluster::CLINIC, "{found:?}");
     ensure!(copied.err.contains("its copy ends at") && !copied.err.contains("no cosigned"), "{}", copied.err);

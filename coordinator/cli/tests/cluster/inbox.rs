@@ -234,7 +234,7 @@ fn import_a_key(desk: &Desk<'_>) -> anyhow::Result<()> {
     let approved = desk.approves("security-2", &reference)?;
     ensure!(is_in(&approved["orders"][0], "needs-files"), "{approved}");
     let said = desk.ends(0, &submit)?.out;
-    ensure!(said.contains("safe to destroy"), "{said}");
+    ensure!(said.contains("1 of 1 files hold a key that is in use"), "{said}");
     Ok(())
 }
 

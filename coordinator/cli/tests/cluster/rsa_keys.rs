@@ -1,5 +1,6 @@
 //! Importing a directory of RSA keys and generating new ones, through the CLI.
 
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
 
@@ -18,6 +19,9 @@ use warifu_trial::pki::list_times;
 use crate::cluster::commands::{Ended, words};
 use crate::cluster::token::{must_run, warifu};
 use crate::cluster::{Running, running};
+
+/// The report's words for a key that signs in a cluster without journals.
+const IN_USE: &str = ": the key is in use, but the sites make no backup points";
 
 /// A key of a holder in a file of its own, with the certificate that it has beside it; in the place of the one that was
 /// there.
@@ -128,7 +132,8 @@ async fn a_directory_of_rsa_keys_is_imported_with_their_certificates_and_again_o
     let said = String::from_utf8_lossy(&alone.stderr).into_owned();
     anyhow::ensure!(alone.status.code() == Some(2) && said.contains("--rsa-key"), "{said}");
     let said = String::from_utf8(must_run(submit().arg("--rsa-key").arg(&later))?)?;
-    anyhow::ensure!(said.contains("safe to destroy: ") && said.contains("1 of 1 files"), "{said}");
+    anyhow::ensure!(said.contains(IN_USE) && said.contains("1 of 1 files"), "{said}");
+    anyhow::ensure!(!said.contains("destroy"), "no backup has the key: {said}");
     signs(&run, "dr-4").await?;
 
     // Another key for a holder who has one.
@@ -177,8 +182,8 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
         anyhow::ensure!(dry.err.contains(says), "{says}: {}", dry.err);
     }
     let said = String::from_utf8(must_run(approved(run, import(keys).arg("--skip-bad")))?)?;
-    let safe: Vec<&str> = said.lines().filter_map(|line| line.strip_prefix("safe to destroy: ")).collect();
-    anyhow::ensure!(safe == ["`./dr-1.pem` (holder dr-1)", "`./dr-7.pem` (holder dr-7)"], "{said}");
+    let in_use: Vec<&str> = said.lines().filter_map(|line| Some(line.split_once(IN_USE)?.0)).collect();
+    anyhow::ensure!(in_use == ["KEEP `./dr-1.pem`", "KEEP `./dr-7.pem`"], "{said}");
     anyhow::ensure!(said.contains("KEEP `./dr-5.pem`") && said.contains("2 of 6 files"), "{said}");
     anyhow::ensure!(listed(run, "dr-5").is_err());
     let list =
@@ -192,6 +197,7 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
     revoke("dr-9", &late, 3).await?;
     let order = late.join(".order.json");
     approve(run, &order)?;
+    anyhow::ensure!(std::fs::metadata(&order)?.permissions().mode() & 0o077 == 0, "the order names a holder");
     let submit = || {
         let mut submit = warifu(&run.cluster, LocalCluster::CLIENT_CA);
         Ended::of(submit.args(["officer", "submit", "--order"]).arg(&order).arg("--rsa-key").arg(&late))
@@ -208,7 +214,7 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
     anyhow::ensure!(!dry.out.contains("dr-1.pem"), "{}", dry.out);
 
     // That CRL no longer lists dr-9. Once the key is in the cluster, a repeated command always gives its report.
-    submit()?.out_has("safe to destroy: ")?;
+    submit()?.out_has(IN_USE)?;
     revoke("dr-9", &late, 5).await?;
     submit()?.out_has("the credential of holder dr-9 is suspended")?;
     a_file_is_kept_until_its_certificate_is_installed(run)

@@ -24,12 +24,12 @@ pub struct ImportedFile {
 /// The state of an imported key in the cluster.
 #[derive(PartialEq, Eq, Debug)]
 pub enum Standing {
-    /// The file is safe to destroy. A cluster without journals waits for no backup point.
-    InUse {
-        is_backed_up: bool,
-    },
-    /// No backup point that counts has the key.
+    /// The key is in use and in a complete backup point, so the file is safe to destroy.
+    BackedUp,
+    /// The key is in use, but no backup point that counts has it.
     NotBackedUp,
+    /// The key is in use, and the cluster makes no backup points.
+    NoJournals,
     /// The holder has switched to another key. The cluster destroys this one once no recovery would bring it back.
     Former {
         is_destroyed: bool,
@@ -40,6 +40,14 @@ pub enum Standing {
     TooFewShares,
     /// The credential is in this state, in which it does not sign.
     Stopped(String),
+}
+
+impl Standing {
+    /// Returns true if the cluster signs with the key, whether or not it is backed up.
+    #[must_use]
+    pub const fn is_in_use(&self) -> bool {
+        matches!(self, Self::BackedUp | Self::NotBackedUp | Self::NoJournals)
+    }
 }
 
 impl From<&KeyToImport> for ImportedFile {
@@ -65,7 +73,7 @@ impl ImportedFile {
     fn standing(&self, enrolled: Option<&Enrolled>) -> Standing {
         match enrolled.filter(|one| one.key == Some(self.key)).map(|one| one.state) {
             None => Standing::NotHeld,
-            Some(CredentialState::Certified | CredentialState::Active) => Standing::InUse { is_backed_up: false },
+            Some(CredentialState::Certified | CredentialState::Active) => Standing::NotBackedUp,
             Some(CredentialState::Generated) => Standing::Uncertified,
             Some(state) => Standing::Stopped(state.to_string()),
         }
@@ -84,7 +92,7 @@ pub async fn standings(desk: &Desk, files: &[ImportedFile], were_dealt: bool) ->
         }
         tokio::time::sleep(PAUSE).await;
     };
-    let in_use = standings.iter_mut().zip(files).filter(|(standing, _)| matches!(standing, Standing::InUse { .. }));
+    let in_use = standings.iter_mut().zip(files).filter(|(standing, _)| standing.is_in_use());
     let (in_use, credentials): (Vec<_>, Vec<_>) =
         in_use.map(|(standing, file)| (standing, known[&file.holder].credential)).unzip();
     let shares = sites.shares(&credentials).await?;
@@ -92,8 +100,9 @@ pub async fn standings(desk: &Desk, files: &[ImportedFile], were_dealt: bool) ->
     for ((standing, nodes), backed_up) in in_use.into_iter().zip(shares).zip(backed_up) {
         *standing = match *backed_up {
             _ if nodes.len() < desk.cluster.threshold.0.into() => Standing::TooFewShares,
+            Some(true) => Standing::BackedUp,
             Some(false) => Standing::NotBackedUp,
-            other => Standing::InUse { is_backed_up: other.is_some() },
+            None => Standing::NoJournals,
         };
     }
     Ok(standings)

@@ -126,7 +126,7 @@ pub async fn examine(
         for (key, standing) in listed.into_iter().zip(standings(desk, &files, false).await?) {
             match standing {
                 Standing::NotHeld => new.push(key),
-                Standing::InUse { .. } | Standing::NotBackedUp => imported.push(key),
+                _ if standing.is_in_use() => imported.push(key),
                 _ => {
                     unused.push((ImportedFile::from(&key), standing));
                     imported.push(key);

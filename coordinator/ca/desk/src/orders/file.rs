@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use warifu_client::files::{self, FileError, MODE_PUBLIC};
+use warifu_client::files::{self, FileError, MODE_PERSONAL, MODE_PUBLIC};
 use warifu_client::keys::OfficerKey;
 use warifu_protocol::directory::HolderRow;
 use warifu_protocol::renewal::NextKeyOrder;
@@ -145,12 +145,17 @@ impl OrderFile {
         OrderDocument { body, approvals, consents, holder }
     }
 
+    /// An order for the sites' consent names no holder, and their nodes read it as another user.
+    fn mode(&self) -> u32 {
+        if self.0.body.command.class().needs_consent() { MODE_PUBLIC } else { MODE_PERSONAL }
+    }
+
     /// Writes a new file.
     ///
     /// # Errors
     /// [`FileError::System`], also when the file exists.
     pub fn save_new(&self, path: &Path) -> Result<(), FileError> {
-        files::write_new(path, &files::json_bytes(&self.document()), MODE_PUBLIC)
+        files::write_new(path, &files::json_bytes(&self.document()), self.mode())
     }
 
     /// Replaces the file that the order was read from.
@@ -158,7 +163,7 @@ impl OrderFile {
     /// # Errors
     /// [`FileError::System`].
     pub fn save(&self, path: &Path) -> Result<(), FileError> {
-        files::replace(path, &files::json_bytes(&self.document()), MODE_PUBLIC)
+        files::update(path, &files::json_bytes(&self.document()), self.mode())
     }
 
     /// Adds an officer's approval. The caller must first show the officer the order's description.

@@ -258,11 +258,9 @@ async fn recovery_light_is_unknown_without_fresh_signatures_of_the_reported_clus
 async fn key_file_is_safe_to_destroy_only_with_t_shares_of_that_key() {
     let (tls, (mut world, [physician, _])) = (MockTls::default(), World::certified());
     let (own, mut record) = (world.group_key(physician.credential), world.credential(physician.credential));
-    for (key, shares, expected) in [
-        ([9; 32], 5, Standing::NotHeld),
-        (own, 3, Standing::InUse { is_backed_up: false }),
-        (own, 2, Standing::TooFewShares),
-    ] {
+    for (key, shares, expected) in
+        [([9; 32], 5, Standing::NotHeld), (own, 3, Standing::NoJournals), (own, 2, Standing::TooFewShares)]
+    {
         record.share_nodes.truncate(shares);
         world.put_credential(physician.credential, &record);
         let file = ImportedFile {

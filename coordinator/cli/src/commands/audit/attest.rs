@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use serde_json::json;
 use warifu_client::cluster::{Trust, load_genesis};
 use warifu_client::error::chain;
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::audit::report::{ReportError, attest};
 use warifu_report::{
@@ -82,7 +82,7 @@ pub(super) fn run(args: &AttestArgs, console: Console) -> Result<Exit, CommandEr
     signed.check(&genesis).map_err(ReportError::from)?;
 
     if let Some(path) = &args.write_answers {
-        files::write_new(path, answers_template(party, &signed.report.criteria).as_bytes(), MODE_PUBLIC)?;
+        files::write_new(path, answers_template(party, &signed.report.criteria).as_bytes(), MODE_PERSONAL)?;
         console.data(&json!({ "answers": path.display().to_string() }), || {
             format!("Wrote {}. Fill it in, then run this command with --answers and --officer.", path.display())
         });
@@ -116,9 +116,9 @@ pub(super) fn run(args: &AttestArgs, console: Console) -> Result<Exit, CommandEr
     console.confirm(&format!("Sign this for the {party} as officer {}?", officer.id), args.yes)?;
     attest(&mut signed, party, answers, &args.passphrase.open_key(key)?)?;
     match (&args.out, form) {
-        (Some(path), _) => files::write_new(path, content(&signed, path).as_bytes(), MODE_PUBLIC)?,
-        (None, Form::Html) => files::replace(&args.report, signed.to_html().as_bytes(), MODE_PUBLIC)?,
-        (None, Form::Json) => files::replace(&args.report, signed.to_json().as_bytes(), MODE_PUBLIC)?,
+        (Some(path), _) => files::write_new(path, content(&signed, path).as_bytes(), MODE_PERSONAL)?,
+        (None, Form::Html) => files::update(&args.report, signed.to_html().as_bytes(), MODE_PERSONAL)?,
+        (None, Form::Json) => files::update(&args.report, signed.to_json().as_bytes(), MODE_PERSONAL)?,
     }
     let path = args.out.as_ref().unwrap_or(&args.report).display();
     console.data(&signed, || match signed.awaits() {

@@ -13,8 +13,8 @@ use crate::error::{CommandError, Exit};
 
 pub(super) const AFTER_HELP: &str = "The command checks every file against its checksum, every entry against the \
     Merkle tree, and the tree against the checkpoints that other nodes cosigned. It exits with code 1 if a file is \
-    damaged or missing, or if no cosigned checkpoint covers the newest entries. It cannot tell whether the node has \
-    newer segments than the copy, so look at the time of the last entry.\n\n\
+    damaged or missing, or if no cosigned checkpoint covers the newest entries, and with code 3 without a genesis. \
+    It cannot tell whether the node has newer segments than the copy, so look at the time of the last entry.\n\n\
     Examples:\n  \
     warifu audit check /backup/archive --genesis genesis.toml\n  \
     warifu audit check /backup/archive --genesis genesis.toml --keys /key-backup/archive-keys";
@@ -25,7 +25,7 @@ pub(crate) struct CheckArgs {
     #[arg(value_name = "DIR")]
     directory: PathBuf,
 
-    /// Signed genesis file of the cluster; without it, the archive's own copy is trusted
+    /// Signed genesis file of the cluster; without it, the archive is only checked against itself
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: Option<PathBuf>,
 
@@ -45,15 +45,13 @@ struct Checked {
 #[serde(rename_all = "kebab-case")]
 enum Verdict {
     Intact,
+    Unverified,
     NotCosigned,
     Damaged,
 }
 
 pub(super) fn run(args: &CheckArgs, console: Console) -> Result<Exit, CommandError> {
     let genesis = args.genesis.as_deref().map(load_genesis).transpose()?;
-    if genesis.is_none() {
-        console.warn("without --genesis, the archive's own genesis is trusted: compare the cluster id with yours");
-    }
     let mut progress = |CheckProgress { done, total }| {
         Console::spin(Some(&format!("checked {done} of {total} segments")));
         ControlFlow::Continue(())
@@ -72,6 +70,8 @@ pub(super) fn run(args: &CheckArgs, console: Console) -> Result<Exit, CommandErr
         Verdict::Damaged
     } else if report.stores.iter().any(|store| store.cosigned < store.end) {
         Verdict::NotCosigned
+    } else if genesis.is_none() {
+        Verdict::Unverified
     } else {
         Verdict::Intact
     };
@@ -81,7 +81,11 @@ pub(super) fn run(args: &CheckArgs, console: Console) -> Result<Exit, CommandErr
     } else {
         lines(&checked).iter().for_each(|line| console.print(line));
     }
-    Ok(if verdict == Verdict::Intact { Exit::Done } else { Exit::Refused })
+    Ok(match verdict {
+        Verdict::Intact => Exit::Done,
+        Verdict::Unverified => Exit::Unknown,
+        Verdict::NotCosigned | Verdict::Damaged => Exit::Refused,
+    })
 }
 
 fn lines(Checked { verdict, report }: &Checked) -> Vec<String> {
@@ -89,6 +93,11 @@ fn lines(Checked { verdict, report }: &Checked) -> Vec<String> {
     lines.extend(report.problems.iter().map(|problem| format!("problem: {problem}")));
     lines.push(match verdict {
         Verdict::Intact => "The archive is intact.".to_owned(),
+        Verdict::Unverified => {
+            "UNVERIFIED: the archive agrees with its own genesis, as a forged one would. Pass --genesis with your copy \
+            of the cluster's genesis."
+                .to_owned()
+        }
         Verdict::NotCosigned => {
             "NOT COSIGNED: no file is damaged, but other nodes do not vouch for the newest entries. \
             Run `warifu-node admin archive close` at the node, and copy the archive again."

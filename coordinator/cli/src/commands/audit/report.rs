@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::audit::report::{annex_csv, prepare, sign_as_preparer};
 use warifu_protocol::UnixMillis;
 use warifu_report::{Criterion, Outcome, Period, REPORT_BYTES_MAX, SignedReport, Status, japan_time};
@@ -59,11 +59,11 @@ pub(super) async fn run(args: &ReportArgs, console: Console) -> Result<Exit, Com
     if let Some(warning) = check_size(content.len())? {
         console.warn(warning);
     }
-    files::write_new(&args.out, content.as_bytes(), MODE_PUBLIC)?;
+    files::write_new(&args.out, content.as_bytes(), MODE_PERSONAL)?;
     console.data(&signed, || summary(&signed));
     console.print(format!("Wrote {}. The custodian signs next, with `warifu audit attest`.", args.out.display()));
     if let Some((path, csv)) = annex {
-        files::write_new(path, &csv, MODE_PUBLIC)?;
+        files::write_new(path, &csv, MODE_PERSONAL)?;
     }
     Ok(if is_whole { Exit::Done } else { Exit::Unknown })
 }

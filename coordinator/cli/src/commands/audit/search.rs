@@ -24,7 +24,8 @@ pub(super) const AFTER_HELP: &str = "Times are in Japan time unless they have an
     warifu audit search --officer auditor.key --kind signature --from 2026-04 \\\n    \
     --to 2026-04 --facility 1310000001 --csv > april.csv\n  \
     warifu audit search --card mnc --kind signature --from today\n  \
-    warifu audit search --archive /backup/archive --document signed.xml";
+    warifu audit search --archive site-1 --archive site-2 --to 2026-04 \\\n    \
+    --document signed.xml";
 
 /// A day's signatures of a large hospital.
 const ROWS_DEFAULT: u32 = 10_000;
@@ -76,16 +77,28 @@ pub(crate) struct SearchArgs {
     /// Print the events as CSV for a spreadsheet
     #[arg(long)]
     csv: bool,
+    /// Exit with code 0 although this check could not be made
+    #[arg(long, value_name = "CHECK", value_enum, requires = "archive", conflicts_with = "with_cluster")]
+    waive: Option<Waiver>,
     #[command(flatten)]
     source: AuditSource,
     #[command(flatten, next_help_heading = "Card options (a holder's own search)")]
     card: CardArgs,
 }
 
+#[derive(clap::ValueEnum, Clone, Copy, Debug, Serialize)]
+#[serde(rename_all = "kebab-case")]
+enum Waiver {
+    // The copies are enough to show every signature.
+    Coverage,
+}
+
 /// The JSON output.
 #[derive(Serialize)]
 struct Output<'a> {
     complete: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    waived: Option<Waiver>,
     #[serde(flatten)]
     result: &'a SearchResult,
 }
@@ -141,18 +154,18 @@ pub(super) async fn run(args: &SearchArgs, console: Console) -> Result<Exit, Com
             "no event can have the kind `{kind}`; a search without --kind shows the names"
         )));
     }
-    // Whoever searches copies has chosen the sites, so only a fault in those copies makes the result incomplete.
     let are_copies_whole = || {
         !result.coverage.heard.is_empty()
             && !result.coverage.heard.iter().flat_map(|log| &log.gaps).any(Gap::hides_signatures)
     };
     let is_unresolved = filter.holder.as_ref().is_some_and(may_be_number)
         && result.unknown.iter().any(|name| name.starts_with("holder "));
-    let complete = !is_unresolved
-        && result.cut_at.is_none()
-        && (result.coverage.sees_every_signature || (!auditor.is_live() && are_copies_whole()));
+    let has_all_rows = !is_unresolved && result.cut_at.is_none();
+    let complete = has_all_rows && result.coverage.sees_every_signature;
+    let lacks_only_sites = has_all_rows && !complete && !auditor.is_live() && are_copies_whole();
+    let waived = args.waive.filter(|_| lacks_only_sites);
     if !args.csv {
-        console.data(&Output { complete, result: &result }, || text(&result));
+        console.data(&Output { complete, waived, result: &result }, || text(&result));
     }
     result.warnings().iter().for_each(|warning| console.warn(warning));
     if result.cut_at.is_some() {
@@ -161,7 +174,10 @@ pub(super) async fn run(args: &SearchArgs, console: Console) -> Result<Exit, Com
     if is_unresolved {
         console.hint("no holder was found for that number, so her events may be missing; pass her holder ID");
     }
-    Ok(if complete { Exit::Done } else { Exit::Unknown })
+    if lacks_only_sites && waived.is_none() {
+        console.hint("add copies of further sites and pass a --to that they all reach, or pass `--waive coverage`");
+    }
+    Ok(if complete || waived.is_some() { Exit::Done } else { Exit::Unknown })
 }
 
 impl SearchArgs {

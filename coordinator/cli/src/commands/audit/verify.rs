@@ -110,7 +110,7 @@ pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandEr
     if let Some(path) = args.annex.as_deref().filter(|_| verification.verdict != Verdict::Refuted)
         && let Ok((signed, _)) = warifu_report::SignedReport::read(&file)
     {
-        files::write_new(path, &annex_csv(&signed), files::MODE_PUBLIC)?;
+        files::write_new(path, &annex_csv(&signed), files::MODE_PERSONAL)?;
     }
     Ok(show(&verification, console))
 }

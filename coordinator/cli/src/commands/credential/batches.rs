@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use warifu_api::ProblemCode;
 use warifu_client::error::chain;
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::Request;
 use warifu_desk::batch::{
     BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, LicenceNote, fetch_csrs, fetch_next_csrs,
@@ -257,7 +257,7 @@ pub(super) async fn write_csrs(
     }
     files::make_directory(directory)?;
     let save = |csr: Input| {
-        files::write_new(&directory.join(csr.name), &csr.bytes, MODE_PUBLIC).map_err(|error| chain(&error))
+        files::write_new(&directory.join(csr.name), &csr.bytes, MODE_PERSONAL).map_err(|error| chain(&error))
     };
     let report = if of_next_keys {
         fetch_next_csrs(sites, lines, &save, &console).await?

@@ -47,16 +47,16 @@ pub(crate) async fn report_import(
             return dealing.and_then(|()| Err(error.into()));
         }
     };
-    if standings.contains(&Standing::InUse { is_backed_up: false }) {
+    if standings.contains(&Standing::NoJournals) {
         console.warn("the cluster has no complete backup point, so its keys are lost if most sites lose their disks");
-    } else if standings.iter().any(|one| matches!(one, Standing::InUse { .. } | Standing::NotBackedUp)) {
+    } else if standings.iter().any(Standing::is_in_use) {
         show_light(&desk.sites()?.recovery_light().await, console);
     }
-    let waiting = standings.iter().filter(|standing| **standing == Standing::NotBackedUp).count();
-    let has_former = standings.contains(&Standing::Former { is_destroyed: true });
-    let (mut safe, mut failed) = (0, 0);
+    let in_use = standings.iter().filter(|standing| standing.is_in_use()).count();
+    let has_safe =
+        standings.iter().any(|one| matches!(one, Standing::BackedUp | Standing::Former { is_destroyed: true }));
+    let mut failed = 0;
     for (file, standing) in files.iter().zip(standings) {
-        safe += usize::from(matches!(standing, Standing::InUse { .. }));
         failed += usize::from(
             matches!(standing, Standing::NotHeld | Standing::TooFewShares)
                 || (standing == Standing::Uncertified && file.has_certificate),
@@ -64,16 +64,12 @@ pub(crate) async fn report_import(
         console.print(report_line(file, &standing));
     }
     skipped.iter().for_each(|path| console.print(format!("KEEP `{}`: it was skipped", path.display())));
-    let advice = if safe > 0 || has_former {
+    let advice = if has_safe {
         "; destroy every copy of the files not marked KEEP, because anyone who has one can sign as the holder"
     } else {
         ""
     };
-    console.print(format!(
-        "{} of {} files hold a key that is in use{advice}",
-        safe + waiting,
-        files.len() + skipped.len()
-    ));
+    console.print(format!("{in_use} of {} files hold a key that is in use{advice}", files.len() + skipped.len()));
     dealing.and_then(|()| if failed == 0 { Ok(()) } else { Err(CommandError::NotInUse { count: failed }) })
 }
 
@@ -88,7 +84,11 @@ pub(super) fn report_line(file: &ImportedFile, standing: &Standing) -> String {
         Standing::NotBackedUp => format!(
             "KEEP {place}: the key is in use, but not backed up yet; import it again after the sites' next backup"
         ),
-        Standing::InUse { .. } => format!("safe to destroy: {place} (holder {holder})"),
+        Standing::NoJournals => format!(
+            "KEEP {place}: the key is in use, but the sites make no backup points; their administrators must set \
+             `journal` and back up. Then import it again"
+        ),
+        Standing::BackedUp => format!("safe to destroy: {place} (holder {holder})"),
         Standing::Former { is_destroyed: true } => {
             format!("safe to destroy: {place} (holder {holder} has switched to another key)")
         }

@@ -83,7 +83,7 @@ pub(super) async fn import_rsa(
         desk.check_all_present().await?;
     }
     if mode.dry_run {
-        return Ok(());
+        return if has_checked_crls { Ok(()) } else { Err(CommandError::KeysUnchecked) };
     }
 
     let uncertified = new.iter().filter(|key| key.certificate.is_none()).count();
@@ -146,9 +146,10 @@ fn preview(
     console.data(&preview, || {
         let (new, faults) = (new.len(), faults.len());
         let before = before.map_or_else(|| "an unknown number".to_owned(), |keys| keys.len().to_string());
-        let unchecked = if has_checked_crls { "" } else { "; revocation is NOT CHECKED" };
+        let (verdict, unchecked) =
+            if has_checked_crls { ("can be imported", "") } else { ("were read", "; revocation is NOT CHECKED") };
         format!(
-            "{new} key(s) can be imported, {before} already in the cluster, {faults} problem(s){unchecked}; nothing \
+            "{new} key(s) {verdict}, {before} already in the cluster, {faults} problem(s){unchecked}; nothing \
              was written"
         )
     });

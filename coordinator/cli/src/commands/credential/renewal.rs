@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use warifu_api::CsrAnswer;
 use warifu_client::error::chain;
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::batch::Holders;
 use warifu_desk::directory::{CredentialRef, Search};
 use warifu_protocol::{CredentialId, OrderCommand, SubjectFields, UnixMillis};
@@ -86,7 +86,7 @@ pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandE
                 sites.csr_of(*credential).await?
             };
             if let Some(path) = &path {
-                files::write_new(path, answer.pem.as_bytes(), MODE_PUBLIC)?;
+                files::write_new(path, answer.pem.as_bytes(), MODE_PERSONAL)?;
             }
             Ok::<_, CommandError>((answer, path))
         };

@@ -150,7 +150,7 @@ fn sign(
     warn_of_weaknesses(&document.genesis, console);
     console.confirm(&format!("Sign this genesis as {} ({})?", officer.id, officer.role), yes)?;
     document.signatures.push(passphrase.open_key(officer_key)?.sign_genesis(&document.genesis)?);
-    files::replace(path, document.to_toml().as_bytes(), MODE_PUBLIC)?;
+    files::update(path, document.to_toml().as_bytes(), MODE_PUBLIC)?;
     let missing: Vec<Name> = document
         .genesis
         .officers

@@ -297,7 +297,7 @@ async fn export(desk: &Desk, out: &Path, console: Console) -> Result<(), Command
         }
         roster => roster?,
     };
-    files::replace(out, &files::json_bytes(&RosterFile::of(&roster)), MODE_PUBLIC)?;
+    files::update(out, &files::json_bytes(&RosterFile::of(&roster)), MODE_PUBLIC)?;
     let cluster = roster.cluster();
     let revision = cluster.revision();
     console.data(cluster, || format!("written to {}: {revision} orders since the genesis", out.display()));

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::Serialize;
 use warifu_agent::{AgentClient, AgentClientError, DocumentRequest, ErrorBody};
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_client::terminal::TerminalError;
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, DocumentError};
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
@@ -47,7 +47,7 @@ pub(super) async fn sign_by_agent(args: &SignArgs, holder: &Name, console: Conso
     if answer.xml.is_empty() {
         return Err(TerminalError::from(DocumentError::Empty).into());
     }
-    files::write_new(out, answer.xml.as_slice(), MODE_PUBLIC)?;
+    files::write_new(out, answer.xml.as_slice(), MODE_PERSONAL)?;
     for warning in &answer.warnings {
         console.warn(format!("{} {} ({})", warning.ja, warning.en, warning.code));
     }

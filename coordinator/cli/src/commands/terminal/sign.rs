@@ -7,7 +7,7 @@ use serde::Serialize;
 use warifu_api::{ApiClient, ProblemCode};
 use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_client::terminal::{Draft, Numbering, Prepared, SessionFile, SignedDocument, TerminalError, trust_anchors};
 use warifu_client::verify::{Concern, Objection, TrustReport, Verifier, VerifyOptions};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, SignaturePlace, XmlDocument, canonical_digest, to_utf8};
@@ -156,7 +156,7 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     }
     let (prepared, signed) = sent?;
     let Request { seq, signing_time, ref document_id, .. } = prepared.request.request;
-    files::write_new(out, signed.xml.as_bytes(), MODE_PUBLIC)?;
+    files::write_new(out, signed.xml.as_bytes(), MODE_PERSONAL)?;
     // Settled only after the document is saved, so that a failed write can be retried.
     file.settle(&prepared.request)?;
     for concern in XmlDocument::parse(draft.xml.as_bytes()).iter().flat_map(Concern::before_signing) {

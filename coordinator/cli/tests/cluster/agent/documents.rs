@@ -1,5 +1,7 @@
 //! Every way to submit a document, and the errors for bad ones.
 
+use std::os::unix::fs::PermissionsExt as _;
+
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -39,6 +41,7 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     let done = sign("in.csv", "out.xml", &["--reference", "b-1"])?;
     ensure!(done.status.code() == Some(0), "{done:?}");
     ensure!(BASE64.encode(std::fs::read(file("out.xml"))?) == results[0]["xml"], "the same document by another way");
+    ensure_eq!(std::fs::metadata(file("out.xml"))?.permissions().mode() & 0o077, 0, "it names a patient");
     let refused = sign("bad.csv", "bad.xml", &[])?;
     let output = String::from_utf8_lossy(&refused.stderr);
     ensure!(refused.status.code() == Some(1) && output.contains("UTF-8") && output.contains("文字コード"), "{output}");

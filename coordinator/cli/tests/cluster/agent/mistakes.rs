@@ -157,11 +157,13 @@ fn files_wait_for_the_login_and_for_their_writers(agent: &Agent, pin: &str) -> a
     there("req")?;
     fs::write(folder.join("req/early.csv"), first)?;
     fs::write(folder.join("req/山田太郎.csv"), &first[..first.len() - 8])?;
+    fs::write(folder.join("req/yamada.csv"), vec![b'1'; 10 * 1024 * 1024])?;
     let mut writer = File::create(folder.join("req/slow.csv"))?;
     writer.write_all(first.as_bytes())?;
     shows("It will be signed after the login.")?;
     let page = shows("A program is still writing it.")?;
-    ensure!(page.contains("Files are waiting to be signed.") && page.contains("early"), "{page}");
+    ensure!(page.contains("Files are waiting to be signed.") && page.contains(">file-"), "{page}");
+    ensure!(!page.contains("early"), "{page}");
 
     // Each waiting document asks for a login of one hour, and the PIN page still opens.
     let call = json!({ "holder": "dr-1", "hours": 1 }).to_string();
@@ -194,8 +196,11 @@ fn files_wait_for_the_login_and_for_their_writers(agent: &Agent, pin: &str) -> a
 
     let (page, log) = (shows("All is well")?, fs::read_to_string(agent.config.with_extension("log"))?);
     for told in [&page, &log] {
-        ensure!(["id-in-use", "csv-bad-line", "slow"].iter().all(|part| told.contains(part)), "{told}");
-        ensure!(!told.contains("山田") && !told.contains("試験"), "{told}");
+        ensure!(
+            ["id-in-use", "csv-bad-line", "csv-too-large", "file-"].iter().all(|part| told.contains(part)),
+            "{told}"
+        );
+        ensure!(!["山田", "試験", "early", "yamada"].iter().any(|name| told.contains(name)), "{told}");
     }
     ensure!(page.contains("Signs with the certificate of TRIAL dr-1"), "{page}");
 

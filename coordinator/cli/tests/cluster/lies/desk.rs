@@ -300,7 +300,10 @@ async fn tell(run: &Running, workflow: &Workflow, other: &Case, trick: &Trick) -
     let is_of_other = workflow.command.starts_with("officer inbox deal") && names(other) && !names(&case);
     let is_idle = is_of_other || ended.out.contains("the inbox has no such orders");
     let is_written = matches!(workflow.truth, Truth::Csr(file) if case.directory.join(case.fill(file)).exists());
-    if (ended.code == Some(0) && !is_idle) || is_written || ended.out.contains("safe to destroy") {
+    if (ended.code == Some(0) && !is_idle)
+        || is_written
+        || ["safe to destroy", "the key is in use"].iter().any(|claim| ended.out.contains(claim))
+    {
         eventually(async || case.judge(run, &workflow.truth).await).await.context(context.clone())?;
     }
     let after = other.row(run).await?;

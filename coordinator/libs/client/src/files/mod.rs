@@ -29,6 +29,8 @@ pub use journal::Journal;
 
 /// Mode of files that hold a secret.
 pub const MODE_SECRET: u32 = 0o600;
+/// Mode of new files that name a patient, a holder or a card. Their owner may share them afterwards.
+pub const MODE_PERSONAL: u32 = 0o600;
 /// Mode of files that anybody may read.
 pub const MODE_PUBLIC: u32 = 0o644;
 
@@ -218,12 +220,27 @@ pub fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError
     write().map_err(|source| system("create", path, source))
 }
 
-/// Creates or replaces a file atomically. It is durable when this returns.
+/// Creates or replaces a file atomically, and gives it this mode. It is durable when this returns.
 pub fn replace(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError> {
+    replace_with(path, content, &|file| owner_only::set_mode(file.as_file(), file.path(), mode))
+}
+
+/// As [`replace`], for a file that people keep: only a new one gets `mode`, and one that exists keeps its own.
+pub fn update(path: &Path, content: &[u8], mode: u32) -> Result<(), FileError> {
+    replace_with(path, content, &|file| {
+        owner_only::set_mode(file.as_file(), file.path(), owner_only::inherit(file.as_file(), path).unwrap_or(mode))
+    })
+}
+
+fn replace_with(
+    path: &Path,
+    content: &[u8],
+    set_access: &dyn Fn(&NamedTempFile) -> io::Result<()>,
+) -> Result<(), FileError> {
     let write = || -> io::Result<()> {
         let mut file = NamedTempFile::new_in(directory(path))?;
         // Before the content: on Windows a new file has the access list of its directory.
-        owner_only::set_mode(file.as_file(), file.path(), mode)?;
+        set_access(&file)?;
         file.write_all(content)?;
         file.as_file().sync_all()?;
         persist(file, path)?;
@@ -412,6 +429,22 @@ mod tests {
         fs::set_permissions(&path, Permissions::from_mode(0o640)).expect("changes the mode");
         assert!(matches!(read_secret(&path, "thing", 5), Err(FileError::Exposed { mode: 0o640, .. })));
         assert!(matches!(write_new(&path, b"", MODE_PUBLIC), Err(FileError::System { .. })), "nothing is overwritten");
+    }
+
+    #[test]
+    fn an_updated_file_keeps_its_mode() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let path = directory.path().join("file");
+        let mode = || fs::metadata(&path).expect("is there").permissions().mode() & 0o777;
+        update(&path, b"new", MODE_PERSONAL).expect("creates");
+        assert_eq!(mode(), 0o600);
+        for (own, usual) in [(0o600, MODE_PUBLIC), (0o660, MODE_PERSONAL)] {
+            fs::set_permissions(&path, Permissions::from_mode(own)).expect("changes the mode");
+            update(&path, b"again", usual).expect("replaces");
+            assert_eq!(mode(), own);
+        }
+        replace(&path, b"secret", MODE_SECRET).expect("replaces");
+        assert_eq!(mode(), 0o600);
     }
 
     #[test]

@@ -38,6 +38,24 @@ pub(super) fn set_mode(file: &File, path: &Path, mode: u32) -> io::Result<()> {
     }
 }
 
+/// Gives a new file the group of the one that it will replace, and returns the mode for it. A group that cannot be
+/// kept passes its rights to no other. Returns `None` if there is no such file, and on Windows.
+pub(super) fn inherit(file: &File, replaced: &Path) -> Option<u32> {
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::{MetadataExt as _, fchown};
+
+        let old = fs::metadata(replaced).ok()?;
+        let keeps_group = fchown(file, None, Some(old.gid())).is_ok();
+        Some(old.mode() & if keeps_group { 0o666 } else { 0o606 })
+    }
+    #[cfg(windows)]
+    {
+        let _ = (file, replaced);
+        None
+    }
+}
+
 /// Returns the file's mode if other users can access it. Windows is not checked; the secret files that this crate
 /// creates there are owner-only.
 pub fn exposed(file: &File) -> io::Result<Option<u32>> {

@@ -1,6 +1,7 @@
 //! Folders whose files are signed: `req/NAME.csv` or `req/NAME.xml` becomes `res/NAME.xml` or `res/NAME.err.json`.
 
 mod error;
+mod ids;
 mod requests;
 mod responses;
 mod writers;
@@ -17,6 +18,7 @@ use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_protocol::{Blob, DocumentId};
 
 use self::error::{FolderError, cannot};
+pub(super) use self::ids::FileIds;
 use self::requests::{FileStamp, Requests, Stage, extension, list};
 use self::responses::Responses;
 use self::writers::Writers;
@@ -28,9 +30,10 @@ use crate::shared::sessions::Agent;
 
 /// Signs the files in a folder for as long as the agent runs. It polls, because network shares send no change
 /// notifications.
-pub(super) async fn watch(agent: &Agent, folder: &FolderConfig, state: &Mutex<FolderState>) {
+pub(super) async fn watch(agent: &Agent, ids: &FileIds, folder: &FolderConfig, state: &Mutex<FolderState>) {
     let mut watcher = Watcher {
         agent,
+        ids,
         folder,
         directory: folder.path.join("req"),
         responses: Responses::new(folder.path.join("res")),
@@ -48,7 +51,7 @@ pub(super) async fn watch(agent: &Agent, folder: &FolderConfig, state: &Mutex<Fo
             watcher.requests.set(request, stage, Instant::now());
         }
         let error = listed.err().map(|error| error.to_string()).or_else(|| watcher.requests.failure());
-        let waiting = watcher.requests.waiting().map(|(request, wait)| (id_of(request), wait)).collect();
+        let waiting = watcher.requests.waiting().map(|(request, wait)| (ids.of(request), wait)).collect();
         let before =
             std::mem::replace(&mut *state.lock(), FolderState { error: error.clone(), listing_since: None, waiting });
         match &error {
@@ -66,6 +69,7 @@ pub(super) async fn watch(agent: &Agent, folder: &FolderConfig, state: &Mutex<Fo
 
 struct Watcher<'a> {
     agent: &'a Agent,
+    ids: &'a FileIds,
     folder: &'a FolderConfig,
     /// The `req` directory.
     directory: PathBuf,
@@ -94,7 +98,7 @@ impl Watcher<'_> {
         let marker = self.folder.marker.as_deref();
         let is_unchanged = || FileStamp::at(request, marker).as_ref() == Some(stamp);
         let read = block_in_place(|| {
-            let call = read(self.folder, request);
+            let call = read(self.folder, request, self.ids.of(request));
             // After the read, so that a writer who opened the file during it is seen too.
             (!self.writers.is_writing(request) && is_unchanged()).then_some(call)
         });
@@ -102,7 +106,7 @@ impl Watcher<'_> {
             None => return Ok(Stage::Waiting(Wait::Writer)),
             Some(Ok(call)) => self.agent.sign_one(call).await,
             Some(Err(failure)) => {
-                self.agent.refusals.add(Some(&self.folder.holder), id_of(request).as_ref(), &failure, now());
+                self.agent.refusals.add(Some(&self.folder.holder), self.ids.of(request).as_ref(), &failure, now());
                 Err(failure)
             }
         };
@@ -147,22 +151,21 @@ fn wait_after(outcome: &Result<SignedResponse, ErrorBody>) -> Option<Wait> {
     }
 }
 
-fn read(folder: &FolderConfig, request: &Path) -> Result<DocumentRequest, ErrorBody> {
+fn read(folder: &FolderConfig, request: &Path, id: Option<DocumentId>) -> Result<DocumentRequest, ErrorBody> {
+    // The error's own text has the file's name, and a refusal goes to the log and the agent's page.
     let content = files::read(request, "document", DOCUMENT_FILE_BYTES_MAX).map_err(|error| match &error {
         FileError::System { source, .. } => {
             ErrorBody::with_detail(Code::Internal, format!("cannot read the file: {source}"))
         }
-        _ => ErrorBody::too_large(&error).unwrap_or_else(|| ErrorBody::new(Code::Internal)),
+        FileError::TooLarge { limit, .. } => {
+            ErrorBody::with_detail(Code::CsvTooLarge, format!("the file has more than {limit} bytes"))
+        }
+        _ => ErrorBody::new(Code::Internal),
     })?;
     let is_csv = extension(request).as_deref() == Some("csv");
     let (csv, xml) = if is_csv { (Some(Blob(content)), None) } else { (None, Some(Blob(content))) };
-    let (holder, kind, id) = (folder.holder.clone(), folder.kind, id_of(request));
+    let (holder, kind) = (folder.holder.clone(), folder.kind);
     Ok(DocumentRequest { holder, kind, id, csv, xml, prescription: None, accept_unverified_prescription: false })
-}
-
-/// Returns the file's stem if it is a valid id. Otherwise the id is derived from the content.
-fn id_of(request: &Path) -> Option<DocumentId> {
-    request.file_stem()?.to_str()?.parse().ok()
 }
 
 /// Interval at which the folder is listed.

@@ -78,44 +78,44 @@ impl Responses {
         self.0.join(name)
     }
 
-    /// Writes a temporary file with the permissions that the folder and the umask give, since another account may need
-    /// to read it.
+    /// Writes a temporary file that only its owner and group can read. The software may run under another account.
     fn write(&self, content: &[u8]) -> io::Result<NamedTempFile> {
         let mut file = tempfile::Builder::new().make_in(&self.0, |path| fs::File::create_new(path))?;
-        share_with_group(file.path(), 0o060);
+        share_with_group_alone(file.path(), 0o060);
         file.write_all(content)?;
         file.as_file().sync_all()?;
         Ok(file)
     }
 }
 
-/// Creates a directory if it is missing, with the permissions that its parent and the umask give.
+/// Creates a directory if it is missing, for its owner and group.
 pub(super) fn make_shared_directory(directory: &Path) -> Result<(), FolderError> {
     if !directory.is_dir() {
         fs::create_dir_all(directory).map_err(cannot("create", directory))?;
-        share_with_group(directory, 0o070);
+        share_with_group_alone(directory, 0o070);
     }
     Ok(())
 }
 
-/// A set-group-ID directory is shared by its group, so a new entry gets those of the group's `rights` that the
-/// directory has, whatever the umask. File systems without modes refuse, and decide by themselves.
+/// Closes a new entry to other users, because documents and their names are about patients. A set-group-ID directory is
+/// shared by its group, so the entry gets those of the group's `rights` that the directory has, whatever the umask. File
+/// systems without modes refuse, and decide by themselves.
 #[cfg(unix)]
-fn share_with_group(path: &Path, rights: u32) {
+fn share_with_group_alone(path: &Path, rights: u32) {
     use std::os::unix::fs::PermissionsExt as _;
 
     const SET_GROUP_ID: u32 = 0o2000;
+    const OTHERS: u32 = 0o007;
     let mode = |path: &Path| fs::metadata(path).ok().map(|about| about.permissions().mode());
-    if let Some((own, parent)) = mode(path).zip(path.parent().and_then(mode))
-        && parent & SET_GROUP_ID != 0
-    {
-        let _ = fs::set_permissions(path, fs::Permissions::from_mode(own | (parent & rights)));
+    if let Some(own) = mode(path) {
+        let shared = path.parent().and_then(mode).filter(|parent| parent & SET_GROUP_ID != 0).unwrap_or(0) & rights;
+        let _ = fs::set_permissions(path, fs::Permissions::from_mode(own & !OTHERS | shared));
     }
 }
 
 /// A new entry inherits its directory's access list.
 #[cfg(not(unix))]
-const fn share_with_group(_: &Path, _: u32) {}
+const fn share_with_group_alone(_: &Path, _: u32) {}
 
 const SIGNED: &str = ".xml";
 const ERROR: &str = ".err.json";
@@ -180,8 +180,9 @@ mod tests {
             let name = |ending: &[u8]| PathBuf::from(std::ffi::OsStr::from_bytes(&[stem, ending].concat()));
             responses.publish(&name(b".csv"), &signed("signed"), || true).expect("writes");
             let about = fs::metadata(responses.0.join(name(b".xml"))).expect("is there");
-            assert_eq!(about.permissions().mode() & 0o060, 0o060);
+            assert_eq!(about.permissions().mode() & 0o067, 0o060);
         }
         assert_eq!(names(&responses.0).len(), 3);
+        assert_eq!(fs::metadata(&responses.0).expect("is there").permissions().mode() & 0o077, 0o070);
     }
 }

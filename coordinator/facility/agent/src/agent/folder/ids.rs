@@ -1,0 +1,60 @@
+//! The ids of a folder's documents. Software may name a file after its patient, and an id stays in the sites' audit logs
+//! for years, so the id is a keyed hash of the name.
+
+use std::path::Path;
+
+use warifu_client::files::{self, FileError, MODE_SECRET};
+use warifu_protocol::DocumentId;
+use warifu_protocol::canonical::sha256;
+use zeroize::Zeroizing;
+
+/// The key's file in the state directory. It outlives a restart, so that a file is never signed twice.
+const KEY_FILE: &str = "file-names.key";
+const KEY_BYTES: usize = 32;
+/// Half of the hash, which nobody can extend to the hash of a longer name.
+const ID_BYTES: usize = 16;
+
+/// The key under which this agent hashes the names of files.
+pub(crate) struct FileIds(Zeroizing<Vec<u8>>);
+
+impl FileIds {
+    /// Reads the key, and generates it if it is missing.
+    pub(crate) fn open(state: &Path) -> Result<Self, FileError> {
+        let (path, what) = (state.join(KEY_FILE), "key for file names");
+        if !path.exists() {
+            files::replace(&path, &*Zeroizing::new(rand::random::<[u8; KEY_BYTES]>()), MODE_SECRET)?;
+        }
+        let key = files::read_secret(&path, what, KEY_BYTES)?;
+        if key.len() < KEY_BYTES {
+            return Err(files::malformed(&path, what, "it is cut off; delete it, and the agent generates another"));
+        }
+        Ok(Self(key))
+    }
+
+    /// Returns `None` unless the file's stem could be an id itself. The id then comes from the content.
+    pub(super) fn of(&self, request: &Path) -> Option<DocumentId> {
+        let name: DocumentId = request.file_stem()?.to_str()?.parse().ok()?;
+        let hash = sha256(&Zeroizing::new([&self.0, name.as_str().as_bytes()].concat()));
+        Some(format!("file-{}", hex::encode(&hash[..ID_BYTES])).parse().expect("hexadecimal digits are allowed"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_id_depends_on_the_name_and_the_agent_and_outlives_a_restart() {
+        let [own, other] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary directory"));
+        let id = |state: &Path, file: &str| FileIds::open(state).expect("a key").of(Path::new(file));
+        let first = id(own.path(), "req/kanja-20000101.csv").expect("an id");
+        assert!(!first.as_str().contains("kanja"));
+        assert_eq!(id(own.path(), "elsewhere/kanja-20000101.xml").as_ref(), Some(&first));
+        assert_ne!(id(own.path(), "req/kanja-20000102.csv").as_ref(), Some(&first));
+        assert_ne!(id(other.path(), "req/kanja-20000101.csv").as_ref(), Some(&first));
+        assert_eq!(id(own.path(), "req/患者.csv"), None);
+
+        files::replace(&own.path().join(KEY_FILE), b"", MODE_SECRET).expect("writes");
+        assert!(FileIds::open(own.path()).is_err(), "anybody could compute hashes under an empty key");
+    }
+}
