@@ -111,11 +111,10 @@ pub async fn check_machine(config: &AnyAgentConfig) -> Result<Vec<Finding>, Agen
 fn spawn(config: AgentConfig, listener: TcpListener) -> Result<Serving, AgentError> {
     let address = config.listen;
     let agent = Arc::new(Agent::open(config)?);
-    let ids = Arc::new(folder::FileIds::open(&agent.config.state)?);
     let relay = terminal_relay(&agent.config, &agent.roster)?;
     let mut tasks = serve(listener, router(Arc::clone(&agent), relay, Guard::open(&agent.config)?));
     for index in 0..agent.folders.len() {
-        let (agent, ids) = (Arc::clone(&agent), Arc::clone(&ids));
+        let (agent, ids) = (Arc::clone(&agent), folder::FileIds::open(&agent.config.state)?);
         tasks.spawn(async move {
             let (folder, state) = &agent.folders[index];
             folder::watch(&agent, &ids, folder, state).await;
