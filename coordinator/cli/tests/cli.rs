@@ -426,6 +426,7 @@ fn an_import_warns_of_a_copy_of_the_key_that_others_can_read() {
         ["`dr-1.pem` has a copy of the key in `dr-1.key`", "`dr-1.pem`: others can read the key (mode 0644)"];
     assert_says(&String::from_utf8_lossy(&output.stderr), &warnings);
     assert_says(&String::from_utf8_lossy(&output.stdout), &["0 problem(s)"]);
+    assert_eq!(output.status.code(), Some(3));
 }
 
 #[test]
