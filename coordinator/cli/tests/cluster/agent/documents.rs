@@ -73,12 +73,14 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
     let folder = config.with_file_name("folder");
     wait_for("the folder is made", || folder.join("req").exists().then_some(()))?;
     std::fs::write(folder.join("req/visit.csv"), sample::prescription_data())?;
+    std::fs::write(folder.join("req/b-1.csv"), sample::prescription_data())?;
     std::fs::write(folder.join("req/broken.csv"), "")?;
     std::fs::write(folder.join("req/long.csv"), vec![b'1'; 10 * 1024 * 1024])?;
     wait_for("the answer", || folder.join("res/visit.xml").exists().then_some(()))?;
     wait_for("the refusal", || folder.join("res/broken.refused.csv").exists().then_some(()))?;
     let is_empty = || std::fs::read_dir(folder.join("req")).is_ok_and(|mut left| left.next().is_none());
     wait_for("nothing is left to sign", || is_empty().then_some(()))?;
+    ensure!(BASE64.encode(std::fs::read(folder.join("res/b-1.xml"))?) == results[0]["xml"], "it was signed before");
     let refusal: Value = serde_json::from_slice(&std::fs::read(folder.join("res/broken.err.json"))?)?;
     ensure!(refusal["code"] == "csv-empty", "{refusal}");
     ensure_contains!(std::fs::read_to_string(folder.join("res/long.err.json"))?, "csv-too-large", "a long file");
@@ -161,7 +163,9 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
         drop(agent);
         let slow = Agent::start(&config, Some(-6))?;
         must_fail_with(&without_answer(&run, &slow, "late")?, "outcome-unknown", "same")?;
-        signed(&slow.sign("dr-1", "late")?)?;
+        std::fs::write(folder.join("req/late.csv"), sample::prescription_data())?;
+        let by_folder = wait_for("the late document", || std::fs::read(folder.join("res/late.xml")).ok())?;
+        ensure!(signed(&slow.sign("dr-1", "late")?)? == by_folder, "a file takes over the request that has its name");
     }
     Ok(())
 }

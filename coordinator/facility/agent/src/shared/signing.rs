@@ -15,7 +15,7 @@ use warifu_client::verify::Warning;
 use warifu_document::{Prescriber, check_not_cut_off, dispensing_of_data, prescription_of_data, to_utf8};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
-use warifu_protocol::{Blob, DocumentId, DocumentKind, Name};
+use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, SignedRequest};
 
 use crate::shared::coordinators::RECONNECT_AFTER;
 use crate::shared::error_body::{Code, ErrorBody};
@@ -102,6 +102,16 @@ impl Agent {
     /// Signs one document.
     pub async fn sign_one(&self, document: DocumentRequest) -> Result<SignedResponse, ErrorBody> {
         SigningOutcome::only(self.sign(vec![document]).await)
+    }
+
+    /// Returns true if a document is signed under this reference, or was sent and may be.
+    pub(crate) fn was_sent(&self, reference: &Reference) -> bool {
+        let is_for_it =
+            |sent: &SignedRequest| (sent.request.kind, &sent.request.document_id) == (reference.kind, &reference.id);
+        let session = self.holder(&reference.holder).ok().and_then(|state| state.session());
+        // In this order, because a request is pending until its document is stored.
+        session.is_some_and(|session| session.file.lock().secret.pending.iter().any(is_for_it))
+            || self.stores.results.find(reference).is_some()
     }
 
     /// Builds the XML document from the request.

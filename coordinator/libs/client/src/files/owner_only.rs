@@ -5,7 +5,7 @@ use std::io;
 use std::path::Path;
 
 /// Creates a file. With an owner-only mode, its content is never readable by others.
-pub(super) fn create_new(path: &Path, mode: u32) -> io::Result<File> {
+pub fn create_new(path: &Path, mode: u32) -> io::Result<File> {
     let mut options = OpenOptions::new();
     options.write(true).create_new(true);
     #[cfg(unix)]

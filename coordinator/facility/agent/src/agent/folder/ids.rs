@@ -32,8 +32,13 @@ impl FileIds {
     }
 
     /// Returns `None` unless the file's stem could be an id itself. The id then comes from the content.
-    pub(super) fn of(&self, request: &Path) -> Option<DocumentId> {
+    ///
+    /// A stem that `was_sent` as an id stays the id, so that its document is not signed twice. The sites have it already.
+    pub(super) fn of(&self, request: &Path, was_sent: impl Fn(&DocumentId) -> bool) -> Option<DocumentId> {
         let name: DocumentId = request.file_stem()?.to_str()?.parse().ok()?;
+        if was_sent(&name) {
+            return Some(name);
+        }
         let hash = sha256(&Zeroizing::new([&self.0, name.as_str().as_bytes()].concat()));
         Some(format!("file-{}", hex::encode(&hash[..ID_BYTES])).parse().expect("hexadecimal digits are allowed"))
     }
@@ -46,7 +51,7 @@ mod tests {
     #[test]
     fn an_id_depends_on_the_name_and_the_agent_and_outlives_a_restart() {
         let [own, other] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary directory"));
-        let id = |state: &Path, file: &str| FileIds::open(state).expect("a key").of(Path::new(file));
+        let id = |state: &Path, file: &str| FileIds::open(state).expect("a key").of(Path::new(file), |_| false);
         let first = id(own.path(), "req/kanja-20000101.csv").expect("an id");
         assert!(!first.as_str().contains("kanja"));
         assert_eq!(id(own.path(), "elsewhere/kanja-20000101.xml").as_ref(), Some(&first));

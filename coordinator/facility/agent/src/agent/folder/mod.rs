@@ -26,6 +26,7 @@ use crate::shared::activity::{FolderState, Wait};
 use crate::shared::config::FolderConfig;
 use crate::shared::error_body::{Code, ErrorBody, Retry};
 use crate::shared::messages::{DocumentRequest, SignedResponse};
+use crate::shared::result_cache::Reference;
 use crate::shared::sessions::Agent;
 
 /// Signs the files in a folder for as long as the agent runs. It polls, because network shares send no change
@@ -51,7 +52,7 @@ pub(super) async fn watch(agent: &Agent, ids: &FileIds, folder: &FolderConfig, s
             watcher.requests.set(request, stage, Instant::now());
         }
         let error = listed.err().map(|error| error.to_string()).or_else(|| watcher.requests.failure());
-        let waiting = watcher.requests.waiting().map(|(request, wait)| (ids.of(request), wait)).collect();
+        let waiting = watcher.requests.waiting().map(|(request, wait)| (watcher.id(request), wait)).collect();
         let before =
             std::mem::replace(&mut *state.lock(), FolderState { error: error.clone(), listing_since: None, waiting });
         match &error {
@@ -79,6 +80,12 @@ struct Watcher<'a> {
 }
 
 impl Watcher<'_> {
+    fn id(&self, request: &Path) -> Option<DocumentId> {
+        let FolderConfig { holder, kind, .. } = self.folder;
+        self.ids
+            .of(request, |id| self.agent.was_sent(&Reference { holder: holder.clone(), kind: *kind, id: id.clone() }))
+    }
+
     /// Lists the requests, and immediately clears the earlier results of new ones.
     fn scan(&mut self) -> Result<(), FolderError> {
         responses::make_shared_directory(&self.directory)?;
@@ -98,7 +105,7 @@ impl Watcher<'_> {
         let marker = self.folder.marker.as_deref();
         let is_unchanged = || FileStamp::at(request, marker).as_ref() == Some(stamp);
         let read = block_in_place(|| {
-            let call = read(self.folder, request, self.ids.of(request));
+            let call = read(self.folder, request, self.id(request));
             // After the read, so that a writer who opened the file during it is seen too.
             (!self.writers.is_writing(request) && is_unchanged()).then_some(call)
         });
@@ -106,7 +113,7 @@ impl Watcher<'_> {
             None => return Ok(Stage::Waiting(Wait::Writer)),
             Some(Ok(call)) => self.agent.sign_one(call).await,
             Some(Err(failure)) => {
-                self.agent.refusals.add(Some(&self.folder.holder), self.ids.of(request).as_ref(), &failure, now());
+                self.agent.refusals.add(Some(&self.folder.holder), self.id(request).as_ref(), &failure, now());
                 Err(failure)
             }
         };

@@ -80,7 +80,7 @@ impl Responses {
 
     /// Writes a temporary file that only its owner and group can read. The software may run under another account.
     fn write(&self, content: &[u8]) -> io::Result<NamedTempFile> {
-        let mut file = tempfile::Builder::new().make_in(&self.0, |path| fs::File::create_new(path))?;
+        let mut file = tempfile::Builder::new().make_in(&self.0, |path| files::owner_only::create_new(path, 0o660))?;
         share_with_group_alone(file.path(), 0o060);
         file.write_all(content)?;
         file.as_file().sync_all()?;
