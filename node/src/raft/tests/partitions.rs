@@ -3,6 +3,7 @@
 use warifu_protocol::NodeId;
 
 use super::harness::{Cluster, keep_leader};
+use crate::raft::RaftStatus;
 
 /// Five nodes by what they are to the leader: itself, one that it may still reach, and the others.
 async fn start_five(tune: fn(&mut crate::raft::RaftConfig)) -> (Cluster, [NodeId; 5]) {
@@ -38,8 +39,8 @@ async fn a_leader_that_reaches_one_node_is_replaced_by_the_majority_around_that_
             cluster.must_propose(id, b"meanwhile").await;
         }
         cluster.eventually("no other lights", || !cluster.status(old).is_leader).await;
-        let status = cluster.status(alone);
-        assert!(status.leader.is_none() && status.leaderless().is_some(), "it hears nobody: {status:?}");
+        let misses_its_leader = |status: RaftStatus| status.leader.is_none() && status.leaderless().is_some();
+        cluster.eventually("it hears nobody", || misses_its_leader(cluster.status(alone))).await;
 
         cluster.lines.mend();
         cluster.must_propose(alone, b"after").await;
