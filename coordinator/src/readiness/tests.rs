@@ -5,10 +5,8 @@ use warifu_coordinator_core::NodeView;
 use warifu_https::Validity;
 use warifu_protocol::health::{Cause, KeyAlgorithm, KeyGroup, LAG_MILLIS_MAX, NodeHealth, Reason};
 use warifu_protocol::wire::{CrlView, NodeStatus};
-use warifu_protocol::{
-    AnchorKind, BootId, Checkpoint, ClusterId, ClusterRecord, CredentialId, NodeId, Policy, Sha256, UnixMillis,
-};
-use warifu_testkit::{Ca, HOUR, NOW, cluster_record, node, set_validity};
+use warifu_protocol::{AnchorKind, ClusterId, ClusterRecord, CredentialId, NodeId, Policy, UnixMillis};
+use warifu_testkit::{Ca, HOUR, NOW, cluster_record, node, node_status, set_validity};
 
 use super::crls::NAMED_MAX;
 use super::probe::{Probe, Report};
@@ -27,21 +25,7 @@ fn cluster() -> ClusterRecord {
 }
 
 fn status(number: u8) -> NodeStatus {
-    NodeStatus {
-        node: node(number),
-        cluster: ClusterId::new([1; 32]),
-        boot: BootId::new([1; 16]),
-        confirmed: true,
-        reasons: Vec::new(),
-        leader: Some(node(2)),
-        term: 1,
-        applied: 9,
-        last_log: 9,
-        now: NOW,
-        audit: Checkpoint { size: 0, root: Sha256::new([0; 32]) },
-        shares_given: 0,
-        version: "test".to_owned(),
-    }
+    NodeStatus { leader: Some(node(2)), ..node_status(node(number)) }
 }
 
 fn crl(issuer: &str, next_update: UnixMillis) -> CrlView {

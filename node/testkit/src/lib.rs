@@ -51,6 +51,7 @@ mod samples;
 mod seed;
 mod signer;
 mod softhsm;
+mod status;
 mod strict;
 mod waiting;
 mod world;
@@ -74,6 +75,7 @@ pub use samples::{assert_each_variant, golden, golden_lines, variants};
 pub use seed::{Dice, SeedTree};
 pub use signer::Signer;
 pub use softhsm::{SoftHsm, USER_PIN, with_softhsm};
+pub use status::node_status;
 pub use strict::make_legacy;
 pub use waiting::{Wait, eventually, until, until_some};
 pub use world::{

@@ -272,9 +272,9 @@ async fn warn_of_reserve(client: &ApiClient, console: Console) {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use warifu_protocol::wire::NodeStatus;
-    use warifu_protocol::{BootId, Checkpoint, ClusterId, NodeId, Sha256, UnixMillis};
+    use warifu_protocol::{ClusterId, NodeId};
 
     use super::*;
 
@@ -282,27 +282,11 @@ mod tests {
         super::text(status, None, &Assessment::default())
     }
 
-    fn answer(reasons: &[&str], stale: usize) -> StatusAnswer {
+    pub(crate) fn answer(reasons: &[&str], stale: usize) -> StatusAnswer {
         let nodes = (1..=5).filter_map(NodeId::new).map(|node| {
-            let status = NodeStatus {
-                node,
-                cluster: ClusterId::new([1; 32]),
-                boot: BootId::new([1; 16]),
-                confirmed: true,
-                reasons: (0..stale)
-                    .map(|number| {
-                        format!("the CRL of CN=City {number} is stale; sessions with its certificates are refused")
-                    })
-                    .collect(),
-                leader: NodeId::new(1),
-                term: 1,
-                applied: 9,
-                last_log: 9,
-                now: UnixMillis(0),
-                audit: Checkpoint { size: 0, root: Sha256::new([0; 32]) },
-                shares_given: 0,
-                version: "0.1.0".to_owned(),
-            };
+            let reason =
+                |number| format!("the CRL of CN=City {number} is stale; sessions with its certificates are refused");
+            let status = NodeStatus { reasons: (0..stale).map(reason).collect(), ..warifu_testkit::node_status(node) };
             NodeReport {
                 node,
                 status: Some(status),
@@ -401,7 +385,7 @@ mod tests {
         (status.nodes[0].clock_wrong, status.nodes[1].lag_millis) = (Some(true), Some(LAG_MILLIS_MAX));
         let states = status.nodes.iter().take(3).map(|report| row(report)[1].clone());
         assert_eq!(Vec::from_iter(states), ["WRONG CLOCK", "LAGS BEHIND THE LOG", "ready"]);
-        let now = UnixMillis(1_000);
+        let now = warifu_testkit::NOW.plus(1_000);
         status.nodes.iter_mut().take(3).for_each(|report| {
             report.clock_wrong = Some(true);
             report.status.iter_mut().for_each(|status| status.now = now.plus(120_000));

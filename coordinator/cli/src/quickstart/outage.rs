@@ -129,61 +129,25 @@ const STATUS_DEADLINE: Duration = Duration::from_secs(5);
 mod tests {
     use warifu_api::NodeReport;
     use warifu_protocol::wire::NodeStatus;
-    use warifu_protocol::{BootId, Checkpoint, ClusterId, Sha256, UnixMillis};
-    use warifu_testkit::node;
+    use warifu_testkit::{node, node_status};
 
     use super::*;
+    use crate::commands::status::tests as status;
 
     /// Builds a node's report from `(confirmed, shares_given)`, or that of an unreachable node.
     fn report(id: u8, state: Option<(bool, u64)>) -> NodeReport {
         let status = state.map(|(confirmed, shares_given)| NodeStatus {
-            node: node(id),
-            cluster: ClusterId::new([1; 32]),
-            boot: BootId::new([2; 16]),
             confirmed,
             reasons: vec!["behind".to_owned()],
-            leader: None,
-            term: 1,
-            applied: 1,
-            last_log: 1,
-            now: UnixMillis(0),
-            audit: Checkpoint { size: 0, root: Sha256::new([3; 32]) },
             shares_given,
-            version: "0.1.0".to_owned(),
+            ..node_status(node(id))
         });
         let unreachable = state.is_none().then(|| "no route".to_owned());
-        NodeReport {
-            node: node(id),
-            status,
-            unreachable,
-            usable: true,
-            excluded: false,
-            commitments: 0,
-            latency_micros: None,
-            clock_wrong: None,
-            lag_millis: None,
-        }
+        NodeReport { node: node(id), status, unreachable, ..status::answer(&[], 0).nodes.remove(0) }
     }
 
     fn answer(nodes: Vec<NodeReport>) -> StatusAnswer {
-        let coordinator = "coordinator-1".parse().expect("a name");
-        let cluster = ClusterId::new([1; 32]);
-        StatusAnswer {
-            cluster,
-            coordinator,
-            version: "0.1.0".to_owned(),
-            threshold: 3,
-            signers_ready: 3,
-            reasons: Vec::new(),
-            login_reasons: Vec::new(),
-            refused_to_some: Vec::new(),
-            rsa_keys: None,
-            tree_signatures: true,
-            suites: Vec::new(),
-            refresh: None,
-            warnings: Vec::new(),
-            nodes,
-        }
+        StatusAnswer { nodes, ..status::answer(&[], 0) }
     }
 
     #[test]

@@ -23,10 +23,10 @@ use warifu_protocol::wire::{
     SignAnswer, SignCall, SignItem, SignReply, SignWork, StopAnswer, StopReceipts, Verdict, View, Workplace,
 };
 use warifu_protocol::{
-    AuthenticatorKind, Blob, BootId, CardClosing, CeremonyId, CertificateHash, Checkpoint, ClusterId, ClusterRecord,
-    Command, Epoch, LOG_ENTRY_VERSION, NodeId, NodeSigned, NonceId, ObjectVersion, OpenSession, OrderCommand, Origin,
-    Receipt, Refusal, RequestHash, RosterFile, SessionClosing, SessionId, Sha256, SpkiHash, Statement, StopCommand,
-    StopId, StoreId, SubjectFields, UnixMillis, canonical, chain_hash, closing_message,
+    AuthenticatorKind, Blob, BootId, CardClosing, CeremonyId, CertificateHash, ClusterId, ClusterRecord, Command,
+    Epoch, LOG_ENTRY_VERSION, NodeId, NodeSigned, NonceId, ObjectVersion, OpenSession, OrderCommand, Origin, Receipt,
+    Refusal, RequestHash, RosterFile, SessionClosing, SessionId, Sha256, SpkiHash, Statement, StopCommand, StopId,
+    StoreId, SubjectFields, UnixMillis, canonical, chain_hash, closing_message,
 };
 use warifu_testkit::{identity, node};
 use warifu_threshold::ed25519::{NonceHedge, Nonces};
@@ -551,19 +551,14 @@ impl Sites {
         let confirmed = fault != Some(Fault::Unconfirmed);
         let (index, said) = (self.registry.lock().index, self.said.lock());
         NodeStatus {
-            node,
             cluster: self.cluster,
-            boot: BootId::new([1; 16]),
             confirmed,
             reasons: if confirmed { Vec::new() } else { vec!["not confirmed".to_owned()] },
             leader: NodeId::new(1).filter(|_| said.followers.contains(&node.get())),
-            term: 1,
             applied: index,
             last_log: index,
             now: now().plus(if said.fast.contains(&node.get()) { 120_000 } else { 0 }),
-            audit: Checkpoint { size: 0, root: Sha256::new([0; 32]) },
-            shares_given: 0,
-            version: "test".to_owned(),
+            ..warifu_testkit::node_status(node)
         }
     }
 }

@@ -97,21 +97,7 @@ fn overview_of(cluster: &ClusterRecord, rows: usize) -> Overview {
     let texts = |text: &str| (0..rows.min(6)).map(|number| format!("{text} {}", label(number))).collect::<Vec<_>>();
     let report = |node: NodeId| {
         let has = |trouble: u8| is_troubled && NodeId::new(trouble) == Some(node);
-        let status = NodeStatus {
-            node,
-            cluster: cluster.cluster,
-            boot: id(0),
-            confirmed: true,
-            reasons: Vec::new(),
-            leader: NodeId::new(1),
-            term: 1,
-            applied: 1,
-            last_log: 1,
-            now: NOW,
-            audit: Checkpoint { size: 0, root: id(0) },
-            shares_given: 0,
-            version: "0.3.0".to_owned(),
-        };
+        let status = NodeStatus { cluster: cluster.cluster, ..warifu_testkit::node_status(node) };
         NodeReport {
             node,
             status: (!has(4)).then_some(status),
