@@ -287,12 +287,6 @@ impl Crl {
         &self.issuer
     }
 
-    /// keyIdentifier of the issuer's key, which tells generations of one name apart. It is empty if the CRL has none.
-    #[must_use]
-    pub fn authority_key_id(&self) -> &[u8] {
-        self.authority_key_id.as_deref().unwrap_or_default()
-    }
-
     /// CRLNumber: grows with every list of one series.
     #[must_use]
     pub const fn number(&self) -> CrlNumber {

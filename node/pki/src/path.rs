@@ -10,8 +10,6 @@ use super::certificate_key::SignatureError;
 use super::extensions::KeyUsage;
 use super::profile::Profile;
 
-/// Most certificates in a path, end entity and anchor included: HPKI has root, CA and end entity, JPKI one tier less.
-pub const PATH_LEN_MAX: usize = 3;
 /// Most intermediate certificates that come with an end entity, so that the search for a path stays small.
 pub const INTERMEDIATES_MAX: usize = limits::INTERMEDIATES_MAX;
 
@@ -215,7 +213,7 @@ impl<'a> VerifiedPath<'a> {
     }
 }
 
-/// Finds a path of at most [`PATH_LEN_MAX`] certificates from `end_entity` to a pinned anchor of this kind that is
+/// Finds a path of at most three certificates from `end_entity` to a pinned anchor of this kind that is
 /// valid at `now`.
 ///
 /// Every certificate, the anchor included, must be valid at `now`; names must chain byte for byte, key identifiers

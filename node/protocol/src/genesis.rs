@@ -357,16 +357,4 @@ impl Genesis {
     pub fn node(&self, id: NodeId) -> Option<&NodeEntry> {
         self.body.nodes.iter().find(|node| node.id == id)
     }
-
-    /// An officer's entry.
-    #[must_use]
-    pub fn officer(&self, id: &Name) -> Option<&OfficerEntry> {
-        self.body.officers.iter().find(|officer| officer.id == *id)
-    }
-
-    /// n−t+1+f: nodes whose receipts make a stop certain.
-    #[must_use]
-    pub fn stop_quorum(&self) -> usize {
-        self.body.nodes.len() + 1 + usize::from(self.body.liars) - usize::from(self.body.threshold.0)
-    }
 }

@@ -61,7 +61,6 @@ pub struct LocalStore {
     node: NodeId,
     cluster: ClusterId,
     meta: StoreMeta,
-    incarnation: std::sync::atomic::AtomicU64,
 }
 
 impl LocalStore {
@@ -103,7 +102,6 @@ impl LocalStore {
         vault::create_tables(&database)?;
         shares::create_tables(&database)?;
         records::create_tables(&database)?;
-        let incarnation = meta.incarnation.into();
         Ok(Self {
             database,
             vault: vault::Vault::default(),
@@ -114,7 +112,6 @@ impl LocalStore {
             node,
             cluster,
             meta,
-            incarnation,
         })
     }
 
@@ -128,19 +125,12 @@ impl LocalStore {
         self.cluster
     }
 
-    /// Starts of this store, this one counted.
-    #[must_use]
-    pub fn incarnation(&self) -> u64 {
-        self.incarnation.load(std::sync::atomic::Ordering::Relaxed)
-    }
-
     /// Counts another start under a boot id of its own, for a confirmation that begins anew in a running process.
     ///
     /// # Errors
     /// When the store fails.
     pub async fn begin_again(&self, boot: BootId) -> Result<(), LocalStoreError> {
-        let record = meta::begin(&self.database, boot).await?;
-        self.incarnation.store(record.incarnation, std::sync::atomic::Ordering::Relaxed);
+        meta::begin(&self.database, boot).await?;
         Ok(())
     }
 

@@ -25,9 +25,6 @@ pub enum GroupKeyError {
     /// No state of an RSA key.
     #[error(transparent)]
     Rsa(DecodeError),
-    /// Of a suite that came with a later program.
-    #[error("this binary does not support the key's suite; upgrade it")]
-    UnknownSuite,
     /// A share that is of no site.
     #[error("the key has a share for an invalid node id")]
     Sites,

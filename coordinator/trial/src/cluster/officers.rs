@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{OfficerKey, Passphrase};
-use warifu_protocol::{ClusterRecord, CommandClass, OfficerEntry, OfficerRole};
+use warifu_protocol::{ClusterRecord, CommandClass, OfficerRole};
 use zeroize::Zeroizing;
 
 use super::error::LocalClusterError;
@@ -21,12 +21,6 @@ pub struct Officers {
 }
 
 impl Officers {
-    /// Returns their entries for the genesis.
-    #[must_use]
-    pub fn entries(&self) -> Vec<OfficerEntry> {
-        self.keys.iter().map(|key| key.officer().clone()).collect()
-    }
-
     /// The first `count` officers of a role.
     pub fn of_role(&self, role: OfficerRole, count: usize) -> impl Iterator<Item = &OfficerKey> {
         self.keys.iter().filter(move |key| key.officer().role == role).take(count)

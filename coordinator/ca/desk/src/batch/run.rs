@@ -32,12 +32,6 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Counts the lines with a status.
-    #[must_use]
-    pub fn count(&self, status: Status) -> usize {
-        self.lines.iter().filter(|line| line.status == status).count()
-    }
-
     /// Describes the orders that an approval signs, from the orders alone.
     #[must_use]
     pub fn descriptions(&self) -> Vec<String> {

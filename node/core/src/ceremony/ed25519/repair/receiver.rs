@@ -42,10 +42,6 @@ impl Receiving {
         Ok(Self { attempt: context.record.attempt, view, sigmas: BTreeMap::new(), repaired: None, proposed_at: None })
     }
 
-    pub(super) fn repaired(&self) -> u64 {
-        self.repaired.as_ref().map_or(0, |(shares, _)| shares.len() as u64)
-    }
-
     /// Takes sigmas that fit their commitments.
     pub(super) fn take(&mut self, from: NodeId, scalars: &[[u8; 32]]) -> bool {
         if self.repaired.is_none() {

@@ -99,12 +99,6 @@ impl Repairs {
         Command::RepairStarted(self.identity.sign(RepairStart { boot: self.boot, credentials }))
     }
 
-    /// Returns the number of its own shares that this node has recovered by repair.
-    #[must_use]
-    pub fn repaired(&self, ceremony: CeremonyId) -> u64 {
-        self.receiving.get(&ceremony).map_or(0, Receiving::repaired)
-    }
-
     /// Brings every repair as far as applied state allows and says what is to be done.
     ///
     /// `now` is the node's wall clock. Calling it again with nothing changed asks for nothing before a retry interval
