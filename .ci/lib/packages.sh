@@ -52,7 +52,7 @@ install_cargo_tool() {
 
 install_test_tools() {
     PATH="$PATH:/usr/sbin:/sbin"
-    install_missing softhsm2-util=softhsm2 javac=openjdk-17-jdk-headless openssl=openssl certtool=gnutls-bin \
+    install_missing softhsm2-util=softhsm2 javac=openjdk-17-jdk-headless openssl=openssl \
         promtool=prometheus curl=curl jq=jq /usr/share/java/gson.jar=libgoogle-gson-java \
         xz=xz-utils systemd-analyze=systemd ip=iproute2 setpriv=util-linux python3=python3 node=nodejs \
         '/usr/lib/*/faketime/libfaketime.so.1=libfaketime'

@@ -213,14 +213,12 @@ fn a_passphrase_in_shift_jis_and_certificates_in_pkcs7_are_read() {
 }
 
 #[test]
-#[ignore = "needs openssl and certtool"]
+#[ignore = "needs openssl"]
 fn keys_as_nss_writes_them_and_without_a_password_are_read() {
     let key = &KEYS[0];
     let desk = prepared(key);
-    let no_password = "--to-p12 --load-privkey plain.key --load-certificate own.crt --p12-name dr-0 --null-password \
-                       --pkcs-cipher 3des-pkcs12 --outder --outfile dr-0.out";
-    run(&desk, "certtool", no_password);
-    assert!(key.is(&desk.one(&written(&desk))), "as Windows writes it");
+    // Its password is absent, which is not the same as empty. Today's tools write that only with 600,000 rounds.
+    assert!(key.is(&desk.one(&desk.put("dr-0.key", include_bytes!("files/no-password.p12")))), "as Windows writes it");
 
     // NSS leaves out the NULL after the function's identifier; its own files have 600,000 rounds, which take long here.
     const HMAC_SHA256_NULL: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x02\x09\x05\x00";
