@@ -235,7 +235,7 @@ fn the_jdk_agrees(place: &Path) {
 }
 
 #[test]
-#[ignore = "needs curl, Python and the JDK"]
+#[ignore = "needs curl, Python, the JDK and a release run"]
 fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_works_as_it_is_printed() {
     let _alone = alone();
     let directory = warifu_testkit::cluster_directory().unwrap();

@@ -101,7 +101,7 @@ fn an_old_log_jumps_through_crashes_and_without_a_dead_site_which_catches_up_lat
 }
 
 #[test]
-#[ignore = "needs WARIFU_RELEASED"]
+#[ignore = "needs WARIFU_RELEASED and a release run"]
 fn nodes_of_the_last_release_in_an_old_log_never_get_the_jump_and_join_once_upgraded() {
     must_run("jump-51cd4c6", With::LastRelease);
 }

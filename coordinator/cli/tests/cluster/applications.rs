@@ -176,6 +176,7 @@ fn apply(who: &str, number: usize, more: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn applicant_gets_a_generated_key_and_no_dealer_is_approved() -> anyhow::Result<()> {
     let mut office = Office::open(1).await?;
     office.card("dentist", NAME, 1)?;

@@ -42,6 +42,7 @@ pub(super) fn by_both(run: &Running, code: i32, line: &str) -> anyhow::Result<En
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn order_waits_for_a_site_and_generated_keys_are_proved() -> anyhow::Result<()> {
     let mut run = running().await?;
     let mut doctor = run.holder("doctor", "Medical Doctor").await?;

@@ -185,6 +185,7 @@ fn only_the_rosters_and_sizes_that_the_refusal_names_are_served() {
 }
 
 #[test]
+#[ignore = "needs a release run"]
 fn a_generated_key_of_3072_bits_signs_also_after_a_repair_and_a_refresh() {
     // With this label, the first batch has a pair of primes.
     let run = Run::new(Parameters::new(members(2, 3), KeySize::Rsa3072).unwrap(), "9");

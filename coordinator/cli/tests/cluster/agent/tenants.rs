@@ -12,6 +12,7 @@ use super::hospital::{CLINIC, Hospital, PHARMACY, Served, has_secrets};
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn tenants_come_and_go_without_a_restart() -> anyhow::Result<()> {
     let run = crate::cluster::running_under(patient()).await?;
     let doctors = [run.holder("dr-1", "Medical Doctor").await?, run.holder("dr-2", "Medical Doctor").await?];

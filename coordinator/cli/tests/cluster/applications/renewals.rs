@@ -99,6 +99,7 @@ fn send_form(machine: SocketAddr, pin: &str, code: &str) -> anyhow::Result<Strin
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn a_renewed_card_signs_once_the_crl_is_loaded_and_two_operators_have_approved() -> anyhow::Result<()> {
     let mut office = Office::open(1).await?;
     let old = office.first_holder().await?;

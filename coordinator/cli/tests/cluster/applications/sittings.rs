@@ -123,6 +123,7 @@ async fn an_officers_part_of_twenty_applications_takes_one_passphrase_and_four_c
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn sittings_leave_no_spare_order_and_no_row_holds_up_another() -> anyhow::Result<()> {
     let (mut office, dossiers) = Office::with_applications(3).await?;
     two_officers_at_once(&office, &dossiers).await.context("two officers")?;

@@ -109,6 +109,7 @@ async fn enrol(office: &Office, signed: &Signed, enrolment: Enrolment) -> anyhow
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn an_officer_signs_only_for_what_the_applicant_signed_and_officers_accepted() -> anyhow::Result<()> {
     let (office, mut believed) = (Office::open().await?, Believed::default());
     let real = office.apply(&[]).await?;

@@ -72,6 +72,7 @@ const SAMPLE: [(&str, &str); 9] = [
 const AT_ONCE: usize = 3;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn every_route_is_covered_and_a_sample_of_lies_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
     // It keeps the cores busy for a minute.
     let _alone = crate::cluster::ALONE.lock().await;

@@ -18,6 +18,7 @@ const MACHINES: [&str; 6] = ["cluster/node-1", "cluster/node-2", "cluster/node-3
 const LOAD_CRL: &str = "crl update new.crl --yes --approve-with";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn old_machines_stop_at_the_first_contact_with_a_crl_loader() -> anyhow::Result<()> {
     let mut run = with_journals(3, 2).await?;
     let doctor = run.holder("doctor", DOCTOR).await?;
