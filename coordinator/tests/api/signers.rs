@@ -31,7 +31,7 @@ async fn a_lying_node_is_named_and_costs_no_document() {
             let excluded: Vec<_> =
                 status.nodes.iter().filter(|node| node.excluded).map(|node| node.node.get()).collect();
             let (_, metrics) = fixture.page("/metrics").await;
-            // On a busy machine an honest node's proof may be late, which excludes it too, but never names it.
+            // On a busy machine any node's proof may be late, which excludes it too, but never names it.
             let was_late = |node: u8| {
                 let counted = |line: &str| line.contains(&format!("node=\"{node}\"")) && !line.ends_with(" 0");
                 metrics.lines().any(|line| line.starts_with("warifu_coordinator_proofs_missing_total") && counted(line))
@@ -39,7 +39,8 @@ async fn a_lying_node_is_named_and_costs_no_document() {
             assert_eq!(Vec::from_iter(excluded.into_iter().filter(|node| *node == 2 || !was_late(*node))), [2]);
             let named: Vec<_> =
                 metrics.lines().filter(|line| line.starts_with("warifu_coordinator_culprits_total")).collect();
-            assert!(named.len() == 1 && named[0].contains("node=\"2\""), "{named:?}");
+            assert!(named.iter().all(|line| line.contains("node=\"2\"")), "{named:?}");
+            assert!(named.len() == 1 || was_late(2), "{named:?}");
         }
     }
 }

@@ -8,10 +8,11 @@ use crate::raft::RaftStatus;
 /// Five nodes by what they are to the leader: itself, one that it may still reach, and the others.
 async fn start_five(tune: fn(&mut crate::raft::RaftConfig)) -> (Cluster, [NodeId; 5]) {
     let cluster = Cluster::start_of(5, tune).await;
+    cluster.must_propose(cluster.leader().await, b"before").await;
+    cluster.must_agree_and_have(&[b"before"]).await;
+    // A busy machine may have caused an election meanwhile.
     let leader = cluster.leader().await;
     let [first, second, third, fourth] = cluster.followers_of(leader);
-    cluster.must_propose(leader, b"before").await;
-    cluster.must_agree_and_have(&[b"before"]).await;
     (cluster, [leader, first, second, third, fourth])
 }
 
