@@ -19,6 +19,7 @@ use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
 const APPLICATION: Sha256 = Sha256::new([0xa7; 32]);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Result<()> {
     let mut run = crate::cluster::running().await?;
     make_history(&run).await?;

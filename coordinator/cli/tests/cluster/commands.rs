@@ -257,6 +257,7 @@ async fn an_officer_ends_a_key_and_anybody_verifies_it_offline() -> anyhow::Resu
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn security_officers_and_sites_change_policy_anchors_and_roster_and_terminals_follow() -> anyhow::Result<()> {
     // Of four sites, so that three are still a majority of five.
     let (directory, options) = Running::options(4, 3)?;

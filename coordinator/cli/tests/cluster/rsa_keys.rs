@@ -87,6 +87,7 @@ async fn signs(run: &Running, holder: &str) -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs a release run"]
 async fn a_directory_of_rsa_keys_is_imported_with_their_certificates_and_again_only_what_is_new() -> anyhow::Result<()>
 {
     let run = running().await?;

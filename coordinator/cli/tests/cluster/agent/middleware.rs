@@ -16,7 +16,7 @@ const CARDS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../chaos-tests/card
 const INSIDE: &str = "WARIFU_TEST_READERS";
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root"]
+#[ignore = "needs root and a release run"]
 async fn cards_work_through_real_middleware() -> anyhow::Result<()> {
     if std::env::var_os(INSIDE).is_none() {
         must_pass(Command::new(format!("{CARDS}/with-readers")).args(this_test()).env(INSIDE, "1"));

@@ -15,7 +15,7 @@ use super::sites::start_with_journals;
 use crate::cluster::{READY, Running, found_legacy};
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs libfaketime"]
+#[ignore = "needs libfaketime and a release run"]
 async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
     clock.set(0, 1)?;
