@@ -17,28 +17,26 @@ upgrade() {
 }
 
 unpack_into stored
-# The released nodes are a majority, so their log grows, and today's nodes lag behind.
+# The released nodes are a majority, so their log grows, and today's node lags behind. Site 2 stays down, because its start
+# could let the log move to version 5, which the released nodes may follow.
 warifu="$released" start_nodes 3 4 5
-start_nodes 1 2
+start_nodes 1
 for node in 3 4 5; do soon "the released node $node is not confirmed" has_status "$node" .confirmed; done
-for node in 1 2; do
-    run "node $node does not wait" has_status "$node" '(.confirmed | not) and (.reasons | any(test("version")))'
-done
+run "node 1 does not wait" has_status 1 '(.confirmed | not) and (.reasons | any(test("version")))'
 
-stage "upgrading a third node"
-run "the released node's log" has_status 4 .confirmed
+stage "upgrading two more nodes"
+run "the released node's log" has_status 5 .confirmed
 last="$(jq '.. | .last_log? | numbers' printed)"
-upgrade 3
+upgrade 3 4
 start_coordinator
 soon "today's nodes do not go on alone" has_status 1 .confirmed
 renews_crls
 signs q/dentist/card.json q/dentist/pin
-for node in 4 5; do
-    run "the released node $node has followed or signed" has_status "$node" ".applied <= $last and .shares_given == 0"
-done
+run "the released node has followed or signed" has_status 5 ".applied <= $last and .shares_given == 0"
 
 stage "upgrading the others"
-upgrade 4 5
+upgrade 5
+start_nodes 2
 soon "the late nodes do not catch up" all_are_ready
 signal TERM node-1 node-2
 signs q/dentist/card.json q/dentist/pin
