@@ -206,7 +206,7 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(Exit::Usage as u8));
         }
     };
-    removed::variable().into_iter().for_each(|sentence| Console::new(false).warn(sentence));
+    removed::variables().for_each(|sentence| Console::new(false).warn(sentence));
     let exit = match arguments.command {
         #[cfg(feature = "embedded")]
         Command::Node(daemon) => warifu_node::run_main(std::iter::once("warifu-node".into()).chain(daemon.arguments)),

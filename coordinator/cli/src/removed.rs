@@ -29,7 +29,14 @@ pub(crate) fn sentence(arguments: &[OsString]) -> Option<&'static str> {
     REMOVED.into_iter().find(|(removed, _)| is_used(removed)).map(|(_, sentence)| sentence)
 }
 
-/// Returns the warning for a variable that is no longer read. A profile may export it, and must not hold up a stop.
-pub(crate) fn variable() -> Option<&'static str> {
-    std::env::var_os("WARIFU_APPLICATION_ANCHORS").map(|_| ANCHORS)
+/// The variables that are no longer read, and the sentence for each.
+const VARIABLES: [(&str, &str); 3] = [
+    ("WARIFU_APPLICATION_ANCHORS", ANCHORS),
+    ("WARIFU_PASSPHRASE", "WARIFU_PASSPHRASE is not read, because other processes can see it: use --passphrase-file"),
+    ("WARIFU_CARD_PIN", "WARIFU_CARD_PIN is not read, because other processes can see it: use --pin-file"),
+];
+
+/// Returns the warnings for variables that are no longer read. A profile may export one, and must not hold up a stop.
+pub(crate) fn variables() -> impl Iterator<Item = &'static str> {
+    VARIABLES.into_iter().filter(|(name, _)| std::env::var_os(name).is_some()).map(|(_, sentence)| sentence)
 }

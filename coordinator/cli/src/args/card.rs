@@ -1,6 +1,5 @@
 //! Options that select a card and the source of its PIN.
 
-use std::env;
 use std::fmt;
 use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
@@ -90,7 +89,7 @@ impl CardArgs {
         Ok(Box::new(Pkcs11Card::open(&options)?.with_prompt(Some(prompt_pin))))
     }
 
-    /// Reads the PIN for `card` from `--pin-file`, the environment or a prompt, in that order. The prompt names the
+    /// Reads the PIN for `card` from `--pin-file`, or else from a prompt. The prompt names the
     /// card and the state of its PIN.
     ///
     /// # Errors
@@ -100,8 +99,7 @@ impl CardArgs {
             crate::console::Console::new(false)
                 .hint("take the card off the reader afterwards: it may stay unlocked until then");
         }
-        let environment = env::var_os(PIN_ENVIRONMENT);
-        pin_from(self.pin_file.as_deref(), environment, card, prompt_pin)
+        pin_from(self.pin_file.as_deref(), card, prompt_pin)
     }
 
     fn pkcs11_options(&self) -> Option<Pkcs11Options> {
@@ -143,9 +141,6 @@ const PKCS11_ARGUMENTS: [&str; 8] = [
     "private_key_id",
     "private_key_label",
 ];
-
-/// Environment variable that may hold the PIN. For tests only: other processes of the same user can read it.
-const PIN_ENVIRONMENT: &str = "WARIFU_CARD_PIN";
 
 /// Bytes written as an even number of hexadecimal digits, at most [`HexBytes::LENGTH_MAX`] bytes.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -1,6 +1,6 @@
-//! The passphrase of an officer's key: from a file or the terminal, never from an argument.
+//! The passphrase of an officer's key: from a file or the terminal, never from an argument or the environment,
+//! which other processes can read.
 
-use std::env;
 use std::io::{self, IsTerminal as _};
 use std::path::{Path, PathBuf};
 
@@ -8,9 +8,6 @@ use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase, PassphraseErro
 use warifu_protocol::printable;
 
 use crate::error::CommandError;
-
-/// Environment variable that may hold the passphrase. For tests only: other processes of the same user can read it.
-const PASSPHRASE_ENVIRONMENT: &str = "WARIFU_PASSPHRASE";
 
 /// The source of an officer's passphrase.
 #[derive(clap::Args, Clone, Debug, Default)]
@@ -21,7 +18,7 @@ pub(crate) struct PassphraseArgs {
 }
 
 impl PassphraseArgs {
-    /// Reads an existing passphrase or PIN from the file, the environment or a prompt, in that order.
+    /// Reads an existing passphrase or PIN from the file, or else from a prompt.
     pub(crate) fn existing(&self, what: &str) -> Result<Passphrase, PassphraseError> {
         match self.given()? {
             Some(passphrase) => Ok(passphrase),
@@ -47,14 +44,7 @@ impl PassphraseArgs {
     }
 
     fn given(&self) -> Result<Option<Passphrase>, PassphraseError> {
-        if let Some(path) = &self.passphrase_file {
-            return Passphrase::read(path).map(Some);
-        }
-        match env::var(PASSPHRASE_ENVIRONMENT) {
-            Ok(text) => Passphrase::new(text).map(Some),
-            Err(env::VarError::NotPresent) => Ok(None),
-            Err(env::VarError::NotUnicode(_)) => Err(PassphraseError::Malformed),
-        }
+        self.passphrase_file.as_deref().map(Passphrase::read).transpose()
     }
 }
 

@@ -7,6 +7,7 @@ use der::Encode as _;
 use rcgen::PublicKeyData as _;
 use spki::SubjectPublicKeyInfoOwned;
 use warifu_client::card::Card as _;
+use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::verify::{VerifyOptions, verify};
 use warifu_pki::CertificateSerial;
 use warifu_trial::cluster::LocalCluster;
@@ -37,7 +38,8 @@ async fn scenario(hsm: &SoftHsm) -> anyhow::Result<()> {
     let module = hsm.module.display().to_string();
     let login = |pin: &str| {
         let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CLINIC);
-        command.env("WARIFU_CARD_PIN", pin).args(["terminal", "login", "--credential", &credential.to_string()]);
+        files::replace(path("pin").as_ref(), pin.as_bytes(), MODE_SECRET).expect("written");
+        command.args(["terminal", "login", "--credential", &credential.to_string(), "--pin-file", &path("pin")]);
         command.args(["--facility", LocalCluster::CLINIC, "--pkcs11-module", &module]);
         command.args(["--terminal-key", &run.clinic.display().to_string(), "--out", &path("session.json")]);
         command

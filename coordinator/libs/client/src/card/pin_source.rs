@@ -1,17 +1,15 @@
 //! The sources of a card's PIN.
 
-use std::ffi::OsString;
 use std::path::Path;
 
 use super::error::{CardError, Remedy};
 use super::interface::{Card, PinEntry, PinState};
 use super::pin::{Pin, PinError};
 
-/// Gets the PIN for `card` from the first source that has one: the file, the environment's value, the reader's keypad,
+/// Gets the PIN for `card` from the first source that has one: the file, the reader's keypad,
 /// or `prompt`. A locked card is refused before anybody types.
 pub fn pin_from(
     file: Option<&Path>,
-    environment: Option<OsString>,
     card: &dyn Card,
     prompt: impl FnOnce(&str) -> Result<Pin, PinError>,
 ) -> Result<Pin, CardError> {
@@ -22,9 +20,6 @@ pub fn pin_from(
     }
     if let Some(path) = file {
         return Ok(Pin::from_file(path)?);
-    }
-    if let Some(pin) = environment {
-        return Ok(Pin::new(pin.into_string().map_err(|_| PinError::Malformed)?)?);
     }
     if description.pin_entry == PinEntry::Reader {
         return Ok(Pin::on_reader());
@@ -69,14 +64,14 @@ mod tests {
     #[test]
     fn nobody_is_asked_for_the_pin_of_a_locked_card() {
         let card = described(PinState::Locked, PinEntry::Here);
-        let refused = pin_from(None, Some("4711".into()), &card, must_not_ask);
+        let refused = pin_from(None, &card, must_not_ask);
         assert!(matches!(refused, Err(CardError::Locked { remedy: Remedy::Issuer })));
     }
 
     #[test]
     fn a_reader_with_keys_asks_itself() {
         let card = described(PinState::Fresh, PinEntry::Reader);
-        let pin = pin_from(None, None, &card, must_not_ask).expect("nothing to type here");
+        let pin = pin_from(None, &card, must_not_ask).expect("nothing to type here");
         assert_eq!(pin.as_str(), "");
     }
 
@@ -84,7 +79,7 @@ mod tests {
     fn the_person_sees_which_card_asks_and_that_it_is_the_last_try() {
         let card = described(PinState::FinalTry, PinEntry::Here);
         let mut seen = String::new();
-        let pin = pin_from(None, None, &card, |question| {
+        let pin = pin_from(None, &card, |question| {
             question.clone_into(&mut seen);
             Pin::new("4711".into())
         });
@@ -94,16 +89,14 @@ mod tests {
 
     #[test]
     #[cfg(unix)]
-    fn a_pin_file_comes_before_the_environment() {
+    fn a_pin_file_comes_before_the_prompt() {
         use std::os::unix::fs::PermissionsExt;
         let directory = tempfile::tempdir().expect("temporary directory");
         let path = directory.path().join("pin");
         std::fs::write(&path, "1111\n").expect("written");
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).expect("mode set");
         let card = described(PinState::Unknown, PinEntry::Here);
-        let pin = pin_from(Some(&path), Some("2222".into()), &card, must_not_ask);
+        let pin = pin_from(Some(&path), &card, must_not_ask);
         assert_eq!(pin.expect("from the file").as_str(), "1111");
-        let pin = pin_from(None, Some("2222".into()), &card, must_not_ask);
-        assert_eq!(pin.expect("from the environment").as_str(), "2222");
     }
 }
