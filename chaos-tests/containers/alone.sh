@@ -23,6 +23,10 @@ node:
 END
 }
 
+found_store() {
+    kubectl exec "warifu-node-$1" -- warifu-node found --config "/etc/warifu/node-$1.toml" --to /backup --keys-to /backup-keys
+}
+
 # install_site ID HELM-OPTION...
 install_site() {
     local pod="warifu-node-$1" options=(--set node.maintenance=true --wait "${@:2}")
@@ -34,7 +38,7 @@ install_site() {
             softhsm2-util --module /usr/lib/softhsm/libsofthsm2.so --init-token --free --label warifu \
                 --pin 123456 --so-pin 654321'
     fi
-    kubectl exec "$pod" -- warifu-node found --config "/etc/warifu/node-$1.toml"
+    "${found:-found_store}" "$1"
     set_maintenance false
 }
 
@@ -118,7 +122,7 @@ alone() {
     sed -E '/^coordinator-2/d; s/"site-/"10.78.0.1/g; s/"coordinator-/"10.78.0.2/g' "${checkout:?}/deploy/compose/setup.toml" >setup.toml
     warifu setup --trial setup.toml --out real >/dev/null
     use_token
-    for site in 1 2 3 4 5; do install_site "$site"; done
+    for site in 1 2 3 4 5; do install_site "$site" --set node.backup.storageClassName=remote; done
     install_member coordinator-1 10.78.0.21 real/coordinator-1 coordinator
     warifu setup sign-sample real --wait 300
     eventually ready 6

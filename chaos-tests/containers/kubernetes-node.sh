@@ -2,9 +2,9 @@
 # A Kubernetes cluster of one machine inside the sandbox, with kube-proxy, CoreDNS and local volumes.
 # The machine is 10.77.0.1, Services are in 10.78.0.0/24, and pods in 10.79.0.0/24. Nothing enforces network policies.
 
-VOLUMES=64
+VOLUMES=80
 # The first ones have the class `remote`, and are file systems of their own.
-REMOTE_VOLUMES=9
+REMOTE_VOLUMES=25
 
 start_kubernetes() {
     local token number class

@@ -2,13 +2,20 @@
 # One site is installed with backups, and two add them to a released chart. Two then lose everything else, and all
 # recover as deploy/helm/README.md does it.
 
-BACKUP_OPTIONS=(--set node.backup.enabled=true --set node.backup.storageClassName=remote)
+BACKUP_OPTIONS=(--set node.backup.storageClassName=remote)
+
+# Makes a store as the last release did, which asked for neither a journal nor separate devices.
+found_without_journal() {
+    kubectl exec "warifu-node-$1" -- sh -c "sed -e '/^.node.\$/a journal = \"/tmp/journal\"' \\
+        -e '/^.node.\$/a allow_backups_on_data_disk = true' /etc/warifu/node-$1.toml >/tmp/node.toml &&
+        warifu-node found --config /tmp/node.toml"
+}
 
 # install_released ID: installs a site with the last release's chart, and upgrades it without new values.
 install_released() {
     mkdir -p released
     git -C "${checkout:?}" archive "${RELEASE:?}" deploy/helm deploy/observability | tar -x -C released
-    chart="released/deploy/helm/warifu" install_site "$1"
+    chart="released/deploy/helm/warifu" found=found_without_journal install_site "$1"
     expect 'WARNING: .* no backups' helm upgrade warifu "${chart:?}" --reuse-values
 }
 
@@ -34,7 +41,7 @@ move_to_spare() {
     kubectl delete "secret/site-$1" persistentvolumeclaim/{data,kek}-"warifu-node-$1"
     helm install warifu "$chart" --wait --set image=warifu.test/warifu:1 --set-file genesis=real/genesis.toml \
         --set-file "nodes.site-$1.config=real/site-$1/node.toml" --set "nodes.site-$1.service.clusterIP=10.78.0.1$1" \
-        --set node.maintenance=true --set node.backup.enabled=true \
+        --set node.maintenance=true \
         --set node.backup.journalVolume.persistentVolumeClaim.claimName=warifu-journal \
         --set node.backup.dataVolume.persistentVolumeClaim.claimName=warifu-backup \
         --set node.backup.keysVolume.persistentVolumeClaim.claimName=warifu-backup-keys >/dev/null
@@ -71,7 +78,7 @@ recovered() {
         "${checkout:?}/deploy/compose/setup.toml" >setup.toml
     warifu setup --trial setup.toml --out real >/dev/null
     sed -i /^allow_backups_on_data_disk/d real/site-?/node.toml
-    install_site 1 "${BACKUP_OPTIONS[@]}"
+    install_site 1 "${BACKUP_OPTIONS[@]}" --set node.kekVolume.storageClassName=remote
     install_released 2
     install_released 3
     install_member coordinator-1 10.78.0.21 real/coordinator-1 coordinator

@@ -142,6 +142,8 @@ pub const PACKET_PAUSE: Duration = Duration::from_millis(50);
 pub const RSA_KEYS_EVERY: Duration = Duration::from_secs(10);
 /// The interval at which the nodes are asked for the log's version, until that is the newest.
 pub const LOG_VERSION_EVERY: Duration = Duration::from_secs(3);
+/// The interval at which the nodes are asked what is unsafe in their sites' storage.
+pub const STORAGE_FAULTS_EVERY: Duration = Duration::from_secs(10);
 /// Interval between reads of the active CRLs while all are fresh. A CRL uploaded through this coordinator is read at
 /// once.
 pub const CRLS_EVERY: Duration = Duration::from_secs(15);

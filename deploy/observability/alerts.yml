@@ -317,6 +317,14 @@ groups:
           summary: "A recovery would need backups that are, or may be, on the sites' data disks ({{ $labels.state }})."
           runbook: "deploy/runbooks/restore.md"
 
+      - alert: WarifuStorageUnsafe
+        expr: warifu_node_storage_fault == 1
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: "One lost or stolen disk would cost site {{ $labels.site }} its shares or its backups ({{ $labels.fault }})."
+          runbook: "deploy/runbooks/restore.md"
+
       - alert: WarifuRecoveryPointLacking
         expr: >-
           warifu_node_recovery_point_stored == 0 and warifu_node_recovery_point_age_seconds >= 0
@@ -726,4 +734,13 @@ groups:
         labels: { severity: ticket }
         annotations:
           summary: "The registrar cannot take some or all applications. Its /readyz gives the reason."
+          runbook: "coordinator/ca/registrar/README.md"
+
+      # The shipped timer runs daily, and ten minutes after a start.
+      - alert: WarifuRegistrarBackupOld
+        expr: warifu_registrar_backup_age_seconds < 0 or warifu_registrar_backup_age_seconds > 2 * 86400
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "The registrar has no backup from the last two days. A lost disk would lose applications and refusals."
           runbook: "coordinator/ca/registrar/README.md"

@@ -17,6 +17,7 @@ use crate::cluster::store_pin::PinSource;
 use crate::config::NodeConfig;
 use crate::keys::NodeKeys;
 use crate::recovery::{BackupRequest, RecoverCommand};
+use crate::storage::BackupPlaces;
 use crate::submit_command::{self, OutcomeUnknown};
 use crate::{consent_command, founding, inbox_command, offline_store, process, site_backup, start_files};
 
@@ -81,21 +82,27 @@ enum NodeCommand {
     },
     /// Check the configuration and the files that it names, without starting.
     ///
-    /// The result is printed as JSON. The exit code is 1 if the node could not work with them. This command changes
-    /// nothing and does not open the stores, so the node may be running.
+    /// The result is printed as JSON. The exit code is 1 if the node could not work with them, has no journal, or has
+    /// its KEK or backups on the wrong device. This command changes nothing and does not open the stores, so the node may
+    /// be running.
     Check {
         /// The node's configuration file.
         #[arg(long)]
         config: PathBuf,
+        #[command(flatten)]
+        backups: BackupPlaces,
     },
     /// Create the store of a new node, and exit.
     ///
     /// Run it once, as the node's user. It also generates a file KEK if `kek.directory` has none. It is refused if the
-    /// node has run before: officers must replace a lost store by order.
+    /// node has run before: officers must replace a lost store by order. It needs a journal, and the KEK, the journal
+    /// and the backups on other devices than the store.
     Found {
         /// The node's configuration file.
         #[arg(long)]
         config: PathBuf,
+        #[command(flatten)]
+        backups: BackupPlaces,
     },
     /// Print the running node's /readyz, and exit with code 1 unless it is ready.
     Probe {
@@ -353,23 +360,24 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
             let id = NodeId::new(id).context("a node id must be 1 to 15")?;
             put(&toml::to_string(&NodeKeys::load(&dir)?.entry(id, &address))?)
         }
-        Some(NodeCommand::Check { config }) => print(&start_files::check(&NodeConfig::load(&config)?)?),
-        Some(NodeCommand::Found { config }) => print(&founding::found(&NodeConfig::load(&config)?)?),
+        Some(NodeCommand::Check { config, backups }) => {
+            print(&start_files::check(&NodeConfig::load(&config)?, &backups)?)
+        }
+        Some(NodeCommand::Found { config, backups }) => print(&founding::found(&NodeConfig::load(&config)?, &backups)?),
         Some(NodeCommand::Probe { config, live }) => {
             let (listen, path) = (NodeConfig::load(&config)?.listen.http, if live { "/healthz" } else { "/readyz" });
             put(&printable::lines(&runtime()?.block_on(probe::ask(listen, path))?))
         }
         Some(NodeCommand::Backup { config, to, keys_to }) => {
-            // It opens every share.
-            process::harden();
-            print(&runtime()?.block_on(site_backup::run(&NodeConfig::load(&config)?, &to, &keys_to))?)
+            let config = load_for_shares(&config)?;
+            print(&runtime()?.block_on(site_backup::run(&config, &to, &keys_to))?)
         }
         Some(NodeCommand::Restore { config, from }) => {
-            print(&offline_store::restore(&NodeConfig::load(&config)?, &from)?)
+            print(&offline_store::restore(&load_for_shares(&config)?, &from)?)
         }
         Some(NodeCommand::Recover(command)) => command.run(),
         Some(NodeCommand::CheckStore { config }) => {
-            let report = offline_store::check(&NodeConfig::load(&config)?)?;
+            let report = offline_store::check(&load_for_shares(&config)?)?;
             print(&report)?;
             anyhow::ensure!(
                 report.damage.is_empty(),
@@ -387,7 +395,8 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
             let config = NodeConfig::load(&path)?;
             config.log.parse_filter()?;
             let log = warifu_daemon::Log::start(&config.log);
-            process::harden();
+            // Before the node reports its version, so that an upgrade stops at the first site that fails here.
+            process::harden(&config)?;
             let runtime = runtime()?;
             let served = runtime.block_on(process::serve(path, config, log, arguments.exit_with_stdin));
             // A thread that waits for a hanging mount never ends.
@@ -395,6 +404,13 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
             served
         }
     }
+}
+
+/// Reads the configuration for a command that opens every share.
+pub(crate) fn load_for_shares(path: &Path) -> anyhow::Result<NodeConfig> {
+    let config = NodeConfig::load(path)?;
+    process::harden(&config)?;
+    Ok(config)
 }
 
 async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use warifu_daemon::LogSettings;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
-use warifu_protocol::{NodeId, Sha256, text};
+use warifu_protocol::{NodeId, Policy, Sha256, text};
 
 use crate::kek::Pkcs11Settings;
 
@@ -73,14 +73,17 @@ pub struct NodeSection {
     /// Directory of the stores. Must be on a local disk that keeps what it has acknowledged; never copied while the
     /// node runs.
     pub data: PathBuf,
-    /// Directory of the journal, on storage that outlives this machine. Default: none, and the site's backups then do not
-    /// count for a recovery.
+    /// Directory of the journal, on storage that outlives this machine. `found` needs it. A site that has none
+    /// does not count for a recovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journal: Option<PathBuf>,
-    /// For trials: lets backups, saved keys and a journal count although they are on the device of `data`. Default: true in
-    /// a legacy cluster, and false in a strict one.
+    /// For trials: lets the KEK, backups, saved keys and journal be on one device with `data`, and count for a recovery.
+    /// Without it, such backups count only in a legacy cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allow_backups_on_data_disk: Option<bool>,
+    /// For trials: opens shares although they could reach swap, a core dump or a debugger. Default: false.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub allow_unprotected_memory: bool,
 }
 
 /// The addresses that the node listens on.
@@ -161,8 +164,8 @@ pub struct KekSection {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub move_from: Option<PathBuf>,
     /// Days after which a new generation is made, everything is sealed again and the old generations are destroyed,
-    /// backups sealed under them with them. Default 0: only when the administrator asks and when credentials are
-    /// destroyed.
+    /// backups sealed under them with them. The node also rotates as often as the cluster refreshes shares, and by
+    /// default (0) only then.
     pub rotate_every_days: u32,
 }
 
@@ -258,6 +261,8 @@ impl Default for BackgroundSection {
 /// The largest `raft.snapshot_entries`. Nodes keep the marks of many more entries, so that they can vouch for a snapshot.
 const SNAPSHOT_ENTRIES_MAX: u64 = 32_768;
 
+const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
+
 /// Largest configuration file that is read.
 const CONFIG_BYTES_MAX: u64 = 256 * 1024;
 
@@ -349,6 +354,14 @@ impl NodeConfig {
     #[must_use]
     pub fn kek_directory(&self) -> PathBuf {
         self.kek.directory.clone().or_else(|| self.kek.move_from.clone()).unwrap_or_else(|| self.node.keys.join("kek"))
+    }
+
+    /// Returns the age at which the KEK is rotated. Old shares stay readable until then, so it is no longer than the
+    /// interval of refreshes. It is a day at least, because a rotation ends the older backups.
+    #[must_use]
+    pub fn kek_age_millis_max(&self, policy: &Policy) -> u64 {
+        let own = Some(u64::from(self.kek.rotate_every_days) * DAY_MILLIS).filter(|millis| *millis > 0);
+        own.unwrap_or(u64::MAX).min(policy.refresh_interval_millis()).max(DAY_MILLIS)
     }
 
     /// Returns the source of the KEK.
@@ -482,6 +495,18 @@ mod tests {
         let config = NodeConfig::from_toml(MINIMAL).expect("parses");
         assert_eq!(config.raft, RaftSection::default());
         assert_eq!(config.admin_socket(), Path::new("data/admin.sock"));
+    }
+
+    #[test]
+    fn the_kek_rotates_at_least_as_often_as_shares_are_refreshed() {
+        let mut config = NodeConfig::from_toml(MINIMAL).expect("parses");
+        for (own_days, refresh_after_millis, days) in
+            [(0, 0, 90), (0, 200 * DAY_MILLIS, 200), (30, 0, 30), (365, 60 * DAY_MILLIS, 60), (0, 1000, 1)]
+        {
+            config.kek.rotate_every_days = own_days;
+            let policy = Policy { refresh_after_millis, ..Policy::default() };
+            assert_eq!(config.kek_age_millis_max(&policy), days * DAY_MILLIS);
+        }
     }
 
     #[test]

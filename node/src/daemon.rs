@@ -125,6 +125,7 @@ impl Node {
                 data.display()
             );
         }
+        crate::storage::close_to_others(&data)?;
         let (state, local) = {
             let (config, genesis, data) = (config.clone(), Arc::clone(&genesis), data.clone());
             crate::blocking::run(move || open_stores(&config, genesis, &data)).await.context("opening the stores")??
@@ -172,11 +173,12 @@ impl Node {
         let generation = VmCloneWatch::start(config.node.vm_generation_id_file.clone())?;
         let source = config.kek_source().context("the key-encryption key")?;
         let kek = if source.directory().is_some() { "file" } else { "pkcs11" };
+        let (settings, roster) = (config.clone(), Arc::clone(&current));
         let custodian = Arc::new(KekManager::new(
             id,
             genesis.cluster(),
             source,
-            config.kek.rotate_every_days,
+            Box::new(move || settings.kek_age_millis_max(&roster.cluster().policy)),
             Arc::clone(&local),
             Arc::clone(&gate),
         ));

@@ -16,6 +16,7 @@ use crate::kek::manager::connect;
 use crate::kek::{FileKek, KekError};
 use crate::local::{LocalStore, Mark};
 use crate::start_files::{StartFiles, refuse_root};
+use crate::storage::{BackupPlaces, Storage, close_to_others};
 use crate::store::{Database, DatabaseOptions};
 
 /// A new store.
@@ -32,14 +33,15 @@ pub struct Founded {
 /// Creates the local store, and a file KEK if there is none. The first start creates the other stores. Blocks.
 ///
 /// # Errors
-/// Fails before it creates a store if the node has run before, or if it could not start with these files.
-pub fn found(config: &NodeConfig) -> anyhow::Result<Founded> {
+/// Fails before it creates a store if the node has run before, could not start with these files, or has unsafe storage.
+pub fn found(config: &NodeConfig, backups: &BackupPlaces) -> anyhow::Result<Founded> {
     let (node, data) = (config.node.id, &config.node.data);
     let files = StartFiles::read(config)?;
     let cluster = files.genesis.cluster();
     refuse_if_it_has_run(config, cluster)?;
     files.check_own_entry(node)?;
     refuse_root(config)?;
+    Storage::of(config).check_new(backups)?;
     let source = config.kek_source()?;
     let kek = match (connect(&source, cluster, node), &source) {
         (Err(KekError::Missing { .. }), KekSource::File(directory)) => {
@@ -54,6 +56,7 @@ pub fn found(config: &NodeConfig) -> anyhow::Result<Founded> {
     }
     kek.check_writable().context("the key-encryption key")?;
     crate::durable::create_directory(data)?;
+    close_to_others(data)?;
     let database = Database::open(&config.local_store(), DatabaseOptions::default()).context("the local store")?;
     let local = LocalStore::open_on(database, kek, node, cluster).context("the local store")?;
     leave_markers(config, cluster);
@@ -91,7 +94,7 @@ pub(crate) fn leave_markers(config: &NodeConfig, cluster: ClusterId) {
 /// Creates the directory for a trial's first journal. Any other missing directory may be a volume that is not mounted.
 pub(crate) fn make_trial_journal_directory(config: &NodeConfig, local: &LocalStore) -> anyhow::Result<()> {
     if let Some(directory) = &config.node.journal
-        && config.node.allow_backups_on_data_disk == Some(true)
+        && Storage::of(config).is_waived()
         && local.mark(Mark::JournalBytes)? == 0
         && !directory.exists()
     {

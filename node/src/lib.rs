@@ -34,6 +34,7 @@ pub mod site_inbox;
 mod site_lookup;
 pub mod start_files;
 pub mod state;
+pub mod storage;
 pub mod store;
 mod submit_command;
 pub mod vm_clone;

@@ -1,6 +1,6 @@
 //! The node's metrics, on a registry of its own.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,8 +8,7 @@ use parking_lot::Mutex;
 use warifu_core::ceremony::RsaRefreshProgress;
 use warifu_metrics::{GaugeVec, Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Links, Registry, whole};
 use warifu_protocol::generation::GenerationStatus;
-use warifu_protocol::health::RefreshProgress;
-use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
+use warifu_protocol::health::{KeyAlgorithm, KeyGroup, RefreshProgress, StorageFault};
 
 /// All metrics of a node.
 #[derive(Clone)]
@@ -97,6 +96,8 @@ pub struct NodeMetrics {
     pub recovery_drill_age: IntGauge,
     /// 1 while the journal cannot be written.
     pub journal_failing: IntGauge,
+    /// 1 for each fault in the site's storage.
+    storage_fault: IntGaugeVec,
     /// Stops that this node was sent and obeyed, by outcome.
     pub stops: IntCounterVec,
     /// Stops that this node obeys and the log does not have.
@@ -265,6 +266,18 @@ impl NodeMetrics {
         RefreshProgress { due: u64::try_from(self.refreshes_due.get()).unwrap_or(0), rsa_due: rsa.due, waits_for }
     }
 
+    pub(crate) fn set_storage_faults(&self, faults: &BTreeSet<StorageFault>) {
+        for (fault, label) in StorageFault::LABELS {
+            self.storage_fault.with_label_values(&[label]).set(faults.contains(&fault).into());
+        }
+    }
+
+    /// Returns the faults that the node last found in its site's storage.
+    pub(crate) fn storage_faults(&self) -> BTreeSet<StorageFault> {
+        let is_set = |label| self.storage_fault.with_label_values(&[label]).get() == 1;
+        StorageFault::LABELS.into_iter().filter(|(_, label)| is_set(*label)).map(|(fault, _)| fault).collect()
+    }
+
     /// Registers all metrics.
     #[must_use]
     pub fn register() -> Self {
@@ -382,6 +395,11 @@ impl NodeMetrics {
             recovery_drill_age: gauge(
                 "recovery_drill_age_seconds",
                 "Age of this site's last successful recovery drill; -1 without one",
+            ),
+            storage_fault: gauges(
+                "storage_fault",
+                "1 while the site has no journal, or has its KEK or backups on the wrong device",
+                &["fault"],
             ),
             journal_failing: gauge("journal_failing", "1 while the journal cannot be written"),
             backup_missing: gauge(

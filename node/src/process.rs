@@ -3,9 +3,9 @@
 use std::io::Read as _;
 use std::path::PathBuf;
 
-use anyhow::Context as _;
-use rustix::process::{Resource, getrlimit};
+use anyhow::{Context as _, ensure};
 use tokio::sync::watch;
+use warifu_daemon::hardening::{self, Unprotected};
 use warifu_daemon::{Log, Process, Reloaded};
 
 use crate::config::NodeConfig;
@@ -37,19 +37,29 @@ pub(crate) async fn serve(path: PathBuf, config: NodeConfig, log: Log, exit_with
     crate::daemon::run(config, stopped).await
 }
 
-/// Disables core dumps and debuggers, and locks memory if the limit allows it.
-pub(crate) fn harden() {
-    if let Err(error) = secmem_proc::harden_process() {
-        tracing::warn!(%error, "the process could not be hardened: a core dump could hold secrets");
-    }
-    // With a limit, locking what comes later would make allocations fail.
-    if getrlimit(Resource::Memlock).current.is_some() {
-        tracing::warn!("memory is not locked: set LimitMEMLOCK=infinity (systemd) or disable swap");
-        return;
-    }
-    let everything =
-        rustix::mm::MlockAllFlags::CURRENT | rustix::mm::MlockAllFlags::FUTURE | rustix::mm::MlockAllFlags::ONFAULT;
-    if let Err(error) = rustix::mm::mlockall(everything) {
-        tracing::warn!(%error, "memory could not be locked");
+/// Disables core dumps and debuggers, and keeps memory out of swap. Call it before a share is opened.
+pub(crate) fn harden(config: &NodeConfig) -> anyhow::Result<()> {
+    unless_waived(hardening::harden_for_keys(), config.node.allow_unprotected_memory || hardening::is_waived())
+}
+
+fn unless_waived(hardened: Result<(), Unprotected>, is_waived: bool) -> anyhow::Result<()> {
+    let Err(fault) = hardened else { return Ok(()) };
+    ensure!(
+        is_waived,
+        "no share is opened, because {fault}; for a trial, `allow_unprotected_memory = true` in [node] waives this"
+    );
+    tracing::warn!("a setting for trials waives this: {fault}");
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_share_is_opened_in_unprotected_memory_unless_a_trial_waives_that() {
+        let refusal = unless_waived(Err(Unprotected::Swap), false).expect_err("refused").to_string();
+        assert!(refusal.contains("turn swap off") && refusal.contains("allow_unprotected_memory"), "{refusal}");
+        assert!(unless_waived(Err(Unprotected::Swap), true).is_ok() && unless_waived(Ok(()), false).is_ok());
     }
 }

@@ -15,7 +15,8 @@ use crate::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
 use crate::config::{KekSource, NodeConfig};
 use crate::kek::FileKek;
 use crate::local::{BackupError, BackupSummary};
-use crate::recovery::{BackupOutcome, BackupRequest, BackupStatus, DailyFile, PointFiles, SavedKeys, is_on_data_disk};
+use crate::recovery::{BackupOutcome, BackupRequest, BackupStatus, DailyFile, PointFiles, SavedKeys};
+use crate::storage::{BackupDevices, Storage};
 use crate::{durable, start_files};
 
 /// The file in the data directory that `warifu-backup.path` waits for.
@@ -57,11 +58,9 @@ pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Resu
             let _ = report(&socket, BackupOutcome::Unreachable(absolute(path)?)).await;
         }
     }
-    let passed = BackupOutcome::Passed {
-        to: absolute(to)?,
-        keys_to: absolute(keys_to)?,
-        is_on_data_disk: is_on_data_disk(config, to) || is_on_data_disk(config, keys_to),
-    };
+    let BackupDevices { is_on_data_disk, has_keys_beside } = Storage::of(config).compare_backups(to, keys_to);
+    let passed =
+        BackupOutcome::Passed { to: absolute(to)?, keys_to: absolute(keys_to)?, is_on_data_disk, has_keys_beside };
     let (to, keys_to) = (destination(config, to)?, destination(config, keys_to)?);
     ensure!(
         !keys_to.starts_with(&to) && !to.starts_with(&keys_to),
@@ -152,7 +151,7 @@ async fn back_up(
     backup.notes.append(&mut site.repairs);
     let note = |path: PathBuf| format!("{} is on the data disk, and would be lost with it", path.display());
     let places = [to, keys_to].into_iter().chain(config.node.journal.clone());
-    backup.notes.splice(..0, places.filter(|path| is_on_data_disk(config, path)).map(note));
+    backup.notes.splice(..0, places.filter(|path| Storage::of(config).is_on_data_disk(path)).map(note));
     Ok(backup)
 }
 

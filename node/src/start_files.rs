@@ -17,6 +17,8 @@ use crate::config::{KekSource, NodeConfig};
 use crate::kek::{FileKek, KekError, KekProvider as _};
 use crate::keys::NodeKeys;
 use crate::proof_file::ProofFile;
+use crate::recovery::last_backup_devices;
+use crate::storage::{BackupPlaces, Storage};
 use crate::{founding, vm_clone};
 
 /// The genesis, the roster file and the node's keys.
@@ -70,8 +72,8 @@ pub struct Checked {
 /// token, which counts wrong PINs.
 ///
 /// # Errors
-/// Fails if the node could not be founded, could not start, or could not open its shares.
-pub fn check(config: &NodeConfig) -> anyhow::Result<Checked> {
+/// Fails if the node could not be founded, could not start, could not open its shares, or has unsafe storage.
+pub fn check(config: &NodeConfig, backups: &BackupPlaces) -> anyhow::Result<Checked> {
     config.log.parse_filter()?;
     let files = StartFiles::read(config)?;
     let (node, cluster) = (config.node.id, files.genesis.cluster());
@@ -103,6 +105,15 @@ pub fn check(config: &NodeConfig) -> anyhow::Result<Checked> {
     }
     if let Some(path) = &config.node.vm_generation_id_file {
         vm_clone::read_id(path).map_err(|source| vm_clone::GenerationIdError { path: path.clone(), source })?;
+    }
+    let storage = Storage::of(config);
+    if has_store {
+        let last = last_backup_devices(config);
+        storage.check(last.unwrap_or_default())?;
+        let note = "no backup has run yet; the first one compares the devices of its directories";
+        notes.extend((last.is_none() && !storage.is_waived()).then(|| note.to_owned()));
+    } else {
+        storage.check_new(backups)?;
     }
     Ok(Checked { node, cluster, notes })
 }

@@ -179,6 +179,9 @@ fn put_in_place(cluster: &mut LocalCluster, node: NodeId, program: &Path, in_tok
     std::fs::create_dir(home.join("data"))?;
     let mut directories =
         vec![(home.join("keys"), config.node.keys.clone()), (home.join("data"), config.node.data.clone())];
+    std::fs::create_dir(home.join("journal"))?;
+    directories.extend(config.node.journal.clone().map(|journal| (home.join("journal"), journal)));
+    config.node.allow_backups_on_data_disk = Some(true);
     let mut files = vec![("genesis.toml", std::fs::read_to_string(cluster.genesis_file())?)];
     if in_token {
         let tokens = home.join("tokens");

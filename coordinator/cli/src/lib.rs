@@ -9,6 +9,7 @@ mod console;
 mod error;
 #[cfg(feature = "embedded")]
 mod examples;
+mod hardening;
 mod help;
 mod hints;
 mod invitations;

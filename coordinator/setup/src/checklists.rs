@@ -74,7 +74,7 @@ pub(crate) fn of_trial(setup: &Setup) -> String {
     render(setup, "a trial", steps.map(|(text, commands)| (text.to_owned(), commands)))
 }
 
-fn site(setup: &Setup, id: NodeId, Machine { address, metrics }: &Machine, entry: &str) -> Vec<Step> {
+fn site(setup: &Setup, id: NodeId, Machine { address, metrics, .. }: &Machine, entry: &str) -> Vec<Step> {
     // A shell reads the brackets of an IPv6 address as a pattern.
     let word = if address.host().contains(':') { format!("'{address}'") } else { address.to_string() };
     let node = "sudo -u warifu-node warifu-node";
@@ -88,9 +88,10 @@ fn site(setup: &Setup, id: NodeId, Machine { address, metrics }: &Machine, entry
             Vec::new(),
         ),
         (
-            "Mount storage that outlives this machine at `/var/backups/warifu`, `/var/backups/warifu-keys` and \
-             `/var/backups/warifu-journal`, and list it in `/etc/fstab`. Give each directory to the user `warifu-node`, \
-             with mode 700. `/usr/share/doc/warifu/deploy/runbooks/restore.md` describes the backups that go there."
+            "Mount a volume for the node's keys at `/etc/warifu/node`, so that a thief of the data disk does not get the \
+             key to its shares. Mount three volumes that outlive this machine at `/var/backups/warifu`, \
+             `/var/backups/warifu-keys` and `/var/backups/warifu-journal`. List all four in `/etc/fstab`, and give each \
+             directory to the user `warifu-node`, with mode 700. `/usr/share/doc/warifu/deploy/runbooks/restore.md` describes the backups."
                 .to_owned(),
             Vec::new(),
         ),
@@ -132,7 +133,7 @@ fn site(setup: &Setup, id: NodeId, Machine { address, metrics }: &Machine, entry
     ]
 }
 
-fn coordinator(setup: &Setup, name: &Name, Machine { address, metrics }: &Machine, entry: &str) -> Vec<Step> {
+fn coordinator(setup: &Setup, name: &Name, Machine { address, metrics, .. }: &Machine, entry: &str) -> Vec<Step> {
     let (user, keys) = ("sudo -u warifu-coordinator", "/etc/warifu/coordinator");
     let host = format!("{}:{}", if address.ip().is_some() { "IP" } else { "DNS" }, address.host());
     vec![

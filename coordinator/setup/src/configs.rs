@@ -12,16 +12,16 @@ use crate::file::{Machine, Setup};
 /// Returns a node's configuration.
 pub(crate) fn node(setup: &Setup, id: NodeId, machine: &Machine) -> String {
     let (etc, keys, data, journal) = if setup.is_trial {
-        ("", "keys", "data", "journal = \"journal\"\nallow_backups_on_data_disk = true")
+        (
+            "",
+            "keys",
+            "data",
+            "journal = \"journal\"\nallow_backups_on_data_disk = true\nallow_unprotected_memory = true",
+        )
     } else {
         ("/etc/warifu/", "/etc/warifu/node/keys", "/var/lib/warifu-node", "journal = \"/var/backups/warifu-journal\"")
     };
-    // Old shares stay readable in backups until a rotation.
-    let kek = match setup.policy.refresh_after_millis.div_ceil(86_400_000) {
-        0 => String::new(),
-        days => format!("\n[kek]\nrotate_every_days = {days}\n"),
-    };
-    let (quic, http) = (machine.address.listen(), machine.metrics.listen());
+    let (quic, http) = (machine.address.listen(), machine.metrics_socket());
     format!(
         r#"# The sample deploy/config/node.toml describes every setting.
 
@@ -36,7 +36,7 @@ data = "{data}"
 [listen]
 quic = "{quic}"
 http = "{http}"
-{kek}"#
+"#
     )
 }
 

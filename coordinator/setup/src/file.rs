@@ -1,6 +1,7 @@
 //! The set-up file. `deploy/config/setup.toml` is a commented sample.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use serde::de::Error as _;
@@ -80,6 +81,17 @@ pub struct Machine {
     pub address: Address,
     /// The address that Prometheus scrapes.
     pub metrics: Address,
+    /// The address at which the daemon serves its metrics, if that is another, as behind NAT.
+    metrics_listen: Option<SocketAddr>,
+}
+
+impl Machine {
+    /// Returns the socket of the metrics. They need no authentication, so a given IP address is the only one that has them.
+    pub(crate) fn metrics_socket(&self) -> SocketAddr {
+        let mut socket = self.metrics.listen();
+        socket.set_ip(self.metrics.ip().unwrap_or_else(|| socket.ip()));
+        self.metrics_listen.unwrap_or(socket)
+    }
 }
 
 /// A client of the coordinators.

@@ -6,7 +6,7 @@ use warifu_client::clock::now;
 use warifu_client::files;
 use warifu_desk::genesis::FoundingError;
 use warifu_protocol::genesis::{FORMAT, GENESIS_BYTES_MAX};
-use warifu_protocol::{Genesis, GenesisBody, GenesisDocument, GenesisError, Name, Threshold};
+use warifu_protocol::{Genesis, GenesisBody, GenesisDocument, GenesisError, Name, Policy, Threshold};
 
 use crate::entries::Entries;
 use crate::error::SetupError;
@@ -21,7 +21,7 @@ pub(crate) fn draft(setup: &Setup, entries: Entries) -> Result<GenesisDocument, 
         threshold: Threshold(setup.threshold),
         liars: setup.liars(),
         minority_threshold: setup.minority_threshold,
-        policy: setup.policy.effective(true),
+        policy: with_interval(&setup.policy.effective(true)),
         nodes: entries.nodes,
         coordinators: entries.coordinators,
         officers: entries.officers,
@@ -30,6 +30,11 @@ pub(crate) fn draft(setup: &Setup, entries: Entries) -> Result<GenesisDocument, 
     };
     genesis.check().map_err(|error| setup.explain(&error))?;
     Ok(GenesisDocument { genesis, signatures: Vec::new() })
+}
+
+/// Spells the interval of refreshes out, so that the officers read it.
+fn with_interval(policy: &Policy) -> Policy {
+    Policy { refresh_after_millis: policy.refresh_interval_millis(), ..policy.clone() }
 }
 
 /// Reads the genesis of an earlier run, if there is one. It may have any format.
@@ -94,7 +99,7 @@ fn difference(found: &GenesisBody, setup: &Setup, entries: &Entries) -> Option<&
         ),
         ("officers", agree(&found.officers, &planned.officers, &entries.officers, |one| (one.id.clone(), one.role))),
         ("cas", found.anchors == setup.anchors),
-        ("policy", found.policy == setup.policy.effective(found.is_strict())),
+        ("policy", with_interval(&found.policy) == with_interval(&setup.policy.effective(found.is_strict()))),
     ];
     agreements.into_iter().find(|(_, agrees)| !agrees).map(|(field, _)| field)
 }

@@ -77,7 +77,7 @@ impl<'a> Output<'a> {
         for (name, text) in texts {
             self.update(name, &text, &mut changes)?;
         }
-        files::replace(&self.directory.join(RECORD_FILE), &files::json_bytes(&self.record), MODE_PUBLIC)?;
+        files::update(&self.directory.join(RECORD_FILE), &files::json_bytes(&self.record), MODE_PUBLIC)?;
         Ok(changes)
     }
 
@@ -107,7 +107,7 @@ impl<'a> Output<'a> {
         if let Some(target) = target {
             let path = self.directory.join(&target);
             make_directory(&path.with_file_name(""))?;
-            files::replace(&path, text.as_bytes(), MODE_PUBLIC)?;
+            files::update(&path, text.as_bytes(), MODE_PUBLIC)?;
             changes.written.push(target);
         }
         self.record.files.insert(name, hash);

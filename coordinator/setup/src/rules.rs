@@ -5,9 +5,12 @@ use std::collections::BTreeMap;
 use warifu_client::clock::now;
 use warifu_client::files;
 use warifu_coordinator::config::ClientRole;
-use warifu_core::{coordinator_reserve, officer_reserve};
+use warifu_core::coordinator_reserve;
+use warifu_core::officer_reserve::{self, Shortage};
 use warifu_desk::genesis::{LEGACY_GENESIS, no_key_generation};
-use warifu_protocol::{AnchorEntry, AnchorKind, CommandClass, GenesisError, Name, OfficerRole, PolicyError};
+use warifu_protocol::{
+    AnchorEntry, AnchorKind, CommandClass, GenesisError, Name, NodeId, OfficerRole, PolicyError, UnixMillis,
+};
 use warifu_threshold::rsa::{Members, SiteSet};
 
 use crate::entries::Entries;
@@ -58,6 +61,48 @@ impl Setup {
         }
     }
 
+    /// Refuses what a real cluster could not mend after its founding, or only by an order. One that exists gets warnings.
+    pub(crate) fn check_founding(&self) -> Result<(), SetupError> {
+        if self.is_trial {
+            return Ok(());
+        }
+        // Loopback addresses reach no other machine, so they can only be a rehearsal.
+        if let Some((id, problem)) =
+            self.shared_hosts().into_iter().find(|(id, _)| !self.sites[id].address.is_loopback())
+        {
+            return Err(self.refuse(
+                format!("sites.{id}.address"),
+                problem,
+                "give each site its own machine, or set up a trial",
+            ));
+        }
+        let shortages = officer_reserve::shortages(&self.policy.effective(true), &Entries::placeholders(self).officers);
+        if let Some(Shortage { role, needed, .. }) = shortages.into_iter().find(|shortage| shortage.is_final) {
+            let problem = format!(
+                "the role {role} has no reserve, so one lost key would freeze the roster and the policy for good"
+            );
+            return Err(self.refuse("officers", problem, format!("name {}", needed + 1)));
+        }
+        match self.cas.keys().zip(&self.anchors).find_map(|(name, anchor)| Some((name, expiry(anchor)?))) {
+            Some((name, at)) => Err(self.refuse(
+                format!("cas.{name}.certificate"),
+                format!("it expired at {at}"),
+                "ask the CA for its current one",
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns each site whose host an earlier one has too, with a sentence.
+    fn shared_hosts(&self) -> Vec<(NodeId, String)> {
+        let mut hosts = BTreeMap::new();
+        let shared =
+            self.sites.iter().filter_map(|(id, machine)| Some((hosts.insert(machine.address.host(), id)?, *id)));
+        shared
+            .map(|(other, id)| (id, format!("sites {other} and {id} share a host, so they are not independent")))
+            .collect()
+    }
+
     fn no_key_generation(&self) -> Option<String> {
         no_key_generation(self.threshold, &Vec::from_iter(self.sites.keys().copied()))
     }
@@ -73,13 +118,6 @@ impl Setup {
     pub(crate) fn warnings(&self) -> Vec<String> {
         let mut warnings = Vec::from_iter(self.no_rsa_keys().or_else(|| self.no_key_generation()));
         warnings.extend(self.is_legacy.then(|| LEGACY_GENESIS.to_owned()));
-        if self.policy.refresh_after_millis == 0 && !self.is_trial {
-            warnings.push(
-                "shares are never refreshed by age, so break-ins at different sites add up over the years; put \
-                `refresh_after_millis = 7_776_000_000` (90 days) under `[policy]` in the set-up file"
-                    .to_owned(),
-            );
-        }
         if self.is_trial {
             return warnings;
         }
@@ -92,12 +130,7 @@ impl Setup {
         ));
         warnings.extend(coordinator_reserve::warning(self.coordinators.len()));
         warnings.extend(self.cas.keys().zip(&self.anchors).filter_map(|(name, anchor)| doubt(name, anchor)));
-        let mut hosts = BTreeMap::new();
-        for (id, machine) in &self.sites {
-            if let Some(other) = hosts.insert(machine.address.host(), id) {
-                warnings.push(format!("sites {other} and {id} share a host, so they are not independent"));
-            }
-        }
+        warnings.extend(self.shared_hosts().into_iter().map(|(_, warning)| warning));
         for person in self.people() {
             let addresses = person.machine().into_iter().flat_map(|machine| [&machine.address, &machine.metrics]);
             warnings.extend(addresses.filter(|address| address.listen().port() < UNPRIVILEGED_PORT_MIN).map(
@@ -164,7 +197,7 @@ impl Setup {
                 }
             }
             let port = machine.address.listen().port();
-            if matches!(person.duty, Duty::Coordinator(_)) && machine.metrics.listen().port() == port {
+            if matches!(person.duty, Duty::Coordinator(_)) && machine.metrics_socket().port() == port {
                 let problem = format!("the coordinator already listens on port {port} for its clients");
                 return Err(self.refuse(format!("{}.metrics", person.field()), problem, "choose another port"));
             }
@@ -250,12 +283,17 @@ impl Setup {
     }
 }
 
+/// Returns the end of a CA's certificate, if that has passed.
+fn expiry(anchor: &AnchorEntry) -> Option<UnixMillis> {
+    Some(files::parse_certificates(anchor.certificate.as_slice()).ok()?.pop()?.not_after()).filter(|end| *end < now())
+}
+
 /// Returns a warning if a CA's certificate suggests that the CA would vouch for nobody.
 fn doubt(name: &Name, anchor: &AnchorEntry) -> Option<String> {
     let ca = files::parse_certificates(anchor.certificate.as_slice()).ok()?.pop()?;
     let own: Vec<String> = ca.policies().iter().map(ToString::to_string).collect();
-    if ca.not_after() < now() {
-        Some(format!("the certificate of `cas.{name}` expired at {}; ask the CA for its current one", ca.not_after()))
+    if let Some(at) = expiry(anchor) {
+        Some(format!("the certificate of `cas.{name}` expired at {at}; ask the CA for its current one"))
     } else if own.is_empty() || own.iter().any(|policy| policy == ANY_POLICY || anchor.policies.contains(policy)) {
         None
     } else {

@@ -74,6 +74,7 @@ pub fn run(setup: &Setup, directory: &Path) -> Result<Report, SetupError> {
     let missing_signatures = genesis.as_ref().map(founding::unsigned).unwrap_or_default();
     if !is_drafted || !missing_signatures.is_empty() {
         setup.check_key_generation()?;
+        setup.check_founding()?;
     }
     let stage = match (has_all_members, missing_signatures.is_empty()) {
         (false, _) => Stage::AwaitingEntries,
@@ -130,7 +131,7 @@ fn texts(setup: &Setup, entries: &Entries, signed_genesis: Option<&str>) -> BTre
                 let config = CoordinatorConfig {
                     name: &person.name,
                     listen: machine.address.listen(),
-                    metrics: machine.metrics.listen(),
+                    metrics: machine.metrics_socket(),
                     files: if setup.is_trial { CoordinatorFiles::TRIAL } else { CoordinatorFiles::PACKAGE },
                     clients: &entries.clients,
                 };

@@ -168,6 +168,25 @@ fn the_first_run_gives_configurations_targets_and_checklists() {
 }
 
 #[test]
+fn metrics_are_served_only_at_the_ip_address_that_the_file_names() {
+    let text = EXAMPLE
+        .replace("site-1.example:7500", "10.0.0.1:7500")
+        .replace(r#""site-2.example:7500""#, r#""192.0.2.2:7500", metrics_listen = "10.0.0.2:7501""#)
+        .replace("coordinator-1.example:9400", "10.0.1.1:9400");
+    let organiser = Organiser::with_entries(&text);
+    organiser.run().expect("valid");
+    for (file, line) in [
+        ("site-1/node.toml", r#"http = "10.0.0.1:7500""#),
+        ("site-2/node.toml", r#"http = "10.0.0.2:7501""#),
+        ("coordinator-1/coordinator.toml", r#"metrics = "10.0.1.1:9400""#),
+    ] {
+        let config = organiser.read(&format!("out/{file}"));
+        assert!(config.contains(line) && !config.contains("allow_"), "{config}");
+    }
+    assert!(organiser.read("out/genesis.toml").contains("refresh_after_millis = 7776000000"));
+}
+
+#[test]
 fn the_genesis_is_written_once_and_handed_out_when_every_officer_has_signed() {
     let organiser = Organiser::with_entries(EXAMPLE);
     let drafted = organiser.run().expect("the second run");
@@ -263,12 +282,26 @@ fn a_wrong_set_up_file_is_refused_with_field_and_remedy_before_anything_is_writt
 }
 
 #[test]
-fn doubtful_choices_get_a_warning() {
+fn no_cluster_is_founded_with_an_expired_ca_a_shared_host_or_no_security_officer_in_reserve() {
     for (old, new, words) in [
-        ("jpki-auth-ca.pem", "old.pem", "the certificate of `cas.jpki` expired at "),
-        ("jpki-auth-ca.pem", "other.pem", "`cas.jpki.policies` has none of the certificate's own policies"),
+        ("jpki-auth-ca.pem", "old.pem", "it expired at "),
         ("so-3 = \"security-officer\"", "", "security officer has no reserve"),
         ("site-2.example:7400", "site-1.example:7401", "sites 1 and 2 share a host"),
+    ] {
+        let organiser = Organiser::new();
+        let expired = Ca::at(AnchorKind::JpkiUserAuthentication, "old", UnixMillis(1_000_000_000_000));
+        organiser.write("old.pem", expired.der.as_slice());
+        organiser.edit("setup.toml", old, new);
+        let refusal = organiser.run().expect_err(new).to_string();
+        assert!(refusal.contains(words), "{refusal}");
+    }
+}
+
+#[test]
+fn doubtful_choices_get_a_warning() {
+    for (old, new, words) in [
+        ("jpki-auth-ca.pem", "other.pem", "`cas.jpki.policies` has none of the certificate's own policies"),
+        ("op-3 = \"operator\"", "", "operator has no reserve"),
         ("coordinator-2 =", "#coordinator-2 =", "only one coordinator"),
         ("dealers = false", "dealers = true", "were whole on an officer's machine"),
         ("ed25519 = false", "ed25519 = true", "the national service refuses"),
@@ -276,8 +309,6 @@ fn doubtful_choices_get_a_warning() {
         (":8443", ":443", "cannot listen on the port of coordinator-1.example:443"),
     ] {
         let organiser = Organiser::new();
-        let expired = Ca::at(AnchorKind::JpkiUserAuthentication, "old", UnixMillis(1_000_000_000_000));
-        organiser.write("old.pem", expired.der.as_slice());
         let root = Ca::new(AnchorKind::HpkiSigning, "root");
         let other = root.under(2, "other", |params| params.not_after = rcgen::date_time_ymd(2200, 1, 1));
         organiser.write("other.pem", other.der.as_slice());

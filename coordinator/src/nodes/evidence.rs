@@ -37,6 +37,7 @@ impl Nodes {
             now: wall_now(),
         });
         readiness.warnings.extend(self.log_warning.lock().clone());
+        readiness.warnings.extend(self.storage_warnings());
         // It learns the roster from f + 1 nodes, and must be able to while n − t are down.
         let known = cluster.nodes.iter().filter(|node| self.nodes_at_start.contains(node)).count();
         if known < cluster.stop_quorum() {

@@ -1,6 +1,6 @@
 //! State shared by all requests to the nodes: the fleet, the clock and the queues.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicI64;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use warifu_coordinator_core::{Fleet, MonotonicMillis, Rules, StopRules};
+use warifu_protocol::health::StorageFault;
 use warifu_protocol::transport::Role;
 use warifu_protocol::versions::PROTOCOL_VERSION;
 use warifu_protocol::wire::{CrlView, OrderCall, OrderReply};
@@ -25,6 +26,7 @@ use super::log_version::keep_log_version;
 use super::probe::keep_status;
 use super::rsa_keys::keep_rsa_keys;
 use super::rsa_turns::RsaTurns;
+use super::storage::keep_storage_faults;
 use crate::clock::Clock;
 use crate::limits::NODE_QUEUE_MAX;
 use crate::metrics::{Member, Metrics};
@@ -66,6 +68,8 @@ pub(crate) struct Nodes {
     pub(crate) rsa_keys: Mutex<Option<BTreeMap<u8, u64>>>,
     /// Names the nodes that keep the log from the newest version, while there are any.
     pub(super) log_warning: Mutex<Option<String>>,
+    /// What each site last said is unsafe in its storage.
+    pub(super) storage_faults: Mutex<BTreeMap<NodeId, BTreeSet<StorageFault>>>,
     /// The nodes according to the files that a restart would read.
     pub(super) nodes_at_start: Vec<warifu_protocol::NodeEntry>,
     /// Notified when a CRL is uploaded through this coordinator.
@@ -109,6 +113,7 @@ impl Nodes {
             crls: Mutex::default(),
             rsa_keys: Mutex::default(),
             log_warning: Mutex::default(),
+            storage_faults: Mutex::default(),
             nodes_at_start: cluster.nodes.clone(),
             crls_brought: Notify::new(),
             faulty_keys: Mutex::default(),
@@ -123,6 +128,7 @@ impl Nodes {
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_crls(Arc::clone(&nodes))));
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_rsa_keys(Arc::clone(&nodes))));
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_log_version(Arc::clone(&nodes))));
+        tasks.spawn(stop.clone().run_until_cancelled_owned(keep_storage_faults(Arc::clone(&nodes))));
         nodes
     }
 

@@ -21,6 +21,7 @@ mod roster;
 mod rsa_keys;
 mod rsa_turns;
 mod stops;
+mod storage;
 #[cfg(test)]
 pub(crate) mod testing;
 

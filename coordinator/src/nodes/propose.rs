@@ -133,6 +133,7 @@ fn verdict(node: NodeId, answer: Result<OrderReply, CallFailure>) -> Result<Verd
             | OrderReply::Plans(_)
             | OrderReply::PlanShown(_)
             | OrderReply::LogVersion(_)
+            | OrderReply::StorageFaults(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_),

@@ -37,15 +37,16 @@ node:
   dataVolume:
     accessModes: [ReadWriteOnce]
     resources: { requests: { storage: 20Gi } }
-  # The key-encryption key, unless it is in a token. Prefer a storage class other than that of the stores.
+  # The key-encryption key, unless it is in a token. `found` refuses a volume on the device of the stores.
   kekVolume:
     accessModes: [ReadWriteOnce]
     resources: { requests: { storage: 1Gi } }
-  # The journal, and a sidecar that backs up daily and at the node's request. Every real site needs both.
+  # The journal, and a sidecar that backs up daily and at the node's request. Switch them off only while a volume is
+  # unavailable: no store is founded then, and the status and an alert name the site.
   backup:
-    enabled: false
-    # The class of the three claims below, unless one names its own. Its volumes must outlive the machine and this
-    # Kubernetes cluster, so only a trial with several nodes falls back to the default class.
+    enabled: true
+    # Required: the class of the three claims below, unless one names its own. Its volumes must outlive the machine and
+    # this Kubernetes cluster, so only a trial with several nodes falls back to the default class.
     storageClassName: ""
     journalClaim:
       accessModes: [ReadWriteOnce]

@@ -91,6 +91,39 @@ tests:
               runbook: "deploy/runbooks/restore.md"
       - { eval_time: 8h, alertname: WarifuBackupsOnDataDisk }
 
+  - name: one site keeps its KEK on the data disk, and another moves it
+    interval: 1h
+    input_series:
+      - { series: 'warifu_node_storage_fault{site="1", fault="kek-on-data-disk"}', values: "1 1" }
+      - { series: 'warifu_node_storage_fault{site="2", fault="kek-on-data-disk"}', values: "1 0" }
+    alert_rule_test:
+      - { eval_time: 0h, alertname: WarifuStorageUnsafe }
+      - eval_time: 1h
+        alertname: WarifuStorageUnsafe
+        exp_alerts:
+          - exp_labels: { severity: ticket, site: "1", fault: kek-on-data-disk }
+            exp_annotations:
+              summary: "One lost or stolen disk would cost site 1 its shares or its backups (kek-on-data-disk)."
+              runbook: "deploy/runbooks/restore.md"
+
+  - name: a registrar that never backs up, one that has stopped, and one that does
+    interval: 1h
+    input_series:
+      - { series: 'warifu_registrar_backup_age_seconds{instance="r1"}', values: "-1 -1" }
+      - { series: 'warifu_registrar_backup_age_seconds{instance="r2"}', values: "180000 183600" }
+      - { series: 'warifu_registrar_backup_age_seconds{instance="r3"}', values: "-1 3000" }
+    alert_rule_test:
+      - { eval_time: 0h, alertname: WarifuRegistrarBackupOld }
+      - eval_time: 1h
+        alertname: WarifuRegistrarBackupOld
+        exp_alerts:
+          - exp_labels: { severity: ticket, instance: r1 }
+            exp_annotations: &registrar_backup
+              summary: "The registrar has no backup from the last two days. A lost disk would lose applications and refusals."
+              runbook: "coordinator/ca/registrar/README.md"
+          - exp_labels: { severity: ticket, instance: r2 }
+            exp_annotations: *registrar_backup
+
   - name: one journal keeps failing, and another recovers
     interval: 1h
     input_series:

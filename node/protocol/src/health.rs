@@ -79,6 +79,42 @@ pub struct LogVersion {
     pub waits_for: Vec<NodeId>,
 }
 
+/// A way in which one lost or stolen disk would cost a site more than it must. It is shown as a sentence without its subject.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum StorageFault {
+    NoJournal,
+    KekOnDataDisk,
+    BackupsOnDataDisk,
+    KeysBesideBackups,
+}
+
+impl StorageFault {
+    /// Each fault, with its name in metrics.
+    pub const LABELS: [(Self, &'static str); 4] = [
+        (Self::NoJournal, "no-journal"),
+        (Self::KekOnDataDisk, "kek-on-data-disk"),
+        (Self::BackupsOnDataDisk, "backups-on-data-disk"),
+        (Self::KeysBesideBackups, "keys-beside-backups"),
+    ];
+}
+
+impl std::fmt::Display for StorageFault {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::NoJournal => "keeps no journal, so it cannot help in a recovery: set `journal` in [node]",
+            Self::KekOnDataDisk => {
+                "has its KEK on the data disk, whose thief would have its shares: put the KEK on another device, or into a token"
+            }
+            Self::BackupsOnDataDisk => {
+                "has its backups, saved keys or journal on the data disk, and would lose them with it: mount other storage there"
+            }
+            Self::KeysBesideBackups => {
+                "has its saved keys or KEK on the device of its backups, whose thief would have its shares: give the backups another device"
+            }
+        })
+    }
+}
+
 /// Keys of one algorithm whose current shares the same nodes hold.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct KeyGroup {

@@ -178,8 +178,8 @@ pub struct Policy {
     /// notice it.
     #[serde(default = "default_binding_delay")]
     pub binding_delay_millis: u64,
-    /// A key whose shares are older than this is refreshed in the background; 0 disables refreshes by age. Shares that
-    /// an attacker steals from different nodes can be combined only if they belong to the same epoch.
+    /// A key whose shares are older than this is refreshed in the background. 0 means 90 days, or never in a log before
+    /// version 6. Shares that an attacker steals from different nodes can be combined only if they belong to the same epoch.
     #[serde(default)]
     pub refresh_after_millis: u64,
     /// The delay after which a revoked credential is destroyed on every node without a further order: from 0
@@ -235,6 +235,8 @@ impl Default for Policy {
     }
 }
 
+/// The age at which shares are refreshed if the policy names none.
+const REFRESH_MILLIS_DEFAULT: u64 = 90 * 24 * 60 * 60 * 1000;
 /// Smallest age at which shares are refreshed: far more than one refresh takes, or the cluster would do nothing else.
 const REFRESH_MILLIS_MIN: u64 = 1000;
 /// Entries are dated a little before the leader's clock, and must not seem old for that.
@@ -279,6 +281,12 @@ pub enum PolicyError {
 }
 
 impl Policy {
+    /// Returns the age at which shares are refreshed. The field's default stays 0, because signatures cover it.
+    #[must_use]
+    pub const fn refresh_interval_millis(&self) -> u64 {
+        if self.refresh_after_millis == 0 { REFRESH_MILLIS_DEFAULT } else { self.refresh_after_millis }
+    }
+
     /// The rule for a class.
     #[must_use]
     pub fn approvals_for(&self, class: CommandClass) -> ApprovalRule {
@@ -353,7 +361,7 @@ impl Policy {
                 return Err(PolicyError::OutOfRange { field, minimum, maximum, value });
             }
         }
-        // No refresh by age, or one that leaves time to end before the next.
+        // The default, or an age that leaves time to end before the next.
         let (value, maximum) = (self.refresh_after_millis, 10 * 366 * 24 * 60 * MINUTE);
         if value != 0 && !(REFRESH_MILLIS_MIN..=maximum).contains(&value) {
             return Err(PolicyError::OutOfRange {

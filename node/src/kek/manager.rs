@@ -24,14 +24,16 @@ const RETRY_MAX: Duration = Duration::from_secs(30);
 const SCHEDULE_INTERVAL: Duration = Duration::from_secs(60);
 /// Pause after a rotation that failed, before what is left of it is tried again.
 const UNFINISHED_RETRY: Duration = Duration::from_secs(30);
-const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
+
+/// Returns the age, in milliseconds, at which a generation is replaced. An order can change it at any time.
+pub type AgeLimit = Box<dyn Fn() -> u64 + Send + Sync>;
 
 /// Looks after one node's KEK.
 pub struct KekManager {
     node: NodeId,
     cluster: ClusterId,
     source: KekSource,
-    rotate_every_days: u32,
+    age_max: AgeLimit,
     local: Arc<LocalStore>,
     gate: Arc<Gate>,
     /// A token's provider is made once: it remembers which PIN was refused.
@@ -105,22 +107,12 @@ impl KekManager {
         node: NodeId,
         cluster: ClusterId,
         source: KekSource,
-        rotate_every_days: u32,
+        age_max: AgeLimit,
         local: Arc<LocalStore>,
         gate: Arc<Gate>,
     ) -> Self {
         let report = Mutex::new(Report::default());
-        Self {
-            node,
-            cluster,
-            source,
-            rotate_every_days,
-            local,
-            gate,
-            token: Mutex::new(None),
-            report,
-            asked: Notify::new(),
-        }
+        Self { node, cluster, source, age_max, local, gate, token: Mutex::new(None), report, asked: Notify::new() }
     }
 
     /// Tries to reach the KEK once and to unlock the store with it. If it cannot, the gate is closed and says why,
@@ -241,9 +233,8 @@ impl KekManager {
     }
 
     fn is_due(&self) -> bool {
-        let age_max = u64::from(self.rotate_every_days) * DAY_MILLIS;
         let made_at = self.local.generation_made_at().ok().flatten();
-        age_max > 0 && made_at.is_some_and(|made_at| clock::now().0.saturating_sub(made_at.0) >= age_max)
+        made_at.is_some_and(|made_at| clock::now().0.saturating_sub(made_at.0) >= (self.age_max)())
     }
 
     fn note(&self, outcome: Result<Shredded, LocalStoreError>) -> bool {
@@ -309,8 +300,14 @@ mod tests {
         let boot = local.meta().boot;
         let gate = Arc::new(Gate::new(boot));
         assert!(gate.confirm(boot, Confirmed { index: 1, by: Vec::new() }) && gate.is_open());
-        let custodian =
-            KekManager::new(node, cluster, KekSource::File(keys.clone()), 0, Arc::clone(&local), Arc::clone(&gate));
+        let custodian = KekManager::new(
+            node,
+            cluster,
+            KekSource::File(keys.clone()),
+            Box::new(|| u64::MAX),
+            Arc::clone(&local),
+            Arc::clone(&gate),
+        );
         let custodian = Arc::new(custodian);
         assert!(!custodian.reach().await && !gate.is_open(), "the KEK is away");
 

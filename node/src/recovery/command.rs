@@ -10,8 +10,9 @@ use warifu_protocol::{Genesis, printable, text};
 use super::BackupRequest;
 use super::old_machine::OldMachine;
 use super::site::Site;
-use crate::command_line::{print, runtime};
+use crate::command_line::{load_for_shares, print, runtime};
 use crate::config::NodeConfig;
+use crate::storage::{PACKAGED_BACKUPS, PACKAGED_SAVED_KEYS};
 use crate::{consent_command, site_backup, start_files};
 
 #[derive(clap::Subcommand, Debug)]
@@ -78,18 +79,16 @@ pub(crate) struct SiteArgs {
     #[arg(long)]
     config: PathBuf,
     /// The directory that `backup --to` wrote.
-    #[arg(long, value_name = "DIR", default_value = "/var/backups/warifu")]
+    #[arg(long, value_name = "DIR", default_value = PACKAGED_BACKUPS)]
     from: PathBuf,
     /// The directory that `backup --keys-to` wrote.
-    #[arg(long, value_name = "DIR", default_value = "/var/backups/warifu-keys")]
+    #[arg(long, value_name = "DIR", default_value = PACKAGED_SAVED_KEYS)]
     keys_from: PathBuf,
 }
 
 impl SiteArgs {
     fn open(self) -> anyhow::Result<Site> {
-        // The commands open every share.
-        crate::process::harden();
-        Site::open(NodeConfig::load(&self.config)?, self.from, self.keys_from)
+        Site::open(load_for_shares(&self.config)?, self.from, self.keys_from)
     }
 }
 

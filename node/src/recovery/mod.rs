@@ -30,4 +30,4 @@ pub(crate) use points::PointSlot;
 pub use points::{BackupRequest, BackupService, BackupStatus, PreparedPoint};
 pub(crate) use saved_keys::SavedKeys;
 pub use site_check::BackupOutcome;
-pub(crate) use site_check::{SiteChecker, is_on_data_disk};
+pub(crate) use site_check::{SiteChecker, last_backup_devices};

@@ -209,8 +209,15 @@ impl BackupService {
                 tokio::time::sleep(CHECK_INTERVAL).await;
             }
         };
+        // A hanging mount holds up only this loop.
+        let devices = async {
+            while let Ok(faults) = self.on_disk(|this| Ok(this.checker.storage_faults())).await {
+                self.context.metrics.set_storage_faults(&faults);
+                tokio::time::sleep(CHECK_INTERVAL).await;
+            }
+        };
         tokio::select! {
-            () = checks => {}
+            ((), ()) = futures::future::join(checks, devices) => {}
             _ = stop.wait_for(|stop| *stop) => {}
             () = work => {}
         }

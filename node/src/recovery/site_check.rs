@@ -3,9 +3,8 @@
 //! `warifu-node backup` reads everything back, and tells the node how that ended. Between backups the node only compares
 //! the lengths of a few files. Its unit or container may hide them, so it watches those that it saw after the backup.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +12,12 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use warifu_protocol::backup::{BackupFault, Placement, SiteCheck};
+use warifu_protocol::health::StorageFault;
 use warifu_protocol::{StoreId, UnixMillis};
 
 use super::{PointFiles, SavedKeys, journal};
 use crate::config::{KekProviderName, NodeConfig};
+use crate::storage::{BackupDevices, Storage};
 use crate::{blocking, durable};
 
 /// The file in the data directory that keeps the last backup's result over a restart.
@@ -32,6 +33,7 @@ pub enum BackupOutcome {
         to: PathBuf,
         keys_to: PathBuf,
         is_on_data_disk: bool,
+        has_keys_beside: bool,
     },
     Failed(BackupFault),
     /// A destination cannot be opened. That says nothing about the backups if its name was only mistyped.
@@ -50,9 +52,21 @@ struct LastBackup {
     fault: Option<BackupFault>,
     /// Absent until a backup has passed.
     is_on_data_disk: Option<bool>,
+    #[serde(default)]
+    has_keys_beside: bool,
     directories: Vec<PathBuf>,
     /// The files that the node could see, with their lengths.
     files: BTreeMap<PathBuf, (Part, u64)>,
+}
+
+impl LastBackup {
+    fn read(config: &NodeConfig) -> Option<(StoreId, Self)> {
+        serde_json::from_slice(&fs::read(config.node.data.join(RESULT_FILE)).ok()?).ok()
+    }
+
+    fn devices(&self) -> Option<BackupDevices> {
+        Some(BackupDevices { is_on_data_disk: self.is_on_data_disk?, has_keys_beside: self.has_keys_beside })
+    }
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -76,9 +90,7 @@ pub(crate) struct SiteChecker {
 impl SiteChecker {
     /// Reads the last backup's result. One that is damaged, or is another store's, leaves the site unchecked.
     pub(crate) fn open(config: NodeConfig, store: StoreId) -> Arc<Self> {
-        let bytes = fs::read(config.node.data.join(RESULT_FILE)).unwrap_or_default();
-        let saved = serde_json::from_slice::<(StoreId, LastBackup)>(&bytes).ok();
-        let last = saved.filter(|(of, _)| *of == store).map(|(_, last)| last).unwrap_or_default();
+        let last = LastBackup::read(&config).filter(|(of, _)| *of == store).map(|(_, last)| last).unwrap_or_default();
         Arc::new(Self {
             config,
             store,
@@ -103,14 +115,26 @@ impl SiteChecker {
         }
     }
 
+    /// Returns what is unsafe in the site's storage. Blocks.
+    pub(super) fn storage_faults(&self) -> BTreeSet<StorageFault> {
+        let backups = self.last.lock().devices().unwrap_or_default();
+        Storage::of(&self.config).faults(backups)
+    }
+
     /// Takes a backup's result. Blocks.
     pub(super) fn record(&self, outcome: BackupOutcome) {
         let mut last = self.last.lock().clone();
         match outcome {
-            BackupOutcome::Passed { to, keys_to, is_on_data_disk } => {
+            BackupOutcome::Passed { to, keys_to, is_on_data_disk, has_keys_beside } => {
                 let files = self.visible_files(&to, &keys_to);
                 let directories = vec![to, keys_to];
-                last = LastBackup { fault: None, is_on_data_disk: Some(is_on_data_disk), directories, files };
+                last = LastBackup {
+                    fault: None,
+                    is_on_data_disk: Some(is_on_data_disk),
+                    has_keys_beside,
+                    directories,
+                    files,
+                };
             }
             BackupOutcome::Failed(fault) => last.fault = Some(fault),
             BackupOutcome::Unreachable(path) if last.directories.contains(&path) => {
@@ -173,7 +197,7 @@ impl SiteChecker {
             }
         }
         let node = &self.config.node;
-        let has_journal_there = node.journal.iter().any(|journal| is_on_data_disk(&self.config, journal));
+        let has_journal_there = node.journal.iter().any(|journal| Storage::of(&self.config).is_on_data_disk(journal));
         Ok(match (last.is_on_data_disk, has_journal_there) {
             (Some(true), _) | (_, true) => Placement::DataDisk { is_allowed: node.allow_backups_on_data_disk },
             (Some(false), false) => Placement::Apart,
@@ -195,10 +219,9 @@ impl SiteChecker {
     }
 }
 
-/// Returns true if a path is on the device of the stores.
-pub(crate) fn is_on_data_disk(config: &NodeConfig, path: &Path) -> bool {
-    let device = |path: &Path| fs::metadata(path).ok().map(|found| found.dev());
-    device(path).is_some_and(|found| device(&config.node.data).is_none_or(|data| data == found))
+/// Returns what the last backup that passed has found out about its directories.
+pub(crate) fn last_backup_devices(config: &NodeConfig) -> Option<BackupDevices> {
+    LastBackup::read(config)?.1.devices()
 }
 
 fn length(path: &Path) -> Option<u64> {
@@ -221,7 +244,12 @@ mod tests {
     }
 
     fn passed(directory: &Path, is_on_data_disk: bool) -> BackupOutcome {
-        BackupOutcome::Passed { to: directory.to_owned(), keys_to: directory.to_owned(), is_on_data_disk }
+        BackupOutcome::Passed {
+            to: directory.to_owned(),
+            keys_to: directory.to_owned(),
+            is_on_data_disk,
+            has_keys_beside: true,
+        }
     }
 
     #[test]
@@ -265,6 +293,17 @@ mod tests {
         }
         let next_store = SiteChecker::open(checker(directory.path())?.config.clone(), StoreId::new([2; 16]));
         assert_eq!(next_store.placement(NEEDED), Ok(Placement::Unchecked));
+        Ok(())
+    }
+
+    #[test]
+    fn the_devices_that_a_backup_has_compared_outlast_a_restart() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let is_named =
+            || anyhow::Ok(checker(directory.path())?.storage_faults().contains(&StorageFault::KeysBesideBackups));
+        assert!(!is_named()?);
+        checker(directory.path())?.record(passed(directory.path(), false));
+        assert!(is_named()?);
         Ok(())
     }
 

@@ -363,6 +363,7 @@ impl CeremonyService {
             | OrderReply::Plans(_)
             | OrderReply::PlanShown(_)
             | OrderReply::LogVersion(_)
+            | OrderReply::StorageFaults(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_) => {}

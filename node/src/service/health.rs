@@ -1,10 +1,11 @@
 //! The node's status, and the reasons why it is not ready.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use tokio::task::JoinError;
 use warifu_core::registry::{awaited_nodes, log_version};
-use warifu_protocol::health::{Cause, LogVersion, NodeHealth, Reason};
+use warifu_protocol::health::{Cause, LogVersion, NodeHealth, Reason, StorageFault};
 use warifu_protocol::limits::LOG_AHEAD_MILLIS_MAX;
 use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{Checkpoint, Sha256};
@@ -47,6 +48,10 @@ impl OrderService {
             Ok(LogVersion { in_use: log_version(&view)?, waits_for: awaited_nodes(&view)? })
         };
         crate::blocking::run(read).await?
+    }
+
+    pub(super) fn storage_faults(&self) -> BTreeSet<StorageFault> {
+        self.context.metrics.storage_faults()
     }
 
     /// The reasons why this node is not ready; empty when it is.

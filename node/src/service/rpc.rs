@@ -99,6 +99,7 @@ impl NodeRpc {
             OrderCall::LogVersion => OrderReply::LogVersion(
                 self.orders.ask_log_version().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
             ),
+            OrderCall::StorageFaults => OrderReply::StorageFaults(self.orders.storage_faults()),
             OrderCall::Audit(call) => OrderReply::Audit(Box::new(self.audit.answer(coordinator, *call).await)),
             OrderCall::Plans => self.plans.proofs().await,
             OrderCall::ShowPlan { skipped, plan } => self.plans.show(coordinator, skipped, *plan).await,

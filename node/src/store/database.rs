@@ -1,11 +1,13 @@
 //! The handle of a store.
 
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use redb::{ReadTransaction, ReadableDatabase, StorageBackend, WriteTransaction};
 use tokio::sync::{mpsc, oneshot, watch};
+use warifu_archive::atomic_file::PRIVATE;
 
 use super::acknowledged::{Acknowledged, last_commit};
 use super::error::StoreError;
@@ -52,6 +54,9 @@ impl Database {
     pub fn open(path: &Path, options: DatabaseOptions) -> Result<Self, StoreError> {
         verify(path)?;
         let open = |error: redb::Error| StoreError::Open { path: path.to_owned(), source: Arc::new(error) };
+        // redb would create it for everybody to read.
+        let created = std::fs::File::options().append(true).create(true).mode(PRIVATE).open(path);
+        created.map_err(|error| open(error.into()))?;
         let database = redb::Builder::new()
             .set_cache_size(options.cache_bytes)
             .create(path)

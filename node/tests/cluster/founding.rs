@@ -1,18 +1,28 @@
 //! `found` and `check`.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 
 use warifu_node::config::NodeConfig;
+use warifu_node::storage::BackupPlaces;
 use warifu_node::{founding, start_files};
 use warifu_protocol::Policy;
 use warifu_testkit::ensure_contains;
 
-use crate::cluster::support::{TestCluster, node_id};
+use crate::cluster::support::{TestCluster, as_trial, node_id};
+
+fn found(config: &NodeConfig) -> anyhow::Result<founding::Founded> {
+    founding::found(config, &BackupPlaces::default())
+}
+
+fn check(config: &NodeConfig) -> anyhow::Result<start_files::Checked> {
+    start_files::check(config, &BackupPlaces::default())
+}
 
 /// Returns the reason for which both `found` and `check` refuse.
 fn refusal(config: &NodeConfig) -> String {
-    let reason = format!("{:#}", founding::found(config).expect_err("founded"));
-    assert_eq!(format!("{:#}", start_files::check(config).expect_err("passed")), reason);
+    let reason = format!("{:#}", found(config).expect_err("founded"));
+    assert_eq!(format!("{:#}", check(config).expect_err("passed")), reason);
     assert!(!config.local_store().exists(), "{reason}");
     reason
 }
@@ -23,21 +33,25 @@ fn a_node_is_founded_once_even_if_only_its_keys_or_only_its_kek_remain() -> anyh
     let mut cluster = runtime.block_on(async { TestCluster::found(3, 2, Policy::default()) })?;
     let (node, kek) = (node_id(1), cluster.directory.path().join("kek-volume"));
     cluster.config_mut(node).kek.directory = Some(kek.clone());
-    let config = cluster.config(node).clone();
+    let config = as_trial(cluster.config(node));
+    let mut on_one_disk = config.clone();
+    on_one_disk.node.allow_backups_on_data_disk = None;
+    ensure_contains!(refusal(&on_one_disk), "has its KEK on the data disk");
+    ensure_contains!(refusal(cluster.config(node)), "keeps no journal");
 
     let mut mistaken = config.clone();
     mistaken.node.id = node_id(2);
     ensure_contains!(refusal(&mistaken), "identity.key is not the key");
-    assert_eq!(start_files::check(&config)?.notes.len(), 2, "there is no store and no KEK");
+    assert_eq!(check(&config)?.notes.len(), 2, "there is no store and no KEK");
     assert!(!kek.exists());
     assert!(!config.node.data.exists());
 
-    founding::found(&config)?;
-    assert_eq!(start_files::check(&config)?.notes, [""; 0]);
-    ensure_contains!(
-        founding::found(&config).map(drop).expect_err("a second founding").to_string(),
-        "already has a store"
-    );
+    found(&config)?;
+    assert_eq!(check(&config)?.notes, [""; 0]);
+    ensure_contains!(found(&config).map(drop).expect_err("a second founding").to_string(), "already has a store");
+    ensure_contains!(check(&on_one_disk).expect_err("passed").to_string(), "has its KEK on the data disk");
+    fs::set_permissions(&config.node.data, fs::Permissions::from_mode(0o755))?;
+    // A site that exists starts all the same.
     runtime.block_on(async {
         cluster.start_node(node, false);
         cluster.start_node(node_id(2), true);
@@ -45,6 +59,9 @@ fn a_node_is_founded_once_even_if_only_its_keys_or_only_its_kek_remain() -> anyh
         cluster.stop_node(node).await?;
         cluster.stop_node(node_id(2)).await
     })?;
+
+    let mode = |path| fs::metadata(path).map(|found| found.permissions().mode() & 0o777);
+    assert_eq!((mode(config.node.data.clone())?, mode(config.local_store())?), (0o750, 0o600));
 
     fs::remove_file(config.local_store())?;
     ensure_contains!(refusal(&config), "local.redb.acknowledged shows that the node has run before");
@@ -76,8 +93,8 @@ fn a_removed_option_names_the_step_to_take_and_creates_nothing() -> anyhow::Resu
         assert!(!cluster.directory.path().join("data").exists(), "{line}");
     }
 
-    let stored = toml::to_string(cluster.config(node_id(1)))?;
+    let stored = toml::to_string(&as_trial(cluster.config(node_id(1))))?;
     let config = NodeConfig::from_toml(&stored.replace("[node]", "[node]\nreplacements_need_consent = false"))?;
-    ensure_contains!(start_files::check(&config)?.notes.concat(), "every node demands consent");
+    ensure_contains!(check(&config)?.notes.concat(), "every node demands consent");
     Ok(())
 }

@@ -39,7 +39,7 @@ async fn with_a_site_late_the_others_sign_facts_and_refuse_a_takeover() -> anyho
 
     let mut misled = cluster.config(late).clone();
     misled.node.roster = Some(roster_file(&cluster, "forged.json", &[takeover(&cluster, 2)])?);
-    fails(warifu_node::start_files::check(&misled), "0 of 2 site")?;
+    fails(warifu_node::start_files::check(&misled, &Default::default()), "0 of 2 site")?;
     cluster.start_node(late, true);
     cluster.until_confirmed(&[late]).await
 }

@@ -17,6 +17,7 @@ use warifu_node::background::work::Work;
 use warifu_node::config::NodeConfig;
 use warifu_node::keys::NodeKeys;
 use warifu_node::local::{BackupSummary, LocalStore};
+use warifu_node::storage::BackupPlaces;
 use warifu_node::store::{Database, DatabaseOptions};
 use warifu_node::{clock, daemon, founding};
 use warifu_protocol::health::KeyAlgorithm;
@@ -206,8 +207,8 @@ impl TestCluster {
         let config = self.configs[&id].clone();
         let run = async move {
             if found {
-                let config = config.clone();
-                warifu_node::blocking::run(move || founding::found(&config)).await??;
+                let config = as_trial(&config);
+                warifu_node::blocking::run(move || founding::found(&config, &BackupPlaces::default())).await??;
             }
             daemon::run(config, stopped).await
         };
@@ -481,6 +482,14 @@ pub(crate) fn peer_entries(nodes: &[NodeEntry]) -> BTreeMap<PeerId, PeerEntry> {
         .iter()
         .map(|node| (PeerId::Node(node.id), PeerEntry { spki: node.tls_spki, address: node.address.clone() }))
         .collect()
+}
+
+/// Returns the configuration with what a store needs on one disk. Most tests then run the node without a journal.
+pub(crate) fn as_trial(config: &NodeConfig) -> NodeConfig {
+    let mut config = config.clone();
+    config.node.journal = Some(config.node.data.with_file_name("journal"));
+    config.node.allow_backups_on_data_disk = Some(true);
+    config
 }
 
 fn prepare(directory: PathBuf, id: NodeId) -> anyhow::Result<(NodeEntry, NodeConfig)> {

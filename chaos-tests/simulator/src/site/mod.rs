@@ -295,6 +295,7 @@ impl World {
                 | OrderCall::Audit(_)
                 | OrderCall::Health
                 | OrderCall::LogVersion
+                | OrderCall::StorageFaults
                 | OrderCall::Plans
                 | OrderCall::ShowPlan { .. },
             ) => {}

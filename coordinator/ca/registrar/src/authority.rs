@@ -10,7 +10,7 @@ use warifu_api::CsrAnswer;
 use warifu_application::{Dossier, Issued, Licence};
 use warifu_client::clock::now;
 use warifu_client::error::chain;
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_facts::applications::verified_name;
 use warifu_facts::directory::HolderRow;
 use warifu_facts::{is_csr_of, is_next_csr_of};
@@ -52,7 +52,7 @@ impl Exchange {
     }
 
     pub(crate) fn write_csr(&self, csr: &CsrAnswer) -> Result<(), String> {
-        block_in_place(|| files::replace(&self.csr, csr.pem.as_bytes(), MODE_PUBLIC)).map_err(|error| chain(&error))
+        block_in_place(|| files::update(&self.csr, csr.pem.as_bytes(), MODE_PERSONAL)).map_err(|error| chain(&error))
     }
 
     /// Returns the checked certificate for the CSR that was written. It runs the CA's command unless the file is there.

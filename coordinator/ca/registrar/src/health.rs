@@ -16,6 +16,7 @@ use warifu_daemon::health;
 use warifu_https::Validity;
 use warifu_metrics::whole;
 
+use crate::daily_backup;
 use crate::error::Failure;
 use crate::service::Registrar;
 
@@ -58,7 +59,9 @@ impl Health {
             }
             let unusable = block_in_place(|| registrar.issuers.unusable());
             let remarks = misfits.warnings.iter().chain(&unusable).map(|text| format!("warning: {text}"));
-            *self.found.lock() = (reasons, remarks.chain(warnings).collect());
+            let backup_age = block_in_place(|| daily_backup::age(&registrar.config.data, now()));
+            registrar.metrics.backup_age.set(backup_age.map_or(-1, |millis| whole(millis / 1000)));
+            *self.found.lock() = (reasons, remarks.chain(warnings).chain(daily_backup::warning(backup_age)).collect());
             tokio::time::sleep(CHECK_PAUSE).await;
         }
     }

@@ -16,6 +16,7 @@
 mod authority;
 mod command;
 mod config;
+mod daily_backup;
 mod error;
 mod events;
 mod examine;
@@ -43,5 +44,5 @@ mod tests;
 
 pub use config::Config;
 pub use error::StartError;
-pub use serve::{Serving, back_up, check, create_store, start};
+pub use serve::{Serving, back_up, back_up_daily, check, create_store, start};
 pub use store::Backup;

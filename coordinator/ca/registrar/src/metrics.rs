@@ -8,6 +8,7 @@ pub(crate) struct Metrics {
     pub(crate) registry: Registry,
     pub(crate) ready: IntGauge,
     pub(crate) stalled: IntGauge,
+    pub(crate) backup_age: IntGauge,
     pub(crate) undelivered_notices: IntGauge,
     pub(crate) open_applications: IntGaugeVec,
     pub(crate) certificate_expiry: IntGaugeVec,
@@ -20,6 +21,7 @@ impl Metrics {
         Self {
             ready: registry.gauge("ready", "1 if /readyz reports ready"),
             stalled: registry.gauge("stalled", "1 if no accepted application can advance"),
+            backup_age: registry.gauge("backup_age_seconds", "Age of the last daily backup; -1 without one"),
             undelivered_notices: registry.gauge("undelivered_notices", "Notices that the command has not taken yet"),
             open_applications: registry.gauges(
                 "open_applications",

@@ -21,6 +21,7 @@ use warifu_protocol::RosterChain;
 use warifu_protocol::transport::KnownKeys;
 
 use crate::config::Config;
+use crate::daily_backup::DailyBackup;
 use crate::error::StartError;
 use crate::health::Health;
 use crate::issuers::Issuers;
@@ -148,6 +149,13 @@ pub fn create_store(config: &Config) -> Result<(), StartError> {
 /// Copies the store into a new file. The registrar may be running.
 pub fn back_up(config: &Config, out: &Path) -> Result<Backup, StartError> {
     Store::back_up(&config.data, &config.sealing_key, load_genesis(&config.genesis)?.cluster(), out)
+}
+
+/// Copies the store into the directory `to`, saves its key in `key_to`, and deletes old copies. The registrar may be running.
+pub fn back_up_daily(config: &Config, to: &Path, key_to: &Path) -> Result<Backup, StartError> {
+    let backup = DailyBackup { data: &config.data, sealing_key: &config.sealing_key, to, key_to };
+    backup.check_devices()?;
+    backup.run(load_genesis(&config.genesis)?.cluster(), now())
 }
 
 fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), StartError> {

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKey;
 use warifu_desk::inbox::{Caveat, Inbox, InboxState, Item, Reference, is_shown_in_full};
 use warifu_desk::orders::awaits_backup;
@@ -13,6 +12,7 @@ use warifu_protocol::{OfficerEntry, printable};
 use super::order::NewCredential;
 use crate::console::Console;
 use crate::error::CommandError;
+use crate::hardening::harden_for_keys;
 
 /// The JSON output of a command about the inbox.
 #[derive(Serialize)]
@@ -61,7 +61,7 @@ pub(crate) async fn conclude(
 ) -> Result<(), CommandError> {
     for key in keys {
         if items.iter().any(|item| item.may_deal(key.officer())) {
-            harden_for_keys(|warning| console.warn(warning));
+            harden_for_keys(console)?;
             items = inbox.deal(&items, key, &console).await?;
         }
     }

@@ -2,7 +2,6 @@
 
 use std::path::PathBuf;
 
-use warifu_client::hardening::harden_for_keys;
 use warifu_client::interrupt::interrupted;
 use warifu_console::{ConsoleConfig, start};
 use warifu_protocol::limits;
@@ -53,8 +52,8 @@ pub(crate) async fn run(args: ConsoleArgs, console: Console) -> Result<(), Comma
     let mut desk = args.pin.desk(&args.genesis, args.roster.as_deref(), &args.connection)?;
     desk.order_life_millis = args.valid_hours * HOUR_MILLIS;
     let registrar = args.registrar.optional(&args.connection)?;
-    // The console may be asked to generate and deal holders' keys.
-    harden_for_keys(|warning| console.warn(warning));
+    // The console may be asked to generate and deal holders' keys. All other work needs no such protection.
+    desk.unprotected_memory = crate::hardening::obstacle(console);
     let consoles =
         [start(ConsoleConfig { port: args.port.unwrap_or(0), desk, officer_key: args.officer, registrar }).await?];
     tokio::select! {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use warifu_agent::gateway::{GatewayConfig, check, check_online, start};
-use warifu_client::hardening::harden_agent;
+use warifu_daemon::hardening::harden_agent;
 use warifu_daemon::{Log, Process};
 
 use crate::console::Console;

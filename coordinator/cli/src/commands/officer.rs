@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::Serialize;
-use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::Plan;
 use warifu_desk::credential::{ImportedFile, check_crls_again};
@@ -21,6 +20,7 @@ use crate::args::{
 };
 use crate::console::Console;
 use crate::error::CommandError;
+use crate::hardening::harden_for_keys;
 
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum OfficerCommand {
@@ -258,7 +258,7 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
                 Attachment::Packets(read_packets(&path)?)
             } else if let Some(desk) = desk.as_ref().filter(|_| !rsa_key.is_empty()) {
                 desk.check_orders(&orders, &console).await?;
-                harden_for_keys(|warning| console.warn(warning));
+                harden_for_keys(console)?;
                 let passphrase = key_passphrase(key_passphrase_file.as_deref());
                 let store = KeyStore::find(&rsa_key, key_list.as_deref(), passphrase, &wanted, &console)
                     .map_err(OrderError::from)?;

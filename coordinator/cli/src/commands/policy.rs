@@ -1,9 +1,10 @@
-//! `warifu policy`: showing and replacing the cluster policy.
+//! `warifu policy`: showing and changing the cluster policy.
 
 use std::path::PathBuf;
 
 use serde::Serialize;
 use warifu_client::cluster::read_toml;
+use warifu_client::files;
 use warifu_protocol::{KeyRule, KeyRules, OrderCommand, Policy};
 
 use super::roster::{current_desk, order_change};
@@ -26,11 +27,11 @@ pub(crate) enum PolicyCommand {
         #[command(flatten)]
         connection: Box<ConnectionArgs>,
     },
-    /// Replace the entire policy
+    /// Change the policy
     #[command(after_help = "Example:\n  warifu policy show --genesis genesis.toml > policy.toml\n  \
                             warifu policy set policy.toml --genesis genesis.toml --order-out policy.json")]
     Set {
-        /// Policy file (TOML); omitted settings revert to their defaults
+        /// Policy file (TOML); omitted settings and approval rows stay as they are
         file: PathBuf,
         #[command(flatten)]
         order: Box<OrderArgs>,
@@ -83,20 +84,43 @@ pub(crate) async fn run(command: PolicyCommand, console: Console) -> Result<(), 
             // They are comments, because `set` reads this text and does not change them.
             let comments =
                 key_rules.map(|rules| format!("# {}\n\n", described(rules).join("\n# "))).unwrap_or_default();
-            console.data(&Shown { policy: &cluster.policy, key_rules }, || {
-                comments + &toml::to_string_pretty(&cluster.policy).unwrap_or_default()
-            });
+            console.data(&Shown { policy: &cluster.policy, key_rules }, || comments + &policy_text(&cluster.policy));
             Ok(())
         }
         PolicyCommand::Keys { allow, forbid, order } => keys(&allow, &forbid, &order, console).await,
         PolicyCommand::Set { file, order } => {
-            let policy = read_toml::<Policy>(&file, "policy")?;
+            let changes = read_toml::<toml::Table>(&file, "policy")?;
             let desk = current_desk(&order).await?;
+            let policy = changed(&desk.cluster.policy, changes)
+                .map_err(|error| files::malformed(&file, "policy", error.to_string().trim_end()))?;
             let policy = desk.cluster.effective_policy(&policy);
             policy.check(&desk.cluster.officers).map_err(|error| CommandError::Usage(error.to_string()))?;
             order_change(console, &order, &desk, OrderCommand::UpdatePolicy { policy }).await
         }
     }
+}
+
+/// TOML has no value for "none", and `set` keeps a setting that its file omits.
+const DESTRUCTION: &str = "destroy_after_revocation_millis";
+const NEVER: &str = "never";
+
+fn policy_text(policy: &Policy) -> String {
+    let never = policy.destroy_after_revocation_millis.is_none().then(|| format!("{DESTRUCTION} = \"{NEVER}\"\n"));
+    let text = never.unwrap_or_default() + &toml::to_string_pretty(policy).unwrap_or_default();
+    text.replace("refresh_after_millis = 0\n", "# 0 means 90 days.\nrefresh_after_millis = 0\n")
+}
+
+/// Returns the policy with the settings and approval rows of `changes`.
+fn changed(policy: &Policy, changes: toml::Table) -> Result<Policy, toml::de::Error> {
+    let mut settings = toml::Table::try_from(policy).expect("a policy has only values that TOML can hold");
+    for (name, value) in changes {
+        match (settings.get_mut(&name), value) {
+            (Some(toml::Value::Table(rows)), toml::Value::Table(new)) => rows.extend(new),
+            (_, value) if name == DESTRUCTION && value.as_str() == Some(NEVER) => drop(settings.remove(&name)),
+            (_, value) => drop(settings.insert(name, value)),
+        }
+    }
+    settings.try_into()
 }
 
 async fn keys(allow: &[KeyRule], forbid: &[KeyRule], order: &OrderArgs, console: Console) -> Result<(), CommandError> {
@@ -132,4 +156,23 @@ fn described(rules: KeyRules) -> [String; KeyRule::ALL.len()] {
 fn key_rule(text: &str) -> Result<KeyRule, &'static str> {
     let found = KeyRule::ALL.into_iter().find(|rule| rule.to_string().eq_ignore_ascii_case(text.trim()));
     found.ok_or("the rules are imports, dealers and ed25519")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_changes_only_what_it_names() -> Result<(), toml::de::Error> {
+        let set = |policy: &Policy, text: &str| changed(policy, toml::from_str(text)?);
+        let first = "refresh_after_millis = 5000\ndestroy_after_revocation_millis = 7\n\
+                     approvals.resume = { role = 'operator', count = 3 }";
+        let second = "session_signatures_max = 500\napprovals.enrol = { role = 'operator', count = 2 }";
+        let policy = set(&set(&Policy::default(), first)?, second)?;
+        assert_eq!(policy, toml::from_str(&format!("{first}\n{second}"))?);
+        let restored = set(&policy, &policy_text(&Policy::default()))?;
+        assert_eq!(restored, Policy { approvals: policy.approvals.clone(), ..Policy::default() });
+        assert!(set(&policy, "surprise = 1").is_err() && set(&policy, "refresh_after_millis = 'never'").is_err());
+        Ok(())
+    }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_client::cluster::{ChainMemory, ClusterFileError, load_genesis};
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL, MODE_PUBLIC};
 use warifu_core::recovery::{FILE_BYTES_MAX, Offer, Plan, PlanBody, PlanFile, PointSummary, RecoveryError};
 use warifu_desk::orders::OrderFile;
 use warifu_protocol::printable::error_chain;
@@ -114,7 +114,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
             )?;
             let file = PlanFile { plan: plan.body.clone(), approvals: Vec::new(), consents: Vec::new() };
             let write = if drill { files::update } else { files::write_new };
-            write(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
+            write(&out, &files::json_bytes(&file), MODE_PERSONAL)?;
             plan.describe().iter().for_each(|line| console.print(line));
             console.print(if drill {
                 "the drill has passed; next: each site runs `warifu-node recover record-drill`"
@@ -134,7 +134,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
                 file.approvals.push(plan.replacements().map(|order| officer.approve(order)).collect::<Result<_, _>>()?);
             }
             let missing = missing_approvals(&plan, &file)?;
-            files::update(&path, &files::json_bytes(&file), MODE_PUBLIC)?;
+            files::update(&path, &files::json_bytes(&file), MODE_PERSONAL)?;
             console.print(missing.map_or_else(
                 || "the plan has all approvals; next: each named site runs `warifu-node recover consent`".to_owned(),
                 |missing| format!("approved; {missing}"),
@@ -156,7 +156,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
             let plan = Plan::of(&genesis, file.plan.clone())?;
             let chain = plan.signed_chain(&genesis, &file)?;
             files::update(&roster_out, &files::json_bytes(&RosterFile::of(&chain)), MODE_PUBLIC)?;
-            files::update(&out, &files::json_bytes(&file), MODE_PUBLIC)?;
+            files::update(&out, &files::json_bytes(&file), MODE_PERSONAL)?;
             if let Err(error) = remember(&genesis, &chain, &plan.finished(&genesis, &file)?) {
                 console.warn(format!(
                     "this machine cannot remember the new roster: {}; if it remembers a plan that was given up, run \

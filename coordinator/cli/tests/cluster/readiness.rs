@@ -118,6 +118,7 @@ async fn status_readiness_and_metrics_agree_on_whether_signing_is_possible() -> 
     until_all_applied(&run.cluster).await?;
     until_all_say(&run, true, &[]).await?;
     ensure_eq!(signs(3).await?, "signed");
+    until_all_say(&run, true, &["site 1 keeps no journal", "site 3 has its KEK on the data disk"]).await?;
 
     for number in [2, 3] {
         run.cluster.kill_node(NodeId::new(number).context("a node id")?);

@@ -11,7 +11,6 @@ pub mod crl;
 pub mod error;
 pub mod files;
 pub mod handover;
-pub mod hardening;
 pub mod interrupt;
 mod kdf;
 pub mod keys;

@@ -180,8 +180,7 @@ impl LocalCluster {
         let path = self.node_directory(id).join(CONFIG_FILE);
         let mut config = NodeConfig::from_toml(&files::read_text(&path, "configuration", CONFIG_BYTES_MAX)?)?;
         change(&mut config);
-        files::remove(&path)?;
-        write_toml(&path, &config)
+        Ok(files::update(&path, toml_text(&config).as_bytes(), MODE_PUBLIC)?)
     }
 
     /// Gives the nodes' background work a normal priority, so that the user's other programs cannot starve it.
@@ -191,12 +190,7 @@ impl LocalCluster {
 
     /// Gives each node a journal beside its stores, and lets backups on that disk count.
     pub fn keep_journals(&self) -> Result<(), LocalClusterError> {
-        self.nodes.keys().try_for_each(|id| {
-            self.configure_node(*id, |config| {
-                config.node.journal = Some("journal".into());
-                config.node.allow_backups_on_data_disk = Some(true);
-            })
-        })
+        self.nodes.keys().try_for_each(|id| self.configure_node(*id, keep_journal))
     }
 
     /// Kills the coordinator at this index (SIGKILL). Does nothing if it is not running.
@@ -224,7 +218,13 @@ impl LocalCluster {
         };
         // Only ever at the first start: a store that is missing later was lost.
         if !node.founded {
-            spawn("found", FOUNDING_LOG_FILE)?.finish()?;
+            // A store is made only with a journal. The node keeps one only if its own configuration says so.
+            let path = node.directory.join(CONFIG_FILE);
+            let own = files::read(&path, "configuration", CONFIG_BYTES_MAX)?;
+            self.configure_node(id, keep_journal)?;
+            let founded = spawn("found", FOUNDING_LOG_FILE).and_then(Process::finish);
+            files::update(&path, &own, MODE_PUBLIC)?;
+            founded?;
         }
         let process = spawn(EXIT_WITH_STDIN, LOG_FILE)?;
         if let Some(node) = self.nodes.get_mut(&id) {
@@ -533,6 +533,11 @@ pub(super) fn make_node(
     Ok(entry)
 }
 
+fn keep_journal(config: &mut NodeConfig) {
+    config.node.journal = Some("journal".into());
+    config.node.allow_backups_on_data_disk = Some(true);
+}
+
 fn write_node_config(
     directory: &Path,
     id: NodeId,
@@ -552,6 +557,7 @@ fn write_node_config(
             data: "data".into(),
             journal: None,
             allow_backups_on_data_disk: None,
+            allow_unprotected_memory: true,
         },
         listen: ListenSection { quic, http, admin: None },
         peers: BTreeMap::new(),
@@ -566,8 +572,11 @@ fn write_node_config(
 }
 
 pub(super) fn write_toml<T: Serialize>(path: &Path, value: &T) -> Result<(), LocalClusterError> {
-    let text = toml::to_string_pretty(value).expect("configurations have only values that TOML can hold");
-    Ok(files::write_new(path, text.as_bytes(), MODE_PUBLIC)?)
+    Ok(files::write_new(path, toml_text(value).as_bytes(), MODE_PUBLIC)?)
+}
+
+fn toml_text<T: Serialize>(value: &T) -> String {
+    toml::to_string_pretty(value).expect("configurations have only values that TOML can hold")
 }
 
 const CONFIG_FILE: &str = "config.toml";

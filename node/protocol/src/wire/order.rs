@@ -42,6 +42,8 @@ pub enum OrderCall {
     },
     /// The version of the node's log. Frames of version 5 do not have this call.
     LogVersion,
+    /// What is unsafe in the site's storage. Frames of version 5 do not have this call.
+    StorageFaults,
 }
 
 /// Reads of applied state. Except for [`Self::Facts`], the answer is the node's word and not a proof.
@@ -178,6 +180,8 @@ pub enum OrderReply {
     PlanShown(Result<(), String>),
     /// Answer to a call for the log's version.
     LogVersion(crate::health::LogVersion),
+    /// Answer to a call for the faults in the site's storage.
+    StorageFaults(std::collections::BTreeSet<crate::health::StorageFault>),
 }
 
 /// A node's response to a packet.

@@ -62,6 +62,7 @@ impl Inbox {
             return Err(not_ordered());
         };
         self.desk.check_command(&order.0.body.command)?;
+        self.desk.check_memory()?;
         let size = KeySize::from_bits((*bits).into()).filter(|_| *dealer == officer.officer().id);
         let size = size.ok_or_else(not_ordered)?;
         let (mut tried, mut until) = (BTreeSet::new(), Instant::now() + ABANDONED_WITHIN);

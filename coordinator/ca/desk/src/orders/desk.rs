@@ -43,6 +43,8 @@ pub struct Desk {
     /// Whether a change of the cluster takes its version from this desk's roster if no coordinator responds. The nodes
     /// refuse the order if that roster is outdated.
     pub plans_offline: bool,
+    /// The reason why this process must generate no whole key, if there is one.
+    pub unprotected_memory: Option<String>,
     asker: Asker,
     lacks_roster: bool,
     sites: Arc<OnceLock<Sites>>,
@@ -97,6 +99,7 @@ impl Desk {
             connection,
             order_life_millis,
             plans_offline: false,
+            unprotected_memory: None,
             asker,
             lacks_roster: false,
             sites: Arc::default(),

@@ -177,6 +177,8 @@ pub enum OrderError {
     },
     #[error("{}", Refusal::KeyRuleForbids { rule: *rule })]
     KeyRuleForbids { rule: KeyRule },
+    #[error("this machine opens no whole key, because {reason}")]
+    MemoryUnprotected { reason: String },
     #[error(transparent)]
     Unconverted(#[from] Unconverted),
     #[error(transparent)]

@@ -16,6 +16,9 @@ impl Explain for OrderError {
             Self::Conversion(fault) => fault.japanese(),
             Self::Renewal(fault) => fault.japanese(),
 Self::Unconverted(_) => warifu_facts::applications::Obstacle::Unconverted.japanese(),
+            Self::MemoryUnprotected { .. } => "この端末では、鍵がスワップやコアダンプに残るおそれがあるため、完全な鍵を扱えません。\
+                 端末の管理者に、スワップを無効にするか、メモリのロックを許可するよう依頼してください。\
+                 試用の鍵に限り、WARIFU_ALLOW_UNPROTECTED_MEMORY=1 でこの確認を省略できます。".to_owned(),
             Self::KeyRuleForbids { rule } => format!(
                 "鍵の規則「{rule}」により、この指示は禁止されています。全拠点が共同で生成する RSA 鍵を選ぶか、\
                  セキュリティ責任者に規則の変更を依頼してください。"

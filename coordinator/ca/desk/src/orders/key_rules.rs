@@ -21,6 +21,10 @@ impl Desk {
         if let OrderCommand::NewRsaKeys { dealer, .. } = command { self.check_dealer(dealer) } else { Ok(()) }
     }
 
+    pub(crate) fn check_memory(&self) -> Result<(), OrderError> {
+        self.unprotected_memory.clone().map_or(Ok(()), |reason| Err(OrderError::MemoryUnprotected { reason }))
+    }
+
     /// A dealer sees whole keys, so she must be one whom the policy trusts to approve them.
     fn check_dealer(&self, dealer: &Name) -> Result<(), OrderError> {
         if may_deal(&self.cluster, dealer) {
@@ -36,7 +40,7 @@ impl Desk {
             Request::GenerateEd25519(_) => self.check_key_rule(KeyRule::Ed25519),
             Request::ImportEd25519 { .. } => self.check_key_rule(KeyRule::Imports),
             Request::ImportRsa { keys, .. } => self.check_command(&OrderCommand::DealKeys { keys: keys.clone() }),
-            Request::GenerateRsa { .. } => self.check_key_rule(KeyRule::Dealers),
+            Request::GenerateRsa { .. } => self.check_key_rule(KeyRule::Dealers).and_then(|()| self.check_memory()),
             Request::NewRsaKeys { dealer, .. } => {
                 self.check_key_rule(KeyRule::Dealers).and_then(|()| self.check_dealer(dealer))
             }

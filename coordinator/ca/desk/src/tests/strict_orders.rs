@@ -221,6 +221,17 @@ async fn forbidden_keys_are_not_planned() {
 }
 
 #[tokio::test]
+async fn a_process_with_unprotected_memory_generates_no_key() {
+    let dealers = KeyRules { dealers: true, ..Default::default() };
+    let world = World::strict(dealers);
+    let (mut desk, ..) = office_of(&world, &MockTls::default(), OfficerRole::SecurityOfficer);
+    desk.unprotected_memory = Some("it swaps".to_owned());
+    let request = Request::GenerateRsa { enrolments: vec![holder(1)], size: KeySize::Rsa2048 };
+    let text = desk.plan(request, &Silent).await.expect_err("a key").text();
+    assert!(text.ja.contains("スワップ") && text.en.contains("it swaps"), "{text:?}");
+}
+
+#[tokio::test]
 async fn forbidden_order_is_not_approved() {
     let (desk, key, _) = office(&MockTls::default(), OfficerRole::Operator);
     let approved = approve(&desk, &key, OrderCommand::Enrol { enrolments: Vec::new() });

@@ -197,6 +197,37 @@ async fn a_damaged_record_is_named_and_a_lost_store_comes_back_only_from_a_backu
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_daily_backup_saves_the_key_keeps_30_copies_and_ends_the_warning() {
+    use crate::daily_backup::{DailyBackup, age, warning};
+
+    let office = Office::new();
+    let application = office.application(100);
+    open(&office).unwrap().insert(office.dossier(&application).await, &office.signed(&application)).unwrap();
+    let [data, sealing_key, to, key_to] = ["data", "sealing.key", "to", "key-to"].map(|name| office.path(name));
+    [&to, &key_to].into_iter().for_each(|directory| std::fs::create_dir(directory).unwrap());
+    std::fs::write(to.join("registrar-by-hand.sqlite"), "").unwrap();
+    let config = office.config(str::to_owned).unwrap();
+    let refusal = crate::back_up_daily(&config, &to, &key_to).unwrap_err().to_string();
+    assert!(refusal.contains("mount a volume"), "{refusal}");
+
+    let backup = DailyBackup { data: &data, sealing_key: &sealing_key, to: &to, key_to: &key_to };
+    let day = |number: u64| warifu_protocol::UnixMillis((20_000 + number) * 86_400_000);
+    assert!(warning(age(&data, day(0))).is_some());
+    for number in 0..=30 {
+        assert_eq!(backup.run(office.cluster.cluster, day(number)).unwrap().applications, 1);
+    }
+    let mut names = Vec::from_iter(std::fs::read_dir(&to).unwrap().map(|entry| entry.unwrap().file_name()));
+    names.sort_unstable();
+    assert!(names.len() == 31 && names[0].to_string_lossy().starts_with("registrar-20241005T"), "{names:?}");
+    assert_eq!([32, 33].map(|number| warning(age(&data, day(number))).is_some()), [false, true]);
+
+    let saved = key_to.join("sealing.key");
+    assert_eq!(std::fs::read(&saved).unwrap(), std::fs::read(&sealing_key).unwrap());
+    std::fs::write(&saved, "an earlier key").unwrap();
+    assert!(backup.run(office.cluster.cluster, day(31)).unwrap_err().to_string().contains("is another key"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_notice_survives_a_restart_and_is_tried_until_it_is_delivered() {
     let office = Office::new();
     let (mut store, application) = (open(&office).unwrap(), office.application(100));

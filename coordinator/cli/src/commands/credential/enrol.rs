@@ -5,7 +5,6 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use warifu_client::error::chain;
-use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::batch::{List, name_orders, namesakes};
 use warifu_desk::credential::{
@@ -25,6 +24,7 @@ use warifu_threshold::rsa::KeySize;
 use crate::args::{ConnectionArgs, OrderArgs, approval_question, print_outcomes};
 use crate::console::{Console, table};
 use crate::error::CommandError;
+use crate::hardening::harden_for_keys;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct EnrolArgs {
@@ -233,7 +233,7 @@ async fn enrol_rsa(
     console: Console,
 ) -> Result<(), CommandError> {
     let sites = desk.sites()?;
-    harden_for_keys(|warning| console.warn(warning));
+    harden_for_keys(console)?;
     let mut names = Plan::new(names, Attachment::None);
     let (mut officers, mut orders, mut outcomes) = (Vec::new(), Vec::new(), Vec::new());
     for part in enrolments.chunks(DEALING_KEYS_MAX) {

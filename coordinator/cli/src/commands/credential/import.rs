@@ -4,7 +4,6 @@ use std::io::{self, IsTerminal as _, Read as _};
 use std::path::{Path, PathBuf};
 
 use warifu_client::files::{self, MODE_SECRET};
-use warifu_client::hardening::harden_for_keys;
 use warifu_desk::Request;
 use warifu_desk::credential::{SEED_FILE_BYTES_MAX, SplitKey, split_seed};
 use warifu_desk::orders::check_recipients;
@@ -16,6 +15,7 @@ use super::import_rsa::{BatchArgs, import_rsa};
 use crate::args::{OrderArgs, RsaKeyArgs};
 use crate::console::Console;
 use crate::error::CommandError;
+use crate::hardening::harden_for_keys;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct ImportArgs {
@@ -51,7 +51,7 @@ pub(crate) struct ImportArgs {
 }
 
 pub(super) async fn import(args: &ImportArgs, console: Console) -> Result<(), CommandError> {
-    harden_for_keys(|warning| console.warn(warning));
+    harden_for_keys(console)?;
     let subject = match (&args.common_name, &args.serial_number) {
         (Some(name), Some(number)) => {
             Some(SubjectFields::new(args.country.as_str(), args.organization.clone(), name.as_str(), number.as_str())?)

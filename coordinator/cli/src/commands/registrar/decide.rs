@@ -7,7 +7,6 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_application::{Dossier, RegistrarClient, Stage};
 use warifu_client::error::ErrorKind;
-use warifu_client::hardening::harden_for_keys;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::applications::{self, LeftOut, RowState, Sitting};
 use warifu_desk::inbox::{Inbox, InboxState, Item};
@@ -17,6 +16,7 @@ use super::{Place, view};
 use crate::args::{PassphraseArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::CommandError;
+use crate::hardening::harden_for_keys;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct OfficerArgs {
@@ -144,7 +144,7 @@ impl OfficerArgs {
         let question = format!("Sign {} decision(s) and {} order(s)?", sitting.decided().len(), sitting.orders().len());
         console.confirm(&question, self.yes)?;
         if sitting.may_deal(officer) {
-            harden_for_keys(|warning| console.warn(warning));
+            harden_for_keys(console)?;
         }
         Ok(sitting.run(&self.passphrase.open_key(&self.approve_with)?, &console).await?)
     }

@@ -31,16 +31,12 @@ pub(crate) enum RegistrarCommand {
     Serve(serve::ServeArgs),
     /// Copy the registrar's store to a new file, while it runs or not
     #[cfg(feature = "embedded")]
-    #[command(after_help = "The copy is sealed. Keep the sealing key apart from it.\n\n\
-        Example:\n  warifu registrar backup --config /etc/warifu/registrar/registrar.toml --out 2027-01-04.sqlite")]
-    Backup {
-        /// Registrar configuration file (registrar.toml)
-        #[arg(long, value_name = "FILE")]
-        config: PathBuf,
-        /// Write the copy to this file
-        #[arg(long, value_name = "FILE")]
-        out: PathBuf,
-    },
+    #[command(
+        after_help = "The copy is sealed. Keep the sealing key apart from it. Only a backup with --to counts for the \
+        registrar's /readyz and alert.\n\n\
+        Example:\n  warifu registrar backup --config /etc/warifu/registrar/registrar.toml --out 2027-01-04.sqlite"
+    )]
+    Backup(serve::BackupArgs),
     /// Create an empty store beside an existing sealing key, if there is no backup to restore
     #[cfg(feature = "embedded")]
     #[command(after_help = "Example:\n  warifu registrar new-store --config /etc/warifu/registrar/registrar.toml")]
@@ -191,7 +187,7 @@ pub(crate) async fn run(command: RegistrarCommand, console: Console) -> Result<(
         #[cfg(feature = "embedded")]
         RegistrarCommand::Serve(args) => serve::run(&args, console).await?,
         #[cfg(feature = "embedded")]
-        RegistrarCommand::Backup { config, out } => serve::back_up(&config, &out, console)?,
+        RegistrarCommand::Backup(args) => serve::back_up(&args, console)?,
         #[cfg(feature = "embedded")]
         RegistrarCommand::NewStore { config } => serve::new_store(&config, console)?,
         RegistrarCommand::Withdrawn { unconfirmed, rows, at } => {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use warifu_client::hardening::harden_agent;
+use warifu_daemon::hardening::harden_agent;
 use warifu_daemon::{Log, Process};
 use warifu_registrar::{Config, check, start};
 
@@ -17,6 +17,22 @@ pub(crate) struct ServeArgs {
     /// Check the configuration, the licence register and the CRLs, and exit
     #[arg(long)]
     check: bool,
+}
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct BackupArgs {
+    /// Registrar configuration file (registrar.toml)
+    #[arg(long, value_name = "FILE")]
+    config: PathBuf,
+    /// Write the copy to this file
+    #[arg(long, value_name = "FILE", required_unless_present = "to", conflicts_with_all = ["to", "key_to"])]
+    out: Option<PathBuf>,
+    /// Write the copy into this directory, on another device than the store, and keep the newest 30
+    #[arg(long, value_name = "DIR", requires = "key_to")]
+    to: Option<PathBuf>,
+    /// With --to: save the sealing key in this directory, on a third device
+    #[arg(long, value_name = "DIR", requires = "to")]
+    key_to: Option<PathBuf>,
 }
 
 /// Runs the registrar until the process is interrupted.
@@ -40,9 +56,14 @@ pub(super) async fn run(args: &ServeArgs, console: Console) -> Result<(), Comman
     Ok(())
 }
 
-pub(super) fn back_up(config: &Path, out: &Path, console: Console) -> Result<(), CommandError> {
+pub(super) fn back_up(args: &BackupArgs, console: Console) -> Result<(), CommandError> {
     harden_agent();
-    let backup = warifu_registrar::back_up(&Config::load(config)?, out)?;
+    let config = Config::load(&args.config)?;
+    let (backup, out) = match (&args.out, &args.to, &args.key_to) {
+        (Some(out), ..) => (warifu_registrar::back_up(&config, out)?, out),
+        (None, Some(to), Some(key_to)) => (warifu_registrar::back_up_daily(&config, to, key_to)?, to),
+        _ => unreachable!("the parser asks for a file, or for both directories"),
+    };
     console
         .data(&backup, || format!("{} application(s) written to {} and read back", backup.applications, out.display()));
     if backup.damaged.is_empty() { Ok(()) } else { Err(CommandError::RecordsDamaged(backup.damaged)) }

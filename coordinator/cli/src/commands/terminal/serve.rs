@@ -26,7 +26,7 @@ pub(super) async fn serve(args: &ServeArgs, console: Console) -> Result<(), Agen
         return Ok(());
     }
     Log::start(&LogSettings::default());
-    warifu_client::hardening::harden_agent();
+    warifu_daemon::hardening::harden_agent();
     let config = match config {
         AnyAgentConfig::Terminal(config) => config,
         AnyAgentConfig::Card(config) => {

@@ -77,7 +77,7 @@ impl LocalCluster {
         let loader = directory.join(format!("officers/{}.key", CRL_LOADER.0));
         let passphrase_file = loader.with_file_name(PASSPHRASE_FILE);
         let key = OfficerKeyFile::read(&loader)?.open(&Passphrase::read(&passphrase_file)?)?;
-        Ok(Self {
+        let cluster = Self {
             directory: directory.to_owned(),
             program: program.to_owned(),
             genesis,
@@ -87,6 +87,11 @@ impl LocalCluster {
             clients,
             nodes,
             coordinators: vec![CoordinatorProcess::new(home, url, ca)],
-        })
+        };
+        // A cluster of 0.5.0 lacks the setting.
+        for id in cluster.nodes.keys() {
+            cluster.configure_node(*id, |config| config.node.allow_unprotected_memory = true)?;
+        }
+        Ok(cluster)
     }
 }
