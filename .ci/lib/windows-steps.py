@@ -247,8 +247,9 @@ def upgrade(package: Path, hospital: Hospital, label: str) -> None:
 
 def verify(signed: Path, cluster: Path, package: Path, native: Path) -> None:
     trust = cluster / "signed"
-    here = run(native, "verify", signed, "--trust", trust)
-    there = run("wine", package / "warifu.exe", "verify", for_wine(signed), "--trust", for_wine(trust))
+    options = ("--policy", "1.2.392.100495.1.5.1.1.0.1", "--waive", "revocation")
+    here = run(native, "verify", signed, "--trust", trust, *options)
+    there = run("wine", package / "warifu.exe", "verify", for_wine(signed), "--trust", for_wine(trust), *options)
     is_rsa = "xmldsig-more#rsa-sha256" in signed.read_text(encoding="utf-8")
     expect(
         is_rsa and here[0] == there[0] == 0,

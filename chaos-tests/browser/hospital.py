@@ -182,6 +182,7 @@ class Hospital:
     def verify(self, document: Path) -> None:
         assert "rsa-sha256" in document.read_text()
         command = [self.warifu, "verify", str(document), "--trust", str(self.cluster / "signed/trial-hpki-ca.pem")]
+        command += ["--crl", str(self.cluster / "signed/trial-hpki-ca.crl"), "--policy", "1.2.392.100495.1.5.1.1.0.1"]
         subprocess.run(command, check=True, stdout=subprocess.DEVNULL)
 
     def picture(self, name: str) -> Path:

@@ -112,7 +112,7 @@ END
     # The session and its answers are on the volume.
     clinic sign real/gateway real/doctor before | cmp - before.xml
     clinic sign real/gateway real/doctor after >after.xml
-    expect RSA warifu verify --trust real/trial-hpki/ca.crt after.xml
+    expect RSA warifu verify --trust real/trial-hpki/ca.crt --policy 1.2.392.100495.1.5.1.1.0.1 --waive revocation after.xml
 }
 
 alone() {

@@ -11,7 +11,7 @@ under_load() {
     "$@"
     touch stop
     wait "$load" || fail "documents failed: $(grep -v ' signed' warifu.log | tail -n 20)"
-    expect RSA warifu verify --trust trial/trial-hpki/ca.crt signed.xml
+    expect RSA warifu verify --trust trial/trial-hpki/ca.crt --policy 1.2.392.100495.1.5.1.1.0.1 --waive revocation signed.xml
 }
 
 delete_leader() {

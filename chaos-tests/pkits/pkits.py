@@ -43,11 +43,10 @@ def verdict(warifu: str, test: Converted, policy: int | None) -> tuple[str, str]
         command = [warifu, "verify", "signed.xml", "--json", "--trust", "crt", "--crl", "crl", "--at", TIME]
         command += ["--policy", f"{TEST_POLICIES}.{policy}"] if policy else []
         ended = subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False, timeout=60)
-    if ended.returncode not in (0, 1):
+    if ended.returncode not in (0, 1, 3):
         return f"exit code {ended.returncode}", ended.stderr
     [signature] = json.loads(ended.stdout)["signatures"]
-    is_clean = set(signature["checks"].values()) == {"passed"}
-    found = "failed" if ended.returncode else "passed" if is_clean else "not_checked"
+    found = {0: "passed", 1: "failed", 3: "not_checked"}[ended.returncode]
     return found, f"{signature['problem'] or signature['note']} {ended.stderr}".strip()
 
 

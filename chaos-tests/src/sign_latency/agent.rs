@@ -73,6 +73,7 @@ pub(super) async fn by_agent(fixture: &mut Fixture, directory: &Path, count: u32
             xml: None,
             prescription: None,
             accept_unverified_prescription: false,
+            waive: warifu_client::verify::Waivers::default(),
         };
         let started = Instant::now();
         caller.sign(&document).await.with_context(|| format!("document {round}"))?;

@@ -10,7 +10,7 @@ use warifu_api::{
     VersionAnswer,
 };
 use warifu_client::card::CardPublicKey;
-use warifu_client::verify::{VerifyOptions, verify};
+use warifu_client::verify::{VerifyOptions, Waiver, verify};
 use warifu_coordinator_core::Commitments;
 use warifu_core::audit::open_checkpoint;
 use warifu_core::describe;
@@ -296,9 +296,13 @@ pub(crate) fn document(bytes: &[u8]) -> bool {
             }
         }
     }
-    let options =
-        VerifyOptions { anchors: Ground::get().authorities.clone(), at: Some(NOW), ..VerifyOptions::default() };
-    is_taken |= verify(bytes, &options).valid;
+    let options = VerifyOptions {
+        anchors: Ground::get().authorities.clone(),
+        allow_test_policy: true,
+        at: Some(NOW),
+        ..VerifyOptions::default()
+    };
+    is_taken |= verify(bytes, &options).waiving([Waiver::Revocation].into_iter().collect()).valid;
     if let Ok(document) = XmlDocument::parse(bytes)
         && let Some(root) = document.nodes().nth(1)
     {

@@ -113,7 +113,7 @@ enum Command {
     #[command(subcommand)]
     Gateway(crate::commands::gateway::GatewayCommand),
     /// Verify the signatures of a prescription or dispensing record offline
-    Verify(VerifyArgs),
+    Verify(Box<VerifyArgs>),
     /// Verify and update the nodes' receipts for an order that stops signing
     Receipts(Group<ReceiptsCommand>),
     /// Recover the cluster from the sites' backups, or drill that
@@ -212,7 +212,6 @@ pub fn run_main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
         Command::Node(daemon) => warifu_node::run_main(std::iter::once("warifu-node".into()).chain(daemon.arguments)),
         #[cfg(feature = "embedded")]
         Command::Coordinator(daemon) => crate::commands::coordinator::run(daemon.arguments),
-        Command::Verify(args) => verify::run(&args).unwrap_or_else(|error| fail(&format!("{error:#}"), Exit::Refused)),
         command => match run_command(command) {
             Ok(exit) => match output_error() {
                 // The command itself succeeded.
@@ -275,7 +274,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
                 let proved = receipts::run(group.command, Console::new(group.json)).await?;
                 return Ok(if proved { Exit::Done } else { Exit::Refused });
             }
-            Command::Verify(_) => unreachable!("handled without a runtime"),
+            Command::Verify(args) => return Ok(verify::run(&args).await),
             #[cfg(feature = "embedded")]
             Command::Node(_) | Command::Coordinator(_) => unreachable!("daemons have a runtime of their own"),
         }

@@ -12,6 +12,7 @@ use warifu_client::error::ErrorKind;
 use warifu_client::files::FileError;
 use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 use warifu_client::terminal::TerminalError;
+use warifu_client::verify::{Objection, Verdict};
 use warifu_console::ConsoleError;
 use warifu_desk::applications::ApplicationError;
 use warifu_desk::batch::BatchError;
@@ -71,8 +72,8 @@ pub(crate) enum CommandError {
     #[cfg(feature = "embedded")]
     #[error("the gateway stopped after a fault; see its log")]
     GatewayStopped,
-    #[error("the dispensing is not signed: {0}. Ask the prescribing facility")]
-    NotDispensed(String),
+    #[error("{} {}{}", .0.message().ja, .0.message().en, .0.detail.as_ref().map(|detail| format!(" ({detail})")).unwrap_or_default())]
+    NotSigned(Objection),
     #[error("{0} check(s) failed")]
     ChecksFailed(usize),
     #[error(transparent)]
@@ -214,7 +215,7 @@ pub(crate) enum Exit {
     Refused = 1,
     /// Wrong usage.
     Usage = 2,
-    /// The cluster is unreachable or unavailable, so the outcome is unknown.
+    /// The outcome is unknown, or a check could not be made.
     Unknown = 3,
     /// A valid proof that the cluster did not make a signature.
     Absent = 4,
@@ -257,6 +258,7 @@ impl CommandError {
             | Self::RowsNotDone { kind, .. }
             | Self::NoSuchRow { kind, .. } => *kind,
             Self::Caveat(caveat) => caveat.kind(),
+            Self::NotSigned(Objection { verdict: Some(Verdict::Unverified), .. }) => ErrorKind::Unknown,
             Self::LicencesUnchecked { .. } | Self::KeysUnchecked | Self::NotStrictYet(_) => ErrorKind::Unknown,
             Self::Order(error) => error.kind(),
             Self::Terminal(error) => error.kind(),

@@ -159,6 +159,8 @@ fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_de
         let document = report[document].as_str().unwrap();
         let verified = Command::new(env!("CARGO_BIN_EXE_warifu"))
             .args(["verify", document, "--trust", report["trust"].as_str().unwrap()])
+            .args(["--policy", "1.2.392.100495.1.5.1.1.0.1", "--crl"])
+            .arg(place.join("signed/trial-hpki-ca.crl"))
             .output()
             .unwrap();
         assert!(verified.status.success(), "{document}: {}", String::from_utf8_lossy(&verified.stdout));

@@ -43,9 +43,8 @@ pub(crate) async fn sign_document(
         }
         read.get_or_init(|| views.prefetch(session)).await;
         let statement = views.statement(session, facility).await?;
-        let is_doctor_checked = request.request.kind == DocumentKind::Dispensing && !accept_unverified_prescription;
         // From here on nothing can keep the signature out of the document.
-        let (embedding, doctor) = inspect(xml, request.request.clone(), is_doctor_checked).await?;
+        let (embedding, doctor) = inspect(xml, request.request.clone(), accept_unverified_prescription).await?;
         if let Some(doctor) = doctor {
             check_issuer(nodes, views, &doctor).await?;
         }
@@ -166,17 +165,14 @@ fn blame_clocks(nodes: &Nodes, failure: &SignFailure, algorithm: KeyAlgorithm) -
     nodes.blame_clocks(refusing, refusing.len(), Some(algorithm))
 }
 
-/// Checks that the document is the one that the request asks for and can take its signature; and, if asked, that it
-/// is a dispensing of a prescription that a doctor signed. Nodes never see the document; this is for the caller's sake,
+/// Checks that the document is the one that the request asks for and can take its signature; and that a dispensing
+/// has a prescription that a doctor signed. Nodes never see the document; this is for the caller's sake,
 /// who would otherwise get one whose signatures do not verify, or none.
 ///
 /// The request's document id is the caller's own reference. The document may have another, or none yet: no signature
 /// covers it. The certificate is that of the doctor who was checked.
-async fn inspect(
-    xml: String,
-    request: Request,
-    is_doctor_checked: bool,
-) -> Result<(Embedding, Option<Certificate>), Problem> {
+async fn inspect(xml: String, request: Request, is_waived: bool) -> Result<(Embedding, Option<Certificate>), Problem> {
+    let is_doctor_checked = request.kind == DocumentKind::Dispensing;
     let is_quick = !is_doctor_checked && xml.len() <= QUICK_DOCUMENT_BYTES_MAX;
     let inspect = move || {
         let embedding = Embedding::new(xml, request.kind).map_err(|error| document_problem(&error))?;
@@ -193,9 +189,11 @@ async fn inspect(
         if !is_doctor_checked {
             return Ok((embedding, None));
         }
-        let doctor =
-            check_prescription_inside(embedding.xml().as_bytes()).map_err(|error| prescription_problem(&error))?;
-        Ok((embedding, doctor))
+        match check_prescription_inside(embedding.xml().as_bytes()) {
+            Ok(doctor) => Ok((embedding, doctor.filter(|_| !is_waived))),
+            Err(problem) if is_waived && problem.can_be_waived() => Ok((embedding, None)),
+            Err(problem) => Err(prescription_problem(&problem)),
+        }
     };
     if is_quick { inspect() } else { tokio::task::spawn_blocking(inspect).await.map_err(|_| panicked())? }
 }

@@ -42,11 +42,11 @@ pub(super) fn job_problem(error: &JobError) -> Problem {
 }
 
 pub(super) fn prescription_problem(error: &PrescriptionProblem) -> Problem {
-    let detail = format!(
-        "{}. Ask for the prescription exactly as it was signed. A pharmacist who takes responsibility for it can sign \
-         anyway with `accept_unverified_prescription` (`warifu terminal sign --accept-unverified-prescription`)",
-        causes(error)
-    );
+    let mut detail = format!("{}. Ask for the prescription exactly as it was signed", causes(error));
+    if error.can_be_waived() {
+        detail +=
+            ". A pharmacist who takes responsibility for it can sign anyway with `accept_unverified_prescription`";
+    }
     Problem::of(400, ProblemCode::PrescriptionUnverified, Fault::Request, detail)
 }
 

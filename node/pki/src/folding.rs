@@ -37,6 +37,39 @@ pub fn is_same_name(one: &str, other: &str) -> bool {
     one.iter().any(|form| other.contains(form))
 }
 
+/// As [`is_same_name`], but a placeholder for a rare kanji matches any one character. Use it only to catch mistakes:
+/// whoever writes the name can choose placeholders.
+#[must_use]
+pub fn may_be_same_name(one: &str, other: &str) -> bool {
+    let forms = |name: &str| {
+        let name = String::from_iter(name.chars().map(|letter| if is_placeholder(letter) { '?' } else { letter }));
+        // A conversion from UTF-16 writes two for one character beyond the basic plane, and for a variation selector.
+        let readings = [name.replace("??", "?"), name.replace("??", ""), name];
+        Vec::from_iter(readings.iter().flat_map(|reading| name_forms(reading)).map(|form| fold(&form)))
+    };
+    let fits = |one: &String, other: &String| {
+        one.chars().count() == other.chars().count()
+            && one.chars().zip(other.chars()).all(|(a, b)| a == b || a == '?' || b == '?')
+    };
+    let others = forms(other);
+    forms(one).iter().any(|form| others.iter().any(|other| fits(form, other)))
+}
+
+/// Returns true if a name has something to compare: a character that is neither a space nor a placeholder.
+#[must_use]
+pub fn is_legible(name: &str) -> bool {
+    name.chars().any(|letter| !is_ignored(letter) && !is_placeholder(letter))
+}
+
+/// Returns true for what software writes in place of a kanji that it lacks, and for the private characters that it uses.
+#[must_use]
+pub const fn is_placeholder(character: char) -> bool {
+    matches!(
+        character,
+        '?' | '？' | '●' | '■' | '〓' | char::REPLACEMENT_CHARACTER | '\u{e000}'..='\u{f8ff}' | '\u{f0000}'..
+    )
+}
+
 /// Converts a full-width letter, digit or symbol, as a Japanese keyboard layout types it, to ASCII.
 #[must_use]
 pub fn half_width(character: char) -> char {
@@ -163,6 +196,18 @@ mod tests {
         for (one, other) in [("はしだ", "はした"), ("高橋", "高端"), ("dr-1", "dr1")] {
             assert_ne!(fold(one), fold(other), "{one}");
         }
+    }
+
+    #[test]
+    fn a_placeholder_matches_one_character() {
+        for name in ["●田 花子", "?田花子", "\u{e001}田花子", "〓田花●", "??田花子", "吉??田花子", "●田［佐藤］花子"]
+        {
+            assert!(may_be_same_name(name, "𠮷田　花子") && may_be_same_name("吉田花子", name), "{name}");
+        }
+        for name in ["●田太郎", "●花子", "●吉田花子", "山田花子"] {
+            assert!(!may_be_same_name(name, "吉田花子"), "{name}");
+        }
+        assert_eq!(["●田", "?? ●", ""].map(is_legible), [true, false, false]);
     }
 
     #[test]

@@ -1,15 +1,17 @@
 //! Every document that a client has verifies, by other code than that which checked it when it came (RFC 8032 and
 //! XML-DSig; see `warifu verify`).
 
-use warifu_client::verify::{VerifyOptions, verify};
+use warifu_client::verify::{VerifyOptions, Waiver, Waivers, verify};
 
 use super::{Checked, Evidence};
 
 pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
-    let options = VerifyOptions { anchors: evidence.anchors.clone(), ..VerifyOptions::default() };
+    let options =
+        VerifyOptions { anchors: evidence.anchors.clone(), allow_test_policy: true, ..VerifyOptions::default() };
     for (request, xml) in evidence.said.signed() {
         let report = verify(xml.as_bytes(), &options);
-        let holds = report.valid && report.document_id.as_deref() == Some(request.document_id.as_str());
+        let holds = report.clone().waiving(Waivers::from_iter([Waiver::Revocation])).valid
+            && report.document_id.as_deref() == Some(request.document_id.as_str());
         checked.look(holds, || format!("document {}: {:?}", request.document_id, report.problem));
     }
 }

@@ -12,6 +12,7 @@ mod rows;
 mod stop;
 mod time;
 mod trust;
+mod verdict;
 
 pub(crate) use batch::{BatchArgs, ListArgs};
 pub(crate) use card::{CardArgs, CardKind, prompt_pin};
@@ -28,3 +29,4 @@ pub(crate) use rows::RowsArgs;
 pub(crate) use stop::StopArgs;
 pub(crate) use time::{end_time, month, start_time};
 pub(crate) use trust::{RosterPinArg, TrustArgs, required_genesis};
+pub(crate) use verdict::VerdictArgs;

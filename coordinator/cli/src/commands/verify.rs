@@ -1,126 +1,108 @@
-//! `warifu verify`: verifying a signed document offline.
+//! `warifu verify`: the verdict on a signed document.
 
 use std::fs::File;
-use std::io::{ErrorKind, Read as _, Write as _};
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
-use std::process::ExitCode;
 
-use anyhow::Context as _;
+use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use warifu_client::clock::now;
+use warifu_client::cluster::load_genesis;
 use warifu_client::error::chain;
-use warifu_client::trust::{
-    LoadError, ObjectIdentifier, load_anchors, load_crls, load_timestamp_anchors, parse_policy,
-};
-use warifu_client::verify::{Verifier, VerifyOptions};
+use warifu_client::files;
+use warifu_client::verify::{Report, Verdict, Waiver, Waivers};
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
-use warifu_pki::Profile;
 use warifu_protocol::{UnixMillis, printable};
 
-use crate::args::start_time;
-use crate::console::Console;
+use super::terminal::roster;
+use crate::args::{ConnectionArgs, VerdictArgs, start_time};
+use crate::console::{Console, put};
+use crate::error::{CommandError, Exit};
 use crate::hints::Hint as _;
 
 #[derive(Debug, clap::Args)]
-#[command(after_help = "The verdict is VALID, INVALID (a check failed or something is missing) or UNSUPPORTED (a \
-    signature has a form that Warifu cannot check, such as SHA-1, and no other check failed).\n\n\
-    Exit codes:\n  \
-    0  The document is signed and every signature is valid\n  \
-    1  The document is unsigned, or a signature is not valid\n  \
-    2  Usage error, or a given file or directory is unreadable or has nothing usable\n\n\
-    Example:\n  \
+#[command(after_help = "Exit codes:\n  \
+    0  VALID: the document is signed, and every check has passed or was waived\n  \
+    1  INVALID: the document is unsigned, or a check has failed\n  \
+    2  Usage error, or a given file or directory is unreadable or has nothing usable\n  \
+    3  UNVERIFIED: a check could not be made, for want of a CA or a CRL, or in a form such as SHA-1\n\n\
+    Examples:\n  \
+    warifu verify signed.xml --trust hpki-cas\n  \
     warifu verify signed.xml --trust hpki-ca.pem --crl hpki.crl")]
 pub(crate) struct VerifyArgs {
     /// Signed XML document
-    pub(crate) file: PathBuf,
-    /// Trusted CA certificate (PEM or DER), or a directory of them. Without this option, certificate chains are not
-    /// checked
-    #[arg(long, value_name = "FILE_OR_DIR")]
-    pub(crate) trust: Vec<PathBuf>,
-    /// CRL of a trusted CA, or a directory of them. Without a fresh one, revocation is not checked
-    #[arg(long, value_name = "FILE_OR_DIR", requires = "trust")]
-    pub(crate) crl: Vec<PathBuf>,
-    /// Accept only this certificate policy (repeatable). HPKI's production policy is 1.2.392.100495.1.5.1.1.3.1
-    #[arg(long, value_name = "OID", requires = "trust", value_parser = parse_policy)]
-    pub(crate) policy: Vec<ObjectIdentifier>,
-    /// Certificate of a trusted timestamp CA, or a directory of them. A signature is judged at its verified timestamp
-    #[arg(long, value_name = "FILE_OR_DIR")]
-    pub(crate) timestamp_trust: Vec<PathBuf>,
+    file: PathBuf,
+    #[command(flatten)]
+    verdict: VerdictArgs,
+    /// Signed genesis file of a cluster, whose pinned CAs are then trusted
+    #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
+    genesis: Option<PathBuf>,
+    /// Roster file from `warifu roster export` [default: the coordinator's roster, once it is verified]
+    #[arg(long, value_name = "FILE", env = "WARIFU_ROSTER")]
+    roster: Option<PathBuf>,
     /// Judge at this time instead of now, such as "2026-04-01 09:30" in Japan. The CRLs must be fresh then
     #[arg(long, value_name = "TIME", value_parser = start_time)]
-    pub(crate) at: Option<UnixMillis>,
+    at: Option<UnixMillis>,
+    /// Call the document valid although this check could not be made. The report records it
+    #[arg(long, value_name = "CHECK", value_delimiter = ',')]
+    #[arg(value_parser = PossibleValuesParser::new(["chain", "revocation"]).try_map(|name| name.parse::<Waiver>()))]
+    waive: Vec<Waiver>,
     /// Print the report as JSON
     #[arg(long)]
-    pub(crate) json: bool,
-    /// Add `checks` and `warnings` to each signature in the JSON, as --crl does
-    #[arg(long)]
-    pub(crate) checks: bool,
+    json: bool,
+    // The manual of 0.5.0 has this option, and the report now always has the checks.
+    #[arg(long = "checks", hide = true)]
+    _checks: bool,
+    #[command(flatten)]
+    connection: ConnectionArgs,
 }
 
-/// Runs `warifu verify` and prints the report.
-///
-/// # Errors
-///
-/// When the report cannot be written. A file that cannot be read is reported on standard error, with exit code 2.
-pub(crate) fn run(args: &VerifyArgs) -> anyhow::Result<ExitCode> {
-    let inputs = read_document(&args.file).and_then(|xml| Ok((xml, verifier(args)?)));
-    let (xml, verifier) = match inputs {
-        Ok(inputs) => inputs,
+/// Prints the report, or the reason why there is none.
+pub(crate) async fn run(args: &VerifyArgs) -> Exit {
+    let console = Console::new(false);
+    let report = match judge(args, console).await {
+        Ok(report) => report.with_checks().with_timestamps(),
         Err(error) => {
-            Console::new(false).error(format!("{error:#}"));
-            return Ok(ExitCode::from(EXIT_UNREADABLE));
+            console.error(chain(&error));
+            return Exit::Usage;
         }
     };
-    let report = verifier.verify(&xml, now());
-    let report = if args.checks || !args.crl.is_empty() { report.with_checks() } else { report };
-    let report = if args.timestamp_trust.is_empty() { report } else { report.with_timestamps() };
-    let text = if args.json {
-        printable::json(&serde_json::to_string_pretty(&report)?) + "\n"
+    if args.json {
+        let json = serde_json::to_string_pretty(&report).expect("a report serializes to JSON");
+        put((printable::json(&json) + "\n").as_bytes());
     } else {
-        printable::lines(&report.to_string())
-    };
-    match std::io::stdout().write_all(text.as_bytes()) {
-        // A closed pipe does not change the verdict.
-        Err(error) if error.kind() != ErrorKind::BrokenPipe => return Err(error.into()),
-        Ok(()) | Err(_) => {}
+        put(printable::lines(&report.to_string()).as_bytes());
+        report.hint().into_iter().for_each(|hint| console.hint(hint));
     }
-    if let Some(hint) = report.hint().filter(|_| !args.json) {
-        Console::new(false).hint(hint);
+    match report.verdict {
+        Verdict::Valid => Exit::Done,
+        Verdict::Invalid => Exit::Refused,
+        Verdict::Unverified => Exit::Unknown,
     }
-    Ok(ExitCode::from(if report.valid { 0 } else { EXIT_INVALID }))
 }
 
-fn verifier(args: &VerifyArgs) -> Result<Verifier, LoadError> {
-    let warn = |unused: Vec<String>| unused.iter().for_each(|remark| Console::new(false).warn(remark));
-    let (mut anchors, mut timestamp_anchors) =
-        (load_anchors(&args.trust)?, load_timestamp_anchors(&args.timestamp_trust)?);
-    warn([anchors.unused(), timestamp_anchors.unused()].concat());
-    let options = VerifyOptions {
-        anchors: anchors.take_usable(),
-        policies: args.policy.clone(),
-        timestamp_anchors: timestamp_anchors.take_usable(),
-        allow_test_policy: false,
-        at: args.at,
-    };
-    let verifier = Verifier::new(options, &[]);
-    for path in &args.crl {
-        let found = load_crls(path, Profile::RelyingParty)?;
-        let added = found.refine(|one| verifier.add_crl(&one.crl, now()).map_err(|error| chain(&error)));
-        warn(added.required(&path.to_string_lossy())?.unused());
+async fn judge(args: &VerifyArgs, console: Console) -> Result<Report, CommandError> {
+    let (xml, waive) = (read_document(&args.file)?, Waivers::from_iter(args.waive.iter().copied()));
+    let has_cluster = args.genesis.is_some() && args.connection.api.is_some();
+    let client = has_cluster.then(|| args.connection.client()).transpose()?;
+    let mut pinned = Vec::new();
+    if let Some(genesis) = &args.genesis {
+        let roster = roster::open(load_genesis(genesis)?, args.roster.as_deref())?;
+        if let Some(client) = &client {
+            roster::catch_up(&roster, client, console).await;
+        }
+        pinned.clone_from(&roster.chain().cluster().anchors);
     }
-    Ok(verifier)
+    let verifier = args.verdict.verifier(&pinned, args.at).await?;
+    let mut report = verifier.verify(&xml, now());
+    args.verdict.judge(&verifier, &mut report, client.as_ref(), !waive.has(Waiver::Revocation)).await;
+    Ok(report.waiving(waive))
 }
-
-/// Exit code for a document with an invalid signature or none.
-const EXIT_INVALID: u8 = 1;
-
-/// Exit code for files that cannot be read; the same as clap's for wrong usage.
-const EXIT_UNREADABLE: u8 = 2;
 
 /// Reads one byte more than a document may have, so that a larger one is refused as too large and never held whole.
-fn read_document(path: &Path) -> anyhow::Result<Vec<u8>> {
+fn read_document(path: &Path) -> Result<Vec<u8>, files::FileError> {
     let mut xml = Vec::new();
     File::open(path)
         .and_then(|file| file.take(DOCUMENT_FILE_BYTES_MAX as u64 + 1).read_to_end(&mut xml))
-        .with_context(|| format!("cannot read {}", path.display()))?;
+        .map_err(|error| files::system("read", path, error))?;
     Ok(xml)
 }

@@ -126,7 +126,7 @@ fn a_wrong_connection_file_is_refused_without_quoting_a_value() {
 
 #[test]
 fn a_wrong_connection_file_stops_no_command_that_needs_none() {
-    for line in ["warifu", "warifu registrar", "warifu crl list --help", "warifu verify signed.xml"] {
+    for line in ["warifu", "warifu registrar", "warifu crl list --help"] {
         assert_eq!(completed("wrong", line).as_deref(), Ok(line));
     }
 }

@@ -4,7 +4,7 @@ use warifu_client::card::{CardError, ObjectKind, PinError};
 use warifu_client::connection::{ConnectionError, Setting};
 use warifu_client::keys::PassphraseError;
 use warifu_client::terminal::TerminalError;
-use warifu_client::verify::{Concern, Report, TrustReport};
+use warifu_client::verify::{Concern, Report, TrustReport, Verdict};
 use warifu_trial::card::TrialCardError;
 
 use super::Hint;
@@ -55,7 +55,6 @@ impl Hint for TerminalError {
     fn hint(&self) -> Option<&'static str> {
         Some(match self {
             Self::Card(error) => return error.hint(),
-            Self::Prescription { .. } => ACCEPT_UNVERIFIED,
             Self::SessionThere { .. } => "run `warifu terminal logout --session FILE`, or pass another file as `--out`",
             Self::SessionNotOpen { .. } => "omit `--end` to list the open sessions",
             Self::Path(_) => {
@@ -79,17 +78,21 @@ impl Hint for Report {
     fn hint(&self) -> Option<&'static str> {
         let has = |concern| self.signatures.iter().any(|signature| signature.has_concern(concern));
         let has_ended = has(Concern::ExpiredUnproven) || has(Concern::RevokedUnproven);
-        if self.signatures.iter().any(|signature| signature.trust == TrustReport::NotAsked) {
-            Some("to check the certificate chain, pass the CA's certificate with `--trust`")
+        if has(Concern::TestPolicy) && self.verdict == Verdict::Invalid {
+            Some("in a trial, accept test cards with `--policy 1.2.392.100495.1.5.1.1.0.1`")
+        } else if self.valid {
+            None
+        } else if has(Concern::IssuerUnknown) || self.signatures.iter().any(|one| one.trust == TrustReport::NotAsked) {
+            Some("pass the CA's certificate with `--trust`, or waive the checks with `--waive chain,revocation`")
         } else if has(Concern::TimestampUnverified) {
             Some("a timestamp counts only if it is intact, and you pass its CA's certificate with `--timestamp-trust`")
         } else if has_ended {
             Some("verify the national service's copy, which has a timestamp, or pass the time of receipt with `--at`")
         } else {
             has(Concern::RevocationNotChecked)
-                .then_some("to check revocation, pass a fresh CRL of each CA with `--crl`")
+                .then_some("pass a fresh CRL of each CA with `--crl`, or waive the check with `--waive revocation`")
         }
     }
 }
 
-pub(super) const ACCEPT_UNVERIFIED: &str = "to accept it unverified, pass `--accept-unverified-prescription`";
+pub(super) const WAIVE: &str = "pass the checks to waive with `--waive`";

@@ -3,7 +3,7 @@
 mod client;
 mod desk;
 
-use warifu_agent::{AgentClientError, Code};
+use warifu_agent::AgentClientError;
 use warifu_api::ProblemCode;
 use warifu_application::RegistrarError;
 use warifu_client::cluster::ClusterFileError;
@@ -29,10 +29,11 @@ impl Hint for CommandError {
             _ if chain(self).contains(CLIENT_REFUSED) => Some(
                 "the server does not know this client: check `--cert`, or ask its administrator to list it under `[[clients]]`",
             ),
-            Self::AgentClient(AgentClientError::ErrorBody { body }) if body.is(Code::PrescriptionUnverified) => {
-                Some(client::ACCEPT_UNVERIFIED)
+            Self::AgentClient(AgentClientError::ErrorBody { body }) if !body.waive.is_empty() => Some(client::WAIVE),
+            Self::NotSigned(objection) if objection.concern == warifu_client::verify::Concern::IssuerUnknown => {
+                Some("pass the CA's certificate with `--trust`, or the checks to waive with `--waive`")
             }
-            Self::NotDispensed(_) => Some(client::ACCEPT_UNVERIFIED),
+            Self::NotSigned(objection) if !objection.waive.is_empty() => Some(client::WAIVE),
             Self::Card(error) | Self::Audit(warifu_desk::audit::AuditError::Card(error)) => error.hint(),
             Self::Application(ApplicationError::CheckNeeded { .. }) => {
                 Some("read it with `warifu registrar show`, then say what you checked with `--checked TEXT`")

@@ -6,7 +6,7 @@ use warifu_trial::cluster::{LocalCluster, TrialGateway};
 
 use super::agent::TrialAgent;
 use super::gateway::DIRECTORY;
-use super::scenario::{SIGNED_DIRECTORY, Trial};
+use super::scenario::{SIGNED_DIRECTORY, TRUST_FILE, Trial};
 use super::shell::word;
 use crate::examples::{CLOUD_EHR_FILE, DOCTOR, PHARMACIST};
 
@@ -69,7 +69,7 @@ pub(super) fn text(trial: &Trial, agent: &TrialAgent, gateway: &TrialGateway, pr
          List the applications:\n  {program} registrar list --all {at_registrar}\n\
          Log in as the doctor, sign a prescription, log out:\n  {login}\n  \
          {program} terminal sign {} --session {session} --kind prescription --out {signed} {at_clinic}\n  \
-         {program} verify {signed} --trust {}\n  \
+         {program} verify {signed} {}\n  \
          {program} terminal logout --session {session} {at_clinic}\n\
          As an auditor, list the doctor's signatures, prove the one above, and write a report:\n  \
          {program} audit search --holder trial-doctor --kind signature {as_auditor}\n  \
@@ -85,7 +85,7 @@ pub(super) fn text(trial: &Trial, agent: &TrialAgent, gateway: &TrialGateway, pr
         operations.0,
         operations.1,
         inside(UNSIGNED_FILE),
-        inside(SIGNED_DIRECTORY),
+        super::report::trust_options(&directory.join(SIGNED_DIRECTORY).join(TRUST_FILE)),
         trial.pharmacist.credential,
         trial.pharmacist.facility,
         directory.display(),

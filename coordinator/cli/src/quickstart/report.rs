@@ -118,7 +118,7 @@ fn text(report: &QuickstartReport) -> String {
     // After `cargo run`, the program is not on the PATH.
     let program = word(&PathBuf::from(std::env::args_os().next().unwrap_or_else(|| "warifu".into())));
     if let (Some(dispensing), Some(trust)) = (&report.dispensing, &report.trust) {
-        line("verify with", format!("{program} verify {} --trust {}", word(dispensing), word(trust)));
+        line("verify with", format!("{program} verify {} {}", word(dispensing), trust_options(trust)));
     }
     if let (Some(evidence), Some(document), Some(genesis)) = (&report.evidence, &report.prescription, &report.genesis) {
         let [evidence, document, genesis] = [evidence, document, genesis].map(|path| word(path));
@@ -137,6 +137,11 @@ fn rows(step: &Step) -> impl Iterator<Item = [String; 3]> {
         let (name, time) = head.take().unwrap_or_default();
         [name, time, line.to_owned()]
     })
+}
+
+/// Returns the options with which `warifu verify` finds the trial's documents valid.
+pub(super) fn trust_options(ca: &std::path::Path) -> String {
+    format!("--trust {} --crl {} --policy 1.2.392.100495.1.5.1.1.0.1", word(ca), word(&ca.with_extension("crl")))
 }
 
 #[cfg(test)]

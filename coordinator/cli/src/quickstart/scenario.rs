@@ -7,9 +7,7 @@ use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::{KeyKind, TerminalKey};
-use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, Embedding, sample, to_utf8};
-use warifu_pki::Certificate;
 use warifu_protocol::{CredentialId, DocumentKind, NodeId, RequestHash, SubjectFields};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterError, LocalClusterOptions, NewHolder, OpenSession};
 use warifu_trial::cluster::{LoadSummary, RATE, SECONDS_MAX, document_id, rounded};
@@ -111,7 +109,7 @@ pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<
 
     let signed_directory = cluster.directory().join(SIGNED_DIRECTORY);
     files::make_directory(&signed_directory)?;
-    let trust = signed_directory.join("trial-hpki-ca.pem");
+    let trust = signed_directory.join(TRUST_FILE);
     cluster.write_trust_anchor(&trust)?;
     recorder.report.trust = Some(trust);
 
@@ -350,9 +348,7 @@ async fn sign(
 
 /// Verifies a document under the trial CA; returns the number of its signatures.
 fn must_verify(cluster: &LocalCluster, xml: &str, kind: DocumentKind) -> Result<usize, QuickstartError> {
-    let anchor =
-        Certificate::parse(cluster.hpki.certificate_der()).expect("the trial CA's own certificate is readable");
-    let report = verify(xml.as_bytes(), &VerifyOptions { anchors: vec![anchor], ..VerifyOptions::default() });
+    let report = cluster.verdict(xml.as_bytes())?;
     if report.valid {
         return Ok(report.signatures.len());
     }
@@ -372,6 +368,8 @@ fn list(nodes: &[NodeId]) -> String {
 
 /// Directory of the signed documents, the audit's files and what checks them; it stays when the rest is removed.
 pub(super) const SIGNED_DIRECTORY: &str = "signed";
+/// The trial CA's certificate, in that directory.
+pub(super) const TRUST_FILE: &str = "trial-hpki-ca.pem";
 /// Elections and confirmations take some seconds, and more than 30 on an overloaded machine.
 const READY_DEADLINE: Duration = Duration::from_secs(120);
 /// Signatures that a session allows in addition to the load: the scenario's, and the user's with `--keep`.

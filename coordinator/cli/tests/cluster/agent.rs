@@ -34,7 +34,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
 use warifu_agent::{FolderConfig, HolderConfig};
-use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_pki::Certificate;
 use warifu_testkit::{Wait, ensure_contains, ensure_eq, ensure_lacks, http};
@@ -236,10 +235,29 @@ pub(super) fn configure(
     let mut config = run.cluster.agent_config(&directory, terminal, holders);
     config.coordinators.ca = directory.join("authorities.pem");
     let kind = warifu_protocol::DocumentKind::Prescription;
-    config.folders.push(FolderConfig { path: directory.join("folder"), holder: "dr-1".parse()?, kind, marker: None });
+    config.folders.push(FolderConfig {
+        path: directory.join("folder"),
+        holder: "dr-1".parse()?,
+        kind,
+        marker: None,
+        software_renames: false,
+    });
     let path = directory.join("agent.toml");
     std::fs::write(&path, toml::to_string(&config)?)?;
     Ok(path)
+}
+
+/// Changes the configuration for the next start.
+fn reconfigure(path: &Path, change: impl FnOnce(&mut warifu_agent::AgentConfig)) -> anyhow::Result<()> {
+    let mut config = toml::from_str(&std::fs::read_to_string(path)?)?;
+    change(&mut config);
+    Ok(std::fs::write(path, toml::to_string(&config)?)?)
+}
+
+/// Puts a request into a watched folder as the guide says.
+fn hand_in(request: &Path, content: impl AsRef<[u8]>) -> std::io::Result<()> {
+    std::fs::write(request.with_extension("tmp"), content)?;
+    std::fs::rename(request.with_extension("tmp"), request)
 }
 
 fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> anyhow::Result<T> {

@@ -8,9 +8,8 @@ use tokio::time::sleep;
 use warifu_api::ApiClient;
 use warifu_client::keys::KeyKind;
 use warifu_client::terminal::{self, Prepared, SignedDocument, TerminalError};
-use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
-use warifu_pki::{Certificate, TrustAnchor};
+use warifu_pki::TrustAnchor;
 use warifu_protocol::DocumentKind;
 use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
 
@@ -66,13 +65,9 @@ async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answeri
         (run.cluster.client_of(0, doctor.client, CALL)?, run.cluster.client_of(1, doctor.client, CALL)?);
     let anchors = session.anchors.clone();
     let session = SharedSession::new(session);
-    let trusted = VerifyOptions {
-        anchors: vec![Certificate::parse(run.cluster.hpki.certificate_der())?],
-        ..VerifyOptions::default()
-    };
-    let same = |one: &SignedDocument, other: &SignedDocument| {
+    let same = |cluster: &LocalCluster, one: &SignedDocument, other: &SignedDocument| {
         for signed in [one, other] {
-            let report = verify(signed.xml.as_bytes(), &trusted);
+            let report = cluster.verdict(signed.xml.as_bytes())?;
             ensure!(report.valid, "{report}");
         }
         ensure!(without_value(one).is_some(), "the document has no signature value");
@@ -82,10 +77,10 @@ async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answeri
 
     let one_by_one = session.prepare(warifu_client::clock::now())?;
     let at_first = one_by_one.sign(&first, &anchors).await?;
-    same(&at_first, &one_by_one.sign(&second, &anchors).await?)?;
+    same(&run.cluster, &at_first, &one_by_one.sign(&second, &anchors).await?)?;
     let at_once = session.prepare(warifu_client::clock::now())?;
     let (left, right) = tokio::join!(at_once.sign(&first, &anchors), at_once.sign(&second, &anchors));
-    same(&left?, &right?)?;
+    same(&run.cluster, &left?, &right?)?;
     // The number is spent at every coordinator.
     let key = &session.open().file.secret.key;
     let xml = sample::prescription("2439e0c5-7c1d-4512-861d-263de48417bf");
@@ -103,7 +98,7 @@ async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answeri
     let failed: Vec<&String> = asked.iter().filter_map(|asked| asked.outcome.as_ref().err()).collect();
     ensure!(failed.is_empty(), "{} of {} documents failed: {failed:?}", failed.len(), asked.len());
     ensure!(one_by_one.sign(&first, &anchors).await.is_err(), "the first coordinator is gone");
-    same(&at_first, &one_by_one.sign(&second, &anchors).await?)?;
+    same(&run.cluster, &at_first, &one_by_one.sign(&second, &anchors).await?)?;
     second.close_session(&terminal::close(session.id(), key)?).await?;
     assert_eq!(code(&one_by_one, &second, &anchors).await, "session-closed");
     run.cluster.stop();

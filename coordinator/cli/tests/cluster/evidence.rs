@@ -159,14 +159,19 @@ async fn each_signature_is_proved_on_its_own_and_what_it_does_not_cover_is_named
         (crate::cluster::audit_search::rsa_doctor(&run).await?, run.holder("ph", "Pharmacist").await?);
     let mut session = doctor.log_in(&run.cluster, &desk.path("dr.session"), KeyKind::Ed25519, 5).await?;
     let good = session.sign(sample::prescription("rx-1"), DocumentKind::Prescription).await?.xml;
-    let bad = good.replacen("SigningTime>2", "SigningTime>3", 1);
     pharmacist.log_in(&run.cluster, &desk.path("ph.session"), KeyKind::Ed25519, 5).await?;
     let platform = &run.cluster.identity(pharmacist.client).files;
-    for (name, inner, code) in [("good", &good, 0), ("bad", &bad, 1)] {
-        fs::write(desk.path("record"), sample::dispensing(inner, name)?)?;
-        let (certificate, key) = (platform.certificate.display(), platform.key.display());
-        desk.ends(0, &words(&format!("terminal sign record {name} --session ph.session --kind dispensing --accept-unverified-prescription --cert {certificate} --key {key}")))?;
-        desk.by("security-1", 0, &format!("audit prove {name} --out {name}.outer --officer"))?.out_has("Pharmacist")?;
+    fs::write(desk.path("record"), sample::dispensing(&good, "good")?)?;
+    let (certificate, key) = (platform.certificate.display(), platform.key.display());
+    desk.ends(
+        0,
+        &words(&format!(
+            "terminal sign record good --session ph.session --kind dispensing --cert {certificate} --key {key}"
+        )),
+    )?;
+    desk.by("security-1", 0, "audit prove good --out good.outer --officer")?.out_has("Pharmacist")?;
+    fs::write(desk.path("bad"), fs::read_to_string(desk.path("good"))?.replacen("SigningTime>2", "SigningTime>3", 1))?;
+    for (name, code) in [("good", 0), ("bad", 1)] {
         desk.by("security-1", code, &format!("audit prove {name} --prescription --out {name}.inner --officer"))?;
     }
     let inner = desk.ends(0, &words("audit verify good.inner --document good --page page.html --roster missing"))?.out;

@@ -7,9 +7,7 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 use warifu_api::paths;
 use warifu_client::keys::TerminalKey;
-use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
-use warifu_pki::Certificate;
 use warifu_testkit::{ensure_eq, until};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
@@ -166,11 +164,7 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
         signed["seq"] == 1 && signed["signing_time"] == pending["request"]["signing_time"],
         "the same request: {signed}"
     );
-    let trusted = VerifyOptions {
-        anchors: vec![Certificate::parse(run.cluster.hpki.certificate_der())?],
-        ..VerifyOptions::default()
-    };
-    let report = verify(&std::fs::read(run.directory.path().join("signed.xml"))?, &trusted);
+    let report = run.cluster.verdict(&std::fs::read(run.directory.path().join("signed.xml"))?)?;
     ensure!(report.valid, "{report}");
 
     let session = terminal.session()?;
@@ -207,7 +201,7 @@ async fn a_clinic_s_own_document_is_signed_under_its_reference_and_one_that_cann
     let named = terminal.json(&[sign_to("named.xml").as_slice(), &["--reference", "visit-0001-1"]].concat())?;
     ensure!(named["reference"] == "visit-0001-1" && named["seq"] == 2, "{named}");
     let signed = std::fs::read_to_string(path("signed.xml"))?;
-    ensure!(verify(signed.as_bytes(), &VerifyOptions::default()).valid, "{signed}");
+    ensure!(run.cluster.verdict(signed.as_bytes())?.valid, "{signed}");
 
     // A double click: with the same file for the result, and with the result itself.
     let again = Ended::of(&mut terminal.command(&sign_to("signed.xml")))?;

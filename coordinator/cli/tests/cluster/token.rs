@@ -8,7 +8,6 @@ use rcgen::PublicKeyData as _;
 use spki::SubjectPublicKeyInfoOwned;
 use warifu_client::card::Card as _;
 use warifu_client::files::{self, MODE_SECRET};
-use warifu_client::verify::{VerifyOptions, verify};
 use warifu_pki::CertificateSerial;
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::Validity;
@@ -76,7 +75,7 @@ async fn scenario(hsm: &SoftHsm) -> anyhow::Result<()> {
         command
     };
     must_run(&mut sign())?;
-    let report = verify(&std::fs::read(path("signed.xml"))?, &VerifyOptions::default());
+    let report = run.cluster.verdict(&std::fs::read(path("signed.xml"))?)?;
     anyhow::ensure!(report.valid, "{report}");
 
     must_run(warifu(&run.cluster, LocalCluster::CLIENT_CLINIC).args([

@@ -39,7 +39,7 @@ can_sign() {
 
 verifies() {
     local file
-    for file in "$@"; do run "verifying $file" "$warifu" verify "$file" --trust "$trust" --crl hpki.crl; done
+    for file in "$@"; do run "verifying $file" "$warifu" verify "$file" --trust "$trust" --crl hpki.crl "${policies[@]}"; done
 }
 
 knows_credentials() {

@@ -36,7 +36,7 @@ unpack_into() {
 # verify DOCUMENT [FILTER]
 verify() {
     is "(${2:-true}) and .valid and all(.signatures[].checks | .signature, .chain, .role, .revocation; . == \"passed\")" \
-        "$warifu" verify "$1" "${anchors[@]}" --json
+        "$warifu" verify "$1" "${anchors[@]}" "${policies[@]}" --json
 }
 
 verifies() {

@@ -40,7 +40,7 @@ reads_files() {
         [ "$site" != 3 ] || run "the archive of the lost store" grep -E '"end":172,[^}]*"records":31,' printed
     done
     for file in q/signed/*.xml; do
-        run "verifying $file" "$warifu" verify "$file" --trust "$trust" --trust q/other-doctors/cas
+        run "verifying $file" "$warifu" verify "$file" --trust "$trust" --trust q/other-doctors/cas "${policies[@]}" --waive revocation
     done
 }
 

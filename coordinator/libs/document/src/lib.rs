@@ -26,7 +26,7 @@ pub use embed::{Embedding, Gap, embed};
 pub use error::{DATA_BYTES_MAX, DataError, DocumentError};
 pub use mismatch::Mismatch;
 pub use place::{SignaturePlace, document_id};
-pub use prescriber::Prescriber;
+pub use prescriber::{Party, Prescriber};
 pub use text::{DOCUMENT_BYTES_MAX, DOCUMENT_FILE_BYTES_MAX, to_utf8};
 pub use wrapper::is_dispensable;
 pub use xml::{ATTRIBUTES_MAX, DEPTH_MAX, ELEMENT_ATTRIBUTES_MAX, MARKUP_MAX, NAMESPACES_MAX, XmlDocument};

@@ -1,6 +1,6 @@
 //! Comparison of a dispensing record's data with the prescription inside it.
 
-use warifu_pki::folding::is_same_name;
+use warifu_pki::folding::{is_legible, may_be_same_name};
 
 use crate::records::{Records, date};
 use crate::{SignaturePlace, XmlDocument};
@@ -19,13 +19,11 @@ impl Mismatch {
     /// Compares the two parts of a dispensing record. Any other document has no mismatch.
     #[must_use]
     pub fn of(document: &XmlDocument<'_>) -> Self {
-        let records = |path: &[&str]| document.element_at(path).map(|element| Records::inside(document, element));
-        let (Ok(prescribed), Ok(dispensed)) = (
-            records(SignaturePlace::ReferencedPrescription.signed_path()),
-            records(&["Document", "Dispensing", "DispensingDocument"]),
-        ) else {
+        let prescription = document.element_at(SignaturePlace::ReferencedPrescription.signed_path());
+        let (Ok(prescription), Some(dispensed)) = (prescription, Records::dispensed(document)) else {
             return Self::default();
         };
+        let prescribed = Records::inside(document, prescription);
         let path = ["Document", "Dispensing", "ReferencePrescription", "PrescriptionManagement", "PrescriptionId"];
         let id = document.element_at(&path).ok().and_then(|element| document.attribute(element, "Value"));
         let id = id.unwrap_or_default().trim();
@@ -40,7 +38,8 @@ fn patient_differs(prescribed: &Records, dispensed: &Records) -> bool {
     let customer @ [name, _, born] = customers.next().unwrap_or_default();
     let has_several = patients.any(|other| other != patient) || customers.any(|other| other != customer);
     // The readings are not compared with each other, because they differ even in the service's public sample.
-    let name_differs = !name.is_empty() && !kanji.is_empty() && !is_same_name(name, kanji) && !is_same_name(name, kana);
+    let name_differs =
+        is_legible(name) && is_legible(kanji) && !may_be_same_name(name, kanji) && !may_be_same_name(name, kana);
     let mut births = prescribed.numbered(13).filter_map(|[day]| date(day));
     let birth_differs = date(born).is_some_and(|born| births.any(|day| day != born));
     has_several || name_differs || birth_differs
@@ -69,6 +68,8 @@ mod tests {
             ("試験　患者", "シケン　カンジャ", false, false),
             ("ｼｹﾝ", "ｼｹｿ", false, false),
             ("20000101", "4120101", false, false),
+            ("試験　患者", "試●　患者", false, false),
+            ("試験　患者", "別●　患者", false, true),
             ("試験　患者", "別人　太郎", false, true),
             ("20000101", "20000102", false, true),
             ("\n11,", "\n1,別人　太郎,1,20000101\n11,", false, true),

@@ -1,17 +1,23 @@
-//! The facility, the doctor and the day of issue that a prescription's data names.
+//! The facility, the signer and the day of issue that a document's data names.
 
 use warifu_protocol::UnixMillis;
 
 use crate::records::{Records, date};
 use crate::{SignaturePlace, XmlDocument};
 
-/// The contents of records 1, 5 and 51. A record that is repeated gives several values.
+/// The facility and the person that a document names as its own. A record that is repeated gives several values.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Prescriber {
+pub struct Party {
     /// Facility codes of ten digits: prefecture, fee schedule and institution. An empty fee schedule is a `?`.
     pub facilities: Vec<String>,
-    /// Doctors' names in Japanese.
+    /// Names in Japanese.
     pub names: Vec<String>,
+}
+
+/// The contents of a prescription's records 1, 5 and 51.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Prescriber {
+    pub party: Party,
     /// The start, in Japan, of the latest day of issue. It is `None` if no record 51 holds a date.
     pub issued: Option<UnixMillis>,
     /// True if a record 51 holds something else, which a person might still read as a date.
@@ -33,15 +39,31 @@ impl Prescriber {
     }
 
     fn of_records(records: &Records) -> Self {
-        let facility = |[schedule, code, prefecture]: [&str; 3]| format!("{prefecture}{schedule:?<1}{code}");
+        let facilities =
+            records.numbered(1).filter_map(|[schedule, code, prefecture]| facility(prefecture, schedule, code));
         let names = records.numbered(5).map(|[_, _, name]| name.to_owned());
         let latest = records.numbered(51).filter_map(|[day]| date(day)).max();
         Self {
-            facilities: records.numbered(1).map(facility).collect(),
-            names: names.collect(),
+            party: Party { facilities: facilities.collect(), names: names.collect() },
             has_unreadable_day: records.numbered(51).any(|[day]| date(day).is_none()),
             issued: latest.map(|day| UnixMillis::from_japan(day.into()).unwrap_or(UnixMillis(0))),
         }
+    }
+}
+
+/// Returns `None` for a record without an institution's code, which names no facility.
+fn facility(prefecture: &str, schedule: &str, code: &str) -> Option<String> {
+    (!code.is_empty()).then(|| format!("{prefecture}{schedule:?<1}{code}"))
+}
+
+impl Party {
+    /// Reads records 11 and 15 of a dispensing record. Any other document names nobody.
+    #[must_use]
+    pub fn dispensing(document: &XmlDocument<'_>) -> Self {
+        let Some(records) = Records::dispensed(document) else { return Self::default() };
+        let facilities =
+            records.numbered(11).filter_map(|[_, prefecture, schedule, code]| facility(prefecture, schedule, code));
+        Self { facilities: facilities.collect(), names: records.numbered(15).map(|[name]| name.to_owned()).collect() }
     }
 
     /// Returns true if the data names another facility than the one with this code. The fee schedule is optional.
@@ -81,12 +103,12 @@ mod tests {
     #[test]
     fn a_record_counts_wherever_it_stands_and_no_cut_causes_a_panic() {
         let data = "SJ1\n1,1,8000010,09,病院\n11,1,患者,ｶﾝｼﾞｬ\n5,,ｲｼｬ,医者　三郎\r\n51,1\n5,,,別人".as_bytes();
-        let Prescriber { facilities, names, issued, has_unreadable_day } = of_data(data);
+        let Prescriber { party: Party { facilities, names }, issued, has_unreadable_day } = of_data(data);
         assert!(
             facilities == ["0918000010"] && names == ["医者　三郎", "別人"] && issued.is_none() && has_unreadable_day
         );
         for end in 0..data.len() {
-            assert!(!of_data(&data[..end]).names.concat().contains("患者"));
+            assert!(!of_data(&data[..end]).party.names.concat().contains("患者"));
         }
     }
 
@@ -138,9 +160,13 @@ mod tests {
             (",0000001,13", false),
             ("1,0000001,13", true),
             (",0000002,13", true),
-            (",,", true),
+            (",,", false),
         ] {
-            assert_eq!(of_data(format!("1,{fields},医院")).names_other_facility("1330000001"), differs, "{fields}");
+            assert_eq!(
+                of_data(format!("1,{fields},医院")).party.names_other_facility("1330000001"),
+                differs,
+                "{fields}"
+            );
         }
     }
 

@@ -30,6 +30,12 @@ impl Records {
         Self::of_data(&Vec::from_iter(pieces.flat_map(|piece| BASE64.decode(piece).unwrap_or_default())))
     }
 
+    /// Returns the pharmacy's own data in a dispensing record.
+    pub(crate) fn dispensed(document: &XmlDocument<'_>) -> Option<Self> {
+        let element = document.element_at(&["Document", "Dispensing", "DispensingDocument"]).ok()?;
+        Some(Self::inside(document, element))
+    }
+
     pub(crate) fn of_data(data: &[u8]) -> Self {
         // A byte order mark overrides either encoding.
         let (text, _, is_damaged) = UTF_8.decode(data);

@@ -41,7 +41,7 @@ impl LocalCluster {
             cards: vec!["mnc".into()],
             gateways: Vec::new(),
             reader: None,
-            refuse_mismatch: false,
+            refuse_mismatch: true,
             // A prescription does not carry the CA between its signer and a pinned root.
             trust: self.intermediate().map(|_| TrustConfig {
                 anchors: vec![self.directory().join(HPKI_DIRECTORY).join("ca.crt")],

@@ -8,14 +8,16 @@ use warifu_client::card::{Card, Pin};
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::connection::Connection;
+use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_client::verify::{Report, Verifier, VerifyOptions};
 use warifu_desk::credential::bind_command;
 use warifu_desk::crl::crl_command;
 use warifu_desk::facts::Asker;
 use warifu_desk::orders::{OrderError, RsaKeys, await_generated};
 use warifu_desk::rsa_keys::KeysInMemory;
 use warifu_desk::{Desk, Progress, Request, Silent, StopWait};
-use warifu_pki::CertificateSerial;
+use warifu_pki::{Certificate, CertificateSerial, Crl};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AuthenticatorKind, Blob, CredentialId, Enrolment, KeyMaking, Name, OrderCommand, PublicKey, SubjectFields,
@@ -256,10 +258,26 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Writes the CA that holders' certificates chain to, for `warifu verify --trust`.
+    /// Writes the CA that holders' certificates chain to, and beside it a CRL that lists nobody, for `warifu verify`.
     pub fn write_trust_anchor(&self, path: &Path) -> Result<(), LocalClusterError> {
         let text = pem::encode(&pem::Pem::new("CERTIFICATE", self.hpki.certificate_der()));
-        Ok(warifu_client::files::write_new(path, text.as_bytes(), warifu_client::files::MODE_PUBLIC)?)
+        files::write_new(path, text.as_bytes(), MODE_PUBLIC)?;
+        Ok(files::write_new(&path.with_extension("crl"), &self.empty_crl()?, MODE_PUBLIC)?)
+    }
+
+    /// Returns the verdict on a document under the trial CA, as long as that has revoked nobody.
+    pub fn verdict(&self, xml: &[u8]) -> Result<Report, LocalClusterError> {
+        let ca = Certificate::parse(self.hpki.certificate_der()).expect("the trial CA's own certificate is readable");
+        let verifier =
+            Verifier::new(VerifyOptions { anchors: vec![ca], allow_test_policy: true, ..Default::default() }, &[]);
+        let crl = Crl::parse(&self.empty_crl()?).expect("the trial CA's own CRL is readable");
+        verifier.add_crl(&crl, now()).expect("the CA is trusted, and its CRL is not from the future");
+        Ok(verifier.verify(xml, now()))
+    }
+
+    fn empty_crl(&self) -> Result<Vec<u8>, LocalClusterError> {
+        let (from, until) = list_times(now());
+        Ok(self.hpki.crl(1, &[], from, until)?)
     }
 }
 

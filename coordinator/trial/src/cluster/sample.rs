@@ -11,7 +11,6 @@ use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::{KeyKind, TerminalKey};
-use warifu_client::verify::{VerifyOptions, verify};
 use warifu_document::sample;
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, DocumentKind, Name, ObjectVersion, OrderCommand, SubjectFields};
@@ -98,8 +97,7 @@ pub async fn sign_sample(
 
     let (prescription, trust) = (home.join("prescription.xml"), directory.join(HPKI_DIRECTORY).join("ca.crt"));
     files::replace(&prescription, signed.xml.as_bytes(), MODE_PUBLIC)?;
-    let options = VerifyOptions { anchors: files::read_certificates(&trust)?, ..VerifyOptions::default() };
-    if !verify(signed.xml.as_bytes(), &options).valid {
+    if !cluster.verdict(signed.xml.as_bytes())?.valid {
         return Err(LocalClusterError::Unverified { path: prescription });
     }
     let suite = signed.certificate.key().suite().map(|suite| suite.to_string()).unwrap_or_default();

@@ -2,6 +2,7 @@
 
 use warifu_application::{Licence, name_forms};
 use warifu_core::directory::{bare_number, fold, fold_romaji};
+use warifu_pki::folding::{is_placeholder, may_be_same_name};
 use warifu_protocol::directory::HolderRow;
 use warifu_sheet::NUMBER_COLUMN;
 
@@ -52,6 +53,12 @@ fn is_hers(kind: &str, value: &str, row: &HolderRow) -> Option<bool> {
     let (stated, mut own) = (forms(value), row.kanji.iter().chain(&row.kana).flat_map(|name| forms(name)));
     if own.any(|own| stated.iter().any(|form| own == *form || (is_part && own.contains(form)))) {
         return Some(true);
+    }
+    // A name with a placeholder for a rare kanji neither contradicts the line nor confirms it.
+    let has_placeholder = |name: &str| name.chars().any(is_placeholder);
+    let may_be_hers = |own: &String| may_be_same_name(own, value) || is_part && has_placeholder(value);
+    if row.kanji.iter().any(may_be_hers) {
+        return None;
     }
     let is_kana = folded.chars().all(|letter| matches!(letter, 'ぁ'..='ゖ' | 'ー'));
     if is_kana { &row.kana } else { &row.kanji }.is_some().then_some(false)

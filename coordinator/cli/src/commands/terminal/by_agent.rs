@@ -7,10 +7,11 @@ use serde::Serialize;
 use warifu_agent::{AgentClient, AgentClientError, DocumentRequest, ErrorBody};
 use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_client::terminal::TerminalError;
+use warifu_client::verify::{Waivers, Warning};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, DocumentError};
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
 
-use super::sign::SignArgs;
+use super::sign::{SignArgs, print_warnings};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -21,6 +22,8 @@ struct Signed {
     reference: DocumentId,
     signing_time: UnixMillis,
     remaining: u32,
+    warnings: Vec<Warning>,
+    waived: Waivers,
 }
 
 /// Has the agent sign a file. On failure there is no output file.
@@ -42,18 +45,23 @@ pub(super) async fn sign_by_agent(args: &SignArgs, holder: &Name, console: Conso
         xml,
         prescription: args.prescription.as_deref().map(read).transpose()?,
         accept_unverified_prescription: args.accept_unverified_prescription,
+        waive: args.waivers(),
     };
     let answer = AgentClient::new(config, args.token_file.clone())?.sign(&call).await?;
     if answer.xml.is_empty() {
         return Err(TerminalError::from(DocumentError::Empty).into());
     }
     files::write_new(out, answer.xml.as_slice(), MODE_PERSONAL)?;
-    for warning in &answer.warnings {
-        console.warn(format!("{} {} ({})", warning.ja, warning.en, warning.code));
-    }
+    print_warnings(&answer.warnings, answer.waived, console);
     let document = fs::canonicalize(out).unwrap_or_else(|_| out.to_owned());
-    let data =
-        Signed { document, reference: answer.id, signing_time: answer.signing_time, remaining: answer.remaining };
+    let data = Signed {
+        document,
+        reference: answer.id,
+        signing_time: answer.signing_time,
+        remaining: answer.remaining,
+        warnings: answer.warnings,
+        waived: answer.waived,
+    };
     console.data(&data, || format!("signed for {holder} as {}: {}", data.reference, out.display()));
     Ok(())
 }

@@ -88,7 +88,8 @@ pub(super) async fn login(args: &LoginArgs, console: Console) -> Result<(), Comm
     }
     let key = LocalKey::generate(key_kind(args.p256))?;
     let mut card = args.card.open()?;
-    let found = client.credential_by_card(&show(card.as_mut(), intermediates.clone())?).await;
+    let shown = show(card.as_mut(), intermediates.clone())?;
+    let (found, checked) = tokio::join!(client.credential_by_card(&shown), client.check_card(&shown));
     if found.as_ref().is_ok_and(|found| suite_refuses_clock(found.suite.as_deref(), ahead_millis)) {
         return Err(TerminalError::Clock { ahead_millis }.into());
     }
@@ -112,7 +113,8 @@ pub(super) async fn login(args: &LoginArgs, console: Console) -> Result<(), Comm
     ));
     let pin = args.card.pin(card.as_ref())?;
     let opening = prepare(&terms, &terminal, &key, card.as_mut(), &pin, intermediates)?;
-    let secret = SessionSecret::new(opening.statement.clone(), key, &cluster);
+    let mut secret = SessionSecret::new(opening.statement.clone(), key, &cluster);
+    secret.name = checked.ok().and_then(|checked| checked.name);
     let answer = open_session(&secret, &args.out, client.open_session(&opening)).await?;
     let expected = answer.session;
     let opened = Opened {

@@ -4,7 +4,7 @@ mod by_agent;
 mod credential;
 mod handover;
 mod login;
-mod roster;
+pub(super) mod roster;
 mod serve;
 mod sessions;
 mod sign;

@@ -14,13 +14,13 @@ use crate::error::CommandError;
 /// A desk takes chains by other rules, so a terminal does not share its memory.
 const MEMORY_DIRECTORY: &str = "terminal";
 
-pub(super) fn open(genesis: Genesis, file: Option<&Path>) -> Result<FollowedRoster, CommandError> {
+pub(crate) fn open(genesis: Genesis, file: Option<&Path>) -> Result<FollowedRoster, CommandError> {
     let state = user_state_directory().map(|state| state.join(MEMORY_DIRECTORY));
     Ok(FollowedRoster::open(genesis, file, state.as_deref())?)
 }
 
 /// Takes a newer roster. A failure only warns, because the known CAs may well be enough.
-pub(super) async fn catch_up(roster: &FollowedRoster, client: &ApiClient, console: Console) {
+pub(crate) async fn catch_up(roster: &FollowedRoster, client: &ApiClient, console: Console) {
     if let Err(error) = roster.catch_up(client).await {
         console.warn(chain(&error));
     }

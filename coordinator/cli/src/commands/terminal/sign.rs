@@ -8,14 +8,16 @@ use warifu_api::{ApiClient, ProblemCode};
 use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
 use warifu_client::files::{self, MODE_PERSONAL};
-use warifu_client::terminal::{Draft, Numbering, Prepared, SessionFile, SignedDocument, TerminalError, trust_anchors};
-use warifu_client::verify::{Concern, Objection, TrustReport, Verifier, VerifyOptions};
+use warifu_client::terminal::{
+    Draft, Numbering, Prepared, SessionFile, SessionSecret, SignedDocument, TerminalError, trust_anchors,
+};
+use warifu_client::verify::{Decision, Overrides, Signatory, Waiver, Waivers, Warning};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, SignaturePlace, XmlDocument, canonical_digest, to_utf8};
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::{DocumentId, DocumentKind, Name, Request, SessionId, UnixMillis};
 
 use super::{read_intermediates, roster};
-use crate::args::ConnectionArgs;
+use crate::args::{ConnectionArgs, VerdictArgs};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -27,7 +29,7 @@ pub(crate) struct SignArgs {
     #[arg(value_name = "OUT", conflicts_with = "out", required_unless_present = "out")]
     signed: Option<PathBuf>,
     /// Sign through the agent, for the holder with this name at the agent
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["session", "intermediates"], requires = "agent")]
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["session", "intermediates", "verdict"], requires = "agent")]
     pub(super) holder: Option<Name>,
     /// With --holder: the agent's configuration file (agent.toml)
     #[arg(long, value_name = "FILE", env = "WARIFU_AGENT")]
@@ -51,9 +53,14 @@ pub(crate) struct SignArgs {
     /// one derived from its content]
     #[arg(long, value_name = "REFERENCE")]
     pub(super) reference: Option<DocumentId>,
-    /// Sign a dispensing record even if the doctor's signature in it is missing, invalid or unsupported
+    /// Sign a dispensing record although a check of its prescription could not be made. A failed one needs --waive
     #[arg(long)]
     pub(super) accept_unverified_prescription: bool,
+    /// Sign this document on your own responsibility, despite these checks; a refusal names them
+    #[arg(long, value_name = "CHECK", value_delimiter = ',')]
+    waive: Vec<Waiver>,
+    #[command(flatten)]
+    verdict: VerdictArgs,
     /// Signed genesis file of the cluster, to follow CAs that were pinned since the login
     #[arg(long, value_name = "FILE", env = "WARIFU_GENESIS")]
     genesis: Option<PathBuf>,
@@ -68,6 +75,10 @@ pub(crate) struct SignArgs {
 }
 
 impl SignArgs {
+    pub(super) fn waivers(&self) -> Waivers {
+        self.waive.iter().copied().collect()
+    }
+
     /// Returns the path of the signed document.
     pub(super) fn out(&self) -> &Path {
         self.out.as_deref().or(self.signed.as_deref()).expect("the parser asks for one of them")
@@ -102,6 +113,8 @@ struct Signed<'a> {
     holder: String,
     roles: Vec<String>,
     signing_time: UnixMillis,
+    warnings: Vec<Warning>,
+    waived: Waivers,
 }
 
 pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), CommandError> {
@@ -128,24 +141,20 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     }
     let intermediates = read_intermediates(&args.intermediates)?;
     let anchors = trust_anchors(&file.secret.anchors)?;
-    let is_unverified = kind == DocumentKind::Dispensing && args.accept_unverified_prescription;
-    if kind == DocumentKind::Dispensing {
-        let verifier = Verifier::new(VerifyOptions::default(), &file.secret.anchors);
-        let mut reports = [verifier.verify(xml.as_bytes(), now())];
-        verifier.check_revocation_at(&client, &mut reports, now()).await;
-        let has_broken_chain = reports[0].signatures.iter().any(|one| matches!(one.trust, TrustReport::Refused { .. }));
-        match reports[0].before_dispensing(false) {
-            Ok(concerns) => concerns.iter().for_each(|concern| console.warn(concern.texts()[2])),
-            Err(Objection { concern: Concern::Revoked, detail }) if is_unverified => console.warn(detail),
-            Err(Objection { detail, .. }) if is_unverified => {
-                console.print(format!("Accepted because of --accept-unverified-prescription: {detail}."));
-            }
-            // Preparing the request names every fault of the document or the signature, but checks no chain.
-            Err(Objection { concern: Concern::Unverified, .. }) if !has_broken_chain => {}
-            Err(Objection { detail, .. }) => return Err(CommandError::NotDispensed(detail)),
-        }
+    let mut decision = decide(args, kind, &xml, &file.secret, &client).await?;
+    // The doctor's CA may have been pinned since the login.
+    if decision.objection.as_ref().is_some_and(|objection| objection.waive.has(Waiver::Chain))
+        && let Some(genesis) = &args.genesis
+        && let Some(current) = roster::proved(load_genesis(genesis)?, args.roster.as_deref(), &client, console).await?
+    {
+        file.secret.follow(&current)?;
+        decision = decide(args, kind, &xml, &file.secret, &client).await?;
     }
-    let draft = Draft { xml, kind, reference: args.reference.clone(), accept_unverified_prescription: is_unverified };
+    if let Some(objection) = decision.objection {
+        return Err(CommandError::NotSigned(objection));
+    }
+    let (reference, accept_unverified_prescription) = (args.reference.clone(), decision.waives_prescription());
+    let draft = Draft { xml, kind, reference, accept_unverified_prescription };
     let mut sent = send(&mut file, &draft, &client, (&anchors, &intermediates), console).await;
     if let (Err(TerminalError::Path(_)), Some(genesis)) = (&sent, &args.genesis)
         && let Some(current) = roster::proved(load_genesis(genesis)?, args.roster.as_deref(), &client, console).await?
@@ -159,9 +168,8 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     files::write_new(out, signed.xml.as_bytes(), MODE_PERSONAL)?;
     // Settled only after the document is saved, so that a failed write can be retried.
     file.settle(&prepared.request)?;
-    for concern in XmlDocument::parse(draft.xml.as_bytes()).iter().flat_map(Concern::before_signing) {
-        console.warn(concern.texts()[2]);
-    }
+    let warnings = Vec::from_iter(decision.concerns.into_iter().map(Warning::from));
+    print_warnings(&warnings, decision.waived, console);
     let certificate = &signed.certificate;
     let data = Signed {
         document: out,
@@ -171,6 +179,8 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
         holder: certificate.subject().to_string(),
         roles: certificate.hc_roles().unwrap_or_default(),
         signing_time,
+        warnings,
+        waived: decision.waived,
     };
     console.data(&data, || {
         format!(
@@ -181,6 +191,35 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
         )
     });
     Ok(())
+}
+
+/// Decides on a document as an agent does.
+async fn decide(
+    args: &SignArgs,
+    kind: DocumentKind,
+    xml: &str,
+    session: &SessionSecret,
+    client: &ApiClient,
+) -> Result<Decision, CommandError> {
+    let signatory = Signatory { name: session.name.as_deref(), facility: session.statement.facility.as_str() };
+    let (named, accept_unverified) = (args.waivers(), args.accept_unverified_prescription);
+    let overrides = Overrides { named, accept_unverified, allow_mismatch: false };
+    if kind == DocumentKind::Prescription {
+        return Ok(Decision::of(signatory.concerns_of_prescription(xml), None, overrides));
+    }
+    let verifier = args.verdict.verifier(&session.anchors, None).await?;
+    let (mut report, concerns) = verifier.verify_draft(xml.as_bytes(), signatory, now());
+    args.verdict.judge(&verifier, &mut report, Some(client), true).await;
+    Ok(Decision::of(concerns, Some(&report), overrides))
+}
+
+pub(super) fn print_warnings(warnings: &[Warning], waived: Waivers, console: Console) {
+    for Warning { code, ja, en } in warnings {
+        console.warn(format!("{ja} {en} ({code})"));
+    }
+    if !waived.is_empty() {
+        console.warn(format!("次の確認を免除して署名しました。 These checks were waived: {waived}"));
+    }
 }
 
 /// Resends the document's pending request, or sends a new one if there is none that the nodes still accept.

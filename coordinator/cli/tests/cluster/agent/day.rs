@@ -40,8 +40,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
     let (one, two) = (agent.sign("dr-1", "visit-1")?, agent.sign("dr-2", "visit-1")?);
     let document_of_one = signed(&one)?;
     ensure!(document_of_one != signed(&two)?);
-    let anchors = vec![Certificate::parse(run.cluster.hpki.certificate_der())?];
-    let report = verify(&document_of_one, &VerifyOptions { anchors, ..VerifyOptions::default() });
+    let report = run.cluster.verdict(&document_of_one)?;
     ensure!(report.valid, "{report}");
     ensure!(signed(&agent.sign("dr-1", "visit-1")?)? == document_of_one);
     let mut other = document("dr-1", "visit-1");
@@ -138,7 +137,7 @@ async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Resul
         must_fail_with(&slow.sign("dr-1", "visit-6")?, "clock-wrong", "same")?;
         // A file does not try it with number after number.
         let folder = config.with_file_name("folder");
-        std::fs::write(folder.join("req/visit-7.csv"), sample::prescription_data())?;
+        hand_in(&folder.join("req/visit-7.csv"), sample::prescription_data())?;
         wait_for("the refusal", || folder.join("res/visit-7.refused.csv").exists().then_some(()))?;
         ensure!(slow.call("DELETE", "/v1/sessions/dr-1", &Value::Null)?.0 == 204);
         must_fail_with(&slow.log_in("dr-1")?, "clock-wrong", "same")?;

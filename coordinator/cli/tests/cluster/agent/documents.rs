@@ -71,11 +71,11 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
 
     // A folder.
     let folder = config.with_file_name("folder");
-    wait_for("the folder is made", || folder.join("req").exists().then_some(()))?;
-    std::fs::write(folder.join("req/visit.csv"), sample::prescription_data())?;
-    std::fs::write(folder.join("req/b-1.csv"), sample::prescription_data())?;
-    std::fs::write(folder.join("req/broken.csv"), "")?;
-    std::fs::write(folder.join("req/long.csv"), vec![b'1'; 10 * 1024 * 1024])?;
+    wait_for("the folder is made", || folder.join("files.html").exists().then_some(()))?;
+    hand_in(&folder.join("req/visit.csv"), sample::prescription_data())?;
+    hand_in(&folder.join("req/b-1.csv"), sample::prescription_data())?;
+    hand_in(&folder.join("req/broken.csv"), "")?;
+    hand_in(&folder.join("req/long.csv"), vec![b'1'; 10 * 1024 * 1024])?;
     wait_for("the answer", || folder.join("res/visit.xml").exists().then_some(()))?;
     wait_for("the refusal", || folder.join("res/broken.refused.csv").exists().then_some(()))?;
     let is_empty = || std::fs::read_dir(folder.join("req")).is_ok_and(|mut left| left.next().is_none());
@@ -163,7 +163,7 @@ async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -
         drop(agent);
         let slow = Agent::start(&config, Some(-6))?;
         must_fail_with(&without_answer(&run, &slow, "late")?, "outcome-unknown", "same")?;
-        std::fs::write(folder.join("req/late.csv"), sample::prescription_data())?;
+        hand_in(&folder.join("req/late.csv"), sample::prescription_data())?;
         let by_folder = wait_for("the late document", || std::fs::read(folder.join("res/late.xml")).ok())?;
         ensure!(signed(&slow.sign("dr-1", "late")?)? == by_folder, "a file takes over the request that has its name");
     }

@@ -38,8 +38,7 @@ async fn a_gateway_signs_for_those_who_logged_in_and_for_nobody_else() -> anyhow
     // Her machine is off, and the server signs.
     drop(machine);
     let first = signed(&hospital.sign("ehr", "sato", "visit-1")?)?;
-    let anchors = vec![Certificate::parse(run.cluster.hpki.certificate_der())?];
-    let report = verify(&first, &VerifyOptions { anchors, ..VerifyOptions::default() });
+    let report = run.cluster.verdict(&first)?;
     ensure!(
         report.valid && report.signatures[0].algorithm.is_some_and(|name| name.to_lowercase().contains("rsa")),
         "{report:?}"
@@ -159,7 +158,9 @@ fn tenants_are_apart(hospital: &Hospital, run: &Running, first: &[u8]) -> anyhow
         "facility-refused",
         "no",
     )?;
-    must_fail_with(&hospital.sign("rival", "sato", "visit-1")?, "login-needed", "login")?;
+    let mut anywhere = document("sato", "visit-1");
+    anywhere["waive"] = json!(["facility"]);
+    must_fail_with(&hospital.call("rival", "POST /v1/sign", &[], &anywhere)?, "login-needed", "login")?;
     must_fail_with(&hospital.sign("rival", "dr-2", "visit-1")?, "holder-unknown", "no")?;
     ensure!(hospital.call("rival", "DELETE /v1/sessions/sato", &[], &Value::Null)?.0 == 204);
     let (_, seen) = hospital.call("rival", "GET /v1/diagnostics", &[], &Value::Null)?;
@@ -177,7 +178,7 @@ fn tenants_are_apart(hospital: &Hospital, run: &Running, first: &[u8]) -> anyhow
     // An application with a client certificate and two facilities.
     let client = |name| Browser::new(&hospital.directory.join("ca.pem"), Some(&run.cluster.identity(name).files));
     let sign = |mut browser: Browser, url: &str, headers: &[&str]| {
-        let page = browser.send("POST", &format!("{url}/v1/sign"), headers, &visit.to_string())?;
+        let page = browser.send("POST", &format!("{url}/v1/sign"), headers, &anywhere.to_string())?;
         anyhow::Ok((page.status, serde_json::from_str::<Value>(&page.body)?))
     };
     let (platform, mutual) = (client(LocalCluster::CLIENT_OPERATIONS)?, &hospital.mutual_url);

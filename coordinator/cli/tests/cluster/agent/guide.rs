@@ -98,16 +98,17 @@ fn rehearse_the_revoked_doctor(sandbox: &Sandbox) -> anyhow::Result<()> {
 }
 
 fn rehearse_mistakes(sandbox: &Sandbox) -> anyhow::Result<()> {
-    let sign = |from: &str, to: &str| {
+    let sign = |from: &str, to: &str, waive: Option<[&str; 1]>| {
         let csv = BASE64.encode(sandbox.read("/clinic/csv")?.replace(from, to));
-        sandbox.call("clinic", "POST /v1/sign", &json!({ "holder": "dr-1", "csv": csv }))
+        sandbox.call("clinic", "POST /v1/sign", &json!({ "holder": "dr-1", "csv": csv, "waive": waive }))
     };
-    let of_another = sign("試験　医師", "別人　太郎")?;
+    ensure_eq!(codes(&sign("試験　医師", "別人　太郎", None)?), "document-refused");
+    let of_another = sign("試験　医師", "別人　太郎", Some(["doctor"]))?;
     ensure_eq!(codes(&of_another), "signer-differs");
-    ensure_eq!(codes(&dispense(sandbox, &of_another["xml"])?), "signer-differs");
-    ensure_eq!(codes(&sign(",0000001,", ",0000009,")?), "facility-differs");
+    ensure_eq!(codes(&dispense(sandbox, &of_another["xml"])?), "prescription-unverified");
+    ensure_eq!(codes(&sign(",0000001,", ",0000009,", Some(["doctor"]))?), "document-refused");
     sandbox.call("clinic", "DELETE /v1/sessions/dr-1", &Value::Null)?;
-    ensure_eq!(codes(&sign("", "")?), "login-needed");
+    ensure_eq!(codes(&sign("", "", None)?), "login-needed");
     Ok(())
 }
 
@@ -139,7 +140,7 @@ fn codes(answer: &Value) -> String {
 /// Runs the examples of the agent's guide in these languages, each with its file and interpreter. Each has at most eleven
 /// lines, and all get the same document and print its warning. After a refusal, each prints the reason and leaves no file.
 fn sign_past_a_proxy(sandbox: &Sandbox, languages: &[(&str, &str, &[&str])]) -> anyhow::Result<()> {
-    let csv = sandbox.read("/clinic/csv")?.replace("試験　医師", "別人　太郎");
+    let csv = sandbox.read("/clinic/csv")?.replace("試験　医師", "●●　●●");
     let mut documents = std::collections::BTreeSet::new();
     // A proxy that hangs up, named in each language's way.
     let listener = std::net::TcpListener::bind("127.0.0.1:0")?;
@@ -169,7 +170,7 @@ fn sign_past_a_proxy(sandbox: &Sandbox, languages: &[(&str, &str, &[&str])]) -> 
         ensure!(output.contains("csv-empty") && !directory.join("signed.xml").exists(), "{language}: {output}");
         fs::write(directory.join("prescription.csv"), &csv)?;
         let (status, output) = run()?;
-        ensure!(status.success() && output.contains("signer-differs"), "{language}: {output}");
+        ensure!(status.success() && output.contains("not-compared"), "{language}: {output}");
         documents.insert(fs::read(directory.join("signed.xml")).with_context(|| language.to_owned())?);
     }
     ensure_eq!(documents.len(), 1, "one document for all");

@@ -103,8 +103,8 @@ impl Hospital {
             "applications": [
                 { "name": "ehr", "facilities": [CLINIC], "origins": ["https://ehr.example"] },
                 { "name": "rival", "facilities": [PHARMACY], "origins": ["https://rival.example"] },
-                { "name": "desktop", "facilities": [CLINIC] },
-                { "name": "platform", "facilities": [CLINIC, PHARMACY], "spki": platform.spki },
+                { "name": "desktop", "facilities": [CLINIC], "desktop": true },
+                { "name": "platform", "facilities": [CLINIC, PHARMACY], "desktop": true, "spki": platform.spki },
             ],
         });
         fs::write(directory.join("gateway.toml"), toml::to_string(&gateway)?)?;

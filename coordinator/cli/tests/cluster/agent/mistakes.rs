@@ -72,12 +72,6 @@ impl Agent {
         Ok(self.raw("GET", path, &[&format!("host: {}", self.address)], "")?.1)
     }
 
-    fn log_out(&self) -> anyhow::Result<()> {
-        let answer = self.call("DELETE", "/v1/sessions/dr-1", &Value::Null)?;
-        ensure!(answer.0 == 204, "{answer:?}");
-        Ok(())
-    }
-
     fn must_log_in(&self, pin: &str) -> anyhow::Result<()> {
         let (_, page) = self.type_pin("dr-1", pin)?;
         ensure!(page.contains("ログインしました"), "{page}");
@@ -111,13 +105,6 @@ async fn rsa_doctor(run: &Running) -> anyhow::Result<Holder> {
     let doctor = Holder::equip(&run.cluster, &directory, credential, facility, client, algorithm, terminal)?;
     run.cluster.bind(credential, &mut doctor.card()?, &doctor.pin()?).await?;
     Ok(doctor)
-}
-
-/// Changes the configuration for the next start.
-fn reconfigure(path: &Path, change: impl FnOnce(&mut warifu_agent::AgentConfig)) -> anyhow::Result<()> {
-    let mut config = toml::from_str(&fs::read_to_string(path)?)?;
-    change(&mut config);
-    Ok(fs::write(path, toml::to_string(&config)?)?)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -154,12 +141,13 @@ fn files_wait_for_the_login_and_for_their_writers(agent: &Agent, pin: &str) -> a
     let gone = |name: &str| wait_for(name, || (!folder.join(name).exists()).then_some(()));
     let shows = |text: &str| wait_for(text, || agent.page("/?lang=en").ok().filter(|page| page.contains(text)));
     let (first, more) = (sample::prescription_data(), "201,1,2,1,2,999999998,試験散,3,1,包\n");
-    there("req")?;
-    fs::write(folder.join("req/early.csv"), first)?;
-    fs::write(folder.join("req/山田太郎.csv"), &first[..first.len() - 8])?;
-    fs::write(folder.join("req/yamada.csv"), vec![b'1'; 10 * 1024 * 1024])?;
+    there("files.html")?;
+    hand_in(&folder.join("req/early.csv"), first)?;
+    hand_in(&folder.join("req/山田太郎.csv"), &first[..first.len() - 8])?;
+    hand_in(&folder.join("req/yamada.csv"), vec![b'1'; 10 * 1024 * 1024])?;
     let mut writer = File::create(folder.join("req/slow.csv"))?;
     writer.write_all(first.as_bytes())?;
+    fs::write(folder.join("req/slow.ready"), "")?;
     shows("It will be signed after the login.")?;
     let page = shows("A program is still writing it.")?;
     ensure!(page.contains("Files are waiting to be signed.") && page.contains(">file-"), "{page}");
@@ -186,13 +174,17 @@ fn files_wait_for_the_login_and_for_their_writers(agent: &Agent, pin: &str) -> a
     ensure!(!folder.join("res/slow.xml").exists(), "its writer still has it open");
     writer.write_all(more.as_bytes())?;
     drop(writer);
+    fs::write(folder.join("req/slow.ready"), "")?;
     // A second patient under the first one's name.
-    fs::write(folder.join("req/early.csv"), first.replace("患者", "別人"))?;
+    hand_in(&folder.join("req/early.csv"), first.replace("患者", "別人"))?;
     gone("req/slow.csv")?;
     ensure!(fs::read_to_string(folder.join("res/slow.xml"))?.contains(&BASE64.encode(format!("{first}{more}"))));
     gone("req/early.csv")?;
     ensure!(folder.join("res/early.err.json").exists());
     ensure!(!folder.join("res/early.xml").exists());
+
+    ensure!(!folder.join("req/slow.ready").exists());
+    a_person_releases_what_waits_or_was_refused(agent)?;
 
     let (page, log) = (shows("All is well")?, fs::read_to_string(agent.config.with_extension("log"))?);
     for told in [&page, &log] {
@@ -211,6 +203,38 @@ fn files_wait_for_the_login_and_for_their_writers(agent: &Agent, pin: &str) -> a
     fs::remove_file(&folder)?;
     shows("All is well")?;
     ensure_contains!(fs::read_to_string(agent.config.with_extension("log"))?, "a folder cannot be used");
+    Ok(())
+}
+
+fn a_person_releases_what_waits_or_was_refused(agent: &Agent) -> anyhow::Result<()> {
+    let folder = agent.config.with_file_name("folder");
+    fs::write(folder.join("req/yamada-half.csv"), sample::prescription_data())?;
+    hand_in(&folder.join("req/yamada-other.csv"), sample::prescription_data().replace("0000001,13", "0000002,13"))?;
+    let has_both = |page: &String| page.contains("2 file(s) are not signed");
+    let home = wait_for("the banner", || agent.page("/?lang=en").ok().filter(has_both))?;
+    ensure!(!home.contains("yamada") && !folder.join("res/yamada-half.xml").exists(), "{home}");
+
+    let after = |text: &str, start: &str| {
+        Vec::from_iter(text.split(start).skip(1).map(|rest| rest.split('"').take(1).collect::<String>()))
+    };
+    let token = after(&fs::read_to_string(folder.join("files.html"))?, "?token=").remove(0);
+    let page = agent.page(&format!("/files?token={token}&lang=en"))?;
+    ensure!(page.contains("yamada-half.csv") && page.contains("waive: facility"), "{page}");
+    let release = |token: &str, version: &str| {
+        let form = "content-type: application/x-www-form-urlencoded\r\n";
+        anyhow::Ok(
+            http::Response::read(agent.begin("POST /files", form, &format!("token={token}&version={version}"))?)?
+                .status,
+        )
+    };
+    for version in after(&page, "name=\"version\" value=\"") {
+        ensure_eq!((release("other", &version)?, release(&token, &version)?), (403, 200));
+    }
+    for name in ["res/yamada-half.xml", "res/yamada-other.xml"] {
+        wait_for(name, || folder.join(name).exists().then_some(()))?;
+    }
+    ensure_contains!(fs::read_to_string(folder.join("res/yamada-other.warnings.json"))?, "facility-differs");
+    ensure!(!folder.join("res/yamada-other.err.json").exists());
     Ok(())
 }
 
@@ -307,13 +331,12 @@ fn a_name_belongs_to_one_credential(agent: &mut Agent, doctor: &Holder, colleagu
     // After a logout and a restart.
     refuses_the_other_card(agent)?;
 
-    // A state directory of the release that kept no record has its session to go by.
-    agent.must_log_in(&own_pin)?;
-    let by_doctor = signed(&agent.sign("dr-1", "visit")?)?;
+    // Without a record, the first card to come is not hers either.
     fs::remove_dir_all(agent.config.with_file_name("state/holders"))?;
     agent.kill_and_start()?;
     refuses_the_other_card(agent)?;
-    ensure!(signed(&agent.sign("dr-1", "visit")?)? == by_doctor);
+    agent.must_log_in(&own_pin)?;
+    signed(&agent.sign("dr-1", "visit")?)?;
 
     // The configuration gives the name to the colleague: neither the doctor's session nor a document of it is left.
     reconfigure(&agent.config, |config| config.holders[0].credential = Some(colleague.credential))?;
@@ -323,7 +346,11 @@ fn a_name_belongs_to_one_credential(agent: &mut Agent, doctor: &Holder, colleagu
     fs::write(&doctor.card_file, &other_card)?;
     agent.must_log_in(&other_pin)?;
     ensure_eq!(agent.sign("dr-1", "visit")?.1["signer"]["common_name"], "TRIAL dr-2");
-    agent.log_out()
+
+    // Without that line, the name is the doctor's again.
+    reconfigure(&agent.config, |config| config.holders[0].credential = None)?;
+    agent.kill_and_start()?;
+    must_fail_with(&agent.sign("dr-1", "visit")?, "login-needed", "login")
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -107,7 +107,9 @@ async fn certificates_and_hpki_cards_under_a_pinned_root_need_no_setting() -> an
     )?;
     run.cluster.order(binding, None).await?;
     until_all_applied(&run.cluster).await?;
-    let agent = Agent::start(&configure(&run, "clinic", &run.clinic, &[(&doctor, true)])?, None)?;
+    let config = configure(&run, "clinic", &run.clinic, &[(&doctor, true)])?;
+    reconfigure(&config, |config| config.holders[0].credential = Some(doctor.credential))?;
+    let agent = Agent::start(&config, None)?;
     let login = agent.log_in("dr-1")?;
     ensure!(login.0 == 200, "{login:?}");
     signed(&agent.sign("dr-1", "with-hpki-card")?).map(drop)

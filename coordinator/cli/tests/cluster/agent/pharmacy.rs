@@ -1,6 +1,7 @@
 //! The verdict on a prescription at `/v1/verify`, before a dispensing record is signed, and in `warifu verify`.
 
 use std::fs;
+use std::io::Write as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use warifu_api::Problem;
@@ -9,14 +10,16 @@ use warifu_client::files::files_in;
 use warifu_client::keys::KeyKind;
 use warifu_protocol::directory::Naming;
 use warifu_protocol::{DocumentKind, Fault, OrderCommand, UnixMillis};
-use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, eventually, set_validity};
+use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, eventually, http, set_validity};
 use warifu_trial::pki::{TimestampAuthority, signing_validity};
 
 use super::hospital::{Hospital, Served};
 use super::*;
 use crate::cluster::commands::{Desk, words};
 use crate::cluster::lies::relay::{Answer, Relay};
-use crate::offline::verify::support::{Ca, PRODUCTION_POLICY, TEST_POLICY, set_policies, signed_prescription};
+use crate::offline::verify::support::{
+    Ca, PRESCRIPTION_ID, PRODUCTION_POLICY, TEST_POLICY, carrying, set_policies, signed_prescription,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
@@ -25,6 +28,9 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     let (pharmacist, hospital) =
         (run.holder("ph", "Pharmacist").await?, Hospital::configure(&run, "hospital", &relay.url())?);
     let (_machine, gateway) = (hospital.start_machine()?, hospital.start_gateway()?);
+    let name =
+        Naming::Holder { credential: pharmacist.credential, kanji: Some("試験 薬剤師".parse()?), kana: None };
+    run.cluster.order(OrderCommand::RecordNames { names: vec![name], with_keys: false }, None).await?;
     hospital.log_in("ph", &pharmacist)?;
     let gateway = other_cas(&run, &hospital, gateway)?;
     let own = another_doctor_or_facility(&run, &hospital, &gateway).await?;
@@ -62,10 +68,15 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     let (certificate, key) = (files.certificate.display(), files.key.display());
     let line =
         format!("terminal sign record out --session ph.session --kind dispensing --cert {certificate} --key {key}");
-    desk.ends(1, &words(&line))?.err_has("is revoked")?;
+    desk.ends(1, &words(&format!("{line} --accept-unverified-prescription")))?.err_has("is revoked")?;
+    let of_unknown_ca = signed_prescription(&Ca::new("Home").rsa_doctor(1, "試験 医師"));
+    fs::write(desk.path("record"), sample::new_dispensing(&of_unknown_ca)?)?;
+    desk.ends(3, &words(&line))?.err_has("waive: chain,revocation")?;
+    fs::write(desk.path("record"), sample::new_dispensing(&of_unknown_ca.replace("U0ox", "U0oy"))?)?;
+    desk.ends(1, &words(&format!("{line} --waive signature,chain,role,revocation")))?.err_has("Nobody can waive")?;
     fs::write(desk.path("record"), sample::new_dispensing(&not_valid_yet(&run)?)?)?;
-    desk.ends(1, &words(&line))?.err_has("the dispensing is not signed")?;
-    desk.ends(0, &words(&format!("{line} --accept-unverified-prescription")))?.out_has("Accepted because")?;
+    desk.ends(1, &words(&line))?.err_has("cannot be verified")?;
+    desk.ends(0, &words(&format!("{line} --waive chain,revocation")))?.err_has("were waived")?;
 
     run.cluster.kill_coordinator(0);
     hospital.must_judge(&revoked.xml, "failed prescription-unverified")?;
@@ -88,15 +99,18 @@ fn other_cas(run: &Running, hospital: &Hospital, gateway: Served) -> anyhow::Res
     let (ca, file) = (Ca::new("Other"), |name| hospital.directory.join(name));
     let [good, revoked, home_made] = [(&ca, 1), (&ca, 2), (&Ca::new("Home"), 1)]
         .map(|(ca, serial)| signed_prescription(&ca.rsa_doctor(serial, "試験 医師")));
-    hospital.must_judge(&good, "not_checked issuer-unknown")?;
-    let warned = hospital.send(&hospital.url, &hospital.token("ehr")?, "POST /v1/sign", &[], &dispensing(&good)?)?;
+    hospital.must_judge(&good, "not_checked prescription-unverified")?;
+    let mut accepted = dispensing(&good)?;
+    accepted["accept_unverified_prescription"] = true.into();
+    let warned = hospital.send(&hospital.url, &hospital.token("ehr")?, "POST /v1/sign", &[], &accepted)?;
     ensure_eq!(warned.header("warifu-warnings"), Some("issuer-unknown"));
-    ensure_contains!(hospital.log(), "issuer-unknown");
+    ensure_contains!(hospital.log(), "chain,revocation");
+    let gateway = crls_arrive_by_themselves(run, hospital, gateway)?;
 
     fs::write(file("other.der"), &ca.der)?;
     hospital.reload(&gateway, |all| all["trust"] = json!({ "anchors": ["other.der"], "crls": ["crls"] }))?;
     gateway.shows("/readyz", 200, "No such file")?;
-    hospital.must_judge(&good, "not_checked revocation-not-checked")?;
+    hospital.must_judge(&good, "not_checked prescription-unverified")?;
     hospital.must_judge(&home_made, "not_checked prescription-unverified")?;
     fs::create_dir(file("crls"))?;
     fs::write(file("crls/damaged.crl"), "<html>")?;
@@ -115,8 +129,55 @@ fn other_cas(run: &Running, hospital: &Hospital, gateway: Served) -> anyhow::Res
     let gateway = hospital.start_gateway()?;
     hospital.must_judge(&good, "passed ")?;
     hospital.must_judge(&revoked, "failed prescription-unverified")?;
-    ensure_eq!(hospital.codes_if_accepted(&revoked)?, "revoked");
+    ensure_eq!(hospital.codes_if_waived(&revoked)?, "revoked");
     Ok(gateway)
+}
+
+/// Only the root is listed. Its signing CA is known from the documents alone.
+fn crls_arrive_by_themselves(run: &Running, hospital: &Hospital, gateway: Served) -> anyhow::Result<Served> {
+    let ([root, ca], listener) = (["Root", "Signing"].map(Ca::new), std::net::TcpListener::bind("127.0.0.1:0")?);
+    let address = listener.local_addr()?;
+    let naming = |name: &'static str| {
+        move |params: &mut rcgen::CertificateParams| {
+            params.crl_distribution_points =
+                vec![rcgen::CrlDistributionPoint { uris: vec![format!("http://{address}/{name}")] }];
+        }
+    };
+    let link = root.link_with(1, &ca, naming("root"));
+    let by = |ca: &Ca, serial, name| {
+        let xml = signed_prescription(&ca.rsa_doctor_with(serial, "試験 医師", naming(name)));
+        carrying(&xml, &[&link], &[])
+    };
+    let (good, revoked, forged) = (by(&ca, 1, "signing"), by(&ca, 2, "signing"), by(&Ca::new("Signing"), 1, "forged"));
+    let (crls, (requests, requested)) =
+        ([root.issuer.crl(1, now(), &[]), ca.issuer.crl(1, now(), &[2])], std::sync::mpsc::channel());
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let head = http::Message::read(&mut stream).map(|request| request.head).unwrap_or_default();
+            let crl = &crls[usize::from(head.contains("/signing"))];
+            let _ = requests.send(head);
+            let _ = stream.write_all(&http::response(200, &["connection: close"], crl));
+        }
+    });
+    fs::write(hospital.directory.join("root.der"), &root.der)?;
+    hospital.reload(&gateway, |all| all["trust"] = json!({ "anchors": ["root.der"], "proxy": "none" }))?;
+    hospital.must_judge(&forged, "not_checked prescription-unverified")?;
+    ensure!(requested.try_recv().is_err(), "an unverified certificate leads nowhere");
+    hospital.must_judge(&good, "passed ")?;
+    hospital.must_judge(&revoked, "failed prescription-unverified")?;
+    ensure_eq!(requested.try_iter().count(), 2);
+
+    drop(gateway);
+    let gateway = hospital.start_gateway()?;
+    wait_for("a restart renews them unasked", || requested.try_iter().find(|head| head.contains("/signing")))?;
+    for (code, prescription) in [(0, &good), (1, &revoked)] {
+        fs::write(hospital.directory.join("other.xml"), prescription)?;
+        Desk { run }.ends(code, &words("verify hospital/other.xml --trust hospital/root.der"))?;
+    }
+    drop(gateway);
+    fs::remove_dir_all(hospital.directory.join("state/crls"))?;
+    fs::remove_file(hospital.directory.join("state/crl-addresses.json"))?;
+    hospital.start_gateway()
 }
 
 /// Leaves the gateway trusting the timestamp CA, and requiring the production policy of another CA.
@@ -153,16 +214,16 @@ fn ended_doctors_and_test_cards(
         all["trust"]["timestamp_anchors"] = json!(["timestamps.der"]);
     })?;
     for (prescription, warning) in [
-        (&test_card, concat!("prescription-unverified", "test-policy")),
-        (&expired, "expired-unproven"),
+        (&test_card, "test-policy"),
+        (&expired, concat!("expired-unproven", "revocation-not-checked")),
         (&retired, "revoked-unproven"),
     ] {
         hospital.must_judge(prescription, "not_checked prescription-unverified")?;
-        ensure_eq!(hospital.codes_if_accepted(prescription)?, warning);
+        ensure_eq!(hospital.codes_if_waived(prescription)?, warning);
     }
     hospital.must_judge(&in_time, "passed revoked-later")?;
     hospital.must_judge(&timestamps.stamp(&retired, now())?, "failed prescription-unverified")?;
-    hospital.must_judge(&timestamps.stamp(&expired, signed_at)?, "not_checked revocation-not-checked")?;
+    hospital.must_judge(&timestamps.stamp(&expired, signed_at)?, "passed ")?;
     hospital.must_judge(&timestamps.stamp(&expired, now())?, "not_checked prescription-unverified")?;
     for version in ["warifu-api-version: 1", "warifu-api-version: 0.5.0"] {
         let (_, report) =
@@ -184,7 +245,8 @@ async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway:
             ("試験　医師", "別人　太郎", ["signer-differs", "document-refused"]),
             ("0000001,13", "0000001,14", ["facility-differs", "document-refused"]),
             ("\n1,1,", "\n1,,", ["", ""]),
-            ("\n5,", "\n6,", ["", "not-compared"]),
+            ("\n5,", "\n6,", ["not-compared", "not-compared"]),
+            ("試験　医師", "試●　医師", ["", ""]),
             ("", "", ["", ""]),
         ] {
             let csv = BASE64.encode(sample::prescription_data().replace(from, to));
@@ -192,8 +254,8 @@ async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway:
                 hospital.codes(&json!({ "holder": "dr-1", "id": warifu_trial::cluster::document_id(), "csv": csv }))?;
             ensure!(found == codes[usize::from(is_strict)], "{to}: {found}");
         }
-        another_prescription_or_patient(hospital)?;
     }
+    another_prescription_or_patient(hospital)?;
     let of_another = signed_prescription(&Ca::new("Home").rsa_doctor(1, "別人 太郎"));
     hospital.reload(gateway, |all| drop(all.as_object_mut().and_then(|all| all.remove("trust"))))?;
     hospital.must_judge(&of_another, "not_checked prescription-unverified")?;
@@ -205,19 +267,35 @@ fn another_prescription_or_patient(hospital: &Hospital) -> anyhow::Result<()> {
     let id = warifu_trial::cluster::document_id;
     let xml = BASE64.encode(sample::new_prescription().replace("<Version ", "<Version id='Dispensing' "));
     ensure_eq!(hospital.codes(&json!({ "holder": "dr-1", "id": id(), "xml": xml }))?, "not-dispensable");
-    for (from, to, warning) in [("rx-1", "rx-2", "prescription-differs"), ("患者", "別人", "patient-differs")] {
-        let found = hospital.codes(&json!({
-            "holder": "ph", "kind": "dispensing", "id": id(), "accept_unverified_prescription": true,
-            "csv": BASE64.encode(sample::dispensing_data_on(now(), "rx-1").replace(from, to)),
-            "prescription": BASE64.encode(sample::prescription("rx-1")),
-        }))?;
-        ensure_contains!(found, warning);
+    let prescription = BASE64.encode(signed_prescription(&Ca::new("Third").rsa_doctor(1, "試験 医師")));
+    for (from, to, waiver, warning) in [
+        (PRESCRIPTION_ID, "rx-2", "prescription", "prescription-differs"),
+        ("患者", "別人", "patient", "patient-differs"),
+        ("試験　薬剤師", "別人　花子", "pharmacist", "signer-differs"),
+        ("薬局,13,1,0000001", "薬局,13,1,7654321", "facility", "facility-differs"),
+    ] {
+        let mut record = json!({
+            "holder": "ph", "kind": "dispensing", "id": id(), "waive": ["chain", "revocation"], "prescription": prescription,
+            "csv": BASE64.encode(dispensing_data(PRESCRIPTION_ID).replace(from, to)),
+        });
+        let (_, mut refusal) = hospital.call("ehr", "POST /v1/sign", &[], &record)?;
+        ensure!(
+            refusal["code"] == "document-refused" && refusal["waive"] == json!(["chain", "revocation", waiver]),
+            "{refusal}"
+        );
+        record["waive"] = refusal["waive"].take();
+        ensure_contains!(hospital.codes(&record)?, warning);
     }
     Ok(())
 }
 
+/// The pharmacist works at the hospital.
+fn dispensing_data(prescription_id: &str) -> String {
+    sample::dispensing_data_on(now(), prescription_id).replace("薬局,13,4,", "薬局,13,1,")
+}
+
 fn dispensing(prescription: &str) -> anyhow::Result<Value> {
-    let xml = BASE64.encode(sample::new_dispensing(prescription)?);
+    let xml = BASE64.encode(warifu_document::dispensing_of_data(dispensing_data("").as_bytes(), prescription)?);
     Ok(json!({ "holder": "ph", "kind": "dispensing", "id": warifu_trial::cluster::document_id(), "xml": xml }))
 }
 
@@ -229,9 +307,10 @@ impl Hospital {
         Ok(all.iter().map(|one| one["code"].as_str().unwrap_or("?")).collect())
     }
 
-    fn codes_if_accepted(&self, prescription: &str) -> anyhow::Result<String> {
+    /// Returns the codes after the pharmacist has waived what the refusal names.
+    fn codes_if_waived(&self, prescription: &str) -> anyhow::Result<String> {
         let mut record = dispensing(prescription)?;
-        record["accept_unverified_prescription"] = true.into();
+        record["waive"] = self.call("ehr", "POST /v1/sign", &[], &record)?.1["waive"].take();
         self.codes(&record)
     }
 

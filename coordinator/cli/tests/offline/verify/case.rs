@@ -2,18 +2,17 @@
 
 use std::sync::LazyLock;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use rcgen::{
     CertificateParams, CrlDistributionPoint, CrlIssuingDistributionPoint, RevocationReason, RevokedCertParams,
 };
-use warifu_client::verify::{Check, Checks, Report, Verifier, VerifyOptions};
+use warifu_client::verify::{Check, Checks, Decision, Overrides, Report, Verdict, Verifier, VerifyOptions};
+use warifu_document::sample;
 use warifu_pki::{Certificate, Crl, Profile};
 use warifu_protocol::{AnchorEntry, AnchorKind, UnixMillis};
 use warifu_testkit::{HOUR, revoked, set_validity};
 use warifu_trial::pki::TimestampAuthority;
 
-use super::support::{Ca, PRODUCTION_POLICY, SIGNING_TIME, Signer, set_policies, signed_prescription};
+use super::support::{Ca, SIGNING_TIME, Signer, carrying, signed_prescription};
 
 /// The doctor in the sample prescription.
 pub(super) const NAME: &str = "試験 医師";
@@ -24,7 +23,7 @@ pub(super) const NOW: i64 = 48;
 
 // An outcome is the chain's check, the revocation's check, the warnings, and the decision on dispensing.
 pub(super) const CLEAN: &str = "Passed Passed [] dispensed";
-pub(super) const NO_CRL: &str = "Passed NotChecked [revocation-not-checked] dispensed";
+pub(super) const NO_CRL: &str = "Passed NotChecked [revocation-not-checked] refused: revocation-not-checked";
 pub(super) const REVOKED_LATER: &str = "Passed Passed [revoked-later] dispensed";
 pub(super) const REVOKED_UNPROVEN: &str = "Passed NotChecked [revoked-unproven] refused: revoked-unproven";
 pub(super) const REVOKED: &str = "Passed Failed [] refused: revoked";
@@ -68,14 +67,6 @@ impl Ca {
     /// Certifies the name and key of another CA.
     pub(super) fn link(&self, serial: u64, other: &Self) -> Vec<u8> {
         self.link_with(serial, other, |_| {})
-    }
-
-    pub(super) fn link_with(&self, serial: u64, other: &Self, edit: impl FnOnce(&mut CertificateParams)) -> Vec<u8> {
-        let mut params = other.issuer.params.clone();
-        (params.serial_number, params.use_authority_key_identifier_extension) = (Some(serial.into()), true);
-        set_policies(&mut params, &[PRODUCTION_POLICY]);
-        edit(&mut params);
-        self.issuer.issue(&params, &other.issuer.key).0
     }
 
     /// Issues a fresh CRL.
@@ -124,6 +115,12 @@ impl Case {
         self.with(|case| case.options.anchors.extend(parsed))
     }
 
+    pub(super) fn naming_crl_signer(&self, certificate: &[u8]) -> Self {
+        self.with(|case| {
+            case.options.crl_signers.push(Certificate::parse_in(Profile::RelyingParty, certificate).unwrap())
+        })
+    }
+
     pub(super) fn pinning(&self, certificate: &[u8], policy: &str) -> Self {
         let (certificate, policies) = (certificate.into(), vec![policy.to_owned()]);
         self.with(|case| case.pinned.push(AnchorEntry { kind: AnchorKind::HpkiSigning, certificate, policies }))
@@ -152,14 +149,7 @@ impl Case {
 
     /// Puts certificates and CRLs into the unsigned part of the signature, as archiving does.
     pub(super) fn carrying(&self, certificates: &[&Vec<u8>], crls: &[&Vec<u8>]) -> Self {
-        let element = |name: &str, content: String| {
-            if content.is_empty() { content } else { format!("<xa:{name}>{content}</xa:{name}>") }
-        };
-        let each = |name, all: &[&Vec<u8>]| String::from_iter(all.iter().map(|der| element(name, BASE64.encode(der))));
-        let values = element("CertificateValues", each("EncapsulatedX509Certificate", certificates))
-            + &element("RevocationValues", element("CRLValues", each("EncapsulatedCRLValue", crls)));
-        let unsigned = element("UnsignedProperties", element("UnsignedSignatureProperties", values));
-        self.with(|case| case.xml.insert_str(case.xml.find("</xa:QualifyingProperties>").unwrap(), &unsigned))
+        self.with(|case| case.xml = carrying(&case.xml, certificates, crls))
     }
 
     pub(super) fn verifier(&self) -> Verifier {
@@ -174,15 +164,26 @@ impl Case {
         self.verifier().verify(self.xml.as_bytes(), hour(self.now)).with_checks()
     }
 
+    /// Decides on a dispensing record around the prescription.
+    pub(super) fn decide(&self, verifier: &Verifier, overrides: Overrides) -> Decision {
+        let record = sample::new_dispensing(&self.xml).unwrap();
+        Decision::of(Vec::new(), Some(&verifier.verify(record.as_bytes(), hour(self.now))), overrides)
+    }
+
     pub(super) fn outcome(&self, verifier: &Verifier) -> String {
         let report = verifier.verify(self.xml.as_bytes(), hour(self.now)).with_checks();
         let Checks { signature, chain, role, revocation } = report.signatures[0].checks.unwrap();
-        assert_eq!(report.valid, ![signature, chain, role, revocation].contains(&Check::Failed), "{report}");
-        let (mut warnings, decision) = match report.before_dispensing(!self.options.anchors.is_empty()) {
-            Ok(concerns) => (Vec::from_iter(concerns.iter().map(|one| one.texts()[0])), "dispensed".to_owned()),
-            Err(objection) => {
-                assert!(!objection.detail.is_empty(), "{objection:?}");
-                let warnings = report.signatures[0].warnings.iter().flatten().filter(|_| report.valid);
+        let checks = [signature, chain, role, revocation];
+        assert_eq!(report.verdict == Verdict::Invalid, checks.contains(&Check::Failed), "{report}");
+        assert_eq!(report.valid, checks == [Check::Passed; 4], "{report}");
+        let decision = self.decide(verifier, Overrides::default());
+        assert_eq!(report.valid, decision.objection.is_none(), "{report}");
+        let (mut warnings, decision) = match decision.objection {
+            None => (Vec::from_iter(decision.concerns.iter().map(|one| one.texts()[0])), "dispensed".to_owned()),
+            Some(objection) => {
+                assert!(objection.detail.is_some(), "{objection:?}");
+                let warnings =
+                    report.signatures[0].warnings.iter().flatten().filter(|_| report.verdict != Verdict::Invalid);
                 (warnings.map(|one| one.code.as_str()).collect(), format!("refused: {}", objection.concern.texts()[0]))
             }
         };

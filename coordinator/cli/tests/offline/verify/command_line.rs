@@ -14,7 +14,7 @@ fn must_run(file: &Path, trust: &[&Path]) -> Option<i32> {
 }
 
 #[test]
-fn exit_codes_tell_valid_invalid_and_unreadable_apart() {
+fn exit_codes_tell_unverified_invalid_and_unreadable_apart() {
     let ca = Ca::new("Trial CA");
     let directory = tempfile::tempdir().unwrap();
     let file = |name: &str, content: &[u8]| {
@@ -29,10 +29,10 @@ fn exit_codes_tell_valid_invalid_and_unreadable_apart() {
     let stranger = file("stranger.pem", pem::encode(&pem::Pem::new("CERTIFICATE", Ca::new("Stranger").der)).as_bytes());
     let garbage = file("garbage.txt", b"garbage");
     let missing = directory.path().join("missing");
-    let [valid, invalid, unreadable] = [0, 1, 2].map(Some);
-    assert_eq!(must_run(&good, &[]), valid);
-    assert_eq!(must_run(&good, &[&anchor]), valid);
-    assert_eq!(must_run(&good, &[directory.path()]), valid);
+    let [unverified, invalid, unreadable] = [3, 1, 2].map(Some);
+    assert_eq!(must_run(&good, &[]), unverified);
+    assert_eq!(must_run(&good, &[&anchor]), unverified);
+    assert_eq!(must_run(&good, &[directory.path()]), unverified);
     assert_eq!(must_run(&bad, &[]), invalid);
     assert_eq!(must_run(&good, &[&stranger]), invalid);
     assert_eq!(must_run(&missing, &[]), unreadable);
@@ -59,15 +59,18 @@ fn the_command_uses_what_is_usable_and_names_the_rest() {
         std::fs::write(path, content).unwrap();
     }
     let own_policy = format!("--policy 1.2.392.1 --policy {}", super::support::PRODUCTION_POLICY);
-    let rows: [(&str, i32, &[&str]); 10] = [
+    let rows: [(&str, i32, &[&str]); 13] = [
         ("--crl crls", 0, &["revocation passed", "list.der` is not used", "object 2 of", "foreign.crl` is not used"]),
         ("--crl crls --crl restored.crl", 1, &["revocation FAILED"]),
         ("--crl crls/foreign.crl", 2, &["foreign.crl` is not used"]),
         ("--crl crls --crl absent", 2, &["cannot read `absent`"]),
         ("--trust crls", 2, &["`crls` has nothing usable"]),
         ("--timestamp-trust crls", 2, &["`crls` has nothing usable"]),
-        ("--timestamp-trust cas --json", 0, &["\"timestamps\""]),
-        (&own_policy, 0, &[]),
+        ("--timestamp-trust cas --json --checks", 3, &["\"timestamps\"", "\"valid\": false"]),
+        (&own_policy, 3, &["UNVERIFIED", "--crl"]),
+        ("--waive revocation --json", 0, &["\"revocation\": \"waived\""]),
+        ("--waive revocation --crl restored.crl", 1, &["revocation FAILED"]),
+        ("--waive signature", 2, &["chain, revocation"]),
         ("--policy 1.2.392.1", 1, &["polic"]),
         ("--policy production", 2, &["write its OID"]),
     ];
@@ -123,11 +126,15 @@ fn the_program_prints_one_json_verdict_and_nothing_else() {
     for (xml, code) in [(xml.clone(), 0), (xml.replace("U0ox", "U0oy"), 1)] {
         let file = directory.path().join("document.xml");
         std::fs::write(&file, &xml).unwrap();
-        let output =
-            Command::new(env!("CARGO_BIN_EXE_warifu")).arg("verify").arg(&file).arg("--json").output().unwrap();
+        let output = Command::new(env!("CARGO_BIN_EXE_warifu"))
+            .arg("verify")
+            .arg(&file)
+            .args(["--json", "--waive=chain,revocation"])
+            .output()
+            .unwrap();
         assert_eq!((output.status.code(), String::from_utf8_lossy(&output.stderr).as_ref()), (Some(code), ""));
         let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-        let mut expected = serde_json::to_value(check(&xml)).unwrap();
+        let mut expected = serde_json::to_value(check(&xml).with_checks().with_timestamps()).unwrap();
         expected["signatures"][0]["checked_at"] = printed["signatures"][0]["checked_at"].clone();
         assert_eq!(printed, expected);
         assert_eq!(printed["valid"], code == 0);

@@ -2,11 +2,13 @@
 
 use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::{Draft, Prepared, TerminalError};
+use warifu_client::verify::{Overrides, Waiver, Waivers};
 use warifu_document::signature::{check_doctor_issuer, check_prescription_inside};
 use warifu_document::{XmlDocument, sample};
 use warifu_protocol::{DocumentKind, SessionId};
 use warifu_testkit::trial_key_pair;
 
+use super::case::{DOCTOR, entry};
 use super::support::{Ca, PRESCRIPTION_ID, SIGNING_TIME, check, signed_prescription};
 use super::tampering::replace_byte;
 
@@ -23,13 +25,15 @@ fn refusal(xml: &str, ca: &Ca) -> Option<String> {
         let draft = Draft { accept_unverified_prescription, ..Draft::new(xml.to_owned(), DocumentKind::Dispensing) };
         Prepared::of(draft, SessionId::new([7; 32]), 1, &key, SIGNING_TIME)
     };
-    prepare(true).expect("who accepts the prescription may sign it");
+    let is_wrong =
+        |found: &String| ["not signed by", "not what was", "declare"].iter().any(|part| found.contains(part));
+    assert_eq!(prepare(true).is_err(), found.as_ref().is_some_and(is_wrong), "{found:?}");
     let of_terminal = prepare(false).err().map(|error| {
         assert!(matches!(error, TerminalError::Prescription { .. }), "{error}");
         error.to_string()
     });
     if let (Some(found), Some(of_terminal)) = (&found, &of_terminal) {
-        assert!(of_terminal.contains(found) && of_terminal.contains("accept it unverified"), "{of_terminal}");
+        assert!(of_terminal.contains(found), "{of_terminal}");
     }
     // The terminal does not know the CAs.
     let is_for_terminal = found.as_ref().is_some_and(|found| !found.contains("not issued by the CA"));
@@ -119,5 +123,38 @@ fn what_the_pharmacist_is_warned_of_is_what_would_be_found_afterwards() {
         let signed = ca.pharmacist().sign(&xml, DocumentKind::Dispensing);
         assert_eq!(check(&signed).valid, valid);
         assert!(XmlDocument::parse(signed.as_bytes()).is_ok());
+    }
+}
+
+#[test]
+fn an_override_covers_what_is_unverified_and_a_failed_check_only_by_name() {
+    let ca = Ca::new("Signing");
+    let good = ca.prescription();
+    let listed = good.trusting(&[&ca.der]);
+    let everything = "signature,chain,role,revocation";
+    for (what, case, is_accepted, waiver) in [
+        ("no CA", good.clone(), true, Some("chain,revocation")),
+        ("no CRL", listed.clone(), true, Some("revocation")),
+        (
+            "SHA-1",
+            listed.with(|case| {
+                case.xml = case.xml.replace("2001/04/xmldsig-more#rsa-sha256", "2000/09/xmldsig#rsa-sha1")
+            }),
+            true,
+            Some(everything),
+        ),
+        ("an unlisted CA", good.under(&Ca::new("Other")), false, Some("chain,revocation")),
+        ("revoked", listed.knowing([ca.crl(&[entry(DOCTOR, -1, None)])]), false, Some("revocation")),
+        ("changed", listed.with(|case| case.xml = case.xml.replace("U0ox", "U0oy")), false, None),
+        ("unsigned", listed.with(|case| case.xml = sample::new_prescription()), false, None),
+    ] {
+        let decide = |named: &str, accept_unverified| {
+            let named = Waivers::from_iter(named.split(',').flat_map(str::parse::<Waiver>));
+            case.decide(&case.verifier(), Overrides { named, accept_unverified, allow_mismatch: false })
+        };
+        assert_eq!(decide("", false).objection.unwrap().waive.to_string(), waiver.unwrap_or_default(), "{what}");
+        assert_eq!(decide("", true).objection.is_none(), is_accepted, "{what}");
+        let waived = decide(everything, true);
+        assert_eq!(waived.objection.is_none().then(|| waived.waived.to_string()).as_deref(), waiver, "{what}");
     }
 }

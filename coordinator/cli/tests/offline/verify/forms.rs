@@ -5,13 +5,13 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use rcgen::KeyPair;
 use sha2::{Digest, Sha256, Sha384, Sha512};
-use warifu_client::verify::{Verdict, VerifyOptions, verify};
+use warifu_client::verify::{Verdict, VerifyOptions};
 use warifu_document::{CanonicalForm, Canonicalization, XmlDocument, sample};
 use warifu_prescription::uri;
 use warifu_protocol::DocumentKind;
 use warifu_testkit::trial_key_pair;
 
-use super::support::{Ca, PRESCRIPTION_ID, Signer, check, ed25519, problems};
+use super::support::{Ca, PRESCRIPTION_ID, Signer, check, ed25519, problems, verify};
 use super::tampering::replace_byte;
 use crate::support::independent::jdk_verdicts;
 
@@ -284,7 +284,7 @@ fn what_is_unsure_about_a_valid_signature_is_said() {
     }
 }
 
-/// Forms that Warifu cannot check are UNSUPPORTED, and INVALID only if they are also forged.
+/// Forms that Warifu cannot check are UNVERIFIED, and INVALID only if they are also forged.
 #[test]
 fn a_form_that_is_not_checked_here_is_called_so_and_a_forgery_in_it_is_still_a_forgery() {
     let doctor = Ca::new("Trial CA").doctor();
@@ -337,9 +337,9 @@ fn a_form_that_is_not_checked_here_is_called_so_and_a_forgery_in_it_is_still_a_f
     ];
     for (what, xml, reason) in rows {
         let report = check(&xml);
-        assert!(report.verdict == Verdict::Unsupported && !report.valid, "{what}: {report}");
+        assert!(report.verdict == Verdict::Unverified && !report.valid, "{what}: {report}");
         assert!(
-            problems(&report).contains(reason) && report.to_string().starts_with("UNSUPPORTED "),
+            problems(&report).contains(reason) && report.to_string().starts_with("UNVERIFIED "),
             "{what}: {report}"
         );
     }

@@ -18,12 +18,12 @@ use super::support::{Ca, problems};
 
 #[test]
 fn every_link_up_to_the_topmost_listed_ca_is_checked() {
-    // The middle is a policy CA, or the root's new key, for which the old key's CRL speaks too.
+    // The middle is a policy CA, or the root's new key, for which the old key's CRL speaks too once it is named.
     for (middle, without_its_crl) in [("Middle", NO_CRL), ("Root", CLEAN)] {
         let [root, middle, ca] = ["Root", middle, "Signing"].map(Ca::new);
         let (upper, lower) = (root.link(1, &middle), middle.link(2, &ca));
         let below = ca.prescription().trusting(&[&lower]).knowing([ca.crl(&[])]);
-        let listed = below.trusting(&[&root.der, &upper]);
+        let listed = below.trusting(&[&root.der, &upper]).naming_crl_signer(&root.der);
         let known = listed.knowing([middle.crl(&[])]);
         let through = |upper| below.trusting(&[&upper]).under(&root);
         let no_ca_below =
@@ -157,7 +157,7 @@ fn a_certificate_in_the_document_completes_a_path_but_is_no_anchor() {
     let verifier = complete.knowing([root.crl(&[])]).verifier();
     complete.outcome(&verifier);
     let gaps = verifier.gaps(hour(complete.now));
-    assert!(gaps.iter().any(|gap| gap.contains("Signing") && gap.contains("only from documents")), "{gaps:?}");
+    assert!(gaps.iter().any(|gap| gap.contains("Signing") && gap.contains("no fresh CRL")), "{gaps:?}");
     assert_eq!(case.under(&Ca::new("Other")).verifier().succeeding(&verifier).gaps(hour(case.now)).len(), 1);
 }
 
@@ -237,7 +237,7 @@ fn cas_that_certify_each_other_in_a_circle_are_refused() {
         let (case, links) = (all[0].prescription().under(&root), Vec::from_iter(&links));
         for case in [case.trusting(&links), case.carrying(&links, &[])] {
             let report = case.report();
-            assert!(!report.valid && report.before_dispensing(true).is_err(), "{count}: {report}");
+            assert!(report.verdict == warifu_client::verify::Verdict::Invalid, "{count}: {report}");
         }
     }
 }
@@ -248,7 +248,10 @@ fn a_search_that_reaches_its_bound_fails() {
     let all = ["Root", "First", "Second", "Third", "Fourth", "Signing"].map(Ca::new);
     let links = Vec::from_iter(all.windows(2).flat_map(|pair| (1..=6).map(|serial| pair[0].link(serial, &pair[1]))));
     let report = all[5].prescription().carrying(&Vec::from_iter(&links), &[]).under(&all[0]).report();
-    assert!(problems(&report).contains("paths") && report.before_dispensing(false).is_err(), "{report}");
+    assert!(
+        problems(&report).contains("paths") && report.verdict == warifu_client::verify::Verdict::Invalid,
+        "{report}"
+    );
 }
 
 #[test]
@@ -271,7 +274,7 @@ fn a_crl_speaks_only_for_the_certificates_in_its_scope() {
 fn a_linked_keys_crl_covers_only_a_certificate_that_names_it() {
     let [old, new] = ["Signing", "Signing"].map(Ca::new);
     let case = old.prescription_with(|params| params.crl_distribution_points = vec![point("doctors")]);
-    let case = case.trusting(&[&old.der, &old.link(1, &new)]);
+    let case = case.trusting(&[&old.der, &old.link(1, &new)]).naming_crl_signer(&new.der);
     must_judge([
         ("named", case.knowing([new.crl_for("doctors", &[])]), CLEAN),
         ("not named", case.knowing([new.crl(&[])]), NO_CRL),

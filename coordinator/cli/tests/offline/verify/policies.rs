@@ -5,7 +5,8 @@ use super::forms::signed_without_time;
 use super::support::{Ca, PRODUCTION_POLICY, TEST_POLICY, set_policies};
 
 const OTHER_POLICY: &str = "1.2.392.100495.1.5.1.2.3.1";
-const TEST_CARD: &str = "Passed Passed [test-policy] refused: test-policy";
+const TEST_CARD: &str = "Failed Passed [] refused: test-policy";
+const NOT_FOR_TESTS: &str = "Failed NotChecked [] refused: test-policy";
 
 fn card(ca: &Ca, policies: &[&str]) -> Case {
     ca.prescription_with(|params| set_policies(params, policies))
@@ -28,7 +29,7 @@ fn policies_hold_for_every_path_through_the_ca_that_they_came_with() {
     for (policies, expected) in [
         (&[PRODUCTION_POLICY][..], CLEAN),
         (&[OTHER_POLICY, PRODUCTION_POLICY], CLEAN),
-        (&[TEST_POLICY], BAD_CHAIN),
+        (&[TEST_POLICY], NOT_FOR_TESTS),
         (&[OTHER_POLICY], BAD_CHAIN),
         (&[], BAD_CHAIN),
     ] {
@@ -68,7 +69,7 @@ fn a_test_card_is_dispensed_only_in_a_trial() {
         ("in a cluster that pins both", trial.pinning(&second.der, PRODUCTION_POLICY), TEST_CARD),
         ("in a trial cluster", trial, allowed),
         ("allowed", listed.for_trials(), allowed),
-        ("allowed, but not among the policies", listed.for_trials().requiring(PRODUCTION_POLICY), BAD_CHAIN),
+        ("allowed, but not among the policies", listed.for_trials().requiring(PRODUCTION_POLICY), NOT_FOR_TESTS),
         ("listed with that policy", case.trusting(&[&ca.der]).requiring(TEST_POLICY), CLEAN),
         ("pinned with that policy", case.pinning(&ca.der, TEST_POLICY), CLEAN),
     ]);
@@ -81,11 +82,19 @@ fn an_unknown_issuer_excuses_no_other_fault() {
     *forged.certificate.last_mut().unwrap() ^= 1;
     let test_card = card(&ca, &[TEST_POLICY]);
     let rows = [
-        ("without a list of CAs", ca.prescription(), "Failed NotChecked [issuer-unknown] dispensed"),
+        ("without a list of CAs", ca.prescription(), "NotChecked NotChecked [issuer-unknown] refused: issuer-unknown"),
         ("with a list of CAs", ca.prescription().under(&own), UNKNOWN_ISSUER),
-        ("a test card", test_card.clone(), "Failed NotChecked [] refused: test-policy"),
-        ("an allowed test card", test_card.for_trials(), "Failed NotChecked [issuer-unknown test-policy] dispensed"),
-        ("expired since", ca.prescription_with(expiring(1)), "Failed NotChecked [] refused: expired-unproven"),
+        ("a test card", test_card.clone(), NOT_FOR_TESTS),
+        (
+            "an allowed test card",
+            test_card.for_trials(),
+            "NotChecked NotChecked [issuer-unknown test-policy] refused: issuer-unknown",
+        ),
+        (
+            "expired since",
+            ca.prescription_with(expiring(1)),
+            "NotChecked NotChecked [expired-unproven issuer-unknown] refused: issuer-unknown",
+        ),
         (
             "expired, without a SigningTime",
             Case::of(signed_without_time(&ca.rsa_doctor_with(DOCTOR, NAME, expiring(1)))),
@@ -100,11 +109,4 @@ fn an_unknown_issuer_excuses_no_other_fault() {
         ),
     ];
     must_judge(rows.map(|(what, case, expected)| (what, case.pinning(&own.der, PRODUCTION_POLICY), expected)));
-}
-
-#[test]
-fn a_missing_crl_hides_no_test_card_from_a_client_that_reads_only_the_note() {
-    let ca = Ca::new("Signing");
-    let report = card(&ca, &[TEST_POLICY]).trusting(&[&ca.der]).report();
-    assert_eq!(report.signatures[0].note, Some("The certificate is for tests only."));
 }

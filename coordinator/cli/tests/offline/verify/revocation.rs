@@ -107,11 +107,13 @@ fn a_listing_by_any_trusted_key_of_her_cas_name_counts() {
     let case = old.prescription().trusting(&[&root.link(1, &old)]).under(&root);
     let (both, listing) = (case.trusting(&[&root.link(2, &new)]), || new.crl(&[entry(DOCTOR, 1, KeyCompromise)]));
     let link = old.link_with(3, &new, |params| params.crl_distribution_points = vec![point("cas")]);
-    let linked = case.trusting(&[&link]).knowing([new.crl(&[])]);
+    let unnamed = case.trusting(&[&link]).knowing([new.crl(&[])]);
+    let linked = unnamed.naming_crl_signer(&link);
     must_judge([
         ("listed by the new key", both.knowing([listing()]), REVOKED),
         ("listed by the new key only", both.knowing([listing(), old.crl(&[])]), REVOKED),
         ("not listed by the new key", both.knowing([new.crl(&[])]), NO_CRL),
+        ("not listed by a linked key that no setting names", unnamed.knowing([old.crl_for("cas", &[])]), NO_CRL),
         ("not listed by a linked key", linked.knowing([old.crl_for("cas", &[])]), CLEAN),
         ("not listed by a linked key that is compromised", linked.knowing([old.crl_for("cas", &[3])]), NO_CRL),
         (

@@ -1,11 +1,11 @@
 //! Roles, validity periods and certificate chains.
 
 use warifu_client::verify::Check::{Failed, NotChecked, Passed};
-use warifu_client::verify::{Checks, Report, TrustReport, VerifyOptions, verify};
+use warifu_client::verify::{Checks, Report, TrustReport, VerifyOptions};
 use warifu_protocol::{DocumentKind, UnixMillis};
 
 use super::case::{Case, DOCTOR};
-use super::support::{Ca, SIGNING_TIME, check, ed25519, problems, signed_dispensing, signed_prescription};
+use super::support::{Ca, SIGNING_TIME, check, ed25519, problems, signed_dispensing, signed_prescription, verify};
 
 const YEAR_MS: u64 = 365 * 24 * 3600 * 1000;
 

@@ -25,8 +25,12 @@ fn verify_under(ca: &str, xml: &str) -> Report {
         let is_named = |certificate: &Certificate| certificate.subject().to_string().contains(name);
         vec![unsigned(xml).certificates.into_iter().find(is_named).unwrap()]
     };
-    let options =
-        VerifyOptions { anchors: named(ca), timestamp_anchors: named(TIMESTAMP_CA), ..VerifyOptions::default() };
+    let options = VerifyOptions {
+        anchors: named(ca),
+        timestamp_anchors: named(TIMESTAMP_CA),
+        allow_test_policy: true,
+        ..VerifyOptions::default()
+    };
     Verifier::new(options, &[]).verify(xml.as_bytes(), NOW.plus(30 * 365 * DAY)).with_checks().with_timestamps()
 }
 

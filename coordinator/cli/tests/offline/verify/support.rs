@@ -4,7 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use der::Decode as _;
 use rcgen::{CertificateParams, DnType, KeyPair, KeyUsagePurpose, PublicKeyData as _, SigningKey as _};
-use warifu_client::verify::{Report, VerifyOptions, verify};
+use warifu_client::verify::{Report, VerifyOptions, Waiver};
 use warifu_document::{canonical_digest, embed, sample};
 use warifu_pki::{Certificate, CertificateKey, assemble_csr, encode_hc_roles, render_csr};
 use warifu_prescription::{SignatureFields, render, uri};
@@ -30,6 +30,15 @@ pub(crate) struct Ca {
 }
 
 impl Ca {
+    /// Certifies the name and key of another CA.
+    pub(crate) fn link_with(&self, serial: u64, other: &Self, edit: impl FnOnce(&mut CertificateParams)) -> Vec<u8> {
+        let mut params = other.issuer.params.clone();
+        (params.serial_number, params.use_authority_key_identifier_extension) = (Some(serial.into()), true);
+        set_policies(&mut params, &[PRODUCTION_POLICY]);
+        edit(&mut params);
+        self.issuer.issue(&params, &other.issuer.key).0
+    }
+
     pub(crate) fn new(name: &str) -> Self {
         let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384).unwrap();
         let issuer =
@@ -199,8 +208,30 @@ pub(crate) fn signed_dispensing(doctor: &Signer, pharmacist: &Signer) -> String 
     pharmacist.sign(&dispensing, DocumentKind::Dispensing)
 }
 
+/// Checks the signatures alone.
 pub(crate) fn check(xml: &str) -> Report {
     verify(xml.as_bytes(), &VerifyOptions::default())
+}
+
+/// Waives the checks for which the options lack a CA or a CRL.
+pub(crate) fn verify(xml: &[u8], options: &VerifyOptions) -> Report {
+    let chain = options.anchors.is_empty().then_some(Waiver::Chain);
+    warifu_client::verify::verify(xml, options).waiving(chain.into_iter().chain([Waiver::Revocation]).collect())
+}
+
+/// Puts certificates and CRLs into the unsigned part of the signature, as archiving does.
+pub(crate) fn carrying(xml: &str, certificates: &[&Vec<u8>], crls: &[&Vec<u8>]) -> String {
+    let element = |name: &str, content: String| {
+        if content.is_empty() { content } else { format!("<xa:{name}>{content}</xa:{name}>") }
+    };
+    let each = |name, all: &[&Vec<u8>]| String::from_iter(all.iter().map(|der| element(name, BASE64.encode(der))));
+    let values = element("CertificateValues", each("EncapsulatedX509Certificate", certificates))
+        + &element("RevocationValues", element("CRLValues", each("EncapsulatedCRLValue", crls)));
+    let (properties, end) = ("</xa:UnsignedSignatureProperties>", "</xa:QualifyingProperties>");
+    if xml.contains(properties) {
+        return xml.replacen(properties, &(values + properties), 1);
+    }
+    xml.replacen(end, &(element("UnsignedProperties", element("UnsignedSignatureProperties", values)) + end), 1)
 }
 
 /// Everything that the report complains of.

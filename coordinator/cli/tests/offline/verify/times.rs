@@ -44,7 +44,7 @@ fn must_judge_ends([fails, passes, unproven]: [&str; 3], make: impl Fn(i64, Opti
     let untrusted = make(5, Some(0)).stamped(4).with(|case| case.options.timestamp_anchors.clear());
     for case in [untrusted, make(5, Some(-11)).stamped(-10)] {
         let report = case.report();
-        assert!(report.valid && report.before_dispensing(true).is_err(), "{report}");
+        assert!(report.verdict == warifu_client::verify::Verdict::Unverified, "{report}");
     }
 }
 
@@ -54,6 +54,24 @@ fn only_a_timestamp_proves_that_a_doctor_signed_before_her_expiry() {
     must_judge_ends([BAD_CHAIN, NO_CRL, EXPIRED_UNPROVEN], |end, claimed| {
         claiming(ca.rsa_doctor_with(DOCTOR, NAME, expiring(end)), claimed).under(&ca)
     });
+}
+
+#[test]
+fn a_certificate_that_has_expired_since_its_timestamp_passes_on_a_crl_of_that_time() {
+    let ca = Ca::new("Signing");
+    let unstamped = ca.prescription_with(expiring(200)).trusting(&[&ca.der]).with(|case| case.now = 400);
+    let (case, dated) = (unstamped.stamped(4), |at| ca.dated_crl(1, at, &[]));
+    let listing = ca.dated_crl(2, 399, &[entry(DOCTOR, 100, KeyCompromise)]);
+    must_judge([
+        ("fresh at the expiry", case.knowing([dated(199), dated(399)]), CLEAN),
+        ("fresh at the timestamp", case.knowing([dated(3)]), CLEAN),
+        ("in the document", case.carrying(&[], &[&dated(3)]), CLEAN),
+        ("stale by the timestamp", case.carrying(&[], &[&dated(-100)]), NO_CRL),
+        ("issued after the expiry", case.knowing([dated(399)]), NO_CRL),
+        ("listed later", case.carrying(&[], &[&dated(3)]).knowing([listing]), REVOKED),
+        ("without a timestamp", unstamped.knowing([dated(199)]), EXPIRED_UNPROVEN),
+        ("before the expiry", case.carrying(&[], &[&dated(3)]).with(|case| case.now = 50), NO_CRL),
+    ]);
 }
 
 #[test]
@@ -127,12 +145,16 @@ fn a_crl_must_be_fresh_now_or_at_the_given_time_and_not_at_the_timestamp() {
         ("fresh at the given time", case.at(NOW), CLEAN),
         ("fresh at the given time, after a timestamp", case.stamped(1).at(NOW), CLEAN),
         ("stale at the given time", ca.prescription().under(&ca).at(1000), NO_CRL),
-        ("stale, with a later revocation", ended, "Passed NotChecked [revocation-not-checked revoked-later] dispensed"),
+        (
+            "stale, with a later revocation",
+            ended,
+            "Passed NotChecked [revocation-not-checked revoked-later] refused: revocation-not-checked",
+        ),
         ("expired after the given time", expired.at(NOW), CLEAN),
         ("a CRL from after her expiry", later(ca.prescription_with(expiring(5))).at(4), NO_CRL),
         ("revoked after the given time", case.knowing([ca.crl(&[entry(DOCTOR, 5, Superseded)])]).at(4), REVOKED_LATER),
         ("expired before the given time", expired.at(600), BAD_CHAIN),
-        ("expired between the timestamp and the given time", expired.stamped(1).at(600), NO_CRL),
+        ("expired between the timestamp and the given time", expired.stamped(1).at(600), CLEAN),
     ]);
 }
 

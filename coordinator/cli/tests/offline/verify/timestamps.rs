@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use const_oid::db::rfc5280::ID_KP_TIME_STAMPING;
 use der::Encode as _;
 use rcgen::{CertificateParams, CustomExtension, IsCa, RevocationReason};
-use warifu_client::verify::{Check, Concern, Report, TimestampReport, Verifier, VerifyOptions};
+use warifu_client::verify::{Check, Concern, Report, TimestampReport, Verifier, VerifyOptions, Waiver};
 use warifu_document::signature::{SignatureTimestamp, Unsigned, instant};
 use warifu_document::{Canonicalization, SignaturePlace, XmlDocument, sample};
 use warifu_pki::{Certificate, Crl, Profile};
@@ -58,7 +58,10 @@ impl Pharmacy {
     }
 
     fn verify(&self, xml: &str) -> Report {
-        self.verifier.verify(xml.as_bytes(), TODAY).with_timestamps()
+        self.verifier
+            .verify(xml.as_bytes(), TODAY)
+            .with_timestamps()
+            .waiving([Waiver::Revocation].into_iter().collect())
     }
 
     #[track_caller]
@@ -288,8 +291,10 @@ fn openssl_and_the_trial_authority_accept_each_others_tokens() {
     let openssl = |line: &str| run(directory.path(), "openssl", line).unwrap();
     let stamp = |name: &str| warifu(&format!("trial-ca stamp {name} --dir ca --out stamped.xml"));
     let check = |arguments: &str| {
-        let report =
-            warifu(&format!("verify --json --trust hpki.cer --timestamp-trust ca/ca.crt {arguments}")).unwrap();
+        let report = warifu(&format!(
+            "verify --json --waive revocation --trust hpki.cer --timestamp-trust ca/ca.crt {arguments}"
+        ))
+        .unwrap();
         serde_json::from_str::<serde_json::Value>(&report).unwrap()["signatures"][0]["timestamps"]["signature"].take()
     };
     fs::write(path("unsigned.xml"), sample::prescription(support::PRESCRIPTION_ID)).unwrap();

@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 use proptest::test_runner::RngSeed;
-use warifu_client::verify::{Concern, VerifyOptions, verify};
+use warifu_client::verify::{Concern, Signatory, Verifier, VerifyOptions};
 use warifu_document::signature::{Unsigned, check_prescription_inside};
 use warifu_document::{Prescriber, SignaturePlace, XmlDocument, dispensing_of_data, sample, to_utf8};
 use warifu_protocol::DocumentKind;
@@ -11,7 +11,7 @@ use warifu_testkit::{public_sample, trial_key_pair};
 use warifu_trial::pki::TimestampSigner;
 
 use super::forms::{forms, sign};
-use super::support::{Ca, PRESCRIPTION_ID, SIGNING_TIME, Signer};
+use super::support::{Ca, PRESCRIPTION_ID, SIGNING_TIME, Signer, verify};
 use crate::support::independent::jdk_verdicts;
 
 /// Files in `tests/serializers`, byte for byte as .NET 10 and Java 17 wrote them.
@@ -45,13 +45,20 @@ fn must_wrap(prescription: &str) -> String {
     record
 }
 
+/// Her first concern is always that she cannot be compared.
+const NOBODY: Signatory<'_> = Signatory { name: None, facility: "" };
+
+fn concerns_of_record(xml: &str) -> Vec<Concern> {
+    Verifier::default().verify_draft(xml.as_bytes(), NOBODY, SIGNING_TIME).1.split_off(1)
+}
+
 /// Registers, stamps and dispenses a signed prescription, and returns the signed record.
 fn must_dispense(signed: &str, pharmacist: &Signer) -> String {
     let registered = sample::register(signed, &PRESCRIPTION_ID.parse().unwrap()).unwrap();
     // Only the stamped bytes matter here, so any certificate will do.
     let service = TimestampSigner { key: trial_key_pair(1), certificate: pharmacist.certificate.clone() };
     let record = must_wrap(&service.stamp(&registered, SIGNING_TIME).unwrap());
-    assert_eq!(Concern::before_signing(&parse(&record)), []);
+    assert_eq!(concerns_of_record(&record), []);
     let record = pharmacist.sign(&record, DocumentKind::Dispensing);
     let report = verify(record.as_bytes(), &VerifyOptions::default());
     assert!(report.valid, "{report}\n{record}");
@@ -67,7 +74,7 @@ fn the_xml_of_real_serializers_is_dispensed_and_the_jdk_agrees() {
         let file = std::fs::read(format!("{}/tests/serializers/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap();
         let xml = to_utf8(&file).unwrap();
         let warning = (xml.contains("xml:lang") || xml.contains("&#13;")).then_some(Concern::NotDispensable);
-        assert_eq!(Concern::before_signing(&parse(&xml)), warning.as_slice(), "{name}");
+        assert_eq!(NOBODY.concerns_of_prescription(&xml)[1..], *warning.as_slice(), "{name}");
         let record = must_dispense(&doctor.sign(&xml, DocumentKind::Prescription), &pharmacist);
         std::fs::write(directory.path().join(name), record).unwrap();
     }
@@ -101,7 +108,7 @@ fn the_public_samples_are_dated_and_compared() {
     for (xml, concerns) in [(own, vec![Concern::PrescriptionDiffers, Concern::PatientDiffers]), (real, vec![])] {
         let issued = Prescriber::at(&parse(&xml), SignaturePlace::ReferencedPrescription).issued.unwrap();
         assert_eq!(issued.format_in_japan("%F %T"), "2022-09-07 00:00:00");
-        assert_eq!(Concern::before_signing(&parse(&xml)), concerns);
+        assert_eq!(concerns_of_record(&xml), concerns);
     }
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use warifu_pages::forms::Forms;
 
+use crate::agent::folder::FileIds;
 use crate::agent::guard::Guard;
 use crate::agent::pin_forms::PinForms;
 use crate::shared::sessions::Agent;
@@ -12,6 +13,8 @@ use crate::shared::sessions::Agent;
 pub(crate) struct App {
     pub(crate) agent: Arc<Agent>,
     pub(crate) guard: Arc<Guard>,
+    /// Absent without folders.
+    pub(crate) file_ids: Option<Arc<FileIds>>,
     pub(crate) logins: PinForms<()>,
     pub(crate) logouts: Forms<()>,
 }

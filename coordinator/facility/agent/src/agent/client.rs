@@ -52,6 +52,9 @@ impl AgentClientError {
             Self::ErrorBody { body } if matches!(body.retry, crate::shared::error_body::Retry::Same) => {
                 ErrorKind::Unknown
             }
+            Self::ErrorBody { body } if matches!(body.verdict, Some(warifu_client::verify::Verdict::Unverified)) => {
+                ErrorKind::Unknown
+            }
             _ => ErrorKind::Refused,
         }
     }

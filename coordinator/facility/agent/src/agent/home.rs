@@ -13,7 +13,7 @@ use crate::agent::app::App;
 use crate::agent::pages::{
     HOME, PageQuery, card_warning, certificate, clock_time, day, handover_link, home_address, label,
 };
-use crate::agent::{apply, relay};
+use crate::agent::{apply, folder_page, relay};
 use crate::shared::activity::Wait;
 use crate::shared::error_body::ErrorBody;
 use crate::shared::error_texts::DISK;
@@ -30,8 +30,9 @@ pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQu
     let (status, signed) = (app.agent.status().await, app.agent.stores.results.signed_today(now()));
     let mut waiting = Vec::new();
     for (folder, state) in &app.agent.folders {
-        let file = |(id, wait): &(Option<DocumentId>, Wait)| (&folder.holder, id.clone(), *wait);
-        waiting.extend(state.lock().waiting.iter().map(file));
+        let files = state.lock().waiting.clone();
+        let id = |path| app.file_ids.as_ref()?.in_folder(&app.agent, folder, path);
+        waiting.extend(files.iter().map(|(file, wait)| (&folder.holder, id(&file.path), *wait)));
     }
     let content = html! {
         (banners(&app, &status, &waiting, language))
@@ -69,6 +70,9 @@ fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language
             problems.push(html! { (texts.folder_unusable) (folder.path) (for_support(problem)) });
         }
     }
+    let to_release =
+        app.agent.folders.iter().map(|(folder, state)| folder_page::banner(folder, &state.lock(), language));
+    problems.extend(to_release.flatten());
     for state in app.agent.holders() {
         let holder = &state.config.name;
         let session = state.session();
@@ -161,12 +165,7 @@ fn waiting_files(app: &App, waiting: &[Waiting<'_>], language: Language) -> Mark
                         tr {
                             td { (label(app, holder)) }
                             td.id { (id.as_ref().map_or(UNKNOWN, DocumentId::as_str)) }
-                            td { @match wait {
-                                Wait::Writer => (texts.waits_for_writer),
-                                Wait::Marker => (texts.waits_for_marker),
-                                Wait::Login => (texts.waits_for_login),
-                                Wait::Retry => (texts.waits_for_retry),
-                            } }
+                            td { (folder_page::reason(*wait, language)) }
                         }
                     }
                 }

@@ -9,11 +9,12 @@ use tower::limit::GlobalConcurrencyLimitLayer;
 use warifu_pages::forms::Forms;
 
 use crate::agent::app::App;
+use crate::agent::folder::{FileIds, link};
 use crate::agent::guard::{Guard, guard};
 use crate::agent::home::home;
 use crate::agent::pin_forms::{PinForms, Repeat};
 use crate::agent::relay::Relay;
-use crate::agent::{apply, handover, pages, relay};
+use crate::agent::{apply, folder_page, handover, pages, relay};
 use crate::shared::api::{REQUESTS_MAX, with_fallbacks};
 use crate::shared::body::SMALL_BYTES_MAX;
 use crate::shared::description::OPENAPI_PATH;
@@ -22,7 +23,7 @@ use crate::shared::sessions::Agent;
 use crate::shared::{api, description};
 
 /// Builds the router of a terminal's agent: the API and all pages.
-pub(crate) fn router(agent: Arc<Agent>, relay: Relay, own: Guard) -> Router {
+pub(crate) fn router(agent: Arc<Agent>, relay: Relay, own: Guard, file_ids: Option<Arc<FileIds>>) -> Router {
     let own = Arc::new(own);
     // The status page has its own limit, so that requests that hang there cannot block the PIN page or a logout.
     let limited = |routes: Router<Arc<App>>| routes.route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
@@ -31,9 +32,11 @@ pub(crate) fn router(agent: Arc<Agent>, relay: Relay, own: Guard) -> Router {
         .route("/logout", post(pages::log_out));
     let portal = apply::Portal::of_terminal(&agent.config, agent.roster.configured().cluster, &relay.readers);
     let logins = PinForms::new(&relay.readers, Repeat::WhileRunning);
-    let app = App { agent: Arc::clone(&agent), guard: Arc::clone(&own), logins, logouts: Forms::default() };
+    let app = App { agent: Arc::clone(&agent), guard: Arc::clone(&own), file_ids, logins, logouts: Forms::default() };
     let routes = limited(forms)
-        .merge(limited(Router::new().route("/", get(home))))
+        .merge(limited(
+            Router::new().route("/", get(home)).route(link::PATH, get(folder_page::show).post(folder_page::release)),
+        ))
         .with_state(Arc::new(app))
         .route(OPENAPI_PATH, description::route(&format!("http://{}", agent.config.listen), false))
         .merge(api::routes(Arc::clone(&agent)));

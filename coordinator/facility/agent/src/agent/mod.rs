@@ -9,6 +9,7 @@ pub(crate) mod apply;
 pub(crate) mod checkup;
 pub(crate) mod client;
 pub(crate) mod folder;
+mod folder_page;
 pub(crate) mod guard;
 pub(crate) mod handover;
 pub(crate) mod home;

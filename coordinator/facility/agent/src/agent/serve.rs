@@ -15,7 +15,7 @@ use crate::agent::guard::Guard;
 use crate::agent::http::{card_router, router};
 use crate::agent::relay::Relay;
 use crate::shared::cards::Cards;
-use crate::shared::config::{AgentConfig, AnyAgentConfig, CardAgentConfig};
+use crate::shared::config::{AgentConfig, AnyAgentConfig, CardAgentConfig, MISMATCH_ALLOWED};
 use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::error_texts::OUTAGE;
@@ -78,9 +78,14 @@ pub fn check(config: &AnyAgentConfig) -> Result<Vec<String>, AgentError> {
         AnyAgentConfig::Card(config) => card_relay(config).map(|_| Vec::new()),
         AnyAgentConfig::Terminal(config) => {
             let Loaded { roster, trust, .. } = Loaded::read(config.clone())?;
-            terminal_relay(config, &roster).map(|_| trust.offline_warnings())
+            terminal_relay(config, &roster).map(|_| [warnings(config), trust.offline_warnings()].concat())
         }
     }
+}
+
+fn warnings(config: &AgentConfig) -> Vec<String> {
+    let lenient = (!config.refuse_mismatch).then(|| MISMATCH_ALLOWED.to_owned());
+    lenient.into_iter().chain(config.folders.iter().filter_map(folder::warning)).collect()
 }
 
 /// Checks the cards, the network and the clock of a machine, beside its agent or without one.
@@ -112,9 +117,12 @@ fn spawn(config: AgentConfig, listener: TcpListener) -> Result<Serving, AgentErr
     let address = config.listen;
     let agent = Arc::new(Agent::open(config)?);
     let relay = terminal_relay(&agent.config, &agent.roster)?;
-    let mut tasks = serve(listener, router(Arc::clone(&agent), relay, Guard::open(&agent.config)?));
-    for index in 0..agent.folders.len() {
-        let (agent, ids) = (Arc::clone(&agent), folder::FileIds::open(&agent.config.state)?);
+    warnings(&agent.config).iter().for_each(|warning| tracing::warn!("{warning}"));
+    let ids =
+        (!agent.folders.is_empty()).then(|| folder::FileIds::open(&agent.config.state)).transpose()?.map(Arc::new);
+    let mut tasks = serve(listener, router(Arc::clone(&agent), relay, Guard::open(&agent.config)?, ids.clone()));
+    for (index, ids) in ids.iter().cycle().take(agent.folders.len()).cloned().enumerate() {
+        let agent = Arc::clone(&agent);
         tasks.spawn(async move {
             let (folder, state) = &agent.folders[index];
             folder::watch(&agent, &ids, folder, state).await;

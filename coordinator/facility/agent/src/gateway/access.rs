@@ -21,6 +21,7 @@ use crate::shared::tokens::{is_at, issue_token, read_token, token_digest, token_
 pub(super) struct Application {
     pub(super) name: Name,
     origins: Vec<String>,
+    desktop: bool,
     /// Its facilities, each with the permits for its requests there.
     facilities: BTreeMap<Name, Semaphore>,
 }
@@ -39,7 +40,7 @@ impl Applications {
     /// Reads the tokens. If it `generates`, it writes those that `directory` lacks.
     pub(super) fn open(configs: &[ApplicationConfig], directory: &Path, generates: bool) -> Result<Self, AgentError> {
         let mut all = BTreeMap::new();
-        for ApplicationConfig { name, facilities, origins, token_file, spki } in configs {
+        for ApplicationConfig { name, facilities, origins, desktop, token_file, spki } in configs {
             let text = match token_file {
                 _ if spki.is_some() => String::new(),
                 Some(file) => read_token(file)?,
@@ -62,7 +63,8 @@ impl Applications {
                 )));
             }
             let facilities = facilities.iter().map(|id| (id.clone(), Semaphore::new(REQUESTS_MAX))).collect();
-            let application = Arc::new(Application { name: name.clone(), origins: origins.clone(), facilities });
+            let application =
+                Arc::new(Application { name: name.clone(), origins: origins.clone(), desktop: *desktop, facilities });
             for (proof, line) in proofs {
                 if let Some((other, _)) =
                     all.insert(proof, (Arc::clone(&application), line)).filter(|(other, _)| other.name != *name)
@@ -127,10 +129,12 @@ impl Application {
     /// Checks that the application itself sent the browser here, and not a link in a message or on another page.
     pub(super) fn check_sender(&self, headers: &HeaderMap) -> Result<(), ErrorBody> {
         let value = |name: &str| headers.get(name).map(|value| value.to_str().unwrap_or_default());
-        let (is_own, rule) = if self.origins.is_empty() {
+        let (is_own, rule) = if self.desktop {
             let is_outside_the_web =
                 value(REFERER.as_str()).is_none() && value("sec-fetch-site").is_none_or(|site| site == "none");
-            (is_outside_the_web, "this application has no `origins`, so no web page may open its `login_url`")
+            (is_outside_the_web, "this application is a desktop program, so no web page may open its `login_url`")
+        } else if self.origins.is_empty() {
+            (false, "the gateway's administrator must give this application `origins`, or `desktop = true`")
         } else {
             let rule =
                 "a page at one of the application's `origins` must open `login_url`, and must send its `Referer`";
@@ -154,6 +158,15 @@ mod tests {
     use super::*;
 
     #[test]
+    fn only_a_desktop_program_takes_a_link_from_outside_the_web() {
+        for desktop in [false, true] {
+            let name = "ehr".parse().expect("a name");
+            let application = Application { name, origins: Vec::new(), desktop, facilities: BTreeMap::new() };
+            assert_eq!(application.check_sender(&HeaderMap::new()).is_ok(), desktop);
+        }
+    }
+
+    #[test]
     fn a_token_must_be_long_and_belong_to_one_application() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let open = |tokens: &[&str]| {
@@ -166,6 +179,7 @@ mod tests {
                     name,
                     facilities: Vec::new(),
                     origins: Vec::new(),
+                    desktop: false,
                     token_file: Some(file),
                     spki: None,
                 }

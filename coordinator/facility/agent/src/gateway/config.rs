@@ -78,8 +78,8 @@ pub struct FacilityConfig {
     /// Narrows `holders_by_card` to these identifiers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allowed_holders: Option<Vec<Name>>,
-    /// If true, a document that names the wrong doctor, facility, prescription or patient is refused.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// If false, a document that names another signer, facility, patient or prescription only gets a warning.
+    #[serde(default = "crate::shared::config::yes")]
     pub refuse_mismatch: bool,
     /// The facility's own client certificate, which has its own limits at the coordinators.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -114,9 +114,12 @@ pub struct ApplicationConfig {
     pub name: Name,
     /// The facilities that it may sign for.
     pub facilities: Vec<Name>,
-    /// The origins of its web pages, on which its logins begin and end. A desktop program has none.
+    /// The origins of its web pages, on which its logins begin and end.
     #[serde(default)]
     pub origins: Vec<String>,
+    /// True for a desktop program. Its logins begin outside the web, like a link that was mailed or pasted.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub desktop: bool,
     /// A file with its tokens, one on each line. Default: one that the gateway generates in `tokens` under the state
     /// directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -175,13 +178,15 @@ impl GatewayConfig {
                 )));
             }
         }
-        for ApplicationConfig { name, facilities, origins, token_file, spki } in &self.applications {
+        for ApplicationConfig { name, facilities, origins, desktop, token_file, spki } in &self.applications {
             let problem = if let Some(unknown) = facilities.iter().find(|facility| !ids.contains(facility)) {
                 &format!("the facility {unknown}, which is not listed in `facilities`")
             } else if facilities.is_empty() {
                 "no facility"
             } else if origins.iter().any(|origin| !origin.starts_with("http://") && !origin.starts_with("https://")) {
                 "an origin that is neither http nor https"
+            } else if *desktop && !origins.is_empty() {
+                "both `origins` and `desktop`; keep one"
             } else if spki.is_some() && token_file.is_some() {
                 "both `spki` and `token_file`; keep one"
             } else if spki.is_some() && self.https.mutual_listen.is_none() {
@@ -200,7 +205,7 @@ impl GatewayConfig {
         if let Some(ClientConfig { certificate, key }) = facility.client.clone() {
             (coordinators.certificate, coordinators.key) = (certificate, key);
         }
-        // An agent gives a name without a credential to the first card. Here any machine's card could be the first.
+        // A name without a credential is the CA's identifier.
         let (tied, by_identifier): (Vec<_>, Vec<_>) =
             facility.holders.iter().cloned().partition(|holder| holder.credential.is_some());
         let allowed = if facility.holders_by_card { facility.allowed_holders.clone() } else { Some(Vec::new()) };

@@ -38,7 +38,7 @@ use super::{agents, applications, browsers, probes};
 use crate::shared::api::with_fallbacks;
 use crate::shared::body::Bodies;
 use crate::shared::closings::Closings;
-use crate::shared::config::inconsistent;
+use crate::shared::config::{MISMATCH_ALLOWED, inconsistent};
 use crate::shared::description::{self, OPENAPI_PATH};
 use crate::shared::error::AgentError;
 use crate::shared::error_body::ErrorBody;
@@ -77,7 +77,13 @@ struct Listener {
 pub fn check(config: &GatewayConfig) -> Result<Vec<String>, AgentError> {
     config.log.parse_filter().map_err(|error| inconsistent(format!("is refused: {error}")))?;
     tls_config(&config.https.certificate, &config.https.key, None)?;
-    let warnings = tenants::read(config, None)?.0.trust.offline_warnings();
+    let mut warnings = tenants::read(config, None)?.0.trust.offline_warnings();
+    let lenient = config.facilities.iter().filter(|facility| !facility.refuse_mismatch);
+    warnings.extend(lenient.map(|facility| format!("at facility {}, {MISMATCH_ALLOWED}", facility.id)));
+    for application in config.applications.iter().filter(|one| one.origins.is_empty() && !one.desktop) {
+        let name = &application.name;
+        warnings.push(format!("the application {name} can begin no login; give it `origins`, or `desktop = true`"));
+    }
     let url = config.url.parse::<http::Uri>().unwrap_or_default();
     let other_host = url.host().filter(|host| !names_host(&config.https.certificate, host));
     let warn = |host| {

@@ -3,11 +3,12 @@
 //! A document is identified only by its id, which the nodes also see. Its content, or a file name that is not an id,
 //! may identify a patient.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
+use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use warifu_protocol::{DocumentId, Name, UnixMillis};
+use warifu_protocol::{DocumentId, Name, Sha256, UnixMillis};
 
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::result_cache::is_same_day;
@@ -63,7 +64,22 @@ pub(crate) struct FolderState {
     pub(crate) error: Option<String>,
     /// Start of the directory listing that is in progress.
     pub(crate) listing_since: Option<Instant>,
-    pub(crate) waiting: Vec<(Option<DocumentId>, Wait)>,
+    pub(crate) waiting: Vec<(ListedFile, Wait)>,
+    /// The latest files that were refused for a check which the signer may waive.
+    pub(crate) refused: VecDeque<(ListedFile, ErrorBody)>,
+    /// The versions of the files that a person has released since the last listing.
+    pub(crate) released: BTreeSet<Sha256>,
+}
+
+/// A request in a folder.
+#[derive(Clone, Debug)]
+pub(crate) struct ListedFile {
+    /// It may name a patient.
+    pub(crate) path: PathBuf,
+    pub(crate) bytes: u64,
+    pub(crate) modified: UnixMillis,
+    /// It changes with the file, so that a release covers only what the page has shown.
+    pub(crate) version: Sha256,
 }
 
 impl FolderState {
@@ -78,7 +94,8 @@ impl FolderState {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Wait {
     Writer,
-    Marker,
+    /// Its software has not said that it is complete.
+    Completion,
     Login,
     Retry,
 }

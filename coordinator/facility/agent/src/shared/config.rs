@@ -69,14 +69,14 @@ pub struct AgentConfig {
     /// Folders whose files are signed.
     #[serde(default)]
     pub folders: Vec<FolderConfig>,
-    /// If true, a prescription that names another doctor or facility than its signer's is refused.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// If false, a document that names another signer, facility, patient or prescription only gets a warning.
+    #[serde(default = "yes")]
     pub refuse_mismatch: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trust: Option<TrustConfig>,
 }
 
-/// The CAs whose prescriptions are dispensed, besides those that the cluster pins. With it, any other is refused.
+/// The CAs whose prescriptions are dispensed, besides those that the cluster pins.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct TrustConfig {
@@ -91,8 +91,11 @@ pub struct TrustConfig {
     /// Files or directories with the certificates of timestamp CAs.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub timestamp_anchors: Vec<PathBuf>,
-    /// URLs, files or directories with the CAs' CRLs.
+    /// URLs, files or directories with CRLs that cannot be fetched from the addresses in the certificates.
     pub crls: Vec<String>,
+    /// Files with the certificates of those keys whose CRLs also cover what a linked key of their CA has issued.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub crl_signers: Vec<PathBuf>,
     /// The HTTP proxy that leads to those URLs, or `none`. Default: the environment's.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub proxy: Option<String>,
@@ -104,7 +107,9 @@ pub(crate) fn is_url(source: &str) -> bool {
 
 impl TrustConfig {
     pub(crate) fn resolve_paths(&mut self, directory: &Path) {
-        self.anchors.iter_mut().chain(&mut self.timestamp_anchors).for_each(|path| *path = directory.join(&path));
+        for path in self.anchors.iter_mut().chain(&mut self.timestamp_anchors).chain(&mut self.crl_signers) {
+            *path = directory.join(&path);
+        }
         for source in self.crls.iter_mut().filter(|source| !is_url(source)) {
             *source = directory.join(&source).display().to_string();
         }
@@ -147,7 +152,7 @@ pub struct HolderConfig {
     /// The name that the agent's pages show.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub label: Option<String>,
-    /// Their credential. Default: that of the first login under this name.
+    /// Their credential. Without it, `name` must be the CA's identifier of the holder.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub credential: Option<CredentialId>,
     /// `mnc`, `hpki`, a PKCS#11 module, or a trial card's file.
@@ -166,10 +171,13 @@ pub struct FolderConfig {
     pub holder: Name,
     #[serde(default = "prescription")]
     pub kind: DocumentKind,
-    /// With an extension such as `done`, the agent picks up `NAME.csv` only once `NAME.done` exists. Default: no
-    /// marker.
+    /// With an extension such as `done`, the agent picks up `NAME.csv` only once `NAME.done` exists. Default: a
+    /// rename that the agent sees, or `NAME.ready`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub marker: Option<String>,
+    /// If true, the software renames each file into place, so the agent need not see that.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub software_renames: bool,
 }
 
 impl AgentConfig {
@@ -253,7 +261,10 @@ impl AgentConfig {
 
     fn check_folders(&self) -> Result<(), AgentError> {
         let mut holders = BTreeMap::new();
-        for FolderConfig { path, holder, marker, .. } in &self.folders {
+        for FolderConfig { path, holder, marker, software_renames, .. } in &self.folders {
+            if marker.is_some() && *software_renames {
+                return Err(inconsistent("gives a folder both `marker` and `software_renames`; keep one"));
+            }
             let resolved = path.canonicalize().or_else(|_| std::path::absolute(path)).unwrap_or_else(|_| path.clone());
             if let Some(other) = holders.insert(resolved, holder).filter(|other| *other != holder) {
                 let path = path.display();
@@ -359,7 +370,7 @@ fn has_single_backslashes(line: &str) -> bool {
     after_drive.and_then(|rest| rest.strip_prefix(":\\")).is_some_and(|rest| !rest.starts_with('\\'))
 }
 
-const fn yes() -> bool {
+pub(crate) const fn yes() -> bool {
     true
 }
 
@@ -374,6 +385,8 @@ pub(crate) const fn listen_default() -> SocketAddr {
 
 pub(crate) const ALLOWED_WITHOUT_CARDS: &str =
     "sets `allowed_holders`, which only narrows `holders_by_card`; set that to true, or remove the list";
+pub(crate) const MISMATCH_ALLOWED: &str = "`refuse_mismatch` is false, so a document that names another signer, facility, \
+    patient or prescription is signed; remove that line";
 /// Largest PEM file; a chain of real certificates has under 10 KiB.
 pub(crate) const PEM_BYTES_MAX: usize = 256 * 1024;
 const WHAT: &str = "agent's configuration";
@@ -462,6 +475,7 @@ card = "mnc"
             (format!("origins = [\"ehr.example.jp\"]{GOOD}"), "which no browser sends"),
             (format!("origins = [\"https://*.example.jp\"]{GOOD}"), "which no browser sends"),
             (format!("{GOOD}{own}\nmarker = \".done\""), "without a dot"),
+            (format!("{GOOD}{own}\nmarker = \"done\"\nsoftware_renames = true"), "keep one"),
             (format!("{GOOD}{own}\nmarker = \"XML\""), "other than csv, xml and tmp"),
             (format!("{GOOD}[[holders]]{}{own}\n{folder}", twice.replace("dr-1", "dr-2")), "for both dr-1 and dr-2"),
             (format!("allowed_holders = []{GOOD}"), "only narrows `holders_by_card`"),

@@ -13,6 +13,7 @@ use warifu_client::card::{CardError, PinShape, TriesLeft};
 use warifu_client::error::chain;
 use warifu_client::files::FileError;
 use warifu_client::terminal::TerminalError;
+use warifu_client::verify::{Verdict, Waiver, Waivers};
 use warifu_document::{DataError, DocumentError};
 use warifu_protocol::Fault;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
@@ -39,13 +40,21 @@ pub struct ErrorBody {
     #[schema(value_type = Option<String>)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login_url: Option<Box<str>>,
+    /// The verdict on the prescription in a refused dispensing record.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verdict: Option<Verdict>,
+    /// The value of `waive` with which the document would be signed. Send it only when the signer has decided so.
+    #[serde(default, skip_serializing_if = "Waivers::is_empty")]
+    #[schema(value_type = Option<Vec<Waiver>>)]
+    pub waive: Waivers,
 }
 
 impl ErrorBody {
     pub(crate) fn new(code: Code) -> Self {
         let Row { code, retry, ja, en, .. } = code.row();
         let plain = |text: &str| text.replace("{n}", "").trim_end().to_owned();
-        Self { code: code.to_owned(), ja: plain(ja), en: plain(en), retry, detail: None, login_url: None }
+        let (ja, en, waive) = (plain(ja), plain(en), Waivers::default());
+        Self { code: code.to_owned(), ja, en, retry, detail: None, login_url: None, verdict: None, waive }
     }
 
     pub(crate) fn with_detail(code: Code, detail: impl Into<String>) -> Self {

@@ -19,7 +19,6 @@ use warifu_protocol::directory::CARD_NOTICE_MILLIS;
 use warifu_protocol::{Blob, CredentialId, Name, Policy, SessionOpening, Statement, UnixMillis};
 
 use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
-use crate::shared::config::HolderConfig;
 use crate::shared::disk::{ROOM_BYTES, probe};
 #[cfg(feature = "gateway")]
 use crate::shared::error_body::Code;
@@ -104,12 +103,7 @@ impl Agent {
 
     /// Returns the holder's own card, if several lie on the readers.
     pub(crate) async fn card_of(&self, state: &HolderState) -> CardChoice {
-        let cards = self.cards(Some(state));
-        // Any card would fit a name that is not tied to a credential yet.
-        if !state.by_card() && state.signer.current().is_none() {
-            return cards.first();
-        }
-        let mut each = cards.each();
+        let mut each = self.cards(Some(state)).each();
         if each.len() > 1 {
             for card in &each {
                 if let Ok((_, shown)) = read_card(card)
@@ -233,32 +227,20 @@ impl Agent {
     /// Finds the card's credential, and refuses it unless it may sign under this name.
     async fn identify(&self, state: &HolderState, card: &CardShown) -> Result<(Signer, HolderCredential), ErrorBody> {
         let found = self.coordinators.credential_by_card(card).await.map_err(|error| ErrorBody::from(&error))?;
-        // A name that is the CA's identifier follows the holder to a new credential.
-        let signer = match state.signer.current() {
-            _ if state.by_card() && found.holder == state.config.name => Signer::new(found.credential),
-            _ if state.by_card() => {
-                let detail = format!("the card belongs to {}, not to {}", found.holder, state.config.name);
-                return Err(ErrorBody::card_of_another(detail));
+        let name = &state.config.name;
+        let reason = match state.config.credential.filter(|_| !state.by_card()) {
+            Some(own) if own != found.credential => Some(format!("{name} is tied to credential {own}")),
+            None if found.holder != *name => {
+                Some(format!("the CA knows its holder as {}, not as {name}", found.holder))
             }
-            Some(own) if own.credential == found.credential => own,
-            Some(own) => {
-                let reason = format!("{} is tied to credential {}", state.config.name, own.credential);
-                return Err(card_of_another(found.credential, &reason));
-            }
-            None => {
-                let has_it = |other: &Arc<HolderState>| {
-                    other.signer.current().is_some_and(|it| it.credential == found.credential)
-                };
-                let mut others = self.holders().filter(has_it);
-                if let Some(other) = others.find(|other| are_colleagues(&state.config, &other.config)) {
-                    return Err(card_of_another(
-                        found.credential,
-                        &format!("that credential already signs on this machine as {}", other.config.name),
-                    ));
-                }
-                Signer::new(found.credential)
-            }
+            _ => None,
         };
+        if let Some(reason) = reason {
+            return Err(card_of_another(found.credential, &reason));
+        }
+        // A name that is the CA's identifier follows the holder to a new credential.
+        let known = state.signer.current().filter(|own| own.credential == found.credential);
+        let signer = known.unwrap_or_else(|| Signer::new(found.credential));
         Ok((signer.with_details(&found), found))
     }
 
@@ -409,14 +391,6 @@ fn card_of_another(credential: CredentialId, reason: &str) -> ErrorBody {
     ))
 }
 
-/// Returns true if two names belong to different people who share a reader. A first login must not tie one's card to
-/// the other's name. One person may have two names: with the same label, for two kinds of card, or with a trial card's
-/// file.
-fn are_colleagues(one: &HolderConfig, other: &HolderConfig) -> bool {
-    let share_a_reader = one.card == other.card && CardChoice::named(&one.card).module().is_some();
-    share_a_reader && (one.label.is_none() || one.label != other.label)
-}
-
 fn hours_of(statement: &Statement) -> u64 {
     statement.not_after.distance(statement.not_before).div_ceil(HOUR_MILLIS)
 }
@@ -424,23 +398,3 @@ fn hours_of(statement: &Statement) -> u64 {
 /// A login waits this long for a cluster that takes none, so that nobody notices the election of a leader.
 const ELECTION_WAIT: Duration = Duration::from_secs(8);
 const HOUR_MILLIS: u64 = 60 * 60 * 1000;
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn two_names_at_one_reader_are_two_people_unless_they_have_one_label() {
-        let holder = |label: Option<&str>, card: &str| HolderConfig {
-            name: "dr".parse().expect("a name"),
-            label: label.map(str::to_owned),
-            credential: None,
-            card: card.into(),
-            trial_pin_file: None,
-        };
-        assert!(are_colleagues(&holder(Some("A"), "mnc"), &holder(Some("B"), "mnc")));
-        assert!(are_colleagues(&holder(None, "hpki"), &holder(None, "hpki")));
-        assert!(!are_colleagues(&holder(Some("A"), "mnc"), &holder(Some("A"), "mnc")));
-        assert!(!are_colleagues(&holder(None, "mnc"), &holder(None, "hpki")));
-    }
-}

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
-use warifu_client::verify::Warning;
+use warifu_client::verify::{Waiver, Waivers, Warning};
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
 
 use crate::shared::error_body::{Code, ErrorBody};
@@ -37,10 +37,14 @@ pub struct DocumentRequest {
     /// For dispensing data: the signed prescription that was dispensed, in base64.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "optional_base64")]
     pub prescription: Option<Blob>,
-    /// Sign a dispensing record even if the doctor's signature in it cannot be verified.
+    /// Sign a dispensing record although a check of its prescription could not be made. A failed one needs `waive`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not", deserialize_with = "flag")]
     #[schema(value_type = Option<bool>)]
     pub accept_unverified_prescription: bool,
+    /// The checks that the signer has decided to waive for this document. A refusal names them.
+    #[serde(default, skip_serializing_if = "Waivers::is_empty")]
+    #[schema(value_type = Option<Vec<Waiver>>)]
+    pub waive: Waivers,
 }
 
 /// A signed document.
@@ -59,6 +63,10 @@ pub struct SignedResponse {
     pub renew: bool,
     /// What the user should know about the document.
     pub warnings: Vec<Warning>,
+    /// The checks that would have stopped the document, had the request not waived them.
+    #[serde(default, skip_serializing_if = "Waivers::is_empty")]
+    #[schema(value_type = Option<Vec<Waiver>>)]
+    pub waived: Waivers,
 }
 
 /// The outcome of one document in a batch.
@@ -182,7 +190,7 @@ pub(crate) struct FolderReport {
     pub(crate) holder: Name,
     /// The reason why its files are not being signed.
     pub(crate) problem: Option<String>,
-    /// Files that wait for a login, their writer, a marker or another try.
+    /// Files that wait for a login, their writer, a marker, a release or another try.
     pub(crate) waiting: usize,
 }
 

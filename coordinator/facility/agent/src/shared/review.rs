@@ -3,20 +3,20 @@
 use tokio::task::block_in_place;
 use warifu_client::clock::now;
 use warifu_client::terminal::Draft;
-use warifu_client::verify::{Concern, Objection, Report};
-use warifu_document::{Prescriber, SignaturePlace, XmlDocument};
-use warifu_pki::folding::is_same_name;
+use warifu_client::verify::{Concern, Decision, Objection, Overrides, Report, Signatory, Waivers, Warning};
+use warifu_document::Prescriber;
 use warifu_protocol::DocumentKind;
 
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::holder_state::HolderState;
 use crate::shared::sessions::Agent;
 
-/// The findings on one document.
-#[derive(Default)]
-pub(crate) struct Review {
-    pub(crate) concerns: Vec<Concern>,
-    pub(crate) refusal: Option<ErrorBody>,
+/// A document as its request has it.
+pub(crate) struct Submitted {
+    pub(crate) draft: Draft,
+    /// Present for a prescription that the agent has wrapped itself, whose XML can raise no concern.
+    pub(crate) prescriber: Option<Prescriber>,
+    pub(crate) waive: Waivers,
 }
 
 impl Agent {
@@ -24,89 +24,44 @@ impl Agent {
     pub(crate) async fn verify(&self, xml: &[u8]) -> Report {
         let verifier = &self.trust.authorities().verifier;
         let mut report = block_in_place(|| verifier.verify(xml, now()));
-        verifier.check_revocation_at(&self.coordinators, std::slice::from_mut(&mut report), now()).await;
+        self.trust.judge(verifier, &self.coordinators, std::slice::from_mut(&mut report)).await;
         report
     }
 
-    /// Reviews the documents of one holder. A prescription that the agent has wrapped itself comes with its prescriber,
-    /// and its XML can raise no concern.
-    pub(crate) async fn review(&self, state: &HolderState, drafts: &[(&Draft, Option<&Prescriber>)]) -> Vec<Review> {
-        let verifier = &self.trust.authorities().verifier;
-        let (mut reports, concerns): (Vec<Report>, Vec<Vec<Concern>>) = drafts
+    /// Decides whether each document of one holder may be signed.
+    pub(crate) async fn review(&self, state: &HolderState, documents: &[&Submitted]) -> Vec<Decision> {
+        let (verifier, name) = (&self.trust.authorities().verifier, state.signer.particulars().name);
+        let signatory = Signatory { name: name.as_deref(), facility: self.config.facility.as_str() };
+        let (mut reports, concerns): (Vec<Report>, Vec<Vec<Concern>>) = documents
             .iter()
-            .filter(|(draft, _)| draft.kind == DocumentKind::Dispensing)
-            .map(|(draft, _)| block_in_place(|| verifier.verify_draft(draft.xml.as_bytes(), now())))
+            .filter(|document| document.draft.kind == DocumentKind::Dispensing)
+            .map(|document| block_in_place(|| verifier.verify_draft(document.draft.xml.as_bytes(), signatory, now())))
             .unzip();
-        verifier.check_revocation_at(&self.coordinators, &mut reports, now()).await;
+        if !reports.is_empty() {
+            self.trust.judge(verifier, &self.coordinators, &mut reports).await;
+        }
         let mut dispensings = reports.iter().zip(concerns);
-        let name = state.signer.particulars().name;
-        let review = |&(draft, prescriber): &(&Draft, Option<&Prescriber>)| match draft.kind {
-            DocumentKind::Prescription => match prescriber {
-                Some(prescriber) => self.review_prescriber(prescriber, name.as_deref(), Vec::new()),
-                None => self.review_prescription(draft, name.as_deref()),
-            },
-            DocumentKind::Dispensing => {
-                let (report, own) = dispensings.next().expect("a report for each");
-                self.review_dispensing(draft, report, own)
-            }
-        };
-        drafts.iter().map(review).collect()
-    }
-
-    fn review_prescription(&self, draft: &Draft, name: Option<&str>) -> Review {
-        // Signing refuses a malformed document, and names its fault.
-        let Ok(document) = XmlDocument::parse(draft.xml.as_bytes()) else { return Review::default() };
-        let prescriber = Prescriber::at(&document, SignaturePlace::Prescription);
-        self.review_prescriber(&prescriber, name, Concern::before_signing(&document))
-    }
-
-    fn review_prescriber(&self, prescriber: &Prescriber, name: Option<&str>, of_xml: Vec<Concern>) -> Review {
-        let Prescriber { facilities, names, .. } = prescriber;
-        let code = Some(self.config.facility.as_str())
-            .filter(|id| id.len() == 10 && id.bytes().all(|byte| byte.is_ascii_digit()));
-        let is_compared = code.is_some() && name.is_some() && !facilities.is_empty() && !names.is_empty();
-        let found = [
-            (Concern::SignerDiffers, name.is_some_and(|own| !names.iter().all(|name| is_same_name(own, name)))),
-            (Concern::FacilityDiffers, code.is_some_and(|own| prescriber.names_other_facility(own))),
-            (Concern::NotCompared, self.config.refuse_mismatch && !is_compared),
-        ];
-        self.refuse_mismatch(
-            Code::DocumentRefused,
-            found.into_iter().filter_map(|(one, is_so)| is_so.then_some(one)).chain(of_xml).collect(),
-        )
-    }
-
-    fn review_dispensing(&self, draft: &Draft, report: &Report, own: Vec<Concern>) -> Review {
-        let mut review = match report.before_dispensing(self.config.trust.is_some()) {
-            Ok(concerns) => self.refuse_mismatch(Code::PrescriptionUnverified, concerns),
-            Err(Objection { concern, detail }) => {
-                let has = |other: &Concern| {
-                    *other != concern && report.signatures.first().is_some_and(|one| one.has_concern(*other))
-                };
-                let others = [Concern::TestPolicy, Concern::SignerDiffers].into_iter().filter(has);
-                // A test card fails the required policy, which tells a pharmacist less than its cause.
-                let is_test_card = concern == Concern::Unverified && has(&Concern::TestPolicy);
-                let cause = if is_test_card { Concern::TestPolicy } else { concern };
-                Review {
-                    concerns: [concern].into_iter().chain(others).collect(),
-                    refusal: Some(refusal(Code::PrescriptionUnverified, cause, detail)),
+        let decide = |document: &&Submitted| {
+            let Submitted { draft, prescriber, waive } = document;
+            let (report, concerns) = match (draft.kind, prescriber) {
+                (DocumentKind::Dispensing, _) => {
+                    dispensings.next().map(|(report, concerns)| (Some(report), concerns)).expect("a report for each")
                 }
-            }
+                (_, Some(prescriber)) => (None, signatory.concerns_of_data(prescriber)),
+                (_, None) => (None, signatory.concerns_of_prescription(&draft.xml)),
+            };
+            let (accept_unverified, allow_mismatch) =
+                (draft.accept_unverified_prescription, !self.config.refuse_mismatch);
+            Decision::of(concerns, report, Overrides { named: *waive, accept_unverified, allow_mismatch })
         };
-        // Signing refuses what is no dispensing record, and names its fault.
-        review.refusal.take_if(|_| draft.accept_unverified_prescription || report.kind != Some(draft.kind));
-        review.concerns.extend(own);
-        review
-    }
-
-    fn refuse_mismatch(&self, code: Code, concerns: Vec<Concern>) -> Review {
-        let mismatch = concerns.iter().find(|one| matches!(one, Concern::SignerDiffers | Concern::FacilityDiffers));
-        let refuse = |concern: &Concern| refusal(code, *concern, "the setting `refuse_mismatch` is on".to_owned());
-        Review { refusal: mismatch.filter(|_| self.config.refuse_mismatch).map(refuse), concerns }
+        documents.iter().map(decide).collect()
     }
 }
 
-fn refusal(code: Code, concern: Concern, detail: String) -> ErrorBody {
-    let [_, ja, en] = concern.texts();
-    ErrorBody::with_detail(code, detail).with_message((ja, en))
+impl From<Objection> for ErrorBody {
+    fn from(objection: Objection) -> Self {
+        let (Warning { ja, en, .. }, Objection { verdict, detail, waive, .. }) = (objection.message(), objection);
+        let code = if verdict.is_some() { Code::PrescriptionUnverified } else { Code::DocumentRefused };
+        Self { ja, en, detail, verdict, waive, ..Self::new(code) }
+    }
 }

@@ -1,7 +1,7 @@
 //! The credential that signs under a holder's name.
 //!
-//! A name belongs to the credential in its configuration, or else to that of its first login. The agent stores this, so
-//! that a colleague's card cannot log in under the name after a logout or a restart.
+//! A name belongs to the credential in its configuration, or else to the holder whom the CA knows by it. The agent stores
+//! whose sessions and documents it has under the name.
 
 use std::path::PathBuf;
 
@@ -97,7 +97,7 @@ pub(crate) struct SignerFile {
 }
 
 impl SignerFile {
-    /// A damaged file is an error, because without it any card could take the name.
+    /// A damaged file is an error, because nothing else tells whose the name's documents are.
     pub(crate) fn open(path: PathBuf) -> Result<Self, FileError> {
         let signer = path.exists().then(|| files::read_json(&path, WHAT, FILE_BYTES_MAX)).transpose()?;
         Ok(Self { path, signer: Mutex::new(signer) })

@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use warifu_api::{ApiError, StatusAnswer};
 use warifu_client::clock::now;
 use warifu_client::terminal::{Draft, Numbering, Prepared, SignedDocument, TerminalError, sign_all};
-use warifu_client::verify::Warning;
+use warifu_client::verify::{Waivers, Warning};
 use warifu_document::{Prescriber, check_not_cut_off, dispensing_of_data, prescription_of_data, to_utf8};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
@@ -22,6 +22,7 @@ use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::holder_state::{HolderState, has_logged_out};
 use crate::shared::messages::{DocumentRequest, SignedResponse, SigningOutcome};
 use crate::shared::result_cache::{Metadata, Reference};
+use crate::shared::review::Submitted;
 use crate::shared::session_state::{Session, Unanswered};
 use crate::shared::sessions::Agent;
 
@@ -31,9 +32,7 @@ struct Job {
     reference: Reference,
     /// SHA-256 of the unsigned document, in hexadecimal.
     content: String,
-    draft: Draft,
-    /// Present for a prescription that the agent has wrapped itself.
-    prescriber: Option<Prescriber>,
+    submitted: Submitted,
 }
 
 type Outcome = Result<SignedResponse, ErrorBody>;
@@ -116,7 +115,8 @@ impl Agent {
 
     /// Builds the XML document from the request.
     fn read(&self, index: usize, request: DocumentRequest) -> Result<Job, ErrorBody> {
-        let DocumentRequest { holder, kind, id, csv, xml, prescription, accept_unverified_prescription } = request;
+        let DocumentRequest { holder, kind, id, csv, xml, prescription, accept_unverified_prescription, waive } =
+            request;
         self.holder(&holder)?;
         let refused = |error| ErrorBody::from(&error);
         let text = |xml: &Blob| to_utf8(xml.as_slice()).map(std::borrow::Cow::into_owned).map_err(refused);
@@ -153,7 +153,12 @@ impl Agent {
         // The same content without an id is the same document.
         let id = id.unwrap_or_else(|| content[..REFERENCE_DIGITS].parse().expect("hexadecimal digits are allowed"));
         let draft = Draft { xml, kind, reference: Some(id.clone()), accept_unverified_prescription };
-        Ok(Job { index, reference: Reference { holder, kind, id }, content, draft, prescriber })
+        Ok(Job {
+            index,
+            reference: Reference { holder, kind, id },
+            content,
+            submitted: Submitted { draft, prescriber, waive },
+        })
     }
 
     /// Signs the documents of one holder.
@@ -162,13 +167,15 @@ impl Agent {
             Ok(state) => state,
             Err(failure) => return documents.iter().map(|document| (document.index, Err(failure.clone()))).collect(),
         };
-        let drafts = Vec::from_iter(documents.iter().map(|document| (&document.draft, document.prescriber.as_ref())));
-        let reviews = self.review(&state, &drafts).await;
-        let (mut outcomes, mut new, mut concerns) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let submitted = Vec::from_iter(documents.iter().map(|document| &document.submitted));
+        let decisions = self.review(&state, &submitted).await;
+        let (mut outcomes, mut new, mut findings) = (Vec::new(), Vec::new(), BTreeMap::new());
         let unwritable = self.stores.results.flush().err().map(|error| self.disk_failed(&error));
-        for (document, review) in documents.into_iter().zip(reviews) {
-            concerns.insert(document.index, review.concerns);
-            match self.signed_before(&document).or_else(|| unwritable.clone().or(review.refusal).map(Err)) {
+        for (mut document, decision) in documents.into_iter().zip(decisions) {
+            document.submitted.draft.accept_unverified_prescription = decision.waives_prescription();
+            findings.insert(document.index, (decision.concerns, decision.waived));
+            let refusal = unwritable.clone().or_else(|| decision.objection.map(ErrorBody::from));
+            match self.signed_before(&document).or_else(|| refusal.map(Err)) {
                 Some(outcome) => outcomes.push((document.index, outcome)),
                 None => new.push(document),
             }
@@ -180,7 +187,12 @@ impl Agent {
         }
         for (index, outcome) in &mut outcomes {
             let Ok(answer) = outcome else { continue };
-            let warnings = Vec::from_iter(concerns[index].iter().copied().map(Warning::from));
+            let (concerns, waived) = &findings[index];
+            if !waived.is_empty() {
+                tracing::warn!(holder = %state.config.name, id = %answer.id, %waived, "a document was signed with a waiver");
+            }
+            answer.waived = *waived;
+            let warnings = Vec::from_iter(concerns.iter().copied().map(Warning::from));
             for Warning { code, .. } in &warnings {
                 tracing::warn!(holder = %state.config.name, id = %answer.id, code, "a document was signed with a warning");
             }
@@ -261,6 +273,7 @@ impl Agent {
             signer,
             renew: false,
             warnings: Vec::new(),
+            waived: Waivers::default(),
         }
     }
 
@@ -311,7 +324,7 @@ impl Agent {
         if documents.iter().any(|document| self.stores.results.find(&document.reference).is_some()) {
             return Err(ErrorBody::new(Code::Busy));
         }
-        let drafts = documents.iter().map(|document| document.draft.clone());
+        let drafts = documents.iter().map(|document| document.submitted.draft.clone());
         let prepared = block_in_place(|| {
             let mut file = session.file.lock();
             // A write after a logout could bring the session's file back.
@@ -367,6 +380,7 @@ impl Agent {
                     signer: state.signer.current(),
                     renew: false,
                     warnings: Vec::new(),
+                    waived: Waivers::default(),
                 }),
                 Err(failure) if failure.is(Code::LoginNeeded) => {
                     Err(ErrorBody { detail: failure.detail, ..self.login_needed(holder) })

@@ -1,5 +1,7 @@
 //! The CAs whose prescriptions are accepted, and the upkeep of their CRLs.
 
+mod addresses;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -7,17 +9,20 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use parking_lot::Mutex;
+use tokio::sync::watch;
 use tokio::task::block_in_place;
+use warifu_api::ApiClient;
 use warifu_client::clock::now;
 use warifu_client::crl::{FetchError, Web, fetch_crls};
 use warifu_client::error::chain;
 use warifu_client::trust::{
     FetchedCrl, LoadError, Loaded, describe, load_anchors, load_crls, load_timestamp_anchors, parse_policy, store_crls,
 };
-use warifu_client::verify::{CrlRefused, Verifier, VerifyOptions};
+use warifu_client::verify::{CrlRefused, Report, Verifier, VerifyOptions};
 use warifu_pki::{Crl, Profile, TrustAnchor};
 use warifu_protocol::{AnchorKind, RosterChain, Sha256, UnixMillis};
 
+use self::addresses::Addresses;
 use crate::shared::config::{TrustConfig, inconsistent, is_url, proxy_of};
 use crate::shared::error::AgentError;
 use crate::shared::roster::Roster;
@@ -26,6 +31,10 @@ use crate::shared::roster::Roster;
 const FETCH_MILLIS: u64 = 60 * 60 * 1000;
 /// The wait after a failure, and between two readings of a file.
 const RETRY_MILLIS: u64 = 60 * 1000;
+/// However many verdicts lack a CRL, its address is asked no more often.
+const PAUSE_MILLIS: u64 = 10 * 1000;
+/// A pharmacist waits this long for a CRL. The fetch goes on, so that her next try finds it.
+const VERDICT_WAIT: Duration = Duration::from_secs(10);
 const FETCHES_MAX: usize = 8;
 
 /// The setting `[trust]` at work. All facilities of a gateway share it.
@@ -40,6 +49,10 @@ pub(crate) struct Trust {
     /// The place of the stored CRLs.
     directory: PathBuf,
     sources: Mutex<BTreeMap<String, Source>>,
+    /// The sources that the setting does not list.
+    found: Addresses,
+    /// The sources that are being fetched. No verdict waits for one that has failed the last time, which has `false`.
+    fetching: watch::Sender<BTreeMap<String, bool>>,
 }
 
 #[derive(Debug, Default)]
@@ -85,11 +98,13 @@ impl Trust {
         let TrustConfig { crls, proxy, .. } = config.cloned().unwrap_or_default();
         let authorities = Authorities::new(&roster.chain(), &options, earlier.map(Self::authorities).as_deref());
         let directory = state.join("crls");
-        if !crls.is_empty() {
-            // A copy that is damaged, or whose CA is no longer trusted, proves nothing.
-            for stored in load_crls(&directory, Profile::RelyingParty).unwrap_or_default().usable() {
-                let _ = authorities.verifier.add_crl(&stored.crl, now());
-            }
+        let found = Addresses::open(state, &authorities.verifier, &crls);
+        // A copy that is damaged, or whose CA is no longer trusted, proves nothing.
+        for stored in load_crls(&directory, Profile::RelyingParty).unwrap_or_default().usable() {
+            let _ = authorities.verifier.add_crl(&stored.crl, now());
+        }
+        if crls.is_empty() {
+            found.add(authorities.verifier.crls_of_listed_cas(now()));
         }
         let source = |name: String| {
             let known = earlier.and_then(|earlier| Some(earlier.sources.lock().get(&name)?.problem.clone()));
@@ -105,6 +120,8 @@ impl Trust {
             web,
             directory,
             sources: Mutex::new(sources),
+            found,
+            fetching: watch::Sender::default(),
         };
         for (name, source) in trust.sources.lock().iter_mut().filter(|(name, _)| !is_url(name)) {
             *source = trust.take(name, read_local(name), None);
@@ -122,26 +139,46 @@ impl Trust {
         Arc::clone(&authorities)
     }
 
-    /// Returns a text for each source that fails, wholly or in part, and for each CA that no fresh CRL covers.
-    pub(crate) fn problems(&self) -> Vec<String> {
-        let of_sources = Vec::from_iter(self.sources.lock().values().filter_map(|source| source.problem.clone()));
-        [of_sources, self.authorities().verifier.gaps(now())].concat()
+    /// Completes the verdicts with the cluster's answers, and with the CRLs that they lack.
+    pub(crate) async fn judge(self: &Arc<Self>, verifier: &Verifier, cluster: &ApiClient, reports: &mut [Report]) {
+        let missing = block_in_place(|| verifier.missing_crls(reports));
+        if !missing.is_empty() {
+            self.found.add(missing);
+            // It outlives the request, and a CRL that arrives late serves the next one.
+            let (trust, due) = (Arc::clone(self), self.take_due(is_url));
+            tokio::spawn(async move { trust.fetch(due, true).await });
+        }
+        let answers = verifier.check_revocation_at(cluster, reports, now()).await;
+        let (mut fetching, end) = (self.fetching.subscribe(), tokio::time::Instant::now() + VERDICT_WAIT);
+        while reports.iter().any(Report::lacks_crl) {
+            let is_expected = fetching.borrow_and_update().values().any(|is_expected| *is_expected);
+            verifier.judge_again(reports, &answers);
+            let lacks_crl = reports.iter().any(Report::lacks_crl);
+            if !lacks_crl || !is_expected || tokio::time::timeout_at(end, fetching.changed()).await.is_err() {
+                break;
+            }
+        }
     }
 
-    /// Returns what an administrator should know, but needs no alert for.
+    /// Returns a text for each listed source that fails, wholly or in part, and for each CA that no fresh CRL covers.
+    pub(crate) fn problems(&self) -> Vec<String> {
+        [self.failures(|name| !self.found.has(name)), self.authorities().verifier.gaps(now())].concat()
+    }
+
+    /// Returns what an administrator should know, but needs no alert for. Another source may have a found address's CRL.
     pub(crate) fn remarks(&self) -> Vec<String> {
-        self.remarks.iter().chain(self.sources.lock().values().flat_map(|source| &source.skipped)).cloned().collect()
+        let skipped = Vec::from_iter(self.sources.lock().values().flat_map(|source| source.skipped.clone()));
+        [self.remarks.clone(), skipped, self.failures(|name| self.found.has(name))].concat()
+    }
+
+    fn failures(&self, of: impl Fn(&str) -> bool) -> Vec<String> {
+        self.sources.lock().iter().filter(|(name, _)| of(name)).filter_map(|(_, one)| one.problem.clone()).collect()
     }
 
     /// Returns the problems and remarks that are known without a request. A URL may have any CA's CRL.
     pub(crate) fn offline_warnings(&self) -> Vec<String> {
-        let has_url = self.sources.lock().keys().any(|name| is_url(name));
-        let problems = if has_url {
-            let sources = self.sources.lock();
-            sources.iter().filter(|(name, _)| !is_url(name)).filter_map(|(_, file)| file.problem.clone()).collect()
-        } else {
-            self.problems()
-        };
+        let has_url = !self.found.is_empty() || self.sources.lock().keys().any(|name| is_url(name));
+        let problems = if has_url { self.failures(|name| !is_url(name)) } else { self.problems() };
         [problems, self.remarks()].concat()
     }
 
@@ -161,9 +198,32 @@ impl Trust {
 
     /// Fetches the sources that are due.
     pub(crate) async fn refresh(&self, stores: bool) {
-        let due = Vec::from_iter(
-            self.sources.lock().iter().filter(|(_, source)| source.due <= now()).map(|(name, _)| name.clone()),
-        );
+        let dropped = self.found.drop_outdated(&self.authorities().verifier);
+        self.sources.lock().retain(|name, _| !dropped.contains(name));
+        self.fetch(self.take_due(|_| true), stores).await;
+    }
+
+    /// Returns the wanted sources that are due, which the caller must then fetch.
+    fn take_due(&self, is_wanted: fn(&str) -> bool) -> Vec<String> {
+        let (mut sources, mut due) = (self.sources.lock(), Vec::new());
+        for url in self.found.urls() {
+            sources.entry(url).or_default();
+        }
+        self.fetching.send_modify(|fetching| {
+            for (name, source) in sources.iter().filter(|(name, source)| is_wanted(name) && source.due <= now()) {
+                if !fetching.contains_key(name) {
+                    fetching.insert(name.clone(), source.problem.is_none() || source.due == UnixMillis(0));
+                    due.push(name.clone());
+                }
+            }
+        });
+        due
+    }
+
+    async fn fetch(&self, names: Vec<String>, stores: bool) {
+        if stores && let Err(error) = block_in_place(|| self.found.store()) {
+            tracing::warn!(error = chain(&error), "cannot store the addresses of CRLs");
+        }
         let fetch = |name: String| async move {
             let fetched = if is_url(&name) {
                 fetch_crls(&name, &self.web, Profile::RelyingParty).await
@@ -171,10 +231,14 @@ impl Trust {
                 block_in_place(|| read_local(&name))
             };
             let stored = self.sources.lock().get(&name).filter(|_| stores).map(|source| source.stored.clone());
-            let source = block_in_place(|| self.take(&name, fetched, stored.as_ref()));
-            self.sources.lock().insert(name, source);
+            let mut source = block_in_place(|| self.take(&name, fetched, stored.as_ref()));
+            if is_url(&name) {
+                source.due = source.due.max(now().plus(PAUSE_MILLIS));
+            }
+            self.sources.lock().insert(name.clone(), source);
+            self.fetching.send_if_modified(|fetching| fetching.remove(&name).is_some());
         };
-        futures::stream::iter(due).for_each_concurrent(FETCHES_MAX, fetch).await;
+        futures::stream::iter(names).for_each_concurrent(FETCHES_MAX, fetch).await;
     }
 
     /// Uses a source's CRLs, stale ones too. With `stored`, it stores those that are not among them.
@@ -230,22 +294,24 @@ fn read_options(section: Option<&TrustConfig>) -> Result<(VerifyOptions, Vec<Str
     let mut anchors = load_anchors(&config.anchors).map_err(invalid("anchors"))?;
     let mut timestamp_anchors =
         load_timestamp_anchors(&config.timestamp_anchors).map_err(invalid("timestamp_anchors"))?;
+    let mut crl_signers = load_anchors(&config.crl_signers).map_err(invalid("crl_signers"))?;
     let policies: Result<_, _> = config.policies.iter().map(|text| parse_policy(text)).collect();
     let options = VerifyOptions {
         anchors: anchors.take_usable(),
         policies: policies.map_err(invalid("policies"))?,
         timestamp_anchors: timestamp_anchors.take_usable(),
+        crl_signers: crl_signers.take_usable(),
         allow_test_policy: config.allow_test_policy,
+        finds_crls: config.crls.is_empty(),
         at: None,
     };
-    let mut remarks = [anchors.unused(), timestamp_anchors.unused()].concat();
+    let mut remarks = [anchors.unused(), timestamp_anchors.unused(), crl_signers.unused()].concat();
     if options.timestamp_anchors.is_empty() {
-        let also =
-            if section.is_some() { "" } else { ", and `anchors` too, because that section refuses unlisted CAs" };
-        remarks.push(format!(
+        remarks.push(
             "no timestamp CA is trusted, so a prescription is not dispensed once its certificate has expired or been \
-             revoked; a pharmacy should set `timestamp_anchors` in [trust]{also}"
-        ));
+             revoked; a pharmacy should set `timestamp_anchors` in [trust]"
+                .to_owned(),
+        );
     }
     Ok((options, remarks))
 }

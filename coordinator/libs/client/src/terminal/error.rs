@@ -40,11 +40,7 @@ pub enum TerminalError {
     #[error("the document cannot be signed")]
     Document(#[from] DocumentError),
     /// The doctor's signature on the prescription in a dispensing does not verify.
-    #[error(
-        "the dispensing is not signed: {}. Ask for the prescription exactly as it was signed, or have the pharmacist \
-         take responsibility and accept it unverified",
-        chain(problem)
-    )]
+    #[error("the dispensing is not signed: {}. Ask for the prescription exactly as it was signed", chain(problem))]
     Prescription { problem: PrescriptionProblem },
     /// The output file already exists.
     #[error(

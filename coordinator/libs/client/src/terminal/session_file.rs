@@ -44,6 +44,9 @@ pub struct SessionSecret {
     /// at most `PENDING_MAX`.
     #[serde(default)]
     pub pending: Vec<SignedRequest>,
+    /// The holder's name in Japanese, with which the command compares her documents.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
 }
 
 /// The origin of a request's sequence number.
@@ -76,7 +79,16 @@ impl SessionSecret {
     pub fn new(statement: Statement, key: LocalKey, cluster: &ClusterRecord) -> Self {
         let anchors = signing_anchors(cluster);
         let clock_skew_millis_max = cluster.policy.clock_skew_millis_max;
-        Self { format: Format::V1, statement, key, next_seq: 1, anchors, clock_skew_millis_max, pending: Vec::new() }
+        Self {
+            format: Format::V1,
+            statement,
+            key,
+            next_seq: 1,
+            anchors,
+            clock_skew_millis_max,
+            pending: Vec::new(),
+            name: None,
+        }
     }
 
     /// Updates the pinned CAs and the policy from the current cluster record.
@@ -405,6 +417,7 @@ mod tests {
             statement,
             key,
             next_seq: 1,
+            name: None,
             anchors: Vec::new(),
             clock_skew_millis_max: SKEW,
             pending: Vec::new(),

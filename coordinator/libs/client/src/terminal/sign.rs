@@ -21,7 +21,7 @@ pub struct Draft {
     /// The caller's own reference. The default is the id in the document, or else one derived from the document's
     /// digest.
     pub reference: Option<DocumentId>,
-    /// Sign a dispensing even if the doctor's signature in it does not verify.
+    /// The pharmacist has waived a check of the doctor's signature. A missing or wrong one is refused all the same.
     pub accept_unverified_prescription: bool,
 }
 
@@ -40,7 +40,7 @@ pub struct Prepared {
     pub xml: String,
     /// The request.
     pub request: SignedRequest,
-    /// The pharmacist takes responsibility for the prescription in it, whether or not the doctor's signature verifies.
+    /// The pharmacist has waived a check of the doctor's signature.
     pub accept_unverified_prescription: bool,
     /// The position of the signature in the document.
     pub(super) gap: Gap,
@@ -91,10 +91,12 @@ impl Prepared {
         let signing_time = UnixMillis(now.0 - now.0 % MILLIS_PER_SECOND);
         let request = Request { session, seq, kind, document_id, digest, signing_time };
         embedding.check(request.hash())?;
-        if kind == DocumentKind::Dispensing && !accept_unverified_prescription {
-            // The coordinator checks whether the certificate's CA issued it.
-            check_prescription_inside(embedding.xml().as_bytes())
-                .map_err(|problem| TerminalError::Prescription { problem })?;
+        // The coordinator checks whether the certificate's CA issued it.
+        if kind == DocumentKind::Dispensing
+            && let Err(problem) = check_prescription_inside(embedding.xml().as_bytes())
+            && !(accept_unverified_prescription && problem.can_be_waived())
+        {
+            return Err(TerminalError::Prescription { problem });
         }
         let signature = key.sign(&request.message())?;
         let (xml, gap) = embedding.into_parts();

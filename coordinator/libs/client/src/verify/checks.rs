@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use warifu_document::{Mismatch, XmlDocument, is_dispensable};
-use warifu_protocol::DocumentKind;
+
+use super::waivers::Waiver;
 
 /// The result of one check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, ToSchema)]
@@ -15,6 +15,8 @@ pub enum Check {
     Failed,
     #[default]
     NotChecked,
+    /// It could not be made, and the caller of `warifu verify` has waived it by name.
+    Waived,
 }
 
 /// The checks of one signature. A check runs only if those that it builds on have passed.
@@ -28,6 +30,17 @@ pub struct Checks {
     pub role: Check,
     /// Fresh CRLs cover the chain, and no revocation affects this signature.
     pub revocation: Check,
+}
+
+impl Checks {
+    pub(super) const fn by_name(self) -> [(Waiver, Check); 4] {
+        [
+            (Waiver::Signature, self.signature),
+            (Waiver::Chain, self.chain),
+            (Waiver::Role, self.role),
+            (Waiver::Revocation, self.revocation),
+        ]
+    }
 }
 
 /// Something that the user should know, although it stops nothing.
@@ -49,8 +62,11 @@ pub enum Concern {
     RevokedLater,
     Revoked,
     Unverified,
+    WrongSignature,
     SignerDiffers,
     FacilityDiffers,
+    PharmacistDiffers,
+    PharmacyDiffers,
     PrescriptionDiffers,
     PatientDiffers,
     NotCompared,
@@ -64,20 +80,6 @@ pub enum Concern {
 }
 
 impl Concern {
-    /// Returns the concerns that an unsigned document raises, whoever signs it.
-    #[must_use]
-    pub fn before_signing(document: &XmlDocument<'_>) -> Vec<Self> {
-        if document.expect_kind(DocumentKind::Prescription).is_ok() {
-            return Vec::from_iter((!is_dispensable(document)).then_some(Self::NotDispensable));
-        }
-        let Mismatch { prescription, patient } = Mismatch::of(document);
-        prescription
-            .then_some(Self::PrescriptionDiffers)
-            .into_iter()
-            .chain(patient.then_some(Self::PatientDiffers))
-            .collect()
-    }
-
     /// Returns the code, and the message in Japanese and in English.
     #[must_use]
     pub const fn texts(self) -> [&'static str; 3] {
@@ -125,15 +127,26 @@ impl Concern {
                 "署名のタイムスタンプを検証できなかったため、その日時は使っていません。",
                 "The signature's timestamp could not be verified, so its time was not used.",
             ],
-            Self::Revoked => [
-                "revoked",
-                "医師の証明書は失効しています。処方元に確認してください。",
-                "The doctor's certificate is revoked. Ask the prescribing facility.",
-            ],
+            Self::Revoked => ["revoked", "医師の証明書は失効しています。", "The doctor's certificate is revoked."],
             Self::Unverified => [
                 "prescription-unverified",
                 "調剤情報に含まれる処方箋の医師の署名を確認できません。",
                 "The doctor's signature on the prescription in this dispensing record cannot be verified.",
+            ],
+            Self::WrongSignature => [
+                "prescription-unverified",
+                "調剤情報に含まれる処方箋は、医師の署名がないか、署名と内容が一致しません。この確認は免除できません。",
+                "The prescription in this dispensing record has no doctor's signature, or a wrong one. Nobody can waive that.",
+            ],
+            Self::PharmacistDiffers => [
+                "signer-differs",
+                "調剤情報の薬剤師名（レコード15）が、署名者の氏名と異なります。",
+                "The pharmacist in the dispensing data (record 15) is not the signer.",
+            ],
+            Self::PharmacyDiffers => [
+                "facility-differs",
+                "調剤情報の薬局コード（レコード11）が、この施設のものと異なります。",
+                "The pharmacy in the dispensing data (record 11) is not this facility.",
             ],
             Self::SignerDiffers => [
                 "signer-differs",
@@ -162,8 +175,8 @@ impl Concern {
             ],
             Self::NotCompared => [
                 "not-compared",
-                "処方箋の医師名または医療機関コードを照合できませんでした。",
-                "The doctor or the facility in the prescription could not be compared.",
+                "文書の署名者名または施設コードを照合できませんでした。",
+                "The signer or the facility in the document could not be compared.",
             ],
         }
     }
@@ -182,6 +195,7 @@ impl fmt::Display for Check {
             Self::Passed => "passed",
             Self::Failed => "FAILED",
             Self::NotChecked => "not checked",
+            Self::Waived => "WAIVED",
         })
     }
 }

@@ -7,7 +7,6 @@ use warifu_document::signature::{
     Covered, Findings, SignatureProblem, SigningTime, Unsigned, check_signature, instant,
 };
 use warifu_document::{DocumentError, Prescriber, SignaturePlace, XmlDocument, to_utf8};
-use warifu_pki::folding::is_same_name;
 use warifu_pki::path::{check_end_entity, names_issuer};
 use warifu_pki::{Certificate, KeyUsage, names_and_serial};
 use warifu_protocol::{AnchorKind, DocumentKind, UnixMillis};
@@ -16,11 +15,14 @@ use super::checks::{Check, Checks, Concern};
 use super::coverage::uncovered;
 use super::hierarchy::{Hierarchy, NoPath, Path};
 use super::report::{Report, SignatureReport, Signer, SignerReport, TrustReport, Verdict};
+use super::signatory::{Signatory, names_another};
 use super::status::{Answers, Enclosed};
 use super::times::Times;
 use super::verifier::{Verifier, VerifyOptions};
 use crate::clock;
 use crate::error::chain;
+
+pub(super) const STRAY_SIGNATURE: &str = "the document has a Signature element where the format allows none";
 
 /// As [`Verifier::verify`], now and without CRLs.
 #[must_use]
@@ -31,17 +33,17 @@ pub fn verify(xml: &[u8], options: &VerifyOptions) -> Report {
 impl Verifier {
     /// Checks a prescription or dispensing record, with the CRLs at hand. It may take long for a large document.
     ///
-    /// The document is valid if it has the signature of its own kind, and no check of any signature fails.
+    /// The document is valid if it has the signature of its own kind, and every check of every signature passes.
     #[must_use]
     pub fn verify(&self, xml: &[u8], now: UnixMillis) -> Report {
         self.verify_and_read(xml, now, |_| {})
     }
 
-    /// As [`Self::verify`], with the [concerns](Concern::before_signing) of whoever signs the document next.
+    /// As [`Self::verify`] for an unsigned dispensing record, with the concerns of whoever is about to sign it.
     #[must_use]
-    pub fn verify_draft(&self, xml: &[u8], now: UnixMillis) -> (Report, Vec<Concern>) {
+    pub fn verify_draft(&self, xml: &[u8], signatory: Signatory<'_>, now: UnixMillis) -> (Report, Vec<Concern>) {
         let mut concerns = Vec::new();
-        let report = self.verify_and_read(xml, now, |document| concerns = Concern::before_signing(document));
+        let report = self.verify_and_read(xml, now, |document| concerns = signatory.concerns_of_dispensing(document));
         (report, concerns)
     }
 
@@ -52,7 +54,7 @@ impl Verifier {
             verify_document(&document, self, now)
         });
         report.unwrap_or_else(|error| {
-            let verdict = if error.is_form() { Verdict::Unsupported } else { Verdict::Invalid };
+            let verdict = if error.is_form() { Verdict::Unverified } else { Verdict::Invalid };
             Report::refused(verdict, chain(&error))
         })
     }
@@ -82,7 +84,7 @@ fn verify_document(document: &XmlDocument<'_>, verifier: &Verifier, now: UnixMil
             SignaturePlace::Prescription | SignaturePlace::Dispensing => format!("the {kind} is not signed"),
         })
     } else {
-        Some("the document has a Signature element where the format allows none".to_owned())
+        Some(STRAY_SIGNATURE.to_owned())
     };
     let mut report = Report {
         valid: false,
@@ -132,14 +134,13 @@ fn verify_signature(
     report.checked_at = findings.checked_at.map(|_| instant(times.of_judgement()).to_string());
     report.trust = if verifier.signers.is_empty() { TrustReport::NotAsked } else { TrustReport::NotReached };
     report.detail.checks = checks_of(outcome.as_ref().err());
-    report.detail.allows_test_policy = verifier.allows_test_policy;
     let differs = findings.certificate.as_ref().is_some_and(|signer| names_another_doctor(&prescriber, signer));
     report.detail.concerns.extend(differs.then_some(Concern::SignerDiffers));
     let (covered, unsigned) = match outcome {
         Ok(found) => found,
         Err(problem) => {
+            report.conclude();
             if problem.is_form() {
-                report.conclude(Verdict::Unsupported);
                 report.note =
                     Some("Warifu cannot check this form of signature; the checks that did run found no fault");
             }
@@ -155,6 +156,8 @@ fn verify_signature(
     report.detail.signer = Some(Arc::new(Signer {
         is_of_unknown_ca: matches!(paths, Some(Err(NoPath::Unknown(_))))
             && !cas.listed().any(|ca| names_issuer(&certificate, ca)),
+        are_cas_listed: verifier.are_cas_listed,
+        allows_test_policy: verifier.allows_test_policy,
         enclosed: match &paths {
             Some(Ok(paths)) => Enclosed::new(others, &unsigned.crls, cas, paths),
             _ => Enclosed::default(),
@@ -188,7 +191,7 @@ fn paths_of_signer(cas: &Hierarchy, signer: &Certificate, others: &[Certificate]
 fn names_another_doctor(prescriber: &Prescriber, signer: &Certificate) -> bool {
     let mut own = names_and_serial(signer.der()).0;
     own.retain(|name| !name.is_ascii());
-    !own.is_empty() && !prescriber.names.iter().all(|name| own.iter().any(|own| is_same_name(own, name)))
+    !own.is_empty() && names_another(&prescriber.party, &own)
 }
 
 /// Tells from the first problem how far the checks of the signature itself got.

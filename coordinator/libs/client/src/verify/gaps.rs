@@ -36,12 +36,10 @@ impl Verifier {
                 gaps.extend(self.gap_below(ca, example, sources));
             }
         }
-        for cas in known.uncovered.values().map(|path| &path[1..]) {
+        for path in known.uncovered.values() {
+            let cas = &path[1..];
             if !self.signers.lists(&cas[0]) && !self.is_pinned(cas) && self.signers.paths(&cas[0], cas).is_ok() {
-                gaps.insert(format!(
-                    "`{}` is known only from documents, so revocation is not checked; add its certificate and CRL",
-                    cas[0].subject()
-                ));
+                gaps.extend(self.gap_below(&cas[0], Some(&path[0]), sources));
             }
         }
         gaps.into_iter().collect()
@@ -68,10 +66,10 @@ impl Verifier {
             one.is_valid_at(sources.at) && !sources.of_path(&[(*one).clone(), ca.clone()])[0].is_covered
         };
         let example = example.filter(is_uncovered);
-        // A CA with listed CAs below it may have no holders.
+        // A CA with listed CAs below it may have no holders. A CRL that is fetched comes with the first prescription.
         let is_lowest =
             !self.signers.listed().any(|other| other.subject() != ca.subject() && other.issuer() == ca.subject());
-        (example.is_some() || is_lowest && !sources.covers_holders_of(ca)).then(|| {
+        (example.is_some() || !self.finds_crls && is_lowest && !sources.covers_holders_of(ca)).then(|| {
             format!(
                 "no fresh CRL of `{}` covers the certificates below it{}",
                 ca.subject(),
@@ -81,7 +79,7 @@ impl Verifier {
     }
 }
 
-const ADD_CRL: &str = ", so revocation is not checked; add that CRL";
+const ADD_CRL: &str = ", so its prescriptions are refused; add that CRL";
 
 fn advice(certificate: &Certificate) -> String {
     let points = certificate.published_at();

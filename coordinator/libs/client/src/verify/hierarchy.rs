@@ -21,6 +21,8 @@ pub(super) struct Hierarchy {
     anchors: BTreeSet<CertificateHash>,
     /// Every path through such a CA needs one of its policies.
     policies: Vec<(Certificate, Vec<String>)>,
+    /// The keys whose CRLs also cover what a linked key of their CA has issued.
+    pub(super) crl_signers: Vec<Certificate>,
 }
 
 /// The reason why a certificate has no valid path.
@@ -50,7 +52,7 @@ impl Hierarchy {
             !is_same_ca(ca, other) && names_issuer(ca, other) && (!names_issuer(ca, ca) || is_issued_by(ca, other))
         };
         let topmost = listed.values().filter(|ca| !listed.values().any(|other| is_below(ca, other)));
-        Self { anchors: topmost.map(Certificate::hash).collect(), listed, policies: Vec::new() }
+        Self { anchors: topmost.map(Certificate::hash).collect(), listed, ..Self::default() }
     }
 
     /// Requires one of these policies on every path through a CA, unless there are none.

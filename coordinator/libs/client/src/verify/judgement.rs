@@ -87,7 +87,7 @@ fn validity(certificate: &Certificate, times: Times) -> Option<Flaw> {
     let end = certificate.not_after().plus(1000);
     match times.has_reached(end).then(|| times.precede(end))? {
         Check::Passed => None,
-        Check::NotChecked => Some(Flaw::ExpiredUnproven),
+        Check::NotChecked | Check::Waived => Some(Flaw::ExpiredUnproven),
         Check::Failed => Some(Flaw::NotValid),
     }
 }
@@ -95,7 +95,7 @@ fn validity(certificate: &Certificate, times: Times) -> Option<Flaw> {
 fn revocation(effect: RevocationEffect, times: Times) -> Flaw {
     match effect.routine_end().map(|end| times.precede(end)) {
         Some(Check::Passed) => Flaw::RevokedLater,
-        Some(Check::NotChecked) => Flaw::RevokedUnproven,
+        Some(Check::NotChecked | Check::Waived) => Flaw::RevokedUnproven,
         Some(Check::Failed) | None => Flaw::Revoked,
     }
 }

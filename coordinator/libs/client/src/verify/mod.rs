@@ -5,25 +5,31 @@
 //! finds the time of judgement, `hierarchy` every valid path, `status` their revocations, and `judgement` the path that
 //! decides.
 
+mod addresses;
 mod checks;
 mod coverage;
-mod dispensing;
+mod decision;
 mod document;
 mod gaps;
 mod hierarchy;
 mod judgement;
 mod report;
 mod revocations;
+mod signatory;
 mod signer;
 mod stamps;
 mod status;
 mod times;
 pub mod timestamp;
 mod verifier;
+mod waivers;
 
+pub use addresses::CrlAddress;
 pub use checks::{Check, Checks, Concern, Warning};
 pub use coverage::uncovered;
-pub use dispensing::Objection;
+pub use decision::{Decision, Objection, Overrides};
 pub use document::verify;
 pub use report::{Report, SignatureReport, SignerReport, TimestampReport, TrustReport, UncoveredPart, Verdict};
-pub use verifier::{CrlRefused, Verifier, VerifyOptions};
+pub use signatory::Signatory;
+pub use verifier::{ClusterAnswers, CrlRefused, Verifier, VerifyOptions};
+pub use waivers::{Waiver, Waivers};

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_document::SignaturePlace;
 use warifu_document::signature::instant;
@@ -15,15 +15,16 @@ use super::checks::{Check, Checks, Concern, Warning};
 use super::hierarchy::Path;
 use super::status::Enclosed;
 use super::times::Times;
+use super::waivers::{Waiver, Waivers};
 
 /// The result of a check, ordered from best to worst.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// No check failed.
+    /// Every check has passed, or was waived by name.
     Valid,
-    /// The form is one that Warifu cannot check. This does not mean that it is invalid.
-    Unsupported,
+    /// No check failed, but one could not be made.
+    Unverified,
     /// A check failed, or a required part is missing.
     Invalid,
 }
@@ -33,7 +34,7 @@ pub enum Verdict {
 pub struct Report {
     /// True if the document has the signature of its own kind and every signature is valid.
     pub valid: bool,
-    /// The verdict, which also distinguishes invalid from unsupported.
+    /// The verdict, which also distinguishes invalid from unverified.
     pub verdict: Verdict,
     /// A problem with the document as a whole.
     pub problem: Option<String>,
@@ -57,11 +58,11 @@ pub struct SignatureReport {
     pub covers: String,
     /// The kind that it signs: a prescription (doctor) or a dispensing (pharmacist).
     pub kind: DocumentKind,
-    /// True if no check failed. `note` says if revocation was not checked.
+    /// True if every check has passed, or was waived by name.
     pub valid: bool,
-    /// The verdict, which also distinguishes invalid from unsupported.
+    /// The verdict, which also distinguishes invalid from unverified.
     pub verdict: Verdict,
-    /// The first check that failed.
+    /// The first check that failed, or the form that Warifu cannot check.
     pub problem: Option<String>,
     /// A caveat to the verdict.
     pub note: Option<&'static str>,
@@ -98,9 +99,8 @@ pub(super) struct Detail {
     pub(super) timestamps: TimestampReport,
     /// Absent unless the content and the role have passed.
     pub(super) signer: Option<Arc<Signer>>,
-    /// True if an unknown issuer is all that fails the signature.
+    /// True if an unknown issuer is all that is wrong with the signature.
     pub(super) is_only_unknown: bool,
-    pub(super) allows_test_policy: bool,
 }
 
 /// The facts about a signer that no later news of a revocation changes.
@@ -110,6 +110,9 @@ pub(super) struct Signer {
     /// The valid paths, or why there is none. Absent if no CA is trusted.
     pub(super) paths: Option<Result<Vec<Path>, String>>,
     pub(super) is_of_unknown_ca: bool,
+    /// True if the user has listed CAs, so that any other fails. Otherwise it may be any HPKI CA.
+    pub(super) are_cas_listed: bool,
+    pub(super) allows_test_policy: bool,
     pub(super) enclosed: Enclosed,
     pub(super) times: Times,
     pub(super) concerns: Vec<Concern>,
@@ -198,6 +201,28 @@ impl Report {
         self
     }
 
+    /// Waives the checks `chain` and `revocation`, as far as they are named and could not be made.
+    #[must_use]
+    pub fn waiving(mut self, named: Waivers) -> Self {
+        for signature in &mut self.signatures {
+            let Checks { chain, revocation, .. } = &mut signature.detail.checks;
+            for (waiver, check) in [(Waiver::Chain, chain), (Waiver::Revocation, revocation)] {
+                if named.has(waiver) && *check == Check::NotChecked {
+                    *check = Check::Waived;
+                }
+            }
+            signature.conclude();
+        }
+        self.conclude();
+        self
+    }
+
+    /// Returns true if a fresh CRL is missing for a signature that has not failed.
+    #[must_use]
+    pub fn lacks_crl(&self) -> bool {
+        self.signatures.iter().any(|signature| signature.has_concern(Concern::RevocationNotChecked))
+    }
+
     /// Takes the worst verdict of the signatures, unless the document has a problem of its own.
     pub(super) fn conclude(&mut self) {
         if self.problem.is_none() {
@@ -258,8 +283,15 @@ impl SignatureReport {
         warning
     }
 
-    pub(super) fn conclude(&mut self, verdict: Verdict) {
-        (self.valid, self.verdict) = (verdict == Verdict::Valid, verdict);
+    /// Derives the verdict from the checks.
+    pub(super) fn conclude(&mut self) {
+        let of_check = |(_, check)| match check {
+            Check::Passed | Check::Waived => Verdict::Valid,
+            Check::NotChecked => Verdict::Unverified,
+            Check::Failed => Verdict::Invalid,
+        };
+        self.verdict = self.detail.checks.by_name().map(of_check).into_iter().fold(Verdict::Valid, Verdict::max);
+        self.valid = self.verdict == Verdict::Valid;
     }
 
     pub(super) fn place_text(place: SignaturePlace) -> String {
@@ -304,7 +336,9 @@ impl fmt::Display for Report {
 impl fmt::Display for SignatureReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut line = |name: &str, text: &str| writeln!(f, "  {name:<12} {}", sanitized(text));
-        let (doubt, holds) = if self.valid { ("", "") } else { ("claims to be ", " (not verified)") };
+        let is_intact = self.verdict != Verdict::Invalid && self.detail.checks.signature == Check::Passed;
+        let holds = if is_intact { "" } else { " (not verified)" };
+        let doubt = if is_intact && self.detail.checks.chain == Check::Passed { "" } else { "claims to be " };
         line("signature", &format!("{} {}", self.verdict, self.place))?;
         if let Some(problem) = &self.problem {
             line("  problem", problem)?;
@@ -352,7 +386,7 @@ impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Self::Valid => "VALID",
-            Self::Unsupported => "UNSUPPORTED",
+            Self::Unverified => "UNVERIFIED",
             Self::Invalid => "INVALID",
         })
     }

@@ -8,6 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use warifu_pki::{Certificate, CertificateSerial, Crl, CrlNumber, CrlScope, RevocationEffect};
 use warifu_protocol::{Sha256, SpkiHash, UnixMillis};
 
+/// The periods that are kept of one series: over a year of hourly CRLs.
+const PERIODS_MAX: usize = 10_000;
+
 /// The entries of all CRLs that were added, in whatever order.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Revocations(BTreeMap<(SpkiHash, Sha256), Series>);
@@ -20,7 +23,7 @@ pub(super) struct Series {
     is_complete: bool,
     /// The date comes first, because a CA's numbers go back when it is restored.
     latest: (UnixMillis, CrlNumber, Sha256),
-    /// thisUpdate and nextUpdate of the CRLs that may still be fresh.
+    /// thisUpdate and nextUpdate of its CRLs. A stale one still covers a certificate that expired in its time.
     periods: BTreeSet<(UnixMillis, UnixMillis)>,
     /// Permanent revocations, which no later CRL undoes.
     revoked: BTreeMap<CertificateSerial, RevocationEffect>,
@@ -29,8 +32,8 @@ pub(super) struct Series {
 }
 
 impl Revocations {
-    /// Adds a verified CRL, and returns whether it is the latest of its series. It forgets what was fresh before `at`.
-    pub(super) fn add(&mut self, crl: &Crl, signer: &Certificate, at: UnixMillis) -> bool {
+    /// Adds a verified CRL, and returns whether it is the latest of its series.
+    pub(super) fn add(&mut self, crl: &Crl, signer: &Certificate) -> bool {
         let date = crl.this_update();
         let rank = (date, crl.number(), crl.hash());
         let series = self.0.entry((signer.spki_hash(), crl.series())).or_insert_with(|| Series {
@@ -55,8 +58,10 @@ impl Revocations {
                 *effect = effect.and(entry.effect);
             }
         }
-        series.periods.retain(|(_, until)| *until >= at);
         series.periods.insert((date, crl.next_update()));
+        if series.periods.len() > PERIODS_MAX {
+            series.periods.pop_first();
+        }
         series.latest = series.latest.max(rank);
         series.latest == rank
     }

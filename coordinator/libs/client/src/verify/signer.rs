@@ -4,7 +4,7 @@ use const_oid::ObjectIdentifier;
 
 use super::checks::{Check, Concern};
 use super::judgement::{Flaw, Judgement};
-use super::report::{SignatureReport, Signer, TrustReport, Verdict};
+use super::report::{SignatureReport, Signer, TrustReport};
 use super::status::{Sources, Status};
 
 /// HPKI's policy for test cards, which production CAs issue too.
@@ -23,7 +23,14 @@ impl SignatureReport {
         };
         let failure =
             |wanted| judgement.flaws.iter().rfind(|(flaw, _)| *flaw == wanted).map(|(flaw, one)| flaw.describe(one));
-        let refusal = failure(Flaw::NotValid).or_else(|| signer.paths.as_ref()?.as_ref().err().cloned());
+        let has_policies =
+            judgement.path[1..].iter().any(|ca| !sources.hierarchy.policies_of(ca.certificate).is_empty());
+        let is_test_card = !has_policies && signer.certificate.policies().contains(&HPKI_TEST_POLICY);
+        let no_path = signer.paths.as_ref().and_then(|paths| paths.as_ref().err().cloned());
+        let is_test_refused = is_test_card && signer.paths.is_some() && !signer.allows_test_policy;
+        let refusal = failure(Flaw::NotValid)
+            .or_else(|| no_path.clone().filter(|_| signer.are_cas_listed || !signer.is_of_unknown_ca))
+            .or_else(|| is_test_refused.then(|| "the certificate is an HPKI test card's".to_owned()));
         let has_path = matches!(signer.paths, Some(Ok(_)));
         let check = |has_failed, doubts: &[Flaw]| match has_failed {
             true => Check::Failed,
@@ -34,9 +41,9 @@ impl SignatureReport {
         detail.checks.chain = check(refusal.is_some(), &[Flaw::ExpiredUnproven]);
         detail.checks.revocation =
             check(judgement.has(Flaw::Revoked), &[Flaw::Uncovered, Flaw::RevokedUnproven, Flaw::NotValid]);
-        detail.is_only_unknown = signer.is_of_unknown_ca && !judgement.has(Flaw::NotValid);
+        detail.is_only_unknown = (signer.is_of_unknown_ca || signer.paths.is_none()) && !judgement.has(Flaw::NotValid);
         self.problem = failure(Flaw::Revoked).or_else(|| refusal.clone());
-        self.trust = match (&signer.paths, refusal) {
+        self.trust = match (&signer.paths, refusal.or(no_path)) {
             (None, _) => TrustReport::NotAsked,
             (_, Some(reason)) => TrustReport::Refused { reason },
             (_, None) => TrustReport::Chained {
@@ -44,10 +51,6 @@ impl SignatureReport {
             },
         };
 
-        let has_policies =
-            judgement.path[1..].iter().any(|ca| !sources.hierarchy.policies_of(ca.certificate).is_empty());
-        let is_test_card =
-            !sources.hierarchy.is_empty() && !has_policies && signer.certificate.policies().contains(&HPKI_TEST_POLICY);
         detail.concerns =
             Vec::from_iter(signer.concerns.iter().copied().chain(is_test_card.then_some(Concern::TestPolicy)));
         detail.subjects.clear();
@@ -58,13 +61,13 @@ impl SignatureReport {
             detail.concerns.extend(detail.subjects.iter().map(|(concern, _)| *concern));
             detail.concerns.dedup();
         }
+        if signer.is_of_unknown_ca && self.problem.is_none() {
+            detail.concerns.push(Concern::IssuerUnknown);
+        }
         // Some clients read only the note, so it gets the gravest concern.
-        let gravest = is_test_card
-            .then_some(&Concern::TestPolicy)
-            .or_else(|| detail.concerns.last())
-            .map(|concern| concern.texts()[2]);
+        let gravest = detail.concerns.last().map(|concern| concern.texts()[2]);
         self.note = gravest.or(signer.note).filter(|_| self.problem.is_none());
-        self.conclude(if self.problem.is_none() { Verdict::Valid } else { Verdict::Invalid });
+        self.conclude();
         judgement
     }
 }

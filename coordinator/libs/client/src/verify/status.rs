@@ -21,7 +21,7 @@ pub(super) struct Status<'a> {
     pub(super) is_covered: bool,
 }
 
-/// What came with a document. Its signer chose it, so it can prove a revocation, but never that there is none.
+/// What came with a document. Its signer chose it, so it can prove a revocation, but never that there is none today.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Enclosed {
     pub(super) certificates: Vec<Certificate>,
@@ -42,7 +42,7 @@ impl Enclosed {
         let mut verified = Revocations::default();
         for crl in crls.iter().filter_map(|der| Crl::parse_in(Profile::RelyingParty, der).ok()) {
             if let Some(signer) = cas.values().find(|ca| crl.verify(ca).is_ok()) {
-                verified.add(&crl, signer, crl.this_update());
+                verified.add(&crl, signer);
             }
         }
         Self { certificates, crls: verified }
@@ -59,6 +59,8 @@ pub(super) struct Sources<'a> {
     pub(super) cluster: [&'a Answers; 2],
     /// The time at which CRLs must be fresh.
     pub(super) at: UnixMillis,
+    /// The time of the verified signature timestamp.
+    pub(super) stamped: Option<UnixMillis>,
 }
 
 impl Sources<'_> {
@@ -80,7 +82,9 @@ impl Sources<'_> {
     }
 
     fn revocation(&self, certificate: &Certificate) -> Option<RevocationEffect> {
-        let loaded = self.trusted_series().filter(|series| series.concerns(certificate));
+        // This leaves out the CRLs of the other hierarchy, and of CAs that were trusted only earlier.
+        let is_trusted = |signer| self.hierarchy.lists(signer) || is_issued_by(certificate, signer);
+        let loaded = self.loaded.series().filter(|series| series.concerns(certificate) && is_trusted(&series.signer));
         let enclosed = self.enclosed.crls.series().filter(|series| series.concerns(certificate));
         let of_crls = loaded.clone().chain(enclosed).filter_map(|series| {
             let of_same_key = loaded.clone().filter(|other| is_same_ca(&other.signer, &series.signer));
@@ -102,38 +106,37 @@ impl Sources<'_> {
     }
 
     fn is_covered(&self, certificate: &Certificate, issuer: &Certificate, is_listed: bool) -> bool {
+        // A CA may drop an expired certificate from its CRL. If a timestamp shows that it signed in time, any CRL from
+        // between that and its end covers it.
+        let end = certificate.not_after().as_secs();
+        let stamped = self.stamped.filter(|_| end < self.at.as_secs());
+        let since = stamped.unwrap_or(self.at);
+        let enclosed =
+            self.enclosed.crls.series().filter(|series| stamped.is_some() && is_same_ca(&series.signer, issuer));
         // No key vouches for its own certificate.
-        let series = self
-            .speaking_for(issuer)
-            .filter(|series| series.concerns(certificate) && !is_same_ca(&series.signer, certificate));
+        let series = self.speaking_for(issuer).chain(enclosed);
+        let series = series.filter(|series| series.concerns(certificate) && !is_same_ca(&series.signer, certificate));
         // Each key may have a CRL of its own, so a linked key's must name the certificate's distribution point.
         let is_named = |series: &Series| !series.scope.points().is_empty() || certificate.published_at().is_empty();
         let series = series.filter(|series| is_same_ca(&series.signer, issuer) || is_named(series));
-        let of_crls = series.filter_map(|series| series.fresh_since(self.at));
+        let of_crls = series.filter_map(|series| series.fresh_since(since));
         let of_cluster =
             self.answers(certificate).filter(|answer| answer.fresh_until >= Some(self.at)).map(|_| self.at);
-        // A CA may drop an expired certificate from its CRL.
-        of_crls
-            .chain(of_cluster)
-            .any(|date| is_listed || date.max(self.at).as_secs() <= certificate.not_after().as_secs())
+        of_crls.chain(of_cluster).any(|date| is_listed || date.max(since).as_secs() <= end)
     }
 
-    /// Returns the series whose silence counts for a CA's key: its own, and those of a linked key that is in force. A CA
-    /// that has changed its key may sign one CRL for both (RFC 5280 section 6.3.3).
+    /// Returns the series whose silence counts for a CA's key. A CA that has changed its key may sign one CRL for both
+    /// (RFC 5280 section 6.3.3), or one for each. Only the user can tell, so he must name the other key.
     fn speaking_for(&self, ca: &Certificate) -> impl Iterator<Item = &Series> {
-        self.trusted_series().filter(move |Series { signer, .. }| {
-            is_same_ca(signer, ca) || self.hierarchy.are_linked(ca, signer) && self.is_in_force(signer)
+        self.loaded.series().filter(move |Series { signer, .. }| {
+            let is_named = self.hierarchy.crl_signers.iter().any(|named| is_same_ca(named, signer));
+            is_same_ca(signer, ca) || is_named && self.hierarchy.are_linked(ca, signer) && self.is_in_force(signer)
         })
     }
 
     fn is_in_force(&self, ca: &Certificate) -> bool {
         let is_clean = |one: &Certificate| one.is_valid_at(self.at) && self.revocation(one).is_none();
         self.hierarchy.listed().any(|one| is_same_ca(one, ca) && is_clean(one)) && !self.is_compromised(ca)
-    }
-
-    /// Leaves out the CRLs of the other hierarchy, and of CAs that were trusted only earlier.
-    fn trusted_series(&self) -> impl Iterator<Item = &Series> + Clone {
-        self.loaded.series().filter(|series| self.hierarchy.lists(&series.signer))
     }
 
     fn answers(&self, certificate: &Certificate) -> impl Iterator<Item = &SignerRevocation> {

@@ -34,8 +34,12 @@ pub struct VerifyOptions {
     pub policies: Vec<ObjectIdentifier>,
     /// The CAs of timestamp authorities.
     pub timestamp_anchors: Vec<Certificate>,
-    /// Lets a test card's prescription be dispensed where no policy is required.
+    /// Keys whose CRLs also cover what a linked key of their CA has issued.
+    pub crl_signers: Vec<Certificate>,
+    /// Lets a test card pass where no policy is required.
     pub allow_test_policy: bool,
+    /// True if the user lists no CRLs, and leaves it to the verdicts to find them.
+    pub finds_crls: bool,
     /// The time that stands in for the present.
     pub at: Option<UnixMillis>,
 }
@@ -45,7 +49,11 @@ pub struct VerifyOptions {
 pub struct Verifier {
     pub(super) signers: Hierarchy,
     pub(super) stampers: Hierarchy,
+    pub(super) are_cas_listed: bool,
     pub(super) allows_test_policy: bool,
+    pub(super) finds_crls: bool,
+    /// The CAs below the trusted ones that are known only from documents.
+    pub(super) learned: Mutex<Vec<Certificate>>,
     pub(super) at: Option<UnixMillis>,
     /// The CAs whose CRLs the cluster has.
     pinned: Vec<Certificate>,
@@ -60,6 +68,10 @@ pub(super) struct Known {
     /// For the key of a CA, the rest of the last path from an unlisted certificate that a verdict found uncovered.
     pub(super) uncovered: BTreeMap<SpkiHash, Path>,
 }
+
+/// What the cluster has just said about some certificates.
+#[derive(Debug, Default)]
+pub struct ClusterAnswers(Answers);
 
 /// The reason why a CRL is not used.
 #[derive(Debug, thiserror::Error)]
@@ -86,12 +98,16 @@ impl Verifier {
             let own = pins.iter().filter(|pin| is_same_ca(&pin.certificate, ca));
             signers.require(ca, &Vec::from_iter(own.flat_map(|pin| pin.policies.clone())));
         }
+        signers.crl_signers = options.crl_signers;
         let is_trial =
             !pins.is_empty() && pins.iter().flat_map(|pin| &pin.policies).all(|policy| *policy == HPKI_TEST_POLICY);
         Self {
             signers,
             stampers: Hierarchy::new(options.timestamp_anchors),
+            are_cas_listed: !options.anchors.is_empty(),
             allows_test_policy: options.allow_test_policy || is_trial,
+            finds_crls: options.finds_crls,
+            learned: Mutex::default(),
             at: options.at,
             pinned,
             known: Arc::default(),
@@ -111,16 +127,23 @@ impl Verifier {
 
     /// Verifies a CRL, and counts its entries beside those of all others. Returns whether it is the latest of its series.
     pub fn add_crl(&self, crl: &Crl, now: UnixMillis) -> Result<bool, CrlRefused> {
-        let signer = self.signers.listed().chain(self.stampers.listed()).find(|ca| crl.verify(ca).is_ok());
+        let learned = self.learned.lock().clone();
+        let signer =
+            self.signers.listed().chain(self.stampers.listed()).chain(&learned).find(|ca| crl.verify(ca).is_ok());
         let signer = signer.ok_or_else(|| CrlRefused::Untrusted(crl.issuer().to_string()))?;
         if crl.this_update() > now.plus(SKEW_MILLIS) {
             return Err(CrlRefused::Early(crl.this_update()));
         }
-        Ok(self.known.lock().crls.add(crl, signer, self.at.unwrap_or(now)))
+        Ok(self.known.lock().crls.add(crl, signer))
     }
 
     /// Judges reports again, after asking the cluster about the paths through the CAs that it pins.
-    pub async fn check_revocation_at(&self, cluster: &ApiClient, reports: &mut [Report], now: UnixMillis) {
+    pub async fn check_revocation_at(
+        &self,
+        cluster: &ApiClient,
+        reports: &mut [Report],
+        now: UnixMillis,
+    ) -> ClusterAnswers {
         let queries = self.queries(reports);
         let mut answers = Answers::new();
         for part in queries.chunks(REVOCATION_QUERIES_MAX) {
@@ -144,8 +167,15 @@ impl Verifier {
             }
         }
         drop(known);
+        let answers = ClusterAnswers(answers);
+        self.judge_again(reports, &answers);
+        answers
+    }
+
+    /// Judges reports again, with the CRLs that were added since.
+    pub fn judge_again(&self, reports: &mut [Report], answers: &ClusterAnswers) {
         for report in reports {
-            report.signatures.iter_mut().for_each(|signature| self.judge(signature, &answers));
+            report.signatures.iter_mut().for_each(|signature| self.judge(signature, &answers.0));
             report.conclude();
         }
     }
@@ -201,6 +231,7 @@ impl Known {
         answers: &'a Answers,
         times: Times,
     ) -> Sources<'a> {
-        Sources { hierarchy, loaded: &self.crls, enclosed, cluster: [&self.reported, answers], at: times.present() }
+        let cluster = [&self.reported, answers];
+        Sources { hierarchy, loaded: &self.crls, enclosed, cluster, at: times.present(), stamped: times.stamped }
     }
 }

@@ -28,6 +28,21 @@ pub enum PrescriptionProblem {
     },
 }
 
+impl PrescriptionProblem {
+    /// Returns true if a pharmacist may take the responsibility for it. She never may for a missing or wrong signature.
+    #[must_use]
+    pub const fn can_be_waived(&self) -> bool {
+        use SignatureProblem::{HcRole, Issuer, KeyUsage, Role, Validity};
+        match self {
+            Self::Signature { source: Role { .. } | HcRole { .. } | KeyUsage | Validity { .. } | Issuer { .. } } => {
+                true
+            }
+            Self::Signature { source } => source.is_form(),
+            Self::Document { .. } | Self::NotSigned => false,
+        }
+    }
+}
+
 /// Checks the doctor's signature in a dispensing as `warifu verify` does, at the time that it claims, and returns her
 /// certificate for [`check_doctor_issuer`].
 ///

@@ -62,11 +62,10 @@ fn compare(hierarchy: &Hierarchy, dice: &mut Dice) -> anyhow::Result<Vec<Class>>
     let programs = Programs::new(hierarchy);
     let (report, again) = (programs.warifu(dice), programs.warifu(dice));
     ensure!(report == again, "the order of the files matters:\n{report}\n{again}");
-    let checks = report["checks"].as_object().context("the report has no checks")?;
-    let verdict = match (report["valid"] == true, checks.values().all(|check| check == "passed")) {
-        (false, _) => Verdict::Failed,
-        (true, false) => Verdict::NotChecked,
-        (true, true) => Verdict::Passed,
+    let verdict = match report["verdict"].as_str().context("the report has no verdict")? {
+        "valid" => Verdict::Passed,
+        "unverified" => Verdict::NotChecked,
+        _ => Verdict::Failed,
     };
     let findings = Findings::new(hierarchy, &programs);
     let (expected, errors) = (findings.verdict(&Rule::OF_JUDGEMENT), &findings.on_all);

@@ -66,7 +66,7 @@ impl<'a> Programs<'a> {
         self.write("signed.xml", self.prescription.replace(end, &(unsigned + end)));
 
         let at = jiff::Timestamp::from_millisecond(AT.0 as i64).unwrap();
-        let mut arguments = format!("signed.xml --json --checks --trust crt --at {at}");
+        let mut arguments = format!("signed.xml --json --trust crt --crl-signer crt --at {at}");
         // A directory without a usable CRL is a usage error.
         if (0..NAMES.len()).any(|key| self.hierarchy.is_listed(key) && self.hierarchy.crls[key] != Crl::Missing) {
             arguments += " --crl crl";

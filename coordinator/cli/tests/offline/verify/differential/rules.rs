@@ -39,7 +39,7 @@ pub(super) enum Rule {
     CrlSignerIsListed,
     /// A CRL by any key with the issuer's name proves a revocation.
     OtherKeyRevokes,
-    /// It proves that there is none if a listed link certificate ties both keys, and its own key is in force.
+    /// It proves that there is none if it is named as a CRL signer, a listed link certificate ties both keys, and its own key is in force.
     LinkedKeyCovers,
     /// An expiry or a routine revocation after the claimed signing time is not checked, instead of failed.
     LaterEndIsUnproven,

@@ -8,6 +8,10 @@ use warifu_protocol::DocumentId;
 use warifu_protocol::canonical::sha256;
 use zeroize::Zeroizing;
 
+use crate::shared::config::FolderConfig;
+use crate::shared::result_cache::Reference;
+use crate::shared::sessions::Agent;
+
 /// The key's file in the state directory. It outlives a restart, so that a file is never signed twice.
 const KEY_FILE: &str = "file-names.key";
 const KEY_BYTES: usize = 32;
@@ -31,16 +35,30 @@ impl FileIds {
         Ok(Self(key))
     }
 
+    /// Returns the id of a request in a folder.
+    pub(crate) fn in_folder(&self, agent: &Agent, folder: &FolderConfig, request: &Path) -> Option<DocumentId> {
+        let FolderConfig { holder, kind, .. } = folder;
+        self.of(request, |id| agent.was_sent(&Reference { holder: holder.clone(), kind: *kind, id: id.clone() }))
+    }
+
     /// Returns `None` unless the file's stem could be an id itself. The id then comes from the content.
     ///
     /// A stem that `was_sent` as an id stays the id, so that its document is not signed twice. The sites have it already.
-    pub(super) fn of(&self, request: &Path, was_sent: impl Fn(&DocumentId) -> bool) -> Option<DocumentId> {
+    fn of(&self, request: &Path, was_sent: impl Fn(&DocumentId) -> bool) -> Option<DocumentId> {
         let name: DocumentId = request.file_stem()?.to_str()?.parse().ok()?;
         if was_sent(&name) {
             return Some(name);
         }
-        let hash = sha256(&Zeroizing::new([&self.0, name.as_str().as_bytes()].concat()));
-        Some(format!("file-{}", hex::encode(&hash[..ID_BYTES])).parse().expect("hexadecimal digits are allowed"))
+        Some(format!("file-{}", self.hash(name.as_str().as_bytes())).parse().expect("hexadecimal digits are allowed"))
+    }
+
+    /// Returns the token of a folder's page. No id has a slash, so it is no file's id.
+    pub(crate) fn token(&self, folder: &Path) -> String {
+        self.hash(&[b"/", folder.as_os_str().as_encoded_bytes()].concat())
+    }
+
+    fn hash(&self, text: &[u8]) -> String {
+        hex::encode(&sha256(&Zeroizing::new([&self.0, text].concat()))[..ID_BYTES])
     }
 }
 

@@ -5,7 +5,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 use std::{fs, io};
 
-use crate::shared::activity::Wait;
+use warifu_client::verify::Waivers;
+use warifu_protocol::canonical::sha256;
+use warifu_protocol::{Sha256, UnixMillis};
+
+use crate::shared::activity::{ListedFile, Wait};
 
 /// The metadata that reveals that a file has changed or was replaced.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -14,12 +18,11 @@ pub(super) struct FileStamp {
     modified: SystemTime,
     /// Inode and time of its last change, which a copy cannot preserve. Zero on Windows.
     inode: (u64, i64, i64),
-    lacks_marker: bool,
 }
 
 impl FileStamp {
     /// `None` unless there is a plain file.
-    pub(super) fn at(path: &Path, marker: Option<&str>) -> Option<Self> {
+    pub(super) fn at(path: &Path) -> Option<Self> {
         // Not from the directory's entry: Windows leaves that stale while the file is open.
         let about = fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file)?;
         let modified = about.modified().ok()?;
@@ -30,17 +33,31 @@ impl FileStamp {
         };
         #[cfg(not(unix))]
         let inode = (0, 0, 0);
-        // A marker that is older than the file was meant for an earlier one.
-        let marked = |marker| fs::metadata(path.with_extension(marker)).and_then(|marker| marker.modified());
-        let lacks_marker = marker.is_some_and(|marker| !marked(marker).is_ok_and(|marked| marked >= modified));
-        Some(Self { bytes: about.len(), modified, inode, lacks_marker })
+        Some(Self { bytes: about.len(), modified, inode })
+    }
+
+    /// Returns true if the file has its marker. One that is older than the file was meant for an earlier one.
+    pub(super) fn is_marked(&self, path: &Path, marker: &str) -> bool {
+        let marked = fs::metadata(path.with_extension(marker)).and_then(|marker| marker.modified());
+        marked.is_ok_and(|marked| marked >= self.modified)
+    }
+
+    /// Describes this version of the request at `path`.
+    pub(super) fn listed(&self, path: &Path) -> ListedFile {
+        let millis = self.modified.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_millis();
+        ListedFile {
+            path: path.to_owned(),
+            bytes: self.bytes,
+            modified: UnixMillis(millis.try_into().unwrap_or_default()),
+            version: Sha256::new(sha256(format!("{:?}", (path, self)).as_bytes())),
+        }
     }
 }
 
 /// The documents in a directory.
-pub(super) fn list(directory: &Path, marker: Option<&str>) -> io::Result<BTreeMap<PathBuf, FileStamp>> {
+pub(super) fn list(directory: &Path) -> io::Result<BTreeMap<PathBuf, FileStamp>> {
     let paths = fs::read_dir(directory)?.flatten().map(|entry| entry.path()).filter(|path| is_document(path));
-    Ok(paths.filter_map(|path| FileStamp::at(&path, marker).map(|stamp| (path, stamp))).take(FILES_MAX).collect())
+    Ok(paths.filter_map(|path| FileStamp::at(&path).map(|stamp| (path, stamp))).take(FILES_MAX).collect())
 }
 
 /// Excludes temporary files, and the hidden files that editors and other systems create.
@@ -62,6 +79,24 @@ struct Seen {
     /// Time of its last change or signing attempt.
     since: Instant,
     stage: Stage,
+    listed: ListedFile,
+    /// True once its software, or a person, has said that this version is complete.
+    is_complete: bool,
+    /// The checks that a person has waived for this version.
+    waive: Waivers,
+}
+
+impl Seen {
+    fn new(path: &Path, stamp: FileStamp, since: Instant) -> Self {
+        Self {
+            listed: stamp.listed(path),
+            stamp,
+            since,
+            stage: Stage::New,
+            is_complete: false,
+            waive: Waivers::default(),
+        }
+    }
 }
 
 /// The progress of a request.
@@ -81,20 +116,32 @@ impl Requests {
         self.0.retain(|path, seen| found.get(path) == Some(&seen.stamp));
         found.retain(|path, _| !self.0.contains_key(path));
         let new = found.keys().cloned().collect();
-        self.0.extend(found.into_iter().map(|(path, stamp)| (path, Seen { stamp, since: now, stage: Stage::New })));
+        self.0.extend(found.into_iter().map(|(path, stamp)| (path.clone(), Seen::new(&path, stamp, now))));
         new
     }
 
-    /// Returns the next file to sign. A file that is still changing is incomplete and must not be signed.
-    pub(super) fn next_due(&self, now: Instant, is_logged_in: bool) -> Option<(PathBuf, FileStamp)> {
+    /// Asks about each file that is not known to be complete.
+    pub(super) fn find_complete(&mut self, mut is_complete: impl FnMut(&ListedFile, &FileStamp) -> bool) {
+        for seen in self.0.values_mut() {
+            seen.is_complete = seen.is_complete || is_complete(&seen.listed, &seen.stamp);
+        }
+    }
+
+    /// Adds a refused file that a person has released.
+    pub(super) fn resubmit(&mut self, path: &Path, stamp: FileStamp, waive: Waivers, now: Instant) {
+        self.0.insert(path.to_owned(), Seen { is_complete: true, waive, ..Seen::new(path, stamp, now) });
+    }
+
+    /// Returns the next file to sign, with its waivers. A file that is still changing must not be signed.
+    pub(super) fn next_due(&self, now: Instant, is_logged_in: bool) -> Option<(PathBuf, FileStamp, Waivers)> {
         let is_due = |seen: &Seen| {
             let can_go_on =
                 seen.stage != Stage::Answered && (is_logged_in || seen.stage != Stage::Waiting(Wait::Login));
-            can_go_on && !seen.stamp.lacks_marker && now.duration_since(seen.since) >= QUIET
+            can_go_on && seen.is_complete && now.duration_since(seen.since) >= QUIET
         };
         let due = self.0.iter().filter(|(_, seen)| is_due(seen));
         let (path, seen) = due.min_by_key(|(_, seen)| (seen.since, seen.stamp.modified))?;
-        Some((path.clone(), seen.stamp.clone()))
+        Some((path.clone(), seen.stamp.clone(), seen.waive))
     }
 
     pub(super) fn set(&mut self, path: &Path, stage: Stage, now: Instant) {
@@ -103,12 +150,16 @@ impl Requests {
         }
     }
 
-    pub(super) fn waiting(&self) -> impl Iterator<Item = (&Path, Wait)> {
-        self.0.iter().filter_map(|(path, seen)| match seen.stage {
-            Stage::New => seen.stamp.lacks_marker.then_some((path.as_path(), Wait::Marker)),
-            Stage::Waiting(wait) => Some((path.as_path(), wait)),
-            Stage::Failed(_) => Some((path.as_path(), Wait::Retry)),
-            Stage::Answered => None,
+    pub(super) fn waiting(&self, now: Instant) -> impl Iterator<Item = (ListedFile, Wait)> {
+        self.0.values().filter_map(move |seen| {
+            let wait = match seen.stage {
+                Stage::New if seen.is_complete || now.duration_since(seen.since) < QUIET => return None,
+                Stage::Answered => return None,
+                _ if !seen.is_complete => Wait::Completion,
+                Stage::Waiting(wait) => wait,
+                Stage::New | Stage::Failed(_) => Wait::Retry,
+            };
+            Some((seen.listed.clone(), wait))
         })
     }
 
@@ -120,11 +171,10 @@ impl Requests {
     }
 }
 
-/// Time for which a file must be unchanged. Programs that write in place pause between records, and so does a slow
-/// network.
+/// Time for which a file must be unchanged, and the pause before another try. A network share may show a write late.
 const QUIET: Duration = Duration::from_secs(2);
-/// Files in one listing; the others wait for the next.
-const FILES_MAX: usize = 1_000;
+/// Files in one listing; the others wait for the next. Files that wait for a release must not hide those that are due.
+const FILES_MAX: usize = 10_000;
 
 #[cfg(test)]
 mod tests {
@@ -136,8 +186,9 @@ mod tests {
         let at = |millis| start + Duration::from_millis(millis);
         let mut requests = Requests::default();
         let is_due = |requests: &mut Requests, bytes, millis| {
-            let stamp = FileStamp { bytes, modified: SystemTime::UNIX_EPOCH, inode: (0, 0, 0), lacks_marker: false };
+            let stamp = FileStamp { bytes, modified: SystemTime::UNIX_EPOCH, inode: (0, 0, 0) };
             requests.update(BTreeMap::from([(path.clone(), stamp)]), at(millis));
+            requests.find_complete(|_, _| true);
             requests.next_due(at(millis), true).is_some()
         };
         // A record each 1.5 s.
@@ -162,9 +213,10 @@ mod tests {
         };
         let is_due = || {
             let (mut requests, now) = (Requests::default(), Instant::now());
-            requests.update(list(directory.path(), Some("done")).expect("lists"), now);
+            requests.update(list(directory.path()).expect("lists"), now);
+            requests.find_complete(|file, stamp| stamp.is_marked(&file.path, "done"));
             let is_due = requests.next_due(now + QUIET, true).is_some();
-            assert_eq!(requests.waiting().any(|(_, wait)| wait == Wait::Marker), !is_due);
+            assert_eq!(requests.waiting(now + QUIET).any(|(_, wait)| wait == Wait::Completion), !is_due);
             is_due
         };
         put("a.1.csv", 1_000_000_000);

@@ -30,7 +30,8 @@ impl Responses {
     pub(super) fn clear(&self, request: &Path) -> Result<(), FolderError> {
         let set_aside = |ending| fs::rename(self.path(request, ending), self.path(request, &format!("{ending}.old")));
         let documents = [SIGNED, REFUSED_CSV, REFUSED_XML].map(set_aside);
-        let outcomes = documents.into_iter().chain([fs::remove_file(self.path(request, ERROR))]);
+        let outcomes =
+            documents.into_iter().chain([ERROR, WARNINGS].map(|ending| fs::remove_file(self.path(request, ending))));
         // Neither a file that is absent nor one whose name would be too long is in the way.
         let is_absent =
             |error: &io::Error| matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename);
@@ -56,14 +57,29 @@ impl Responses {
             Err(body) => (ERROR, self.write(&files::json_bytes(body))),
         };
         let file = file.map_err(&failed)?;
+        let warned = outcome.as_ref().ok().filter(|response| !response.warnings.is_empty());
+        let warnings = warned.map(|SignedResponse { warnings, waived, .. }| {
+            self.write(&files::json_bytes(&serde_json::json!({ "warnings": warnings, "waived": waived })))
+        });
+        let warnings = warnings.transpose().map_err(&failed)?;
         if !is_wanted() {
             return Ok(false);
         }
         // Also here, since `NAME.csv` and `NAME.xml` may both have been waiting.
         self.clear(request)?;
+        // They come first, so that software which finds the result finds them too.
+        if let Some(warnings) = warnings {
+            warnings.persist(self.path(request, WARNINGS)).map_err(|error| failed(error.error))?;
+        }
         file.persist(self.path(request, ending)).map_err(|error| failed(error.error))?;
         files::owner_only::sync_directory(&self.0).map_err(failed)?;
         Ok(true)
+    }
+
+    /// Writes a file beside `res`, for those who may read the results.
+    pub(super) fn publish_beside(&self, name: &str, content: &[u8]) -> Result<(), FolderError> {
+        let (path, failed) = (self.0.with_file_name(name), cannot("write the link to its page beside", &self.0));
+        self.write(content).map_err(&failed)?.persist(path).map(drop).map_err(|error| failed(error.error))
     }
 
     /// Returns the path to which a refused request is moved.
@@ -119,6 +135,7 @@ const fn share_with_group_alone(_: &Path, _: u32) {}
 
 const SIGNED: &str = ".xml";
 const ERROR: &str = ".err.json";
+const WARNINGS: &str = ".warnings.json";
 const REFUSED_CSV: &str = ".refused.csv";
 const REFUSED_XML: &str = ".xml.refused";
 
@@ -139,6 +156,7 @@ mod tests {
             signer: None,
             renew: false,
             warnings: Vec::new(),
+            waived: warifu_client::verify::Waivers::default(),
         })
     }
 
@@ -154,7 +172,9 @@ mod tests {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let (responses, names) = (Responses::new(directory.path().to_owned()), || names(directory.path()));
         let publish = |name: &str, outcome| responses.publish(Path::new(name), &outcome, || true).expect("writes");
-        publish("a.csv", signed("first"));
+        let warnings = vec![warifu_client::verify::Concern::NotCompared.into()];
+        publish("a.csv", signed("first").map(|response| SignedResponse { warnings, ..response }));
+        assert_eq!(names(), ["a.warnings.json", "a.xml"]);
         publish("a.xml", Err(ErrorBody::new(Code::IdInUse)));
         fs::write(responses.refused(Path::new("a.xml")), "unsigned").expect("writes");
         assert_eq!(names(), ["a.err.json", "a.xml.old", "a.xml.refused"]);

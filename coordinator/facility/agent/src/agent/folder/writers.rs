@@ -1,4 +1,4 @@
-//! Detects files that a program still has open for writing.
+//! Detects files that a program still has open for writing, and on Linux those that it has renamed into place.
 //!
 //! Windows answers that. Linux does so only through a lease, which needs the file's owner and `unsafe`, so two other
 //! sources are combined: inotify sees writers of any account from the agent's start on, and `/proc` shows the open
@@ -11,7 +11,7 @@ pub(super) use other::Writers;
 
 #[cfg(target_os = "linux")]
 mod linux {
-    use std::collections::BTreeMap;
+    use std::collections::{BTreeMap, BTreeSet};
     use std::ffi::{OsStr, OsString};
     use std::fs;
     use std::mem::MaybeUninit;
@@ -30,6 +30,8 @@ mod linux {
         has_warned: bool,
         /// Files that no writer has closed since they were created or written.
         unclosed: BTreeMap<OsString, Unclosed>,
+        /// Files that nobody has written since they got their names by a rename.
+        renamed: BTreeSet<OsString>,
     }
 
     #[derive(Clone, Copy)]
@@ -47,12 +49,26 @@ mod linux {
                 && !std::mem::replace(&mut self.has_warned, true)
             {
                 let folder = directory.display();
-                tracing::warn!(%folder, %error, "inotify failed; cannot detect writers of other accounts");
+                tracing::warn!(%folder, %error, "inotify failed; cannot see renames, or writers of other accounts");
             }
             if std::mem::replace(&mut self.watch, watch.ok()) != self.watch {
                 self.unclosed.clear();
+                self.renamed.clear();
             }
             self.read_events();
+        }
+
+        /// Returns false if the directory is on a network share, which other machines write unseen.
+        pub(in crate::agent::folder) fn sees_renames(directory: &Path) -> bool {
+            /// NFS, SMB, CIFS, SMB 2, FUSE, 9P and Ceph.
+            const SHARES: [i64; 7] = [0x6969, 0x517b, 0xff53_4d42, 0xfe53_4d42, 0x6573_5546, 0x0102_1997, 0x00c3_6400];
+            let mut mounted = directory.ancestors().filter_map(|path| rustix::fs::statfs(path).ok());
+            mounted.next().is_none_or(|found| !SHARES.contains(&found.f_type))
+        }
+
+        pub(in crate::agent::folder) fn was_renamed(&mut self, path: &Path) -> bool {
+            self.read_events();
+            path.file_name().is_some_and(|name| self.renamed.contains(name))
         }
 
         pub(in crate::agent::folder) fn is_writing(&mut self, path: &Path) -> bool {
@@ -90,9 +106,16 @@ mod linux {
                 if kind.contains(ReadFlags::QUEUE_OVERFLOW) {
                     // A close that was lost would hold its file back for ever.
                     self.unclosed.clear();
+                    // A write that was lost may have left a file incomplete.
+                    self.renamed.clear();
                 }
                 let Some(name) = event.file_name().filter(|_| Some(event.wd()) == self.watch) else { continue };
                 let name = OsStr::from_bytes(name.to_bytes());
+                if kind == ReadFlags::MOVED_TO {
+                    self.renamed.insert(name.to_owned());
+                } else if kind != ReadFlags::CLOSE_WRITE {
+                    self.renamed.remove(name);
+                }
                 let before = self.unclosed.remove(name);
                 let after = match kind {
                     ReadFlags::CREATE => Some(Unclosed::Created),
@@ -139,6 +162,14 @@ mod other {
     impl Writers {
         pub(in crate::agent::folder) const fn follow(&mut self, _: &Path) {}
 
+        pub(in crate::agent::folder) const fn sees_renames(_: &Path) -> bool {
+            false
+        }
+
+        pub(in crate::agent::folder) const fn was_renamed(&mut self, _: &Path) -> bool {
+            false
+        }
+
         #[cfg(windows)]
         pub(in crate::agent::folder) fn is_writing(&mut self, path: &Path) -> bool {
             /// Others may read meanwhile, and nobody may write.
@@ -164,6 +195,21 @@ mod tests {
 
     use super::linux::is_open_in_proc;
     use super::*;
+
+    #[test]
+    fn only_a_rename_after_the_last_write_counts() {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let (draft, request) = (directory.path().join("a.tmp"), directory.path().join("a.csv"));
+        let mut writers = Writers::default();
+        writers.follow(directory.path());
+        fs::write(&request, "first").expect("writes");
+        assert!(!writers.was_renamed(&request), "written in place");
+        fs::write(&draft, "second").expect("writes");
+        fs::rename(&draft, &request).expect("renames");
+        assert!(writers.was_renamed(&request));
+        File::options().append(true).open(&request).and_then(|mut file| file.write_all(b"more")).expect("appends");
+        assert!(!writers.was_renamed(&request), "written after the rename");
+    }
 
     #[test]
     fn each_source_sees_a_writer_until_it_closes_the_file() {

@@ -52,7 +52,7 @@ pub(crate) async fn home(
             td { @match result {
                 Check::Passed => (language.pick("✓ 正常", "✓ Works")),
                 Check::Failed => { "✗ " (advice.get(language)) }
-                Check::NotChecked => (language.pick("未確認", "Not checked")),
+                Check::NotChecked | Check::Waived => (language.pick("未確認", "Not checked")),
             } }
         } } } }
         details {

@@ -1,0 +1,180 @@
+//! The decision to sign a document: the verdict on the prescription in it, and the names that it has.
+
+use warifu_protocol::DocumentKind;
+
+use super::checks::{Check, Checks, Concern, Warning};
+use super::document::STRAY_SIGNATURE;
+use super::report::{Report, SignatureReport, Verdict};
+use super::waivers::{Waiver, Waivers};
+
+/// What the signer takes the responsibility for, in one document.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Overrides {
+    /// These checks may have failed, or not have been made.
+    pub named: Waivers,
+    /// Any check of the prescription may not have been made.
+    pub accept_unverified: bool,
+    /// A document that names somebody else only gets a warning.
+    pub allow_mismatch: bool,
+}
+
+/// Whether a document may be signed.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Decision {
+    /// The warnings for the signed document.
+    pub concerns: Vec<Concern>,
+    /// The checks that would have stopped it without the signer's word.
+    pub waived: Waivers,
+    pub objection: Option<Objection>,
+}
+
+/// The reason not to sign a document.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Objection {
+    pub concern: Concern,
+    /// The verdict on the enclosed prescription, if the fault is in that.
+    pub verdict: Option<Verdict>,
+    pub detail: Option<String>,
+    /// All checks that the signer would have to waive. It is empty if no waiver helps.
+    pub waive: Waivers,
+}
+
+impl Decision {
+    /// Decides on a document that raises these concerns. A dispensing record comes with the report on its signatures.
+    #[must_use]
+    pub fn of(mut concerns: Vec<Concern>, report: Option<&Report>, overrides: Overrides) -> Self {
+        let (mut open, mut waived, mut objection, mut enclosed) = (Vec::new(), Vec::new(), None, None);
+        // Signing refuses what is no dispensing record, and names its fault.
+        if let Some(report) = report.filter(|report| report.kind == Some(DocumentKind::Dispensing)) {
+            let doctors = match report.doctors_signature() {
+                Ok(doctors) => doctors,
+                Err(detail) => {
+                    let (concern, verdict) = (Concern::WrongSignature, Some(Verdict::Invalid));
+                    let objection = Some(Objection { concern, verdict, detail, waive: Waivers::default() });
+                    return Self { concerns, waived: Waivers::default(), objection };
+                }
+            };
+            for (waiver, check) in doctors.detail.checks.by_name() {
+                let is_accepted = overrides.named.has(waiver) || overrides.accept_unverified && check != Check::Failed;
+                if check != Check::Passed {
+                    if is_accepted { &mut waived } else { &mut open }.push(waiver);
+                }
+            }
+            enclosed = Some(doctors);
+            let cause = doctors.cause();
+            objection = cause.filter(|_| !open.is_empty()).map(|concern| (concern, Some(doctors)));
+            let of_signature = doctors.detail.concerns.iter().copied().filter(|concern| Some(*concern) != cause);
+            concerns.splice(0..0, cause.into_iter().chain(of_signature));
+        }
+        for (concern, waiver) in concerns.iter().filter_map(|concern| Some((*concern, concern.waiver()?))) {
+            if overrides.named.has(waiver) {
+                waived.push(waiver);
+            } else if !overrides.allow_mismatch {
+                open.push(waiver);
+                objection =
+                    objection.or_else(|| Some((concern, enclosed.filter(|_| concern == Concern::SignerDiffers))));
+            }
+        }
+        let objection = objection.map(|(concern, doctors)| Objection {
+            concern,
+            verdict: doctors.map(|doctors| doctors.verdict),
+            detail: doctors.map(|doctors| doctors.explain(concern)),
+            waive: Waivers::from_iter(open).and(overrides.named),
+        });
+        Self { concerns, waived: Waivers::from_iter(waived), objection }
+    }
+
+    /// Returns true if a check of the doctor's signature was waived, which the coordinator must be told.
+    #[must_use]
+    pub fn waives_prescription(&self) -> bool {
+        Checks::default().by_name().into_iter().any(|(check, _)| self.waived.has(check))
+    }
+}
+
+impl Objection {
+    /// Returns the message, which says who can mend the cause, and names the waiver.
+    #[must_use]
+    pub fn message(&self) -> Warning {
+        let (mut message, (ja, en), waive) = (Warning::from(self.concern), self.concern.remedy(), self.waive);
+        message.ja += ja;
+        message.en += &format!(" {en}");
+        if !waive.is_empty() {
+            message.ja += &format!("署名者の責任でこの文書に限り署名するには、次の確認を免除します: {waive}。");
+            message.en += &format!(" To sign this one document on the signer's own responsibility, waive: {waive}.");
+        }
+        message
+    }
+}
+
+impl Report {
+    /// Returns the doctor's signature, unless it is missing or wrong.
+    fn doctors_signature(&self) -> Result<&SignatureReport, Option<String>> {
+        let found = self.signatures.iter().find(|signature| signature.kind == DocumentKind::Prescription);
+        match found.filter(|_| self.problem.as_deref() != Some(STRAY_SIGNATURE)) {
+            Some(wrong) if wrong.detail.checks.signature == Check::Failed => Err(wrong.problem.clone()),
+            Some(doctors) => Ok(doctors),
+            None => Err(self.problem.clone()),
+        }
+    }
+}
+
+impl SignatureReport {
+    /// Returns the gravest reason why the signature is not valid.
+    fn cause(&self) -> Option<Concern> {
+        let Checks { chain, revocation, .. } = self.detail.checks;
+        let raised = |concern| (concern, self.has_concern(concern));
+        let causes = [
+            (Concern::Revoked, revocation == Check::Failed),
+            (Concern::TestPolicy, chain == Check::Failed && self.has_concern(Concern::TestPolicy)),
+            (Concern::IssuerUnknown, self.detail.is_only_unknown),
+            (Concern::Unverified, self.verdict == Verdict::Invalid),
+            raised(Concern::RevokedUnproven),
+            raised(Concern::ExpiredUnproven),
+            raised(Concern::RevocationNotChecked),
+            (Concern::Unverified, true),
+        ];
+        causes.into_iter().find(|(_, is_so)| *is_so && !self.valid).map(|(concern, _)| concern)
+    }
+
+    fn explain(&self, concern: Concern) -> String {
+        let timestamp =
+            self.detail.timestamps.problem.as_ref().map(|problem| format!(" The timestamp is not verified: {problem}"));
+        self.problem.clone().unwrap_or_else(|| self.warning(concern).en + &timestamp.unwrap_or_default())
+    }
+}
+
+impl Concern {
+    /// Returns the comparison that has found this difference.
+    const fn waiver(self) -> Option<Waiver> {
+        Some(match self {
+            Self::SignerDiffers => Waiver::Doctor,
+            Self::PharmacistDiffers => Waiver::Pharmacist,
+            Self::FacilityDiffers | Self::PharmacyDiffers => Waiver::Facility,
+            Self::PatientDiffers => Waiver::Patient,
+            Self::PrescriptionDiffers => Waiver::Prescription,
+            _ => return None,
+        })
+    }
+
+    /// Returns who can do what about it, in Japanese and in English.
+    const fn remedy(self) -> (&'static str, &'static str) {
+        match self {
+            Self::IssuerUnknown => (
+                "正規の認証局であれば、薬局のシステム管理者がその証明書を追加できます。",
+                "If that CA is genuine, the pharmacy's administrator can add its certificate.",
+            ),
+            Self::RevocationNotChecked => (
+                "1分後にもう一度試してください。続く場合は、薬局のシステム管理者が認証局の失効リスト（CRL）を取得できるようにします。",
+                "Try again in a minute. If this lasts, the pharmacy's administrator must make the CA's CRL available.",
+            ),
+            Self::ExpiredUnproven | Self::RevokedUnproven => (
+                "電子処方箋管理サービスから取得した処方箋を使ってください。そのタイムスタンプの認証局は、薬局のシステム管理者が追加できます。",
+                "Use the national service's copy. The pharmacy's administrator can add the CA of its timestamp.",
+            ),
+            _ if self.waiver().is_some() => {
+                ("文書と、ログインしている署名者を確認してください。", "Check the document, and who is logged in.")
+            }
+            _ => ("処方元に確認してください。", "Ask the prescribing facility."),
+        }
+    }
+}
