@@ -28,6 +28,8 @@ passphrase=(--passphrase-file q/officers/passphrase)
 coordinator_config=q/coordinator/config.toml
 terminal_key=q/doctor/terminal.key
 trust=q/trial-hpki/ca.crt
+# The sample prescription of the first three formats names another facility.
+waivers=(--waive facility)
 # Some of the trial CAs issue test cards.
 policies=(--policy 1.2.392.100495.1.5.1.1.0.1 --policy 1.2.392.100495.1.5.1.1.3.1)
 crl_number=900
@@ -223,8 +225,7 @@ log_in() {
 # sign SESSION_FILE DOCUMENT
 sign() {
     rm -f "$2"
-    # The samples of the first three formats name another facility.
-    as clinic terminal sign q/unsigned-prescription.xml --session "$1" --kind prescription --out "$2" --waive facility
+    as clinic terminal sign q/unsigned-prescription.xml --session "$1" --kind prescription --out "$2" "${waivers[@]}"
 }
 
 # signs CARD PIN_FILE [OPTION...]: logs in, signs a prescription into signed.xml, verifies it and logs out.
