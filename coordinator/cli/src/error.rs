@@ -161,6 +161,11 @@ pub(crate) enum CommandError {
     CrlsStale { count: usize, named: String },
     #[error(transparent)]
     Caveat(#[from] warifu_desk::inbox::Caveat),
+    #[error(
+        "it is NOT CHECKED whether this roster is the current one: {0}; give it only to a node that needs it to start, and \
+         export again when t sites are up"
+    )]
+    RosterUnchecked(String),
     #[error("the cluster is NOT STRICT yet: {0}")]
     NotStrictYet(String),
     #[error("nothing was declined: the orders are done already")]
@@ -258,6 +263,7 @@ impl CommandError {
             | Self::RowsNotDone { kind, .. }
             | Self::NoSuchRow { kind, .. } => *kind,
             Self::Caveat(caveat) => caveat.kind(),
+            Self::RosterUnchecked(_) => ErrorKind::Unknown,
             Self::NotSigned(Objection { verdict: Some(Verdict::Unverified), .. }) => ErrorKind::Unknown,
             Self::LicencesUnchecked { .. } | Self::KeysUnchecked | Self::NotStrictYet(_) => ErrorKind::Unknown,
             Self::Order(error) => error.kind(),

@@ -59,20 +59,14 @@ impl VerdictArgs {
         Ok(verifier)
     }
 
-    /// Completes a verdict with the cluster's answers. If it `may_fetch`, and no CRL was given, it fetches the missing ones.
-    pub(crate) async fn judge(
-        &self,
-        verifier: &Verifier,
-        report: &mut Report,
-        cluster: Option<&ApiClient>,
-        may_fetch: bool,
-    ) {
+    /// Completes a verdict with the cluster's answers. If no CRL was given, it fetches the missing ones.
+    pub(crate) async fn judge(&self, verifier: &Verifier, report: &mut Report, cluster: Option<&ApiClient>) {
         let reports = std::slice::from_mut(report);
         let answers = match cluster {
             Some(cluster) => verifier.check_revocation_at(cluster, reports, now()).await,
             None => ClusterAnswers::default(),
         };
-        if may_fetch && self.crl.is_empty() {
+        if self.crl.is_empty() {
             for address in verifier.missing_crls(reports) {
                 warn(add_crls(verifier, &address.url).await.err().map(|error| chain(&error)));
             }

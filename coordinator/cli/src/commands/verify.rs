@@ -94,7 +94,7 @@ async fn judge(args: &VerifyArgs, console: Console) -> Result<Report, CommandErr
     }
     let verifier = args.verdict.verifier(&pinned, args.at).await?;
     let mut report = verifier.verify(&xml, now());
-    args.verdict.judge(&verifier, &mut report, client.as_ref(), !waive.has(Waiver::Revocation)).await;
+    args.verdict.judge(&verifier, &mut report, client.as_ref()).await;
     Ok(report.waiving(waive))
 }
 

@@ -13,6 +13,8 @@ pub struct Mismatch {
     /// Record 1 has another name or date of birth than the prescription's records 11 and 13, or either names several
     /// patients.
     pub patient: bool,
+    /// One of them has no legible name of the patient.
+    pub has_no_patient: bool,
 }
 
 impl Mismatch {
@@ -28,7 +30,13 @@ impl Mismatch {
         let id = document.element_at(&path).ok().and_then(|element| document.attribute(element, "Value"));
         let id = id.unwrap_or_default().trim();
         let is_other = |[named]: [&str; 1]| !id.is_empty() && !named.is_empty() && !named.eq_ignore_ascii_case(id);
-        Self { prescription: dispensed.numbered(7).any(is_other), patient: patient_differs(&prescribed, &dispensed) }
+        let is_named = dispensed.numbered(1).any(|[name]| is_legible(name))
+            && prescribed.numbered(11).any(|[_, name]| is_legible(name));
+        Self {
+            prescription: dispensed.numbered(7).any(is_other),
+            patient: patient_differs(&prescribed, &dispensed),
+            has_no_patient: !is_named,
+        }
     }
 }
 
@@ -74,8 +82,13 @@ mod tests {
             ("20000101", "20000102", false, true),
             ("\n11,", "\n1,別人　太郎,1,20000101\n11,", false, true),
         ] {
-            assert_eq!(compare(from, to, &sample::prescription("id-a")), Mismatch { prescription, patient }, "{to}");
+            assert_eq!(
+                compare(from, to, &sample::prescription("id-a")),
+                Mismatch { prescription, patient, has_no_patient: false },
+                "{to}"
+            );
         }
+        assert!(compare("試験　患者", "", &sample::prescription("id-a")).has_no_patient);
         assert_eq!(compare("", "", &sample::new_prescription()), Mismatch::default(), "it has no id yet");
     }
 }

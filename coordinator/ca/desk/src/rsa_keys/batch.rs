@@ -50,7 +50,7 @@ impl KeyFiles {
     ) -> Result<KeyBatch, RsaKeyError> {
         let mut faults = Vec::new();
         let (own, list) = match &self.list {
-            Some(path) => read_list(path, progress)?,
+            Some(path) => read_list(path)?,
             None => Default::default(),
         };
         let holders = match self.list.as_deref().zip(list) {
@@ -114,7 +114,7 @@ impl KeyStore {
         wanted: &[&KeyToDeal],
         progress: &dyn Progress,
     ) -> Result<Self, RsaKeyError> {
-        let (own, _) = list.map(|path| read_list(path, progress)).transpose()?.unwrap_or_default();
+        let (own, _) = list.map(|path| read_list(path)).transpose()?.unwrap_or_default();
         let (sources, passphrases) = (find(paths)?, Passphrases::new(own, passphrase));
         let activity = Activity::start(progress, &Text::new("鍵を読み込んでいます", READING));
         let files = read(&sources, &passphrases, &[]);
@@ -131,17 +131,11 @@ impl KeyStore {
 /// The passphrases of a list by holder, and its bytes unless it has nothing else.
 type List = (BTreeMap<String, Zeroizing<String>>, Option<Zeroizing<Vec<u8>>>);
 
-fn read_list(path: &Path, progress: &dyn Progress) -> Result<List, RsaKeyError> {
+fn read_list(path: &Path) -> Result<List, RsaKeyError> {
     let bytes = Zeroizing::new(files::read(path, "holder list", LIST_BYTES_MAX)?);
     let Some(list) = read_passphrases(&bytes) else { return Ok((BTreeMap::new(), Some(bytes))) };
     if let Ok(Some(mode)) = File::open(path).and_then(|file| owner_only::exposed(&file)) {
-        progress.warn(&Text::new(
-            "パスフレーズのファイルをほかのユーザーが読めます。権限を 600 にしてください。",
-            format!(
-                "`{}` holds passphrases and others can read it (mode {mode:04o}): run `chmod 600` on it",
-                path.display()
-            ),
-        ));
+        return Err(files::FileError::Exposed { path: path.to_owned(), what: "passphrases", mode }.into());
     }
     Ok((list.by_holder, list.has_subjects.then_some(bytes)))
 }

@@ -289,10 +289,11 @@ pub(super) async fn current_desk(order: &OrderArgs) -> Result<Desk, CommandError
 }
 
 async fn export(desk: &Desk, out: &Path, console: Console) -> Result<(), CommandError> {
+    let mut unchecked = None;
     let roster = match desk.sites()?.applied_roster().await {
         // A node may need the file to come back while too few others are up.
         Err(error) if error.kind() == ErrorKind::Unknown && !error.is_offline() => {
-            console.warn(format!("NOT CHECKED whether this roster is the current one: {}", chain(&error)));
+            unchecked = Some(CommandError::RosterUnchecked(chain(&error)));
             desk.sites()?.served_roster().await?
         }
         roster => roster?,
@@ -301,5 +302,5 @@ async fn export(desk: &Desk, out: &Path, console: Console) -> Result<(), Command
     let cluster = roster.cluster();
     let revision = cluster.revision();
     console.data(cluster, || format!("written to {}: {revision} orders since the genesis", out.display()));
-    Ok(())
+    unchecked.map_or(Ok(()), Err)
 }

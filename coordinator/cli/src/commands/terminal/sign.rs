@@ -11,7 +11,7 @@ use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_client::terminal::{
     Draft, Numbering, Prepared, SessionFile, SessionSecret, SignedDocument, TerminalError, trust_anchors,
 };
-use warifu_client::verify::{Decision, Overrides, Signatory, Waiver, Waivers, Warning};
+use warifu_client::verify::{Concern, Decision, Overrides, Signatory, Waiver, Waivers, Warning};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, SignaturePlace, XmlDocument, canonical_digest, to_utf8};
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::{DocumentId, DocumentKind, Name, Request, SessionId, UnixMillis};
@@ -143,7 +143,7 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     let anchors = trust_anchors(&file.secret.anchors)?;
     let mut decision = decide(args, kind, &xml, &file.secret, &client).await?;
     // The doctor's CA may have been pinned since the login.
-    if decision.objection.as_ref().is_some_and(|objection| objection.waive.has(Waiver::Chain))
+    if decision.objection.as_ref().is_some_and(|objection| objection.concern == Concern::IssuerUnknown)
         && let Some(genesis) = &args.genesis
         && let Some(current) = roster::proved(load_genesis(genesis)?, args.roster.as_deref(), &client, console).await?
     {
@@ -209,7 +209,7 @@ async fn decide(
     }
     let verifier = args.verdict.verifier(&session.anchors, None).await?;
     let (mut report, concerns) = verifier.verify_draft(xml.as_bytes(), signatory, now());
-    args.verdict.judge(&verifier, &mut report, Some(client), true).await;
+    args.verdict.judge(&verifier, &mut report, Some(client)).await;
     Ok(Decision::of(concerns, Some(&report), overrides))
 }
 

@@ -71,7 +71,7 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     desk.ends(1, &words(&format!("{line} --accept-unverified-prescription")))?.err_has("is revoked")?;
     let of_unknown_ca = signed_prescription(&Ca::new("Home").rsa_doctor(1, "試験 医師"));
     fs::write(desk.path("record"), sample::new_dispensing(&of_unknown_ca)?)?;
-    desk.ends(3, &words(&line))?.err_has("waive: chain,revocation")?;
+    desk.ends(3, &words(&line))?.err_has("waive: unverified")?;
     fs::write(desk.path("record"), sample::new_dispensing(&of_unknown_ca.replace("U0ox", "U0oy"))?)?;
     desk.ends(1, &words(&format!("{line} --waive signature,chain,role,revocation")))?.err_has("Nobody can waive")?;
     fs::write(desk.path("record"), sample::new_dispensing(&not_valid_yet(&run)?)?)?;
@@ -174,6 +174,7 @@ fn crls_arrive_by_themselves(run: &Running, hospital: &Hospital, gateway: Served
         fs::write(hospital.directory.join("other.xml"), prescription)?;
         Desk { run }.ends(code, &words("verify hospital/other.xml --trust hospital/root.der"))?;
     }
+    Desk { run }.ends(1, &words("verify hospital/other.xml --trust hospital/root.der --waive revocation"))?;
     drop(gateway);
     fs::remove_dir_all(hospital.directory.join("state/crls"))?;
     fs::remove_file(hospital.directory.join("state/crl-addresses.json"))?;
@@ -256,6 +257,13 @@ async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway:
         }
     }
     another_prescription_or_patient(hospital)?;
+    let both = sample::prescription_data().replace("試験　医師", "別人　太郎").replace("0000001,13", "0000001,14");
+    let (_, refusal) =
+        hospital.call("ehr", "POST /v1/sign", &[], &json!({ "holder": "dr-1", "csv": BASE64.encode(both) }))?;
+    ensure!(
+        ["record 5", "record 1", "waive: doctor,facility"].iter().all(|part| refusal["en"].to_string().contains(part)),
+        "{refusal}"
+    );
     let of_another = signed_prescription(&Ca::new("Home").rsa_doctor(1, "別人 太郎"));
     hospital.reload(gateway, |all| drop(all.as_object_mut().and_then(|all| all.remove("trust"))))?;
     hospital.must_judge(&of_another, "not_checked prescription-unverified")?;

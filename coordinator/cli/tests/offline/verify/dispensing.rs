@@ -152,7 +152,13 @@ fn an_override_covers_what_is_unverified_and_a_failed_check_only_by_name() {
             let named = Waivers::from_iter(named.split(',').flat_map(str::parse::<Waiver>));
             case.decide(&case.verifier(), Overrides { named, accept_unverified, allow_mismatch: false })
         };
-        assert_eq!(decide("", false).objection.unwrap().waive.to_string(), waiver.unwrap_or_default(), "{what}");
+        let offered = decide("", false).objection.unwrap().waive.to_string();
+        assert_eq!(
+            (offered == "unverified", decide(&offered, false).objection.is_none()),
+            (is_accepted, waiver.is_some()),
+            "{what}"
+        );
+        assert_eq!(decide("unverified", false).objection.is_none(), is_accepted, "{what}");
         assert_eq!(decide("", true).objection.is_none(), is_accepted, "{what}");
         let waived = decide(everything, true);
         assert_eq!(waived.objection.is_none().then(|| waived.waived.to_string()).as_deref(), waiver, "{what}");

@@ -84,6 +84,9 @@ pub(crate) async fn show(State(app): State<Arc<App>>, Query(fields): Query<Field
         @for (file, wait) in state.waiting.iter().take(ROWS_MAX) {
             (card(file, reason(*wait, language), (*wait == Wait::Completion).then_some(complete)))
         }
+        @if let more @ 1.. = state.waiting.len().saturating_sub(ROWS_MAX) {
+            p.quiet { (language.pick("このほかに待っているファイル: ", "Further files that wait: ")) (more) }
+        }
         p { a href=(home_address(language)) { (texts.go_back) } }
     };
     page(language, None, (PATH, &here), &content).into_response()
@@ -100,7 +103,10 @@ pub(crate) async fn release(State(app): State<Arc<App>>, headers: HeaderMap, For
     drop(state);
     let text = if version.is_some() {
         tracing::info!(holder = %folder.holder, "a person has released a file");
-        language.pick("署名に回しました。", "The file goes to be signed.")
+        language.pick(
+            "ファイルが変わっていなければ、署名に回します。",
+            "The file goes to be signed, unless it has changed.",
+        )
     } else {
         language.pick(
             "このファイルは、すでに処理されたか、内容が変わっています。",

@@ -142,6 +142,8 @@ impl Trust {
     /// Completes the verdicts with the cluster's answers, and with the CRLs that they lack.
     pub(crate) async fn judge(self: &Arc<Self>, verifier: &Verifier, cluster: &ApiClient, reports: &mut [Report]) {
         let missing = block_in_place(|| verifier.missing_crls(reports));
+        let urls = BTreeSet::from_iter(missing.iter().map(|address| address.url.clone()));
+        let may_have_it = |source: &str| urls.contains(source) || !self.found.has(source);
         if !missing.is_empty() {
             self.found.add(missing);
             // It outlives the request, and a CRL that arrives late serves the next one.
@@ -151,7 +153,7 @@ impl Trust {
         let answers = verifier.check_revocation_at(cluster, reports, now()).await;
         let (mut fetching, end) = (self.fetching.subscribe(), tokio::time::Instant::now() + VERDICT_WAIT);
         while reports.iter().any(Report::lacks_crl) {
-            let is_expected = fetching.borrow_and_update().values().any(|is_expected| *is_expected);
+            let is_expected = fetching.borrow_and_update().iter().any(|(name, works)| *works && may_have_it(name));
             verifier.judge_again(reports, &answers);
             let lacks_crl = reports.iter().any(Report::lacks_crl);
             if !lacks_crl || !is_expected || tokio::time::timeout_at(end, fetching.changed()).await.is_err() {

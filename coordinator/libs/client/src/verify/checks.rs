@@ -63,6 +63,7 @@ pub enum Concern {
     Revoked,
     Unverified,
     WrongSignature,
+    NoDoctor,
     SignerDiffers,
     FacilityDiffers,
     PharmacistDiffers,
@@ -138,6 +139,11 @@ impl Concern {
                 "調剤情報に含まれる処方箋は、医師の署名がないか、署名と内容が一致しません。この確認は免除できません。",
                 "The prescription in this dispensing record has no doctor's signature, or a wrong one. Nobody can waive that.",
             ],
+            Self::NoDoctor => [
+                "prescription-unverified",
+                "処方箋の署名者の証明書に、医師または歯科医師の資格がありません。",
+                "The certificate that signed the prescription is not a doctor's or a dentist's.",
+            ],
             Self::PharmacistDiffers => [
                 "signer-differs",
                 "調剤情報の薬剤師名（レコード15）が、署名者の氏名と異なります。",
@@ -175,8 +181,8 @@ impl Concern {
             ],
             Self::NotCompared => [
                 "not-compared",
-                "文書の署名者名または施設コードを照合できませんでした。",
-                "The signer or the facility in the document could not be compared.",
+                "文書の署名者名、施設コードまたは患者を照合できませんでした。",
+                "The signer, the facility or the patient in the document could not be compared.",
             ],
         }
     }

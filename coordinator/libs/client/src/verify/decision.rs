@@ -32,10 +32,13 @@ pub struct Decision {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Objection {
     pub concern: Concern,
+    /// The further reasons, of which the signer must know before she waives them.
+    others: Vec<Concern>,
     /// The verdict on the enclosed prescription, if the fault is in that.
     pub verdict: Option<Verdict>,
     pub detail: Option<String>,
-    /// All checks that the signer would have to waive. It is empty if no waiver helps.
+    /// What the signer would have to waive. It is empty if no waiver helps. It names a check only if that has failed, so
+    /// that it covers no failure which is found later.
     pub waive: Waivers,
 }
 
@@ -43,43 +46,50 @@ impl Decision {
     /// Decides on a document that raises these concerns. A dispensing record comes with the report on its signatures.
     #[must_use]
     pub fn of(mut concerns: Vec<Concern>, report: Option<&Report>, overrides: Overrides) -> Self {
-        let (mut open, mut waived, mut objection, mut enclosed) = (Vec::new(), Vec::new(), None, None);
+        let (mut open, mut waived, mut reasons, mut enclosed) = (Vec::new(), Vec::new(), Vec::new(), None);
         // Signing refuses what is no dispensing record, and names its fault.
         if let Some(report) = report.filter(|report| report.kind == Some(DocumentKind::Dispensing)) {
             let doctors = match report.doctors_signature() {
-                Ok(doctors) => doctors,
+                Ok(doctors) => *enclosed.insert(doctors),
                 Err(detail) => {
-                    let (concern, verdict) = (Concern::WrongSignature, Some(Verdict::Invalid));
-                    let objection = Some(Objection { concern, verdict, detail, waive: Waivers::default() });
-                    return Self { concerns, waived: Waivers::default(), objection };
+                    let (concern, verdict, waive) =
+                        (Concern::WrongSignature, Some(Verdict::Invalid), Waivers::default());
+                    let objection = Some(Objection { concern, others: Vec::new(), verdict, detail, waive });
+                    return Self { concerns, waived: waive, objection };
                 }
             };
-            for (waiver, check) in doctors.detail.checks.by_name() {
-                let is_accepted = overrides.named.has(waiver) || overrides.accept_unverified && check != Check::Failed;
-                if check != Check::Passed {
-                    if is_accepted { &mut waived } else { &mut open }.push(waiver);
+            let accepts_unverified = overrides.accept_unverified || overrides.named.has(Waiver::Unverified);
+            for (name, check) in doctors.detail.checks.by_name() {
+                match check {
+                    Check::Passed => {}
+                    _ if overrides.named.has(name) => waived.push(name),
+                    Check::Failed => open.push(name),
+                    _ if accepts_unverified => waived.push(name),
+                    _ => open.push(Waiver::Unverified),
                 }
             }
-            enclosed = Some(doctors);
             let cause = doctors.cause();
-            objection = cause.filter(|_| !open.is_empty()).map(|concern| (concern, Some(doctors)));
+            reasons.extend(cause.filter(|_| !open.is_empty()));
             let of_signature = doctors.detail.concerns.iter().copied().filter(|concern| Some(*concern) != cause);
             concerns.splice(0..0, cause.into_iter().chain(of_signature));
         }
-        for (concern, waiver) in concerns.iter().filter_map(|concern| Some((*concern, concern.waiver()?))) {
-            if overrides.named.has(waiver) {
-                waived.push(waiver);
+        for (concern, name) in concerns.iter().filter_map(|concern| Some((*concern, concern.waiver()?))) {
+            if overrides.named.has(name) {
+                waived.push(name);
             } else if !overrides.allow_mismatch {
-                open.push(waiver);
-                objection =
-                    objection.or_else(|| Some((concern, enclosed.filter(|_| concern == Concern::SignerDiffers))));
+                open.push(name);
+                reasons.push(concern);
             }
         }
-        let objection = objection.map(|(concern, doctors)| Objection {
-            concern,
-            verdict: doctors.map(|doctors| doctors.verdict),
-            detail: doctors.map(|doctors| doctors.explain(concern)),
-            waive: Waivers::from_iter(open).and(overrides.named),
+        let objection = reasons.split_first().map(|(&concern, others)| {
+            let doctors = enclosed.filter(|_| concern.waiver().is_none_or(|name| name == Waiver::Doctor));
+            Objection {
+                concern,
+                others: others.to_vec(),
+                verdict: doctors.map(|doctors| doctors.verdict),
+                detail: doctors.map(|doctors| doctors.explain(concern)),
+                waive: Waivers::from_iter(open).and(overrides.named),
+            }
         });
         Self { concerns, waived: Waivers::from_iter(waived), objection }
     }
@@ -96,8 +106,11 @@ impl Objection {
     #[must_use]
     pub fn message(&self) -> Warning {
         let (mut message, (ja, en), waive) = (Warning::from(self.concern), self.concern.remedy(), self.waive);
-        message.ja += ja;
-        message.en += &format!(" {en}");
+        let others = self.others.iter().map(|other| (other.texts()[1], other.texts()[2]));
+        for (ja, en) in [(ja, en)].into_iter().chain(others) {
+            message.ja += ja;
+            message.en += &format!(" {en}");
+        }
         if !waive.is_empty() {
             message.ja += &format!("署名者の責任でこの文書に限り署名するには、次の確認を免除します: {waive}。");
             message.en += &format!(" To sign this one document on the signer's own responsibility, waive: {waive}.");
@@ -121,11 +134,12 @@ impl Report {
 impl SignatureReport {
     /// Returns the gravest reason why the signature is not valid.
     fn cause(&self) -> Option<Concern> {
-        let Checks { chain, revocation, .. } = self.detail.checks;
+        let Checks { chain, role, revocation, .. } = self.detail.checks;
         let raised = |concern| (concern, self.has_concern(concern));
         let causes = [
             (Concern::Revoked, revocation == Check::Failed),
             (Concern::TestPolicy, chain == Check::Failed && self.has_concern(Concern::TestPolicy)),
+            (Concern::NoDoctor, role == Check::Failed),
             (Concern::IssuerUnknown, self.detail.is_only_unknown),
             (Concern::Unverified, self.verdict == Verdict::Invalid),
             raised(Concern::RevokedUnproven),
@@ -160,8 +174,8 @@ impl Concern {
     const fn remedy(self) -> (&'static str, &'static str) {
         match self {
             Self::IssuerUnknown => (
-                "正規の認証局であれば、薬局のシステム管理者がその証明書を追加できます。",
-                "If that CA is genuine, the pharmacy's administrator can add its certificate.",
+                "正規の認証局であれば、薬局のシステム管理者がその証明書を追加し、再起動します。",
+                "If that CA is genuine, the pharmacy's administrator can add its certificate and restart.",
             ),
             Self::RevocationNotChecked => (
                 "1分後にもう一度試してください。続く場合は、薬局のシステム管理者が認証局の失効リスト（CRL）を取得できるようにします。",

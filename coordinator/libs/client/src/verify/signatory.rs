@@ -30,9 +30,12 @@ impl Signatory<'_> {
 
     /// Returns the concerns that an unsigned dispensing record raises.
     pub(super) fn concerns_of_dispensing(self, document: &XmlDocument<'_>) -> Vec<Concern> {
-        let Mismatch { prescription, patient } = Mismatch::of(document);
+        let Mismatch { prescription, patient, has_no_patient } = Mismatch::of(document);
         let mut concerns =
             self.compare(&Party::dispensing(document), Concern::PharmacistDiffers, Concern::PharmacyDiffers);
+        if has_no_patient && !concerns.contains(&Concern::NotCompared) {
+            concerns.push(Concern::NotCompared);
+        }
         concerns.extend(prescription.then_some(Concern::PrescriptionDiffers));
         concerns.extend(patient.then_some(Concern::PatientDiffers));
         concerns

@@ -20,10 +20,12 @@ pub enum Waiver {
     Facility,
     Patient,
     Prescription,
+    /// Every check of the prescription that could not be made, and none that has failed.
+    Unverified,
 }
 
 impl Waiver {
-    const NAMES: [(Self, &'static str); 9] = [
+    const NAMES: [(Self, &'static str); 10] = [
         (Self::Signature, "signature"),
         (Self::Chain, "chain"),
         (Self::Role, "role"),
@@ -33,6 +35,7 @@ impl Waiver {
         (Self::Facility, "facility"),
         (Self::Patient, "patient"),
         (Self::Prescription, "prescription"),
+        (Self::Unverified, "unverified"),
     ];
 }
 

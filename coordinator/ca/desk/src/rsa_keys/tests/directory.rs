@@ -234,4 +234,10 @@ fn a_list_gives_each_file_its_own_passphrase_for_both_readings() {
         Some(desk.path("dr-1.p12").as_path())
     );
     assert!(desk.refusal("./ list.csv").contains("`dr-0.p12`: the passphrase does not open it"));
+
+    #[cfg(unix)]
+    {
+        std::fs::set_permissions(&list, std::os::unix::fs::PermissionsExt::from_mode(0o644)).expect("opens it");
+        assert!(desk.refusal("./ list.csv").contains("chmod 600"));
+    }
 }
