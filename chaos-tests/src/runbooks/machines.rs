@@ -137,6 +137,8 @@ impl Machines {
         let mut command = Command::new("nsenter");
         command.args(["--target", &machine.first.to_string(), "--mount", "--uts", "--net", "--pid", "--root", "--wd"]);
         command.env_clear().env("PATH", "/usr/local/bin:/usr/bin:/usr/sbin:/bin:/sbin");
+        // The walk must not turn off the swap of the machine that runs it.
+        command.env("WARIFU_ALLOW_UNPROTECTED_MEMORY", "1");
         command.env("HOME", PEOPLE).env("SHELL", "/bin/bash").env("TERM", "xterm").env("LANG", "C.UTF-8");
         Ok(command)
     }

@@ -50,6 +50,7 @@ impl Desk {
             .args(words.split_whitespace())
             .current_dir(self.directory.path())
             .env_clear()
+            .env(warifu_daemon::hardening::WAIVER_VARIABLE, "1")
             .stdin(std::process::Stdio::null())
             .output()
             .unwrap()
@@ -191,6 +192,16 @@ fn a_removed_command_or_option_names_its_step() {
     ] {
         desk.refuses(words, 2, step);
     }
+}
+
+#[test]
+fn a_passphrase_in_the_environment_is_not_taken() {
+    let desk = Desk::new();
+    let mut new_key = Command::new(env!("CARGO_BIN_EXE_warifu"));
+    new_key.args("officer new-key --id o --role operator --out o.key".split(' ')).current_dir(desk.directory.path());
+    let output = new_key.env("WARIFU_PASSPHRASE", "correct horse battery").output().unwrap();
+    assert_says(&String::from_utf8_lossy(&output.stderr), &["WARIFU_PASSPHRASE is not read"]);
+    assert!(!output.status.success() && !desk.path("o.key").exists());
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Certificates from a command and by hand.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 
 use rcgen::{PublicKeyData as _, SigningKey as _};
 use warifu_application::Dossier;
@@ -31,7 +32,9 @@ impl Waiting {
         let (csr, exchange) =
             (assemble_csr(&info, &KEY.sign(&info).unwrap()).unwrap(), Exchange::of(&config, &dossier));
         fs::create_dir_all(&config.ca.directory).unwrap();
-        fs::write(&exchange.csr, pem_of("CERTIFICATE REQUEST", &csr)).unwrap();
+        let (pem, der) = (pem_of("CERTIFICATE REQUEST", &csr), warifu_protocol::Blob(csr.clone()));
+        exchange.write_csr(&warifu_api::CsrAnswer { credential: dossier.standing.credential, pem, der }).unwrap();
+        assert_eq!(fs::metadata(&exchange.csr).unwrap().mode() & 0o077, 0, "a CSR names its holder");
         Self { office, config, dossier, exchange, ca: TrialHpki::new(now()).unwrap(), csr }
     }
 

@@ -13,6 +13,7 @@ pub(super) mod sites;
 mod switch;
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
 use anyhow::ensure;
@@ -88,6 +89,9 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
     run.approved_plan("second", &format!("{offers} --replaces {}", first["plan"].as_str().unwrap_or_default()))?;
     run.recover_at(1, 0, "consent --yes --plan second")?;
     says(&run.recover_at(1, 1, "apply --plan final.json")?, "applies no other")?;
+    for plan in ["second", "final.json"] {
+        ensure!(fs::metadata(run.directory.path().join(plan))?.mode() & 0o077 == 0, "others can read {plan}");
+    }
     // The desk remembers the first plan, which it has finished.
     says(&run.desk().ends(0, &words("roster forget --yes"))?, "is forgotten")?;
     run.finish(&[1, 2, 3], "second")?;
