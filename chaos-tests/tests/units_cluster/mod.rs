@@ -179,8 +179,10 @@ fn put_in_place(cluster: &mut LocalCluster, node: NodeId, program: &Path, in_tok
     std::fs::create_dir(home.join("data"))?;
     let mut directories =
         vec![(home.join("keys"), config.node.keys.clone()), (home.join("data"), config.node.data.clone())];
-    std::fs::create_dir(home.join("journal"))?;
-    directories.extend(config.node.journal.clone().map(|journal| (home.join("journal"), journal)));
+    // The place has no /var/backups, and the unit lets the node write here too.
+    std::fs::create_dir(home.join("volume"))?;
+    directories.push((home.join("volume"), "/var/lib/warifu-archive".into()));
+    config.node.journal = Some("/var/lib/warifu-archive/journal".into());
     config.node.allow_backups_on_data_disk = Some(true);
     let mut files = vec![("genesis.toml", std::fs::read_to_string(cluster.genesis_file())?)];
     if in_token {

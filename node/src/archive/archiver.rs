@@ -128,7 +128,9 @@ impl Archiver {
         });
         let due_in = due_in.await?;
         let retention = self.retention().await?;
-        Ok(if self.turn.lock().await.retention == retention { due_in } else { Duration::ZERO })
+        let known = self.turn.lock().await.retention.clone();
+        // Only an order calls for a round. One that sets the rule also sets `set_at`, and the founding does not.
+        Ok(if known == (Retention { rule: known.rule, ..retention }) { due_in } else { Duration::ZERO })
     }
 
     /// Closes segments and carries out erasures, and reports the outcome in the status and the metrics.

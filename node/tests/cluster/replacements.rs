@@ -198,7 +198,13 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
         cluster.config_mut(node).node.roster = Some(file.clone());
         cluster.config_mut(node).node.roster_pin = None;
         ensure_contains!(
-            format!("{:?}", warifu_node::start_files::check(cluster.config(node), &Default::default())),
+            format!(
+                "{:?}",
+                warifu_node::start_files::check(
+                    &crate::cluster::support::as_trial(cluster.config(node)),
+                    &Default::default()
+                )
+            ),
             "with the consent of 0"
         );
         for (pin, words) in [(Sha256::new([1; 32]), "does not go through"), (founded, "with the consent of 0")] {
