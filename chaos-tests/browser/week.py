@@ -60,12 +60,12 @@ class Week:
             printed += line
             if line.startswith("An address works once"):
                 break
-        addresses = re.findall(r"console of (\S+): ((http://[\d.:]+)\S+)", printed)
+        addresses = re.findall(r"console of (\S+): ((http://[\d.:]+/\w+)/enter/\S+)", printed)
         assert addresses, printed
-        for officer, address, origin in addresses:
+        for officer, address, root in addresses:
             self.browser.open(address)
             self.browser.expect("Overview", officer)
-            self.consoles[officer] = origin
+            self.consoles[officer] = root
         return printed
 
     def allow_dealers(self) -> None:
@@ -95,7 +95,7 @@ class Week:
 
     def sit(self, officer: str, *path: str) -> None:
         """Goes to an officer's console, and follows links."""
-        self.browser.open(self.consoles[officer])
+        self.browser.open(self.consoles[officer] + "/")
         for label in path:
             self.browser.go(label)
 

@@ -2,6 +2,9 @@
 //!
 //! Other web pages in that browser are stopped three times over: the cookie is not sent with their requests, their
 //! origin is refused, and they cannot read the token that every form needs.
+//!
+//! Browsers do not separate cookies by port. All addresses therefore begin with a secret root, to which the cookie is
+//! limited, so that other servers on this machine never get it.
 
 use std::net::SocketAddr;
 
@@ -15,6 +18,8 @@ use warifu_pages::loopback::OwnNames;
 pub(crate) struct Access {
     address: SocketAddr,
     names: OwnNames,
+    /// A slash and a secret.
+    pub(crate) root: String,
     /// The secret in the one-time address, until it is used.
     invitation: Mutex<Option<String>>,
     session: Mutex<Option<Session>>,
@@ -27,22 +32,29 @@ struct Session {
 
 impl Access {
     pub(crate) fn new(address: SocketAddr) -> Self {
-        Self { address, names: OwnNames::of(address), invitation: Mutex::default(), session: Mutex::default() }
+        let root = format!("/{}", secret());
+        Self { address, names: OwnNames::of(address), root, invitation: Mutex::default(), session: Mutex::default() }
     }
 
     /// Returns a new one-time address, which replaces an unused one.
     pub(crate) fn invite(&self) -> String {
         let mut invitation = self.invitation.lock();
-        format!("http://{}{ENTRANCE}{}", self.address, invitation.insert(secret()))
+        format!("http://{}{}{ENTRANCE}{}", self.address, self.root, invitation.insert(secret()))
     }
 
     /// Uses up the one-time address, ends the previous browser's session, and returns the `Set-Cookie` of the new one.
     pub(crate) fn enter(&self, invitation: &str) -> Option<HeaderValue> {
         self.invitation.lock().take_if(|expected| is_same_secret(expected, invitation))?;
         let session = Session { cookie: secret(), form_token: secret() };
-        let cookie = set_cookie(&self.cookie_name(), &session.cookie);
+        let cookie = set_cookie(&self.cookie_name(), &session.cookie, &self.root);
         *self.session.lock() = Some(session);
         Some(cookie)
+    }
+
+    /// Splits an address into the root, or nothing if it lacks that, and the rest.
+    pub(crate) fn split_root<'a>(&self, address: &'a str) -> (&'a str, &'a str) {
+        let parts = address.split_at_checked(self.root.len());
+        parts.filter(|(root, rest)| is_same_secret(&self.root, root) && rest.starts_with('/')).unwrap_or(("", address))
     }
 
     /// Ends the browser's session.
@@ -68,7 +80,7 @@ impl Access {
         cookies(headers, &name).any(|given| is_same_secret(&session.cookie, given)).then(|| session.form_token.clone())
     }
 
-    /// Browsers do not separate cookies by port, and two consoles may run on one machine.
+    /// Two consoles may run on one machine.
     fn cookie_name(&self) -> String {
         format!("warifu-console-{}", self.address.port())
     }
@@ -82,8 +94,8 @@ pub(crate) fn cookies<'a>(headers: &'a HeaderMap, name: &'a str) -> impl Iterato
 }
 
 /// Returns the `Set-Cookie` of a cookie that lasts until the browser closes.
-pub(crate) fn set_cookie(name: &str, value: &str) -> HeaderValue {
-    HeaderValue::try_from(format!("{name}={value}; Path=/; HttpOnly; SameSite=Strict"))
+pub(crate) fn set_cookie(name: &str, value: &str, root: &str) -> HeaderValue {
+    HeaderValue::try_from(format!("{name}={value}; Path={root}/; HttpOnly; SameSite=Strict"))
         .expect("the console's cookies are ASCII")
 }
 

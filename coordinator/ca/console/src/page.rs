@@ -3,7 +3,7 @@
 use axum::extract::FromRequestParts;
 use axum::response::{IntoResponse as _, Response};
 use http::request::Parts;
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Markup, PreEscaped, html};
 use warifu_pages::{Language, Text};
 use warifu_protocol::{OfficerEntry, UnixMillis};
 
@@ -18,6 +18,8 @@ pub(crate) struct Page {
     pub(crate) language: Language,
     pub(crate) officer: OfficerEntry,
     pub(crate) form_token: String,
+    /// The beginning of all addresses. Views write them without it, and the layout adds it.
+    pub(crate) root: String,
     /// The path and the query that show this page again.
     pub(crate) path: String,
     pub(crate) query: Fields,
@@ -137,7 +139,11 @@ impl Page {
                 footer { (self.t("時刻は日本標準時です。", "Times are in Japan Standard Time.")) }
             }
         };
-        document(self.language, title, is_live, &body)
+        // Quotes in text and in values are escaped, so only attributes match.
+        let rooted = |page: String, attribute| {
+            page.replace(&format!("{attribute}=\"/"), &format!("{attribute}=\"{}/", self.root))
+        };
+        PreEscaped(["href", "action"].into_iter().fold(document(self.language, title, is_live, &body).0, rooted))
     }
 }
 

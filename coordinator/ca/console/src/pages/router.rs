@@ -7,7 +7,7 @@ use axum::extract::{Request, State};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::post;
-use http::header::{CONNECTION, CONTENT_TYPE, REFERER, SET_COOKIE};
+use http::header::{CONNECTION, CONTENT_TYPE, LOCATION, REFERER, SET_COOKIE};
 use http::{HeaderMap, HeaderValue, Method, StatusCode, Uri};
 use warifu_client::clock::now;
 use warifu_pages::loopback::{protect_page, protect_response};
@@ -25,7 +25,7 @@ use crate::page::{Page, STYLE_PATH, locked};
 use crate::submission::Submission;
 
 pub(crate) fn router(app: Arc<App>) -> Router {
-    Router::new()
+    let pages = Router::new()
         .merge(work::routes())
         .merge(overview::routes())
         .merge(runbooks::routes())
@@ -47,14 +47,21 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .route("/leave", post(leave))
         .fallback(async || Failure::not_found())
         .method_not_allowed_fallback(async || Failure::not_found())
-        .layer(middleware::from_fn_with_state(Arc::clone(&app), guard))
-        .with_state(app)
+        .with_state(Arc::clone(&app));
+    // The guard removes the root from the address, so it must run before the routing.
+    Router::new().fallback_service(pages).layer(middleware::from_fn_with_state(app, guard))
 }
 
 /// Passes a request to its handler or refuses it, and adds the security headers to the response.
-async fn guard(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
+async fn guard(State(app): State<Arc<App>>, mut request: Request, next: Next) -> Response {
     let is_form = request.method() == Method::POST;
-    let mut response = admit(&app, request, next).await;
+    let (root, rest) = without_root(&app, request.uri());
+    *request.uri_mut() = rest;
+    let mut response = admit(&app, &root, request, next).await;
+    if let Some(location) = response.headers_mut().get_mut(LOCATION) {
+        let rooted = HeaderValue::from_bytes(&[root.as_bytes(), location.as_bytes()].concat());
+        *location = rooted.expect("the root is ASCII");
+    }
     protect_response(response.headers_mut());
     protect_page(response.headers_mut());
     if is_form {
@@ -64,7 +71,13 @@ async fn guard(State(app): State<Arc<App>>, request: Request, next: Next) -> Res
     response
 }
 
-async fn admit(app: &App, mut request: Request, next: Next) -> Response {
+/// Returns the root, and the address without it. An address that lacks the root learns nothing of it.
+fn without_root(app: &App, uri: &Uri) -> (String, Uri) {
+    let (root, rest) = app.access.split_root(uri.path_and_query().map_or("/", |address| address.as_str()));
+    (root.to_owned(), Uri::try_from(rest).unwrap_or_default())
+}
+
+async fn admit(app: &App, root: &str, mut request: Request, next: Next) -> Response {
     let query = Fields::parse(request.uri().query().unwrap_or_default().as_bytes());
     let chosen = Some(query.text("lang")).filter(|code| !code.is_empty());
     let (is_chosen, language) = (chosen.is_some(), language(chosen, request.headers()));
@@ -90,10 +103,18 @@ async fn admit(app: &App, mut request: Request, next: Next) -> Response {
     let Some(form_token) = form_token else { return refused() };
     let (path, query) = match request.method() {
         &Method::GET => (local_path(request.uri()), query),
-        _ => origin_of_form(request.headers()),
+        _ => origin_of_form(app, request.headers()),
     };
-    let page =
-        Page { language, officer: app.officer.clone(), form_token, path, query, waiting: app.waiting(), now: now() };
+    let page = Page {
+        language,
+        officer: app.officer.clone(),
+        form_token,
+        root: root.to_owned(),
+        path,
+        query,
+        waiting: app.waiting(),
+        now: now(),
+    };
     request.extensions_mut().insert(page.clone());
     let is_form = request.method() == Method::POST;
     let mut response = next.run(request).await;
@@ -101,7 +122,7 @@ async fn admit(app: &App, mut request: Request, next: Next) -> Response {
         response = page.show_failure(&failure, is_form);
     }
     if is_chosen {
-        response.headers_mut().append(SET_COOKIE, set_cookie(LANGUAGE_COOKIE, language.code()));
+        response.headers_mut().append(SET_COOKIE, set_cookie(LANGUAGE_COOKIE, language.code(), ""));
     }
     response
 }
@@ -112,8 +133,9 @@ fn language(chosen: Option<&str>, headers: &HeaderMap) -> Language {
 }
 
 /// Returns the path and the query of the page that a form was on.
-fn origin_of_form(headers: &HeaderMap) -> (String, Fields) {
+fn origin_of_form(app: &App, headers: &HeaderMap) -> (String, Fields) {
     let uri = headers.get(REFERER).and_then(|value| Uri::try_from(value.as_bytes()).ok()).unwrap_or_default();
+    let (_, uri) = without_root(app, &uri);
     (local_path(&uri), Fields::parse(uri.query().unwrap_or_default().as_bytes()))
 }
 

@@ -399,7 +399,16 @@ fn cluster() -> ClusterRecord {
 
 fn page(language: Language, query: &str) -> Page {
     let (officer, query) = (cluster().officers[0].clone(), Fields::parse(query.as_bytes()));
-    Page { language, officer, form_token: String::new(), path: "/".to_owned(), query, waiting: 0, now: NOW }
+    Page {
+        language,
+        officer,
+        form_token: String::new(),
+        root: String::new(),
+        path: "/".to_owned(),
+        query,
+        waiting: 0,
+        now: NOW,
+    }
 }
 
 #[tokio::test]

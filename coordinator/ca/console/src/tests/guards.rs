@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 
-use super::fixture::{Fixture, HERE, OWN_ORIGIN};
+use super::fixture::{Answer, Fixture, HERE, OWN_ORIGIN};
 
 const PAGES: [&str; 9] =
     ["/", "/inbox", "/holders", "/holders.csv", "/batches", "/lists/sessions", "/officers", "/audit", "/nothing"];
@@ -53,7 +53,25 @@ async fn the_address_works_once_and_only_its_cookie_opens_a_page() {
     assert_eq!(fixture.post("/leave", &[]).await.status, StatusCode::SEE_OTHER);
     assert_eq!(fixture.get("/batches").await.status, StatusCode::FORBIDDEN);
     let entered = fixture.send("GET", &fresh, &[("host", HERE)], "").await;
-    assert!(entered.header("set-cookie").ends_with("; Path=/; HttpOnly; SameSite=Strict"));
+    assert!(entered.header("set-cookie").ends_with("/; HttpOnly; SameSite=Strict"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_cookie_and_every_address_stay_below_a_secret_root() {
+    let mut fixture = Fixture::entered().await;
+    let (root, invitation) = (fixture.app.access.root.clone(), fixture.app.access.invite().replace(OWN_ORIGIN, ""));
+    let entered = fixture.send("GET", &invitation, &[("host", HERE)], "").await;
+    assert!(root.len() > 32 && entered.header("set-cookie").contains(&format!("; Path={root}/;")));
+    assert_eq!(entered.header("location"), format!("{root}/"));
+    fixture.enter().await;
+    for path in ["/", "/batches", "/batches/enrol", "/holders?q=a", "/runbooks/README.md"] {
+        let Answer { status, body, .. } = fixture.get(&format!("{root}{path}")).await;
+        assert_eq!(status, fixture.get(path).await.status, "{path}");
+        let rooted = body.matches(&format!("=\"{root}/")).count();
+        assert!(rooted > 0 && rooted == body.matches("=\"/").count(), "{path}: {body}");
+    }
+    let stranger = fixture.send("GET", "/", &[("host", HERE)], "").await;
+    assert!(!format!("{:?}{}", stranger.headers, stranger.body).contains(&root));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -233,6 +233,7 @@ fn shown(desk: &Desk, orders: &[OrderFile], lookup: &HolderLookup) -> String {
 
 fn page_text(desk: &Desk, orders: &[ShownOrder], language: Language) -> String {
     let page = Page {
+        root: String::new(),
         language,
         officer: desk.cluster.officers[0].clone(),
         form_token: String::new(),
