@@ -86,6 +86,7 @@ pub struct RetentionRule {
     pub card_years: u8,
 }
 
+/// The rule of a cluster that was founded before log version 6, until an order changes it.
 impl Default for RetentionRule {
     fn default() -> Self {
         Self { log_years: 10, card_years: 10 }
@@ -93,6 +94,9 @@ impl Default for RetentionRule {
 }
 
 impl RetentionRule {
+    /// The rule with which a new cluster begins: a certificate of five years, and seven years after its end.
+    pub const AT_FOUNDING: Self = Self { log_years: 12, card_years: 12 };
+
     /// Checks the ranges.
     ///
     /// # Errors

@@ -9,7 +9,7 @@ use super::crl::lookup::{covering, session_card_listed};
 use super::reader::{Registry, encode, key, read, table};
 use super::store::{Overlay, StateStore, StateStoreError};
 
-/// Returns the retention record, which is the default until an order changes it.
+/// Returns the retention record, which a stored cluster lacks until an order changes it.
 ///
 /// # Errors
 /// When the store fails.

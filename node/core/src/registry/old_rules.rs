@@ -12,7 +12,7 @@ use warifu_pki::Profile;
 use warifu_protocol::genesis::{FORMAT_LEGACY, FORMAT_STRICT};
 use warifu_protocol::{
     ClusterRecord, Command, Genesis, LOG_ENTRY_VERSION_FIRST, LOG_ENTRY_VERSION_SERVED, LogEntry, NodeId, Refusal,
-    StopCommand, UnixMillis, log_entry_version,
+    Retention, RetentionRule, StopCommand, UnixMillis, log_entry_version,
 };
 
 use super::context::ApplyAbort;
@@ -61,12 +61,14 @@ pub(super) enum Rule {
     ConsentAlways,
     /// The refusal of an order that a recovery has lost has a code of its own.
     LostOrderCode,
+    /// A policy that names no interval of refreshes has the default one.
+    DefaultRefresh,
     /// A revocation counts as routine by all of a certificate's entries in a CRL, and not by the earliest alone.
     RoutineEnds,
 }
 
 impl Rule {
-    pub(super) fn holds<S: StateStore>(self, state: &S) -> Result<bool, StateStoreError> {
+    pub(super) fn holds<S: StateStore + ?Sized>(self, state: &S) -> Result<bool, StateStoreError> {
         let since = match self {
             Self::DealingRoster => 3,
             Self::NamedHolders
@@ -82,6 +84,7 @@ impl Rule {
             | Self::LastCrlNumbers
             | Self::PinnedCrlsFirst
             | Self::Past => 5,
+            Self::DefaultRefresh => SIXTH,
             Self::ConsentAlways | Self::LostOrderCode | Self::RoutineEnds => {
                 // Strict clusters had these from their beginning.
                 if strictness(state)?.is_some() { STRICT } else { SIXTH }
@@ -187,7 +190,7 @@ fn report_key(node: NodeId) -> Vec<u8> {
 ///
 /// # Errors
 /// When the store fails.
-pub fn log_version<S: StateStore>(state: &S) -> Result<u16, StateStoreError> {
+pub fn log_version<S: StateStore + ?Sized>(state: &S) -> Result<u16, StateStoreError> {
     let settled = read(state, &in_use_key())?.unwrap_or(LOG_ENTRY_VERSION_FIRST);
     Ok(if settled < STRICT && strictness(state)?.is_some() { STRICT } else { settled })
 }
@@ -212,10 +215,13 @@ pub fn awaited_nodes<S: StateStore>(state: &S) -> Result<Vec<NodeId>, StateStore
     Ok(awaited)
 }
 
-/// Returns the record with which a log begins at version 6. The stored formats of the genesis have none.
+/// Returns the records with which a log begins at version 6. The stored formats of the genesis have none.
 pub(super) fn found(genesis: &Genesis) -> Changes {
-    let is_stored = matches!(genesis.body().format, FORMAT_LEGACY | FORMAT_STRICT);
-    Changes::from_iter((!is_stored).then(|| (in_use_key(), Some(encode(&SIXTH)))))
+    if matches!(genesis.body().format, FORMAT_LEGACY | FORMAT_STRICT) {
+        return Changes::new();
+    }
+    let retention = Retention { rule: RetentionRule::AT_FOUNDING, ..Retention::default() };
+    Changes::from([(in_use_key(), Some(encode(&SIXTH))), (key(table::RETENTION, &[]), Some(encode(&retention)))])
 }
 
 /// Begins the log of a recovered cluster at its plan's version. A stored plan names none, and keeps the point's.

@@ -53,6 +53,8 @@ impl StateStore for Counting<'_> {
 #[test]
 fn an_idle_node_reads_its_keys_rarely_and_still_notices_work() {
     let mut all = with_copies(599, |_| {});
+    // No key comes of age in such a log, so the reads are those of the other scans.
+    all.world.use_version(5);
     let site = all.site(2);
     site.ceremonies = Ceremonies::new(
         site.identity.clone(),

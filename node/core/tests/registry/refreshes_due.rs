@@ -28,7 +28,6 @@ fn cause(world: &World, id: CredentialId) -> Option<RefreshCause> {
 #[test]
 fn what_a_removed_node_was_given_is_due_and_nothing_else_can_be_refreshed_without_an_order() {
     let (mut world, [first, second]) = two_keys_at_started_nodes();
-    assert!(RefreshRules::read(&world.store).unwrap().is_idle());
     let early = start(&world, 1, &[first]);
     world.refuses("that is not due", "refresh-not-due", Command::RefreshStarted(early.clone()));
     // Of the second key, the node that goes was never given a share.
@@ -73,7 +72,6 @@ fn what_a_lost_store_had_is_due_once_its_site_has_been_given_it_again_and_repair
     world.edit_credential(second, |record| record.epoch_made.given.retain(|given| *given != node(5)));
     world.must_order(replacement(5, 1));
     assert_eq!((cause(&world, first), cause(&world, second)), (None, None), "before the site has a share again");
-    assert!(!RefreshRules::read(&world.store).unwrap().is_idle());
 
     let store_number = world.store.cluster().unwrap().store_number(node(5));
     for id in [first, second] {
@@ -151,7 +149,7 @@ fn an_order_for_all_keys_makes_those_due_that_are_older_and_one_for_a_nodes_keys
 }
 
 #[test]
-fn shares_are_due_at_the_age_that_the_policy_names_and_a_policy_of_no_age_never_asks() {
+fn shares_are_due_at_the_age_that_the_policy_names() {
     let (mut world, [first, _]) = two_keys_at_started_nodes();
     world.must_order(policy(|policy| policy.refresh_after_millis = HOUR));
     assert_eq!(cause(&world, first), None);
@@ -166,6 +164,20 @@ fn shares_are_due_at_the_age_that_the_policy_names_and_a_policy_of_no_age_never_
     for (case, millis) in [("in a blink", 999), ("never in a lifetime", u64::MAX)] {
         world.refuses_order(case, "policy-refused", policy(|policy| policy.refresh_after_millis = millis));
     }
+}
+
+#[test]
+fn a_policy_that_names_no_age_refreshes_after_90_days_from_log_version_6_on() {
+    let (mut world, [first, _]) = two_keys_at_started_nodes();
+    world.use_version(6);
+    world.now = world.credential(first).epoch_made.at.plus(90 * 24 * HOUR - 1);
+    world.must_order(policy(|policy| policy.refresh_after_millis = 0));
+    assert_eq!(cause(&world, first), None, "a millisecond before");
+    world.now = world.now.plus(1);
+    world.must_order(OrderCommand::EnrolFacility { facility: name("clinic-8") });
+    assert_eq!(cause(&world, first), Some(RefreshCause::Age));
+    world.use_version(5);
+    assert_eq!(cause(&world, first), None, "a stored log replays as it was applied");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use warifu_core::registry::{login, retention};
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{Command, LogEntry, OrderCommand, Period, Retention, RetentionOrder, RetentionRule, Sha256};
+use warifu_protocol::{Command, LogEntry, OrderCommand, Period, RetentionOrder, RetentionRule, Sha256};
 use warifu_testkit::{DAY, DESK, World, name};
 
 const fn set(log_years: u8, card_years: u8) -> OrderCommand {
@@ -18,9 +18,18 @@ const fn erase_log(through: Period) -> OrderCommand {
 }
 
 #[test]
+fn a_new_cluster_keeps_records_for_12_years_and_a_stored_one_for_10() {
+    for (mut world, years) in [(World::founded(), 12), (World::strict_at_5(), 10)] {
+        assert_eq!(retention(&world.store).unwrap().rule, RetentionRule { log_years: years, card_years: years });
+        let now = world.now;
+        world.refuses_order("a year early", "policy-refused", erase_log(Period::older_than(years - 1, now)));
+        world.must_order(erase_log(Period::older_than(years, now)));
+    }
+}
+
+#[test]
 fn the_rule_needs_the_consent_of_sites_and_must_be_in_range() {
     let mut world = World::founded();
-    assert_eq!(retention(&world.store).unwrap(), Retention::default());
     for (log_years, card_years) in [(0, 0), (101, 10), (5, 6)] {
         world.refuses_order("out of range", "policy-refused", set(log_years, card_years));
     }

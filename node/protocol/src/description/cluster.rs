@@ -154,7 +154,7 @@ fn english_settings(policy: &Policy) -> Vec<String> {
         format!("order_millis_max {order_millis_max}"),
         format!("binding_delay_millis {binding_delay_millis}"),
         match refresh_after_millis {
-            0 => "refresh_after_millis 0: shares are refreshed by order only".to_owned(),
+            0 => "refresh_after_millis 0: from log version 6 on, shares are refreshed after 90 days".to_owned(),
             millis => format!("refresh_after_millis {millis}: older shares are refreshed without an order"),
         },
         destruction_line(*destroy_after_revocation_millis),

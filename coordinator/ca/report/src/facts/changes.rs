@@ -141,7 +141,7 @@ pub fn policy_settings(policy: &Policy) -> Vec<(Text, Text)> {
         (text!("カード追加の予告期間", "Notice period of a card"), time(binding_delay_millis)),
         (
             text!("シェアの定期更新", "Refresh by age"),
-            optional(Some(refresh_after_millis).filter(|millis| *millis > 0)),
+            if refresh_after_millis == 0 { text!("既定値", "the default") } else { time(refresh_after_millis) },
         ),
         (text!("永久停止後の自動廃棄", "Destruction after revocation"), optional(destroy_after_revocation_millis)),
     ]

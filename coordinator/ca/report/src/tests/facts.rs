@@ -171,7 +171,7 @@ fn a_change_is_told_as_its_differences_in_the_period_of_its_order() {
         &format!("Site 6 ({}) added", node_entry(6).address),
         "Officer operator-1 (operator) removed",
         "Officer auditor-1 (auditor) added",
-        "Refresh by age: never → 1 s",
+        "Refresh by age: the default → 1 s",
     ];
     assert_eq!(told, expected);
     let later = Period { from: PERIOD.to, to: UnixMillis(u64::MAX) };

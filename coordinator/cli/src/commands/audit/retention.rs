@@ -7,10 +7,11 @@ use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
 pub(super) const RETENTION_HELP: &str = "Needs two security officers and the consent of t sites. The rule sets \
-    minimum times, and erases nothing by itself. Until an order sets it, both times are 10 years. \
+    minimum times, and erases nothing by itself. Until an order sets it, both times are 12 years, or 10 in a \
+    cluster that was founded before 0.6.0. \
     `warifu-node admin archive status` and `warifu audit report` show the current rule.\n\n\
     Example:\n  \
-    warifu audit retention --log-years 10 --card-years 7 --genesis genesis.toml --order-out rule.json";
+    warifu audit retention --log-years 12 --card-years 7 --genesis genesis.toml --order-out rule.json";
 
 pub(super) const ERASE_HELP: &str = "Needs two security officers. The nodes refuse a month that the retention rule \
     still requires. An erasure cannot be undone. The daily backup follows it, but each site must delete the same \

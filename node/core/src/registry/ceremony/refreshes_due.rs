@@ -3,7 +3,7 @@
 //!
 //! A key is due when a node that was ever given a share of its epoch has left the roster, or lost its store and has
 //! been given its shares on another one (repairs go first); when `RefreshAll` was ordered after the epoch began; or
-//! when the epoch is older than the policy's `refresh_after_millis`. The leader reads through the credentials and
+//! when the epoch is older than the policy's interval of refreshes. The leader reads through the credentials and
 //! logs `RefreshStarted` for a batch, and every node checks that each key is due. At most two are open at once. *If
 //! the leader crashes, the next one finds what is still due.* The identifier of a removed node is refused until no
 //! epoch counts it any more.
@@ -20,6 +20,7 @@ use warifu_protocol::{CredentialId, NodeId, NodeSigned, ObjectVersion, RefreshSt
 use super::ed25519;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
+use crate::registry::old_rules::Rule;
 use crate::registry::reader::{Registry, decode, encode, key, read, table};
 use crate::registry::records::{CredentialRecord, StoreNumbers};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
@@ -86,7 +87,11 @@ impl RefreshRules {
             ordered,
             replaced,
             in_repair,
-            after_millis: cluster.policy.refresh_after_millis,
+            after_millis: if Rule::DefaultRefresh.holds(state)? {
+                cluster.policy.refresh_interval_millis()
+            } else {
+                cluster.policy.refresh_after_millis
+            },
             now: state.time()?,
         })
     }
