@@ -70,7 +70,9 @@ pub(crate) fn conclude(order: Order, submission: &Submission, receipts: Option<&
 }
 
 fn is_done(submission: &Submission) -> bool {
-    submission.log == LogOutcome::Applied && submission.stop.as_ref().is_none_or(|stop| stop.over_at.is_some())
+    let Submission { log, needed, stop, journalled_by, .. } = submission;
+    let is_journalled = journalled_by.as_ref().is_none_or(|nodes| nodes.len() >= *needed);
+    *log == LogOutcome::Applied && stop.as_ref().is_none_or(|stop| stop.over_at.is_some() && is_journalled)
 }
 
 /// Returns the lines for the administrator, or the refusal as an error.
@@ -135,11 +137,11 @@ mod tests {
     }
 
     #[test]
-    fn a_submitted_stop_is_done_only_with_the_log_and_its_receipts() {
+    fn a_submitted_stop_is_done_only_with_the_log_its_receipts_and_its_journals() {
         let unknown = LogOutcome::Unknown { reason: "no leader".to_owned() };
         for (log, over_at, journals, expected, words) in [
             (LogOutcome::Applied, Some(UnixMillis(1)), 2, true, "journalled:"),
-            (LogOutcome::Applied, Some(UnixMillis(1)), 1, true, "NOT KNOWN whether a recovery"),
+            (LogOutcome::Applied, Some(UnixMillis(1)), 1, false, "NOT KNOWN whether a recovery"),
             (LogOutcome::Applied, None, 2, false, "NOT PROVED"),
             (unknown, Some(UnixMillis(1)), 2, false, "NOT KNOWN whether the log"),
         ] {

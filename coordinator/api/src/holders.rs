@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Blob, CredentialId, Name, UnixMillis};
+use warifu_protocol::{Blob, CertificateHash, CredentialId, Name, UnixMillis};
 
 use crate::Open;
 
@@ -39,4 +39,17 @@ pub struct HolderCredential {
     /// DER of its certificate, followed by those of CAs between it and a pinned CA. It is absent if they are not known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificates: Option<Vec<Blob>>,
+    /// The cards that will be able to sign as this holder, unless she cancels them. Show them at each login.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub waiting_cards: Vec<WaitingCard>,
+}
+
+/// A card that officers have bound with notice, and that has not taken effect yet.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+pub struct WaitingCard {
+    /// SHA-256 of its certificate.
+    pub card: CertificateHash,
+    /// The time from which it can log in.
+    pub effective_at: UnixMillis,
 }

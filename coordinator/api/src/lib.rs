@@ -41,7 +41,7 @@ pub use crls::{
 };
 pub use facts::{ConsentRuleAnswer, FactsAnswer, FactsFailure, RosterConsentsAnswer, RosterHead};
 pub use generation::{GenerationAnswer, OriginsAnswer, OriginsBody};
-pub use holders::{CardShown, HolderCredential};
+pub use holders::{CardShown, HolderCredential, WaitingCard};
 pub use inbox::InboxChanged;
 pub use keys::{CsrQuery, KeyReceiptsAnswer};
 pub use messages::*;

@@ -244,9 +244,9 @@ pub struct StopReport {
     pub state: StopReportState,
     /// The time after which signatures begun earlier can no longer be completed; absent while receipts are missing.
     pub until: Option<UnixMillis>,
-    /// Number of receipts needed: n−t+1+f.
+    /// Number of receipts needed: n−t+1+max(1, f).
     pub needed: u64,
-    /// f: the number of Byzantine nodes that the receipts tolerate.
+    /// f of the genesis. The needed receipts tolerate that many Byzantine nodes, and at least one.
     pub liars: u8,
     /// The receipts, ascending by node.
     pub receipts: Vec<NodeSigned<Receipt>>,
@@ -420,6 +420,9 @@ pub struct NodeReport {
     /// The time for which it has lacked a log entry that other nodes have applied; absent if it does not respond.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lag_millis: Option<u64>,
+    /// The number of officers' stops that it may lack, because it is away or behind; absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub missed_stops: Option<u64>,
 }
 
 /// Query of a page of credentials.

@@ -1,16 +1,25 @@
 //! Each person's connection file. Names and addresses need no escaping in TOML.
 
+use warifu_client::cluster::ChainMemory;
 use warifu_coordinator::config::{ClientEntry, ClientRole};
 use warifu_desk::genesis::OfficerClient;
-use warifu_protocol::{Name, OfficerRole};
+use warifu_protocol::{Genesis, GenesisDocument, Name, OfficerRole, Sha256};
 
 use crate::file::Setup;
 use crate::person::{Duty, GENESIS_FILE, HTTPS_CA_FILE, Person};
 
 pub(crate) const CONNECTION_FILE: &str = "connection.toml";
 
+/// Returns the pin of the newest roster that this machine remembers, if that is not the genesis. Without it, a new
+/// machine could be shown stores that have been retired since.
+pub(crate) fn newest_pin(document: &GenesisDocument) -> Option<Sha256> {
+    let genesis = Genesis::new(document.clone()).ok()?;
+    let chain = ChainMemory::of_user(genesis.cluster())?.load(&genesis).ok()??;
+    (!chain.orders().is_empty()).then(|| chain.hash())
+}
+
 /// Returns a person's connection file. It names the coordinators only to somebody who has a client certificate.
-pub(crate) fn of_person(setup: &Setup, person: &Person<'_>) -> String {
+pub(crate) fn of_person(setup: &Setup, person: &Person<'_>, pin: Option<Sha256>) -> String {
     let name = &person.name;
     let is_officer = matches!(person.duty, Duty::Officer(_));
     let mut lines = vec![
@@ -19,6 +28,7 @@ pub(crate) fn of_person(setup: &Setup, person: &Person<'_>) -> String {
             .to_owned(),
         format!("genesis = \"{GENESIS_FILE}\""),
     ];
+    lines.extend(pin.map(|pin| format!("roster_pin = \"{pin}\"")));
     lines.extend(is_officer.then(|| format!("officer_key = \"{name}.key\"")));
     if let Some(role) = setup.client_role(person) {
         let certificate = if is_officer { OfficerClient(name).certificate_name() } else { person.entry_name() };

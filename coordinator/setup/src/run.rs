@@ -92,7 +92,8 @@ pub fn run(setup: &Setup, directory: &Path) -> Result<Report, SetupError> {
     }));
 
     output::make_directory(&directory.join(ENTRIES))?;
-    let mut changes = output.write(texts(setup, &entries, text.as_deref().filter(|_| stage == Stage::Signed)))?;
+    let pin = genesis.as_ref().and_then(connections::newest_pin);
+    let mut changes = output.write(texts(setup, &entries, text.as_deref().filter(|_| stage == Stage::Signed), pin))?;
     if let Some(text) = text.filter(|_| !is_drafted) {
         files::write_new(&genesis_file, text.as_bytes(), MODE_PUBLIC)?;
         changes.written.push(GENESIS_FILE.into());
@@ -109,7 +110,12 @@ pub fn run(setup: &Setup, directory: &Path) -> Result<Report, SetupError> {
 }
 
 /// Returns the generated files by their paths in the output directory.
-fn texts(setup: &Setup, entries: &Entries, signed_genesis: Option<&str>) -> BTreeMap<PathBuf, String> {
+fn texts(
+    setup: &Setup,
+    entries: &Entries,
+    signed_genesis: Option<&str>,
+    pin: Option<warifu_protocol::Sha256>,
+) -> BTreeMap<PathBuf, String> {
     let mut texts = BTreeMap::from([
         ("prometheus/warifu-node.json".into(), configs::targets("site", &setup.sites)),
         ("prometheus/warifu-coordinator.json".into(), configs::targets("coordinator", &setup.coordinators)),
@@ -144,7 +150,7 @@ fn texts(setup: &Setup, entries: &Entries, signed_genesis: Option<&str>) -> BTre
         }
         if let Some(genesis) = signed_genesis {
             add(GENESIS_FILE, genesis.to_owned());
-            add(CONNECTION_FILE, connections::of_person(setup, &person));
+            add(CONNECTION_FILE, connections::of_person(setup, &person, pin));
         }
         if let Some(ca) = entries.https_ca.as_ref().filter(|_| setup.client_role(&person).is_some()) {
             add(HTTPS_CA_FILE, ca.clone());

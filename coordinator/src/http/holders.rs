@@ -140,5 +140,8 @@ async fn seen(app: &App, view: CredentialView) -> HolderCredential {
             .map(str::to_owned),
         suite: certificate.as_ref().and_then(|certificate| certificate.key().suite()).map(|suite| suite.to_string()),
         certificates,
+        waiting_cards: Vec::from_iter(
+            view.pending.iter().map(|one| warifu_api::WaitingCard { card: one.card, effective_at: one.effective_at }),
+        ),
     }
 }

@@ -45,6 +45,7 @@ pub(super) async fn status(
             latency_micros: view.as_ref().and_then(|view| view.latency_micros),
             clock_wrong: report.map(|_| readiness.wrong_clocks.contains(node)),
             lag_millis: report.map(|report| report.lag_millis),
+            missed_stops: app.nodes.missed_stops.lock().get(node).copied().filter(|count| *count > 0),
         });
     }
     let refreshes = members.iter().filter_map(|node| probes.get(node)?.report()?.health.refresh.as_ref());

@@ -40,7 +40,7 @@ impl Nodes {
         readiness.warnings.extend(self.storage_warnings());
         // It learns the roster from f + 1 nodes, and must be able to while n − t are down.
         let known = cluster.nodes.iter().filter(|node| self.nodes_at_start.contains(node)).count();
-        if known < cluster.stop_quorum() {
+        if known + usize::from(cluster.threshold.0) <= cluster.nodes.len() + usize::from(cluster.liars) {
             readiness.warnings.push(format!(
                 "this coordinator's roster file is outdated, and a restart would find only {known} node(s): set `roster` \
                  to the file of `warifu roster export`, and restart it"

@@ -23,6 +23,7 @@ use super::call::{CallFailure, CallNode};
 use super::crls::keep_crls;
 use super::dealing_reads::DealingReads;
 use super::log_version::keep_log_version;
+use super::missed_stops::keep_missed_stops;
 use super::probe::keep_status;
 use super::rsa_keys::keep_rsa_keys;
 use super::rsa_turns::RsaTurns;
@@ -70,6 +71,8 @@ pub(crate) struct Nodes {
     pub(super) log_warning: Mutex<Option<String>>,
     /// What each site last said is unsafe in its storage.
     pub(super) storage_faults: Mutex<BTreeMap<NodeId, BTreeSet<StorageFault>>>,
+    /// The number of stops that each absent or lagging node has not confirmed.
+    pub(crate) missed_stops: Mutex<BTreeMap<NodeId, u64>>,
     /// The nodes according to the files that a restart would read.
     pub(super) nodes_at_start: Vec<warifu_protocol::NodeEntry>,
     /// Notified when a CRL is uploaded through this coordinator.
@@ -114,6 +117,7 @@ impl Nodes {
             rsa_keys: Mutex::default(),
             log_warning: Mutex::default(),
             storage_faults: Mutex::default(),
+            missed_stops: Mutex::default(),
             nodes_at_start: cluster.nodes.clone(),
             crls_brought: Notify::new(),
             faulty_keys: Mutex::default(),
@@ -129,6 +133,7 @@ impl Nodes {
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_rsa_keys(Arc::clone(&nodes))));
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_log_version(Arc::clone(&nodes))));
         tasks.spawn(stop.clone().run_until_cancelled_owned(keep_storage_faults(Arc::clone(&nodes))));
+        tasks.spawn(stop.clone().run_until_cancelled_owned(keep_missed_stops(Arc::clone(&nodes))));
         nodes
     }
 

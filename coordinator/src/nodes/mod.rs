@@ -13,6 +13,7 @@ mod imports;
 mod intermediates;
 mod key_receipts;
 mod log_version;
+mod missed_stops;
 mod plans;
 mod probe;
 mod propose;

@@ -134,6 +134,7 @@ fn verdict(node: NodeId, answer: Result<OrderReply, CallFailure>) -> Result<Verd
             | OrderReply::PlanShown(_)
             | OrderReply::LogVersion(_)
             | OrderReply::StorageFaults(_)
+            | OrderReply::StopsAfter(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_),

@@ -67,7 +67,11 @@ impl Stops {
         let mut log = self.tasks.spawn(async move { nodes.propose(command).await });
         self.pursue(&pursuit);
         let until = Instant::now() + STOP_ANSWER_DEADLINE;
-        pursuit.enough(until).await;
+        // A node that is known to be away must not hold up the next stop of a list.
+        let away = Vec::from_iter(
+            self.nodes.probes.lock().iter().filter(|(_, probe)| probe.status().is_none()).map(|(node, _)| *node),
+        );
+        pursuit.enough(until, &away).await;
         let log = timeout_at(Instant::now() + STOP_LOG_DEADLINE, &mut log).await.ok().and_then(Result::ok);
         if let Some(Ok(Proposed { index, outcome: Ok(_), .. })) = &log {
             pursuit.progress.lock().logged(*index);
@@ -114,7 +118,7 @@ impl Stops {
         let pursuit = self.known.get(&id)?;
         if !pursuit.progress.lock().missing().is_empty() {
             self.pursue(&pursuit);
-            pursuit.enough(Instant::now() + STOP_ANSWER_DEADLINE).await;
+            pursuit.enough(Instant::now() + STOP_ANSWER_DEADLINE, &[]).await;
         }
         Some(pursuit.report())
     }
@@ -203,8 +207,9 @@ impl TrackedStop {
         Self { progress: Mutex::new(progress), changed: watch::Sender::new(()), permit: Mutex::new(None) }
     }
 
-    /// Waits until enough nodes obey, and a moment for the others; or until all have answered; or until the deadline.
-    async fn enough(&self, until: Instant) {
+    /// Waits until enough nodes obey or only those `away` do not, and a moment for the others; or until all have
+    /// answered; or until the deadline.
+    async fn enough(&self, until: Instant, away: &[NodeId]) {
         let mut changed = self.changed.subscribe();
         let mut until = until;
         loop {
@@ -215,7 +220,9 @@ impl TrackedStop {
                 if all_answered || progress.refused().is_some() {
                     return;
                 }
-                if given >= progress.quorum().needed() {
+                if given >= progress.quorum().needed()
+                    || (given > 0 && missing.iter().all(|(node, _)| away.contains(node)))
+                {
                     until = until.min(Instant::now() + STOP_GRACE);
                 }
             }

@@ -104,10 +104,10 @@ impl ClusterRecord {
         ids
     }
 
-    /// n−t+1+f: nodes whose receipts make a stop certain.
+    /// n−t+1+max(1, f): nodes whose receipts make a stop certain.
     #[must_use]
     pub fn stop_quorum(&self) -> usize {
-        self.nodes.len() + 1 + usize::from(self.liars) - usize::from(self.threshold.0)
+        crate::ReceiptQuorum { nodes: self.nodes.len(), threshold: self.threshold, liars: self.liars }.needed()
     }
 
     /// Returns the number of times that a node with this id was removed or replaced. Shares that it received under a

@@ -18,7 +18,7 @@ pub const HANDOVER_MILLIS_MAX: u64 = 120 * 24 * 60 * 60 * 1000;
 /// Entries in one answer about recent handovers. An asker continues after the last one.
 pub const HANDOVER_NEWS_MAX: usize = 128;
 
-/// What a card says about handovers.
+/// What a card says about the cards that follow it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -32,9 +32,14 @@ pub enum HandoverAction {
     },
     /// Ends every handover of the credential.
     End,
+    /// Cancels a card whose binding waits for the end of its notice period. The card that signs must be able to log in.
+    CancelCard {
+        /// SHA-256 of the waiting card's certificate.
+        card: CertificateHash,
+    },
 }
 
-/// The statement that a card signs to make or end a handover.
+/// The statement that a card signs to make or end a handover, or to cancel a waiting card.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
@@ -68,6 +73,7 @@ impl HandoverStatement {
         match self.action {
             HandoverAction::Make { .. } => "handover-made",
             HandoverAction::End => "handover-ended",
+            HandoverAction::CancelCard { .. } => "waiting-card-cancelled",
         }
     }
 }

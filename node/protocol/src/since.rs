@@ -4,6 +4,7 @@
 //! state. The matches name every kind, so that whoever adds one must date it. A stored type does not grow: what is new
 //! gets records and tables of its own.
 
+use crate::handover::HandoverAction;
 use crate::versions::LOG_ENTRY_VERSION_FIRST;
 use crate::{Command, InboxCommand, StopCommand};
 
@@ -23,6 +24,7 @@ impl Command {
                 postings.iter().map(|posting| posting.order.body.command.since()).fold(3, u16::max)
             }
             Self::RsaRefresh(_) | Self::Inbox(_) => 3,
+            Self::Handover(signed) if matches!(signed.statement.action, HandoverAction::CancelCard { .. }) => 6,
             Self::Handover(_) => 5,
             Self::Backup(step) if matches!(step.body, crate::backup::BackupStep::Checked { .. }) => 5,
             Self::RsaGeneration(_) | Self::Backup(_) | Self::ConsentDemanded(_) | Self::ReplacementConsented(_) => 4,

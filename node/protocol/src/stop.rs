@@ -260,10 +260,11 @@ pub struct ReceiptQuorum {
 }
 
 impl ReceiptQuorum {
-    /// n−t+1+f: with f of them lies, n−t+1 nodes obey, and the others are fewer than t.
+    /// n−t+1+max(1, f): without the lies among them, n−t+1 nodes obey, and the others are fewer than t. One lie is
+    /// expected even if f is 0, because a node that runs an earlier copy of its disk has forgotten its receipt.
     #[must_use]
     pub fn needed(&self) -> usize {
-        (self.nodes + 1).saturating_sub(usize::from(self.threshold.0)) + usize::from(self.liars)
+        (self.nodes + 1).saturating_sub(usize::from(self.threshold.0)) + usize::from(self.liars.max(1))
     }
 }
 
@@ -340,11 +341,11 @@ mod tests {
     #[test]
     fn the_nodes_that_gave_no_receipt_and_those_that_lied_are_fewer_than_the_threshold() {
         for (nodes, threshold, liars, needed) in
-            [(3_usize, 2, 0, 2), (5, 3, 1, 4), (5, 3, 0, 3), (5, 3, 2, 5), (7, 4, 1, 5), (15, 8, 7, 15)]
+            [(3_usize, 2, 0, 3), (5, 3, 1, 4), (5, 3, 0, 4), (5, 3, 2, 5), (7, 4, 1, 5), (15, 8, 7, 15)]
         {
             let quorum = ReceiptQuorum { nodes, threshold: Threshold(threshold), liars };
             assert_eq!(quorum.needed(), needed);
-            assert!(quorum.nodes - quorum.needed() + usize::from(liars) < usize::from(threshold), "{quorum:?}");
+            assert!(quorum.nodes - quorum.needed() + usize::from(liars.max(1)) < usize::from(threshold), "{quorum:?}");
         }
     }
 }

@@ -13,7 +13,11 @@ const HOLDS: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("hold
 const OPEN: TableDefinition<'static, &[u8], ()> = TableDefinition::new("holds_open");
 /// Stops of sessions by time, to be cleared away.
 const SESSIONS: TableDefinition<'static, &[u8], ()> = TableDefinition::new("holds_of_sessions");
+/// The log indices of the officers' stops.
+const APPLIED: TableDefinition<'static, u64, ()> = TableDefinition::new("stops_applied");
 
+/// Stops are counted up to this many, so that an answer costs the same however long a site has been away.
+const COUNTED_MAX: usize = 10_000;
 /// Receipts for sessions are kept for this long: every holder closes one each day. The audit log keeps what they say.
 const SESSION_RECEIPT_MILLIS: u64 = 90 * 24 * 60 * 60 * 1000;
 /// Old receipts that one stop clears away: more than one, so that they cannot pile up.
@@ -58,6 +62,15 @@ impl LocalStore {
         })?)
     }
 
+    /// Counts the officers' stops that the log has after this index.
+    pub(crate) fn stops_after(&self, index: u64) -> Result<usize, LocalStoreError> {
+        Ok(self.database.read(|transaction| match transaction.open_table(APPLIED) {
+            Ok(applied) => Ok(applied.range(index.saturating_add(1)..)?.take(COUNTED_MAX).count()),
+            Err(redb::TableError::TableDoesNotExist(_)) => Ok(0),
+            Err(error) => Err(error.into()),
+        })?)
+    }
+
     /// Records a stop durably, with its audit entries, and returns what is kept of it: a receipt that was given before
     /// stays.
     ///
@@ -74,6 +87,11 @@ impl LocalStore {
     pub async fn end_holds(&self, ended: Vec<(StopId, HoldEnd)>, now: UnixMillis) -> Result<(), LocalStoreError> {
         Ok(self.database.write(move |transaction| end(transaction, &ended, now)).await?)
     }
+}
+
+pub(super) fn note_applied(transaction: &WriteTransaction, index: u64) -> Result<(), StoreError> {
+    transaction.open_table(APPLIED)?.insert(index, ())?;
+    Ok(())
 }
 
 pub(super) fn open_stops(transaction: &WriteTransaction) -> Result<Vec<StopCommand>, StoreError> {

@@ -56,8 +56,6 @@ pub struct LocalStore {
     archive_notes: Mutex<ArchiveStatus>,
     /// Shares that did not open and are not noted on disk yet.
     suspects: Mutex<BTreeSet<(CredentialId, Epoch)>>,
-    /// The digests of the restrictions that were last written to the journal.
-    journalled: Mutex<Vec<warifu_protocol::Sha256>>,
     node: NodeId,
     cluster: ClusterId,
     meta: StoreMeta,
@@ -108,7 +106,6 @@ impl LocalStore {
             archive: OnceLock::new(),
             archive_notes: Mutex::default(),
             suspects: Mutex::default(),
-            journalled: Mutex::default(),
             node,
             cluster,
             meta,

@@ -12,8 +12,8 @@ use crate::clock;
 use crate::store::StoreError;
 
 const OUTBOX: TableDefinition<'static, u64, &[u8]> = TableDefinition::new("journal_outbox");
-/// Restrictions that are remembered for the desk, which asks right after its orders.
-const RECENT_MAX: usize = 4096;
+/// The digests of the restrictions that the journal has since it began. The desk calls no stop done without them.
+const JOURNALLED: TableDefinition<'static, &[u8], ()> = TableDefinition::new("journalled_orders");
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Waiting {
@@ -26,8 +26,8 @@ impl LocalStore {
     /// Begins the journal, or begins it again after a gap, with the stops that are held now. The gap ends at the
     /// index `after`, or at the applied one.
     pub(crate) fn begin_journal(&self, after: u64) -> Result<(), LocalStoreError> {
-        self.journalled.lock().clear();
         Ok(self.database.write_blocking(move |transaction| {
+            transaction.delete_table(JOURNALLED)?;
             write_mark(transaction, Mark::JournalSince, super::meta::recorded(transaction)?.max(after))?;
 
             write_mark(transaction, Mark::JournalRevision, 0)?;
@@ -61,18 +61,22 @@ impl LocalStore {
         })?)
     }
 
-    /// Returns true if this restriction has recently been written to the journal.
-    pub(crate) fn has_journalled(&self, order: Sha256) -> bool {
-        self.journalled.lock().contains(&order)
+    /// Returns true if this restriction has been written to the journal.
+    pub(crate) fn has_journalled(&self, order: Sha256) -> Result<bool, LocalStoreError> {
+        Ok(self.database.read(|transaction| match transaction.open_table(JOURNALLED) {
+            Ok(orders) => Ok(orders.get(order.as_bytes().as_slice())?.is_some()),
+            Err(redb::TableError::TableDoesNotExist(_)) => Ok(false),
+            Err(error) => Err(error.into()),
+        })?)
     }
 
     /// Notes that the journal has the lines up to a number, with these restrictions, and is now this long.
     pub(crate) fn note_journalled(&self, through: u64, bytes: u64, orders: Vec<Sha256>) -> Result<(), LocalStoreError> {
-        let mut recent = self.journalled.lock();
-        recent.splice(..0, orders);
-        recent.truncate(RECENT_MAX);
-        drop(recent);
         Ok(self.database.write_blocking(move |transaction| {
+            let mut journalled = transaction.open_table(JOURNALLED)?;
+            for order in &orders {
+                journalled.insert(order.as_bytes().as_slice(), ())?;
+            }
             transaction.open_table(OUTBOX)?.retain_in(..=through, |_, _| false)?;
             write_mark(transaction, Mark::JournalBytes, bytes)
         })?)
@@ -82,6 +86,9 @@ impl LocalStore {
 pub(super) fn applied(transaction: &WriteTransaction, index: u64, record: &[u8]) -> Result<(), StoreError> {
     match LogEntry::decode(record).map(|entry| entry.command) {
         Ok(Command::Order(order)) if JournalEntry::records(&order.body.command) => {
+            if order.body.command.is_stopping() {
+                super::holds::note_applied(transaction, index)?;
+            }
             push(transaction, &Waiting::Order(order, Some(index)))
         }
         _ => Ok(()),

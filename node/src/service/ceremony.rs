@@ -364,6 +364,7 @@ impl CeremonyService {
             | OrderReply::PlanShown(_)
             | OrderReply::LogVersion(_)
             | OrderReply::StorageFaults(_)
+            | OrderReply::StopsAfter(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)
             | OrderReply::ImportPacket(_) => {}

@@ -48,7 +48,7 @@ impl FactSigner {
         for pair in query.questions.iter().zip(&mut answers) {
             match pair {
                 (Question::Journalled(order), Answer::Journalled(Some(has))) => {
-                    *has = context.local.has_journalled(*order)
+                    *has = context.local.has_journalled(*order).map_err(|error| error.to_string())?
                 }
                 (Question::Handovers(id), Answer::Handovers(all)) => {
                     context.holds.void_handovers(*id, all, before_reading)

@@ -84,6 +84,9 @@ impl NodeRpc {
         Ok(match self.order_call(request)? {
             OrderCall::Stop(stop) => OrderReply::Stop(self.stops.obey(PeerId::Coordinator(coordinator), *stop).await),
             OrderCall::Receipts(stop) => OrderReply::Receipts(self.stops.receipts(stop).await),
+            OrderCall::StopsAfter(index) => OrderReply::StopsAfter(
+                self.stops.count_after(index).await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
+            ),
             OrderCall::ImportPacket(packet) => {
                 self.packet(coordinator, Call::from(&*packet), request, self.ceremonies.take_packet(*packet)).await
             }

@@ -113,6 +113,14 @@ impl StopService {
         Some(Box::new(StopReceipts { stop, receipt, logged, gone }))
     }
 
+    /// Counts the officers' stops that a node may lack if it has applied the log up to this index.
+    pub(crate) async fn count_after(self: &Arc<Self>, index: u64) -> anyhow::Result<u64> {
+        let service = Arc::clone(self);
+        let logged = crate::blocking::run(move || service.context.local.stops_after(index)).await??;
+        let open = self.context.holds.open();
+        Ok((logged + open.iter().filter(|(_, stop)| crate::local::journalled(stop).is_some()).count()) as u64)
+    }
+
     /// Works until `stop` says so: what is held is brought into the log, whoever leads.
     pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         loop {

@@ -36,7 +36,7 @@ const SETTLE_PAUSE: Duration = Duration::from_millis(100);
 pub struct Submission {
     pub order: OrderId,
     pub log: LogOutcome,
-    /// The number of receipts, and of journals, that make the order certain: n − t + 1 + f.
+    /// The number of receipts, and of journals, that make the order certain: n − t + 1 + max(1, f).
     pub needed: usize,
     /// Absent unless the order is a stop.
     pub stop: Option<StopOutcome>,
@@ -98,7 +98,7 @@ impl SubmissionService {
         // The order may have changed the number of nodes.
         let needed = self.orders.context.current.cluster().stop_quorum();
         let lasts = JournalEntry::outlasts_recovery(&order.body.command) && !matches!(log, LogOutcome::Refused { .. });
-        let journalled_by = if lasts { Some(self.journalled_by(order.body.digest(), needed).await) } else { None };
+        let journalled_by = if lasts { self.journalled_by(order.body.digest(), needed).await } else { None };
         Ok(Submission { order: order.body.id, log, needed, stop, journalled_by })
     }
 
@@ -148,16 +148,23 @@ impl SubmissionService {
         }
     }
 
-    async fn journalled_by(&self, order: Sha256, needed: usize) -> Vec<NodeId> {
+    /// Returns `None` in a cluster that keeps no journals.
+    async fn journalled_by(&self, order: Sha256, needed: usize) -> Option<Vec<NodeId>> {
         let query = FactQuery { nonce: Challenge::new(rand::random()), questions: vec![Question::Journalled(order)] };
         let call = OrderCall::Read(Read::Facts(query));
         let deadline = Instant::now() + SETTLE_DEADLINE;
         loop {
             let replies = self.ask_all(&call).await.into_iter();
-            let answers = Vec::from_iter(replies.filter_map(|(node, reply)| Some((node, is_journalled(reply.ok()?)?))));
-            let nodes = Vec::from_iter(answers.iter().filter(|(_, has)| *has).map(|(node, _)| *node));
+            let answers = Vec::from_iter(replies.filter_map(|(node, reply)| match facts_of(reply.ok()?)[..] {
+                [Answer::Journalled(has)] => Some((node, has)),
+                _ => None,
+            }));
+            if !answers.is_empty() && answers.iter().all(|(_, has)| has.is_none()) {
+                return None;
+            }
+            let nodes = Vec::from_iter(answers.iter().filter(|(_, has)| *has == Some(true)).map(|(node, _)| *node));
             if nodes.len() >= needed || nodes.len() == answers.len() || Instant::now() >= deadline {
-                return nodes;
+                return Some(nodes);
             }
             sleep(SETTLE_PAUSE).await;
         }
@@ -213,10 +220,8 @@ const fn attachment(command: &OrderCommand) -> Option<&'static str> {
 }
 
 /// The connection has authenticated the node, so its signature adds nothing.
-fn is_journalled(reply: OrderReply) -> Option<bool> {
-    let OrderReply::View(Some(View::Facts(signed))) = reply else { return None };
-    let [Answer::Journalled(has)] = signed.body.answers[..] else { return None };
-    has
+fn facts_of(reply: OrderReply) -> Vec<Answer> {
+    if let OrderReply::View(Some(View::Facts(signed))) = reply { signed.body.answers } else { Vec::new() }
 }
 
 impl LogOutcome {

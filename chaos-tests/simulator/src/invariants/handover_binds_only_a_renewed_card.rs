@@ -30,6 +30,7 @@ impl Promise {
             match signed.statement.action {
                 HandoverAction::Make { key, .. } => _ = open.insert(card, key),
                 HandoverAction::End => open.clear(),
+                HandoverAction::CancelCard { .. } => {}
             }
         }
         let Command::Order(order) = command else { return Ok(()) };

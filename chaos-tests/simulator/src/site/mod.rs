@@ -296,6 +296,7 @@ impl World {
                 | OrderCall::Health
                 | OrderCall::LogVersion
                 | OrderCall::StorageFaults
+                | OrderCall::StopsAfter(_)
                 | OrderCall::Plans
                 | OrderCall::ShowPlan { .. },
             ) => {}

@@ -301,7 +301,7 @@ pub(crate) fn outcome(items: &[Item]) -> Done {
         None => (tone, text),
         Some(Caveat::Suspended) => (Tone::Warning, suspended_text()),
         Some(caveat @ Caveat::NotSuspended { .. }) => (Tone::Bad, caveat.text()),
-        Some(caveat @ Caveat::ConversionUnfinished) => (Tone::Warning, caveat.text()),
+        Some(caveat @ (Caveat::ConversionUnfinished | Caveat::CannotSign { .. })) => (Tone::Warning, caveat.text()),
     };
     Done::new(text).tone(tone).next(format!("/inbox/{}", worst.batch), link)
 }

@@ -24,7 +24,7 @@ use utoipa_axum::routes;
 use warifu_api::{PROBLEM_CONTENT_TYPE, Problem, ProblemCode};
 use warifu_application::{
     CHECKS_MAX, Dossier, DossierPage, ErasurePage, HolderAnswer, KeyTerms, Licence, LicencePage, ORIGINALS_MAX,
-    Originals, OriginalsQuery, Reason, Refusal, SignedDecision, Stage, Standing, Submission,
+    Originals, OriginalsQuery, Reason, Refusal, SignedDecision, Stage, Standing, Submission, WithdrawnLicences,
 };
 use warifu_facts::applications::{Match, Obstacle};
 use warifu_pages::Explain as _;
@@ -75,6 +75,7 @@ pub(crate) fn described() -> OpenApiRouter<Arc<Registrar>> {
         .routes(routes!(originals))
         .routes(routes!(checks))
         .routes(routes!(licences))
+        .routes(routes!(withdrawn_licences))
         .routes(routes!(decide))
         .routes(routes!(key_terms))
         .routes(routes!(erasures));
@@ -217,6 +218,13 @@ async fn licences(
 ) -> Reply<LicencePage> {
     let after = hex::decode(query.map_err(malformed)?.0.remove("after").unwrap_or_default()).map_err(malformed)?;
     sweep::page(&registrar, (!after.is_empty()).then_some(Blob(after))).await.map(Json)
+}
+
+/// Lists the holders whose licence is withdrawn, and whom no officer has stopped.
+#[utoipa::path(get, path = "/v1/licences/withdrawn", tag = "desk",
+    responses((status = 200, description = "The request succeeded.", body = WithdrawnLicences), Failure))]
+async fn withdrawn_licences(State(registrar): App, _: Desk) -> Reply<WithdrawnLicences> {
+    crate::withdrawn::list(&registrar).await.map(Json)
 }
 
 /// Returns the application whose identifier begins with these digits, at least eight.

@@ -37,6 +37,7 @@ mod store;
 mod streaks;
 mod sweep;
 mod watched;
+mod withdrawn;
 mod worker;
 
 #[cfg(test)]

@@ -29,7 +29,7 @@ use crate::licences::Licences;
 use crate::pinned::Misfits;
 use crate::service::Registrar;
 use crate::store::{Backup, Store};
-use crate::{http, notifier, worker};
+use crate::{http, notifier, withdrawn, worker};
 
 /// Connections of portals and desks, below the usual limit on open files. Further ones are closed at once.
 const CONNECTIONS_MAX: u32 = 512;
@@ -78,10 +78,11 @@ pub fn start(config: Config) -> Result<Serving, StartError> {
             tracing::error!(%error, "the HTTPS listener stopped");
         }
     });
-    let [advancing, keeping, watching] = [(); 3].map(|()| Arc::clone(&registrar));
+    let [advancing, keeping, watching, comparing] = [(); 4].map(|()| Arc::clone(&registrar));
     tasks.spawn(async move { worker::advance(&advancing).await });
     tasks.spawn(async move { worker::upkeep(&keeping).await });
     tasks.spawn(async move { worker::watch_recoveries(&watching).await });
+    tasks.spawn(async move { withdrawn::watch_register(&comparing).await });
     if let Some(notices) = registrar.config.notices.clone() {
         let registrar = Arc::clone(&registrar);
         tasks.spawn(async move { notifier::deliver(&registrar, &notices.command).await });

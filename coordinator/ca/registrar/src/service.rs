@@ -25,6 +25,7 @@ use crate::metrics::Metrics;
 use crate::pinned::{Misfits, check_signer};
 use crate::store::Store;
 use crate::streaks::Streaks;
+use crate::withdrawn::Withdrawn;
 
 /// The state that requests and the worker share. It needs a multi-threaded runtime, because it blocks in place.
 pub(crate) struct Registrar {
@@ -41,6 +42,7 @@ pub(crate) struct Registrar {
     /// The failures to get the CSRs of next keys.
     pub(crate) streaks: Streaks,
     pub(crate) licences: Licences,
+    pub(crate) withdrawn: Withdrawn,
     submissions: Semaphore,
     store: Mutex<Store>,
 }
@@ -77,6 +79,7 @@ impl Registrar {
             stall: Mutex::default(),
             streaks: Streaks::default(),
             licences,
+            withdrawn: Withdrawn::default(),
             submissions,
             store: Mutex::new(store),
         })

@@ -25,6 +25,20 @@ type Found = Option<(LicenceFinding, Option<u32>)>;
 
 /// Compares one page of the certified holders whom officers have not stopped.
 pub(crate) async fn page(registrar: &Registrar, after: Option<Blob>) -> Result<LicencePage, Failure> {
+    let (rows, compared, next) = compare_page(registrar, after, is_unstopped).await?;
+    Ok(LicencePage { rows, compared, next: next.map(|next| hex::encode(next.as_slice())) })
+}
+
+pub(crate) const fn is_unstopped(row: &HolderRow) -> bool {
+    !row.suspended_by_order && matches!(row.state, Certified | Active | Suspended)
+}
+
+/// Compares the chosen holders of one page. Returns the findings, the number of holders, and the next page.
+pub(crate) async fn compare_page(
+    registrar: &Registrar,
+    after: Option<Blob>,
+    is_chosen: fn(&HolderRow) -> bool,
+) -> Result<(Vec<LicenceRow>, usize, Option<Blob>), Failure> {
     let register = match &registrar.licences {
         Licences::Register(file) => {
             Some(block_in_place(|| file.current(Register::read)).map_err(Failure::Unavailable)?)
@@ -40,7 +54,7 @@ pub(crate) async fn page(registrar: &Registrar, after: Option<Blob>) -> Result<L
     // The coordinator could give a withdrawn doctor's credential another holder's name.
     let signed = registrar.sites.by_id(&Vec::from_iter(found.holders.iter().map(|row| row.credential))).await;
     found.holders = signed.map_err(Failure::cluster)?.into_values().map(Fact::into_inner).collect();
-    found.holders.retain(|row| !row.suspended_by_order);
+    found.holders.retain(is_chosen);
     let mut rows = Vec::new();
     for part in found.holders.chunks(CHECKS_MAX) {
         for (holder, found) in
@@ -49,7 +63,7 @@ pub(crate) async fn page(registrar: &Registrar, after: Option<Blob>) -> Result<L
             rows.extend(found?.map(|(finding, line)| LicenceRow { holder: holder.clone(), finding, line }));
         }
     }
-    Ok(LicencePage { rows, compared: found.holders.len(), next: found.next.map(|next| hex::encode(next.as_slice())) })
+    Ok((rows, found.holders.len(), found.next))
 }
 
 async fn compare(registrar: &Registrar, register: Option<&Register>, row: &HolderRow) -> Result<Found, Failure> {

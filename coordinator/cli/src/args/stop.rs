@@ -48,6 +48,7 @@ impl StopArgs {
         let report = match &result {
             Ok(outcomes) => outcomes.first().and_then(|outcome| outcome.answer.stop.as_ref()),
             Err(SubmitError { error: OrderError::StopIncomplete { answer, .. }, .. }) => answer.stop.as_ref(),
+            Err(SubmitError { error: OrderError::StopUnjournalled { report, .. }, .. }) => Some(&**report),
             Err(_) => None,
         };
         if let (Some(path), Some(report), [order]) = (&self.receipts, report, plan.orders()) {

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use warifu_client::error::chain;
+use warifu_client::error::{ErrorKind, chain};
 use warifu_client::keys::{OfficerKey, OfficerKeyFile};
-use warifu_desk::applications::hold_back_unverified;
+use warifu_desk::applications::{hold_back_unchecked, hold_back_unverified};
 use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, Scope, is_shown_in_full, is_whole_batch};
 use warifu_desk::orders::{Attachment, OrderError, OrderFile};
 use warifu_desk::{Plan, StopWait};
+use warifu_pages::Text;
 use warifu_protocol::{Note, OfficerEntry};
 
 use super::officer::{are_stops, load_orders};
@@ -109,8 +110,13 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
         _ => Vec::new(),
     };
     let inbox = if are_stops(&to_post) { Inbox::of(&desk.for_stop().await)? } else { Inbox::open(&desk).await? };
-    let mut applications =
-        Applications { inbox: inbox.clone(), registrar, connection: connection.connection(), held: 0 };
+    let mut applications = Applications {
+        inbox: inbox.clone(),
+        registrar,
+        connection: connection.connection(),
+        held: 0,
+        is_unchecked: false,
+    };
     match action {
         None => print_items(&inbox.list(if all { Scope::All } else { Scope::Open }).await?, officer.as_ref(), console),
         Some(InboxAction::Show { reference }) => {
@@ -176,38 +182,31 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
     applications.result()
 }
 
-/// The applications behind orders, if a registrar is named.
+/// The applications behind orders.
 struct Applications {
     inbox: Inbox,
     registrar: RegistrarArgs,
     connection: ConnectionArgs,
     /// The number of orders that were left out.
     held: usize,
+    /// True if an application could not be checked.
+    is_unchecked: bool,
 }
 
 impl Applications {
-    async fn check(&self, items: &mut [Item], shows: bool, console: Console) {
-        let ask = async {
-            // Handovers are held back even if the registrar's settings cannot be read.
-            let registrar = self.registrar.optional(&self.connection);
-            let client = registrar.as_ref().ok().and_then(Option::as_ref);
-            let dossiers = hold_back_unverified(&self.inbox, client, items).await?;
-            registrar.map(|_| dossiers)
+    async fn check(&mut self, items: &mut [Item], shows: bool, console: Console) {
+        let behind = match self.registrar.optional(&self.connection) {
+            Ok(client) => hold_back_unverified(&self.inbox, client.as_ref(), items).await,
+            Err(error) => hold_back_unchecked(items, &Text::alike(chain(&error))).map_or(Ok(Vec::new()), Err),
         };
-        match ask.await {
-            Ok(dossiers) if shows && !dossiers.is_empty() => console.print_lines(format!(
-                "these orders are for applications:\n{}",
-                super::registrar::view::list(&dossiers)
-            )),
-            Ok(_) => {}
-            Err(error) => console.warn(format!(
-                "UNCHECKED: an application behind these orders may be refused or held: {}",
-                chain(&error)
-            )),
+        self.is_unchecked |= !behind.as_ref().is_ok_and(|dossiers| dossiers.iter().all(|one| !one.is_unchecked()));
+        if let Some(dossiers) = behind.ok().filter(|dossiers| shows && !dossiers.is_empty()) {
+            let list = super::registrar::view::list(&dossiers);
+            console.print_lines(format!("these orders are for applications:\n{list}"));
         }
     }
 
-    /// Removes the orders of applications that are refused or held.
+    /// Removes the orders of applications that are refused or held, or cannot be checked.
     async fn sift(&mut self, items: &mut Vec<Item>, shows: bool, console: Console) {
         self.check(items, shows, console).await;
         for item in items.extract_if(.., |item| matches!(item.state, InboxState::Blocked { .. })) {
@@ -217,7 +216,11 @@ impl Applications {
     }
 
     const fn result(&self) -> Result<(), CommandError> {
-        if self.held == 0 { Ok(()) } else { Err(CommandError::HeldBack { count: self.held }) }
+        match self.held {
+            0 => Ok(()),
+            count if self.is_unchecked => Err(CommandError::LeftOut { count, kind: ErrorKind::Unknown }),
+            count => Err(CommandError::HeldBack { count }),
+        }
     }
 }
 

@@ -262,7 +262,7 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
                 let passphrase = key_passphrase(key_passphrase_file.as_deref());
                 let store = KeyStore::find(&rsa_key, key_list.as_deref(), passphrase, &wanted, &console)
                     .map_err(OrderError::from)?;
-                check_crls_again(desk, &wanted, &store, &console).await?;
+                check_crls_again(desk, &wanted, &store).await?;
                 imported = Some(wanted.iter().filter_map(|key| ImportedFile::of(key, &store)).collect::<Vec<_>>());
                 Attachment::RsaKeys { source: RsaKeys::Files(store), cluster: desk.cluster.clone() }
             } else {

@@ -71,6 +71,9 @@ pub(crate) enum RecoverCommand {
         /// The new roster, for the coordinators
         #[arg(long, value_name = "FILE", default_value = "roster.json")]
         roster_out: PathBuf,
+        /// Write the new roster pin into these connection files, so that no new machine believes the old stores
+        #[arg(long, value_name = "FILE", num_args = 1..)]
+        pin_in: Vec<PathBuf>,
         #[command(flatten)]
         cluster: GenesisArg,
     },
@@ -141,7 +144,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
             ));
             plan
         }
-        RecoverCommand::Finish { consents, out, roster_out, cluster } => {
+        RecoverCommand::Finish { consents, out, roster_out, pin_in, cluster } => {
             let (genesis, mut file) = (load_genesis(&cluster.genesis)?, read(&consents[0])?);
             for path in &consents[1..] {
                 let copy = read(path)?;
@@ -164,6 +167,14 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
                     error_chain(&error)
                 ));
             }
+            for file in &pin_in {
+                crate::connection_file::write_pin(file, chain.hash())?;
+            }
+            console.print(format!(
+                "the roster pin is now {}, and {} connection file(s) have it; hand such files out again",
+                chain.hash(),
+                pin_in.len()
+            ));
             console.print(format!(
                 "next: each named site runs `warifu-node recover apply`, and each coordinator gets {}",
                 roster_out.display()

@@ -297,6 +297,7 @@ pub(crate) mod tests {
                 latency_micros: None,
                 clock_wrong: None,
                 lag_millis: None,
+                missed_stops: None,
             }
         });
         StatusAnswer {

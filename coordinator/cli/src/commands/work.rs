@@ -61,7 +61,7 @@ struct Output {
 #[derive(Serialize)]
 struct Line {
     kind: &'static str,
-    /// A receipt number, an inbox reference or a credential.
+    /// A receipt number, an inbox reference, a credential or a node.
     reference: String,
     holder: Option<Name>,
     name: Option<String>,
@@ -123,6 +123,7 @@ impl Line {
                 Target::Application(id) => ReceiptNumber::of(id).to_string(),
                 Target::Batch(id) => Reference::of(id).to_string(),
                 Target::Holder(credential, _) => credential.to_string(),
+                Target::Site(node) => format!("node {node}"),
             },
             holder,
             name,

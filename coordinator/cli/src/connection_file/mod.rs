@@ -16,6 +16,7 @@ use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
 use warifu_client::files::FileError;
 
+pub(crate) use self::settings::write_pin;
 use self::settings::{OFFICER_KEY, SETTINGS};
 
 pub(crate) const VARIABLE: &str = "WARIFU_CONNECTION";

@@ -59,6 +59,17 @@ pub(super) fn read(file: &Path) -> Result<BTreeMap<String, OsString>, FileError>
     Ok(values)
 }
 
+/// Sets a file's roster pin, and keeps its other lines.
+pub(crate) fn write_pin(file: &Path, pin: Sha256) -> Result<(), FileError> {
+    read(file)?;
+    let is_pin = |line: &str| {
+        line.split_once('=').is_some_and(|(name, _)| name.trim().trim_matches(['"', '\'']) == "roster_pin")
+    };
+    let text = files::read_text(file, WHAT, FILE_BYTES_MAX)?;
+    let kept = Vec::from_iter(text.lines().filter(|line| !is_pin(line))).join("\n");
+    files::update(file, format!("{kept}\nroster_pin = \"{pin}\"\n").as_bytes(), files::MODE_PUBLIC)
+}
+
 fn syntax_problem(text: &str, error: &toml::de::Error) -> String {
     let index = text.bytes().take(error.span().unwrap_or_default().start).filter(|byte| *byte == b'\n').count();
     let remedy = match text.lines().nth(index).unwrap_or_default() {

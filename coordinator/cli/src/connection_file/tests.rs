@@ -140,3 +140,15 @@ fn a_connection_file_may_be_saved_on_windows() {
         assert_eq!(completed(content, "warifu console").as_ref(), Ok(&expected));
     }
 }
+
+#[test]
+fn a_new_pin_replaces_the_old_one_and_nothing_else() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (file, pin) = (directory.path().join("connection.toml"), warifu_protocol::Sha256::new([0xab; 32]));
+    fs::write(&file, format!("# Hers.\nroster_pin = '{}'\nproxy = 'none'", "0".repeat(64))).expect("writes");
+    write_pin(&file, pin).expect("writes");
+    let expected = format!("# Hers.\nproxy = 'none'\nroster_pin = \"{pin}\"\n");
+    assert_eq!(fs::read_to_string(&file).expect("reads"), expected);
+    fs::write(&file, "[node]\nid = 1").expect("writes");
+    write_pin(&file, pin).expect_err("it is no connection file");
+}

@@ -94,15 +94,18 @@ async fn the_desk_is_told_what_to_do_after_each_kind_of_listing() -> anyhow::Res
     load(ca.dated_crl(None, 3, &[], from, until)?)?;
     desk.advises(&credential, Some(("Resume after a hold", "is no longer in a CRL")))?;
     assert_eq!(desk.who_must("Resume after a hold")?, "operator");
-    desk.approved(2, &["credential", "resume", &credential])?;
+    let resume = format!("credential resume {credential} --yes --approve-with {}", desk.key_of("operator-2"));
+    desk.by("operator-1", 1, &resume)?.err_has("still CANNOT SIGN: she has no usable card")?;
     desk.advises(&credential, None)?;
 
     desk.approved(1, &["credential", "suspend", &credential, "--no-wait"])?;
     desk.advises(&credential, None)?;
     load(ca.dated_crl(None, 4, &hold(&hers), from, until)?)?;
+    desk.by("operator-1", 1, &resume)?.err_has("still CANNOT SIGN: the CA has put her certificate on hold")?;
+    desk.approved(1, &["credential", "suspend", &credential, "--no-wait"])?;
     load(ca.dated_crl(None, 5, &[], from, until)?)?;
     ensure!(desk.json(&["work"])?.to_string().contains("Resume after a hold"), "her suspension hides the hold");
-    desk.approved(2, &["credential", "resume", &credential])?;
+    desk.by("operator-1", 1, &resume)?.err_has("no usable card")?;
 
     for (number, listed) in [(2, hold(&issuer).as_slice()), (3, &[])] {
         load(root.dated_crl(None, number, listed, from, until)?)?;

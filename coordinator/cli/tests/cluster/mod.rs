@@ -1,5 +1,6 @@
 //! Real processes: a coordinator and its nodes, used as platforms, holders and officers use them.
 
+mod absent_site;
 mod acknowledged;
 mod agent;
 mod applications;

@@ -17,6 +17,7 @@ use crate::messages::{
 };
 use crate::receipt::ReceiptNumber;
 use crate::refusal::{Reason, Refusal};
+use crate::withdrawn::WithdrawnLicences;
 
 /// A client of one registrar. It is cheap to clone.
 #[derive(Clone, Debug)]
@@ -207,6 +208,11 @@ impl RegistrarClient {
         } else {
             Ok(page)
         }
+    }
+
+    /// Returns the holders whose licence is withdrawn, and whom no officer has stopped.
+    pub async fn withdrawn_licences(&self) -> Result<WithdrawnLicences, RegistrarError> {
+        Ok(self.0.get("/v1/licences/withdrawn").await?)
     }
 
     /// Returns the one application whose identifier begins with these hexadecimal digits, or that has this receipt number.

@@ -151,6 +151,12 @@ impl Dossier {
         })
     }
 
+    /// Returns true if a note in a holder's history records an application.
+    #[must_use]
+    pub fn is_note(note: &Note) -> bool {
+        note.as_str().starts_with("application ") && note.as_str().contains(" signature; licence: ")
+    }
+
     /// Returns the doubts that follow from the application, the signer's identity and the register's answer.
     #[must_use]
     pub fn evident_doubts(&self) -> Vec<Doubt> {

@@ -16,6 +16,7 @@ mod messages;
 mod receipt;
 mod refusal;
 mod signer;
+mod withdrawn;
 
 #[cfg(test)]
 mod tests;
@@ -36,3 +37,4 @@ pub use refusal::{Reason, Refusal};
 pub use signer::{Identity, JPKI_NAMES, Signer, SignerKind};
 pub use warifu_client::time::{Date, DateError};
 pub use warifu_pki::folding::name_forms;
+pub use withdrawn::{WITHDRAWN_MAX, WithdrawnLicences};

@@ -119,6 +119,7 @@ static EVENT_KINDS: LazyLock<Vec<(&str, Text)>> = LazyLock::new(|| {
         ("call-refused", text!("要求の拒否", "Refused request")),
         ("certificate-listed", text!("証明書の失効（CRL に掲載）", "Certificate listed in a CRL")),
         ("handover-made", text!("引き継ぎの作成", "Handover made")),
+        ("waiting-card-cancelled", text!("本人による発効待ちカードの取り消し", "Waiting card cancelled by the holder")),
         ("handover-ended", text!("引き継ぎの取り消し", "Handover ended")),
         ("key-dealt", text!("シェアの配布", "Shares dealt")),
         ("key-tested", text!("鍵のテストの完了", "Key tested")),

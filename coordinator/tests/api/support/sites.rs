@@ -360,6 +360,7 @@ impl Sites {
     fn handle_order(&self, node: NodeId, fault: Option<Fault>, call: OrderCall) -> OrderReply {
         match call {
             OrderCall::StorageFaults => OrderReply::StorageFaults([].into()),
+            OrderCall::StopsAfter(_) => OrderReply::StopsAfter(0),
             OrderCall::LogVersion => {
                 OrderReply::LogVersion(LogVersion { in_use: LOG_ENTRY_VERSION, waits_for: Vec::new() })
             }

@@ -32,7 +32,9 @@ impl Restrictions {
         follows_version_4: bool,
     ) -> Result<Self, RecoveryError> {
         let newest = rosters.last().expect("the point's revision is in the chain");
-        let vouchers = usize::from(newest.liars) + 1;
+        // One site alone must not end a key for good. Stored plans must still derive the state that they did.
+        let is_stored = body.log_version.is_none_or(|version| version < 6);
+        let vouchers = usize::from(if is_stored { newest.liars } else { newest.liars.max(1) }) + 1;
         let is_vouched = |copies: &[&Restriction]| {
             // Fewer than t sites must not erase evidence, even with a retired store's key for the missing consent.
             let needs_threshold =

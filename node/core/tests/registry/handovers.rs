@@ -395,3 +395,34 @@ fn the_old_card_cannot_log_in_after_a_recovery() {
     her.world.refuses_login("superseded", "card-revoked", her.credential, &her.old);
     her.refuses(HandoverObstacle::WrongCode);
 }
+
+#[test]
+fn only_a_card_that_can_log_in_cancels_a_waiting_one() {
+    let waiting = || {
+        let mut her = Renewal::without_handover();
+        let binding = her.world.binding_with_notice(her.credential, &her.new);
+        her.world.must_order(binding);
+        her
+    };
+    let cancelling = |her: &Renewal, by: &Card, card| {
+        let statement = HandoverStatement {
+            action: HandoverAction::CancelCard { card },
+            ..her.world.handover_statement(her.credential, None)
+        };
+        Command::Handover(by.handover(statement, &Signer::ed25519(0xd1)))
+    };
+    let mut her = waiting();
+    let card = her.new.hash();
+    assert_eq!(cancelling(&her, &her.old, card).since(), 6);
+    her.world.refuses("the waiting card itself", "card-pending", cancelling(&her, &her.new, card));
+    her.world.refuses("a bound card", "card-refused", cancelling(&her, &her.old, her.hpki.hash()));
+    her.list(&[None]);
+    her.world.refuses("a revoked card", "card-revoked", cancelling(&her, &her.old, card));
+
+    let mut her = waiting();
+    let card = her.new.hash();
+    her.world.must_order(OrderCommand::SuspendBinding { credential: her.credential, card: her.old.hash() });
+    her.world.refuses("a suspended card", "card-suspended", cancelling(&her, &her.old, card));
+    her.world.must(cancelling(&her, &her.hpki, card));
+    assert!(her.world.credential(her.credential).pending.is_empty());
+}

@@ -311,6 +311,30 @@ fn an_added_revocation_that_had_expired_by_the_point_only_suspends_unless_enough
 }
 
 #[test]
+fn one_journal_makes_no_expired_destruction_final_even_if_f_is_0() {
+    let mut world = World::founded_with(|body| {
+        body.nodes.truncate(3);
+        (body.threshold, body.liars) = (warifu_protocol::Threshold(2), 0);
+    });
+    let order = world.order(OrderCommand::Destroy { credential: [71; 16].into() });
+    world.now = order.body.not_after.plus(1);
+    world.must_order(OrderCommand::EnrolFacility { facility: name("1310000009") });
+    let mut disaster = Disaster::after(world);
+    disaster.note(&order, None);
+    let held = read(lines(&disaster.journal)).into_extract().restrictions;
+    let is_final = |disaster: &Disaster, body| {
+        let restrictions = Plan::of(&disaster.world.genesis, body).unwrap().restrictions;
+        assert_eq!(restrictions.certain.len() + restrictions.doubtful.len(), 1);
+        restrictions.doubtful.is_empty()
+    };
+    assert!(is_final(&disaster, disaster.body(|_| {})), "two journals have it");
+    disaster.journal.clear();
+    let alone = disaster.body(|offer| offer.journal.restrictions.clone_from(&held));
+    assert!(!is_final(&disaster, alone.clone()));
+    assert!(is_final(&disaster, PlanBody { log_version: None, ..alone }), "a stored plan is derived as it was");
+}
+
+#[test]
 fn a_doubtful_revocation_keeps_a_lost_credential_from_coming_back() {
     let late = enrolment(71, "late");
     let (disaster, order, _) = with_removed_officer((World::strict(KeyRules::default()), late.credential));

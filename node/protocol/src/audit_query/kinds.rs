@@ -74,7 +74,7 @@ const KINDS: &str = "\
     checkpoint-witnessed cluster-recovered command-refused confirmed consent-demanded consented crl-chunk csr \
     dealing-overdue destruction-receipt epoch-received epoch-retired hold-ended import-aborted import-confirmed \
     inbox-declined inbox-endorsed inbox-objected inbox-posted kek-destroyed kek-rotating key-dealt \
-    handover-ended handover-made key-destruction-receipt key-shares-deleted key-test \
+    handover-ended handover-made waiting-card-cancelled key-destruction-receipt key-shares-deleted key-test \
     key-tested keys-ready log-broken login malformed node-started one-time-key queried receipt recovery-drilled \
     refresh-started repair-aborted repair-accused repair-committed repair-confirmed repair-started \
     replacement-consented restored rsa-generation-aborted rsa-generation-confirmed rsa-generation-joined \

@@ -44,6 +44,9 @@ pub enum OrderCall {
     LogVersion,
     /// What is unsafe in the site's storage. Frames of version 5 do not have this call.
     StorageFaults,
+    /// The number of officers' stops that are in the log after this index, or are held outside it. Frames of version 5
+    /// do not have this call.
+    StopsAfter(u64),
 }
 
 /// Reads of applied state. Except for [`Self::Facts`], the answer is the node's word and not a proof.
@@ -182,6 +185,8 @@ pub enum OrderReply {
     LogVersion(crate::health::LogVersion),
     /// Answer to a call for the faults in the site's storage.
     StorageFaults(std::collections::BTreeSet<crate::health::StorageFault>),
+    /// Answer to a call for the number of later stops.
+    StopsAfter(u64),
 }
 
 /// A node's response to a packet.

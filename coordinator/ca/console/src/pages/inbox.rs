@@ -203,7 +203,7 @@ async fn offer(
     officer: &OfficerEntry,
     registrar: Option<RegistrarClient>,
 ) -> Result<Offer, Failure> {
-    let behind = hold_back_unverified(&inbox, registrar.as_ref(), &mut items).await.map_err(|error| error.text());
+    let behind = hold_back_unverified(&inbox, registrar.as_ref(), &mut items).await.map_err(|unchecked| unchecked.0);
     let registrar = registrar.filter(|_| behind.as_ref().is_ok_and(|dossiers| !dossiers.is_empty()));
     for item in &mut items {
         if item.may_approve(officer)
@@ -255,13 +255,9 @@ async fn check_again(registrar: Option<RegistrarClient>, items: &[Item]) -> Resu
 }
 
 fn applications_view(page: &Page, behind: &Result<Vec<Dossier>, Text>) -> Markup {
-    let unchecked = text!(
-        "未確認：この指示のもとになった申請が、却下または保留されている可能性があります。",
-        "UNCHECKED: an application behind these orders may be refused or held.",
-    );
     html! {
         @match behind.as_deref() {
-            Err(reason) => (remarks(Tone::Warning, page.language, &[unchecked, reason.clone()])),
+            Err(reason) => (remarks(Tone::Warning, page.language, std::slice::from_ref(reason))),
             Ok([]) => {}
             Ok(dossiers) => {
                 h2 { (page.t("もとになった申請", "Applications behind these orders")) }

@@ -108,6 +108,7 @@ fn overview_of(cluster: &ClusterRecord, rows: usize) -> Overview {
             latency_micros: Some(1_800),
             clock_wrong: Some(has(5)),
             lag_millis: None,
+            missed_stops: None,
         }
     };
     let (keys, reserve) = (Some(rows as u64), if is_troubled { 0 } else { 2 });

@@ -145,7 +145,7 @@ fn person(page: &Page, row: &Row) -> Markup {
     let choice = match row.target {
         Target::Application(id) => Some(("application", id)),
         Target::Batch(id) => Some(("batch", id)),
-        Target::Holder(..) => None,
+        Target::Holder(..) | Target::Site(_) => None,
     };
     html! {
         @if let Some((field, id)) = choice.filter(|_| row.is_ready && row.is_for(&page.officer.id)) {
@@ -173,6 +173,7 @@ fn address(target: Target) -> String {
     match target {
         Target::Application(id) => format!("/applications/{id}"),
         Target::Batch(id) => format!("/inbox/{id}"),
+        Target::Site(_) => "/overview".to_owned(),
         Target::Holder(credential, step) => {
             let part = match step {
                 Step::Certificate => "?do=certificate",

@@ -2,16 +2,27 @@
 
 use std::collections::BTreeMap;
 
+use warifu_api::retry::patiently;
 use warifu_application::{Dossier, Doubt, Hold, RegistrarClient, RegistrarError, Stage, Verdict};
 use warifu_client::error::ErrorKind;
 use warifu_facts::applications::{Obstacle, carries_out, credentials_of};
 use warifu_pages::{Explain as _, Text, text};
-use warifu_protocol::{InboxState, OrderCommand};
+use warifu_protocol::{CredentialChange, InboxState, OrderCommand};
 
 use super::outcome::{LeftOut, about};
 use super::registrar::{Verified, verify};
 use super::survey::applied_cluster;
+use crate::facts::Sites;
 use crate::inbox::{Inbox, Item};
+use crate::orders::RequestFault;
+
+/// An order counts as an application's if the application was noted in the holder's history at most this long before.
+const APPLICATION_MILLIS: u64 = 30 * 24 * 60 * 60 * 1000;
+
+/// Orders were held back, because the applications behind them could not be checked.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{}", .0.en)]
+pub struct Unchecked(pub Text);
 
 /// Returns the reason why an application that the officer has `read` cannot go on as it is now.
 pub(super) fn change(read: &Dossier, fresh: &Dossier) -> Option<LeftOut> {
@@ -88,25 +99,75 @@ pub async fn hold_back(registrar: &RegistrarClient, items: &mut [Item]) -> Resul
 pub(super) fn hold_back_handovers(items: &mut [Item]) {
     for item in items.iter_mut().filter(|item| item.state == InboxState::Waiting) {
         if matches!(item.command(), Some(OrderCommand::BindByHandover { .. })) {
-            item.block(text!(
-                "カードの引き継ぎは、氏名を照合するため、作業一覧の申請の行から承認してください。申請がなければ、この指示を却下してください。",
-                "approve a handover through its application on the work list, so that this machine compares the names; \
-                 if it has no application, decline it"
-            ));
+            item.block(RequestFault::Handover.text());
         }
     }
 }
 
-/// As [`hold_back`], and blocks every handover, even if no registrar answers. It also verifies the applications on this
-/// machine, and blocks the items of those that fail.
+/// Blocks each item that an application may be behind, since the registrar cannot be asked. Returns `None` if there is
+/// no such item.
+pub fn hold_back_unchecked(items: &mut [Item], Text { ja, en }: &Text) -> Option<Unchecked> {
+    let reason = text!(
+        "もとになった申請を登録局に確認できないため、承認できません。登録局の担当者に連絡してください。{ja}",
+        "it waits until the registrar can say whether an application behind it is refused or held: {en}"
+    );
+    let blocked = items.iter_mut().filter(|item| may_carry_out(item)).map(|item| item.block(reason.clone())).count();
+    (blocked > 0).then_some(Unchecked(reason))
+}
+
+/// Blocks the items of holders who have applied lately, for a machine that names no registrar.
+pub(super) async fn hold_back_applicants(sites: &Sites, items: &mut [Item]) -> Result<(), Unchecked> {
+    let mut result = Ok(());
+    // A holder has no history before her first key, with which she cannot sign yet.
+    let has_history = |item: &Item| item.command().is_some_and(|command| command.ordered_keys().is_none());
+    for item in items.iter_mut().filter(|item| may_carry_out(item) && has_history(item)) {
+        let cause = match has_applicant(sites, item).await {
+            Ok(false) => continue,
+            Ok(true) => text!(
+                "この端末には、登録局が設定されていません。",
+                "its holder has applied, but this machine's connection names no registrar"
+            ),
+            Err(error) => error.text(),
+        };
+        result = hold_back_unchecked(std::slice::from_mut(item), &cause).map_or(result, Err);
+    }
+    result
+}
+
+async fn has_applicant(sites: &Sites, item: &Item) -> Result<bool, warifu_api::ApiError> {
+    for credential in item.credentials() {
+        let history = patiently(|| sites.client().history(credential)).await?;
+        let mut recent = history.iter().filter(|event| event.at >= item.posted_at.minus(APPLICATION_MILLIS));
+        if recent.any(|event| {
+            matches!(event.change.known(), Some(CredentialChange::Annotated { note }) if Dossier::is_note(note))
+        }) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+fn may_carry_out(item: &Item) -> bool {
+    let is_blocked = matches!(item.state, InboxState::Blocked { .. });
+    item.state.is_open() && !is_blocked && item.command().is_some_and(is_irreversible)
+}
+
+/// As [`hold_back`], and blocks every handover. It also verifies the applications on this machine, and blocks the items
+/// of those that fail.
+///
+/// # Errors
+/// If items are blocked because the registrar does not answer, or is not named.
 pub async fn hold_back_unverified(
     inbox: &Inbox,
     client: Option<&RegistrarClient>,
     items: &mut [Item],
-) -> Result<Vec<Dossier>, RegistrarError> {
+) -> Result<Vec<Dossier>, Unchecked> {
     hold_back_handovers(items);
-    let Some(client) = client else { return Ok(Vec::new()) };
-    let stated = hold_back(client, items).await?;
+    let Some(client) = client else { return hold_back_applicants(inbox.sites(), items).await.map(|()| Vec::new()) };
+    let stated = match hold_back(client, items).await {
+        Ok(stated) => stated,
+        Err(error) => return hold_back_unchecked(items, &error.text()).map_or(Ok(Vec::new()), Err),
+    };
     if stated.is_empty() {
         return Ok(stated);
     }

@@ -9,7 +9,7 @@ use warifu_facts::applications::{Obstacle, carries_out};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{CredentialId, OfficerEntry, OrderCommand, Sha256};
 
-use super::checks::{change, hold_back_handovers, is_accepted, is_irreversible};
+use super::checks::{Unchecked, change, hold_back_applicants, hold_back_handovers, is_accepted, is_irreversible};
 use super::error::ApplicationError;
 use super::orders::{Agenda, Selection};
 use super::outcome::{LeftOut, Row, RowState};
@@ -47,11 +47,12 @@ struct Open {
     by_credential: BTreeMap<CredentialId, Vec<Dossier>>,
     damaged: Vec<CredentialId>,
     failure: Option<Failure>,
+    has_registrar: bool,
 }
 
 impl Open {
     async fn read(registrar: Option<&RegistrarClient>, has_stop: bool) -> Self {
-        let mut open = Self::default();
+        let mut open = Self { has_registrar: registrar.is_some(), ..Self::default() };
         let Some(registrar) = registrar else { return open };
         match in_time(has_stop, Box::pin(registrar.all(&Stage::OPEN))).await {
             Ok(DossierPage { applications, damaged_credentials, .. }) => {
@@ -192,13 +193,21 @@ impl Sitting {
         self.batches.close(needless);
         items.retain(|item| !self.batches.declined.contains_key(&item.digest));
         hold_back_handovers(&mut items);
-        for item in items {
+        for mut item in items {
+            if !open.has_registrar
+                && item.waits_for(officer)
+                && let Err(Unchecked(reason)) =
+                    hold_back_applicants(self.inbox.sites(), std::slice::from_mut(&mut item)).await
+            {
+                self.batch_row(item.batch).fail(ErrorKind::Unknown, reason);
+                continue;
+            }
             if !item.waits_for(officer) {
                 self.batch_row(item.batch).note(RowState::Waiting, item.order_status().text());
             } else if open.is_unsure_of(&item) {
                 self.batch_row(item.batch).fail(ErrorKind::Unknown, text!(
-                    "もとになった申請の有無を登録局に確認できません。急ぐ場合は、承認箱で確認して承認してください。",
-                    "the registrar cannot say whether a refused application is behind it; if it is urgent, approve it in the inbox"
+                    "もとになった申請の有無を登録局に確認できません。登録局が応答してから、やり直してください。",
+                    "the registrar cannot say whether a refused application is behind it; try again when the registrar answers"
                 ));
             } else {
                 let checked = self.inbox.desk().check_orders(item.order.as_slice(), &Silent).await;

@@ -24,7 +24,7 @@ mod spares;
 mod survey;
 mod terms;
 
-pub use checks::{hold_back, hold_back_unverified};
+pub use checks::{Unchecked, hold_back, hold_back_unchecked, hold_back_unverified};
 pub use choice::Choice;
 pub use error::ApplicationError;
 pub use grounds::purpose;

@@ -147,6 +147,9 @@ fn four_of_five_sites_see_every_signature_and_a_lost_store_counts_as_missing() {
         ["node 4 was not heard", "node 5 was not heard", "may be missing"].iter().all(|part| warnings.contains(part))
     );
 
+    let trusting = ClusterRecord { liars: 0, ..cluster.clone() };
+    assert!(!sees(&trusting, whole(&[1, 2, 3]), None), "one site may lie even if f is 0");
+
     let old = &cluster.nodes[3];
     cluster.retired.push(RetiredNode { id: old.id, tls_spki: old.tls_spki, identity: old.identity });
     let replaced = || with(state(log(4, 1), Vec::new()));

@@ -113,6 +113,9 @@ impl Batch {
 
 /// Returns the status of an order that was sent. The report of a stop whose wait failed is still incomplete or draining.
 fn result_of(sent: &Result<Sent, OrderError>, wait: StopWait) -> (Status, Text) {
+    if let Some(fault) = sent.as_ref().ok().and_then(|sent| sent.stop.as_ref()?.journal_fault()) {
+        return (Status::Unknown, fault);
+    }
     match sent {
         Ok(Sent { stop: Some(SentStop { report, .. }), .. }) if report.state != StopReportState::Done => {
             let is_enough = report.state == StopReportState::Draining && wait == StopWait::No;

@@ -42,6 +42,11 @@ pub enum CredentialError {
     Subject(#[from] SubjectFieldsError),
     #[error(transparent)]
     RsaKeys(#[from] RsaKeyError),
+    #[error(
+        "no key is dealt while its certificate cannot be checked against the cluster's CRLs: repeat the command when \
+         `warifu status` shows that the sites are ready"
+    )]
+    CrlsUnchecked(#[source] FactsError),
     #[error("0 holders: there is nobody to enrol")]
     NoHolders,
     /// A certificate to install or bind.
@@ -89,6 +94,7 @@ impl CredentialError {
             Self::Connection(error) => error.kind(),
             Self::Facts(error) => error.kind(),
             Self::Order(error) => error.kind(),
+            Self::CrlsUnchecked(_) => ErrorKind::Unknown,
             _ => ErrorKind::Refused,
         }
     }

@@ -109,7 +109,13 @@ pub async fn examine(
     let current = current.as_ref().unwrap_or(desk);
     let is_online = client.is_some();
     let (of_certificates, paths) = certificate_faults(&to_certify, current, knows_anchors, progress);
-    let of_crls = if is_online { revocation_faults(current, &paths, progress).await } else { None };
+    let mut of_crls = None;
+    if is_online {
+        match revocation_faults(current, &paths).await {
+            Ok(found) => of_crls = Some(found),
+            Err(error) => unchecked(error)?,
+        }
+    }
     let has_checked_crls = of_crls.is_some();
     faults.extend(of_certificates.into_iter().chain(of_crls.into_iter().flatten()));
 
@@ -142,18 +148,14 @@ pub async fn examine(
 ///
 /// # Errors
 /// [`RsaKeyError::Refused`] names each such key that the cluster does not have yet.
-pub async fn check_crls_again(
-    desk: &Desk,
-    keys: &[&KeyToDeal],
-    store: &KeyStore,
-    progress: &dyn Progress,
-) -> Result<(), CredentialError> {
+/// [`CredentialError::CrlsUnchecked`] if the sites do not answer.
+pub async fn check_crls_again(desk: &Desk, keys: &[&KeyToDeal], store: &KeyStore) -> Result<(), CredentialError> {
     let (keys, files): (Vec<&KeyToDeal>, Vec<ImportedFile>) =
         keys.iter().filter_map(|&key| Some((key, ImportedFile::of(key, store)?))).unzip();
     let anchors = signing_anchors(desk);
     let to_look_up = keys.iter().map(|key| check_certificate(key, &anchors, now()).to_look_up);
     let paths = Vec::from_iter(files.iter().map(|file| file.path.as_path()).zip(to_look_up));
-    let mut faults = revocation_faults(desk, &paths, progress).await.unwrap_or_default();
+    let mut faults = revocation_faults(desk, &paths).await?;
     if !faults.is_empty() {
         // A command that is repeated for its report must still get it.
         let all = files.iter().zip(standings(desk, &files, false).await?);
@@ -247,19 +249,8 @@ fn signing_anchors(desk: &Desk) -> Vec<TrustAnchor> {
     TrustAnchor::usable(desk.cluster.anchors.iter().filter(|entry| entry.kind == AnchorKind::HpkiSigning))
 }
 
-/// Checks the paths against the cluster's CRLs. If that fails, it warns and returns `None`.
-async fn revocation_faults(desk: &Desk, paths: &[KeyPath<'_>], progress: &dyn Progress) -> Option<Vec<KeyFault>> {
-    match check_revocation(desk, paths, now()).await {
-        Ok(faults) => Some(faults),
-        // The nodes still refuse a revoked certificate, and the report shows it.
-        Err(error) => {
-            progress.warn(&Text::new(
-                "CRL には照合していません。",
-                format!("NOT CHECKED against the cluster's CRLs: {}", chain(&error)),
-            ));
-            None
-        }
-    }
+async fn revocation_faults(desk: &Desk, paths: &[KeyPath<'_>]) -> Result<Vec<KeyFault>, CredentialError> {
+    check_revocation(desk, paths, now()).await.map_err(CredentialError::CrlsUnchecked)
 }
 
 /// Longer than the cluster waits for a dealing, with an election.

@@ -19,6 +19,7 @@ use super::item::Item;
 use super::reads::Inbox;
 use super::suspensions::Suspensions;
 use crate::facts::Claim;
+use crate::orders::resumption::caveat_after;
 use crate::orders::{Attachment, OrderError, OrderFile, Pace, Plan, RequestFault, StopWait, awaits_backup};
 use crate::progress::{Activity, Progress, Silent};
 
@@ -234,6 +235,11 @@ impl Inbox {
         for item in items.iter_mut().filter(|item| !matches!(item.state, InboxState::Done { .. })) {
             item.caveat = caveats.remove(&item.digest);
         }
+        for item in items.iter_mut().filter(|item| matches!(item.state, InboxState::Done { .. })) {
+            if let Some(order) = &item.order {
+                item.caveat = caveat_after(&self.sites, order).await;
+            }
+        }
         self.mark_unfinished(&mut items).await;
         Ok(items)
     }
@@ -255,9 +261,13 @@ impl Inbox {
         drop(activity);
         self.stop(&stops, wait, progress).await?;
         let mut items = self.settle(&expected, progress).await?;
-        // A coordinator could leave a conversion's order out, to have it called done.
+        // A coordinator could leave the order of a conversion or resumption out, to have it called done.
         for (one, item) in expected.iter().zip(&mut items).filter(|(_, item)| item.order.is_none()) {
-            item.order = one.order.clone().filter(|order| order.0.body.command.conversion().is_some());
+            item.order = one.order.clone().filter(|order| {
+                let command = &order.0.body.command;
+                command.conversion().is_some()
+                    || matches!(command, OrderCommand::Resume { .. } | OrderCommand::ResumeBinding { .. })
+            });
         }
         let proved: BTreeSet<Sha256> = stops.iter().map(|stop| stop.0.body.digest()).collect();
         let (mut claims, mut late_stops) = (Vec::new(), Vec::new());

@@ -86,11 +86,14 @@ impl Desk {
         }
     }
 
-    /// Refuses orders from elsewhere that no officer should be asked to approve: those that a key rule forbids, and a
-    /// conversion that does not fit the roster.
+    /// Refuses orders from elsewhere that no officer should be asked to approve: those that a key rule forbids, a
+    /// conversion that does not fit the roster, and a handover, whose names only a sitting for its application compares.
     pub async fn check_orders(&self, orders: &[OrderFile], progress: &dyn Progress) -> Result<(), OrderError> {
         for OrderFile(order, _) in orders {
             self.check_command(&order.body.command)?;
+            if matches!(order.body.command, OrderCommand::BindByHandover { .. }) {
+                return Err(super::RequestFault::Handover.into());
+            }
             if let Some(stated) = order.body.command.conversion() {
                 Box::pin(conversion::compare(self, stated, progress)).await?;
             }

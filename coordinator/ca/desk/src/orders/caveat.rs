@@ -16,6 +16,9 @@ pub enum Caveat {
     NotSuspended { reason: Text, kind: ErrorKind },
     #[error("{}", ConversionFault::Unfinished)]
     ConversionUnfinished,
+    /// A resumption was applied, but something else still stops her, or her state is unknown.
+    #[error("the resumption was applied, but {}: {}", if *kind == ErrorKind::Refused { "she still CANNOT SIGN" } else { "it is NOT KNOWN whether she can sign" }, reason.en)]
+    CannotSign { reason: Text, kind: ErrorKind },
 }
 
 impl Caveat {
@@ -23,7 +26,7 @@ impl Caveat {
     pub const fn kind(&self) -> ErrorKind {
         match self {
             Self::Suspended => ErrorKind::Refused,
-            Self::NotSuspended { kind, .. } => *kind,
+            Self::NotSuspended { kind, .. } | Self::CannotSign { kind, .. } => *kind,
             Self::ConversionUnfinished => ErrorKind::Unknown,
         }
     }
@@ -45,6 +48,10 @@ impl Explain for Caveat {
                 format!("永久停止しておらず、一時停止も確認できていません。{}", reason.ja)
             }
             Self::ConversionUnfinished => ConversionFault::Unfinished.japanese(),
+            Self::CannotSign { reason, kind: ErrorKind::Refused } => {
+                format!("再開しましたが、まだ署名できません。{}", reason.ja)
+            }
+            Self::CannotSign { reason, .. } => format!("再開しましたが、署名できるかは未確認です。{}", reason.ja),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use warifu_api::{ApiClient, OrderAnswer, StopReportState};
+use warifu_api::{ApiClient, OrderAnswer};
 use warifu_client::error::ErrorKind;
 use warifu_pages::text;
 use warifu_protocol::wire::Applied;
@@ -14,7 +14,7 @@ use super::error::OrderError;
 use super::file::OrderFile;
 use super::plan::{Attachment, Plan};
 use super::send::repeat_stop;
-use super::stop::{SentStop, StopVerifier, StopWait, await_stops};
+use super::stop::{SentStop, StopVerifier, StopWait, await_stops, confirm_journals};
 use crate::facts::Sites;
 use crate::progress::{Activity, Counter, Progress, Silent};
 
@@ -51,10 +51,6 @@ impl Sent {
         let claimed = answer.stop.take();
         let stop = if order.0.body.command.is_stopping() { Some(verifier.verify(order, claimed).await?) } else { None };
         Ok(Self { answer, stop })
-    }
-
-    fn is_draining(&self) -> bool {
-        self.stop.as_ref().is_some_and(|stop| stop.report.state == StopReportState::Draining)
     }
 
     /// Returns the response, with the verified receipts if the order is a stop.
@@ -100,7 +96,8 @@ impl Plan {
             let is_next_a_stop = next.is_some_and(|next| next.0.body.command.is_stopping());
             let goes_on = match results.last() {
                 _ if is_together => next.is_some() && !is_unavailable,
-                Some(Ok(last)) => last.is_draining() && is_next_a_stop,
+                // A site that is away must not keep the next stop from the others.
+                Some(Ok(last)) => last.stop.is_some() && is_next_a_stop,
                 // The stop has left, and so must the next one.
                 Some(Err(OrderError::StopUncounted { .. })) if is_next_a_stop => true,
                 Some(Err(_)) | None => break,
@@ -108,10 +105,11 @@ impl Plan {
             if goes_on {
                 continue;
             }
-            let stops: Vec<_> = results[awaited..].iter_mut().flatten().filter_map(|sent| sent.stop.as_mut()).collect();
+            let stops = stops_of(&mut results[awaited..]);
             if wait == StopWait::UntilDone && !stops.is_empty() {
                 await_stops(sites, stops, progress).await;
             }
+            confirm_journals(sites, stops_of(&mut results[awaited..]), progress).await;
             if is_unavailable
                 || results[awaited..].iter().flatten().flat_map(|sent| &sent.stop).any(SentStop::has_failed)
             {
@@ -149,6 +147,10 @@ impl Plan {
         };
         self.send(sites, order, progress).await
     }
+}
+
+fn stops_of(results: &mut [Result<Sent, OrderError>]) -> Vec<&mut SentStop> {
+    results.iter_mut().flatten().filter_map(|sent| sent.stop.as_mut()).collect()
 }
 
 /// Waits until a ceremony has finished. Failed queries are retried until the deadline.

@@ -8,10 +8,11 @@ use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
 use warifu_protocol::strict::Unconverted;
 use warifu_protocol::{
-    CeremonyId, ClusterId, KeyRule, Name, ObjectVersion, OfficerRole, Reference, Refusal, UnixMillis,
+    CeremonyId, ClusterId, KeyRule, Name, NodeId, ObjectVersion, OfficerRole, Reference, Refusal, UnixMillis,
 };
 use warifu_threshold::rsa::generate::Unsupported;
 
+use super::caveat::Caveat;
 use super::conversion::ConversionFault;
 use super::faults::{CrlFault, DealingFault, InboxFault, MissingShare, OneTimeKeyFault, ReceiptFault, RequestFault};
 use super::status::OrderStatus;
@@ -93,7 +94,7 @@ pub enum OrderError {
     Connection(#[from] ConnectionError),
     /// Some nodes did not return their receipts in time.
     #[error(
-        "the stop is not complete: {}; it is or will be in the log, and the cluster keeps working on it: run the \
+        "the stop is not complete: {}; the cluster keeps working on it: have those sites start their nodes, and run the \
          same command again to check",
         joined(missing, "; ")
     )]
@@ -103,6 +104,16 @@ pub enum OrderError {
         /// The last response, with the receipts so far.
         answer: Box<OrderAnswer>,
     },
+    /// Enough nodes obey the stop, but too few confirm that their journals have it.
+    #[error(
+        "the stop is in force, but NOT DONE: a recovery from backups could undo it, because node(s) {} do not confirm \
+         that their journals have it; have those sites check `warifu-node admin backups`, and run the same command again",
+        joined(nodes, ", ")
+    )]
+    StopUnjournalled { nodes: Vec<NodeId>, report: Box<warifu_api::StopReport> },
+    /// An order was applied, but has not had the effect that it is for.
+    #[error(transparent)]
+    Ineffective(Caveat),
     /// A coordinator claims more than its receipts prove.
     #[error(
         "the stop is NOT PROVED, and signing may go on: the receipts from the coordinator at {url} do not verify ({}); \
@@ -154,7 +165,7 @@ pub enum OrderError {
     #[error(
         "dealing an RSA key needs every site, and node {node} does not respond: its site must bring it back, or the officers replace or remove it"
     )]
-    SiteAway { node: warifu_protocol::NodeId },
+    SiteAway { node: NodeId },
     /// The queue does not advance.
     #[error("{left} key(s) are not generated yet, and stay in the queue: {}", joined(reasons, "; "))]
     KeysDelayed { left: usize, reasons: Vec<QueueNote> },
@@ -187,7 +198,7 @@ pub enum OrderError {
     Renewal(#[from] RenewalFault),
     /// A revocation lacks approvals, and may not be in the inbox.
     #[error("{caveat}; ask for the revocation again, because it may not have reached the inbox")]
-    RevocationNotPosted { caveat: super::Caveat, source: Box<Self> },
+    RevocationNotPosted { caveat: Caveat, source: Box<Self> },
     #[error(transparent)]
     Facts(FactsError),
     #[error(transparent)]
@@ -213,10 +224,12 @@ impl OrderError {
             Self::Connection(error) => error.kind(),
             Self::Facts(error) => error.kind(),
             Self::Conversion(fault) => fault.kind(),
+            Self::Ineffective(caveat) => caveat.kind(),
             Self::ImportIncomplete { .. }
             | Self::StopUnproved { .. }
             | Self::StopUncounted { .. }
             | Self::StopIncomplete { .. }
+            | Self::StopUnjournalled { .. }
             | Self::KeysDelayed { .. }
             | Self::RevocationNotPosted { .. }
             | Self::SiteAway { .. }

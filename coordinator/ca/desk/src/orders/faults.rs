@@ -59,6 +59,11 @@ pub enum RequestFault {
     NoStop,
     #[error("the order does not bind a card, so no card can agree to it")]
     NoBinding,
+    #[error(
+        "approve a handover through its application on the work list, so that this machine compares the names; if it \
+         has no application, decline it"
+    )]
+    Handover,
     #[error("these are not the CRLs that the order announces: provide the files that the order was written with")]
     OtherCrls,
     #[error("the packets do not belong to this order")]

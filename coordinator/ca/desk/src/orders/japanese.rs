@@ -62,9 +62,16 @@ Self::Unconverted(_) => warifu_facts::applications::Obstacle::Unconverted.japane
             | Self::AttachmentUnexpected(_)
             | Self::AttachmentShared(_)
             | Self::KeysMissing { .. } => OTHER_FILES.to_owned(),
-            Self::StopIncomplete { .. } => {
-                "停止は未完了です。すぐに運用担当者に連絡し、同じ操作をもう一度実行してください。".to_owned()
-            }
+            Self::StopIncomplete { answer, .. } => format!(
+                "停止は未完了です。{}すぐに運用担当者に連絡し、同じ操作をもう一度実行してください。",
+                answer.stop.as_ref().map(super::stop::reach_text).unwrap_or_default().ja
+            ),
+            Self::StopUnjournalled { nodes, .. } => format!(
+                "署名は止まりましたが、停止は未完了です。ノード {} のジャーナルに記録されたことを確認できないため、\
+                 バックアップから復旧すると失われるおそれがあります。運用担当者に連絡し、同じ操作をもう一度実行してください。",
+                super::error::joined(nodes, "、")
+            ),
+            Self::Ineffective(caveat) => caveat.japanese(),
             Self::StopUnproved { url, .. } => format!(
                 "停止を確認できず、署名が続くおそれがあります。すぐに別のコーディネーターから停止し、\
                  {url} をセキュリティ責任者に報告してください。"
@@ -138,6 +145,9 @@ impl Explain for RequestFault {
             }
             Self::NoStop => "停止の指示ではないため、受領証はありません。".to_owned(),
             Self::NoBinding => "カードをひも付ける指示ではありません。".to_owned(),
+            Self::Handover => "カードの引き継ぎは、氏名を照合するため、作業一覧の申請の行から承認してください。\
+                 申請がなければ、この指示を却下してください。"
+                .to_owned(),
             Self::OtherCrls | Self::OtherPackets => OTHER_FILES.to_owned(),
             Self::NoRosterVersion => "この指示には構成情報のバージョンがありません。起案し直してください。".to_owned(),
         }

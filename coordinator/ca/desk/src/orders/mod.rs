@@ -19,6 +19,7 @@ mod japanese;
 mod journals;
 mod key_rules;
 mod plan;
+pub(crate) mod resumption;
 mod send;
 mod status;
 mod stop;

@@ -12,6 +12,7 @@ use super::delivery::Pace;
 use super::error::{AttachmentKind, OrderError};
 use super::file::OrderFile;
 use super::import::submit_import;
+use super::resumption::caveat_after;
 use super::send::{send_order, submit_crl};
 use super::stop::StopWait;
 use crate::facts::{Claim, FactsError, Sites};
@@ -114,6 +115,9 @@ impl Plan {
         for order in &self.orders[..applied.len()] {
             if failure.is_none() && is_unfinished(sites, order).await {
                 failure = Some((order.0.body.id, ConversionFault::Unfinished.into()));
+            }
+            if failure.is_none() {
+                failure = caveat_after(sites, order).await.map(|one| (order.0.body.id, OrderError::Ineffective(one)));
             }
         }
         match failure {

@@ -7,12 +7,14 @@ use warifu_api::retry::patiently;
 use warifu_api::{ApiError, MissingReceipt, OrderAnswer, ProblemCode, StopReport, StopReportState};
 use warifu_client::clock::now;
 use warifu_coordinator_core::{StopProgress, StopRules, StopState};
-use warifu_pages::{Text, text};
-use warifu_protocol::{ClusterRecord, RosterChain, StopCommand, StopKind};
+use warifu_core::recovery::JournalEntry;
+use warifu_pages::{Explain as _, Text, text};
+use warifu_protocol::{ClusterRecord, NodeId, RosterChain, Sha256, StopCommand, StopKind};
 
-use super::error::OrderError;
+use super::error::{OrderError, joined};
 use super::faults::{ReceiptFault, RequestFault};
 use super::file::OrderFile;
+use super::journals::await_journals;
 use crate::facts::{FactsError, Sites};
 use crate::progress::{Counter, Progress};
 
@@ -45,6 +47,8 @@ pub(crate) struct SentStop {
     roster: Arc<CountedRoster>,
     /// The error that ended the wait.
     failure: Option<OrderError>,
+    /// The nodes that do not confirm that their journals have it, if too few do.
+    unjournalled: Vec<NodeId>,
 }
 
 impl<'a> StopVerifier<'a> {
@@ -121,19 +125,34 @@ pub(super) async fn await_stops(sites: &Sites, stops: Vec<&mut SentStop>, progre
             progress.activity(Some(&stop_text(report)));
         }
     };
+    let mut is_site_away = false;
     for stop in stops {
+        // Each further query would wait for the same site.
+        if is_site_away && stop.report.state == StopReportState::Incomplete {
+            continue;
+        }
         show(&stop.report);
         stop.failure = stop.wait(sites, until, show).await.err();
         if let Some(OrderError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. })) = stop.failure {
             return;
         }
+        is_site_away |= stop.report.state == StopReportState::Incomplete;
         counter.add(1);
     }
 }
 
+/// Waits until the stops that have enough receipts are in enough journals too.
+pub(super) async fn confirm_journals(sites: &Sites, stops: Vec<&mut SentStop>, progress: &dyn Progress) {
+    let in_force = stops.into_iter().filter(|stop| !stop.has_failed());
+    let (digests, stops): (Vec<_>, Vec<_>) = in_force.filter_map(|stop| Some((stop.to_journal()?, stop))).unzip();
+    let Some(roster) = stops.first().map(|stop| Arc::clone(&stop.roster)) else { return };
+    let lacking = Box::pin(await_journals(sites, roster.chain.cluster(), &digests, progress)).await;
+    stops.into_iter().zip(lacking).for_each(|(stop, nodes)| stop.unjournalled = nodes);
+}
+
 impl SentStop {
     fn new(sites: &Sites, report: StopReport, counted: StopProgress, roster: Arc<CountedRoster>) -> Self {
-        let sent = Self { report, counted, roster, failure: None };
+        let sent = Self { report, counted, roster, failure: None, unjournalled: Vec::new() };
         sent.remember_roster(sites);
         sent
     }
@@ -151,16 +170,35 @@ impl SentStop {
 
     /// Returns true if [`Self::into_answer`] fails.
     pub(super) fn has_failed(&self) -> bool {
-        self.failure.is_some() || self.report.state == StopReportState::Incomplete
+        self.failure.is_some() || self.report.state == StopReportState::Incomplete || !self.unjournalled.is_empty()
+    }
+
+    /// Returns the digest of the order, unless a recovery ends its object anyway.
+    fn to_journal(&self) -> Option<Sha256> {
+        let StopCommand::Order(order) = self.counted.stop() else { return None };
+        JournalEntry::outlasts_recovery(&order.body.command).then(|| order.body.digest())
+    }
+
+    /// Says why a recovery could undo the stop, if it could.
+    pub(crate) fn journal_fault(&self) -> Option<Text> {
+        (!self.unjournalled.is_empty()).then(|| self.unjournalled_error().text())
+    }
+
+    fn unjournalled_error(&self) -> OrderError {
+        OrderError::StopUnjournalled { nodes: self.unjournalled.clone(), report: Box::new(self.report.clone()) }
     }
 
     /// Notes the state of the stop, and returns `answer` with the latest receipts.
     ///
     /// # Errors
-    /// The error that ended the wait, or [`OrderError::StopIncomplete`] when nodes are missing.
+    /// The error that ended the wait, [`OrderError::StopIncomplete`] when receipts are missing, or
+    /// [`OrderError::StopUnjournalled`] when journals are.
     pub(super) fn into_answer(self, answer: OrderAnswer, progress: &dyn Progress) -> Result<OrderAnswer, OrderError> {
         if let Some(error) = self.failure {
             return Err(error);
+        }
+        if !self.unjournalled.is_empty() {
+            return Err(self.unjournalled_error());
         }
         progress.note(&stop_text(&self.report));
         let (state, missing) = (self.report.state, reasons(&self.report));
@@ -246,6 +284,31 @@ fn reasons(report: &StopReport) -> Vec<ReceiptFault> {
 /// Describes the state of a stop in one line.
 #[must_use]
 pub fn stop_text(report: &StopReport) -> Text {
+    let (Text { ja, en }, reach) = (state_text(report), reach_text(report));
+    if report.missing.is_empty() { Text { ja, en } } else { Text::new(ja + &reach.ja, format!("{en}; {}", reach.en)) }
+}
+
+/// Says where a stop is in force, who is unheard, and how many dishonest sites it bears meanwhile.
+pub(super) fn reach_text(report: &StopReport) -> Text {
+    let unheard = joined(&Vec::from_iter(report.missing.iter().map(|missing| missing.node)), ", ");
+    let heard = joined(&Vec::from_iter(report.receipts.iter().map(|receipt| receipt.node)), ", ");
+    if heard.is_empty() {
+        return text!("どのノードからも受領証がありません。", "no node has given a receipt; missing: nodes {unheard}");
+    }
+    let Text { ja, en } = match (report.receipts.len() as u64 + u64::from(report.liars.max(1)))
+        .checked_sub(report.needed)
+    {
+        None => text!("残りのノードだけで署名できます。", "the others are enough to sign"),
+        Some(0) => text!("1 拠点でも不正があれば、署名できます。", "it bears no dishonest site"),
+        Some(count) => text!("不正な拠点が {count} つまでなら、署名できません。", "it bears {count} dishonest site(s)"),
+    };
+    text!(
+        "ノード {heard} では停止済みで、ノード {unheard} の受領証がありません。{ja}",
+        "in force at nodes {heard}; missing: nodes {unheard}; {en}"
+    )
+}
+
+fn state_text(report: &StopReport) -> Text {
     let object = &report.object;
     let given = format!("receipts: {} given, {} needed (f = {})", report.receipts.len(), report.needed, report.liars);
     match (report.state, report.until) {
@@ -265,11 +328,7 @@ pub fn stop_text(report: &StopReport) -> Text {
             )
         }
         (StopReportState::Draining | StopReportState::Incomplete, _) => {
-            let missing = report.missing.iter().map(|missing| missing.node.to_string()).collect::<Vec<_>>().join(", ");
-            text!(
-                "停止は未完了で、まだ署名できるおそれがあります。ノード {missing} の受領証がありません。",
-                "incomplete: {object} may still sign; {given}; missing: nodes {missing}"
-            )
+            text!("停止は未完了で、まだ署名できるおそれがあります。", "incomplete: {object} may still sign; {given}")
         }
     }
 }

@@ -46,7 +46,7 @@ pub struct Proof {
     pub revision: u64,
     /// The nodes that enforce the stop, ascending.
     pub nodes: Vec<NodeId>,
-    /// The number of receipts that are needed: n − t + 1 + f.
+    /// The number of receipts that are needed: n − t + 1 + max(1, f).
     pub needed: usize,
     pub liars: u8,
     pub level: ProofLevel,

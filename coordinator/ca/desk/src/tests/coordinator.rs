@@ -21,7 +21,7 @@ use warifu_core::directory::{HolderIndex, answer, answer_all};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{GenerationReads as _, MemoryStore, Registry as _, inbox_page};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
-use warifu_protocol::facts::{Answers, FactQuery};
+use warifu_protocol::facts::{Answer, Answers, FactQuery};
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
@@ -45,6 +45,8 @@ pub(super) struct Script {
     /// The plans that it was shown, and that its served chain lacks.
     pub(super) shown: Vec<FinishedPlan>,
     pub(super) facts: Facts,
+    /// The number of nodes whose journals have every order; `None` in a cluster without journals.
+    pub(super) journals: Option<usize>,
     pub(super) has_directory: bool,
     pub(super) takes_posts: bool,
     /// The state of its inbox and its searches, if that is not the one for which the nodes sign.
@@ -120,6 +122,7 @@ impl Coordinator {
             plans: Vec::new(),
             shown: Vec::new(),
             facts: Facts::Relayed,
+            journals: None,
             has_directory: true,
             takes_posts: false,
             pretended: None,
@@ -171,6 +174,7 @@ impl Coordinator {
             .route(paths::CREDENTIALS, get(credentials))
             .route(paths::CREDENTIAL, get(credential))
             .route(paths::FACTS, post(facts))
+            .route(paths::STATUS, get(status))
             .route(paths::ORDERS, post(order))
             .route(paths::KEY_RECEIPTS, get(async |State(script): Shared| Json(script.lock().key_receipts.clone())))
             .route(paths::CSR, get(async |State(script): Shared| Json(script.lock().csr.clone())))
@@ -224,8 +228,25 @@ async fn facts(State(script): Shared, Json(mut query): Json<FactQuery>) -> Resul
     let script = script.lock();
     let answers = answer_all(&script.store, &index_of(&script.store), &query.questions).expect("a state");
     let answers = Answers { query: query.digest(), chain: script.chain, answers: answers.expect("no search") };
-    let signed = script.signers.iter().map(|node| node.sign(answers.clone())).collect();
+    let sign = |(place, node): (usize, &NodeIdentity)| {
+        let mut own = answers.clone();
+        for answer in &mut own.answers {
+            if let Answer::Journalled(has) = answer {
+                *has = script.journals.map(|count| place < count);
+            }
+        }
+        node.sign(own)
+    };
+    let signed = script.signers.iter().enumerate().map(sign).collect();
     Ok(Json(FactsAnswer { signed, failures: Vec::new() }))
+}
+
+async fn status() -> Json<serde_json::Value> {
+    Json(serde_json::json!({
+        "cluster": Sha256::new([0; 32]), "coordinator": "one", "version": "", "threshold": 2, "signers_ready": 3,
+        "reasons": [], "login_reasons": [], "refused_to_some": [], "tree_signatures": true, "suites": [],
+        "warnings": [], "nodes": [],
+    }))
 }
 
 async fn read_inbox(State(script): Shared, Json(query): Json<InboxQuery>) -> Json<InboxPage> {

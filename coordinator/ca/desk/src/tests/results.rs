@@ -2,11 +2,12 @@
 
 use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
 use warifu_api::{CsrAnswer, InboxChanged, RosterAnswer, paths};
+use warifu_client::error::ErrorKind;
 use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::recovery_light::Recoverable;
 use warifu_protocol::{InboxEntry, InboxPage, InboxState, OfficerRole, OrderCommand, OrderId, Sha256, SubjectFields};
-use warifu_testkit::{MockTls, NOW, World, name, trial_key_pair};
+use warifu_testkit::{DAY, MockTls, NOW, World, name, trial_key_pair};
 
 use super::coordinator::{Coordinator, Facts, connection, desk};
 use super::rosters::{consents, replaced, replacements};
@@ -15,6 +16,7 @@ use crate::credential::{ImportedFile, Standing, standings};
 use crate::directory::CredentialRef;
 use crate::facts::{Asker, Claim, FactsError, Sites, key_id};
 use crate::inbox::Inbox;
+use crate::orders::resumption::obstacle;
 use crate::orders::{Attachment, OrderError, OrderFile, Pace};
 use crate::{Desk, Plan, Silent, StopWait};
 
@@ -51,7 +53,10 @@ async fn stop_rests_on_receipts_whatever_the_facts_say() {
     let suspend = || BatchRequest::Suspend { holders: Holders::Named(vec![holder.clone()]), reason: None };
     let without_facts = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::Hang);
     let line = run(&world, &desk(&world, &tls, &[&without_facts]), suspend()).await.remove(0);
-    assert!(line.status == Status::Done && line.detail.en.starts_with("draining"), "{line:?}");
+    assert!(
+        line.status == Status::Unknown && line.detail.en.starts_with("the stop is in force, but NOT DONE"),
+        "{line:?}"
+    );
 
     // Three nodes that were cut off before a resumption make a fact, but a stop needs four receipts.
     world.must_order(OrderCommand::Suspend { credential: physician.credential });
@@ -61,6 +66,36 @@ async fn stop_rests_on_receipts_whatever_the_facts_say() {
     let honest = Coordinator::of(&world, &tls);
     let line = run(&world, &desk(&world, &tls, &[&stale, &honest]), suspend()).await.remove(0);
     assert_eq!((line.status, honest.calls(paths::ORDERS)), (Status::AlreadyDone, 1));
+}
+
+#[tokio::test]
+async fn a_stop_is_done_only_once_enough_journals_have_it() {
+    let (tls, (mut world, [physician, _])) = (MockTls::default(), World::ready());
+    let order = world.order(OrderCommand::Suspend { credential: physician.credential });
+    let plan = Plan::new(vec![order.into()], Attachment::None);
+    let submit = async |journals| {
+        let one = Coordinator::of(&world, &tls).with(|script| script.journals = Some(journals));
+        plan.submit(desk(&world, &tls, &[&one]).sites().expect("a client"), StopWait::No, &Silent).await
+    };
+    submit(4).await.expect("four of five are enough");
+    let error = submit(3).await.expect_err("a recovery could undo it").error;
+    assert!(error.kind() == ErrorKind::Unknown && error.to_string().contains("node(s) 4, 5 do not"), "{error}");
+}
+
+#[tokio::test]
+async fn a_resumed_holder_needs_a_valid_certificate_and_a_usable_card() {
+    let (tls, (mut world, holders)) = (MockTls::default(), World::ready());
+    let [sound, cardless] = holders.each_ref().map(|holder| holder.credential);
+    let card = holders[1].card.hash();
+    world.must_order(OrderCommand::SuspendBinding { credential: cardless, card });
+    let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
+    let careers = desk.sites().expect("a client").careers(&[sound, cardless]).await.expect("facts");
+    let said = |place: usize, card, at| obstacle(&careers[place], card, at).unwrap_or_default().en;
+    assert_eq!(said(0, None, NOW), "");
+    assert!(said(0, None, NOW.plus(9_999 * DAY)).contains("her certificate has expired"));
+    assert!(said(1, None, NOW).contains("no usable card"));
+    assert_eq!(said(0, Some(holders[0].card.hash()), NOW), "");
+    assert!(said(0, Some(holders[0].card.hash()), NOW.plus(9_999 * DAY)).contains("this card's certificate"));
 }
 
 #[tokio::test]

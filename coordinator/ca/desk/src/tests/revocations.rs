@@ -83,4 +83,6 @@ async fn an_import_refuses_only_a_certificate_that_the_sites_call_revoked() {
     one.script.lock().facts = Facts::OfAnotherNonce;
     let found = examine(&desk, &files, (None, None), ClusterCheck::DryRun, &Silent).await.expect("read");
     assert!(found.is_online && found.faults.is_empty() && !found.has_checked_crls);
+    let stopped = examine(&desk, &files, (None, None), ClusterCheck::Required, &Silent).await.err();
+    assert!(matches!(stopped, Some(crate::credential::CredentialError::CrlsUnchecked(_))), "{stopped:?}");
 }

@@ -160,3 +160,12 @@ async fn facts_need_a_genesis_which_the_machine_remembers() {
     assert_eq!(revision(&given(&other, &one)).await, Ok(0));
     assert_eq!(revision(&recalled()).await, Ok(0));
 }
+
+#[tokio::test]
+async fn a_new_machine_begins_with_the_coordinator_that_has_the_newest_roster() {
+    let (tls, [mut world, _]) = (MockTls::default(), worlds());
+    let orders = replacements(&mut world, 1);
+    let retired = Coordinator::of(&world, &tls);
+    let current = replaced(&world, &tls, &orders).with(|script| script.consents = consents(&world, &orders));
+    assert_eq!(revision(desk(&world, &tls, &[&retired, &current]).sites().expect("a client")).await, Ok(1));
+}

@@ -2,15 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_application::Dossier;
+use warifu_application::{Dossier, LicenceRow};
 use warifu_facts::applications::carries_out;
 use warifu_protocol::career::{DueRow, Duty};
-use warifu_protocol::{ClusterRecord, CredentialId, Name, Sha256, UnixMillis};
+use warifu_protocol::{ClusterRecord, CredentialId, Name, NodeId, Sha256, UnixMillis};
 
 use super::applications::{Case, unused_row};
 use super::row::Row;
 use super::topic::Gap;
-use super::{approvals, holders};
+use super::{approvals, holders, stops};
 use crate::directory::HolderRow;
 use crate::inbox::Item;
 
@@ -33,6 +33,9 @@ pub(super) struct Sources {
     /// The holders whom those orders name first.
     pub(super) names: BTreeMap<CredentialId, HolderRow>,
     pub(super) duties: Vec<(Duty, DueRow)>,
+    pub(super) withdrawn: Vec<LicenceRow>,
+    /// The number of stops that each site may lack.
+    pub(super) missed_stops: Vec<(NodeId, u64)>,
     pub(super) gaps: Vec<Gap>,
 }
 
@@ -52,6 +55,12 @@ impl WorkList {
         rows.add_duties(&sources, cluster, now);
         // A row that needs only a signature, or has no deadline, is for today.
         rows.all.sort_by_key(|row| (row.due.filter(|due| *due < now || !row.is_ready).unwrap_or(now), row.since));
+        // Somebody may be signing who must not, so these come before any deadline.
+        let licences = sources.withdrawn.iter().map(|found| stops::licence_row(found, cluster));
+        rows.all.splice(
+            ..0,
+            licences.chain(sources.missed_stops.iter().map(|(node, count)| stops::site_row(*node, *count))),
+        );
         Self { rows: rows.all, gaps: sources.gaps }
     }
 }

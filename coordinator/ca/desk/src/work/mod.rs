@@ -3,7 +3,8 @@
 //! It has no store. [`WorkList::read`] asks the sites, the inbox and the registrar, and the rest derives rows without I/O.
 //!
 //! # Security
-//! The sites sign the rows about holders. A coordinator can hide an order, and the registrar an application. A row
+//! The sites sign the rows about holders. A coordinator can hide an order or a site that lacks a stop, and the
+//! registrar an application or a withdrawn licence. A row
 //! authorizes nothing: a sitting verifies all that it offers to sign.
 
 mod applications;
@@ -12,6 +13,7 @@ mod holders;
 mod list;
 mod reader;
 mod row;
+mod stops;
 #[cfg(test)]
 mod tests;
 mod topic;

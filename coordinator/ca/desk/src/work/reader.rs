@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use warifu_application::{Dossier, DossierPage, RegistrarClient, RegistrarError, Stage};
+use warifu_api::retry::patiently;
+use warifu_application::{Dossier, DossierPage, RegistrarClient, RegistrarError, Stage, WithdrawnLicences};
 use warifu_client::clock::now;
 use warifu_facts::applications::{Rules, need, observe};
 use warifu_pages::{Explain, Text, text};
 use warifu_protocol::career::{CAREERS_MAX, DuePage, DuePlace, DueQuery, Duty};
-use warifu_protocol::{CommandClass, CredentialId};
+use warifu_protocol::{CommandClass, CredentialId, NodeId};
 use warifu_threshold::Suite;
 
 use super::applications::Case;
@@ -50,7 +51,7 @@ impl Extent {
         match self {
             Self::First | Self::Whole => true,
             Self::Only(only, _) => only == topic,
-            Self::Signatures { .. } => !matches!(topic, Topic::Holders(_)),
+            Self::Signatures { .. } => matches!(topic, Topic::Applications | Topic::Approvals),
         }
     }
 
@@ -82,16 +83,24 @@ impl Extent {
 impl WorkList {
     /// Reads the list. It cannot fail: [`Self::gaps`] names what could not be read.
     pub async fn read(desk: &Desk, registrar: Option<&RegistrarClient>, extent: Extent) -> Self {
-        let (orders, dossiers, unused, pages) = tokio::join!(
+        let (orders, dossiers, unused, pages, withdrawn, missed) = tokio::join!(
             extent.ask(recent_orders(desk).boxed()),
             extent.ask(open_applications(registrar, extent).boxed()),
             extent.ask(unused_certificates(registrar, extent).boxed()),
             extent.ask(due_pages(desk, extent).boxed()),
+            extent.ask(withdrawn_licences(registrar, extent).boxed()),
+            extent.ask(missed_stops(desk, extent).boxed()),
         );
         let mut sources = Sources::default();
         sources.take_duties(&extent.duties(), pages);
         sources.take_applications(dossiers);
         sources.take_unused(unused);
+        sources.take_withdrawn(withdrawn);
+        match missed {
+            Ok(missed) => sources.missed_stops = missed,
+            Err(_) if sources.gaps.iter().any(|gap| matches!(gap, Gap::Sites(_))) => {}
+            Err(cause) => sources.gaps.push(Gap::Stops(cause)),
+        }
         let cluster = match orders {
             Ok((inbox, items)) => {
                 // The sites are asked after the inbox, so an order that is applied meanwhile is not asked for again.
@@ -130,6 +139,20 @@ impl Sources {
             }
             self.duties.extend(page.rows.into_iter().map(|row| (*duty, row)));
         }
+    }
+
+    pub(super) fn take_withdrawn(&mut self, found: Result<WithdrawnLicences, Text>) {
+        let WithdrawnLicences { rows, total, unchecked, problem } = match found {
+            Ok(found) => found,
+            Err(cause) => return self.gaps.push(Gap::Licences(cause)),
+        };
+        let unfinished = |en| Text::new("登録局は、現在の資格名簿との照合を終えていません。", en);
+        self.gaps.extend(problem.map(unfinished).map(Gap::Licences));
+        self.gaps.extend((unchecked > 0).then_some(Gap::UnknownLicences(unchecked)));
+        if total > rows.len() as u64 {
+            self.gaps.push(Gap::More { topic: Topic::Licences, total: Some(total), next: None });
+        }
+        self.withdrawn = rows;
     }
 
     pub(super) fn take_unused(&mut self, page: Result<DossierPage, Text>) {
@@ -200,6 +223,25 @@ async fn unused_certificates(
     let is_shown = extent.has(Topic::Applications) && !matches!(extent, Extent::Signatures { .. });
     let Some(registrar) = registrar.filter(|_| is_shown) else { return Ok(DossierPage::default()) };
     registrar.with_unused_certificates(extent.applications()).await
+}
+
+async fn withdrawn_licences(
+    registrar: Option<&RegistrarClient>,
+    extent: Extent,
+) -> Result<WithdrawnLicences, RegistrarError> {
+    let Some(registrar) = registrar.filter(|_| extent.has(Topic::Licences)) else {
+        return Ok(WithdrawnLicences::default());
+    };
+    registrar.withdrawn_licences().await
+}
+
+async fn missed_stops(desk: &Desk, extent: Extent) -> Result<Vec<(NodeId, u64)>, OrderError> {
+    if !extent.has(Topic::Stops) {
+        return Ok(Vec::new());
+    }
+    let client = desk.sites()?.client();
+    let nodes = patiently(|| client.status()).await?.nodes.into_iter().take(NodeId::MAX.into());
+    Ok(nodes.filter_map(|report| Some((report.node, report.missed_stops?))).collect())
 }
 
 /// Returns a page for each of the extent's duties.

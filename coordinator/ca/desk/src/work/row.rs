@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use warifu_pages::{Language, Text, glossary, text};
-use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Name, OfficerEntry, Sha256, UnixMillis};
+use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Name, NodeId, OfficerEntry, Sha256, UnixMillis};
 
 use super::topic::Topic;
 
@@ -29,6 +29,7 @@ pub enum Target {
     Application(Sha256),
     Batch(Sha256),
     Holder(CredentialId, Step),
+    Site(NodeId),
 }
 
 /// The part of a holder's affairs that a row is about.

@@ -6,6 +6,10 @@ use warifu_protocol::career::{DUE_TOTAL_MAX, DuePlace, Duty};
 /// A kind of row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Topic {
+    /// Holders whose licence the register has withdrawn.
+    Licences,
+    /// Sites that may lack a stop.
+    Stops,
     Applications,
     Approvals,
     Holders(Duty),
@@ -13,6 +17,8 @@ pub enum Topic {
 
 /// Each topic with its word in addresses and JSON, and its names. Of two duties with the same step, the earlier gives the row.
 const TOPICS: &[(Topic, &str, &str, &str)] = &[
+    (Topic::Licences, "licence", "資格を失った加入者", "Withdrawn licences"),
+    (Topic::Stops, "stop", "停止が届いていない拠点", "Sites that lack a stop"),
     (Topic::Applications, "application", "申請", "Applications"),
     (Topic::Approvals, "approval", "承認", "Approvals"),
     (Topic::Holders(Duty::Revocation), "revocation", "失効が必要な証明書", "Certificates to revoke"),
@@ -52,6 +58,12 @@ pub enum Gap {
     /// The next steps of decided applications are unknown.
     Steps(Text),
     Sites(Text),
+    /// The holders have not been compared with the present licence register.
+    Licences(Text),
+    /// The licence command gave no answer about this many holders.
+    UnknownLicences(u64),
+    /// It is unknown whether every site has every stop.
+    Stops(Text),
     /// This many holders have a card whose end is unknown.
     UnknownCards(u64),
     /// Only the first rows were read. The registrar gives neither a total nor a place.
@@ -66,7 +78,7 @@ impl Gap {
     /// Returns true if a source was asked, and gave no usable answer.
     #[must_use]
     pub const fn is_failure(&self) -> bool {
-        !matches!(self, Self::NoRegistrar | Self::UnknownCards(_) | Self::More { .. })
+        !matches!(self, Self::NoRegistrar | Self::UnknownLicences(_) | Self::UnknownCards(_) | Self::More { .. })
     }
 
     /// Says which rows may be missing, and why.
@@ -93,6 +105,18 @@ impl Gap {
             Self::Sites(Text { ja, en }) => text!(
                 "証明書、鍵、カードの行が欠けている可能性があります。{ja}",
                 "Rows about certificates, keys and cards may be missing: {en}"
+            ),
+            Self::Licences(Text { ja, en }) => text!(
+                "資格を失った加入者の行が欠けている可能性があります。{ja}",
+                "Holders whose licence is withdrawn may be missing: {en}"
+            ),
+            Self::UnknownLicences(count) => text!(
+                "加入者 {count} 名の資格は、照会できていません。",
+                "The licence command could not check {count} holder(s); `warifu registrar withdrawn --unconfirmed` lists them."
+            ),
+            Self::Stops(Text { ja, en }) => text!(
+                "すべての拠点に停止が届いたかは、未確認です。{ja}",
+                "It is unknown whether every site has every stop: {en}"
             ),
             Self::UnknownCards(count) => {
                 let count = counted(*count);

@@ -52,6 +52,8 @@ struct Shared {
     recalled: Option<PathBuf>,
     memory: Option<Memory>,
     has_had_facts: AtomicBool,
+    /// True once all coordinators were asked for their rosters.
+    has_surveyed: AtomicBool,
     /// The number of recoveries whose plans were last asked for, and the time.
     plans_fetched: Mutex<Option<(usize, Instant)>>,
     /// The warnings so far, so that each is given once.
@@ -92,6 +94,7 @@ impl Sites {
             recalled,
             memory: asker.memory,
             has_had_facts: false.into(),
+            has_surveyed: false.into(),
             plans_fetched: Mutex::default(),
             warned: Mutex::default(),
         };
@@ -213,6 +216,7 @@ impl Sites {
     async fn ask_part(&self, questions: &[Question]) -> Result<Vec<Answer>, FactsError> {
         self.recall_chain()?;
         let trust = self.required_trust()?;
+        Box::pin(self.prefer_newest(&trust)).await;
         let mut repeats = 0;
         loop {
             let failures = match from_any(&self.client, |one| self.ask_one(one, &trust, questions)).await {

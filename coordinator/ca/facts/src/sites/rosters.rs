@@ -1,7 +1,10 @@
 //! The roster chain under which facts and receipts count. It never goes back, also between runs.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
 
+use futures::future::join_all;
 use warifu_api::ApiClient;
 use warifu_api::retry::patiently;
 use warifu_client::cluster::{RosterError, Trust};
@@ -14,6 +17,8 @@ use crate::error::{FactsError, Failure};
 
 /// The number of warnings that are not repeated. A long-running process then starts afresh.
 const WARNINGS_MAX: usize = 1_000;
+/// The time for which a new machine waits for all coordinators' rosters. It is less than a stop waits for one roster.
+const SURVEY_DEADLINE: Duration = Duration::from_millis(1_500);
 
 /// The newer of a coordinator's chain and the known one.
 pub(super) struct Served {
@@ -38,6 +43,7 @@ impl Sites {
     pub async fn served_roster(&self) -> Result<RosterChain, FactsError> {
         self.recall_chain()?;
         let trust = self.required_trust()?;
+        Box::pin(self.prefer_newest(&trust)).await;
         let served = from_any(self.client(), |one| self.served_by(one, &trust)).await;
         let Served { roster, shorter, .. } = served.map_err(|failures| self.error(failures))?;
         if let Some(failure) = shorter {
@@ -45,6 +51,22 @@ impl Sites {
         }
         self.warn_about(&trust, &roster);
         Ok(roster)
+    }
+
+    /// Has a machine that knows only the genesis begin with the coordinator that serves the longest chain. The first in
+    /// its list may still have retired stores behind it, whose signatures only a longer chain refutes.
+    pub(super) async fn prefer_newest(&self, trust: &Trust) {
+        let all = self.client().each();
+        let is_new = trust.roster.orders().is_empty() && !trust.is_pin_set;
+        if !is_new || all.len() < 2 || self.shared.has_surveyed.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let ask = |one: &ApiClient| tokio::time::timeout(SURVEY_DEADLINE, roster_of(one.clone(), trust));
+        let lengths = join_all(all.iter().map(ask)).await.into_iter().map(|served| Some(served.ok()?.ok()?.length));
+        // The reversal keeps the first of equal ones.
+        if let Some((one, Some(1..))) = all.iter().zip(lengths).rev().max_by_key(|(_, length)| *length) {
+            self.client().prefer(one);
+        }
     }
 
     async fn served_by(&self, client: ApiClient, trust: &Trust) -> Result<Served, Failure> {

@@ -26,7 +26,7 @@ pub struct Ending {
     pub stop: Option<StopId>,
     /// The first receipt of each node, the earliest first.
     pub receipts: Vec<SiteReceipt>,
-    /// The receipts that end all signing: n − t + 1 + f.
+    /// The receipts that end all signing: n − t + 1 + max(1, f).
     pub receipts_needed: usize,
     /// The first destruction receipt of each node, the earliest first.
     pub erasures: Vec<Erasure>,

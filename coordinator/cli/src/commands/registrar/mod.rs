@@ -147,9 +147,12 @@ pub(crate) enum RegistrarCommand {
         at: Place,
     },
     /// List the holders whose licence the register has withdrawn
-    #[command(after_help = "It exits with 1 if it finds any, and with 3 if it cannot check everybody.\n\n\
+    #[command(
+        after_help = "The work list has them too. It exits with 1 if it finds any, and with 3 if it cannot check \
+        everybody.\n\n\
         Example:\n  warifu registrar withdrawn --csv > withdrawn.csv\n  \
-        warifu credential suspend --list withdrawn.csv --approve-with op-1.key")]
+        warifu credential suspend --list withdrawn.csv --approve-with op-1.key"
+    )]
     Withdrawn {
         /// List instead those whom the register neither confirms nor has clearly withdrawn
         #[arg(long)]

@@ -124,7 +124,7 @@ impl SitArgs {
             match target {
                 Target::Application(id) => choice.applications.extend([id]),
                 Target::Batch(id) => choice.batches.extend([id]),
-                Target::Holder(..) => {}
+                Target::Holder(..) | Target::Site(_) => {}
             }
         }
         Ok(choice)
@@ -153,7 +153,7 @@ fn is_named(target: Target, text: &str) -> bool {
     match target {
         Target::Application(id) => ReceiptNumber::parse(text) == Some(ReceiptNumber::of(id)) || id.to_string() == text,
         Target::Batch(id) => text.parse::<Reference>().is_ok_and(|reference| reference.matches(id)),
-        Target::Holder(..) => false,
+        Target::Holder(..) | Target::Site(_) => false,
     }
 }
 

@@ -1,4 +1,4 @@
-//! `warifu terminal handover`: making and ending a handover with the holder's card.
+//! `warifu terminal handover` and `cancel-card`: what the holder's card says about the cards that follow it.
 
 use std::path::PathBuf;
 
@@ -9,7 +9,7 @@ use warifu_client::handover::{HandoverDraft, HandoverPlace, read_handovers};
 use warifu_client::keys::TerminalKey;
 use warifu_client::terminal::{TerminalError, show};
 use warifu_protocol::handover::HandoverObstacle;
-use warifu_protocol::{AuthenticatorKind, Name};
+use warifu_protocol::{AuthenticatorKind, CertificateHash, Name};
 
 use super::roster;
 use crate::args::{CardArgs, ConnectionArgs};
@@ -21,6 +21,22 @@ pub(crate) struct HandoverArgs {
     /// End the holder's handover, with any of her cards
     #[arg(long)]
     end: bool,
+    #[command(flatten)]
+    at: PlaceArgs,
+}
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct CancelCardArgs {
+    /// Hash of the waiting card, as `warifu terminal login` shows it
+    #[arg(value_name = "HASH")]
+    waiting: CertificateHash,
+    #[command(flatten)]
+    at: PlaceArgs,
+}
+
+// The terminal, and the card that signs.
+#[derive(clap::Args, Debug)]
+struct PlaceArgs {
     /// ID of the facility that the terminal belongs to
     #[arg(long)]
     facility: Name,
@@ -39,26 +55,51 @@ pub(crate) struct HandoverArgs {
     connection: ConnectionArgs,
 }
 
-pub(super) async fn handover(args: &HandoverArgs, console: Console) -> Result<(), CommandError> {
+pub(super) async fn cancel_card(
+    CancelCardArgs { waiting, at: args }: &CancelCardArgs,
+    console: Console,
+) -> Result<(), CommandError> {
     let roster = roster::open(load_genesis(&args.genesis)?, args.roster.as_deref())?;
     let terminal = TerminalKey::load(&args.terminal_key)?;
     let client = args.connection.client()?;
     let mut card = args.card.open()?;
-    if !args.end && card.describe().kind == Some(AuthenticatorKind::HpkiCard) {
+    let credential = client.credential_by_card(&show(card.as_mut(), Vec::new())?).await?.credential;
+    roster::catch_up(&roster, &client, console).await;
+    let chain = roster.chain();
+    console.print(format!("The card cancels the waiting card {waiting} of credential {credential}."));
+    let pin = args.card.pin(card.as_ref())?;
+    let place = HandoverPlace { credential, facility: args.facility.clone(), terminal: terminal.terminal };
+    let draft = HandoverDraft::cancel_card(chain.cluster().cluster, place, now(), *waiting);
+    let answers = draft.sign(card.as_mut(), &pin)?.send(&terminal, &client, &chain).await?;
+    draft.confirm(&chain, &answers)?;
+    console.data(&json!({ "credential": credential, "cancelled": waiting }), || {
+        format!("card {waiting} is cancelled; if it was not hers, tell the CA's desk")
+    });
+    Ok(())
+}
+
+pub(super) async fn handover(
+    HandoverArgs { end, at: args }: &HandoverArgs,
+    console: Console,
+) -> Result<(), CommandError> {
+    let roster = roster::open(load_genesis(&args.genesis)?, args.roster.as_deref())?;
+    let terminal = TerminalKey::load(&args.terminal_key)?;
+    let client = args.connection.client()?;
+    let mut card = args.card.open()?;
+    if !end && card.describe().kind == Some(AuthenticatorKind::HpkiCard) {
         return Err(TerminalError::Handover(HandoverObstacle::CardKind).into());
     }
     let credential = client.credential_by_card(&show(card.as_mut(), Vec::new())?).await?.credential;
     roster::catch_up(&roster, &client, console).await;
     let chain = roster.chain();
     let known = read_handovers(&client, &chain, credential).await?;
-    console
-        .print(format!("The card {} a handover of credential {credential}.", if args.end { "ends" } else { "makes" }));
+    console.print(format!("The card {} a handover of credential {credential}.", if *end { "ends" } else { "makes" }));
     if let Some(earlier) = known.handovers.iter().rfind(|one| one.holds_at(now())) {
         console.print(format!("The code of {} will no longer work.", earlier.made_at));
     }
     let pin = args.card.pin(card.as_ref())?;
     let place = HandoverPlace { credential, facility: args.facility.clone(), terminal: terminal.terminal };
-    let new_draft = if args.end { HandoverDraft::end } else { HandoverDraft::make };
+    let new_draft = if *end { HandoverDraft::end } else { HandoverDraft::make };
     let draft = new_draft(chain.cluster().cluster, place, now());
     let answers = draft.sign(card.as_mut(), &pin)?.send(&terminal, &client, &chain).await?;
     let Some((code, not_after)) = draft.confirm(&chain, &answers)? else {

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use serde::Serialize;
+use warifu_api::WaitingCard;
 use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
 use warifu_client::keys::{LocalKey, TerminalKey};
@@ -65,6 +66,8 @@ struct Opened {
     not_after: UnixMillis,
     max_signatures: u32,
     index: Option<u64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    waiting_cards: Vec<WaitingCard>,
 }
 
 pub(super) async fn login(args: &LoginArgs, console: Console) -> Result<(), CommandError> {
@@ -92,6 +95,13 @@ pub(super) async fn login(args: &LoginArgs, console: Console) -> Result<(), Comm
     let (found, checked) = tokio::join!(client.credential_by_card(&shown), client.check_card(&shown));
     if found.as_ref().is_ok_and(|found| suite_refuses_clock(found.suite.as_deref(), ahead_millis)) {
         return Err(TerminalError::Clock { ahead_millis }.into());
+    }
+    let waiting_cards = found.as_ref().map(|found| found.waiting_cards.clone()).unwrap_or_default();
+    for WaitingCard { card, effective_at } in &waiting_cards {
+        console.warn(format!(
+            "ANOTHER CARD can sign as this holder from {effective_at}; if it is not hers, run `warifu terminal \
+             cancel-card {card}`, and tell the CA's desk"
+        ));
     }
     let terms = LoginTerms {
         cluster: cluster.cluster,
@@ -122,6 +132,7 @@ pub(super) async fn login(args: &LoginArgs, console: Console) -> Result<(), Comm
         not_after: opening.statement.not_after,
         max_signatures: opening.statement.max_signatures,
         index: answer.index,
+        waiting_cards,
     };
     console.data(&opened, || {
         format!("session {expected} is open until {}; its key is in {}", opened.not_after, args.out.display())

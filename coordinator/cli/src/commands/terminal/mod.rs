@@ -22,7 +22,7 @@ use warifu_protocol::{Name, Note, OrderCommand, PublicKey, TerminalId};
 
 use self::by_agent::sign_by_agent;
 use self::credential::{CredentialArgs, credential};
-use self::handover::{HandoverArgs, handover};
+use self::handover::{CancelCardArgs, HandoverArgs, cancel_card, handover};
 use self::login::{LoginArgs, login};
 use self::serve::{ServeArgs, serve};
 pub(crate) use self::sessions::sessions_table;
@@ -132,6 +132,11 @@ pub(crate) enum TerminalCommand {
         --genesis genesis.toml"
     )]
     Handover(Box<HandoverArgs>),
+    /// Cancel a card that waits to be bound to the holder's key, with a card that can log in
+    #[command(after_help = "Example:\n  \
+        warifu terminal cancel-card HASH --facility 1310000001 --terminal-key terminal.key \\\n    \
+        --card mnc --genesis genesis.toml")]
+    CancelCard(Box<CancelCardArgs>),
     /// Close a session and delete its key
     #[command(after_help = "Example:\n  warifu terminal logout --session session.json")]
     Logout {
@@ -209,6 +214,7 @@ pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<()
             None => sign(&args, console).await,
         },
         TerminalCommand::Handover(args) => handover(&args, console).await,
+        TerminalCommand::CancelCard(args) => cancel_card(&args, console).await,
         TerminalCommand::Sessions(args) => sessions(&args, console).await,
         TerminalCommand::Logout { session, connection } => {
             let file = SessionFile::open_in_turn(&session).await?;

@@ -13,6 +13,8 @@ use crate::error::CommandError;
 
 /// A desk takes chains by other rules, so a terminal does not share its memory.
 const MEMORY_DIRECTORY: &str = "terminal";
+/// The time for the roster of a coordinator that is not in use. The command then goes on without it.
+const OTHER_COORDINATOR_DEADLINE: std::time::Duration = std::time::Duration::from_secs(2);
 
 pub(crate) fn open(genesis: Genesis, file: Option<&Path>) -> Result<FollowedRoster, CommandError> {
     let state = user_state_directory().map(|state| state.join(MEMORY_DIRECTORY));
@@ -21,6 +23,12 @@ pub(crate) fn open(genesis: Genesis, file: Option<&Path>) -> Result<FollowedRost
 
 /// Takes a newer roster. A failure only warns, because the known CAs may well be enough.
 pub(crate) async fn catch_up(roster: &FollowedRoster, client: &ApiClient, console: Console) {
+    // The first coordinator may still have retired stores behind it, which a new machine cannot tell.
+    if roster.chain().orders().is_empty() {
+        for other in client.each().into_iter().skip(1) {
+            let _ = tokio::time::timeout(OTHER_COORDINATOR_DEADLINE, roster.catch_up(&other)).await;
+        }
+    }
     if let Err(error) = roster.catch_up(client).await {
         console.warn(chain(&error));
     }

@@ -59,6 +59,66 @@ async fn a_printed_code_lets_the_renewed_card_sign_at_once() -> anyhow::Result<(
     Ok(())
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn each_login_shows_a_waiting_card_and_her_own_card_cancels_it() -> anyhow::Result<()> {
+    const WARNING: &str = "Another card can sign in your name";
+    let run = crate::cluster::running_under(patient()).await?;
+    let doctor = holder_whose_card_ends_soon(&run).await?;
+    let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;
+    let pin = fs::read_to_string(&doctor.pin_file)?;
+
+    let card = waiting_card(&run, &doctor, "first.json").await?;
+    let typed = |words: &[&str]| {
+        let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CLINIC);
+        command.arg("terminal").args(words).args(["--facility", CLINIC, "--terminal-key"]).arg(&doctor.terminal_file);
+        Ended::of(command.arg("--card").arg(&doctor.card_file).arg("--pin-file").arg(&doctor.pin_file))
+    };
+    let session = run.directory.path().join("session.json").display().to_string();
+    typed(&["login", "--out", &session])?.err_has(&format!("cancel-card {card}"))?;
+    typed(&["cancel-card", &card])?.out_has("is cancelled")?;
+    typed(&["cancel-card", &card])?.err_has("is not waiting")?;
+
+    let card = waiting_card(&run, &doctor, "second.json").await?;
+    let agent = Agent::start(&configure(&run, "machine", &run.clinic, &[(&doctor, true)])?, None)?;
+    let (mut browser, home) = (hospital.fresh.clone(), format!("http://{}/", agent.address));
+    browser.get(&format!("{home}login?holder=dr-1"))?.must_say(WARNING)?;
+    ensure_eq!(agent.log_in("dr-1")?.1["waiting_cards"][0]["card"], card.as_str());
+    browser.get(&home)?.must_say(&format!("/handover?cancel={card}"))?;
+    let form = browser.get(&format!("{home}handover?cancel={card}"))?;
+    browser.submit(&form, &pin)?.must_say("The card is cancelled.")?;
+    ensure!(!browser.get(&home)?.body.contains(WARNING), "the page still warns");
+    drop(agent);
+
+    let card = waiting_card(&run, &doctor, "third.json").await?;
+    let (_gateway, _machine) = (hospital.start_gateway()?, hospital.start_machine()?);
+    hospital.insert(&doctor)?;
+    hospital.pin_page("dr-1")?.1.must_say(WARNING)?;
+    hospital.log_in("dr-1", &doctor)?;
+    let waiting =
+        || anyhow::Ok(hospital.call("ehr", "GET /v1/sessions/dr-1", &[], &Value::Null)?.1["waiting_cards"].take());
+    ensure_eq!(waiting()?[0]["card"], card.as_str());
+    let form = browser.get(&format!("{}/handover?cancel={card}", hospital.agent_url))?;
+    browser.submit(&form, &pin)?.must_say("The card is cancelled.")?;
+    ensure!(waiting()?.is_null(), "the gateway still tells of it");
+    Ok(())
+}
+
+/// Has officers bind a stranger's card with notice, and returns its hash.
+async fn waiting_card(run: &Running, doctor: &Holder, file: &str) -> anyhow::Result<String> {
+    let (path, pin) = (run.directory.path().join(file), doctor.pin()?);
+    new_trial_my_number_card(&path, CardAlgorithm::EcdsaP384Sha384, &run.cluster.jpki, &pin)?;
+    let (cluster, kind) = (run.cluster.genesis().cluster(), AuthenticatorKind::MyNumberCard);
+    let first = bind_command(cluster, doctor.credential, kind, Vec::new(), &mut SoftwareCard::open(&path)?, &pin)?;
+    let OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, .. } = first else {
+        anyhow::bail!("no binding")
+    };
+    let card = binding.card.to_string();
+    run.cluster
+        .order(OrderCommand::BindWithNotice { binding, certificate, intermediates, card_signature }, None)
+        .await?;
+    Ok(card)
+}
+
 async fn holder_whose_card_ends_soon(run: &Running) -> anyhow::Result<Holder> {
     let credential = run.certified("dr-1", "Medical Doctor").await?;
     let algorithm = CardAlgorithm::EcdsaP384Sha384;

@@ -237,16 +237,23 @@ async fn the_register_against_the_holders(office: &Office, married: &Person) -> 
     ensure_contains!(list("--unconfirmed")?.out, "dentist-1");
     office.replace_register("half a file")?;
     ensure!(list("")?.code == Some(3));
+    ensure_contains!(Ended::of(&mut office.command("work"))?.out, "licence is withdrawn may be missing");
     office.replace_register(&register)?;
     office.withdraw(1)?;
     let found = list("")?;
     ensure!(found.code == Some(1) && found.out.lines().count() == 3, "{}{}", found.out, found.err);
+    let first_rows = || {
+        let rows = office.json("work")?["rows"].as_array().cloned().unwrap_or_default();
+        anyhow::Ok(rows.iter().take_while(|row| row["kind"] == "licence").count())
+    };
+    until("the work list begins with both", async || Ok(first_rows()? == 2)).await?;
     fs::write(office.path("withdrawn.csv"), found.out)?;
     Desk { run: &office.run }.by(
         "operator-1",
         0,
         "credential suspend --list withdrawn.csv --no-wait --yes --approve-with",
     )?;
+    until("their rows have ended", async || Ok(first_rows()? == 0)).await?;
     ensure!(office.prescribe(married).await.is_err());
     // A stop holds at once, but the registrar sees it only when the log has it.
     eventually(async || {

@@ -11,7 +11,7 @@ use warifu_api::Problem;
 use warifu_application::{Application, LicenceFinding, RegistrarClient, SignedDecision, Stage, Verdict};
 use warifu_client::clock::now;
 use warifu_console::ConsoleConfig;
-use warifu_desk::applications::{Sitting, hold_back};
+use warifu_desk::applications::{Sitting, hold_back, hold_back_unverified};
 use warifu_desk::inbox::Inbox;
 use warifu_desk::work::{Extent, WorkList};
 use warifu_desk::{Request, Silent, StopWait};
@@ -368,6 +368,15 @@ async fn a_damaged_record_and_a_hidden_holder_let_nobody_pass() -> anyhow::Resul
     office.desk_to_registrar.be_honest();
     office.complete(Step::Deal, &signed).await?;
     office.complete(Step::Install, &signed).await?;
+
+    // Her card waits for its second operator, whose registrar is away or not named.
+    office.desk_to_registrar.behave(|_, _| Some(not_found()));
+    for registrar in [Some(&office.registrar), None] {
+        let mut items = office.open_orders(&signed).await?;
+        ensure!(hold_back_unverified(&office.true_inbox, registrar, &mut items).await.is_err());
+        ensure_matches!(items[0].state, InboxState::Blocked { reason } if reason.contains("until the registrar can say"));
+    }
+    office.desk_to_registrar.be_honest();
 
     let register = fs::read_to_string(&office.files.register_file)?;
 

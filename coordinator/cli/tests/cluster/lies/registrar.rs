@@ -22,8 +22,9 @@ use super::relay::Relay;
 use super::tamper::{LIE_DEADLINE, Lie, Trick, tricks};
 
 /// The registrar's routes whose answers no officer acts on. The work list tells her to check an unused certificate first.
-const DISPLAY_ONLY: [&str; 5] = [
+const DISPLAY_ONLY: [&str; 6] = [
     "GET /v1/licences",
+    "GET /v1/licences/withdrawn",
     "POST /v1/applications",
     "GET /v1/applications/{id}",
     "GET /v1/erasures",

@@ -81,7 +81,7 @@ pub(super) const WORKFLOWS: &[Workflow] = {
         workflow(RsaKey, &[RENAME], "officer inbox decline {reference} --reason No @1", Gone("officer inbox", "{reference}")),
         workflow(Card, &[], "credential suspend-card {holder} --bound {card} --no-wait +0", holder_has(r#""suspended_cards":["{card}"]"#)),
         workflow(Session, &[], "session close {session} --no-wait +0", Gone("session list --json", "{session}")),
-        workflow(Certificate, &["credential suspend {holder} --no-wait +0"], "credential resume {holder} +0 +1", CERTIFIED),
+        workflow(Card, &["credential suspend {holder} --no-wait +0"], "credential resume {holder} +0 +1", holder_has(r#""state":"active""#)),
         workflow(Certificate, &[], "credential revoke {holder} --no-wait +0 +1", REVOKED),
         workflow(Certificate, &[], "credential revoke --list list.csv --reason Left --no-wait +0 +1", REVOKED),
         workflow(Certificate, &["credential revoke {holder} --no-wait --receipts r.json +0 +1"], "receipts update r.json", Shown("receipts verify r.json", "CANNOTSIGN")),

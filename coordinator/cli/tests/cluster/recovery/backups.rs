@@ -70,13 +70,10 @@ async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal
 
     // The journal's volume goes away, and comes back.
     let (journal, away) = (run.files("vault-1/journal", ".journal")?.remove(0), desk.path("away"));
+    let suspend = |code| desk.by("operator-1", code, "credential suspend dr-1 --no-wait --yes --approve-with");
+    eventually(async || says(&suspend(0)?, "journalled: ")).await?;
     fs::rename(&journal, &away)?;
-    let suspend = || desk.by("operator-1", 0, "credential suspend dr-1 --no-wait --yes --approve-with");
-    // A busy machine may not answer in time, and the command then says nothing about journals.
-    eventually(async || says(&suspend()?, "journalled: ")).await?;
-    fs::rename(desk.path("vault-2/journal"), desk.path("away-2"))?;
-    eventually(async || says(&suspend()?, "too few sites confirm")).await?;
-    fs::rename(desk.path("away-2"), desk.path("vault-2/journal"))?;
+    eventually(async || says(&suspend(3)?, "node(s) 1 do not confirm that their journals")).await?;
     let backup = run.back_up(1)?;
     ensure!(backup.to_string().contains("DOES NOT COUNT"), "{backup}");
     fs::rename(&away, &journal)?;

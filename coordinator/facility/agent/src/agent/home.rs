@@ -11,7 +11,7 @@ use warifu_protocol::{DocumentId, DocumentKind, Name};
 
 use crate::agent::app::App;
 use crate::agent::pages::{
-    HOME, PageQuery, card_warning, certificate, clock_time, day, handover_link, home_address, label,
+    HOME, PageQuery, card_warning, certificate, clock_time, day, handover_link, home_address, label, waiting_cards,
 };
 use crate::agent::{apply, folder_page, relay};
 use crate::shared::activity::Wait;
@@ -128,6 +128,7 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
                         }
                     }
                     (certificate(app, holder, language))
+                    (waiting_cards(language, &state.signer.particulars().waiting_cards, Some(holder)))
                     (card_warning(language, state.signer.particulars().renewal_to_prepare(now()), Some(holder)))
                 }
                 div.actions {

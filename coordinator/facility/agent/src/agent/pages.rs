@@ -8,6 +8,7 @@ use http::header::ORIGIN;
 use http::{HeaderMap, StatusCode};
 use maud::{Markup, html};
 use serde::Deserialize;
+use warifu_api::WaitingCard;
 use warifu_client::clock::now;
 use warifu_pages::{Language, negotiate_language};
 use warifu_protocol::directory::CARD_NOTICE_MILLIS;
@@ -22,6 +23,7 @@ use crate::shared::error_body::{Code, ErrorBody, Retry};
 use crate::shared::layout::{hidden, localized, page, refusal};
 use crate::shared::page_texts::Texts;
 use crate::shared::server::run_to_completion;
+use crate::shared::signer::Particulars;
 
 /// Query of the pages.
 #[derive(Deserialize)]
@@ -58,7 +60,7 @@ pub(crate) async fn ask_for_pin(
     let back = query.back.as_deref().filter(|url| app.guard.may_return_to(url));
     let obstacle = match holder {
         Ok(holder) => match rehearse(&app, &holder).await {
-            Ok(renewal) => return pin_page(&app, &holder, back, language, renewal, None).await.into_response(),
+            Ok(known) => return pin_page(&app, &holder, back, language, &known, None).await.into_response(),
             Err(failure) => failure,
         },
         Err(failure) => failure,
@@ -70,10 +72,10 @@ pub(crate) async fn ask_for_pin(
     (obstacle.status_code(), page(language, None, HOME, &content)).into_response()
 }
 
-/// Fails if the PIN would not help, unless the PIN page itself tells why. Returns the end of a card without a handover.
-async fn rehearse(app: &App, holder: &Name) -> Result<Option<UnixMillis>, ErrorBody> {
+/// Fails if the PIN would not help, unless the PIN page itself tells why. Returns what the page is to warn of.
+async fn rehearse(app: &App, holder: &Name) -> Result<Particulars, ErrorBody> {
     let agent = &app.agent;
-    let Ok(state) = agent.holder(holder) else { return Ok(None) };
+    let Ok(state) = agent.holder(holder) else { return Ok(Particulars::default()) };
     let rehearsal = async {
         let ahead_millis = agent.check_clock().await?;
         agent.check_standing(&state).await?;
@@ -81,11 +83,11 @@ async fn rehearse(app: &App, holder: &Name) -> Result<Option<UnixMillis>, ErrorB
         agent.offer(&state, 1, shown, ahead_millis).await
     };
     match rehearsal.await {
-        Ok(offer) => Ok(offer.particulars.renewal_to_prepare(now())),
+        Ok(offer) => Ok(offer.particulars),
         Err(failure) if failure.retry == Retry::Paper || failure.is(Code::Internal) || failure.is_card_stopped() => {
             Err(failure)
         }
-        Err(_) => Ok(None),
+        Err(_) => Ok(Particulars::default()),
     }
 }
 
@@ -97,6 +99,26 @@ pub(crate) fn card_warning(language: Language, ends: Option<UnixMillis>, holder:
         "This card's certificate ends on {day}. Before you renew a My Number Card, make sure that you have a handover code."
     );
     html! { p.banner.bad role="status" { (text.get(language)) " " (handover_link(language, holder)) } }
+}
+
+/// Warns of each card that waits to be bound to the holder's key, and offers to cancel it.
+pub(crate) fn waiting_cards(language: Language, cards: &[WaitingCard], holder: Option<&Name>) -> Markup {
+    let holder = holder.map(|holder| format!("&holder={holder}")).unwrap_or_default();
+    html! {
+        @for WaitingCard { card, effective_at } in cards {
+            @let from = effective_at.format_in_japan("%Y-%m-%d %H:%M JST");
+            @let text = warifu_pages::text!(
+                "別のカードが、{from} からあなたの名前で署名できるようになります。心当たりがなければ、取り消してください。",
+                "Another card can sign in your name from {from}. If it is not yours, cancel it."
+            );
+            p.banner.bad role="alert" {
+                (text.get(language)) " "
+                a href={ (HANDOVER_PAGE) "?cancel=" (card) "&lang=" (language.code()) (holder) } target="_blank" {
+                    (language.pick("発効待ちのカードを取り消す", "Cancel the waiting card"))
+                }
+            }
+        }
+    }
 }
 
 /// Links to the handover page. It opens beside a login that is under way.
@@ -119,7 +141,7 @@ async fn pin_page(
     holder: &Name,
     back: Option<&str>,
     language: Language,
-    renewal: Option<UnixMillis>,
+    known: &Particulars,
     failure: Option<&str>,
 ) -> Markup {
     let texts = Texts::of(language);
@@ -132,7 +154,8 @@ async fn pin_page(
     here.extend(back.map(|back| ("return", back)));
     let content = html! {
         (prompt.banners)
-        (card_warning(language, renewal, Some(holder)))
+        (waiting_cards(language, &known.waiting_cards, Some(holder)))
+        (card_warning(language, known.renewal_to_prepare(now()), Some(holder)))
         h2 { (label(app, holder)) }
         (certificate(app, holder, language))
         @if prompt.is_locked {
@@ -182,7 +205,15 @@ pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form
     if let Err(failure) = app.logins.submit(&form.form, login).await {
         let has_worked_before = failure == spent() && app.agent.is_logged_in(&form.holder).await;
         if !has_worked_before {
-            let again = pin_page(&app, &form.holder, back, language, None, Some(&localized(language, &failure))).await;
+            let again = pin_page(
+                &app,
+                &form.holder,
+                back,
+                language,
+                &Particulars::default(),
+                Some(&localized(language, &failure)),
+            )
+            .await;
             return (StatusCode::FORBIDDEN, again).into_response();
         }
     }
@@ -192,12 +223,15 @@ pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form
 fn logged_in(app: &App, holder: &Name, language: Language, back: Option<&str>) -> Response {
     let (texts, home) = (Texts::of(language), home_address(language));
     let next = back.unwrap_or(&home);
+    let waiting = app.agent.holder(holder).map(|state| state.signer.particulars().waiting_cards).unwrap_or_default();
     let content = html! {
         p.banner.good role="status" { (texts.logged_in) }
+        (waiting_cards(language, &waiting, Some(holder)))
         (certificate(app, holder, language))
         p { a href=(next) { (texts.go_back) } }
     };
-    page(language, Some((1, next)), HOME, &content).into_response()
+    // She must have time to read of a waiting card.
+    page(language, waiting.is_empty().then_some((1, next)), HOME, &content).into_response()
 }
 
 /// Ends a holder's session.

@@ -65,11 +65,10 @@ where
 
 async fn fields(gateway: Arc<Gateway>, request: FieldsRequest) -> Result<Next, ErrorBody> {
     let FieldsRequest { ticket, verifier, facility, card_certificate } = request;
-    let view =
-        |offer: &Offer| (offer.statement.clone(), offer.signer.clone(), offer.particulars.handover_ends.is_some());
+    let view = |offer: &Offer| (offer.statement.clone(), offer.signer.clone(), offer.particulars.clone());
     let of_card = |offer: &Offer| (offer.card.card_certificate == card_certificate).then(|| view(offer));
     let standing = gateway.logins.lock().standing(ticket, verifier, &facility, of_card, now())?;
-    let (link, (statement, signer, has_handover)) = match standing {
+    let (link, (statement, signer, particulars)) = match standing {
         Standing::Signed(code) => return Ok(Next::Finish(code)),
         Standing::Offered(link, viewed) => (link, viewed),
         Standing::NewCard(link) => {
@@ -77,7 +76,8 @@ async fn fields(gateway: Arc<Gateway>, request: FieldsRequest) -> Result<Next, E
             (link, gateway.logins.lock().offer(ticket, offer, of_card, now())?)
         }
     };
-    Ok(Next::Sign(Fields { statement, signer, application: link.application, has_handover }))
+    let (has_handover, waiting_cards) = (particulars.handover_ends.is_some(), particulars.waiting_cards);
+    Ok(Next::Sign(Fields { statement, signer, application: link.application, has_handover, waiting_cards }))
 }
 
 fn signature(gateway: &Gateway, request: SignatureRequest) -> Result<Nonce, ErrorBody> {

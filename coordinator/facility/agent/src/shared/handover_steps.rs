@@ -4,8 +4,10 @@
 //! that is logged in there.
 
 use serde::{Deserialize, Serialize};
+use tokio::task::block_in_place;
 use warifu_client::handover::{HandoverPlace, HandoverRequest};
 use warifu_protocol::facts::Answers;
+use warifu_protocol::handover::HandoverAction;
 use warifu_protocol::{Consent, NodeSigned, Order};
 
 use crate::shared::error_body::{Code, ErrorBody};
@@ -33,8 +35,15 @@ impl Agent {
         self.roster.check_now(&self.coordinators).await;
         let statement = &request.statement;
         tracing::info!(credential = %statement.credential, kind = statement.kind(), "a card signed a handover statement");
-        let answers = request.send(&self.terminal, &self.coordinators, &self.roster.chain()).await;
-        answers.map_err(|error| ErrorBody::from(&error))
+        let chain = self.roster.chain();
+        let answers = request.clone().send(&self.terminal, &self.coordinators, &chain).await;
+        let answers = answers.map_err(|error| ErrorBody::from(&error))?;
+        if let HandoverAction::CancelCard { card } = statement.action
+            && request.is_applied(&chain, &answers)
+        {
+            block_in_place(|| self.holders().for_each(|state| state.signer.note_cancelled(card)));
+        }
+        Ok(answers)
     }
 }
 

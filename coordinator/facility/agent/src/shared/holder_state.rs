@@ -167,6 +167,7 @@ impl HolderState {
             renew,
             certificate_ends: self.signer.particulars().certificate_ends,
             card_ends: self.signer.particulars().card_ends,
+            waiting_cards: self.signer.particulars().waiting_cards,
             signer: self.signer.current(),
             login_url: None,
         })

@@ -165,6 +165,7 @@ impl Agent {
         block_in_place(|| probe(&self.config.state, ROOM_BYTES)).map_err(|error| self.disk_failed(&error))?;
         let particulars = Particulars {
             certificate_ends: found.certificate_ends,
+            waiting_cards: found.waiting_cards.clone(),
             card_ends: card_end(card.card_certificate.as_slice()),
             handover_ends: self.handover_end(signer.credential, &card.card_certificate).await,
             name: checked.name,

@@ -120,6 +120,8 @@ pub(crate) struct Fields {
     /// True if the card has a handover code, so that its holder needs no reminder.
     #[serde(default)]
     pub(crate) has_handover: bool,
+    #[serde(default)]
+    pub(crate) waiting_cards: Vec<warifu_api::WaitingCard>,
 }
 
 /// The card's signature over the statement.

@@ -138,6 +138,11 @@ pub(crate) struct SessionResponse {
     /// machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) card_ends: Option<UnixMillis>,
+    /// The cards that waited to be bound to her key at the login. Tell her of each: if it is not hers, she cancels it at
+    /// `/handover?cancel=CARD` of the agent on her machine.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    pub(crate) waiting_cards: Vec<warifu_api::WaitingCard>,
     /// The credential that signs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) signer: Option<Signer>,

@@ -165,6 +165,7 @@ mod tests {
             common_name: None,
             suite: None,
             certificates: None,
+            waiting_cards: Vec::new(),
         };
         assert_eq!(
             [now().minus(1), now().plus(warifu_testkit::DAY)].map(|ends| check_credential(&found(ends)).is_ok()),

@@ -8,11 +8,11 @@ use std::path::PathBuf;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use warifu_api::HolderCredential;
+use warifu_api::{HolderCredential, WaitingCard};
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_client::terminal::suite_refuses_clock;
 use warifu_pki::Certificate;
-use warifu_protocol::{CredentialId, Name, UnixMillis};
+use warifu_protocol::{CertificateHash, CredentialId, Name, UnixMillis};
 
 /// The credential that signs under a name. Its details are absent until a login or a signed document gives them.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
@@ -70,6 +70,9 @@ pub(crate) struct Particulars {
     pub(crate) card_ends: Option<UnixMillis>,
     /// The end of that card's handover code, if the nodes have confirmed one.
     pub(crate) handover_ends: Option<UnixMillis>,
+    /// The cards that waited to be bound.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) waiting_cards: Vec<WaitingCard>,
     /// The name in Japanese.
     pub(crate) name: Option<String>,
 }
@@ -125,6 +128,15 @@ impl SignerFile {
     pub(crate) fn note_handover(&self, credential: CredentialId, ends: Option<UnixMillis>) {
         if let Some(record) = self.signer.lock().as_mut().filter(|record| record.signer.credential == credential) {
             record.particulars.handover_ends = ends;
+            let _ = files::replace(&self.path, &files::json_bytes(&*record), MODE_SECRET);
+        }
+    }
+
+    /// Records that the holder has cancelled a waiting card. It changes only a warning, so a full disk is no failure.
+    pub(crate) fn note_cancelled(&self, card: CertificateHash) {
+        if let Some(record) = self.signer.lock().as_mut()
+            && record.particulars.waiting_cards.extract_if(.., |one| one.card == card).count() > 0
+        {
             let _ = files::replace(&self.path, &files::json_bytes(&*record), MODE_SECRET);
         }
     }

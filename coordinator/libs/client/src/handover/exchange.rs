@@ -1,4 +1,4 @@
-//! Making and ending a handover.
+//! Making and ending a handover, and cancelling a waiting card.
 //!
 //! # Security
 //! A holder who has a code goes to the municipal office, which erases her card's key. A draft therefore gives its code
@@ -12,7 +12,7 @@ use warifu_api::{ApiClient, CardShown};
 use warifu_protocol::facts::{Answer, Answers, FactQuery, Question};
 use warifu_protocol::handover::{HANDOVER_MILLIS_MAX, HandoverAction, HandoverStatement, Handovers, SignedHandover};
 use warifu_protocol::{
-    Blob, Challenge, ClusterId, CredentialId, Name, NodeSigned, RosterChain, TerminalId, UnixMillis,
+    Blob, CertificateHash, Challenge, ClusterId, CredentialId, Name, NodeSigned, RosterChain, TerminalId, UnixMillis,
 };
 
 use super::code::HandoverCode;
@@ -68,6 +68,14 @@ impl HandoverDraft {
         Self { statement, code: None, nonce: Challenge::new(rand::random()) }
     }
 
+    /// Drafts the cancellation of a card that waits to be bound.
+    #[must_use]
+    pub fn cancel_card(cluster: ClusterId, place: HandoverPlace, at: UnixMillis, card: CertificateHash) -> Self {
+        let mut draft = Self::end(cluster, place, at);
+        draft.statement.action = HandoverAction::CancelCard { card };
+        draft
+    }
+
     /// Has the card sign the statement.
     pub fn sign(&self, card: &mut dyn Card, pin: &Pin) -> Result<HandoverRequest, CardError> {
         Ok(HandoverRequest {
@@ -78,7 +86,7 @@ impl HandoverDraft {
         })
     }
 
-    /// Checks that t nodes show the statement in effect. Returns the code and its last instant, unless it was an ending.
+    /// Checks that t nodes show the statement in effect. Returns the code and its last instant, if it made one.
     pub fn confirm(
         self,
         chain: &RosterChain,
@@ -93,6 +101,8 @@ impl HandoverDraft {
         let (is_in_effect, not_after) = match action {
             HandoverAction::Make { key, not_after } => (holding.any(|one| one.key == key), Some(not_after)),
             HandoverAction::End => (holding.next().is_none(), None),
+            // The nodes note the time of such a statement only if it has cancelled the card.
+            HandoverAction::CancelCard { .. } => (all.stated_at == Some(at), None),
         };
         if !is_in_effect {
             return Err(unconfirmed("a stop or a later statement has overruled it"));
@@ -111,6 +121,13 @@ impl HandoverRequest {
             intermediates: self.card.intermediates,
             card_signature: self.card_signature,
         })
+    }
+
+    /// Returns true if these answers to [`Self::send`] show that the nodes have applied the statement.
+    #[must_use]
+    pub fn is_applied(&self, chain: &RosterChain, answers: &[NodeSigned<Answers>]) -> bool {
+        let all = tally(&query(self.statement.credential, self.nonce), chain, answers);
+        all.is_ok_and(|all| all.stated_at == Some(self.statement.at))
     }
 
     /// Brings the statement into the log, and returns the nodes' answers for [`HandoverDraft::confirm`].
@@ -214,6 +231,13 @@ mod tests {
         assert_eq!(confirmed(make, 3, |_, nonce| *nonce = Challenge::new([0; 32])), None);
         assert_eq!(confirmed(make, 3, |all, _| all.handovers[0].key = HandoverCode::generate().public()), None);
         assert_eq!(confirmed(make, 3, void), None);
+    }
+
+    #[test]
+    fn a_later_statement_confirms_no_cancellation() {
+        let cancel: NewDraft = |cluster, place, at| HandoverDraft::cancel_card(cluster, place, at, [3; 32].into());
+        assert_eq!(confirmed(cancel, 3, |_, _| {}), Some(false));
+        assert_eq!(confirmed(cancel, 3, |all, _| all.stated_at = Some(NOW.plus(1))), None);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! A card's statements that make and end handovers.
+//! A card's statements that make and end handovers, and that cancel a waiting card.
 
 use warifu_pki::{Certificate, verify_card_signature};
 use warifu_protocol::canonical::sha256;
@@ -13,7 +13,7 @@ use warifu_protocol::{AuthenticatorKind, CertificateHash, PublicKey, Refusal, Un
 use super::{records, voiding};
 use crate::registry::cards::{self, Evidence};
 use crate::registry::context::{ApplyAbort, Context};
-use crate::registry::credentials::{existing, wrong_state};
+use crate::registry::credentials::{existing, write_changed, wrong_state};
 use crate::registry::reader::{read, table};
 use crate::registry::records::CredentialRecord;
 use crate::registry::store::{Overlay, StateStore};
@@ -41,6 +41,7 @@ pub(in crate::registry) fn apply<S: StateStore>(
         }
         HandoverAction::Make { key, not_after } => make(state, context, &credential, signed, (key, not_after))?,
         HandoverAction::End => end(state, signed)?,
+        HandoverAction::CancelCard { card } => cancel_card(state, context, credential, signed, (kind, card))?,
     }
     records::edit(state, statement.credential, |all| all.stated_at = Some(statement.at))?;
     Ok(Applied::Done)
@@ -119,6 +120,34 @@ fn end<S: StateStore>(state: &mut Overlay<'_, S>, signed: &SignedHandover) -> Re
         return Err(Refusal::CardSignatureInvalid.into());
     }
     Ok(voiding::void(state, signed.statement.credential, |_| Some(HandoverVoid::Ended))?)
+}
+
+/// The card is checked as at a login. A thief who has it could otherwise cancel every card that is to replace it.
+fn cancel_card<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    mut credential: CredentialRecord,
+    signed: &SignedHandover,
+    (kind, waiting): (AuthenticatorKind, CertificateHash),
+) -> Result<(), ApplyAbort> {
+    if credential.state != CredentialState::Active {
+        return Err(wrong_state(&credential, "an active credential").into());
+    }
+    let evidence = Evidence {
+        kind,
+        certificate: signed.card_certificate.as_slice(),
+        intermediates: &signed.intermediates,
+        message: &signed.statement.message(),
+        signature: signed.card_signature.as_slice(),
+    };
+    cards::check(&*state, context, &evidence)?;
+    let id = signed.statement.credential;
+    if !bindings::end_pending(state, id, &mut credential, |pending| pending.authenticator.card == waiting) {
+        let reason = "the card to cancel is not waiting: it is cancelled already, or in effect; ask the CA's desk";
+        return Err(Refusal::CardRefused { reason: reason.to_owned() }.into());
+    }
+    write_changed(state, id, credential);
+    Ok(())
 }
 
 fn times(reason: &str) -> ApplyAbort {

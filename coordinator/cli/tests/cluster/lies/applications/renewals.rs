@@ -116,6 +116,8 @@ async fn a_handover_needs_the_sites_word_and_the_holders_name_at_each_operator()
     office.desk_to_registrar.behave(|_, _| Some(super::not_found()));
     is_held_back(Some(&office.registrar)).await?;
     is_held_back(None).await?;
+    let in_a_file = office.desk.check_orders(items[0].order.as_slice(), &Silent).await.err();
+    ensure_matches!(in_a_file, Some(error) if error.to_string().contains("compares the names"));
     office.desk_to_registrar.be_honest();
     ensure_eq!(from_the_list().await?.orders().len(), 1);
     believed.none()

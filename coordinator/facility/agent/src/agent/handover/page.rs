@@ -1,4 +1,4 @@
-//! The form of a handover, and the page with its code.
+//! The form of a handover, the page with its code, and the form that cancels a waiting card.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use warifu_protocol::handover::{HandoverState, Handovers};
 use warifu_protocol::{Name, Sha256, UnixMillis};
 use zeroize::Zeroizing;
 
-use super::steps::Machine;
+use super::steps::{Machine, Wish};
 use crate::agent::pages::{HANDOVER_PAGE, day, handover_title, home_address, reload_button};
 use crate::agent::pin_forms::{PinForms, Repeat, needs_new_form, spent};
 use crate::agent::pin_prompt::{PinPrompt, check_same_card};
@@ -31,6 +31,10 @@ use crate::shared::sessions::Agent;
 
 /// Marks the place of the code in a rendered page. Escaped text cannot contain it.
 const CODE_PLACE: &str = "<!--code-->";
+const NOT_CANCELLED: (&str, &str) = (
+    "カードを取り消せたことを確認できません。すぐに認証局の窓口へ連絡してください。",
+    "It is not confirmed that the card is cancelled. Call the CA's desk at once.",
+);
 
 messages! {
     enum Words {
@@ -54,6 +58,11 @@ messages! {
             "Apply with the renewed card and this code. Once that is approved, you can usually sign from the next day.";
         Lost => "コードをなくしたときは、更新の前に新しく作成してください。更新の後なら、認証局の窓口へ連絡してください。",
             "If you lose the code, make a new one before the renewal. After the renewal, call the CA's desk.";
+        Cancel => "発効待ちのカードを取り消す", "Cancel the waiting card";
+        CancelPurpose => "ご自身で申請していないカードであれば、今お使いのカードで取り消してください。ご自身のカードを取り消した場合は、申請し直す必要があります。",
+            "If you did not apply for that card, cancel it with the card that you use now. If you cancel a card of your own, you must apply again.";
+        Cancelled => "カードを取り消しました。心当たりのないカードだった場合は、認証局の窓口へも連絡してください。",
+            "The card is cancelled. If it was not yours, tell the CA's desk too.";
     }
 }
 
@@ -65,6 +74,7 @@ struct Pages {
 enum Outcome {
     Made { name: String, code: HandoverCode, not_after: UnixMillis },
     Ended,
+    Cancelled,
 }
 
 /// The query of the page, and its form.
@@ -77,12 +87,22 @@ struct Fields {
     /// The hash of the card that the page was shown for.
     card: Option<Sha256>,
     end: bool,
+    /// The hash of the waiting card, if the page is to cancel one.
+    cancel: Option<String>,
     pin: Zeroizing<String>,
 }
 
 impl Fields {
     fn query(&self) -> Vec<(&str, &str)> {
-        self.holder.iter().map(|holder| ("holder", holder.as_str())).collect()
+        let holder = self.holder.iter().map(|holder| ("holder", holder.as_str()));
+        holder.chain(self.cancel.iter().map(|card| ("cancel", card.as_str()))).collect()
+    }
+
+    fn wish(&self) -> Result<Wish, ErrorBody> {
+        match &self.cancel {
+            Some(card) => card.parse().map(Wish::CancelCard).map_err(|_| ErrorBody::new(Code::Malformed)),
+            None => Ok(if self.end { Wish::End } else { Wish::Make }),
+        }
     }
 }
 
@@ -102,8 +122,9 @@ async fn submit(State(pages): State<Arc<Pages>>, headers: HeaderMap, Form(fields
     let answer = pages.forms.submit(&fields.form, Arc::clone(&pages).carry_out(Arc::clone(&fields))).await;
     match answer.as_deref() {
         Ok(Outcome::Made { name, code, not_after }) => printout(language, name, code, *not_after),
-        Ok(Outcome::Ended) => {
-            let content = html! { p.banner.good role="status" { (Words::Ended.localize(language)) } };
+        Ok(outcome @ (Outcome::Ended | Outcome::Cancelled)) => {
+            let words = if matches!(outcome, Outcome::Ended) { Words::Ended } else { Words::Cancelled };
+            let content = html! { p.banner.good role="status" { (words.localize(language)) } };
             framed(language, &fields, &content).into_response()
         }
         Err(failure) if *failure == spent() => {
@@ -122,8 +143,9 @@ impl Pages {
         check_same_card(fields.card, &card.shown.card_certificate)?;
         let owner = self.machine.owner(&card.shown).await?;
         let name = owner.name.clone();
-        let made = self.machine.carry_out(card, owner, fields.end, &fields.pin).await?;
-        Ok(made.map_or(Outcome::Ended, |(code, not_after)| Outcome::Made { name, code, not_after }))
+        let made = self.machine.carry_out(card, owner, fields.wish()?, &fields.pin).await?;
+        let done = if fields.cancel.is_some() { Outcome::Cancelled } else { Outcome::Ended };
+        Ok(made.map_or(done, |(code, not_after)| Outcome::Made { name, code, not_after }))
     }
 
     /// Shows the form, with the reason why it is shown again.
@@ -138,6 +160,7 @@ impl Pages {
     async fn form(&self, language: Language, fields: &Fields, again: Option<&str>) -> Result<Markup, ErrorBody> {
         let card = self.machine.card(fields.holder.as_ref()).await?;
         let owner = self.machine.owner(&card.shown).await?;
+        let cancels = matches!(fields.wish()?, Wish::CancelCard(_));
         let can_make = card.is_my_number_card;
         let choice = card.choice.clone();
         // The prompt opens the card itself.
@@ -147,16 +170,20 @@ impl Pages {
         Ok(html! {
             (prompt.banners)
             p { strong { (owner.name) } }
-            @if let Some(known) = &owner.known { p role="status" { (standing(known, now()).get(language)) } }
-            p { @if can_make { (Words::Purpose.localize(language)) } @else { (Words::OtherCard.localize(language)) } }
-            @if can_make && is_early { p.quiet { (Words::Early.localize(language)) } }
+            @if cancels { p { (Words::CancelPurpose.localize(language)) } } @else {
+                @if let Some(known) = &owner.known { p role="status" { (standing(known, now()).get(language)) } }
+                p { @if can_make { (Words::Purpose.localize(language)) } @else { (Words::OtherCard.localize(language)) } }
+                @if can_make && is_early { p.quiet { (Words::Early.localize(language)) } }
+            }
             @if !prompt.is_locked {
                 form.sheet method="post" action=(HANDOVER_PAGE) autocomplete="off" {
                     (prompt.input)
                     (hidden(&fields.query()))
                     (prompt.hidden)
-                    @if can_make { button { (Words::Make.localize(language)) } " " }
-                    button.plain name="end" value="true" { (Words::End.localize(language)) }
+                    @if cancels { button { (Words::Cancel.localize(language)) } } @else {
+                        @if can_make { button { (Words::Make.localize(language)) } " " }
+                        button.plain name="end" value="true" { (Words::End.localize(language)) }
+                    }
                 }
             }
         })
@@ -206,9 +233,13 @@ fn printout(language: Language, name: &str, code: &HandoverCode, not_after: Unix
 /// Shows a failure. The usual messages of some codes speak of documents and paper.
 fn fail(language: Language, fields: &Fields, mut failure: ErrorBody) -> Response {
     let of_documents = [Code::Refused, Code::DocumentRefused, Code::ClusterUnreachable];
-    if failure.is(Code::OutcomeUnknown) {
+    let is_general = of_documents.into_iter().any(|code| failure.is(code));
+    let is_of_cluster = is_general || failure.is(Code::OutcomeUnknown) || failure.is(Code::CardRefused);
+    if fields.cancel.is_some() && is_of_cluster {
+        failure = failure.with_message(NOT_CANCELLED);
+    } else if failure.is(Code::OutcomeUnknown) {
         failure = failure.with_message(HANDOVER_UNCONFIRMED);
-    } else if of_documents.into_iter().any(|code| failure.is(code)) {
+    } else if is_general {
         failure = failure.with_message(HANDOVER_REFUSED);
     }
     let again = reload_button(language, (HANDOVER_PAGE, &fields.query()), language.pick("もう一度試す", "Try again"));
@@ -217,7 +248,7 @@ fn fail(language: Language, fields: &Fields, mut failure: ErrorBody) -> Response
 
 fn framed(language: Language, fields: &Fields, content: &Markup) -> Markup {
     let content = html! {
-        h2 { (handover_title(language)) }
+        h2 { @if fields.cancel.is_some() { (Words::Cancel.localize(language)) } @else { (handover_title(language)) } }
         (content)
         p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
     };

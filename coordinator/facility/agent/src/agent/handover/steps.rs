@@ -8,7 +8,7 @@ use warifu_client::card::{Card, CardChoice};
 use warifu_client::clock::now;
 use warifu_client::handover::{HandoverCode, HandoverDraft, HandoverPlace, read_handovers};
 use warifu_protocol::handover::Handovers;
-use warifu_protocol::{AuthenticatorKind, Name, RosterChain, UnixMillis};
+use warifu_protocol::{AuthenticatorKind, CertificateHash, Name, RosterChain, UnixMillis};
 
 use crate::agent::relay::Relay;
 use crate::shared::cards::{card_hash, pin_for, read_card, typed_pin};
@@ -37,6 +37,14 @@ pub(super) struct Owner {
     place: HandoverPlace,
     chain: Arc<RosterChain>,
     terminal: Terminal,
+}
+
+/// What the holder asks for.
+#[derive(Clone, Copy)]
+pub(super) enum Wish {
+    Make,
+    End,
+    CancelCard(CertificateHash),
 }
 
 enum Terminal {
@@ -84,17 +92,21 @@ impl Machine {
         Ok(Owner { name: login.name, known: None, place: login.place, chain: Arc::new(login.chain), terminal })
     }
 
-    /// Tries the PIN once. Returns the confirmed code and its end, unless the handover was to be ended.
+    /// Tries the PIN once. Returns the confirmed code and its end, if one was to be made.
     pub(super) async fn carry_out(
         &self,
         mut present: PresentCard,
         owner: Owner,
-        is_ending: bool,
+        wish: Wish,
         pin: &str,
     ) -> Result<Option<(HandoverCode, UnixMillis)>, ErrorBody> {
         let credential = owner.place.credential;
-        let new_draft = if is_ending { HandoverDraft::end } else { HandoverDraft::make };
-        let draft = new_draft(owner.chain.cluster().cluster, owner.place, now());
+        let cluster = owner.chain.cluster().cluster;
+        let draft = match wish {
+            Wish::Make => HandoverDraft::make(cluster, owner.place, now()),
+            Wish::End => HandoverDraft::end(cluster, owner.place, now()),
+            Wish::CancelCard(card) => HandoverDraft::cancel_card(cluster, owner.place, now(), card),
+        };
         let typed = typed_pin(pin)?;
         let request = block_in_place(|| {
             let pin = pin_for(present.card.as_ref(), typed, None)?;
@@ -107,7 +119,7 @@ impl Machine {
             Terminal::Gateway { url } => self.relay.send_handover(url, &request).await?,
         };
         let made = draft.confirm(&owner.chain, &answers).map_err(|error| ErrorBody::from(&error))?;
-        if let Terminal::Own(agent) = &owner.terminal {
+        if let (Terminal::Own(agent), Wish::Make | Wish::End) = (&owner.terminal, wish) {
             let ends = made.as_ref().map(|(_, ends)| *ends);
             block_in_place(|| agent.holders().for_each(|state| state.signer.note_handover(credential, ends)));
         }

@@ -19,7 +19,7 @@ use warifu_protocol::{Blob, ClusterRecord, Name, SessionId, Sha256, Statement, U
 use zeroize::Zeroizing;
 
 use super::gateways::{Gateway, Relay};
-use crate::agent::pages::{HOME, card_warning, clock_time, day, reload_button};
+use crate::agent::pages::{HOME, card_warning, clock_time, day, reload_button, waiting_cards};
 use crate::agent::pin_forms::needs_new_form;
 use crate::agent::pin_prompt::PinPrompt;
 use crate::shared::cards::{pin_for, read_card, typed_pin};
@@ -212,6 +212,7 @@ impl<'a> Login<'a> {
         let content = self.page(|here| {
             html! {
                 (prompt.banners)
+                (waiting_cards(language, &fields.waiting_cards, None))
                 (card_warning(language, prompt.card_ends.filter(|_| !fields.has_handover), None))
                 h2 { (fields.signer.display_name()) }
                 (self.terms(&fields))

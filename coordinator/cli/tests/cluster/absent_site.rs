@@ -1,0 +1,31 @@
+//! A stop at 2 of 3 while one site is away.
+
+use anyhow::ensure;
+use warifu_testkit::{eventually, node, until};
+use warifu_trial::cluster::LocalCluster;
+
+use crate::cluster::Running;
+use crate::cluster::commands::Desk;
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stop_is_not_done_and_stays_on_the_work_list_until_the_absent_site_has_it() -> anyhow::Result<()> {
+    let (directory, options) = Running::options(3, 2)?;
+    let mut run = Running::start(LocalCluster::found(&options)?, directory).await?;
+    run.holder("doctor", "Medical Doctor").await?;
+    let suspend = |run: &Running, code| {
+        Desk { run }.by("operator-1", code, "credential suspend doctor --no-wait --yes --approve-with")
+    };
+    let has_row = |run: &Running| anyhow::Ok(Desk { run }.json(&["work"])?.to_string().contains("stops to node 3"));
+
+    run.cluster.kill_node(node(3));
+    ensure!(!has_row(&run)?, "there is a row without a stop");
+    eventually(async || suspend(&run, 3)?.err_has("in force at nodes 1, 2; missing: nodes 3; it bears no dishonest"))
+        .await?;
+    until("the work list has the site", async || has_row(&run)).await?;
+
+    run.cluster.start_node(node(3))?;
+    until("the site has caught up", async || Ok(!has_row(&run)?)).await?;
+    eventually(async || suspend(&run, 0)).await?;
+    run.cluster.stop();
+    Ok(())
+}
