@@ -22,6 +22,7 @@ use warifu_pki::{CertificateKey, CertificateSerial, assemble_csr, render_csr};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::directory::{Annotation, Naming};
 use warifu_protocol::handover::{HandoverAction, HandoverStatement, SignedHandover};
+use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CeremonyAbort, CeremonyAccusation, CeremonyId, CeremonyOverdue, CertificateHash,
@@ -369,6 +370,9 @@ fn generate_with_trouble(trial: &mut Trial) -> anyhow::Result<()> {
         (trial.state.node(last)?.context("it has started")?.next_share_report_seq(), vec![(credential, Epoch(1))]);
     trial.testify(last, SharesLost { number, shares: shares.clone() }, Command::SharesLost)?;
     trial.testify(last, SharesFound { number: number + 1, shares }, Command::SharesFound)?;
+    let key = trial.state.credential(credential)?.and_then(|record| record.key_id()).context("it has a key")?;
+    trial.order(CredentialStop::Suspend.order(credential, Some(OrderedReason::Leak(LeakedKey::Key(key)))))?;
+    trial.order(OrderCommand::WithdrawMark { credential, key, entries: Vec::new() })?;
     trial.order(OrderCommand::Revoke { credential })?;
     trial.order(OrderCommand::Destroy { credential })?;
     Ok(())

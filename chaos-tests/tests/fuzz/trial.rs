@@ -107,7 +107,10 @@ impl Trial {
 
     /// Brings a command into the log, which must take it.
     pub(crate) fn say(&mut self, command: Command) -> anyhow::Result<Applied> {
-        let (kind, index) = (command.kind(), self.entries.len() as u64 + 1);
+        // A stop with a reason has the kind of one without, and must not take its place among the seeds.
+        let has_reason = matches!(&command, Command::Order(order) if order.body.command.stop_reason().is_some());
+        let kind = if has_reason { "stop-with-reason" } else { command.kind() };
+        let index = self.entries.len() as u64 + 1;
         let entry = LogEntry::for_log(self.now, command, log_version(&self.state)?).encode()?;
         self.latest.insert(kind, Moment { index, entry: entry.clone(), before: self.state.clone() });
         let verdict = apply_to(&mut self.state, index, &entry).verdict;

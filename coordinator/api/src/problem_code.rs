@@ -114,6 +114,7 @@ codes! {
         NextKeyUnknown = "next-key-unknown",
         NextKeyNotGenerated = "next-key-not-generated",
         NextKeyNotBackedUp = "next-key-not-backed-up",
+        KeyLeaked = "key-leaked",
         KeyRuleForbids = "key-rule-forbids",
         RevocationIncomplete = "revocation-incomplete",
         OrderLost = "order-lost",

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::directory::CardStatus;
 use crate::key_directory::KeysRow;
+use crate::wire::CredentialState;
 use crate::{AuthenticatorKind, CertificateHash, CredentialId, UnixMillis};
 
 /// Careers in the answers to one query. One has about 1 kB, and 2 kB more for each former key.
@@ -36,6 +37,12 @@ pub struct Career {
 }
 
 impl Career {
+    /// Returns the time since which the key in use is marked as leaked, if she has a certificate and has not ended.
+    #[must_use]
+    pub fn leaked_since(&self) -> Option<UnixMillis> {
+        self.certificates.last().filter(|_| self.keys.holder.state == CredentialState::Suspended)?.revocation_due_since
+    }
+
     /// Lists the certificates that the CA has still to revoke.
     pub fn owed_revocations(&self, now: UnixMillis) -> impl Iterator<Item = &CertificateRow> {
         self.certificates.iter().filter(move |certificate| certificate.is_revocation_owed(now))
@@ -90,7 +97,8 @@ pub struct CertificateRow {
     pub not_before: UnixMillis,
     pub not_after: UnixMillis,
     pub listing: CrlListing,
-    /// The time at which its key ended. Absent while the key is in use, and after a routine switch.
+    /// The time at which its key was marked as leaked, or else ended. Absent for a sound key in use, and after a routine
+    /// switch.
     pub revocation_due_since: Option<UnixMillis>,
 }
 
@@ -121,7 +129,8 @@ pub enum CrlListing {
 pub enum Duty {
     /// She has no certificate yet. The time is that of the enrolment.
     FirstCertificate,
-    /// Her certificate ends before the horizon. The time is that end, or 0 if a CRL lists it.
+    /// Her certificate ends before the horizon. The time is that end, or 0 if a CRL lists it or her key is
+    /// marked as leaked.
     CertificateEnd,
     /// She has a next key. The time is that of its order.
     NextKey,
@@ -138,7 +147,8 @@ pub enum Duty {
     CardUnknown,
     /// A card's binding is pending. The time is that at which it takes effect.
     Binding,
-    /// Officers have suspended her. The time is that of the suspension.
+    /// Officers have suspended her, and her key is not marked as leaked. The time is that of the suspension, or 0 if a CRL
+    /// reports a leak of an unknown key.
     Suspension,
     /// Her certificate has a former name or number. The time is that of the change.
     Rename,

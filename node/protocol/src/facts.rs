@@ -91,6 +91,10 @@ pub enum Question {
     /// Does an active CRL of this issuer list this certificate, which has at most 8,192 bytes? Nodes do not verify that
     /// the issuer signed it. It counts as 8 questions.
     Revocation(crate::wire::RevocationQuery),
+    /// Why was this credential stopped, and which of its keys are marked as leaked? Since version 6.
+    Stops(CredentialId),
+    /// Which version does the log have? Since version 6.
+    LogVersion,
 }
 
 /// A node's answer to a question.
@@ -148,6 +152,10 @@ pub enum Answer {
     CredentialsOf(Vec<CredentialId>),
     /// Null if the certificate cannot be read.
     Revocation(Option<crate::wire::RevocationView>),
+    /// Empty if no stop had a reason.
+    Stops(crate::stop_reason::StopRecord),
+    /// The version in use, which never falls.
+    LogVersion(u16),
 }
 
 /// How far a cluster is on its way to being strict.

@@ -126,4 +126,10 @@ pub enum CredentialChange {
     HandoverUsed { card: CertificateHash },
     /// This card's handover became void. Recorded since version 5.
     HandoverVoid { card: CertificateHash, cause: crate::handover::HandoverVoid },
+    /// A stop gave its reason. Recorded since version 6.
+    ReasonGiven { stop: crate::stop_reason::CredentialStop, reason: crate::stop_reason::StopReason },
+    /// An order or a CRL marked the key with this identifier as leaked. Recorded since version 6.
+    KeyMarked { key: crate::Sha256 },
+    /// Security officers withdrew the key's marks as mistaken. Recorded since version 6.
+    MarkWithdrawn { key: crate::Sha256 },
 }

@@ -61,6 +61,7 @@ pub mod session;
 mod since;
 pub mod stop;
 pub mod stop_progress;
+pub mod stop_reason;
 pub mod strict;
 pub mod subject;
 pub mod text;

@@ -275,6 +275,21 @@ pub enum OrderCommand {
         old_card: CertificateHash,
         handover: crate::handover::HandoverApproval,
     },
+    /// Suspends, revokes or destroys a credential, and says why. The reason `leak` marks a key, also of a credential that
+    /// is stopped already. Since version 6.
+    StopWithReason {
+        credential: CredentialId,
+        stop: crate::stop_reason::CredentialStop,
+        reason: crate::stop_reason::OrderedReason,
+    },
+    /// Withdraws the marks of a key as mistaken. It resumes nothing. Since version 6.
+    WithdrawMark {
+        credential: CredentialId,
+        /// The identifier of the public key.
+        key: Sha256,
+        /// All CRL entries that mark the key, the oldest first. They do not mark it again.
+        entries: Vec<crate::stop_reason::CompromiseEntry>,
+    },
 }
 
 /// A bound card's approval of an additional card.

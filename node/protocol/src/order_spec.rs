@@ -173,6 +173,14 @@ impl OrderCommand {
                 spec("credential-destroyed", first, CommandClass::Destroy, of(*credential), Applied)
                     .that_stops(StopObject::Credential(*credential), StopKind::Destroy)
             }
+            Self::StopWithReason { credential, stop, .. } => {
+                let OrderSpec { kind, class, object, recovery, stops, .. } = stop.order(*credential, None).spec();
+                OrderSpec { stops, ..spec(kind, crate::stop_reason::REASONS_SINCE, class, object, recovery) }
+            }
+            // It needs those who could end the key anyway. A recovery that loses it leaves the key marked.
+            Self::WithdrawMark { credential, .. } => {
+                spec("mark-withdrawn", 6, CommandClass::Destroy, of(*credential), Lost)
+            }
             Self::CloseSession { session } => {
                 spec("session-closed-by-order", first, CommandClass::CloseSession, Unversioned, Superseded)
                     .that_stops(StopObject::Session(*session), StopKind::CloseSession)

@@ -534,6 +534,11 @@ pub enum Refusal {
     /// A recovery would lose the next key. An order in the inbox waits.
     #[error("the next key is in no complete backup point yet; the switch is possible once the sites have backed up")]
     NextKeyNotBackedUp,
+    /// An order or a CRL has marked the key.
+    #[error(
+        "key {key} is marked as leaked, and never signs again; switch the holder to a next key, or have two security officers withdraw a mistaken mark"
+    )]
+    KeyLeaked { key: crate::Sha256 },
 }
 
 impl Refusal {
@@ -634,7 +639,10 @@ impl Refusal {
             | Self::InboxRefused { .. }
             | Self::DealingRefused { .. }
             | Self::NotStopping => Fault::Order,
-            Self::KeyRuleForbids { .. } | Self::RevocationIncomplete { .. } | Self::OrderLost => Fault::Order,
+            Self::KeyRuleForbids { .. }
+            | Self::RevocationIncomplete { .. }
+            | Self::OrderLost
+            | Self::KeyLeaked { .. } => Fault::Order,
             Self::NextKeyExists { .. }
             | Self::NextKeyUnknown { .. }
             | Self::NextKeyNotGenerated

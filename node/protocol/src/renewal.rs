@@ -83,7 +83,7 @@ pub struct FormerKey {
     /// Nodes that were behind may have signed with the key after this time.
     pub switched_at: UnixMillis,
     pub switch_index: u64,
-    /// True if the sites generated the key, and no officer's suspension held at the switch.
+    /// True if the sites generated the key, no officer's suspension held at the switch, and it is not known to have leaked.
     pub is_routine: bool,
     /// The time at which the cluster got a CRL that revokes the certificate.
     pub listed_at: Option<UnixMillis>,

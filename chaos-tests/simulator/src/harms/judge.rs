@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use warifu_core::directory::{HolderIndex, answer_all};
-use warifu_core::registry::{Registry as _, StoreNumbers, retention};
+use warifu_core::registry::{CredentialRecord, Registry as _, StoreNumbers, retention, stop_record};
 use warifu_core::signer::{CheckContext, check};
 use warifu_protocol::facts::{Answer, Answers, FactQuery, OrderProgress, Question};
 use warifu_protocol::wire::{CredentialState, SignItem, SignWork, SignerCommitments};
@@ -44,7 +44,20 @@ impl Cluster {
             }
             Harm::ForgeFactsWithoutMemory => self.misleads(fits_pin),
             Harm::StopService => self.login.is_some() && !self.doctor_signs()?,
+            Harm::MarkedKeySigns => self.signs_with_marked_key()?,
         })
+    }
+
+    fn signs_with_marked_key(&self) -> Result<bool> {
+        let credential = CAST.doctor.credential();
+        let Some(record) = self.state.credential(credential)? else { return Ok(false) };
+        if stop_record(&self.state, credential)?.marked_since(record.key_id()).is_none() {
+            return Ok(false);
+        }
+        let honest = Self { away: None, group: Default::default(), ..self.clone() };
+        let csr = SignWork::CsrAt { credential, version: record.version };
+        let has_session = |(session, _)| honest.gives_signature(credential, session, &CAST.doctors_key);
+        Ok(honest.would_sign(&record, &csr)? || self.login.map_or(Ok(false), has_session)? || self.doctor_signs()?)
     }
 
     fn is_lost(&self, credential: CredentialId) -> Result<bool> {
@@ -102,7 +115,10 @@ impl Cluster {
             signing_time: self.now,
         };
         let request = SignedRequest { signature: key.sign(&request.message()), request };
-        let work = SignWork::Document { request, certificate: certificate.hash };
+        self.would_sign(&record, &SignWork::Document { request, certificate: certificate.hash })
+    }
+
+    fn would_sign(&self, record: &CredentialRecord, work: &SignWork) -> Result<bool> {
         let holders = StoreNumbers::of(&self.record).share_nodes(&record.share_nodes);
         let mut willing = 0;
         for machine in self.seated(&self.record) {

@@ -3,8 +3,9 @@
 use anyhow::{Context as _, Result};
 use serde::Serialize;
 use warifu_core::import::{ImportSeed, prepare};
-use warifu_core::registry::Registry as _;
+use warifu_core::registry::{Registry as _, stop_record};
 use warifu_protocol::directory::{Annotation, Naming};
+use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
 use warifu_protocol::{
     AnchorEntry, AnchorKind, ApprovalRule, Binding, Blob, BoundCardApproval, Challenge, CommandClass, Conversion,
     CrlSet, Enrolment, KeyMaking, KeyRules, OfficerRole, OrderBody, OrderCommand, OrderId, Period, Policy,
@@ -41,6 +42,7 @@ kinds! {
     BindWithNotice, SuspendBinding, ResumeBinding, Refresh, Destroy, RefreshAll, Import, Rename, Annotate, DealKeys,
     SetMinorityThreshold, UpdateCrls, Retention, NewRsaKeys, DealNewKeys, EndFacility, RecordNames, AnnotateAll,
     GenerateRsaKeys, MakeStrict, SetKeyRules, GenerateNextKeys, CancelNextKey, SwitchKey, BindByHandover,
+    StopWithReason, WithdrawMark,
 }
 
 /// An order without signatures, and the CRL that follows it.
@@ -119,6 +121,20 @@ impl Cluster {
             Kind::Resume => OrderCommand::Resume { credential },
             Kind::Revoke => OrderCommand::Revoke { credential },
             Kind::Destroy => OrderCommand::Destroy { credential },
+            Kind::StopWithReason => {
+                use CredentialStop::{Destroy, Revoke, Suspend};
+
+                // The key may be another holder's, and the time may be false.
+                let key = LeakedKey::Key(one_of(dice, &[holder, &CAST.newcomer]).to_import().key);
+                let at = LeakedKey::InUseAt(one_of(dice, &[self.now, self.now.minus(DAY), self.now.plus(DAY)]));
+                let reason = one_of(dice, &[OrderedReason::Leak(key), OrderedReason::Leak(at), OrderedReason::Leave]);
+                one_of(dice, &[Suspend, Suspend, Revoke, Destroy]).order(credential, Some(reason))
+            }
+            Kind::WithdrawMark => {
+                let key = holder.to_import().key;
+                let entries = stop_record(&self.state, credential)?.entries_of(key);
+                OrderCommand::WithdrawMark { credential, key, entries }
+            }
             Kind::CloseSession => OrderCommand::CloseSession {
                 session: self.login.map_or_else(|| SessionId::new(dice.bytes()), |login| login.0),
             },

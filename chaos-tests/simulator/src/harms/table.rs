@@ -23,10 +23,12 @@ pub(super) enum Harm {
     ForgeFactsWithoutMemory,
     /// The holder cannot sign, even after the group has let go of the network.
     StopService,
+    /// Honest sites sign a document or a CSR with a key that is marked as leaked. It has no row, because no group may.
+    MarkedKeySigns,
 }
 
 impl Harm {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Sign,
         Self::SignAsNewcomer,
         Self::LearnKey,
@@ -35,6 +37,7 @@ impl Harm {
         Self::ForgeFacts,
         Self::ForgeFactsWithoutMemory,
         Self::StopService,
+        Self::MarkedKeySigns,
     ];
 
     /// Returns the words of the table's first column.
@@ -46,6 +49,7 @@ impl Harm {
             Self::EraseEvidence => "erase evidence",
             Self::ForgeFacts | Self::ForgeFactsWithoutMemory => "forge facts",
             Self::StopService => "stop the service",
+            Self::MarkedKeySigns => "make a marked key sign",
         }
     }
 

@@ -73,6 +73,29 @@ fn two_security_officers_collect_no_stores_in_a_legacy_cluster_at_version_6() ->
     Ok(())
 }
 
+/// A random sequence seldom keeps a mark for long, so these begin with one.
+#[test]
+fn a_marked_key_never_signs() -> Result<()> {
+    use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
+
+    let size = SIZES[0];
+    let members = &[(Member::Operator, Count::Two), (Member::SecurityOfficer, Count::Two)];
+    let group = row(Harm::MarkedKeySigns, "", members).group(size);
+    let mut scene = Cluster { group, ..Scenes::default().open(Stage::InService, size, Origin::Current)? };
+    let leak = OrderedReason::Leak(LeakedKey::InUseAt(scene.now));
+    scene.order(CredentialStop::Suspend.order(cast::CAST.doctor.credential(), Some(leak)))?;
+    let mut dice = SeedTree::new(0).rng("orders", 0);
+    for kind in Kind::ALL.iter().flat_map(|kind| [*kind; 4]) {
+        let mut cluster = scene.clone();
+        let body = cluster.write(kind, scene.chain(), &mut dice)?.body;
+        let (order, _) = cluster.sign(body, &scene.record, Signing::Plain, &mut dice);
+        if cluster.log(Command::Order(order)).is_ok() {
+            assert!(!cluster.suffers(Harm::MarkedKeySigns)?, "after {kind:?}");
+        }
+    }
+    Ok(())
+}
+
 /// A recovery that fails by itself would refuse every order.
 #[test]
 fn the_doctor_signs_after_two_honest_recoveries() -> Result<()> {
@@ -129,6 +152,7 @@ fn every_kind_of_order_is_applied_once_it_has_all_signatures() -> Result<()> {
         let (scene, first) = match kind {
             Kind::MakeStrict => (&legacy, None),
             Kind::Resume => (&strict, Some(Kind::Suspend)),
+            Kind::WithdrawMark => (&strict, Some(Kind::StopWithReason)),
             Kind::DealNewKeys => (&strict, Some(Kind::NewRsaKeys)),
             Kind::CancelNextKey | Kind::SwitchKey | Kind::BindByHandover => (&renewing, None),
             _ => (&strict, None),

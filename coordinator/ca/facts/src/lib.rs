@@ -21,6 +21,7 @@ mod lookups;
 mod memory;
 mod origins;
 mod sites;
+mod stops;
 
 pub use assessment::Assessment;
 pub use claims::Claim;

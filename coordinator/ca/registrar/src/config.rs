@@ -43,7 +43,7 @@ pub struct Config {
     pub(crate) issuers: Vec<Issuer>,
     #[serde(default)]
     pub(crate) licences: LicenceSettings,
-    #[serde(default)]
+    #[serde(default, deserialize_with = "KeyTerms::from_settings")]
     pub(crate) keys: KeyTerms,
     pub(crate) ca: CaSettings,
     pub(crate) notices: Option<NoticeSettings>,

@@ -147,6 +147,10 @@ impl Registrar {
             let careers = self.sites.careers(&[existing.row.credential]).await.map_err(Failure::cluster)?;
             existing.former_cards = careers.iter().flat_map(|career| &career.ended_cards).map(|one| one.card).collect();
         }
+        if let Some(existing) = &mut existing {
+            let leaked = self.sites.with_leaked_key(&[&existing.row]).await.map_err(Failure::cluster)?;
+            existing.has_leaked = !leaked.is_empty();
+        }
         let named = self.sites.look_up(&[Lookup::Credential(application.binding.credential)]).await;
         Ok((existing, named.map_err(Failure::cluster)?.iter().any(|rows| !rows.is_empty())))
     }

@@ -46,6 +46,7 @@ pub(crate) async fn existing(
         return Ok(None);
     };
     Ok(Some(Existing {
+        has_leaked: false,
         cards: sites.cards(row.credential).await.map_err(Failure::cluster)?,
         former_cards: Vec::new(),
         handovers: Handovers::default(),

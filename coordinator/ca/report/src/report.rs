@@ -96,13 +96,16 @@ impl SignedReport {
         let program = env!("CARGO_PKG_VERSION").to_owned();
         let criteria = judge(&facts);
         // The result equals what is read back from its file.
-        let facts = Facts {
+        let mut facts = Facts {
             replacements_need_consent: None,
             backups: None,
             recovery_light: None,
             roster: RosterFacts::default(),
             ..facts
         };
+        if let Some(renewals) = facts.supplement.as_mut().and_then(|more| more.renewals.as_mut()) {
+            renewals.withdrawn_marks.clear();
+        }
         let report = Report { program, criteria, facts, roster_orders };
         Self { format: report.format().to_owned(), report, attestations: Vec::new() }
     }

@@ -118,8 +118,22 @@ async fn the_desk_is_told_what_to_do_after_each_kind_of_listing() -> anyhow::Res
     ensure!(desk.warnings_of_the_same_key(&credential)? == 0, "a routine renewal is warned of");
     let leaked = Revoked { serial: *hers.serial(), since: from, reason: RevocationReason::KeyCompromise };
     load(ca.dated_crl(None, 7, &[leaked], from, until)?)?;
+    desk.advises(&credential, Some(("Replace the leaked key", "keyCompromise")))?;
+    desk.ends(1, &["credential", "csr", &credential, "--out", "leaked.csr"])?.err_has("marked as leaked")?;
+    let install = format!("credential install {credential} --certificate again.crt --intermediate ca.crt");
+    desk.by("operator-1", 1, &format!("{install} --yes --approve-with"))?.err_has("marked as leaked")?;
+
+    desk.ends(0, &words("credential withdraw-mark dr-1 --order-out withdraw.json"))?;
+    desk.approve("withdraw.json", &[2, 3])?;
+    desk.ends(0, &words("officer submit --order withdraw.json"))?;
     desk.advises(&credential, Some(("Renew the certificate", "a CRL has listed her certificate")))?;
-    ensure!(desk.warnings_of_the_same_key(&credential)? == 2, "a leaked key is certified without a warning");
+    ensure!(desk.warnings_of_the_same_key(&credential)? == 2, "a suspended key is certified without a warning");
+    desk.by("security-1", 0, "audit report --from yesterday --to now --out report.html --officer")?;
+    let report = std::fs::read_to_string(desk.path("report.html"))?;
+    ensure!(report.contains("withdrew the mark of a leaked key of holder dr-1"), "the report omits the withdrawal");
+
+    desk.approved(1, &words("credential suspend dr-1 --reason leak --no-wait"))?;
+    desk.ends(0, &words("credential show dr-1"))?.out_has("marked by an order")?;
     run.cluster.stop();
     Ok(())
 }

@@ -25,6 +25,7 @@ pub enum Doubt {
     SignerRevoked,
     LicenceDenied,
     FormerCard,
+    KeyLeaked,
 }
 
 impl Doubt {
@@ -89,6 +90,10 @@ impl Doubt {
             Self::SignerRevoked => {
                 ("署名用電子証明書が受理後に失効しました", "the signature certificate was revoked after the acceptance")
             }
+            Self::KeyLeaked => (
+                "既存の鍵は漏えいしています（keyCompromise）。証明書は次の鍵にのみ発行されます",
+                "her present key HAS LEAKED (keyCompromise), so only a next key can be certified",
+            ),
             Self::CredentialSuspended => {
                 ("既存の鍵またはカードは停止中です", "the credential or this card is suspended")
             }

@@ -200,14 +200,14 @@ pub struct KeyTerms {
     pub next_keys: bool,
 }
 
-/// Terms as a settings file has them.
+/// Terms as a settings file or a registrar's answer has them.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 struct GivenTerms {
     suite: Option<String>,
     dealer: Option<Name>,
     at_sites: Option<bool>,
-    next_keys: bool,
+    next_keys: Option<bool>,
 }
 
 impl From<GivenTerms> for KeyTerms {
@@ -215,7 +215,7 @@ impl From<GivenTerms> for KeyTerms {
     fn from(GivenTerms { suite, dealer, at_sites, next_keys }: GivenTerms) -> Self {
         let suite = suite.unwrap_or_else(|| "rsa-2048".to_owned());
         let at_sites = at_sites.unwrap_or_else(|| dealer.is_none() && can_be_generated(&suite));
-        Self { suite, dealer, at_sites, next_keys }
+        Self { suite, dealer, at_sites, next_keys: next_keys.unwrap_or(false) }
     }
 }
 
@@ -224,6 +224,18 @@ fn can_be_generated(suite: &str) -> bool {
 }
 
 impl KeyTerms {
+    /// Reads the terms of a settings file. Unlike an answer, a file that omits `next_keys` asks for them, wherever the
+    /// sites generate the keys.
+    pub fn from_settings<'de, D: serde::Deserializer<'de>>(settings: D) -> Result<Self, D::Error> {
+        GivenTerms::deserialize(settings).map(Self::with_defaults)
+    }
+
+    fn with_defaults(given: GivenTerms) -> Self {
+        let next_keys = given.next_keys;
+        let terms = Self::from(given);
+        Self { next_keys: next_keys.unwrap_or_else(|| terms.at_sites && can_be_generated(&terms.suite)), ..terms }
+    }
+
     /// Returns true if the terms ask the sites for keys that only a dealer makes, or name a dealer as well.
     #[must_use]
     pub fn is_contradictory(&self) -> bool {
@@ -247,7 +259,7 @@ impl KeyTerms {
 
 impl Default for KeyTerms {
     fn default() -> Self {
-        GivenTerms::default().into()
+        Self::with_defaults(GivenTerms::default())
     }
 }
 

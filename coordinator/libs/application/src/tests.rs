@@ -141,7 +141,9 @@ fn a_handover_approves_only_its_own_my_number_card_and_the_file_lacks_the_code()
 #[test]
 fn the_sites_generate_the_keys_unless_the_terms_ask_for_something_else() {
     let read = |text: &str| serde_json::from_str::<crate::KeyTerms>(text).expect("terms");
-    assert_eq!(read("{}"), crate::KeyTerms::default());
+    let settings = |text| crate::KeyTerms::from_settings(&mut serde_json::Deserializer::from_str(text)).expect("terms");
+    assert_eq!(settings("{}"), crate::KeyTerms::default());
+    assert!(!settings(r#"{"next_keys":false}"#).next_keys);
     for (text, at_sites) in [
         ("{}", true),
         (r#"{"suite":"rsa-3072"}"#, true),
@@ -150,7 +152,8 @@ fn the_sites_generate_the_keys_unless_the_terms_ask_for_something_else() {
         (r#"{"suite":"rsa-4096"}"#, false),
         (r#"{"suite":"ed25519"}"#, false),
     ] {
-        let terms = read(text);
+        let terms = settings(text);
+        assert_eq!(terms.next_keys, at_sites, "{text}");
         assert_eq!((terms.at_sites, terms.is_contradictory()), (at_sites, false), "{text}");
         assert_eq!(read(&serde_json::to_string(&terms).expect("JSON")), terms, "a desk reads what the registrar meant");
     }

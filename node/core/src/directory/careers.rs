@@ -3,13 +3,14 @@
 use warifu_pki::{Certificate, Profile, alternative_names};
 use warifu_protocol::career::{Career, CertificateRow, CrlListing, FormerName, NameKind};
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle};
+use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialChange, CredentialEvent, CredentialId, Policy, UnixMillis};
 
 use super::rows;
 use crate::registry::{
     CertificateRecord, CredentialRecord, HolderNames, KeyReads as _, Past, Registry as _, StateStore, StateStoreError,
-    crl_listing, holder_names, is_spelt_alike, past_of,
+    crl_listing, holder_names, is_spelt_alike, past_of, stop_record,
 };
 
 /// What the registry has about one credential.
@@ -19,6 +20,7 @@ pub(super) struct Records<'a> {
     pub(super) past: Past,
     pub(super) recorded: HolderNames,
     pub(super) history: Vec<CredentialEvent>,
+    pub(super) stops: StopRecord,
 }
 
 pub(super) fn career(
@@ -76,6 +78,7 @@ impl<'a> Records<'a> {
             past: past_of(state, id)?,
             recorded: holder_names(state, id)?,
             history: state.history(id)?,
+            stops: stop_record(state, id)?,
         })
     }
 
@@ -108,12 +111,13 @@ impl<'a> Records<'a> {
         replaced.map(|one| (one.key, &one.record)).chain(installed.map(|one| (self.keys.in_use, one)))
     }
 
-    /// Returns the time at which a key ended, unless its certificates may simply expire.
+    /// Returns the time at which a key ended or was marked as leaked, unless its certificates may simply expire.
     pub(super) fn revocation_due_since(&self, key: KeyHandle) -> Option<UnixMillis> {
-        match self.keys.former.iter().find(|former| former.handle == key) {
-            Some(former) => (!former.is_routine).then_some(former.switched_at),
-            None => has_ended(self.record.state).then(|| self.ended_at().unwrap_or_default()),
-        }
+        let (public, ended) = match self.keys.former.iter().find(|former| former.handle == key) {
+            Some(former) => (Some(former.key), (!former.is_routine).then_some(former.switched_at)),
+            None => (self.record.key_id(), has_ended(self.record.state).then(|| self.ended_at().unwrap_or_default())),
+        };
+        self.stops.marked_since(public).or(ended)
     }
 
     pub(super) fn certificate_row(

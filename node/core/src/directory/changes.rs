@@ -34,7 +34,7 @@ impl Basis {
 /// It reads the changed blocks of a CRL, and at most one record for each serial that came or went.
 pub fn changed_credentials(before: &impl StateStore, changes: &Changes) -> Result<Vec<CredentialId>, StateStoreError> {
     let keys_in = |table: u8| changes.range(vec![table]..vec![table + 1]).map(|(key, _)| key);
-    let own = [table::CREDENTIAL, table::HOLDER_NAMES, table::CREDENTIAL_KEYS, table::HISTORY];
+    let own = [table::CREDENTIAL, table::HOLDER_NAMES, table::CREDENTIAL_KEYS, table::HISTORY, table::STOP_RECORD];
     let ids = own.into_iter().flat_map(keys_in).filter_map(|key| key.last_chunk().copied().map(CredentialId::new));
     let mut changed = BTreeSet::from_iter(ids);
 

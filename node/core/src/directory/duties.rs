@@ -71,14 +71,16 @@ pub(super) fn duties(
         all.push((Duty::Destruction, (record.state == CredentialState::Revoked).then_some(at)));
     } else if let Some(certificate) = &record.certificate {
         let is_listed = record.certificate_listed || state.authority_revoked(certificate.issuer)?;
+        // She cannot be resumed before she has a next key, so the suspension owes nothing yet.
+        let has_leaked = records.stops.marked_since(record.key_id()).is_some();
         all.extend([
-            (Duty::CertificateEnd, Some(if is_listed { ALREADY } else { certificate.not_after })),
+            (Duty::CertificateEnd, Some(if is_listed || has_leaked { ALREADY } else { certificate.not_after })),
             (Duty::NextKey, records.keys.next.map(|next| next.since)),
             (Duty::Rename, renamed_at(records, certificate)),
             (Duty::NoCard, Some(cards.last())),
             (Duty::CardEnd, cards.first_unreplaced()),
             (Duty::CardUnknown, (cards.last() == NEVER).then_some(ALREADY)),
-            (Duty::Suspension, record.suspended_by_order.then(|| suspended_at(records))),
+            (Duty::Suspension, (record.suspended_by_order && !has_leaked).then(|| suspended_at(records))),
         ]);
     } else {
         all.push((Duty::FirstCertificate, Some(records.enrolled_at().unwrap_or(ALREADY))));
@@ -116,7 +118,11 @@ pub(super) fn revocations(
     Ok(periods.into())
 }
 
+/// A leak of an unknown key comes first, so that a long list of suspensions does not hide it.
 fn suspended_at(records: &Records<'_>) -> UnixMillis {
+    if records.stops.open_entries().next().is_some() {
+        return ALREADY;
+    }
     let suspension = CredentialChange::State { state: CredentialState::Suspended };
     records.history.iter().rfind(|event| event.change == suspension).map_or(ALREADY, |event| event.at)
 }

@@ -80,6 +80,8 @@ pub fn answer_all(
             Question::Career(id) => Answer::Career(career(state, &cluster.policy, *id)?.map(Box::new)),
             Question::CredentialsOf(holder) => Answer::CredentialsOf(credentials_of(state, index, holder)?),
             Question::Revocation(query) => Answer::Revocation(revocation_view(state, &cluster.policy, query)?),
+            Question::Stops(id) => Answer::Stops(crate::registry::stop_record(state, *id)?),
+            Question::LogVersion => Answer::LogVersion(crate::registry::log_version(state)?),
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
             Question::Crls(series) => Answer::Crls(crls.get(series).cloned().unwrap_or_default()),
         }))

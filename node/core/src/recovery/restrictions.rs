@@ -134,11 +134,9 @@ fn is_restriction(order: &Order) -> bool {
     order.body.command.spec().recovery == RecoveryFate::Applied
 }
 
-const fn is_irreversible(order: &Order) -> bool {
-    matches!(
-        order.body.command,
-        OrderCommand::Revoke { .. } | OrderCommand::Destroy { .. } | OrderCommand::Retention(_)
-    )
+fn is_irreversible(order: &Order) -> bool {
+    let command = &order.body.command;
+    matches!(command, OrderCommand::Retention(_)) || command.stops().is_some_and(|(_, kind)| kind.may_destroy())
 }
 
 fn check_added(order: &Order, point: &PointSummary, rosters: &[ClusterRecord]) -> Result<Restriction, RecoveryError> {

@@ -22,7 +22,7 @@ use super::old_rules::StampRule;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, Due, SerialOwner};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::{card_validity, sessions, workplaces};
+use super::{card_validity, marks, reasons, sessions, workplaces};
 use warifu_pki::{Certificate, check_signing_certificate};
 use warifu_protocol::printable::error_chain;
 
@@ -142,6 +142,7 @@ pub(super) fn install_under<S: StateStore>(
     if matches!(credential.state, CredentialState::Revoked | CredentialState::Destroyed) {
         return Err(wrong_state(&credential, "a credential that is not revoked").into());
     }
+    check_key_unmarked(state, &credential)?;
     let refused = |error: &dyn std::error::Error| Refusal::CertificateRefused { reason: error_chain(error) };
     let certificate = Certificate::parse_in(context.profile(), der.as_slice()).map_err(|error| refused(&error))?;
     let intermediates = cards::parse_all(context, intermediates, |error| refused(error))?;
@@ -228,7 +229,7 @@ pub(super) fn certificate_ended<S: StateStore>(
 }
 
 pub(super) fn suspend<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId) -> Result<Applied, ApplyAbort> {
-    let mut credential = existing(state, id)?;
+    let credential = existing(state, id)?;
     match credential.state {
         CredentialState::Certified | CredentialState::Active | CredentialState::Suspended => {}
         CredentialState::Generating
@@ -238,15 +239,26 @@ pub(super) fn suspend<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialI
             return Err(wrong_state(&credential, "a certified or active credential").into());
         }
     }
-    if credential.suspended_by_order {
-        return Ok(Applied::Done);
+    suspend_if_alive(state, id)?;
+    Ok(Applied::Done)
+}
+
+/// Suspends a credential that has a key and has not ended. Without a certificate, it takes effect with the first.
+pub(super) fn suspend_if_alive<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId) -> Result<(), ApplyAbort> {
+    let mut credential = existing(state, id)?;
+    if credential.suspended_by_order || !credential.needs_shares() {
+        return Ok(());
     }
     credential.suspended_by_order = true;
     bindings::end_pending(state, id, &mut credential, |_| true);
     credential.settle();
     write_changed(state, id, credential);
     sessions::close_all(state, id, None)?;
-    Ok(Applied::Done)
+    Ok(())
+}
+
+fn check_key_unmarked<S: StateStore>(state: &S, credential: &CredentialRecord) -> Result<(), ApplyAbort> {
+    credential.key_id().map_or(Ok(()), |key| marks::check_unmarked(state, key))
 }
 
 pub(super) fn resume<S: StateStore>(
@@ -258,6 +270,7 @@ pub(super) fn resume<S: StateStore>(
     if credential.state != CredentialState::Suspended {
         return Err(wrong_state(&credential, "a suspended credential").into());
     }
+    check_key_unmarked(state, &credential)?;
     let is_released = match &credential.certificate {
         Some(certificate) if credential.certificate_listed && !credential.certificate_ended => {
             holds::release(state, context, certificate)?
@@ -270,6 +283,7 @@ pub(super) fn resume<S: StateStore>(
             if credential.certificate_listed { Refusal::CertificateRevoked } else { Refusal::CertificateNotValid };
         return Err(refusal.into());
     }
+    reasons::resumed(state, id)?;
     credential.suspended_by_order = false;
     credential.settle();
     write_changed(state, id, credential);

@@ -15,10 +15,10 @@ use warifu_protocol::{
 use super::handover::records::{changed_in, handovers};
 use super::key_reads::KeyReads as _;
 use super::old_rules::{Stamp, StampRule};
-use super::past;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, Holding};
 use super::store::{Overlay, StateStore, StateStoreError};
+use super::{marks, past, reasons};
 
 /// Events kept of one credential. Beyond it the oldest after [`HISTORY_BEGINNING`] go: a life has tens, and refreshes
 /// go on for ever.
@@ -56,6 +56,15 @@ pub(super) fn note<S: StateStore>(
         make_room(&mut history, NOTES_MAX, |change| matches!(change, CredentialChange::Annotated { .. }));
         history.push(event(CredentialChange::Annotated { note: note.clone() }));
         write(trial, id, history);
+    }
+    for id in changed_in(trial, table::STOP_RECORD) {
+        // A recovery marks the key of a credential that it has lost, which has no history.
+        if trial.credential(id)?.is_some() {
+            let mut history: Vec<CredentialEvent> = trial.history(id)?;
+            let changes = reasons::changes(&marks::stop_record(before, id)?, &marks::stop_record(&*trial, id)?);
+            history.extend(changes.into_iter().map(event));
+            write(trial, id, history);
+        }
     }
     for id in ids {
         let (old, new) = (before.credential(id)?, trial.credential(id)?);
@@ -267,6 +276,9 @@ fn follows(state: CredentialState, changes: &[CredentialChange]) -> bool {
         | CredentialChange::HandoverMade { .. }
         | CredentialChange::HandoverUsed { .. }
         | CredentialChange::HandoverVoid { .. }
+        | CredentialChange::ReasonGiven { .. }
+        | CredentialChange::KeyMarked { .. }
+        | CredentialChange::MarkWithdrawn { .. }
         | CredentialChange::CardPending { .. }
         | CredentialChange::CardSuspended { .. }
         | CredentialChange::CardResumed { .. }

@@ -32,6 +32,10 @@ pub mod table {
     pub const FORMER_SERIAL: u8 = 0x86;
     /// The former names, certificates and cards of each credential that has any.
     pub const PAST: u8 = 0x98;
+    /// The reasons for a credential's stops, and the marks of its keys.
+    pub const STOP_RECORD: u8 = 0x99;
+    /// The public keys that are marked as leaked.
+    pub const KEY_MARKED: u8 = 0x9a;
     /// Credential by holder.
     pub const HOLDER: u8 = 0x13;
     /// Sessions.

@@ -65,6 +65,8 @@ pub(super) enum Rule {
     DefaultRefresh,
     /// A revocation counts as routine by all of a certificate's entries in a CRL, and not by the earliest alone.
     RoutineEnds,
+    /// A CRL's entry with the reason keyCompromise marks the certificate's key.
+    CrlMarks,
 }
 
 impl Rule {
@@ -84,7 +86,7 @@ impl Rule {
             | Self::LastCrlNumbers
             | Self::PinnedCrlsFirst
             | Self::Past => 5,
-            Self::DefaultRefresh => SIXTH,
+            Self::DefaultRefresh | Self::CrlMarks => SIXTH,
             Self::ConsentAlways | Self::LostOrderCode | Self::RoutineEnds => {
                 // Strict clusters had these from their beginning.
                 if strictness(state)?.is_some() { STRICT } else { SIXTH }

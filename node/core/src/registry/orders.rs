@@ -17,7 +17,7 @@ use super::old_rules::Rule;
 use super::reader::{Registry, encode, key, read, table};
 use super::records::{FacilityRecord, TerminalRecord};
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::{credentials, evidence, handover, inbox, names, next_keys, roster, sessions, switch};
+use super::{credentials, evidence, handover, inbox, marks, names, next_keys, reasons, roster, sessions, switch};
 
 /// Ended orders that one order clears away: more than one, so that they cannot pile up.
 const CLEARED_PER_ORDER: usize = 8;
@@ -157,6 +157,12 @@ pub(super) fn carry_out<S: StateStore>(
         OrderCommand::Suspend { credential } => credentials::suspend(state, *credential),
         OrderCommand::Resume { credential } => credentials::resume(state, context, *credential),
         OrderCommand::Revoke { credential } => credentials::revoke(state, context, *credential),
+        OrderCommand::StopWithReason { credential, stop, reason } => {
+            reasons::stop(state, context, id, (*credential, *stop), *reason)
+        }
+        OrderCommand::WithdrawMark { credential, key, entries } => {
+            marks::withdraw(state, (order, context.now), *credential, *key, entries)
+        }
         OrderCommand::Rename { credential, subject } => credentials::rename(state, *credential, subject),
         OrderCommand::DealKeys { keys } => rsa::dealing::open(state, context, order, keys),
         OrderCommand::NewRsaKeys { enrolments, bits, dealer } => {

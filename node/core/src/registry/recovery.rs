@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warifu_pki::{Crl, CrlNumber};
+use warifu_protocol::stop_reason::CredentialStop;
 use warifu_protocol::wire::{CredentialState, CrlPlace};
 use warifu_protocol::{
     Command, CredentialId, Epoch, LogEntry, ObjectVersion, Order, OrderCommand, RosterChain, Sha256, StopCommand,
@@ -20,7 +21,8 @@ use super::old_rules::{self, Stamp};
 use super::{
     Changes, CredentialRecord, CrlRecord, FacilityRecord, KeyReads as _, MembershipPlan, MembershipPlans, Overlay,
     Registry as _, SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings, credentials,
-    decode, encode, handover, history, key, lost_orders, nodes, orders, plan, roster, state_root, switch, table,
+    decode, encode, handover, history, key, lost_orders, nodes, orders, plan, reasons, roster, state_root, switch,
+    table,
 };
 use crate::recovery::{Plan, Restrictions, recovered_node, store_of};
 
@@ -263,6 +265,7 @@ fn restrict<S: StateStore>(
     };
     match outcome {
         Ok(_) => {
+            reasons::recover_mark(&mut trial, body, context.now)?;
             let at = if plan.follows_version_4 { context.now } else { plan.time_of(order) };
             let command = Command::Order(order.clone());
             history::note(&*state, &mut trial, (context.index, at, context.stamp), Some(&command))?;
@@ -275,7 +278,10 @@ fn restrict<S: StateStore>(
             record(state, digest, FOR_EVER);
             return Ok(false);
         }
-        Err(ApplyAbort::Refused(_)) => restrict_in_advance(state, context.now, &body.command)?,
+        Err(ApplyAbort::Refused(_)) => {
+            restrict_in_advance(state, context.now, &body.command)?;
+            reasons::recover_mark(state, body, context.now)?;
+        }
         Err(error) => return Err(error),
     }
     orders::remember(state, digest, FOR_EVER);
@@ -311,6 +317,8 @@ fn suspend_instead<S: StateStore>(
     let Some(credential) = order.body.command.credential() else { return Ok(None) };
     let at = plan.time_of(order);
     let mut trial = Overlay::new(&*state);
+    // A mark can be withdrawn, so it needs no more vouchers than a suspension does.
+    reasons::recover_mark(&mut trial, &order.body, context.now)?;
     match credentials::suspend(&mut trial, credential) {
         Ok(_) | Err(ApplyAbort::Refused(_)) if plan.follows_version_4 => {}
         Ok(_) => {
@@ -354,7 +362,7 @@ fn restrict_in_advance<S: StateStore>(
         None => state.put(key(table::TOMBSTONE, &[&[table::CREDENTIAL], id.as_ref()]), Vec::new()),
         Some(record)
             if matches!(record.state, CredentialState::Generating | CredentialState::Generated)
-                && matches!(command, OrderCommand::Suspend { .. }) =>
+                && command.is_stop(CredentialStop::Suspend) =>
         {
             credentials::write_changed(state, id, CredentialRecord { suspended_by_order: true, ..record });
         }

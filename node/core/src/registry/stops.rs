@@ -10,10 +10,10 @@ use warifu_protocol::{
 
 use super::context::{ApplyAbort, Context, must_read};
 use super::old_rules::{self, Stamp};
-use super::orders;
 use super::reader::{Registry, key, table};
 use super::records::{CredentialRecord, SessionRecord};
 use super::store::{StateStore, StateStoreError};
+use super::{marks, orders, reasons};
 use warifu_pki::{Certificate, verify_card_signature};
 use warifu_protocol::printable::error_chain;
 
@@ -103,13 +103,20 @@ fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Resu
         };
     }
     orders::check_holder(state, body)?;
-    if is_final(state, object, kind)? {
+    if is_final(state, object, kind)? && !lacks_mark(state, order)? {
         return Ok(StopStanding::Applied);
     }
     orders::check_time(&context, order)?;
     let known = is_stop_object_known(state, object)?;
     let is_doubtful = body.names_holder() && !known && !is_pending_card(state, object)?;
     Ok(if is_doubtful { StopStanding::HolderUnknown } else { StopStanding::Hold { known } })
+}
+
+/// Returns true if the order marks a key that is not marked yet. No other stop can then stand in for it.
+pub(crate) fn lacks_mark<S: StateStore>(state: &S, order: &Order) -> Result<bool, StateStoreError> {
+    let command = &order.body.command;
+    let Some((id, leaked)) = command.credential().zip(command.leaked_key()) else { return Ok(false) };
+    reasons::own_key(state, id, leaked)?.map_or(Ok(false), |key| Ok(!marks::is_key_marked(state, key)?))
 }
 
 fn is_pending_card<S: StateStore>(state: &S, object: StopObject) -> Result<bool, StateStoreError> {

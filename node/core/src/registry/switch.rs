@@ -19,7 +19,7 @@ use super::other_keys::{self, damaged};
 use super::reader::{Registry as _, encode, key, read, table};
 use super::records::CredentialRecord;
 use super::store::{Overlay, StateStore, StateStoreError};
-use super::{credentials, next_keys};
+use super::{credentials, marks, next_keys};
 
 /// Former keys that are destroyed at once. The rest waits for the next entries, so that no entry takes long to apply.
 const RETIRED_AT_ONCE: usize = 256;
@@ -109,6 +109,7 @@ fn as_former<S: StateStore>(
     let listing = CredentialChange::CertificateListed { certificate: installed.hash };
     let listed_at = history.iter().rfind(|event| event.change == listing).map_or(context.now, |event| event.at);
     let is_revoked = credential.certificate_listed && !holds::is_held(state, installed.issuer, serial)?;
+    let is_marked = marks::is_key_marked(state, Sha256::new(public.group_key))?;
     let former = FormerKey {
         handle: keys.in_use,
         key: Sha256::new(public.group_key),
@@ -123,7 +124,7 @@ fn as_former<S: StateStore>(
         not_after: installed.not_after,
         switched_at: context.now,
         switch_index: context.index,
-        is_routine: credential.origin == Origin::Generated && !credential.suspended_by_order,
+        is_routine: credential.origin == Origin::Generated && !credential.suspended_by_order && !is_marked,
         listed_at: is_revoked.then_some(listed_at),
         destroyed_at: None,
     };

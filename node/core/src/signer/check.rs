@@ -19,7 +19,7 @@ use super::authorities::check_authorities;
 use super::session_cache::{CachedSession, SessionCache};
 use crate::registry::{
     CertificateRecord, CredentialKey, CredentialRecord, Holding, KeyReads as _, Registry, RsaRefreshReads as _,
-    SessionRecord, StateStore, StateStoreError, StoreNumbers,
+    SessionRecord, StateStore, StateStoreError, StoreNumbers, is_key_marked,
 };
 use warifu_pki::render_csr;
 
@@ -349,6 +349,10 @@ fn check_csr<S: StateStore>(
         return Err(Refusal::NextKeyUnknown { credential, key: handle }.into());
     }
     let key = signing.key.as_ref().ok_or_else(CheckError::behind)?;
+    let public = Sha256::new(key.group_key);
+    if is_key_marked(state, public)? {
+        return Err(Refusal::KeyLeaked { key: public }.into());
+    }
     let message = render_csr(&record.subject, &key.public_key()).info;
     check_signers(state, context, item, CheckedKind::Csr, (credential, handle), &signing, message)
 }

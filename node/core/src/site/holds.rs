@@ -239,12 +239,18 @@ impl Holds {
         if let (None, Some((object, kind))) = (refusal, stop.target()) {
             let earlier = holds.open.iter().filter(|(other, hold)| {
                 let expired = matches!(&hold.stop, StopCommand::Order(order) if order.body.not_after < at);
-                **other != id && hold.object == object && hold.kind <= kind && expired
+                let is_as_strong = hold.kind <= kind && marks(&hold.stop) <= marks(stop);
+                **other != id && hold.object == object && is_as_strong && expired
             });
             ended.extend(earlier.map(|(other, _)| (*other, HoldEnd::Logged(index))));
         }
         ended
     }
+}
+
+/// Returns true if the stop marks a key. A stop without a mark could be resumed, so it does not stand in for it.
+const fn marks(stop: &StopCommand) -> bool {
+    matches!(stop, StopCommand::Order(order) if order.body.command.leaked_key().is_some())
 }
 
 impl Index {
@@ -375,6 +381,18 @@ mod tests {
             [(id, HoldEnd::Logged(9))],
             "a suspension ends no revocation"
         );
+    }
+
+    #[test]
+    fn an_expired_stop_for_a_leak_is_held_until_another_marks_the_key() {
+        use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
+
+        let reason = Some(OrderedReason::Leak(LeakedKey::InUseAt(AT)));
+        let leak = |id| order(id, AT, CredentialStop::Suspend.order(CREDENTIAL, reason));
+        let holds = Holds::new(Vec::new(), 0, NOW);
+        holds.hold(leak(1), true, NOW);
+        assert_eq!(holds.ended_by(&suspend(2), (8, AT.plus(1)), None, NOW), []);
+        assert_eq!(holds.ended_by(&leak(3), (9, AT.plus(1)), None, NOW), [(leak(1).id(), HoldEnd::Logged(9))]);
     }
 
     #[test]

@@ -11,7 +11,7 @@ use super::holds::Holds;
 use crate::identity::NodeIdentity;
 use crate::registry::{
     Registry as _, StateStore, StateStoreError, StopStanding, check_stop, is_stop_logged, is_stop_misnamed,
-    is_stop_object_known, is_stopped,
+    is_stop_object_known, is_stopped, lacks_mark,
 };
 use crate::signer::MonotonicMillis;
 
@@ -122,6 +122,7 @@ impl ReceiptIssuer<'_> {
             if self.holds.check_stranded(*id, order, &cluster)
                 && let Some((object, kind)) = stop.target()
                 && is_stopped(state, object, kind)?
+                && !lacks_mark(state, order)?
             {
                 ended.push((*id, HoldEnd::Logged(applied)));
                 continue;

@@ -25,6 +25,7 @@ mod key_directory;
 mod key_queue;
 mod malformed;
 mod many_keys;
+mod marks;
 mod named_holders;
 mod new_keys;
 mod next_key_sites;

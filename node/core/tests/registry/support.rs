@@ -94,7 +94,11 @@ impl Steps for World {
 
     #[track_caller]
     fn must_load_signing_list(&mut self, number: u64, revoked: &[u64]) {
-        self.must_load_list(&self.signing_ca.crl(number, self.now, revoked), number);
+        // The test CA's usual reason, keyCompromise, would mark the keys too.
+        let crl = self.signing_ca.crl_with(number, self.now, revoked, |list| {
+            list.revoked_certs.iter_mut().for_each(|entry| entry.reason_code = None);
+        });
+        self.must_load_list(&crl, number);
     }
 
     fn pass_to(&mut self, at: UnixMillis) {

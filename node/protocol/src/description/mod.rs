@@ -9,6 +9,7 @@ mod fact;
 mod holders;
 mod legacy;
 mod orders;
+mod reasons;
 mod recovery_light;
 mod renewal;
 mod sources;

@@ -40,6 +40,7 @@ static KINDS: LazyLock<Vec<(&str, Text)>> = LazyLock::new(|| {
         ("credential-resumed", text!("再開", "Resume")),
         ("credential-revoked", text!("永久停止", "Revoke")),
         ("credential-destroyed", text!("鍵の廃棄", "Destroy key")),
+        ("mark-withdrawn", text!("漏えいの記録の撤回", "Withdraw the mark of a leak")),
         ("credential-renamed", text!("氏名の変更", "Rename")),
         ("credential-annotated", text!("メモの追加", "Add note")),
         ("facility-enrolled", text!("施設の登録", "Enrol facility")),
@@ -207,6 +208,12 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
             "廃棄した鍵は、バックアップからも復元できません。",
             "A destroyed key cannot be recovered, even from a backup.",
         )),
+        OrderCommand::StopWithReason { credential, stop, reason } => {
+            super::reasons::with_reason(describe(&stop.order(*credential, None), sources), *reason)
+        }
+        OrderCommand::WithdrawMark { credential, key, entries } => {
+            super::reasons::withdrawal(*credential, *key, entries)
+        }
         OrderCommand::Rename { credential, subject } => Description::new(text!(
             "この加入者の名義を {subject} に変更します。同一人物であることを確認してください。",
             "RENAME the holder of credential {credential}",

@@ -21,7 +21,7 @@ use warifu_threshold::rsa::KeySize;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
-use super::{batch_lines, jobs, keys};
+use super::{batch_lines, jobs, keys, reasons};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::{Done, Job};
@@ -196,7 +196,7 @@ pub(super) fn form(page: &Page, kind: &Kind, cluster: &ClusterRecord) -> Markup 
             @if kind.key == "certificates" { p { (licence_field(page)) } }
             @if kind.key == "next-keys" { (keys::condition_fields(page)) (keys::size_field(page)) }
             @if ["suspend", "revoke"].contains(&kind.key) {
-                label.field { (page.t("理由（CSV に理由がない行に使います）", "Reason, for lines that give none")) input name="reason" autocomplete="off"; }
+                (reasons::fields(page, page.t("理由（CSV に理由がない行に使います）", "Reason, for lines that give none")))
             }
             @if kind.columns.is_some() {
                 p { label { input type="checkbox" name="as-written"; " " (page.t("表計算ソフトが変えたように見える値も、そのまま受け付ける", "Accept values that a spreadsheet seems to have damaged")) } }
@@ -284,8 +284,8 @@ async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Subm
         "cancel-next-keys" => BatchRequest::CancelNextKeys(Holders::List(list()?)),
         "certificates" => installation(&form)?,
         "bindings" => BatchRequest::Bindings { files: inputs(&form)? },
-        "suspend" => BatchRequest::Suspend { holders: Holders::List(list()?), reason: note(&form, "reason")? },
-        "revoke" => BatchRequest::Revoke { holders: Holders::List(list()?), reason: note(&form, "reason")? },
+        "suspend" => BatchRequest::Suspend { holders: Holders::List(list()?), reason: reasons::written(&form)? },
+        "revoke" => BatchRequest::Revoke { holders: Holders::List(list()?), reason: reasons::written(&form)? },
         "facilities" => BatchRequest::Facilities(list()?),
         "terminals" => BatchRequest::Terminals(list()?),
         "names" => BatchRequest::Names(list()?),

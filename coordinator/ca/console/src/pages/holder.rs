@@ -10,7 +10,7 @@ use warifu_api::{CredentialEvent, CredentialView, Open};
 use warifu_desk::directory::{CardStatus, CredentialRef, HolderRow};
 use warifu_desk::generation::OriginNote;
 use warifu_desk::person::{PersonRecord, Related};
-use warifu_desk::renewal::KeySummary;
+use warifu_desk::renewal::{KeyNote, KeySummary};
 use warifu_pages::{Localize as _, notes};
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
@@ -72,7 +72,12 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
 
 pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
     let Holder { row, credential, keys, related, sessions, record, trail, .. } = holder;
+    // Whoever opens the page to resume her must read these first.
+    let (stops, notes): (Vec<_>, Vec<_>) = keys.notes.iter().cloned().partition(|note| {
+        matches!(note, KeyNote::StoppedFor { .. } | KeyNote::Leaked { .. } | KeyNote::UnknownKeyLeaked { .. })
+    });
     html! {
+        (words::key_notes(page.language, &stops))
         div #retirement { (holder_record::owed(page, record.as_ref())) }
         (outdated_name(page, holder))
         @if let Some(at) = credential.destroy_at {
@@ -87,8 +92,8 @@ pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
             }
         }
         @if let Some(record) = record { (holder_record::former_names(page, record)) (holder_record::certificates(page, record)) }
-        @if record.is_some() || !keys.notes.is_empty() { h2 #keys { (page.t("鍵", "Keys")) } }
-        (words::key_notes(page.language, &keys.notes))
+        @if record.is_some() || !notes.is_empty() { h2 #keys { (page.t("鍵", "Keys")) } }
+        (words::key_notes(page.language, &notes))
         @if let Some(record) = record { (holder_record::keys(page, record, keys)) }
         h2 #cards { (page.t("カード", "Cards")) }
         (cards(page, holder))
@@ -293,6 +298,9 @@ fn change(page: &Page, change: &CredentialChange, record: Option<&PersonRecord>)
         Change::NextKeyEnded { key } => ("次の鍵を取り消し", "Next key cancelled or abandoned", key_id(*key)),
         Change::KeySwitched { to, .. } => ("次の鍵に切り替え", "Switched to the next key", key_id(*to)),
         Change::FormerKeyDestroyed { key } => ("以前の鍵を廃棄", "Former key destroyed", key_id(*key)),
+        Change::ReasonGiven { reason, .. } => ("停止の理由:", "Reason for the stop:", page.say(&reason.text())),
+        Change::KeyMarked { key } => ("鍵の漏えいを記録", "Key marked as leaked", short(key)),
+        Change::MarkWithdrawn { key } => ("漏えいの記録を撤回", "Mark withdrawn as mistaken", short(key)),
         Change::Refreshed { holders, .. } => ("シェアを更新", "Shares refreshed", nodes(holders)),
         Change::Holders { holders } => ("シェアの保管先を変更", "Shares moved", nodes(holders)),
         Change::Certified { certificate } => ("証明書を登録", "Certificate installed", short(certificate)),

@@ -1,5 +1,6 @@
 //! The actions on a holder's page. Each leads to a review; none changes anything by itself.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use axum::Router;
@@ -9,21 +10,25 @@ use maud::{Markup, html};
 use warifu_desk::batch::{BatchRequest, Holders};
 use warifu_desk::directory::{CredentialRef, HolderRow};
 use warifu_desk::person::Retirement;
-use warifu_desk::renewal::KeySummary;
+use warifu_desk::renewal::{KeySummary, Unmarked, withdrawal};
+use warifu_desk::{Request, Silent};
+use warifu_pages::Explain as _;
+use warifu_protocol::stop_reason::StopReason;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Name, OfficerRole, OrderCommand, SessionId};
 
-use super::batches::{installation, licence_field, note, prepare, prepare_for};
+use super::batches::{installation, licence_field, prepare, prepare_for};
 use super::jobs::download;
-use super::{keys, person, runbooks};
+use super::{keys, person, reasons, runbooks};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::fields::{Fields, encode};
 use crate::jobs::Download;
-use crate::orders::{offer_order, offer_order_for};
+use crate::offers::Offer;
+use crate::orders::{offer_order, offer_order_for, with_plan};
 use crate::page::{Page, Tab};
 use crate::submission::Submission;
-use crate::widgets::shortened;
+use crate::widgets::{Tone, banner, shortened};
 use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -44,10 +49,10 @@ async fn act(
     let batch = |kind, request| prepare(&app, Tab::Holders, words::kind(kind), request);
     let command = match action.as_str() {
         "suspend" => {
-            return batch("credential-suspended", BatchRequest::Suspend { holders, reason: note(&form, "reason")? });
+            return batch("credential-suspended", BatchRequest::Suspend { holders, reason: reasons::written(&form)? });
         }
         "revoke" => {
-            return batch("credential-revoked", BatchRequest::Revoke { holders, reason: note(&form, "reason")? });
+            return batch("credential-revoked", BatchRequest::Revoke { holders, reason: reasons::written(&form)? });
         }
         "certificate" => {
             let request = installation(&form)?;
@@ -66,7 +71,11 @@ async fn act(
             return Ok(download(Download { name: format!("{}-next.csr", row.holder.holder), bytes }));
         }
         "rename" => return person::rename(&app, credential, &form).await,
-        "destroy" => OrderCommand::Destroy { credential },
+        "destroy" => return destroy(&app, credential, holder, reasons::chosen(&form)?).await,
+        "withdraw-mark" => {
+            let (stops, key) = (app.sites.stops(&[credential]).await?.remove(&credential), form.required("key")?);
+            stops.and_then(|stops| withdrawal(credential, &stops, key)).ok_or_else(Failure::not_found)?
+        }
         "resume" => OrderCommand::Resume { credential },
         "note" => OrderCommand::Annotate { credential, note: form.text("note").parse()? },
         "suspend-card" => OrderCommand::SuspendBinding { credential, card: form.required("card")? },
@@ -75,6 +84,23 @@ async fn act(
         _ => return Err(Failure::not_found()),
     };
     offer_order_for(&app, Tab::Holders, command, holder).await
+}
+
+async fn destroy(app: &App, credential: CredentialId, holder: Option<Name>, reason: StopReason) -> Reply {
+    let command = OrderCommand::Destroy { credential };
+    let (offer, inbox) = (Offer::new(Tab::Holders, words::kind(command.kind())), app.inbox_for(true).await?);
+    let request = match holder {
+        Some(holder) => Request::StopOfHolder { command, holder },
+        None => Request::order(command),
+    };
+    let request = Box::pin(inbox.desk().give_reason(request, reason, &Silent)).await;
+    let plan = inbox.desk().plan(request, &Silent).await?;
+    let is_marked = plan.orders().iter().any(|order| order.0.body.command.leaked_key().is_some());
+    let mut offer = with_plan(offer, inbox, plan).await?;
+    if reason == StopReason::Leak && !is_marked {
+        offer = offer.details(|page| banner(Tone::Warning, &page.say(&Unmarked::VersionUnknown.text())));
+    }
+    Ok(app.offer(offer))
 }
 
 async fn close_session(State(app): State<Arc<App>>, form: Submission) -> Reply {
@@ -86,11 +112,11 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
     let is_alive =
         !matches!(row.state, CredentialState::Generating | CredentialState::Revoked | CredentialState::Destroyed);
     let to = |action: &str| address((row.credential, &row.holder), action);
-    let with_text = |action: &str, field: &str, label: &str, is_required: bool| {
+    let stop = |action: &str| {
         html! {
             form.actions method="post" action=(to(action)) {
                 (page.token())
-                label.field.wide { (label) input name=(field) required[is_required] autocomplete="off"; }
+                (reasons::fields(page, page.t("理由", "Reason")))
                 button.secondary.danger[action == "revoke"] { (page.t("内容を確認", "Review")) }
             }
         }
@@ -109,7 +135,9 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
         }
     };
     let is_asked = |action: &str| page.query.text("do") == action;
-    let reason = page.t("理由（履歴に残ります）", "Reason (kept in the history)");
+    let has_leaked = summary.stops.marked_since(row.key).is_some();
+    let standing = summary.stops.marks.iter().filter(|mark| mark.withdrawal.is_none());
+    let marked = BTreeSet::from_iter(standing.map(|mark| mark.key));
     html! {
         @if is_alive && !row.cards.is_empty() {
             details open[is_asked("lost-card")] {
@@ -125,13 +153,30 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
                 (runbooks::link(page, "binding-pending"))
             }
         }
-        @if is_alive && row.suspended_by_order {
+        @if row.key.is_some() && !has_leaked {
+            details {
+                summary { (page.t("鍵が漏えいした", "The key has leaked")) }
+                p { (page.t("直ちに一時停止し、この鍵を二度と使えないようにします。加入者には次の鍵が必要になります。", "She is suspended at once, and this key never signs again. She then needs a next key.")) }
+                (row_button(page, &to("suspend"), ("reason-kind", StopReason::Leak.word()), page.t("内容を確認", "Review")))
+            }
+        }
+        @if !marked.is_empty() {
+            details {
+                summary { (page.t("漏えいの記録を撤回する", "Withdraw the mark of a leak")) }
+                p { (page.t("記録が誤りの場合に限ります。撤回しても、署名は再開されません。", "Do this only if the mark is a mistake. It resumes nothing.")) }
+                @for key in &marked {
+                    @let digits = shortened(key);
+                    (row_button(page, &to("withdraw-mark"), ("key", &key.to_string()), &page.t(format!("鍵 {digits} の記録を撤回"), format!("Withdraw the mark of {digits}"))))
+                }
+            }
+        }
+        @if is_alive && row.suspended_by_order && !has_leaked {
             details open[is_asked("resume")] {
                 summary { (page.t("再開する", "Resume")) }
                 form method="post" action=(to("resume")) { (page.token()) button.secondary { (page.t("内容を確認", "Review")) } }
             }
-        } @else if is_alive && row.state != CredentialState::Generated {
-            details { summary { (page.t("一時停止する", "Suspend")) } (with_text("suspend", "reason", reason, false)) }
+        } @else if is_alive && !row.suspended_by_order && row.state != CredentialState::Generated {
+            details { summary { (page.t("一時停止する", "Suspend")) } (stop("suspend")) }
         }
         @if is_alive {
             details open[is_asked("rename")] {
@@ -151,12 +196,14 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
             } @else if summary.is_known && row.certificate.is_some() {
                 details open[is_asked("next-key")] {
                     summary { (page.t("次の鍵で更新する", "Renew with a next key")) }
-                    p { (page.t("次の鍵の証明書を登録するまでは、現在の鍵で署名します。鍵が漏えいした場合は、先に一時停止してください。", "The present key signs until the next key's certificate is installed. If it has leaked, suspend the holder first.")) }
+                    p { (page.t("次の鍵の証明書を登録するまでは、現在の鍵で署名します。鍵が漏えいした場合は、先にそれを記録してください。", "The present key signs until the next key's certificate is installed. If it has leaked, report that first.")) }
                     form.actions method="post" action=(to("next-key")) {
                         (page.token()) (keys::size_field(page)) button.secondary { (page.t("内容を確認", "Review")) }
                     }
                 }
             }
+        }
+        @if is_alive && !has_leaked {
             details open[is_asked("certificate")] {
                 summary {
                     @if row.certificate.is_some() { (page.t("現在の鍵のまま証明書を更新する", "Renew the certificate of the present key")) }
@@ -169,15 +216,22 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
             details open[is_asked("retire")] {
                 summary { (page.t("利用を終了する（永久停止）", "Revoke and retire")) }
                 p { (page.say(&Retirement::notice())) }
-                (with_text("revoke", "reason", reason, false))
+                (stop("revoke"))
             }
         } @else if row.state == CredentialState::Revoked {
             details open[is_asked("destroy")] {
                 summary { (page.t("鍵を廃棄する", "Destroy the key")) }
-                form method="post" action=(to("destroy")) { (page.token()) button.secondary.danger { (page.t("内容を確認", "Review")) } }
+                form.actions method="post" action=(to("destroy")) { (page.token()) (reasons::choice(page, page.t("理由", "Reason"))) button.secondary.danger { (page.t("内容を確認", "Review")) } }
             }
         }
-        details { summary { (page.t("メモを追加する", "Add a note")) } (with_text("note", "note", page.t("メモ", "Note"), true)) }
+        details {
+            summary { (page.t("メモを追加する", "Add a note")) }
+            form.actions method="post" action=(to("note")) {
+                (page.token())
+                label.field.wide { (page.t("メモ", "Note")) input name="note" required autocomplete="off"; }
+                button.secondary { (page.t("内容を確認", "Review")) }
+            }
+        }
     }
 }
 

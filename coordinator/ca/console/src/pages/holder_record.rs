@@ -33,7 +33,7 @@ pub(super) fn owed(page: &Page, record: Option<&PersonRecord>) -> Markup {
         @if tone == Tone::Bad { (badge(tone, page.t("期限超過", "Overdue"))) " " }
         @match record.retirement {
             Some(retirement) => { strong { (page.say(&retirement.text())) } }
-            None => { strong { (page.t("認証局で、以前の鍵の証明書を失効させてください。", "The CA must revoke the certificates of former keys.")) } }
+            None => { strong { (page.t("認証局で、漏えいした鍵や以前の鍵の証明書を失効させてください。", "The CA must revoke the certificates of former or leaked keys.")) } }
         }
         @for certificate in &owed {
             div { (page.t("シリアル番号 ", "Serial number ")) code { (plain(&certificate.serial)) } " · " code { (plain(&certificate.issuer)) } }

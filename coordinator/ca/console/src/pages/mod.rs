@@ -19,6 +19,7 @@ mod officers;
 mod overview;
 mod person;
 mod problems;
+mod reasons;
 mod report;
 mod review;
 mod router;

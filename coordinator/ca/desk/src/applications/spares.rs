@@ -88,7 +88,9 @@ fn is_moot_for(item: &Item, row: &HolderRow) -> bool {
         OrderCommand::AnnotateAll { notes } => {
             is_gone && notes.iter().all(|one| warifu_pages::notes::voids_binding(one.note.as_str()))
         }
-        OrderCommand::Destroy { .. } | OrderCommand::Revoke { .. } => is_gone,
+        command if command.stops().is_some_and(|(_, kind)| kind.may_destroy()) => {
+            is_gone && command.leaked_key().is_none()
+        }
         OrderCommand::InstallCertificate { .. }
         | OrderCommand::SwitchKey { .. }
         | OrderCommand::Rename { .. }

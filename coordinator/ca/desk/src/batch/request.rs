@@ -25,7 +25,8 @@ pub enum BatchRequest {
     Certificates { files: Vec<Input>, intermediates: Vec<Blob>, change_licence: bool },
     /// Binds the cards of collected order files.
     Bindings { files: Vec<Input> },
-    /// Suspends credentials. A list's column `reason` takes precedence over `reason`.
+    /// Suspends credentials. A list's column `reason` takes precedence over `reason`. The text is kept as a note, and may
+    /// [name a reason](crate::renewal::named_reason).
     Suspend { holders: Holders, reason: Option<Note> },
     /// Revokes credentials, with reasons as for suspensions.
     Revoke { holders: Holders, reason: Option<Note> },

@@ -5,8 +5,9 @@
 use warifu_api::retry::patiently;
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::directory::{Annotation, HolderRow};
+use warifu_protocol::stop_reason::{CredentialStop, OrderedReason};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialChange, NamedHolder, Note, ObjectVersion, OrderCommand};
+use warifu_protocol::{CredentialChange, NamedHolder, Note, ObjectVersion};
 
 use super::columns::{HOLDER, REASON};
 use super::draft::{Changes, Draft, Repeat};
@@ -14,6 +15,7 @@ use super::error::BatchError;
 use super::reason::Reason;
 use super::selection::{Holders, Selected, Source};
 use crate::facts::Sites;
+use crate::renewal::ordered_reason;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Stop {
@@ -31,7 +33,9 @@ pub(super) async fn plan(
     let (selected, reading) = holders.select(sites, Source::Coordinator, [&HOLDER, &REASON]).await?;
     draft.reading = reading;
     let credentials: Vec<_> = selected.iter().filter_map(|one| one.line.credential).collect();
-    let signed = sites.by_id_at_once(&credentials).await;
+    let has_reason = default_reason.is_some() || selected.iter().any(|one| !one.values[1].is_empty());
+    let takes_reasons = async { if has_reason { sites.takes_reasons().await } else { None } };
+    let (signed, takes_reasons) = tokio::join!(sites.by_id_at_once(&credentials), takes_reasons);
     for (place, Selected { mut line, row, is_by_holder, values: [_, reason] }) in selected.into_iter().enumerate() {
         let Some(row) = row else {
             draft.add_settled(line);
@@ -40,7 +44,17 @@ pub(super) async fn plan(
         let reason = if reason.is_empty() { default_reason.map(Note::to_string).unwrap_or_default() } else { reason };
         let (ja, en) = if stop == Stop::Revoke { ("永久停止", "REVOKE") } else { ("一時停止", "suspend") };
         line.action = if reason.is_empty() { Text::new(ja, en) } else { text!("{ja}：{reason}", "{en}: {reason}") };
-        let mut changes = changes(draft, stop, &row, is_by_holder, &reason);
+        let key = signed.get(&row.credential).and_then(|fact| fact.key);
+        let (ordered, unmarked) = ordered_reason(&reason, key, takes_reasons);
+        if let Some(unmarked) = unmarked {
+            line.warn(&unmarked);
+            // The stop's result may replace the warning.
+            let Text { ja, en } = &line.action;
+            line.action = text!("{ja}（漏えいは未記録）", "{en} (THE KEY IS NOT MARKED)");
+        }
+        let mut changes = changes(draft, stop, &row, is_by_holder, (ordered, &reason));
+        // A mark is news even for a credential that is stopped.
+        let is_repeat = is_made(stop, &row) && (stop == Stop::Revoke || !is_leak(ordered));
         match signed.get(&row.credential) {
             Some(fact) if fact.holder == row.holder => line.identify(fact),
             Some(fact) => {
@@ -49,7 +63,7 @@ pub(super) async fn plan(
             }
             None => line.warn(&Reason::NameUnsigned),
         }
-        if let (Ok(Changes { note, .. }), true) = (&mut changes, is_made(stop, &row)) {
+        if let (Ok(Changes { note, .. }), true) = (&mut changes, is_repeat) {
             if signed.contains_key(&row.credential) {
                 line.warn(&Reason::StopRepeated { state: row.state });
             }
@@ -75,6 +89,10 @@ pub(super) fn is_made(stop: Stop, row: &HolderRow) -> bool {
     has_ended(row) || (stop == Stop::Suspend && row.suspended_by_order)
 }
 
+const fn is_leak(reason: Option<OrderedReason>) -> bool {
+    matches!(reason, Some(OrderedReason::Leak(_)))
+}
+
 const fn has_ended(row: &HolderRow) -> bool {
     matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed)
 }
@@ -84,18 +102,18 @@ pub(super) fn changes(
     stop: Stop,
     row: &HolderRow,
     is_by_holder: bool,
-    reason: &str,
+    (ordered, reason): (Option<OrderedReason>, &str),
 ) -> Result<Changes, Reason> {
     let credential = row.credential;
     let command = match (stop, row.state) {
         (Stop::Suspend, CredentialState::Generating) => {
             return Err(Reason::KeyNotReady);
         }
-        (Stop::Revoke, _) => OrderCommand::Revoke { credential },
-        (Stop::Suspend, CredentialState::Generated) => {
+        (Stop::Revoke, _) => CredentialStop::Revoke.order(credential, ordered),
+        (Stop::Suspend, CredentialState::Generated) if !is_leak(ordered) => {
             return Err(Reason::NothingToSuspend);
         }
-        (Stop::Suspend, _) => OrderCommand::Suspend { credential },
+        (Stop::Suspend, _) => CredentialStop::Suspend.order(credential, ordered),
     };
     let (order, holder) =
         (draft.order(command, ObjectVersion(0)), NamedHolder { holder: row.holder.clone(), subject: None });

@@ -74,7 +74,7 @@ fn a_stop_names_its_holder_and_is_repeated_where_it_is_listed_as_made() {
         (Stop::Suspend, CredentialState::Generated, false, "", "no certificate"),
     ] {
         let row = HolderRow { state, suspended_by_order, ..row.clone() };
-        let changes = stops::changes(&Draft::new(&desk), stop, &row, true, reason);
+        let changes = stops::changes(&Draft::new(&desk), stop, &row, true, (None, reason));
         if let Ok(Changes { order: Some(order), .. }) = &changes {
             assert!(order.0.body.names(&NamedHolder { holder: row.holder.clone(), subject: None }), "{state}");
         }

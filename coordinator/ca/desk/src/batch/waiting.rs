@@ -144,7 +144,9 @@ pub(super) async fn adopt(desk: &Desk, lines: &mut [Line], orders: &mut [OrderFi
         let names = |equal: &OrderFile| order.1.as_ref().is_none_or(|holder| equal.0.body.names(holder));
         let fits =
             |equal: &OrderFile| names(equal) || !(equal.0.body.command.is_stopping() || equal.0.body.names_holder());
-        if let Some(mut equal) = waiting.remove(&content(order)).filter(fits) {
+        let marks = |one: &OrderFile| one.0.body.command.leaked_key().is_some();
+        let keeps_mark = |equal: &OrderFile| marks(equal) || !marks(order);
+        if let Some(mut equal) = waiting.remove(&content(order)).filter(fits).filter(keeps_mark) {
             equal.1 = order.1.clone().filter(|holder| equal.0.body.names(holder));
             if equal.0.body == order.0.body {
                 let mut more = std::mem::take(&mut order.0.approvals);
@@ -170,11 +172,15 @@ const fn switched(order: &OrderFile) -> Option<CredentialId> {
     if let OrderCommand::SwitchKey { credential, .. } = order.0.body.command { Some(credential) } else { None }
 }
 
-/// The hash of an order without its identifier, its expiry and the random handles of its next keys.
+/// The hash of an order without its identifier, its expiry, the random handles of its next keys, and the reason of a stop,
+/// which the second officer need not repeat.
 fn content(OrderFile(order, _): &OrderFile) -> Sha256 {
     let mut body = OrderBody { id: OrderId::new([0; OrderId::LEN]), not_after: UnixMillis(0), ..order.body.clone() };
     if let OrderCommand::GenerateNextKeys { keys, .. } = &mut body.command {
         keys.iter_mut().for_each(|one| one.key = one.credential);
+    }
+    if let Some((credential, stop)) = body.command.credential_stop() {
+        body.command = stop.order(credential, None);
     }
     body.digest()
 }

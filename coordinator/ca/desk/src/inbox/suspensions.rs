@@ -6,8 +6,9 @@ use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
 use warifu_pages::{Explain as _, text};
+use warifu_protocol::stop_reason::CredentialStop;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, ObjectVersion, OrderCommand, Sha256};
+use warifu_protocol::{CredentialId, ObjectVersion, Sha256};
 
 use super::Caveat;
 use super::reads::Inbox;
@@ -27,14 +28,14 @@ impl Desk {
     /// Returns the credential, if the order is a revocation that lacks approvals.
     #[must_use]
     pub fn to_suspend(&self, order: &OrderFile) -> Option<CredentialId> {
-        let OrderCommand::Revoke { credential } = order.0.body.command else { return None };
+        let (credential, CredentialStop::Revoke) = order.0.body.command.credential_stop()? else { return None };
         (!self.is_complete(order)).then_some(credential)
     }
 
-    /// Signs the suspension for such a revocation. It names the same holder.
+    /// Signs the suspension for such a revocation. It names the same holder and reason, so a leaked key is marked at once.
     pub(crate) fn suspension(&self, revocation: &OrderFile, key: &OfficerKey) -> Result<Option<OrderFile>, OrderError> {
         let Some(credential) = self.to_suspend(revocation) else { return Ok(None) };
-        let command = OrderCommand::Suspend { credential };
+        let command = CredentialStop::Suspend.order(credential, revocation.0.body.command.stop_reason());
         let mut order =
             OrderFile::draft(revocation.0.body.cluster, command, ObjectVersion(0), now(), self.life_millis());
         if let Some(holder) = &revocation.1 {

@@ -3,11 +3,14 @@
 mod counts;
 mod installation;
 mod notes;
+mod reasons;
 mod revocations;
 mod summary;
 
 pub use counts::{CountNote, counts_to_show};
 pub use installation::{RenewalFault, installation};
 pub use notes::{KeyNote, suite_name};
+pub(crate) use reasons::ordered_reason;
+pub use reasons::{Unmarked, named_reason, withdrawal};
 pub use revocations::{KeyEnd, OwedRevocation};
 pub use summary::{FormerSummary, KeySummary};

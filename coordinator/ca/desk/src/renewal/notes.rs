@@ -6,8 +6,10 @@ use warifu_pages::{Explain as _, Text, messages, text};
 use warifu_pki::Certificate;
 use warifu_protocol::key_directory::{KeysRow, runs_past_2030};
 use warifu_protocol::renewal::NextKeyOrder;
+use warifu_protocol::stop_reason::{CredentialStop, KeyMark, StopRecord};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Name, OrderCommand, Origin};
+use warifu_report::japan_time;
 
 use super::installation::installation;
 use crate::directory::HolderRow;
@@ -47,6 +49,25 @@ messages! {
             "一時停止中の加入者の、同じ鍵の証明書です。鍵が漏えいした場合（失効理由 keyCompromise）は承認せず、次の鍵に切り替えてください。",
             "she is suspended, and this certifies the SAME KEY again: if it has leaked (keyCompromise), do not approve, \
              but switch to a next key";
+        StoppedFor { stop: Text, reason: Text } =>
+            "{stop}の理由：{reason}",
+            "the reason for the {stop}: {reason}";
+        Leaked { source: Text } =>
+            "現在の鍵は、漏えいした鍵として記録されています（{source}）。この鍵では、再開も、発行要求も、証明書の登録もできません。\
+             次の鍵に切り替え、認証局でこの鍵の証明書を keyCompromise として失効させてください。",
+            "THE PRESENT KEY HAS LEAKED ({source}), and gets no resumption, CSR or certificate: she needs a next key, and \
+             the CA must revoke this key's certificates with keyCompromise";
+        FormerLeaked { key: String, source: Text } =>
+            "以前の鍵 {key} は、漏えいした鍵として記録されています（{source}）。その証明書の失効理由は keyCompromise です。",
+            "the former key {key} has leaked ({source}): the reason for revoking its certificates is keyCompromise";
+        UnknownKeyLeaked { serial: String } =>
+            "CRL が以前の証明書（シリアル番号 {serial}）を keyCompromise として失効させましたが、どの鍵のものか分かりません。\
+             認証局で確認し、現在の鍵であれば理由「鍵の漏えい」で一時停止を、そうでなければ再開をしてください。",
+            "a CRL revokes her earlier certificate {serial} for keyCompromise, and its key is unknown: ask the CA, then \
+             suspend her with the reason leak if it is the present key, or else resume her";
+        MarkWithdrawn { key: String, at: String, officers: String } =>
+            "鍵 {key} の漏えいの記録は、{at} に {officers} が誤りとして撤回しました。",
+            "the mark of key {key} as leaked was withdrawn as mistaken by {officers} at {at} JST";
         StaysSuspended =>
             "切り替えの後も、再開するまでは一時停止のままです。",
             "the credential stays suspended until officers resume it";
@@ -74,7 +95,14 @@ impl KeyNote {
     /// Returns true if a person should look into it.
     #[must_use]
     pub const fn is_warning(&self) -> bool {
-        !matches!(self, Self::Present { .. } | Self::Ordered { .. } | Self::Generated { .. } | Self::NotBackedUp)
+        !matches!(
+            self,
+            Self::Present { .. }
+                | Self::Ordered { .. }
+                | Self::Generated { .. }
+                | Self::NotBackedUp
+                | Self::StoppedFor { .. }
+        )
     }
 
     /// Describes the next key, if there is one.
@@ -90,8 +118,40 @@ impl KeyNote {
         runs_past_2030(&suite_name(Some(bits)), row.holder.certificate_ends?).then_some(Self::Still2048)
     }
 
-    /// Warns of a certificate that may return a leaked key to use. The nodes keep no reasons for revocations, so they
-    /// cannot refuse it.
+    /// Says why officers have stopped a credential, and which of its keys have leaked.
+    #[must_use]
+    pub fn of_stops(row: &HolderRow, stops: &StopRecord) -> Vec<Self> {
+        let present = match row.state {
+            CredentialState::Revoked => Some(CredentialStop::Revoke),
+            // The policy destroys a revoked key without an order of its own.
+            CredentialState::Destroyed => {
+                let mut ends = stops.reasons.iter().map(|given| given.stop);
+                ends.rfind(|stop| *stop != CredentialStop::Suspend).or(Some(CredentialStop::Destroy))
+            }
+            _ => row.suspended_by_order.then_some(CredentialStop::Suspend),
+        };
+        let unknown = stops.open_entries().map(|entry| Self::UnknownKeyLeaked { serial: entry.serial_digits() });
+        let mut notes = Vec::from_iter(unknown);
+        let has_ended = matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed);
+        for mark in &stops.marks {
+            let (key, source) = (mark.key, source(mark));
+            notes.push(match &mark.withdrawal {
+                Some(withdrawal) => {
+                    let officers = Vec::from_iter(withdrawal.officers.iter().map(Name::as_str)).join(", ");
+                    Self::MarkWithdrawn { key: key.to_string(), at: japan_time(withdrawal.at), officers }
+                }
+                None if stops.marks_of(key).next() != Some(mark) => continue,
+                None if row.key == Some(key) && !has_ended => Self::Leaked { source },
+                None => Self::FormerLeaked { key: key.to_string(), source },
+            });
+        }
+        notes.dedup();
+        let reason =
+            |stop: CredentialStop| Self::StoppedFor { stop: stop.text(), reason: stops.reason_for(stop).text() };
+        present.map(reason).into_iter().chain(notes).collect()
+    }
+
+    /// Warns of a certificate for the key of a suspended holder, which may have leaked without being marked.
     pub(crate) fn of_same_key<'a>(
         command: &OrderCommand,
         row_of: impl FnOnce(&CredentialId) -> Option<&'a HolderRow>,
@@ -168,6 +228,17 @@ impl KeyNote {
             }
         }
         notes
+    }
+}
+
+fn source(mark: &KeyMark) -> Text {
+    let at = japan_time(mark.at);
+    match mark.entry().map(|entry| entry.serial_digits()) {
+        Some(serial) => text!(
+            "{at}、CRL がシリアル番号 {serial} を keyCompromise として失効",
+            "a CRL revoked serial number {serial} for keyCompromise, at {at} JST"
+        ),
+        None => text!("{at}、担当者の指示", "marked by an order at {at} JST"),
     }
 }
 

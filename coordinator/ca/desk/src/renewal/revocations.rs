@@ -3,8 +3,9 @@
 use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_pages::{Explain as _, Text, messages, text};
-use warifu_protocol::career::{Career, CertificateRow, Duty};
+use warifu_protocol::career::{Career, CertificateRow, DueRow, Duty};
 use warifu_protocol::directory::{HolderRow, Person};
+use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, UnixMillis};
 use warifu_report::facts::REVOCATION_MILLIS_MAX;
@@ -34,6 +35,7 @@ messages! {
         Switched => "以前の鍵", "former key";
         Revoked => "永久停止した鍵", "revoked key";
         Destroyed => "廃棄した鍵", "destroyed key";
+        Leaked => "漏えいした鍵、失効理由は keyCompromise", "leaked key: keyCompromise";
     }
 }
 
@@ -42,22 +44,32 @@ impl OwedRevocation {
     pub async fn all(sites: &Sites) -> Result<Vec<Self>, FactsError> {
         let now = now();
         let rows = sites.all_due(Duty::Revocation, now, now).await?;
-        let mut all = Vec::from_iter(rows.iter().flat_map(|row| Self::of(&row.career, now)));
+        let credential = |row: &DueRow| row.career.keys.holder.credential;
+        let stops = sites.stops(&Vec::from_iter(rows.iter().map(|row| credential(row)))).await?;
+        let of = |row: &DueRow| Self::of(&row.career, stops.get(&credential(row)).map(|stops| &**stops), now);
+        let mut all = Vec::from_iter(rows.iter().flat_map(|row| of(row)));
         all.sort_by_key(|one| one.due);
         Ok(all)
     }
 
-    pub(crate) fn of(career: &Career, now: UnixMillis) -> Vec<Self> {
+    /// The certificates of a leaked key are due at once.
+    pub(crate) fn of(career: &Career, stops: Option<&StopRecord>, now: UnixMillis) -> Vec<Self> {
         let HolderRow { credential, holder, subject, kanji, state, .. } = career.keys.holder.clone();
         let person = Person { credential, holder, common_name: subject.common_name().to_owned(), kanji };
+        let leaked_at = |certificate: &CertificateRow| {
+            let former = career.keys.keys.former.iter().find(|former| former.handle == certificate.key);
+            stops?.marked_since(former.map(|former| former.key).or(career.keys.holder.key))
+        };
         let owed = |certificate: &CertificateRow| Self {
             person: person.clone(),
             certificate: certificate.hash,
             issuer: certificate.issuer.clone(),
             serial: certificate.serial.clone(),
             ends: certificate.not_after,
-            due: certificate.revocation_due_since.unwrap_or_default().plus(REVOCATION_MILLIS_MAX),
+            due: leaked_at(certificate)
+                .unwrap_or_else(|| certificate.revocation_due_since.unwrap_or_default().plus(REVOCATION_MILLIS_MAX)),
             cause: match state {
+                _ if leaked_at(certificate).is_some() => KeyEnd::Leaked,
                 _ if certificate.key != career.keys.keys.in_use => KeyEnd::Switched,
                 CredentialState::Destroyed => KeyEnd::Destroyed,
                 _ => KeyEnd::Revoked,
@@ -87,8 +99,11 @@ impl Tabular for OwedRevocation {
 
     fn cells(&self) -> Vec<String> {
         let reason = match self.cause {
-            KeyEnd::Switched => "superseded",
-            KeyEnd::Revoked | KeyEnd::Destroyed => "cessationOfOperation (superseded if she has a new key)",
+            KeyEnd::Switched => "superseded, unless leaked",
+            KeyEnd::Leaked => "keyCompromise",
+            KeyEnd::Revoked | KeyEnd::Destroyed => {
+                "cessationOfOperation (superseded if she has a new key), unless leaked"
+            }
         };
         vec![
             self.person.holder.to_string(),
@@ -99,7 +114,7 @@ impl Tabular for OwedRevocation {
             japan_time(self.ends),
             japan_time(self.due),
             self.cause.to_string(),
-            format!("{reason}, unless leaked"),
+            reason.to_owned(),
         ]
     }
 }

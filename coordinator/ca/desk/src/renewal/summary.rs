@@ -10,12 +10,13 @@ use warifu_pages::{Text, text};
 use warifu_pki::Certificate;
 use warifu_protocol::key_directory::{KeysRow, runs_past_2030};
 use warifu_protocol::renewal::{FormerKey, NextKey};
+use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, NodeId};
 use warifu_report::japan_time;
 
 use super::notes::{KeyNote, origin_name, suite_name};
-use crate::facts::Sites;
+use crate::facts::{Fact, Sites};
 
 /// The time for the keys, and again for their receipts. The summary then says that they are unknown.
 const SUMMARY_DEADLINE: Duration = Duration::from_secs(5);
@@ -30,6 +31,8 @@ pub struct KeySummary {
     pub is_next_backed_up: Option<bool>,
     /// The oldest first.
     pub former: Vec<FormerSummary>,
+    /// The reasons for its stops, and the marks of its leaked keys.
+    pub stops: StopRecord,
     #[serde(skip)]
     pub notes: Vec<KeyNote>,
 }
@@ -47,9 +50,12 @@ pub struct FormerSummary {
 impl KeySummary {
     /// Asks the sites. A failure is part of the summary, so that the rest of a page is still shown.
     pub async fn ask(sites: &Sites, credential: CredentialId) -> Self {
-        let Ok(Ok(row)) = timeout(SUMMARY_DEADLINE, sites.keys_of(credential)).await else {
+        let credentials = [credential];
+        let both = async { tokio::try_join!(sites.keys_of(credential), sites.stops(&credentials)) };
+        let Ok(Ok((row, mut stops))) = timeout(SUMMARY_DEADLINE, both).await else {
             return Self { notes: vec![KeyNote::Unchecked { credential }], ..Self::default() };
         };
+        let stops = stops.remove(&credential).map(Fact::into_inner).unwrap_or_default();
         let calls =
             Vec::from_iter(row.keys.former.iter().map(|key| FormerSummary::ask(sites, credential, key.clone())));
         Self {
@@ -57,17 +63,20 @@ impl KeySummary {
             is_known: true,
             next: row.keys.next,
             is_next_backed_up: row.is_next_backed_up,
-            notes: notes(&row),
+            notes: notes(&row, &stops),
+            stops,
         }
     }
 }
 
-fn notes(row: &KeysRow) -> Vec<KeyNote> {
-    let mut notes = Vec::from_iter(KeyNote::of_next_key(row));
+fn notes(row: &KeysRow, stops: &StopRecord) -> Vec<KeyNote> {
+    let mut notes = KeyNote::of_stops(&row.holder, stops);
+    notes.extend(KeyNote::of_next_key(row));
     if row.is_next_backed_up == Some(false) && row.keys.next.is_some_and(|next| next.generated.is_some()) {
         notes.push(KeyNote::NotBackedUp);
     }
-    if row.keys.former.iter().any(|former| former.is_revocation_owed(now())) {
+    let mut sound = row.keys.former.iter().filter(|former| stops.marked_since(Some(former.key)).is_none());
+    if sound.any(|former| former.is_revocation_owed(now())) {
         notes.push(KeyNote::OwesRevocation);
     }
     if !matches!(row.holder.state, CredentialState::Revoked | CredentialState::Destroyed)

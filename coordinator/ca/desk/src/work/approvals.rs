@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED};
 use warifu_pages::{Text, glossary, text};
 use warifu_protocol::career::Duty;
+use warifu_protocol::stop_reason::CredentialStop;
 use warifu_protocol::{ClusterRecord, CredentialId, InboxState, Name, OrderCommand};
 
 use super::row::{Party, Row, Target};
@@ -91,8 +92,9 @@ pub(super) fn duties(item: &Item) -> &'static [Duty] {
             | OrderCommand::BindByHandover { .. }
             | OrderCommand::ResumeBinding { .. },
         ) => &[Duty::NoCard],
-        Some(OrderCommand::Resume { .. } | OrderCommand::Revoke { .. }) => &[Duty::Suspension],
-        Some(OrderCommand::Destroy { .. }) => &[Duty::Destruction],
+        Some(OrderCommand::Resume { .. }) => &[Duty::Suspension],
+        Some(command) if command.is_stop(CredentialStop::Revoke) => &[Duty::Suspension],
+        Some(command) if command.is_stop(CredentialStop::Destroy) => &[Duty::Destruction],
         _ => &[],
     }
 }

@@ -18,12 +18,15 @@ pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterR
     let (step, owed) = next_step(duty, career, block.as_ref());
     let at = (at.0 > 0).then_some(*at);
     let mut details = Vec::new();
+    let leaked = career.leaked_since().filter(|_| matches!(duty, Duty::CertificateEnd | Duty::NextKey));
     let (since, due) = match duty {
+        // She cannot sign until she has a next key.
+        _ if leaked.is_some() => (leaked, leaked),
         Duty::FirstCertificate | Duty::Rename | Duty::Suspension | Duty::NoCard => (at, None),
         Duty::NextKey => (at, holder.certificate_ends.filter(|end| *end < now.plus(CARD_NOTICE_MILLIS))),
         Duty::Destruction => (career.ended_at, career.destroy_at),
         Duty::Revocation => {
-            let all = OwedRevocation::of(career, now);
+            let all = OwedRevocation::of(career, None, now);
             details.extend(all.iter().map(OwedRevocation::text));
             if !career.unrecorded_certificates.is_empty() {
                 details.push(text!(
@@ -35,7 +38,13 @@ pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterR
         }
         Duty::CertificateEnd | Duty::CardEnd | Duty::CardUnknown | Duty::Binding => (None, at),
     };
-    details.extend(block.map(|block| block.text()).or_else(|| remark(duty, at, now)));
+    let leak = leaked.map(|_| {
+        text!(
+            "鍵が漏えいしたため（keyCompromise）、次の鍵に切り替えるまで署名できません。",
+            "her key has leaked (keyCompromise), so she cannot sign until she has switched to a next key"
+        )
+    });
+    details.extend(leak.or_else(|| block.map(|block| block.text())).or_else(|| remark(duty, at, now)));
     let by = match step {
         Step::Certificate | Step::Switch => Party::approving(cluster, &[CommandClass::InstallCertificate]),
         Step::NextKey => Party::approving(cluster, &[CommandClass::NextKey]),
@@ -58,7 +67,8 @@ pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterR
     }
 }
 
-fn next_step(duty: Duty, Career { keys, .. }: &Career, block: Option<&CrlBlock>) -> (Step, Text) {
+fn next_step(duty: Duty, career: &Career, block: Option<&CrlBlock>) -> (Step, Text) {
+    let keys = &career.keys;
     match duty {
         Duty::FirstCertificate if keys.holder.state == CredentialState::Generating => {
             (Step::Generation, text!("鍵の生成", "Generate the key"))
@@ -68,6 +78,9 @@ fn next_step(duty: Duty, Career { keys, .. }: &Career, block: Option<&CrlBlock>)
             (Step::Certificate, text!("新しい氏名の証明書の登録", "Install a certificate with the new name"))
         }
         Duty::CertificateEnd | Duty::NextKey => match keys.keys.next.map(|next| next.generated) {
+            None if career.leaked_since().is_some() => {
+                (Step::NextKey, text!("漏えいした鍵の交換", "Replace the leaked key"))
+            }
             None => match block {
                 None | Some(CrlBlock::Listed) => (Step::NextKey, text!("証明書の更新", "Renew the certificate")),
                 Some(CrlBlock::Held) => (Step::Hold, text!("保留の解除か失効", "Lift the hold, or revoke")),

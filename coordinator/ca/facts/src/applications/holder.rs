@@ -28,6 +28,8 @@ pub struct Existing {
     pub former_cards: Vec<CertificateHash>,
     /// Her handovers, if the application has one.
     pub handovers: Handovers,
+    /// True if her key in use is marked as leaked.
+    pub has_leaked: bool,
     pub how: Match,
 }
 
@@ -140,7 +142,7 @@ pub fn place(
     let application = &dossier.application;
     let (named, card) = (application.binding.credential, application.binding.card);
     dossier.findings.existing = existing.as_ref().map(|one| one.row.clone());
-    let Existing { row, cards: validity, former_cards, handovers, how } = match existing {
+    let Existing { row, cards: validity, former_cards, handovers, has_leaked, how } = match existing {
         // The owner of a revoked credential may be another person, which only an officer can tell.
         Some(Existing { row, how: Match::Licence, .. })
             if row.state == CredentialState::Revoked
@@ -186,6 +188,7 @@ pub fn place(
     }
     let (task, doubts) = placement(dossier, &row, how == Match::Licence, now);
     dossier.add_doubts((how != Match::Licence).then_some(Doubt::HolderUncertain).into_iter().chain(doubts));
+    dossier.add_doubts(has_leaked.then_some(Doubt::KeyLeaked));
     // It is not refused, because she may have found it again, and a refused application's card is unbound too.
     dossier.add_doubts(former_cards.contains(&card).then_some(Doubt::FormerCard));
     (dossier.task, dossier.holder) = (task, row.holder);

@@ -134,11 +134,16 @@ impl Rules {
     }
 
     /// Returns the size of the next key that the application asks for. A holder's key does not shrink to the usual size.
-    fn next_size(&self, dossier: &Dossier, row: &HolderRow) -> Option<KeySize> {
-        let Suite::Rsa(usual) = self.suite else { return None };
+    /// A leaked key is replaced whatever the settings say.
+    fn next_size(&self, dossier: &Dossier, row: &HolderRow, has_leaked: bool) -> Option<KeySize> {
+        let usual = match self.suite {
+            Suite::Rsa(KeySize::Rsa4096) => KeySize::Rsa3072,
+            Suite::Rsa(usual) => usual,
+            Suite::Ed25519 => has_leaked.then_some(KeySize::Rsa2048)?,
+        };
         let is_large = matches!(row.suite.as_deref(), Some("rsa-3072" | "rsa-4096"));
-        let size = if is_large { KeySize::from_bits(3072)? } else { usual };
-        (self.next_keys && next_key::is_renewing(dossier, row)).then_some(size)
+        let size = if is_large { KeySize::Rsa3072 } else { usual };
+        ((self.next_keys || has_leaked) && next_key::is_renewing(dossier, row)).then_some(size)
     }
 }
 
@@ -241,9 +246,15 @@ fn step(
         return if binds_first { Ok(Need::Orders(Changes { install: false, ..changes })) } else { need };
     };
     if next_key::has_lost_certified_key(dossier, observed) {
+        if observed.has_leaked {
+            return before_certificate(dossier, row, observed, rules, now);
+        }
         return Ok(Need::Certificate(row.clone()));
     }
     let next = observed.keys.as_deref().and_then(|keys| next_key::certified(dossier, keys));
+    if next.is_none() && observed.has_leaked {
+        return Err(Obstacle::KeyLeaked);
+    }
     let key = next.and_then(|next| next.generated).map(|generated| generated.key).or(row.key);
     check_issued(issued, dossier, row, key, &rules.anchors, now)
         .map_err(|fault| Obstacle::Certificate { reason: warifu_pages::Detail(chain(&fault)) })?;
@@ -258,7 +269,10 @@ pub(super) fn renewed_key(
     now: UnixMillis,
 ) -> Option<RenewedKey> {
     let row = observed.row.as_deref()?;
-    rules.next_size(dossier, row).map(|_| next_key::choose(dossier, row, observed.keys.as_deref(), now))
+    rules.next_size(dossier, row, observed.has_leaked)?;
+    // No delay and no cancellation leads back to a leaked key.
+    let choose = || next_key::choose(dossier, row, observed.keys.as_deref(), now);
+    Some(if observed.has_leaked { RenewedKey::Next } else { choose() })
 }
 
 fn before_certificate(
@@ -269,7 +283,7 @@ fn before_certificate(
     now: UnixMillis,
 ) -> Result<Need, Obstacle> {
     let (Some(size), Some(RenewedKey::Next)) =
-        (rules.next_size(dossier, row), renewed_key(dossier, observed, rules, now))
+        (rules.next_size(dossier, row, observed.has_leaked), renewed_key(dossier, observed, rules, now))
     else {
         return Ok(Need::Certificate(row.clone()));
     };

@@ -34,6 +34,8 @@ pub struct Observed {
     pub recovery: Option<UnixMillis>,
     /// For an open renewal: the credential's keys.
     pub keys: Option<Fact<KeysRow>>,
+    /// For an open renewal: true if the key in use is marked as leaked.
+    pub has_leaked: bool,
     /// For an open application with a handover: those of the credential.
     pub handovers: Handovers,
     /// For display, on a coordinator's word: the end of its card's notice period.
@@ -108,6 +110,7 @@ pub async fn observe(
     let recovered_at = sites.recovered_at();
     let renewals = open_credentials(dossiers, |one| matches!(one.task, Task::Renewal { .. }));
     let keys = sites.keys(&renewals).await?;
+    let leaked = sites.with_leaked_key(&Vec::from_iter(keys.values().map(|row| &row.holder))).await?;
     let revoked = revoked_certificates(sites, cluster, dossiers).await?;
     let mut all = Vec::with_capacity(dossiers.len());
     for (dossier, answers) in dossiers.iter().zip(answers.chunks(QUESTIONS)) {
@@ -116,6 +119,7 @@ pub async fn observe(
         observed.recovery = recovered_at;
         let binding = &dossier.application.binding;
         observed.keys = keys.get(&binding.credential).cloned();
+        observed.has_leaked = leaked.contains(&binding.credential);
         observed.handovers = handovers.get(&binding.credential).cloned().unwrap_or_default();
         if let Some(keys) = &observed.keys {
             // A switch between the two reads would otherwise look like a certificate for a foreign key.

@@ -19,6 +19,10 @@ messages! {
         CredentialEnded =>
             "鍵が永久停止または廃棄されています。申請を却下してください。",
             "its credential has been revoked or destroyed; refuse the application";
+        KeyLeaked =>
+            "発行された証明書の鍵は、漏えいした鍵として記録されています。申請を却下し、認証局で keyCompromise として失効させて、申請し直してもらってください。",
+            "the issued certificate is for a key that has leaked; refuse the application, have the CA revoke that \
+             certificate with keyCompromise, and have her apply again";
         KeyLost =>
             "鍵がクラスターの復旧で失われました。申請を却下して、申請し直してもらってください。",
             "its key was lost in the recovery; refuse the application, and have her apply again";

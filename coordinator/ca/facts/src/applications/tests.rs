@@ -142,6 +142,10 @@ impl Model {
         let [Answer::Keys(keys), Answer::Handovers(handovers)] = &further[..] else { panic!("{further:?}") };
         Observed {
             keys: keys.as_deref().cloned().map(Fact),
+            has_leaked: keys
+                .as_ref()
+                .and_then(|row| row.holder.key)
+                .is_some_and(|key| warifu_core::registry::is_key_marked(&self.world.store, key).unwrap()),
             handovers: handovers.clone(),
             has_open_order: self.inbox.iter().any(|(command, _)| carries_out(command, &self.dossier)),
             is_issued_revoked: self.revoked.contains(&ISSUED_SERIAL),
@@ -158,6 +162,7 @@ impl Model {
             licence: LicenceAnswer { verdict: self.licence, ..self.dossier.licence.clone() },
             holder: Some((
                 row.map(|row| Existing {
+                    has_leaked: false,
                     row: row.into_inner(),
                     cards: cards.cards,
                     former_cards: Vec::new(),

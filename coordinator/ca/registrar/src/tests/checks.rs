@@ -187,6 +187,7 @@ async fn a_second_application_is_a_renewal_or_a_further_card_or_is_refused() {
         let outcome = place(
             &mut dossier,
             row.map(|row| Existing {
+                has_leaked: false,
                 row,
                 cards: Vec::new(),
                 former_cards: Vec::new(),

@@ -1,10 +1,12 @@
 //! The findings about next and former keys and about handovers, for the criteria K1, K6, K8, K9, R1 and A4.
 
 use warifu_pages::text;
+use warifu_protocol::Name;
 
 use super::finding::{Findings, Number, Outcome, listed};
-use crate::facts::{Facts, HandoverStep, Switch};
+use crate::facts::{Facts, HandoverStep, Switch, WithdrawnMark};
 use crate::plot::total;
+use crate::time::japan_time;
 
 /// Serial numbers that a finding names, if the annex has all of them.
 const SERIALS_NAMED_MAX: usize = 10;
@@ -44,6 +46,14 @@ pub(super) fn one_key(facts: &Facts, found: &mut Findings) {
 
 pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
     found.keys(facts);
+    for WithdrawnMark { at, holder, officers } in facts.renewals().iter().flat_map(|all| &all.withdrawn_marks) {
+        let (at, officers) = (japan_time(*at), listed(officers));
+        let holder = holder.as_ref().map_or("?", Name::as_str);
+        found.attest(text!(
+            "{at} に {officers} が、加入者 {holder} の鍵の漏えいの記録を撤回した。この鍵は漏えいしていない。",
+            "At {at}, {officers} withdrew the mark of a leaked key of holder {holder}. That key had not leaked."
+        ));
+    }
     let Some(renewals) = facts.renewals().filter(|all| !all.owed_revocations.is_empty()) else { return };
     let owed = &renewals.owed_revocations;
     let count = Number::of(owed);

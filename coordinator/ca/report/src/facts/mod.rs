@@ -15,7 +15,9 @@ pub(crate) use changes::class_name;
 pub use changes::{ClusterChange, cluster_changes, policy_settings};
 pub use endings::{ERASURE_MILLIS_MAX, Ending, EndingKind, Erasure, SiteReceipt};
 pub use keys::{KeyCensus, KeyGroup, KeyOrigin, Keys};
-pub use renewals::{HandoverEvent, HandoverStep, OwedRevocation, REVOCATION_MILLIS_MAX, Renewals, Switch};
+pub use renewals::{
+    HandoverEvent, HandoverStep, OwedRevocation, REVOCATION_MILLIS_MAX, Renewals, Switch, WithdrawnMark,
+};
 pub use roster::{Replacement, RosterFacts, StrictRoster};
 pub use sample::{Defect, DefectKind, Sample, SampledSignature};
 pub use supplement::{Listing, Retained, RetentionChange, Supplement, Unread};

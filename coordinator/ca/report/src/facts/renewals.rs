@@ -19,7 +19,7 @@ use crate::time::{DAY, Period};
 /// The time that the CA has from the end of a key until a CRL lists its certificate.
 pub const REVOCATION_MILLIS_MAX: u64 = 7 * DAY;
 
-/// All but the handovers are from the registry, and are empty if that could not be read.
+/// All but the handovers and the withdrawn marks are from the registry, and are empty if that could not be read.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct Renewals {
     /// Generated keys that wait for their certificates.
@@ -32,6 +32,17 @@ pub struct Renewals {
     pub switches: Vec<Switch>,
     pub owed_revocations: Vec<OwedRevocation>,
     pub handovers: Vec<HandoverEvent>,
+    /// Only the findings keep these, because the format has no field for them.
+    #[serde(skip)]
+    pub withdrawn_marks: Vec<WithdrawnMark>,
+}
+
+/// An order of the period that called the mark of a leaked key mistaken.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct WithdrawnMark {
+    pub at: UnixMillis,
+    pub holder: Option<Name>,
+    pub officers: Vec<Name>,
 }
 
 /// A switch to a next key, described by the key that it retired.

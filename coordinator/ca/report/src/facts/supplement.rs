@@ -50,7 +50,8 @@ pub struct Listing {
     pub at: Option<UnixMillis>,
     /// The date of revocation, if an active CRL still has it.
     pub revoked_at: Option<UnixMillis>,
-    /// Documents that got a partial signature under this certificate from that date on.
+    /// Documents that got a partial signature under this certificate from that date on. After a compromise, those under
+    /// any certificate of its key count.
     pub later_documents: u64,
 }
 

@@ -112,6 +112,15 @@ fn the_annex_has_the_owed_revocations_that_the_finding_leaves_out() {
 }
 
 #[test]
+fn a_withdrawn_mark_is_listed_for_a_person_to_attest() {
+    let officers = vec![name("so-1"), name("so-2")];
+    let mark = crate::facts::WithdrawnMark { at: NOW, holder: Some(name("dr-7")), officers };
+    let report = unsigned(with(&Renewals { withdrawn_marks: vec![mark], ..Renewals::default() }));
+    assert!(report.to_html().contains("so-1, so-2 withdrew the mark of a leaked key of holder dr-7"));
+    assert_eq!(report.report.facts.renewals().map(|all| all.withdrawn_marks.len()), Some(0), "as in its file");
+}
+
+#[test]
 fn the_third_page_dates_an_unfinished_destruction_and_uses_the_glossary() {
     let mut facts =
         with(&Renewals { switches: Vec::new(), ..counted(&switched(Origin::Generated, 2029), PERIOD, NOW) });

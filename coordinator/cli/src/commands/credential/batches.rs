@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use warifu_api::ProblemCode;
+use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::Request;
@@ -15,8 +16,9 @@ use warifu_desk::directory::CredentialRef;
 use warifu_desk::facts::Sites;
 use warifu_desk::inbox::{Caveat, Inbox};
 use warifu_desk::orders::OrderError;
-use warifu_desk::renewal::{KeyNote, installation};
-use warifu_protocol::{Blob, CommandClass, CredentialId, Name, Note, OrderCommand};
+use warifu_desk::renewal::{KeyNote, installation, named_reason};
+use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, StopReason};
+use warifu_protocol::{Blob, CommandClass, Name, Note, OrderCommand};
 use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
 
@@ -55,9 +57,10 @@ pub(crate) struct StopCredentialsArgs {
     credentials: Vec<CredentialRef>,
     /// Name this holder in the order file for one credential ID, without a coordinator. The nodes refuse the order if
     /// the credential is not hers
-    #[arg(long, value_name = "ID", conflicts_with_all = ["list", "reason", "approve_with", "inbox"])]
+    #[arg(long, value_name = "ID", conflicts_with_all = ["list", "approve_with", "inbox"])]
     holder: Option<Name>,
-    /// Record this reason in each credential's history, unless the list has one in its column `reason`
+    /// leak, lost-card, licence, misuse, retired, leave or other, and optionally a colon and a note. `leak` marks the key,
+    /// which then never signs again. Other text is only a note. A list's column `reason` takes precedence
     #[arg(long, value_name = "TEXT")]
     reason: Option<Note>,
     #[command(flatten)]
@@ -158,7 +161,7 @@ pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), 
 
 pub(super) async fn suspend(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
     if let Some(holder) = &args.holder {
-        return Box::pin(args.write_for(holder, |credential| OrderCommand::Suspend { credential }, console)).await;
+        return Box::pin(args.write_for(holder, CredentialStop::Suspend, console)).await;
     }
     match args.single() {
         Some(one) => args.order.order_for(one, |credential| OrderCommand::Suspend { credential }, console).await,
@@ -171,7 +174,7 @@ pub(super) async fn suspend(args: &StopCredentialsArgs, console: Console) -> Res
 
 pub(super) async fn revoke(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
     if let Some(holder) = &args.holder {
-        return Box::pin(args.write_for(holder, |credential| OrderCommand::Revoke { credential }, console)).await;
+        return Box::pin(args.write_for(holder, CredentialStop::Revoke, console)).await;
     }
     let order = &args.order;
     if let Some(one) = args.single() {
@@ -206,18 +209,16 @@ pub(super) async fn revoke(args: &StopCredentialsArgs, console: Console) -> Resu
 
 impl StopCredentialsArgs {
     /// Writes a stop that names its holder, so that nobody need trust the site that looked up the credential.
-    async fn write_for(
-        &self,
-        holder: &Name,
-        stop: fn(CredentialId) -> OrderCommand,
-        console: Console,
-    ) -> Result<(), CommandError> {
-        let Some(CredentialRef::Credential(credential)) = self.single() else {
+    async fn write_for(&self, holder: &Name, stop: CredentialStop, console: Console) -> Result<(), CommandError> {
+        let ([CredentialRef::Credential(credential)], false) = (&self.credentials[..], self.batch.is_given()) else {
             let reason =
                 "--holder needs exactly one credential ID, which `warifu-node admin find` shows, and no batch option";
             return Err(CommandError::Usage(reason.to_owned()));
         };
-        let request = Request::StopOfHolder { command: stop(*credential), holder: holder.clone() };
+        let reason = self.reason.as_ref().map(|text| reason_word(text.as_str())).transpose();
+        let reason = reason.map_err(|rule| CommandError::Usage(format!("with --holder, {rule}")))?;
+        let reason = reason.and_then(|reason| reason.ordered(LeakedKey::InUseAt(now())));
+        let request = Request::StopOfHolder { command: stop.order(*credential, reason), holder: holder.clone() };
         self.order.run(&self.order.desk()?.for_stop().await, request, console).await
     }
 
@@ -231,6 +232,12 @@ impl StopCredentialsArgs {
     fn holders(&self) -> Result<Holders, BatchError> {
         Ok(self.list.read()?.map_or_else(|| Holders::Named(self.credentials.clone()), Holders::List))
     }
+}
+
+/// Reads a reason where no note can go with it.
+pub(super) fn reason_word(text: &str) -> Result<StopReason, String> {
+    let reason = named_reason(text).filter(|_| !text.contains([':', '：']));
+    reason.ok_or_else(|| format!("the reason must be one of {}", StopReason::ALL.map(StopReason::word).join(", ")))
 }
 
 /// Writes the CSR of each holder into a directory.

@@ -22,7 +22,8 @@ use warifu_desk::orders::OrderFile;
 use warifu_desk::person::PersonRecord;
 use warifu_desk::renewal::KeySummary;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
-use warifu_protocol::{CertificateHash, CredentialId, NodeId, Note, OrderCommand, UnixMillis};
+use warifu_protocol::stop_reason::StopReason;
+use warifu_protocol::{CertificateHash, CredentialId, NodeId, Note, OrderCommand, Sha256, UnixMillis};
 
 use self::batches::{InstallArgs, StopCredentialsArgs, install, read_authorities, revoke, suspend};
 use self::enrol::{EnrolArgs, enrol};
@@ -257,8 +258,9 @@ pub(crate) enum CredentialCommand {
     #[command(after_help = "A list has the columns `holder` and optionally `reason`.\n\n\
         Examples:\n  \
         warifu credential suspend dr-1 --genesis genesis.toml --order-out suspend.json\n  \
-        warifu credential suspend dr-1 dr-2 --reason 'on leave' --genesis genesis.toml \\\n    \
-        --approve-with op-1.key")]
+        warifu credential suspend dr-1 dr-2 --reason 'leave: until May' --genesis genesis.toml \\\n    \
+        --approve-with op-1.key\n  \
+        warifu credential suspend dr-1 --reason leak --genesis genesis.toml --approve-with op-1.key")]
     Suspend(Box<StopCredentialsArgs>),
     /// Resume a suspended credential
     Resume(#[command(flatten)] CredentialOrderArgs),
@@ -304,7 +306,27 @@ pub(crate) enum CredentialCommand {
     #[command(after_help = "Pass --receipts when the order is submitted to save the proof of destruction.\n\n\
         Example:\n  \
         warifu credential destroy 6f1e... --genesis genesis.toml --order-out destroy.json")]
-    Destroy(#[command(flatten)] CredentialOrderArgs),
+    Destroy {
+        /// leak, lost-card, licence, misuse, retired, leave or other. `leak` marks the key
+        #[arg(long, value_name = "WORD", value_parser = batches::reason_word, default_value = "other")]
+        reason: StopReason,
+        #[command(flatten)]
+        args: CredentialOrderArgs,
+    },
+    /// Withdraw the mark of a key that has not leaked after all
+    #[command(
+        after_help = "Needs two security officers, and resumes nothing. The CRL entries that the order names do \
+        not mark the key again. The assessment report lists the withdrawal.\n\n\
+        Example:\n  \
+        warifu credential withdraw-mark dr-1 --genesis genesis.toml --order-out withdraw.json"
+    )]
+    WithdrawMark {
+        /// Identifier of a former key, as printed by `warifu credential show` [default: the key in use]
+        #[arg(long, value_name = "HASH")]
+        former_key: Option<Sha256>,
+        #[command(flatten)]
+        args: CredentialOrderArgs,
+    },
     /// Find holders by name, number or ID
     #[command(after_help = "Width, case, spaces, katakana and hiragana, and common variants of kanji do not matter. \
         --ends-before and --without-card omit revoked and destroyed credentials, unless --state names them.\n\n\
@@ -450,8 +472,13 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
         CredentialCommand::Resume(args) => {
             args.order.order_for(&args.credential, |credential| OrderCommand::Resume { credential }, console).await
         }
-        CredentialCommand::Destroy(args) => {
-            args.order.order_for(&args.credential, |credential| OrderCommand::Destroy { credential }, console).await
+        CredentialCommand::Destroy { reason, args } => {
+            let (desk, request) =
+                args.order.request_for(&args.credential, |credential| OrderCommand::Destroy { credential }).await?;
+            args.order.run(&desk, Box::pin(desk.give_reason(request, reason, &console)).await, console).await
+        }
+        CredentialCommand::WithdrawMark { former_key, args } => {
+            Box::pin(next_key::withdraw_mark(&args.credential, former_key, &args.order, console)).await
         }
         CredentialCommand::Revoke(args) => revoke(&args, console).await,
         CredentialCommand::Refresh { credentials: named, order } => {

@@ -6,7 +6,7 @@ use warifu_client::clock::now;
 use warifu_desk::directory::{CardState, CardStatus};
 use warifu_desk::generation::OriginNote;
 use warifu_desk::person::PersonRecord;
-use warifu_desk::renewal::KeySummary;
+use warifu_desk::renewal::{KeyNote, KeySummary};
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialChange, Name, NodeId, Origin};
@@ -145,6 +145,11 @@ fn describe_change(change: &Open<CredentialChange>) -> String {
         CredentialChange::NextKeyEnded { key } => format!("next key cancelled or abandoned: {key}"),
         CredentialChange::KeySwitched { from, to } => format!("SWITCHED from key {from} to key {to}"),
         CredentialChange::FormerKeyDestroyed { key } => format!("former key destroyed: {key}"),
+        CredentialChange::ReasonGiven { stop, reason } => {
+            format!("reason for the {}: {}", stop.text().en, reason.text().en)
+        }
+        CredentialChange::KeyMarked { key } => format!("key MARKED AS LEAKED: {key}"),
+        CredentialChange::MarkWithdrawn { key } => format!("mark withdrawn as mistaken: {key}"),
         CredentialChange::CardResumed { card } => format!("card resumed: {card}"),
         CredentialChange::CertificateListed { certificate } => {
             format!("certificate listed in its CA's CRL: {certificate}")
@@ -212,7 +217,8 @@ fn summary(view: &CredentialView, origin: Option<&OriginNote>, keys: &KeySummary
         ["certificate".to_owned(), certificate],
     ];
     for note in &keys.notes {
-        rows.push([if note.is_warning() { "WARNING" } else { "next key" }.to_owned(), note.to_string()]);
+        let name = if matches!(note, KeyNote::StoppedFor { .. }) { "stopped" } else { "next key" };
+        rows.push([if note.is_warning() { "WARNING" } else { name }.to_owned(), note.to_string()]);
     }
     for former in keys.former.iter().rev() {
         rows.extend(

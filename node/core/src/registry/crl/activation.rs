@@ -69,7 +69,8 @@ pub(in crate::registry) fn take<S: StateStore>(
     }
     super::signers::record(state, context, issuer.spki_hash(), &record, crl)?;
     holds::record(state, context, issuer.spki_hash(), crl)?;
-    replace_serials(state, context, issuer, crl)
+    replace_serials(state, context, issuer, crl)?;
+    super::compromises::mark(state, context, issuer.spki_hash(), &record, crl)
 }
 
 fn replace_serials<S: StateStore>(

@@ -1,6 +1,7 @@
 //! CRLs: their upload into the log, and revocation checks against them.
 
 pub(super) mod activation;
+mod compromises;
 pub(super) mod holds;
 pub(super) mod issuers;
 mod last_numbers;

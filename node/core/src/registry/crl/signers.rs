@@ -70,7 +70,7 @@ pub fn signer_revocations<S: StateStore>(
     Ok(Some(all))
 }
 
-fn is_of_signers(cluster: &ClusterRecord, issuer: SpkiHash, record: &CrlRecord) -> bool {
+pub(super) fn is_of_signers(cluster: &ClusterRecord, issuer: SpkiHash, record: &CrlRecord) -> bool {
     let signing = cluster.anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning);
     signing
         .filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok())

@@ -322,6 +322,12 @@ impl CredentialRecord {
         is_new && stores.share_nodes(&self.share_nodes).len() > usize::from(threshold.0)
     }
 
+    /// The identifier of its public key, once it has one.
+    #[must_use]
+    pub fn key_id(&self) -> Option<Sha256> {
+        self.key.as_ref().map(|key| Sha256::new(key.group_key))
+    }
+
     /// The suite of its key, once it has one.
     #[must_use]
     pub fn suite(&self) -> Option<Suite> {

@@ -420,6 +420,15 @@ fn a_csr_is_signed_at_any_time_while_the_key_lives_and_under_the_name_that_the_c
         assert_behind(csr(state, 5));
         assert_refused(csr(state, 3), Refusal::CertificateMoved);
     }
+    let public = std::cell::Cell::new(None);
+    let marked = verdict(|fixture, item| {
+        let record = crate::registry::Registry::credential(&fixture.store, CREDENTIAL).unwrap().unwrap();
+        public.set(record.key_id());
+        let place = key(table::KEY_MARKED, &[record.key_id().unwrap().as_ref()]);
+        fixture.store.0.insert(place, Vec::new());
+        item.work = SignWork::CsrAt { credential: CREDENTIAL, version: record.version };
+    });
+    assert_refused(marked, Refusal::KeyLeaked { key: public.get().unwrap() });
     let unversioned = verdict(|_, item| item.work = SignWork::Csr { credential: CREDENTIAL });
     assert!(matches!(unversioned, Err(CheckError::Refused(Refusal::Malformed { .. }))), "{unversioned:?}");
     assert_behind(csr(CredentialState::Generating, 4));

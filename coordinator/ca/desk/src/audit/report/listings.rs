@@ -22,6 +22,13 @@ fn serial_of(certificate: &Certificate) -> Serial {
     (certificate.issuer().to_string(), *certificate.serial())
 }
 
+/// What an active CRL says of a certificate.
+#[derive(Clone, Copy)]
+pub(super) struct Revoked {
+    since: UnixMillis,
+    is_compromised: bool,
+}
+
 /// The certificates that the registry has.
 #[derive(Default)]
 pub(super) struct Registered {
@@ -51,7 +58,7 @@ pub(super) async fn dates(
     Registered { installed, former }: &Registered,
     crls: &[CrlDetails],
     owed: &mut Vec<OwedRevocation>,
-) -> Result<BTreeMap<Serial, UnixMillis>, AuditError> {
+) -> Result<BTreeMap<Serial, Revoked>, AuditError> {
     let mut dates = BTreeMap::new();
     let mut issuers = BTreeSet::from_iter(installed.values().map(|(_, (issuer, _))| issuer));
     issuers.extend(former.values().map(|((issuer, _), _)| issuer));
@@ -60,7 +67,10 @@ pub(super) async fn dates(
             reader.note(None, text!("認証局の CRL を読み取れなかった。", "no site has returned a CA's active CRL"));
             continue;
         };
-        dates.extend(crl.revoked().map(|entry| ((view.issuer.clone(), entry.serial), entry.since)));
+        for entry in crl.revoked() {
+            let revoked = Revoked { since: entry.since, is_compromised: entry.effect == RevocationEffect::Compromise };
+            dates.insert((view.issuer.clone(), entry.serial), revoked);
+        }
         let lasting = crl.revoked().filter(|entry| entry.effect != RevocationEffect::Hold);
         let revoked = BTreeSet::from_iter(lasting.map(|entry| hex::encode(entry.serial.as_bytes())));
         owed.retain(|one| one.issuer != view.issuer || !revoked.contains(&one.serial));
@@ -72,12 +82,14 @@ pub(super) async fn read(
     reader: &Reader<'_>,
     histories: Vec<&KeyHistory>,
     Registered { installed, former }: &Registered,
-    dates: &BTreeMap<Serial, UnixMillis>,
+    dates: &BTreeMap<Serial, Revoked>,
 ) -> Result<Vec<Listing>, AuditError> {
-    let mut listings = Vec::new();
+    let (mut listings, mut compromised) = (Vec::new(), BTreeSet::new());
     for KeyHistory { credential, holder, name, listed, .. } in histories {
         let holder = Holder { credential: Some(*credential), id: Some(holder.clone()), name: Some(name.clone()) };
-        let mut add = |certificate, at, revoked_at| {
+        let mut add = |certificate, at, revoked: Option<Revoked>| {
+            compromised.extend(revoked.filter(|revoked| revoked.is_compromised).map(|_| certificate));
+            let revoked_at = revoked.map(|revoked| revoked.since);
             listings.push(Listing { holder: holder.clone(), certificate, at, revoked_at, later_documents: 0 })
         };
         let latest = installed.get(credential).map(|(hash, serial)| (*hash, dates.get(serial).copied()));
@@ -99,7 +111,7 @@ pub(super) async fn read(
         }
         // The history has nothing about a CRL that came after the order which ended the key.
         if let Some((certificate, Some(date))) = latest
-            && reader.period.contains(date)
+            && reader.period.contains(date.since)
             && listed.iter().all(|(hash, _)| *hash != certificate)
         {
             add(certificate, None, Some(date));
@@ -109,19 +121,49 @@ pub(super) async fn read(
     let first = listings.iter().rev().filter_map(|listing| listing.holder.credential.zip(listing.revoked_at)).collect();
     let signed = signatures_since(reader, &first).await?;
     for listing in &mut listings {
-        let found = listing.holder.credential.and_then(|credential| signed.get(&credential));
-        listing.later_documents =
-            found.zip(listing.revoked_at).map_or(0, |(found, from)| documents(found, listing.certificate, from));
+        let Some((credential, from)) = listing.holder.credential.zip(listing.revoked_at) else { continue };
+        let Some(found) = signed.get(&credential) else { continue };
+        let mut under = BTreeSet::from([listing.certificate]);
+        if compromised.contains(&listing.certificate) {
+            under.extend(of_same_key(&certificates(reader, credential).await?, listing.certificate));
+        }
+        listing.later_documents = documents(found, &under, from);
     }
     Ok(listings)
 }
 
-fn documents(found: &[FoundEntry], under: CertificateHash, from: UnixMillis) -> u64 {
-    let rendered = found.iter().filter_map(|found| match found.entry.event {
-        AuditEvent::DocumentShare { certificate, rendered, .. } if certificate == under && found.entry.at >= from => {
-            Some(rendered)
-        }
+/// A compromise is the key's, so a later certificate for that key excuses no signature.
+fn of_same_key(all: &BTreeMap<CertificateHash, Certificate>, listed: CertificateHash) -> Vec<CertificateHash> {
+    let key = all.get(&listed).map(Certificate::spki_hash);
+    all.iter().filter(|(_, other)| Some(other.spki_hash()) == key).map(|(hash, _)| *hash).collect()
+}
+
+fn documents(found: &[FoundEntry], under: &BTreeSet<CertificateHash>, from: UnixMillis) -> u64 {
+    let rendered = found.iter().filter(|found| found.entry.at >= from).filter_map(|found| match found.entry.event {
+        AuditEvent::DocumentShare { certificate, rendered, .. } if under.contains(&certificate) => Some(rendered),
         _ => None,
     });
     BTreeSet::from_iter(rendered).len() as u64
+}
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::{AnchorKind, SubjectFields};
+    use warifu_testkit::Ca;
+
+    use super::*;
+
+    #[test]
+    fn a_compromise_counts_for_every_certificate_of_its_key_and_for_no_other() {
+        let ca = Ca::new(AnchorKind::HpkiSigning, "CA");
+        let subject = SubjectFields::new("JP", None, "Hanako Iryo", "1").expect("a subject");
+        let certificates = [(1, 1), (2, 1), (3, 2)].map(|(serial, key)| {
+            let key = warifu_testkit::trial_key_pair(key);
+            let der = ca.certify(serial, rcgen::PublicKeyData::der_bytes(&key), &subject, "Medical Doctor", |_| {});
+            Certificate::parse(der.as_slice()).expect("a certificate")
+        });
+        let [listed, again, _] = certificates.each_ref().map(Certificate::hash);
+        let all = BTreeMap::from(certificates.map(|certificate| (certificate.hash(), certificate)));
+        assert_eq!(BTreeSet::from_iter(of_same_key(&all, listed)), [listed, again].into());
+    }
 }

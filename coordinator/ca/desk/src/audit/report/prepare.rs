@@ -73,6 +73,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         None => None,
     };
     renewals.handovers = renewals::handovers(&reader).await?;
+    renewals.withdrawn_marks = renewals::withdrawn_marks(&reader).await?;
     renewals::attest(&reader, &history, &mut renewals.switches).await?;
     let holders = bindings.iter_mut().map(|one| &mut one.holder).chain(endings.iter_mut().map(|one| &mut one.holder));
     for holder in holders.chain(renewals.holders_mut()) {

@@ -6,7 +6,7 @@ use warifu_pages::text;
 use warifu_protocol::audit_query::{AuditCall, AuditReply, Filter, Records, kind_of};
 use warifu_protocol::career::{CAREERS_MAX, DueQuery, Duty};
 use warifu_protocol::{AuditEvent, ClusterRecord, UnixMillis};
-use warifu_report::facts::{Erasure, HandoverEvent, HandoverStep, OwedRevocation, Switch};
+use warifu_report::facts::{Erasure, HandoverEvent, HandoverStep, OwedRevocation, Switch, WithdrawnMark};
 
 use super::events::{RosterHistory, applied_once};
 use super::reader::{Reader, holder_of, of_kinds};
@@ -45,6 +45,16 @@ pub(super) async fn handovers(reader: &Reader<'_>) -> Result<Vec<HandoverEvent>,
         })
     };
     Ok(applied_once(reader, &found).into_iter().filter_map(event).collect())
+}
+
+pub(super) async fn withdrawn_marks(reader: &Reader<'_>) -> Result<Vec<WithdrawnMark>, AuditError> {
+    let found = reader.in_period(&["mark-withdrawn"]).await?;
+    let mark = |found: &FoundEntry| WithdrawnMark {
+        at: found.entry.at,
+        holder: holder_of(&found.labels).id,
+        officers: found.labels.officers.clone(),
+    };
+    Ok(applied_once(reader, &found).into_iter().map(mark).collect())
 }
 
 /// Sorts the switches, and adds the receipts for their former keys, also those from after the period.

@@ -4,15 +4,18 @@ use warifu_application::RegistrarClient;
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_protocol::career::{DuePlace, Duty};
+use warifu_protocol::stop_reason::LeakedKey;
 use warifu_protocol::{ObjectVersion, OfficerRole, OrderCommand, Sha256};
 use warifu_testkit::DAY;
 
 use super::{Office, id, next_keys, switch_to};
 use crate::Silent;
 use crate::applications::{Choice, Sitting};
+use crate::batch::{BatchRequest, Holders};
+use crate::directory::Tabular as _;
 use crate::inbox::Inbox;
 use crate::orders::OrderFile;
-use crate::renewal::OwedRevocation;
+use crate::renewal::{KeyNote, KeySummary, OwedRevocation};
 use crate::tests::coordinator::Facts;
 use crate::work::{Extent, Gap, Party, Topic, WorkList};
 
@@ -42,6 +45,31 @@ async fn a_change_of_key_is_one_row_that_passes_from_hand_to_hand() {
     assert_eq!(office.owed_to_first().await, ["next-key: operator"]);
     office.order(switch_to(1, 3, office.certificate_until(1, 3, now().plus(100 * DAY))));
     assert_eq!(office.owed_to_first().await, ["revocation: the CA"]);
+}
+
+#[tokio::test]
+async fn a_leak_leads_to_a_next_key_and_at_once_to_a_revocation_for_key_compromise() {
+    let mut office = Office::open();
+    let holders = Holders::Named(vec!["dr-1".parse().expect("a holder")]);
+    let request = BatchRequest::Suspend { holders, reason: Some("leak: a stolen laptop".parse().expect("a note")) };
+    let batch = office.desk.plan_batch(request, &Silent).await.expect("a plan");
+    let stop = batch.plan.orders()[0].0.body.command.clone();
+    assert!(matches!(stop.leaked_key(), Some(LeakedKey::Key(_))), "{stop:?}");
+    office.order(stop);
+
+    let mut owed = office.owed_to_first().await;
+    owed.sort();
+    assert_eq!(owed, ["certificate-end: security officer", "revocation: the CA"]);
+    let notes = KeySummary::ask(office.sites(), id(1)).await.notes;
+    assert!(matches!(notes[..], [KeyNote::StoppedFor { .. }, KeyNote::Leaked { .. }]), "{notes:?}");
+    for has_switched in [false, true] {
+        if has_switched {
+            office.switch(1, 3);
+        }
+        let owed = office.owed().await;
+        assert!(owed.len() == 1 && owed[0].due < now().plus(DAY), "{owed:?}");
+        assert_eq!(owed[0].cells().last().expect("a reason"), "keyCompromise");
+    }
 }
 
 #[tokio::test]

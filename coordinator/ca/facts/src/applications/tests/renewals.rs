@@ -140,6 +140,31 @@ fn a_cancelled_next_key_is_not_ordered_again() {
 }
 
 #[test]
+fn nothing_leads_a_renewal_back_to_a_leaked_key() {
+    use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
+
+    for next_keys in [true, false] {
+        let mut model = Model::renewing();
+        model.rules = model.rules.with_next_keys(next_keys);
+        let leak = OrderedReason::Leak(LeakedKey::InUseAt(model.world.now));
+        model.world.must_order(CredentialStop::Suspend.order(ID, Some(leak)));
+        assert!(matches!(model.next(), Need::NextKey(..)), "{next_keys}: {:?}", model.next());
+        assert_eq!(model.key_at(model.before_end(1)), RenewedKey::Next, "near the certificate's end");
+
+        let key = model.generate_next();
+        let OrderCommand::SwitchKey { certificate, intermediates, .. } = model.world.switch_command(ID) else {
+            panic!("no switch")
+        };
+        model.world.must_order(OrderCommand::CancelNextKey { credential: ID, key });
+        assert!(matches!(model.next(), Need::NextKey(..)), "after a cancellation");
+        model.dossier.issued = Some(Issued { certificate, intermediates });
+        assert!(matches!(model.next(), Need::NextKey(..)), "with the certificate of the cancelled key");
+        model.dossier.issued = Some(model.issue(ISSUED_SERIAL));
+        assert!(matches!(model.next(), Need::Blocked(Obstacle::KeyLeaked)), "with a certificate from before the leak");
+    }
+}
+
+#[test]
 fn a_next_key_that_ends_after_its_certificate_gives_way_to_the_present_key() {
     for was_recovered in [false, true] {
         let mut model = Model::renewing();

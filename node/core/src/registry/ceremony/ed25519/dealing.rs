@@ -39,6 +39,7 @@ pub(in crate::registry) fn start<S: StateStore>(
     let unusable = || Refusal::ImportRefused { reason: "it has no public key".to_owned() };
     let package = check_import(import, context.cluster.threshold, &context.cluster.node_ids())?;
     let group_key = import.group_key().ok_or_else(unusable)?;
+    crate::registry::marks::check_unmarked(state, warifu_protocol::Sha256::new(*group_key.as_bytes()))?;
     if let Some(credential) = state.credential_with_key(group_key.as_bytes())? {
         return Err(Refusal::KeyUsed { credential }.into());
     }

@@ -70,6 +70,7 @@ pub(in crate::registry) fn open_for<S: StateStore>(
     members(context)?;
     for key_to_deal in keys {
         let KeyToDeal { enrolment, key: key_id, bits, made, certificate, intermediates } = key_to_deal;
+        crate::registry::marks::check_unmarked(state, *key_id)?;
         if let Some(credential) = state.credential_with_key(key_id.as_bytes())? {
             return Err(Refusal::KeyUsed { credential }.into());
         }
