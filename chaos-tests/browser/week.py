@@ -226,7 +226,7 @@ class Week:
             self.sign()
 
         write("Add a note", "Note", "<b>産休</b> =1+1")
-        write("Suspend", "Reason", "休職")
+        write("Suspend", "Note (kept", "休職")
         choose("Resume")
         browser.expect("Suspended", "<b>産休</b> =1+1", "休職")
         browser.go("Review")
@@ -245,7 +245,7 @@ class Week:
         browser.fill("2. The certificate", str(self.work / "requests" / f"dr-{DOCTORS - 2}.pem"))
         browser.go("Review")
         browser.expect(f"another holder, dr-{DOCTORS - 2}")
-        write("Revoke", "Reason", "退職")
+        write("Revoke", "Note (kept", "退職")
         browser.expect("Suspended, not revoked")
         self.confirm_revocation()
         choose("Add a note")

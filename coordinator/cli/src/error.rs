@@ -168,6 +168,8 @@ pub(crate) enum CommandError {
     RosterUnchecked(String),
     #[error("the cluster is NOT STRICT yet: {0}")]
     NotStrictYet(String),
+    #[error("the inbox does not show all orders of batch {0}, so the others are NOT DECLINED: try another coordinator")]
+    NotAllDeclined(String),
     #[error("nothing was declined: the orders are done already")]
     DoneAlready,
     #[error(
@@ -263,7 +265,7 @@ impl CommandError {
             | Self::RowsNotDone { kind, .. }
             | Self::NoSuchRow { kind, .. } => *kind,
             Self::Caveat(caveat) => caveat.kind(),
-            Self::RosterUnchecked(_) => ErrorKind::Unknown,
+            Self::RosterUnchecked(_) | Self::NotAllDeclined(_) => ErrorKind::Unknown,
             Self::NotSigned(Objection { verdict: Some(Verdict::Unverified), .. }) => ErrorKind::Unknown,
             Self::LicencesUnchecked { .. } | Self::KeysUnchecked | Self::NotStrictYet(_) => ErrorKind::Unknown,
             Self::Order(error) => error.kind(),

@@ -37,9 +37,7 @@ pub(crate) struct ShownOrder {
 impl Offer {
     /// Shows the orders that the key will sign.
     pub(crate) async fn orders(mut self, desk: &Desk, orders: &[OrderFile]) -> Result<Self, Failure> {
-        let is_final = |order: &OrderFile| {
-            matches!(order.0.body.command, OrderCommand::Revoke { .. } | OrderCommand::Destroy { .. })
-        };
+        let is_final = |order: &OrderFile| order.0.body.command.stops().is_some_and(|(_, kind)| kind.may_destroy());
         if orders.iter().any(is_final) {
             self.is_dangerous = true;
             self = self.details(|page| banner(Tone::Info, &page.say(&Retirement::notice())));

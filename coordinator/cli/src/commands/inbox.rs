@@ -146,17 +146,19 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
         Some(InboxAction::Decline { reference, reason, passphrase }) => {
             let (items, key) = (selected(&inbox, &reference, false).await?, passphrase.open_key(signer()?.0)?);
             // A coordinator could hide a part of a batch, which then stays open.
-            for one in reference.iter().filter(|one| !items.iter().any(|item| one.matches(item.digest))) {
-                if !is_whole_batch(&Vec::from_iter(items.iter().filter(|item| one.matches(item.batch)).cloned())) {
-                    console.warn(format!(
-                        "the inbox does not show all orders of batch {one}: the others are NOT DECLINED"
-                    ));
-                }
-            }
+            let batches = reference.iter().filter(|one| !items.iter().any(|item| one.matches(item.digest)));
+            let is_whole = |one: &&Reference| {
+                is_whole_batch(&Vec::from_iter(items.iter().filter(|item| one.matches(item.batch)).cloned()))
+            };
+            let partial =
+                batches.filter(|one| !is_whole(one)).map(ToString::to_string).reduce(|all, one| all + ", " + &one);
             let items = inbox.decline(&items, &key, &reason).await?;
             print_items(&items, None, console);
             if items.iter().all(|item| matches!(item.state, InboxState::Done { .. })) {
                 return Err(CommandError::DoneAlready);
+            }
+            if let Some(batches) = partial {
+                return Err(CommandError::NotAllDeclined(batches));
             }
         }
         Some(InboxAction::Deal { yes, passphrase }) => {

@@ -32,8 +32,8 @@ fn every_kind() -> Vec<OrderCommand> {
     let command =
         |entry: LogEntry| if let Command::Order(order) = entry.command { Some(order.body.command) } else { None };
     let mut commands = Vec::from_iter(golden::<LogEntry>().into_iter().filter_map(command));
-    commands.sort_by_key(OrderCommand::kind);
-    commands.dedup_by_key(|command| command.kind());
+    commands.sort_by_key(|command| (command.kind(), command.stop_reason().is_some()));
+    commands.dedup_by_key(|command| (command.kind(), command.stop_reason().is_some()));
     assert_each_variant::<OrderCommand>(&commands, "");
     commands
 }

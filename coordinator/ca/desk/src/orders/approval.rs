@@ -46,7 +46,8 @@ impl Desk {
     pub fn review(&self, order: &OrderFile, lookup: &HolderLookup) -> Review {
         let body = &order.0.body;
         let (version, id) = body.references();
-        let mut keys = KeyNote::of_order(&body.command, &lookup.keys);
+        let mut keys = lookup.stop_notes(&body.command);
+        keys.extend(KeyNote::of_order(&body.command, &lookup.keys));
         keys.extend(KeyNote::of_same_key(&body.command, |id| Some(lookup.row(*id)?.0)));
         Review {
             description: describe::order(body),

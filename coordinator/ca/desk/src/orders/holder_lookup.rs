@@ -16,8 +16,9 @@ use warifu_client::error::chain;
 use warifu_client::files::FileError;
 use warifu_protocol::directory::{HolderRow, Lookup};
 use warifu_protocol::key_directory::KeysRow;
-use warifu_protocol::wire::SessionView;
-use warifu_protocol::{ClusterRecord, CredentialId, NamedHolder, SessionId, Statement};
+use warifu_protocol::stop_reason::StopRecord;
+use warifu_protocol::wire::{CredentialState, SessionView};
+use warifu_protocol::{ClusterRecord, CredentialId, NamedHolder, OrderCommand, SessionId, Statement};
 
 use super::departures::{NodesNow, concerns_nodes};
 use super::desk::Desk;
@@ -34,6 +35,8 @@ pub struct HolderLookup {
     signed: BTreeMap<CredentialId, Fact<HolderRow>>,
     /// The keys of the credentials whose keys the orders change.
     pub(super) keys: BTreeMap<CredentialId, Fact<KeysRow>>,
+    /// The reasons for which those credentials are stopped that the orders would let sign again.
+    reasons: BTreeMap<CredentialId, Fact<StopRecord>>,
     /// The statements of the coordinator at `url`.
     unsigned: BTreeMap<CredentialId, HolderRow>,
     url: String,
@@ -79,6 +82,12 @@ impl HolderLookup {
         self.signed.get(&credential).map(|row| (&**row, true)).or_else(unsigned)
     }
 
+    /// Says why the credential of an order is stopped, if the order would let it sign again.
+    pub(super) fn stop_notes(&self, command: &OrderCommand) -> Vec<KeyNote> {
+        let found = revived_by(command).and_then(|id| self.signed.get(&id).zip(self.reasons.get(&id)));
+        found.map(|(row, reasons)| KeyNote::of_stops(row, reasons)).unwrap_or_default()
+    }
+
     /// Returns the statement of a session that an order closes.
     #[must_use]
     pub fn session(&self, session: SessionId) -> Option<&Statement> {
@@ -111,6 +120,14 @@ impl HolderLookup {
         if !renewed.is_empty() && self.failure.is_none() {
             match sites.keys(&renewed).await {
                 Ok(rows) => self.keys = rows,
+                Err(error) => self.failure = Some(error),
+            }
+        }
+        let mut revived = Vec::from_iter(orders.iter().filter_map(|order| revived_by(&order.0.body.command)));
+        revived.retain(|id| self.signed.get(id).is_some_and(|row| row.state == CredentialState::Suspended));
+        if !revived.is_empty() && self.failure.is_none() {
+            match sites.stops(&revived).await {
+                Ok(reasons) => self.reasons = reasons,
                 Err(error) => self.failure = Some(error),
             }
         }
@@ -186,6 +203,15 @@ impl HolderLookup {
             Named::Terminal(_) => None,
         };
         named.iter().filter_map(claim).collect()
+    }
+}
+
+const fn revived_by(command: &OrderCommand) -> Option<CredentialId> {
+    match command {
+        OrderCommand::Resume { credential }
+        | OrderCommand::InstallCertificate { credential, .. }
+        | OrderCommand::WithdrawMark { credential, .. } => Some(*credential),
+        _ => None,
     }
 }
 

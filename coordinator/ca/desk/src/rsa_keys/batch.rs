@@ -114,7 +114,7 @@ impl KeyStore {
         wanted: &[&KeyToDeal],
         progress: &dyn Progress,
     ) -> Result<Self, RsaKeyError> {
-        let (own, _) = list.map(|path| read_list(path)).transpose()?.unwrap_or_default();
+        let (own, _) = list.map(read_list).transpose()?.unwrap_or_default();
         let (sources, passphrases) = (find(paths)?, Passphrases::new(own, passphrase));
         let activity = Activity::start(progress, &Text::new("鍵を読み込んでいます", READING));
         let files = read(&sources, &passphrases, &[]);

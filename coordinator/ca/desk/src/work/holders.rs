@@ -2,6 +2,7 @@
 
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::career::{Career, DueRow, Duty};
+use warifu_protocol::stop_reason::{CredentialStop, StopReason, StopRecord};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{ClusterRecord, CommandClass, UnixMillis};
 
@@ -9,24 +10,34 @@ use super::row::{Party, Row, Step, Target};
 use super::topic::Topic;
 use crate::directory::CARD_NOTICE_MILLIS;
 use crate::person::CrlBlock;
-use crate::renewal::OwedRevocation;
+use crate::renewal::{KeyNote, OwedRevocation};
 
 /// Returns the row of one holder's duty.
-pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterRecord, now: UnixMillis) -> Row {
+pub(super) fn row(
+    duty: Duty,
+    DueRow { at, career }: &DueRow,
+    reasons: Option<&StopRecord>,
+    cluster: &ClusterRecord,
+    now: UnixMillis,
+) -> Row {
     let holder = &career.keys.holder;
     let block = CrlBlock::of(career, at.0 == 0, now).filter(|_| duty == Duty::CertificateEnd);
-    let (step, owed) = next_step(duty, career, block.as_ref());
+    let suspension = reasons.filter(|_| duty == Duty::Suspension);
+    let after_leak = suspension.and_then(|reasons| step_after_leak(career, reasons));
+    let is_after_leak = after_leak.is_some();
+    let (step, owed) = after_leak.unwrap_or_else(|| next_step(duty, career, block.as_ref()));
     let at = (at.0 > 0).then_some(*at);
     let mut details = Vec::new();
     let leaked = career.leaked_since().filter(|_| matches!(duty, Duty::CertificateEnd | Duty::NextKey));
     let (since, due) = match duty {
         // She cannot sign until she has a next key.
         _ if leaked.is_some() => (leaked, leaked),
+        _ if is_after_leak => (at, Some(now)),
         Duty::FirstCertificate | Duty::Rename | Duty::Suspension | Duty::NoCard => (at, None),
         Duty::NextKey => (at, holder.certificate_ends.filter(|end| *end < now.plus(CARD_NOTICE_MILLIS))),
         Duty::Destruction => (career.ended_at, career.destroy_at),
         Duty::Revocation => {
-            let all = OwedRevocation::of(career, None, now);
+            let all = OwedRevocation::of(career, reasons, now);
             details.extend(all.iter().map(OwedRevocation::text));
             if !career.unrecorded_certificates.is_empty() {
                 details.push(text!(
@@ -45,6 +56,7 @@ pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterR
         )
     });
     details.extend(leak.or_else(|| block.map(|block| block.text())).or_else(|| remark(duty, at, now)));
+    details.extend(suspension.iter().flat_map(|reasons| KeyNote::of_stops(holder, reasons)).map(|note| note.text()));
     let by = match step {
         Step::Certificate | Step::Switch => Party::approving(cluster, &[CommandClass::InstallCertificate]),
         Step::NextKey => Party::approving(cluster, &[CommandClass::NextKey]),
@@ -65,6 +77,17 @@ pub(super) fn row(duty: Duty, DueRow { at, career }: &DueRow, cluster: &ClusterR
         due,
         is_ready: false,
     }
+}
+
+/// A suspension for a leak is not the holder's to end: officers owe its last step.
+fn step_after_leak(career: &Career, reasons: &StopRecord) -> Option<(Step, Text)> {
+    if reasons.open_entries().next().is_some() {
+        return Some((Step::Resumption, text!("漏えいした鍵の特定", "Find out which key has leaked")));
+    }
+    let former = career.keys.keys.former.last().map(|former| former.key);
+    let is_for_leak = reasons.reason_for(CredentialStop::Suspend) == StopReason::Leak;
+    (is_for_leak && reasons.marked_since(former).is_some())
+        .then(|| (Step::Resumption, text!("新しい鍵での再開", "Resume her with the new key")))
 }
 
 fn next_step(duty: Duty, career: &Career, block: Option<&CrlBlock>) -> (Step, Text) {

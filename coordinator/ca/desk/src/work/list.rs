@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use warifu_application::{Dossier, LicenceRow};
 use warifu_facts::applications::carries_out;
 use warifu_protocol::career::{DueRow, Duty};
+use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::{ClusterRecord, CredentialId, Name, NodeId, Sha256, UnixMillis};
 
 use super::applications::{Case, unused_row};
@@ -12,6 +13,7 @@ use super::row::Row;
 use super::topic::Gap;
 use super::{approvals, holders, stops};
 use crate::directory::HolderRow;
+use crate::facts::Fact;
 use crate::inbox::Item;
 
 /// What is owed. Only a list without gaps shows that nothing else is.
@@ -33,6 +35,8 @@ pub(super) struct Sources {
     /// The holders whom those orders name first.
     pub(super) names: BTreeMap<CredentialId, HolderRow>,
     pub(super) duties: Vec<(Duty, DueRow)>,
+    /// The reasons and marks of those who are suspended, or are owed a revocation.
+    pub(super) reasons: BTreeMap<CredentialId, Fact<StopRecord>>,
     pub(super) withdrawn: Vec<LicenceRow>,
     /// The number of stops that each site may lack.
     pub(super) missed_stops: Vec<(NodeId, u64)>,
@@ -119,7 +123,8 @@ impl Rows {
             if *duty == Duty::NoCard && found.career.keys.holder.suspended_by_order {
                 continue;
             }
-            let row = holders::row(*duty, found, cluster, now);
+            let reasons = sources.reasons.get(&found.career.keys.holder.credential);
+            let row = holders::row(*duty, found, reasons.map(|reasons| &**reasons), cluster, now);
             if let Some(place) = self.meeting.get(&(found.career.keys.holder.credential, *duty)) {
                 let other = &mut self.all[*place];
                 other.due = other.due.into_iter().chain(row.due).min();

@@ -10,7 +10,8 @@ use warifu_application::{Dossier, DossierPage, RegistrarClient, RegistrarError, 
 use warifu_client::clock::now;
 use warifu_facts::applications::{Rules, need, observe};
 use warifu_pages::{Explain, Text, text};
-use warifu_protocol::career::{CAREERS_MAX, DuePage, DuePlace, DueQuery, Duty};
+use warifu_protocol::career::{CAREERS_MAX, DuePage, DuePlace, DueQuery, DueRow, Duty};
+use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::{CommandClass, CredentialId, NodeId};
 use warifu_threshold::Suite;
 
@@ -93,6 +94,10 @@ impl WorkList {
         );
         let mut sources = Sources::default();
         sources.take_duties(&extent.duties(), pages);
+        match extent.ask(stop_reasons(desk, &sources.duties).boxed()).await {
+            Ok(reasons) => sources.reasons = reasons,
+            Err(cause) => sources.gaps.push(Gap::Sites(cause)),
+        }
         sources.take_applications(dossiers);
         sources.take_unused(unused);
         sources.take_withdrawn(withdrawn);
@@ -242,6 +247,18 @@ async fn missed_stops(desk: &Desk, extent: Extent) -> Result<Vec<(NodeId, u64)>,
     let client = desk.sites()?.client();
     let nodes = patiently(|| client.status()).await?.nodes.into_iter().take(NodeId::MAX.into());
     Ok(nodes.filter_map(|report| Some((report.node, report.missed_stops?))).collect())
+}
+
+async fn stop_reasons(
+    desk: &Desk,
+    duties: &[(Duty, DueRow)],
+) -> Result<BTreeMap<CredentialId, Fact<StopRecord>>, OrderError> {
+    let concerned = duties.iter().filter(|(duty, _)| matches!(duty, Duty::Suspension | Duty::Revocation));
+    let credentials = Vec::from_iter(concerned.map(|(_, row)| row.career.keys.holder.credential));
+    if credentials.is_empty() {
+        return Ok(BTreeMap::new());
+    }
+    Ok(desk.sites()?.stops(&credentials).await?)
 }
 
 /// Returns a page for each of the extent's duties.

@@ -62,6 +62,8 @@ async fn a_leak_leads_to_a_next_key_and_at_once_to_a_revocation_for_key_compromi
     assert_eq!(owed, ["certificate-end: security officer", "revocation: the CA"]);
     let notes = KeySummary::ask(office.sites(), id(1)).await.notes;
     assert!(matches!(notes[..], [KeyNote::StoppedFor { .. }, KeyNote::Leaked { .. }]), "{notes:?}");
+    let resumption = office.review(OrderCommand::Resume { credential: id(1) }).await;
+    assert!(resumption.contains("suspension: leak") && resumption.contains("HAS LEAKED"), "{resumption}");
     for has_switched in [false, true] {
         if has_switched {
             office.switch(1, 3);
@@ -69,6 +71,9 @@ async fn a_leak_leads_to_a_next_key_and_at_once_to_a_revocation_for_key_compromi
         let owed = office.owed().await;
         assert!(owed.len() == 1 && owed[0].due < now().plus(DAY), "{owed:?}");
         assert_eq!(owed[0].cells().last().expect("a reason"), "keyCompromise");
+        let rows = office.work().await.rows;
+        assert!(rows.iter().any(|row| row.by == Party::Ca && row.details[0].en.contains("keyCompromise")));
+        assert_eq!(rows.iter().any(|row| row.owed.en == "Resume her with the new key"), has_switched);
     }
 }
 
