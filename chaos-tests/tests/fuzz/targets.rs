@@ -36,6 +36,7 @@ use zeroize::Zeroizing;
 
 use super::cluster::{Ground, NOW};
 use super::trial::Trial;
+use super::trial::kind_of;
 
 /// What packets are sealed for.
 pub(crate) const CONTEXT: &[u8] = b"an import";
@@ -70,7 +71,7 @@ pub(crate) fn is_json<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes
 /// for.
 fn judged(bytes: &[u8]) -> Option<Result<Applied, Refusal>> {
     let entry = LogEntry::decode(bytes).ok();
-    let (index, state) = Ground::get().before(entry.as_ref().map_or("", |entry| entry.command.kind()));
+    let (index, state) = Ground::get().before(entry.as_ref().map_or("", |entry| kind_of(&entry.command)));
     let outcome = match apply(&mut Overlay::new(state), index, bytes) {
         Ok(outcome) => outcome,
         Err(ApplyError::Outdated(_)) => return None,
@@ -93,7 +94,7 @@ fn applied(bytes: &[u8]) -> bool {
 
 /// Returns an entry of the version that is in use where the command is tried.
 fn as_leader_logs(command: Command) -> Option<Vec<u8>> {
-    let (_, state) = Ground::get().before(command.kind());
+    let (_, state) = Ground::get().before(kind_of(&command));
     let version = warifu_core::registry::log_version(state).expect("the store does not fail");
     LogEntry::new(NOW, command).in_version(version).encode().ok()
 }
@@ -184,7 +185,7 @@ pub(crate) fn sign_call(bytes: &[u8]) -> bool {
 pub(crate) fn stop_command(bytes: &[u8]) -> bool {
     let Some(stop) = message::<StopCommand>(bytes) else { return false };
     let _ = (stop.id(), stop.target());
-    let (_, state) = Ground::get().before(stop.clone().into_command().kind());
+    let (_, state) = Ground::get().before(kind_of(&stop.clone().into_command()));
     check_stop(state, NOW, &stop).expect("the store does not fail").is_ok()
 }
 

@@ -107,10 +107,7 @@ impl Trial {
 
     /// Brings a command into the log, which must take it.
     pub(crate) fn say(&mut self, command: Command) -> anyhow::Result<Applied> {
-        // A stop with a reason has the kind of one without, and must not take its place among the seeds.
-        let has_reason = matches!(&command, Command::Order(order) if order.body.command.stop_reason().is_some());
-        let kind = if has_reason { "stop-with-reason" } else { command.kind() };
-        let index = self.entries.len() as u64 + 1;
+        let (kind, index) = (kind_of(&command), self.entries.len() as u64 + 1);
         let entry = LogEntry::for_log(self.now, command, log_version(&self.state)?).encode()?;
         self.latest.insert(kind, Moment { index, entry: entry.clone(), before: self.state.clone() });
         let verdict = apply_to(&mut self.state, index, &entry).verdict;
@@ -214,4 +211,10 @@ pub(crate) fn ceremony_of(applied: Applied) -> anyhow::Result<CeremonyId> {
         Applied::CeremonyStarted(id) => Ok(id),
         other => bail!("no ceremony but {other:?}"),
     }
+}
+
+/// A stop with a reason has the kind of one without, and must not take its place among the seeds.
+pub(crate) fn kind_of(command: &Command) -> &'static str {
+    let has_reason = matches!(command, Command::Order(order) if order.body.command.stop_reason().is_some());
+    if has_reason { "stop-with-reason" } else { command.kind() }
 }

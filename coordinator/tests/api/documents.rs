@@ -96,7 +96,7 @@ async fn a_document_is_signed_under_the_callers_reference_whatever_id_it_has_and
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dispensing_without_a_valid_signature_of_the_doctor_is_signed_only_for_who_accepts_that() {
+async fn a_dispensing_without_a_valid_signature_of_the_doctor_is_refused_even_if_she_accepts_that() {
     let fixture = must_fixture_with_session().await;
     fixture.sites.set_role(DocumentKind::Dispensing);
     let unsigned = sample::new_prescription();
@@ -122,16 +122,16 @@ async fn a_dispensing_without_a_valid_signature_of_the_doctor_is_signed_only_for
         assert_eq!(failed(&results[0]), ("prescription-unverified", 400));
         assert_eq!(problem.fault, warifu_protocol::Fault::Request);
         let detail = &problem.detail;
-        assert!(detail.contains(reason) && detail.contains("accept_unverified_prescription"), "{detail}");
+        assert!(detail.contains(reason) && !detail.contains("accept_unverified_prescription"), "{detail}");
         refused.push(document);
     }
-    assert_eq!(fixture.sites.all_shares(), 0, "no site was asked");
     for document in refused {
-        let accepted = DocumentToSign { accept_unverified_prescription: true, ..document.clone().into() };
+        let accepted = DocumentToSign { accept_unverified_prescription: true, ..document.into() };
         let answer =
             fixture.client("clinic").sign_documents(&DocumentsToSign { documents: vec![accepted] }).await.unwrap();
-        must_be_signed(&fixture, &document, &answer.results[0]);
+        assert_eq!(failed(&answer.results[0]), ("prescription-unverified", 400));
     }
+    assert_eq!(fixture.sites.all_shares(), 0, "no site was asked");
 }
 
 #[tokio::test(flavor = "multi_thread")]

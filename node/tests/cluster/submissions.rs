@@ -108,7 +108,7 @@ async fn a_socket_takes_approved_orders_and_holds_a_stop_without_a_leader() -> a
 
     let suspension = cluster.order(206, OrderCommand::Suspend { credential }, 1);
     let receipts = ["--receipts", "receipts.json"];
-    command_ends(&cluster, &suspension, &receipts, 0, "NOT KNOWN whether a recovery").await?;
+    command_ends(&cluster, &suspension, &receipts, 0, "3 are needed").await?;
     command_ends(&cluster, &suspension, &receipts, 0, "is kept").await?;
     command_ends(&cluster, &suspension, &["--receipts", "order.json"], 1, "with a new file name").await?;
     let socket = cluster.config(node_id(1)).admin_socket();
@@ -130,5 +130,6 @@ async fn a_socket_takes_approved_orders_and_holds_a_stop_without_a_leader() -> a
     let stop = alone.stop.context("it is a stop")?;
     ensure_eq!((stop.receipts.len(), stop.over_at, Vec::from_iter(stop.missing.into_keys())), (1, None, vec![2, 3]));
     cluster.start_node(node_id(2), false);
+    cluster.start_node(node_id(3), false);
     ends(&cluster, &revocation, "done").await
 }

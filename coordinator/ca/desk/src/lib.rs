@@ -31,6 +31,7 @@ pub mod audit;
 pub mod batch;
 pub mod credential;
 pub mod crl;
+pub mod crl_block;
 pub mod directory;
 pub mod generation;
 pub mod genesis;

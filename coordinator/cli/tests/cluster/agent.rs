@@ -248,7 +248,7 @@ pub(super) fn configure(
 }
 
 /// Changes the configuration for the next start.
-fn reconfigure(path: &Path, change: impl FnOnce(&mut warifu_agent::AgentConfig)) -> anyhow::Result<()> {
+pub(super) fn reconfigure(path: &Path, change: impl FnOnce(&mut warifu_agent::AgentConfig)) -> anyhow::Result<()> {
     let mut config = toml::from_str(&std::fs::read_to_string(path)?)?;
     change(&mut config);
     Ok(std::fs::write(path, toml::to_string(&config)?)?)

@@ -118,7 +118,8 @@ async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_hea
     }
 
     run.cluster.stop_node(node(3));
-    let enough = search(&run, 0, &security, "--document signed.xml --json")?;
+    // One of the two other sites may be dishonest.
+    let enough = search(&run, 3, &security, "--document signed.xml --json")?;
     ensure!(signatures(&enough, &[DEFERRED])?.len() == 1, "{}", enough.out);
     ensure!(enough.err.contains("node 3 was not heard"), "{}", enough.err);
     run.cluster.stop_node(node(2));

@@ -2,7 +2,6 @@
 # What the scripts for the fourth release's cluster share.
 # shellcheck source-path=SCRIPTDIR source=common.sh
 . "$(dirname "$0")/common.sh"
-waivers=()
 
 set_clock 1798717200
 

@@ -2,7 +2,6 @@
 # What the scripts for the fifth release's clusters share.
 # shellcheck source-path=SCRIPTDIR source=common.sh
 . "$(dirname "$0")/common.sh"
-waivers=()
 
 set_clock 1799104500
 

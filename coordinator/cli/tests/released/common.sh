@@ -28,8 +28,9 @@ passphrase=(--passphrase-file q/officers/passphrase)
 coordinator_config=q/coordinator/config.toml
 terminal_key=q/doctor/terminal.key
 trust=q/trial-hpki/ca.crt
-# The sample prescription of the first three formats names another facility.
-waivers=(--waive facility)
+# All holders sign the same stored samples, which name other people and facilities. Programs of 0.5.0 know no waiver.
+waivers=(--waive 'doctor,facility')
+waive_field=',"waive":["doctor","pharmacist","facility","patient","prescription"]'
 # Some of the trial CAs issue test cards.
 policies=(--policy 1.2.392.100495.1.5.1.1.0.1 --policy 1.2.392.100495.1.5.1.1.3.1)
 crl_number=900
@@ -97,6 +98,9 @@ exits_with() {
     "${@:2}"
     [ $? = "$1" ]
 }
+
+# tie NAME CREDENTIAL: the stored agents have names of their own for their holders.
+tie() { sed -i "/^name = \"$1\"/a credential = \"$2\"" q/agent/agent.toml; }
 
 into() { "${@:2}" >"$1"; }
 
@@ -247,7 +251,7 @@ verifies_receipts() {
 
 # sign_at agent|gateway HOLDER ID [CSV [FIELDS]]: writes the document to ID.xml.
 sign_at() {
-    is .xml "$1" /v1/sign -d "{\"holder\":\"$2\",\"id\":\"$3\",\"csv\":\"$(b64 "q/agent/${4:-prescription}.csv")\"${5:-}}" &&
+    is .xml "$1" /v1/sign -d "{\"holder\":\"$2\",\"id\":\"$3\",\"csv\":\"$(b64 "q/agent/${4:-prescription}.csv")\"${5:-}$waive_field}" &&
         jq -r .xml printed | base64 -d >"$3.xml"
 }
 

@@ -20,6 +20,7 @@ soon "a CSR" csr r-34
 signs q/doctor/card-35.json q/doctor/pin-35
 
 # An RSA-2048 key, through the agent.
+tie dr-1 e53f1c5ed4e82cfd8a9a8d070eea629a
 serve agent "$warifu" terminal serve --config q/agent/agent.toml
 soon "login at the agent" is .not_after agent /v1/sessions -d '{"holder":"dr-1"}'
 soon "signing at the agent" sign_at agent dr-1 visit-new

@@ -93,7 +93,7 @@ checks_at() { "$1" /v1/verify -d "{\"xml\":\"$(other_doctors "$2")\"}" | grep -o
 
 dispense() {
     agent /v1/sign -d "{\"holder\":\"ph-1\",\"kind\":\"dispensing\",\"csv\":\"$(b64 q/agent/dispensing.csv)\",
-        \"prescription\":\"$(other_doctors "$1")\"}"
+        \"prescription\":\"$(other_doctors "$1")\"$waive_field}"
 }
 
 serves_facilities() {
@@ -132,7 +132,8 @@ continues_applications() {
 
 # Each order has its first approval.
 approves_waiting_orders() {
-    run "the waiting resumption" with_key_of operator-2 officer inbox approve 8f79504418f42ccc9889fe1fdb151e2a
+    # She has no card.
+    run "the waiting resumption" exits_with 1 with_key_of operator-2 officer inbox approve 8f79504418f42ccc9889fe1fdb151e2a
     soon "the resumed credential" prints 'r-suspended .*certified' desk credential list
     run "the waiting order for a key" prints 'r-waiting' desk officer inbox show "$key_order"
     run "its approval before the conversion" prints 'roster make-strict' exits_with 1 \

@@ -90,7 +90,8 @@ logs_in_again() {
 
 # One of the two orders has its first approval.
 approves_waiting_orders() {
-    run "the waiting orders" with_key_of operator-2 officer inbox approve 8fe3cb0fb0cbe4cef309c3c8dedf1447 \
+    # The resumed holder has no card.
+    run "the waiting orders" exits_with 1 with_key_of operator-2 officer inbox approve 8fe3cb0fb0cbe4cef309c3c8dedf1447 \
         e50eb2febfbfb0eb1f8f577c2b4b4830
     soon "the facility of a waiting order" prints 1310000003 desk facility list
     soon "the resumption of a waiting order" prints 'r-41 .*certified' desk credential list
@@ -142,6 +143,7 @@ soon "the stored signatures" prints '^found 456$' count_signatures
 # A refreshed RSA-3072 key.
 signs q/doctor/card-35.json q/doctor/pin
 knows_credentials
+tie dr-1 cc41edf4dc0c4dfab58ab3f9ef9e279d
 serve agent "$warifu" terminal serve --config q/agent/agent.toml
 serve gateway "$warifu" gateway serve --config q/gateway/gateway.toml
 goes_on_at agent dr-1

@@ -9,7 +9,7 @@
 today="$warifu"
 released="${RELEASED:?the command of the last release}"
 # Desks and clinics are upgraded last.
-warifu="$released"
+warifu="$released" waivers=() waive_field=''
 
 start_second_coordinator() { serve second "$warifu" __coordinator --config q/coordinator-2/coordinator.toml; }
 
@@ -64,7 +64,7 @@ upgrades_coordinator coordinator start_coordinator 28121
 load_has_not_failed
 
 stage "upgrading the desk"
-warifu="$today"
+warifu="$today" waivers=(--waive doctor)
 verifies load-agent/visit-load-0.xml load-terminal/signed.xml
 soon "the sites' versions" is "[.nodes[].status.version] | length == 5 and unique == [\"$("$today" --version | cut -d ' ' -f 2)\"]" \
     desk status --json

@@ -126,8 +126,10 @@ fn log_and_plan_agree_on_who_may_give_each_kind_of_order() {
     const OF_AUTHORITY: [&str; 6] =
         ["approval", "consent", "officer-", "signature-invalid", "revocation-incomplete", "key-rule"];
     for mut disaster in [World::legacy_at(5), World::strict(KeyRules::default())].map(Disaster::after) {
-        let orders =
+        let mut orders =
             Vec::from_iter(every_kind().into_iter().flat_map(|command| signings(&mut disaster.world, command)));
+        let version = warifu_core::registry::log_version(&disaster.world.store).unwrap();
+        orders.retain(|order| Command::Order(order.clone()).since() <= version);
         let mut verdicts = Vec::new();
         let mut journal = Vec::new();
         for order in orders {

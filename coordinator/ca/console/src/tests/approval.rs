@@ -88,7 +88,7 @@ async fn a_passphrase_is_tried_once_opens_the_key_once_and_never_comes_back() {
     let (first, second) = tokio::join!(fixture.post(&path, &fields), fixture.post(&path, &fields));
     assert_eq!(first.header("location"), second.header("location"));
     let done = fixture.follow(first).await;
-    assert!(done.body.contains("The cluster has applied it") && !done.body.contains("horse"), "{}", done.body);
+    assert!(done.body.contains("resumption was applied") && !done.body.contains("horse"), "{}", done.body);
     assert_eq!(
         fixture.post(&path, &[("attempt", "2"), ("passphrase", PASSPHRASE)]).await.status,
         StatusCode::SEE_OTHER
@@ -179,7 +179,8 @@ async fn an_order_that_the_nodes_refuse_fails_only_its_own_row_of_a_sitting() {
     assert_eq!(page.between("<code class=\"digest\">", "<"), [first, second]);
     let done =
         fixture.follow(fixture.post(&page.review(), &[("attempt", "0"), ("passphrase", PASSPHRASE)]).await).await;
-    assert_eq!([">failed<", ">signed<"].map(|badge| done.body.matches(badge).count()), [1, 1], "{}", done.body);
+    // The other is applied, but these sites do not sign that she can sign again.
+    assert_eq!([">failed<", "was applied"].map(|text| done.body.matches(text).count()), [1, 1], "{}", done.body);
     assert_eq!(fixture.post("/sitting", &[]).await.status, StatusCode::BAD_REQUEST);
     assert_eq!(fixture.post("/sitting", &[("application", "<b>")]).await.status, StatusCode::NOT_FOUND);
 }

@@ -8,8 +8,8 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, OrderCommand, UnixMillis};
 
 use super::{Caveat, OrderFile};
+use crate::crl_block::CrlBlock;
 use crate::facts::Sites;
-use crate::person::CrlBlock;
 
 /// Returns a caveat if this applied order is a resumption, and the sites do not sign that it has worked.
 pub(crate) async fn caveat_after(sites: &Sites, applied: &OrderFile) -> Option<Caveat> {

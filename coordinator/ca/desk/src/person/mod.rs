@@ -1,11 +1,9 @@
 //! One person across her credentials: all that she has and has had, and how far her retirement is.
 
-mod crl_block;
 mod record;
 mod related;
 mod retirement;
 
-pub use crl_block::CrlBlock;
 pub use record::{CertificateState, PersonRecord};
 pub use related::Related;
 pub use retirement::Retirement;

@@ -10,8 +10,8 @@ use warifu_protocol::career::{Career, CertificateRow, CrlListing, FormerName, Na
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{Name, Sha256, UnixMillis};
 
-use super::CrlBlock;
 use super::retirement::Retirement;
+use crate::crl_block::CrlBlock;
 use crate::facts::{Fact, Sites};
 
 /// After this time the rest of a page is shown without the record.

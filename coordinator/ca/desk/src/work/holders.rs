@@ -8,8 +8,8 @@ use warifu_protocol::{ClusterRecord, CommandClass, UnixMillis};
 
 use super::row::{Party, Row, Step, Target};
 use super::topic::Topic;
+use crate::crl_block::CrlBlock;
 use crate::directory::CARD_NOTICE_MILLIS;
-use crate::person::CrlBlock;
 use crate::renewal::{KeyNote, OwedRevocation};
 
 /// Returns the row of one holder's duty.

@@ -112,7 +112,7 @@ impl Gap {
             ),
             Self::UnknownLicences(count) => text!(
                 "加入者 {count} 名の資格は、照会できていません。",
-                "The licence command could not check {count} holder(s); `warifu registrar withdrawn --unconfirmed` lists them."
+                "The licence command could not check {count} holder(s)."
             ),
             Self::Stops(Text { ja, en }) => text!(
                 "すべての拠点に停止が届いたかは、未確認です。{ja}",

@@ -350,7 +350,7 @@ fn a_name_belongs_to_one_credential(agent: &mut Agent, doctor: &Holder, colleagu
     // Without that line, the name is the doctor's again.
     reconfigure(&agent.config, |config| config.holders[0].credential = None)?;
     agent.kill_and_start()?;
-    must_fail_with(&agent.sign("dr-1", "visit")?, "login-needed", "login")
+    must_fail_with(&agent.sign("dr-1", "next-visit")?, "login-needed", "login")
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -62,6 +62,7 @@ impl Office {
 
     fn agent(&self, holder: &Holder) -> anyhow::Result<Agent> {
         let config = configure(&self.run, "machine", &self.run.clinic, &[(holder, true)])?;
+        crate::cluster::agent::reconfigure(&config, |config| config.holders[0].credential = Some(holder.credential))?;
         Agent::start_program(Path::new(env!("CARGO_BIN_EXE_warifu")), &config, "state", None)
     }
 

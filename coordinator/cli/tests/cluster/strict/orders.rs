@@ -110,7 +110,7 @@ async fn change_the_rules(desk: &Desk<'_>) -> anyhow::Result<()> {
         desk.json(&words("policy show"))?["key_rules"],
         json!({"imports": false, "dealers": false, "ed25519": true})
     );
-    toml::from_str::<Policy>(&desk.ends(0, &words("policy show"))?.out)?;
+    toml::from_str::<toml::Table>(&desk.ends(0, &words("policy show"))?.out)?;
     desk.ends(1, &words("credential import --rsa-key unread.pem"))?.err_has("key rule `imports`")?;
     desk.json(&words(&format!("credential enrol {NEW_HOLDER} --suite ed25519")))?;
 

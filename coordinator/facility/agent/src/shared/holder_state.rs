@@ -86,8 +86,8 @@ impl HolderState {
         let signer = SignerFile::open(signer_path(state, name))?;
         let (mut sessions, unusable) = read_sessions(&sessions_directory(state, name), cluster)?;
         erase_drafts(&sessions_directory(state, name), disk);
-        if config.credential.is_none() && signer.current().is_none_or(|signer| signer.holder.as_ref() != Some(name)) {
-            // The name stood for somebody else before, or its first login was cut short.
+        if by_card && signer.current().is_none_or(|signer| signer.holder.as_ref() != Some(name)) {
+            // The name was listed for somebody else before, or its first login was cut short.
             results.remove_except(name, &[]);
             sessions.drain(..).for_each(|foreign| closings.end(&foreign, disk));
             unusable.iter().for_each(|path| erase_session(path, disk));
@@ -95,7 +95,8 @@ impl HolderState {
             signer.clear()?;
         }
         let stored = signer.current().map(|signer| signer.credential);
-        let credential = config.credential.or(stored);
+        // A state directory of release 0.1 has no signer record, so the credential comes from its sessions.
+        let credential = config.credential.or(stored).or_else(|| Some(sessions.last()?.statement.credential));
         for foreign in sessions.extract_if(.., |session| Some(session.statement.credential) != credential) {
             tracing::warn!(holder = %name, "closing a session that belongs to another credential");
             closings.end(&foreign, disk);

@@ -19,6 +19,7 @@ use warifu_protocol::directory::CARD_NOTICE_MILLIS;
 use warifu_protocol::{Blob, CredentialId, Name, Policy, SessionOpening, Statement, UnixMillis};
 
 use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
+use crate::shared::config::HolderConfig;
 use crate::shared::disk::{ROOM_BYTES, probe};
 #[cfg(feature = "gateway")]
 use crate::shared::error_body::Code;
@@ -243,6 +244,19 @@ impl Agent {
         let known = state.signer.current().filter(|own| own.credential == found.credential);
         let signer = known.unwrap_or_else(|| Signer::new(found.credential));
         Ok((signer.with_details(&found), found))
+    }
+
+    /// A stored session may be from a time when the name stood for another credential. It signs until its end, unless the CA
+    /// knows somebody else by that name.
+    pub(crate) async fn check_stored_signer(&self, state: &HolderState) -> Result<(), ErrorBody> {
+        let HolderConfig { name, credential, .. } = &state.config;
+        let stored =
+            state.signer.current().filter(|signer| credential.is_none() && signer.holder.as_ref() != Some(name));
+        let Some(stored) = stored else { return Ok(()) };
+        match self.coordinators.credential_of_holder(name).await {
+            Ok(found) if found.credential != stored.credential => Err(self.login_needed(name)),
+            _ => Ok(()),
+        }
     }
 
     /// Opens the session in the cluster, and replaces the holder's earlier sessions with it.

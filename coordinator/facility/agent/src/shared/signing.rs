@@ -215,6 +215,7 @@ impl Agent {
 
     /// Signs, or tells the holder why neither a login nor a retry would help.
     async fn sign_or_explain(&self, state: &HolderState, documents: &[Job]) -> Result<Vec<Outcome>, ErrorBody> {
+        self.check_stored_signer(state).await?;
         let suite = state.signer.current().and_then(|signer| signer.suite).unwrap_or_default();
         let reasons = |status: StatusAnswer| {
             let own = status.suites.into_iter().find(|report| suite.starts_with(&report.suite));

@@ -27,8 +27,7 @@ warifu_pages::messages! {
 
 impl CrlBlock {
     /// Returns `None` if no CRL stops this credential, or if its key has leaked or its certificate has expired anyway.
-    /// An officers' suspension
-    /// hides one by a former CRL, unless the caller knows that a CRL `has_listed` the certificate.
+    /// An officers' suspension hides one by a former CRL, unless the caller knows that a CRL `has_listed` the certificate.
     pub(crate) fn of(career: &Career, has_listed: bool, now: UnixMillis) -> Option<Self> {
         let holder = &career.keys.holder;
         let certificate = career
