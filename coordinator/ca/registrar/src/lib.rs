@@ -15,6 +15,7 @@
 
 mod authority;
 mod command;
+mod comparison;
 mod config;
 mod daily_backup;
 mod error;

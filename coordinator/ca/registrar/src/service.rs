@@ -16,6 +16,7 @@ use warifu_protocol::transport::KnownKeys;
 use warifu_protocol::{Blob, ClusterRecord, Name, Sha256, SpkiHash};
 
 use crate::authority::Exchange;
+use crate::comparison::Withdrawn;
 use crate::config::{Client, Config};
 use crate::error::{Failure, StartError};
 use crate::examine;
@@ -25,7 +26,6 @@ use crate::metrics::Metrics;
 use crate::pinned::{Misfits, check_signer};
 use crate::store::Store;
 use crate::streaks::Streaks;
-use crate::withdrawn::Withdrawn;
 
 /// The state that requests and the worker share. It needs a multi-threaded runtime, because it blocks in place.
 pub(crate) struct Registrar {

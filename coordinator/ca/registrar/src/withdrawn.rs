@@ -4,12 +4,12 @@
 
 use std::time::{Duration, Instant};
 
-use tokio::sync::{Notify, watch};
 use tokio::task::block_in_place;
 use tokio::time::timeout;
 use warifu_application::{LicenceFinding, LicenceRow, WITHDRAWN_MAX, WithdrawnLicences};
 use warifu_protocol::Sha256;
 
+use crate::comparison::{Comparison, Withdrawn};
 use crate::error::Failure;
 use crate::licences::Licences;
 use crate::register::Register;
@@ -24,29 +24,6 @@ const FILE_PAUSE: Duration = Duration::from_secs(15 * 60);
 const COMMAND_PAUSE: Duration = Duration::from_secs(24 * 60 * 60);
 /// The time for which a request waits for a comparison. It is shorter than the work list waits for the registrar.
 const PATIENCE: Duration = Duration::from_secs(5);
-
-/// The latest comparison.
-#[derive(Default)]
-pub(crate) struct Withdrawn {
-    latest: watch::Sender<Comparison>,
-    wanted: Notify,
-}
-
-#[derive(Clone, Default)]
-struct Comparison {
-    /// The end of the last whole comparison, with the hash of its register file.
-    finished: Option<(Instant, Option<Sha256>)>,
-    /// It includes suspended holders, so that a resumption brings their row back at once.
-    rows: Vec<LicenceRow>,
-    unchecked: u64,
-    failure: Option<String>,
-}
-
-impl Comparison {
-    fn is_of(&self, register: Option<Sha256>) -> bool {
-        self.failure.is_none() && self.finished.is_some_and(|(_, compared)| compared == register)
-    }
-}
 
 /// Compares the holders with the register whenever that is due, forever.
 pub(crate) async fn watch_register(registrar: &Registrar) {

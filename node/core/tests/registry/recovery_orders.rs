@@ -128,7 +128,7 @@ fn log_and_plan_agree_on_who_may_give_each_kind_of_order() {
     for mut disaster in [World::legacy_at(5), World::strict(KeyRules::default())].map(Disaster::after) {
         let mut orders =
             Vec::from_iter(every_kind().into_iter().flat_map(|command| signings(&mut disaster.world, command)));
-        let version = warifu_core::registry::log_version(&disaster.world.store).unwrap();
+        let version = registry::log_version(&disaster.world.store).unwrap();
         orders.retain(|order| Command::Order(order.clone()).since() <= version);
         let mut verdicts = Vec::new();
         let mut journal = Vec::new();

@@ -3,7 +3,7 @@
 use anyhow::Context as _;
 use serde_json::json;
 use warifu_client::clock::now;
-use warifu_protocol::{KeyRules, Policy};
+use warifu_protocol::KeyRules;
 use warifu_testkit::{DAY, ensure_eq};
 use warifu_trial::cluster::LocalCluster;
 
