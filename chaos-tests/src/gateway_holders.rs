@@ -216,9 +216,9 @@ fn verify_offline(cluster: &LocalCluster, xml: &[u8], crls: [&[u8]; 2], rounds: 
     for _ in 0..rounds {
         for (verifier, times) in &mut sides {
             let started = Instant::now();
-            let report = verifier.verify(xml, now()).with_checks();
+            let report = verifier.verify(xml, now());
             times.record(started.elapsed());
-            let checks = report.signatures.first().and_then(|signature| signature.checks);
+            let checks = report.signatures.first().map(|signature| signature.checks);
             ensure!(checks.is_some_and(|checks| checks.revocation == Check::Passed), "{report}");
         }
     }

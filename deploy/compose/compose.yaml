@@ -6,10 +6,15 @@ x-confined: &confined
   security_opt: ["no-new-privileges:true"]
   ulimits: { core: 0 }
 
+x-backup-script: &backup-script ../helm/warifu/backup.sh:/etc/warifu/backup.sh:ro
+
 x-node: &node
   <<: *confined
   image: warifu:local
-  command: ["warifu-node", "--config", "/var/lib/warifu/node.toml"]
+  command:
+    - sh
+    - -c
+    - sh /etc/warifu/backup.sh node.toml data trial-backup trial-backup-keys & exec warifu-node --config /var/lib/warifu/node.toml
   restart: unless-stopped
   stop_grace_period: 20s
   healthcheck:
@@ -30,11 +35,11 @@ x-coordinator: &coordinator
 
 # No service waits for another's health: none is healthy before the desk has loaded the CRLs through them.
 services:
-  site-1: { <<: *node, volumes: ["site-1:/var/lib/warifu"] }
-  site-2: { <<: *node, volumes: ["site-2:/var/lib/warifu"] }
-  site-3: { <<: *node, volumes: ["site-3:/var/lib/warifu"] }
-  site-4: { <<: *node, volumes: ["site-4:/var/lib/warifu"] }
-  site-5: { <<: *node, volumes: ["site-5:/var/lib/warifu"] }
+  site-1: { <<: *node, volumes: ["site-1:/var/lib/warifu", *backup-script] }
+  site-2: { <<: *node, volumes: ["site-2:/var/lib/warifu", *backup-script] }
+  site-3: { <<: *node, volumes: ["site-3:/var/lib/warifu", *backup-script] }
+  site-4: { <<: *node, volumes: ["site-4:/var/lib/warifu", *backup-script] }
+  site-5: { <<: *node, volumes: ["site-5:/var/lib/warifu", *backup-script] }
 
   coordinator-1:
     <<: *coordinator

@@ -112,7 +112,7 @@ enum Command {
     #[cfg(feature = "embedded")]
     #[command(subcommand)]
     Gateway(crate::commands::gateway::GatewayCommand),
-    /// Verify the signatures of a prescription or dispensing record offline
+    /// Verify the signatures of a prescription or dispensing record
     Verify(Box<VerifyArgs>),
     /// Verify and update the nodes' receipts for an order that stops signing
     Receipts(Group<ReceiptsCommand>),

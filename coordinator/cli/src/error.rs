@@ -14,6 +14,7 @@ use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
 use warifu_client::terminal::TerminalError;
 use warifu_client::verify::{Objection, Verdict};
 use warifu_console::ConsoleError;
+use warifu_daemon::hardening::{Unprotected, WAIVER_VARIABLE};
 use warifu_desk::applications::ApplicationError;
 use warifu_desk::batch::BatchError;
 use warifu_desk::credential::CredentialError;
@@ -203,6 +204,8 @@ pub(crate) enum CommandError {
     #[error(transparent)]
     Connection(#[from] ConnectionError),
     /// The async runtime could not be created.
+    #[error("{0}; for a trial, {WAIVER_VARIABLE}=1 waives this")]
+    Unprotected(Unprotected),
     #[error("cannot start the async runtime")]
     Runtime(#[source] std::io::Error),
     #[cfg(feature = "embedded")]

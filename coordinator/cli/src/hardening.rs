@@ -1,9 +1,10 @@
-//! The check before a command opens or generates holders' whole keys.
+//! The check before a command opens holders' whole keys, or a service takes PINs.
 
 use warifu_daemon::hardening::{self, Unprotected, WAIVER_VARIABLE};
 use warifu_desk::orders::OrderError;
 
 use crate::console::Console;
+use crate::error::CommandError;
 
 /// Hardens this process, and returns the reason why it must hold no whole key, if there is one.
 pub(crate) fn obstacle(console: Console) -> Option<String> {
@@ -13,6 +14,11 @@ pub(crate) fn obstacle(console: Console) -> Option<String> {
 /// Hardens this process, and fails if it must hold no whole key.
 pub(crate) fn harden_for_keys(console: Console) -> Result<(), OrderError> {
     obstacle(console).map_or(Ok(()), |reason| Err(OrderError::MemoryUnprotected { reason }))
+}
+
+/// Hardens an agent, a gateway or a registrar, and fails if a debugger or a core dump could read its secrets.
+pub(crate) fn harden_service() -> Result<(), CommandError> {
+    hardening::harden_service().map_err(CommandError::Unprotected)
 }
 
 fn unless_waived(fault: &Unprotected, is_waived: bool, console: Console) -> Option<String> {

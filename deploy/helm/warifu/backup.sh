@@ -1,8 +1,8 @@
 #!/bin/sh
 # The sidecar: backs up daily and at the node's request. It survives failures, because its exit makes the pod unready.
-config="/etc/warifu/node-${NODE_ID:?}.toml"
-to="/backup/node-$NODE_ID" keys_to="/backup-keys/node-$NODE_ID"
-request=/data/store/backup-due
+# deploy/compose runs it too, and passes its own paths: CONFIG DATA TO KEYS-TO.
+config="${1:-/etc/warifu/node-${NODE_ID:?}.toml}" request="${2:-/data/store}/backup-due"
+to="${3:-/backup/node-$NODE_ID}" keys_to="${4:-/backup-keys/node-$NODE_ID}"
 # This file records the last success. It is on the backup volume, so that a restart neither delays nor causes a backup.
 stamp="$to.done"
 poll_seconds=5 retry_seconds=300

@@ -8,7 +8,9 @@ pub const WAIVER_VARIABLE: &str = "WARIFU_ALLOW_UNPROTECTED_MEMORY";
 /// The way in which a secret could leave this process's memory.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Unprotected {
-    #[error("the process could not be hardened, so a core dump or a debugger could read keys ({0})")]
+    #[error(
+        "the process could not be hardened, so a core dump or a debugger could read keys ({0}): detach any debugger or tracer"
+    )]
     Inspectable(String),
     #[error(
         "keys could be written to swap: the machine's administrator must turn swap off, or let this process lock its \
@@ -33,13 +35,22 @@ pub fn is_waived() -> bool {
 }
 
 /// Hardens a service that holds PINs or session keys. Clinics' machines have swap, so it runs there too.
-pub fn harden_agent() {
-    if cfg!(unix)
-        && let Err(reason) = forbid_inspection()
-    {
-        tracing::warn!(reason, "the process could not be hardened: a core dump could contain a PIN");
-    }
+///
+/// # Errors
+/// If the system can forbid core dumps and debuggers but has not, unless that [is waived](is_waived).
+pub fn harden_service() -> Result<(), Unprotected> {
     lock_memory();
+    if cfg!(unix) { unless_waived(forbid_inspection(), is_waived()) } else { Ok(()) }
+}
+
+fn unless_waived(inspection: Result<(), String>, is_waived: bool) -> Result<(), Unprotected> {
+    match inspection.map_err(Unprotected::Inspectable) {
+        Err(fault) if is_waived => {
+            tracing::warn!("{WAIVER_VARIABLE} waives this: {fault}");
+            Ok(())
+        }
+        hardened => hardened,
+    }
 }
 
 fn forbid_inspection() -> Result<(), String> {
@@ -87,6 +98,12 @@ mod tests {
     use std::fs;
 
     use super::*;
+
+    #[test]
+    fn a_service_that_can_be_inspected_starts_only_with_the_waiver() {
+        let starts = [false, true].map(|is_waived| unless_waived(Err("traced".to_owned()), is_waived).is_ok());
+        assert_eq!(starts, [false, true]);
+    }
 
     #[test]
     fn only_an_empty_table_of_swap_areas_or_a_limit_of_zero_rules_swap_out() -> std::io::Result<()> {

@@ -4,7 +4,6 @@ use std::path::PathBuf;
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use warifu_agent::gateway::{GatewayConfig, check, check_online, start};
-use warifu_daemon::hardening::harden_agent;
 use warifu_daemon::{Log, Process};
 
 use crate::console::Console;
@@ -48,7 +47,7 @@ pub(crate) async fn run(command: GatewayCommand, console: Console) -> Result<(),
         return Ok(());
     }
     let process = Process::new("gateway", Log::start(&config.log)).map_err(CommandError::Runtime)?;
-    harden_agent();
+    crate::hardening::harden_service()?;
     // Each session keeps three files open, so the usual soft limit of 1,024 is too low for a hospital.
     let limit = getrlimit(Resource::Nofile);
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }) {

@@ -71,7 +71,8 @@ pub(crate) enum RecoverCommand {
         /// The new roster, for the coordinators
         #[arg(long, value_name = "FILE", default_value = "roster.json")]
         roster_out: PathBuf,
-        /// Write the new roster pin into these connection files, so that no new machine believes the old stores
+        /// Write the new roster pin into these connection files, so that no new machine believes the old stores [default:
+        /// the one in use]
         #[arg(long, value_name = "FILE", num_args = 1..)]
         pin_in: Vec<PathBuf>,
         #[command(flatten)]

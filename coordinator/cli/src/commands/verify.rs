@@ -60,7 +60,7 @@ pub(crate) struct VerifyArgs {
 pub(crate) async fn run(args: &VerifyArgs) -> Exit {
     let console = Console::new(false);
     let report = match judge(args, console).await {
-        Ok(report) => report.with_checks().with_timestamps(),
+        Ok(report) => report,
         Err(error) => {
             console.error(chain(&error));
             return Exit::Usage;

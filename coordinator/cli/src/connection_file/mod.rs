@@ -21,6 +21,8 @@ use self::settings::{OFFICER_KEY, SETTINGS};
 
 pub(crate) const VARIABLE: &str = "WARIFU_CONNECTION";
 const OPTION_ID: &str = "connection_file";
+/// The option of `recover finish` whose default is the connection file itself.
+const PIN_IN_ID: &str = "pin_in";
 
 /// Returns `--connection`. It has no `env`, because clap would then no longer answer a bare command with its help.
 pub(crate) fn option() -> Arg {
@@ -45,13 +47,17 @@ pub(crate) fn complete(mut words: Vec<OsString>, variable: Option<OsString>) -> 
     let noun = all.subcommand_name().unwrap_or_default();
     let (command, matches) = innermost(&program, &all);
     let absent = command.get_arguments().filter(|option| !is_given(matches, option.get_id().as_str()));
-    let wanted: Vec<_> = absent.filter_map(|option| option.get_long().zip(setting_of(noun, option, matches))).collect();
+    let mut wanted: Vec<_> =
+        absent.filter_map(|option| option.get_long().zip(setting_of(noun, option, matches))).collect();
     let Some(file) = all.get_one::<PathBuf>(OPTION_ID).or(variable.as_ref()) else { return Ok(words) };
-    if wanted.is_empty() || command.is_subcommand_required_set() {
+    let takes_pin = command.get_arguments().any(|option| option.get_id() == PIN_IN_ID) && !is_given(matches, PIN_IN_ID);
+    if (wanted.is_empty() && !takes_pin) || command.is_subcommand_required_set() {
         return Ok(words);
     }
 
-    let values = settings::read(file)?;
+    let mut values = settings::read(file)?;
+    values.insert(PIN_IN_ID.to_owned(), file.into());
+    wanted.extend(takes_pin.then_some(("pin-in", PIN_IN_ID)));
     let operands = words.split_off(words.iter().position(|word| word == "--").unwrap_or(words.len()));
     for (long, setting) in wanted {
         let Some(value) = values.get(setting) else { continue };

@@ -152,3 +152,11 @@ fn a_new_pin_replaces_the_old_one_and_nothing_else() {
     fs::write(&file, "[node]\nid = 1").expect("writes");
     write_pin(&file, pin).expect_err("it is no connection file");
 }
+
+#[test]
+fn a_recovery_writes_its_pin_into_the_file_in_use_unless_others_are_named() {
+    let line = "warifu recover finish consent.json --genesis genesis.toml";
+    assert_eq!(completed(SAMPLE, line), Ok(format!("{line} --pin-in=DIR/connection.toml")));
+    let line = format!("{line} --pin-in other.toml");
+    assert_eq!(completed(SAMPLE, &line), Ok(line));
+}

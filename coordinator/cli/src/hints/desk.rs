@@ -72,6 +72,9 @@ impl Hint for BatchError {
             Self::Licence(warifu_desk::batch::LicenceNote::Changes { .. }) => {
                 Some("if that is intended, pass `--change-licence`")
             }
+            Self::Licence(warifu_desk::batch::LicenceNote::Unknown) => {
+                Some("try again when the sites answer, or compare the licences yourself and pass `--change-licence`")
+            }
             _ => None,
         }
     }

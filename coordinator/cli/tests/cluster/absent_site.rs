@@ -26,6 +26,10 @@ async fn a_stop_is_not_done_and_stays_on_the_work_list_until_the_absent_site_has
     run.cluster.start_node(node(3))?;
     until("the site has caught up", async || Ok(!has_row(&run)?)).await?;
     eventually(async || suspend(&run, 0)).await?;
+
+    // One site cannot show that its roster is the current one.
+    [2, 3].into_iter().for_each(|site| run.cluster.kill_node(node(site)));
+    Desk { run: &run }.ends(3, &["roster", "export", "--out", "unchecked.json"])?.err_has("NOT CHECKED")?;
     run.cluster.stop();
     Ok(())
 }

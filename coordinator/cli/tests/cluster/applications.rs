@@ -228,6 +228,34 @@ async fn registrar_that_expects_a_generated_key_has_no_dealt_one_certified() -> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_inbox_waits_while_an_application_cannot_be_checked() -> anyhow::Result<()> {
+    let mut office = Office::open(1).await?;
+    office.card("dentist", NAME, 1)?;
+    office.json(&apply("dentist", 1, ""))?;
+    office.signs(SECURITY_OFFICERS[0], "accept --all")?;
+    office.signs(SECURITY_OFFICERS[1], "continue")?;
+    let binding = eventually(async || {
+        office.signs(OPERATORS[0], "continue")?;
+        let orders = office.json("officer inbox")?["orders"].as_array().cloned().unwrap_or_default();
+        let binding = orders.iter().find(|order| order["kind"] == "authenticator-bound").context("no binding")?;
+        Ok(binding["reference"].as_str().context("a reference")?.to_owned())
+    })
+    .await?;
+    let officers = &office.run.cluster.officers;
+    let (key, passphrase) = (officers.files[OPERATORS[1]].display(), officers.passphrase_file.display());
+    let approve = format!("officer inbox approve {binding} --yes --key {key} --passphrase-file {passphrase}");
+
+    let unnamed = Ended::of(office.command(&approve).env_remove("WARIFU_REGISTRAR").env_remove("WARIFU_REGISTRAR_CA"))?;
+    ensure!(unnamed.code == Some(3) && unnamed.err.contains("names no registrar"), "{}", unnamed.err);
+    office.kill();
+    let silent = Ended::of(&mut office.command(&approve))?;
+    ensure!(silent.code == Some(3) && silent.err.contains("until the registrar can say"), "{}", silent.err);
+    office.crash().await?;
+    eventually(async || office.json(&approve)).await?;
+    office.all_are_done().await
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_legacy_cluster_takes_no_application_or_key_and_names_the_steps() -> anyhow::Result<()> {
     let office = Office::open_in(running_legacy().await?, 1).await?;
     ensure!(office.desk.dossiers(&Stage::RUNNING).await?.is_empty());

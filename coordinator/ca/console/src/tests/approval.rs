@@ -113,6 +113,16 @@ async fn a_stop_is_for_the_holder_whom_the_page_showed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_form_gives_its_reason_to_the_order_and_takes_no_other_word() {
+    let fixture = Fixture::entered().await;
+    let path = format!("/holders/{}/destroy?holder=dr-seen&lang=en", CredentialId::new([1; 16]));
+    let review = fixture.follow(fixture.post(&path, &[("reason-kind", "leak")]).await).await;
+    assert!(review.body.contains("MARKED AS LEAKED"), "{}", review.body);
+    let refused = fixture.post(&path, &[("reason-kind", "whim")]).await;
+    assert!(refused.status.is_client_error() && refused.body.contains("none of the choices"), "{}", refused.body);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn only_an_officer_who_may_decline_an_order_is_offered_that() {
     let (fixture, credential) = (Fixture::entered().await, [1; 16].into());
     for (command, may) in [(OrderCommand::Revoke { credential }, true), (OrderCommand::Destroy { credential }, false)] {

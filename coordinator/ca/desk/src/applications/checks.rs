@@ -1,13 +1,14 @@
 //! Fresh checks by the registrar, just before an officer signs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use futures::{StreamExt as _, stream};
 use warifu_api::retry::patiently;
 use warifu_application::{Dossier, Doubt, Hold, RegistrarClient, RegistrarError, Stage, Verdict};
 use warifu_client::error::ErrorKind;
 use warifu_facts::applications::{Obstacle, carries_out, credentials_of};
 use warifu_pages::{Explain as _, Text, text};
-use warifu_protocol::{CredentialChange, InboxState, OrderCommand};
+use warifu_protocol::{CredentialChange, CredentialId, InboxState, OrderCommand};
 
 use super::outcome::{LeftOut, about};
 use super::registrar::{Verified, verify};
@@ -16,8 +17,8 @@ use crate::facts::Sites;
 use crate::inbox::{Inbox, Item};
 use crate::orders::RequestFault;
 
-/// An order counts as an application's if the application was noted in the holder's history at most this long before.
-const APPLICATION_MILLIS: u64 = 30 * 24 * 60 * 60 * 1000;
+/// The number of histories that are read at once.
+const HISTORIES_AT_ONCE: usize = 16;
 
 /// Orders were held back, because the applications behind them could not be checked.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -115,36 +116,38 @@ pub fn hold_back_unchecked(items: &mut [Item], Text { ja, en }: &Text) -> Option
     (blocked > 0).then_some(Unchecked(reason))
 }
 
-/// Blocks the items of holders who have applied lately, for a machine that names no registrar.
+/// Blocks the items of holders who have ever applied, for a machine that names no registrar.
 pub(super) async fn hold_back_applicants(sites: &Sites, items: &mut [Item]) -> Result<(), Unchecked> {
-    let mut result = Ok(());
-    // A holder has no history before her first key, with which she cannot sign yet.
+    // A holder has no history before her first key, which signs nothing without a certificate and a card.
     let has_history = |item: &Item| item.command().is_some_and(|command| command.ordered_keys().is_none());
-    for item in items.iter_mut().filter(|item| may_carry_out(item) && has_history(item)) {
-        let cause = match has_applicant(sites, item).await {
-            Ok(false) => continue,
-            Ok(true) => text!(
-                "この端末には、登録局が設定されていません。",
-                "its holder has applied, but this machine's connection names no registrar"
-            ),
-            Err(error) => error.text(),
-        };
-        result = hold_back_unchecked(std::slice::from_mut(item), &cause).map_or(result, Err);
+    let items = Vec::from_iter(items.iter_mut().filter(|item| may_carry_out(item) && has_history(item)));
+    let credentials = BTreeSet::from_iter(items.iter().flat_map(|item| item.credentials()));
+    let calls = Vec::from_iter(credentials.iter().map(|credential| obstacle_of(sites, *credential)));
+    let obstacles: Vec<_> = stream::iter(calls).buffered(HISTORIES_AT_ONCE).collect().await;
+    let obstacles = BTreeMap::from_iter(credentials.into_iter().zip(obstacles));
+    let mut result = Ok(());
+    for item in items {
+        if let Some(cause) = item.credentials().iter().find_map(|credential| obstacles[credential].as_ref()) {
+            result = hold_back_unchecked(std::slice::from_mut(item), cause).map_or(result, Err);
+        }
     }
     result
 }
 
-async fn has_applicant(sites: &Sites, item: &Item) -> Result<bool, warifu_api::ApiError> {
-    for credential in item.credentials() {
-        let history = patiently(|| sites.client().history(credential)).await?;
-        let mut recent = history.iter().filter(|event| event.at >= item.posted_at.minus(APPLICATION_MILLIS));
-        if recent.any(|event| {
-            matches!(event.change.known(), Some(CredentialChange::Annotated { note }) if Dossier::is_note(note))
-        }) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
+/// Returns `None` only if the holder's history was read, and records no application.
+async fn obstacle_of(sites: &Sites, credential: CredentialId) -> Option<Text> {
+    let history = match patiently(|| sites.client().history(credential)).await {
+        Ok(history) => history,
+        Err(error) => return Some(error.text()),
+    };
+    let is_application =
+        |change: &CredentialChange| matches!(change, CredentialChange::Annotated { note } if Dossier::is_note(note));
+    history.iter().filter_map(|event| event.change.known()).any(is_application).then(|| {
+        text!(
+            "この端末には、登録局が設定されていません。",
+            "its holder has applied, but this machine's connection names no registrar"
+        )
+    })
 }
 
 fn may_carry_out(item: &Item) -> bool {

@@ -8,8 +8,8 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::Request;
 use warifu_desk::batch::{
-    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, LicenceNote, fetch_csrs, fetch_next_csrs,
-    plan_csrs, plan_next_csrs, read_inputs,
+    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, fetch_csrs, fetch_next_csrs, plan_csrs,
+    plan_next_csrs, read_inputs,
 };
 use warifu_desk::credential::CredentialError;
 use warifu_desk::directory::CredentialRef;
@@ -40,7 +40,7 @@ pub(crate) struct InstallArgs {
     /// Intermediate CA certificate between the certificate and a pinned CA (repeatable)
     #[arg(long = "intermediate", value_name = "FILE")]
     intermediates: Vec<PathBuf>,
-    /// Accept a certificate that names another licence (hcRole) than the installed one
+    /// Accept a certificate that names another licence (hcRole) than the installed one, or cannot be compared with it
     #[arg(long)]
     change_licence: bool,
     #[command(flatten)]
@@ -151,8 +151,6 @@ pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), 
     match desk.licence_change(credential, &certificate).await {
         None => {}
         Some(note) if change_licence => console.warn(note.to_string()),
-        // Such an order can be written without a coordinator.
-        Some(note @ LicenceNote::Unknown) if args.order.object_version.is_some() => console.warn(note.to_string()),
         Some(note) => return Err(BatchError::Licence(note).into()),
     }
     let command = OrderCommand::InstallCertificate { credential, certificate: certificate.der().into(), intermediates };

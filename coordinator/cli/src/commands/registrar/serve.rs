@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use warifu_daemon::hardening::harden_agent;
 use warifu_daemon::{Log, Process};
 use warifu_registrar::{Config, check, start};
 
@@ -46,7 +45,7 @@ pub(super) async fn run(args: &ServeArgs, console: Console) -> Result<(), Comman
     }
     let process = Process::new("registrar", Log::start(&config.log)).map_err(CommandError::Runtime)?;
     // A core dump would have the sealing key and applicants' addresses.
-    harden_agent();
+    crate::hardening::harden_service()?;
     let serving = start(config)?;
     tracing::info!(version = env!("CARGO_PKG_VERSION"), address = %serving.address, "the registrar has started");
     if !serving.run(process, &args.config).await {
@@ -57,7 +56,7 @@ pub(super) async fn run(args: &ServeArgs, console: Console) -> Result<(), Comman
 }
 
 pub(super) fn back_up(args: &BackupArgs, console: Console) -> Result<(), CommandError> {
-    harden_agent();
+    crate::hardening::harden_service()?;
     let config = Config::load(&args.config)?;
     let (backup, out) = match (&args.out, &args.to, &args.key_to) {
         (Some(out), ..) => (warifu_registrar::back_up(&config, out)?, out),

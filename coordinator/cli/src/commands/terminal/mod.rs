@@ -208,7 +208,7 @@ pub(crate) async fn run(command: TerminalCommand, console: Console) -> Result<()
         }
         TerminalCommand::Login(args) => login(&args, console).await,
         TerminalCommand::Credential(args) => credential(&args, console).await,
-        TerminalCommand::Serve(args) => Ok(serve(&args, console).await?),
+        TerminalCommand::Serve(args) => serve(&args, console).await,
         TerminalCommand::Sign(args) => match &args.holder {
             Some(holder) => sign_by_agent(&args, holder, console).await,
             None => sign(&args, console).await,

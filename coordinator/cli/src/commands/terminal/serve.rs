@@ -2,10 +2,11 @@
 
 use std::path::PathBuf;
 
-use warifu_agent::{AgentError, AnyAgentConfig, TOKENS_DIRECTORY, check, start, start_card_agent};
+use warifu_agent::{AnyAgentConfig, TOKENS_DIRECTORY, check, start, start_card_agent};
 use warifu_daemon::{Log, LogSettings};
 
 use crate::console::Console;
+use crate::error::CommandError;
 
 #[derive(clap::Args, Clone, Debug)]
 pub(crate) struct ServeArgs {
@@ -18,7 +19,7 @@ pub(crate) struct ServeArgs {
 }
 
 /// Runs the agent until the process is interrupted.
-pub(super) async fn serve(args: &ServeArgs, console: Console) -> Result<(), AgentError> {
+pub(super) async fn serve(args: &ServeArgs, console: Console) -> Result<(), CommandError> {
     let config = AnyAgentConfig::load(&args.config)?;
     if args.check {
         check(&config)?.iter().for_each(|warning| console.warn(warning));
@@ -26,7 +27,7 @@ pub(super) async fn serve(args: &ServeArgs, console: Console) -> Result<(), Agen
         return Ok(());
     }
     Log::start(&LogSettings::default());
-    warifu_daemon::hardening::harden_agent();
+    crate::hardening::harden_service()?;
     let config = match config {
         AnyAgentConfig::Terminal(config) => config,
         AnyAgentConfig::Card(config) => {

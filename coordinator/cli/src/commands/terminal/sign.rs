@@ -202,8 +202,8 @@ async fn decide(
     client: &ApiClient,
 ) -> Result<Decision, CommandError> {
     let signatory = Signatory { name: session.name.as_deref(), facility: session.statement.facility.as_str() };
-    let (named, accept_unverified) = (args.waivers(), args.accept_unverified_prescription);
-    let overrides = Overrides { named, accept_unverified, allow_mismatch: false };
+    let named = args.waivers().accepting_unverified(args.accept_unverified_prescription);
+    let overrides = Overrides { named, allow_mismatch: false };
     if kind == DocumentKind::Prescription {
         return Ok(Decision::of(signatory.concerns_of_prescription(xml), None, overrides));
     }

@@ -239,6 +239,13 @@ async fn a_change_that_the_coordinator_only_lists_as_made_is_not_believed() -> a
         ensure!(code == Some(3) && err.contains("the sites do not confirm it"), "{command}: {out}{err}");
     }
 
+    // The order is listed as a part of a batch whose other orders are hidden.
+    let batch = "ab".repeat(32);
+    let decline = format!("officer inbox decline {} --reason No @1", &batch[..32]);
+    relay.edit(move |_, body| edit_at(body, "/entries/*/batch", &|value| *value = json!(batch)));
+    let Ended { code, out, err } = case.run(&run, &decline, Some(&relay), READY).await?;
+    ensure!(code == Some(3) && err.contains("NOT DECLINED"), "{out}{err}");
+
     let (from, until) = list_times(now());
     let der = run.cluster.jpki.crl(2, &[], from, until)?;
     let this_update = warifu_pki::Crl::parse(&der)?.this_update();

@@ -161,7 +161,7 @@ impl Case {
     }
 
     pub(super) fn report(&self) -> Report {
-        self.verifier().verify(self.xml.as_bytes(), hour(self.now)).with_checks()
+        self.verifier().verify(self.xml.as_bytes(), hour(self.now))
     }
 
     /// Decides on a dispensing record around the prescription.
@@ -171,8 +171,8 @@ impl Case {
     }
 
     pub(super) fn outcome(&self, verifier: &Verifier) -> String {
-        let report = verifier.verify(self.xml.as_bytes(), hour(self.now)).with_checks();
-        let Checks { signature, chain, role, revocation } = report.signatures[0].checks.unwrap();
+        let report = verifier.verify(self.xml.as_bytes(), hour(self.now));
+        let Checks { signature, chain, role, revocation } = report.signatures[0].checks;
         let checks = [signature, chain, role, revocation];
         assert_eq!(report.verdict == Verdict::Invalid, checks.contains(&Check::Failed), "{report}");
         assert_eq!(report.valid, checks == [Check::Passed; 4], "{report}");
@@ -182,8 +182,7 @@ impl Case {
             None => (Vec::from_iter(decision.concerns.iter().map(|one| one.texts()[0])), "dispensed".to_owned()),
             Some(objection) => {
                 assert!(objection.detail.is_some(), "{objection:?}");
-                let warnings =
-                    report.signatures[0].warnings.iter().flatten().filter(|_| report.verdict != Verdict::Invalid);
+                let warnings = report.signatures[0].warnings.iter().filter(|_| report.verdict != Verdict::Invalid);
                 (warnings.map(|one| one.code.as_str()).collect(), format!("refused: {}", objection.concern.texts()[0]))
             }
         };

@@ -134,7 +134,7 @@ fn the_program_prints_one_json_verdict_and_nothing_else() {
             .unwrap();
         assert_eq!((output.status.code(), String::from_utf8_lossy(&output.stderr).as_ref()), (Some(code), ""));
         let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-        let mut expected = serde_json::to_value(check(&xml).with_checks().with_timestamps()).unwrap();
+        let mut expected = serde_json::to_value(check(&xml)).unwrap();
         expected["signatures"][0]["checked_at"] = printed["signatures"][0]["checked_at"].clone();
         assert_eq!(printed, expected);
         assert_eq!(printed["valid"], code == 0);

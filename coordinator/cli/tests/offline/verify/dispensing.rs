@@ -150,7 +150,8 @@ fn an_override_covers_what_is_unverified_and_a_failed_check_only_by_name() {
     ] {
         let decide = |named: &str, accept_unverified| {
             let named = Waivers::from_iter(named.split(',').flat_map(str::parse::<Waiver>));
-            case.decide(&case.verifier(), Overrides { named, accept_unverified, allow_mismatch: false })
+            let named = named.accepting_unverified(accept_unverified);
+            case.decide(&case.verifier(), Overrides { named, allow_mismatch: false })
         };
         let offered = decide("", false).objection.unwrap().waive.to_string();
         assert_eq!(

@@ -198,7 +198,7 @@ fn a_verdict_reveals_a_crl_that_covers_no_doctor_until_the_right_one_comes() {
     assert_eq!(case.outcome(&verifier), NO_CRL);
     let gaps = verifier.gaps(hour(NOW));
     assert!(matches!(&gaps[..], [one] if one.contains("Signing")), "{gaps:?}");
-    let warning = case.report().signatures.remove(0).warnings.unwrap().remove(0);
+    let warning = case.report().signatures.remove(0).warnings.remove(0);
     assert!(warning.en.contains("Taro Shiken") && warning.ja.contains("Taro Shiken"), "{warning:?}");
     verifier.add_crl(&parse_crl(&ca.crl(&[])), hour(NOW)).unwrap();
     assert_eq!(verifier.gaps(hour(NOW)), [""; 0]);

@@ -107,9 +107,9 @@ fn each_fault_fails_its_own_check_and_another_doctors_name_is_a_warning() {
         (good, [Passed; 4], ""),
     ] {
         let found = case.under(&ca).report().signatures.remove(0);
-        let Checks { signature, chain, role, revocation } = found.checks.unwrap();
+        let Checks { signature, chain, role, revocation } = found.checks;
         assert_eq!([signature, chain, role, revocation], checks);
-        assert_eq!(String::from_iter(found.warnings.unwrap().into_iter().map(|warning| warning.code)), warnings);
+        assert_eq!(String::from_iter(found.warnings.into_iter().map(|warning| warning.code)), warnings);
     }
 }
 

@@ -31,7 +31,7 @@ fn verify_under(ca: &str, xml: &str) -> Report {
         allow_test_policy: true,
         ..VerifyOptions::default()
     };
-    Verifier::new(options, &[]).verify(xml.as_bytes(), NOW.plus(30 * 365 * DAY)).with_checks().with_timestamps()
+    Verifier::new(options, &[]).verify(xml.as_bytes(), NOW.plus(30 * 365 * DAY))
 }
 
 #[test]
@@ -73,8 +73,8 @@ fn both_samples_are_judged_at_their_timestamps() {
         assert!(report.valid && report.signatures.len() == index + 1, "{report}");
         for (index, signature) in report.signatures.iter().enumerate() {
             assert_eq!(signature.checked_at.as_deref(), Some(SAMPLES[index].1), "{report}");
-            assert_eq!(signature.checks.unwrap().chain, Check::Passed, "{report}");
-            assert_eq!(signature.timestamps.as_ref().unwrap().archive_not_checked, index);
+            assert_eq!(signature.checks.chain, Check::Passed, "{report}");
+            assert_eq!(signature.timestamps.archive_not_checked, index);
         }
     }
 }
@@ -101,7 +101,7 @@ fn neither_sample_is_judged_at_its_timestamp_after_a_change_to_token_signature_o
             let report = verify_under(ROOT, &changed);
             let signature = &report.signatures[index];
             assert!(signature.checked_at.iter().all(|time| !time.starts_with("2022")), "{report}");
-            assert_ne!(signature.checks.unwrap().chain, Check::Passed, "{report}");
+            assert_ne!(signature.checks.chain, Check::Passed, "{report}");
         }
     }
 }

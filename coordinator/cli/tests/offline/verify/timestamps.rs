@@ -58,10 +58,7 @@ impl Pharmacy {
     }
 
     fn verify(&self, xml: &str) -> Report {
-        self.verifier
-            .verify(xml.as_bytes(), TODAY)
-            .with_timestamps()
-            .waiving([Waiver::Revocation].into_iter().collect())
+        self.verifier.verify(xml.as_bytes(), TODAY).waiving([Waiver::Revocation].into_iter().collect())
     }
 
     #[track_caller]
@@ -72,14 +69,14 @@ impl Pharmacy {
             assert_eq!(signature.checked_at, Some(instant(STAMPED_AT).to_string()), "{report}");
             assert!(!signature.has_concern(Concern::TimestampUnverified), "{report}");
         }
-        report.signatures[0].timestamps.clone().unwrap()
+        report.signatures[0].timestamps.clone()
     }
 
     /// Asserts that the timestamp fails for this cause, and that the signature is judged today instead.
     #[track_caller]
     fn assert_void(&self, xml: &str, cause: &str) {
         let report = self.verify(xml);
-        let (signature, found) = (&report.signatures[0], report.signatures[0].timestamps.clone().unwrap());
+        let (signature, found) = (&report.signatures[0], report.signatures[0].timestamps.clone());
         assert_eq!((found.signature, found.time), (Check::Failed, None), "{report}");
         assert!(found.problem.unwrap().contains(cause), "{report}");
         assert_eq!(signature.checked_at, Some(instant(TODAY).to_string()));
@@ -255,7 +252,7 @@ fn archive_timestamps_are_reported_and_give_no_time() {
     assert_eq!(pharmacy.assert_counts(&xml).archive_not_checked, 1);
     let report = pharmacy.verify(&xml.replace("SignatureTimeStamp", "ArchiveTimeStamp"));
     let expected = TimestampReport { archive_not_checked: 2, ..TimestampReport::default() };
-    assert_eq!(report.signatures[0].timestamps, Some(expected));
+    assert_eq!(report.signatures[0].timestamps, expected);
 }
 
 #[test]

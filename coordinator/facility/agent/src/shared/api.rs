@@ -260,7 +260,7 @@ fn warnings_header(outcomes: &[SigningOutcome]) -> HeaderMap {
 async fn verify_document(State(api): State<Arc<Api>>, body: Body) -> Result<Json<Report>, ErrorBody> {
     let mut body = api.bodies.receive(body, BODY_BYTES_MAX).await?;
     let VerifyRequest { xml } = body.json()?;
-    Ok(Json(api.agent.verify(xml.as_slice()).await.with_checks().with_timestamps()))
+    Ok(Json(api.agent.verify(xml.as_slice()).await))
 }
 
 /// Diagnostics for a vendor's support staff. They contain no PINs, tokens or patient data.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 use tokio::task::block_in_place;
-use warifu_api::{CardShown, HolderCredential};
+use warifu_api::{ApiError, CardShown, HolderCredential, Problem, ProblemCode};
 use warifu_client::card::{CardChoice, Pin};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
@@ -253,10 +253,9 @@ impl Agent {
         let stored =
             state.signer.current().filter(|signer| credential.is_none() && signer.holder.as_ref() != Some(name));
         let Some(stored) = stored else { return Ok(()) };
-        match self.coordinators.credential_of_holder(name).await {
-            Ok(found) if found.credential != stored.credential => Err(self.login_needed(name)),
-            _ => Ok(()),
-        }
+        let found = self.coordinators.credential_of_holder(name).await.map(|found| found.credential);
+        let is_free = names_nobody_else(found, stored.credential).map_err(|error| ErrorBody::from(&error))?;
+        if is_free { Ok(()) } else { Err(self.login_needed(name)) }
     }
 
     /// Opens the session in the cluster, and replaces the holder's earlier sessions with it.
@@ -399,6 +398,14 @@ struct Login {
     opening: SessionOpening,
 }
 
+/// Judges the lookup of a name. Only the answer that the holder is unknown shows that nobody has it.
+fn names_nobody_else(found: Result<CredentialId, ApiError>, own: CredentialId) -> Result<bool, ApiError> {
+    match found {
+        Err(error) if error.problem().and_then(Problem::known_code) == Some(ProblemCode::HolderUnknown) => Ok(true),
+        found => Ok(found? == own),
+    }
+}
+
 fn card_of_another(credential: CredentialId, reason: &str) -> ErrorBody {
     ErrorBody::card_of_another(format!(
         "the card belongs to credential {credential}, but {reason}; if this is the right card, set `credential` for \
@@ -413,3 +420,20 @@ fn hours_of(statement: &Statement) -> u64 {
 /// A login waits this long for a cluster that takes none, so that nobody notices the election of a leader.
 const ELECTION_WAIT: Duration = Duration::from_secs(8);
 const HOUR_MILLIS: u64 = 60 * 60 * 1000;
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::Fault;
+
+    use super::*;
+
+    #[test]
+    fn a_failed_lookup_does_not_show_that_a_name_is_free() {
+        let [own, other] = [1, 2].map(|byte| CredentialId::new([byte; 16]));
+        let problem = |status, code| Err(ApiError::Problem(Box::new(Problem::of(status, code, Fault::Request, ""))));
+        let lookups =
+            [Ok(own), Ok(other), problem(404, ProblemCode::HolderUnknown), problem(500, ProblemCode::Internal)];
+        let judged = lookups.map(|found| names_nobody_else(found, own).ok());
+        assert_eq!(judged, [Some(true), Some(false), Some(true), None]);
+    }
+}

@@ -50,9 +50,8 @@ impl Agent {
                 (_, Some(prescriber)) => (None, signatory.concerns_of_data(prescriber)),
                 (_, None) => (None, signatory.concerns_of_prescription(&draft.xml)),
             };
-            let (accept_unverified, allow_mismatch) =
-                (draft.accept_unverified_prescription, !self.config.refuse_mismatch);
-            Decision::of(concerns, report, Overrides { named: *waive, accept_unverified, allow_mismatch })
+            let named = waive.accepting_unverified(draft.accept_unverified_prescription);
+            Decision::of(concerns, report, Overrides { named, allow_mismatch: !self.config.refuse_mismatch })
         };
         documents.iter().map(decide).collect()
     }

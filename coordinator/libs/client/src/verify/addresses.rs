@@ -31,7 +31,7 @@ impl Verifier {
     pub fn missing_crls(&self, reports: &[Report]) -> Vec<CrlAddress> {
         let (known, no_answers, mut found) = (self.known.lock(), Answers::new(), Vec::new());
         for signature in reports.iter().flat_map(|report| &report.signatures) {
-            let checks = signature.detail.checks;
+            let checks = signature.checks;
             let is_verified = checks.chain == Check::Passed && checks.revocation != Check::Failed;
             let Some(signer) = signature.detail.signer.as_ref().filter(|_| is_verified) else { continue };
             let sources = known.sources(&self.signers, &signer.enclosed, &no_answers, signer.times);

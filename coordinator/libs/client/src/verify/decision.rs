@@ -3,7 +3,6 @@
 use warifu_protocol::DocumentKind;
 
 use super::checks::{Check, Checks, Concern, Warning};
-use super::document::STRAY_SIGNATURE;
 use super::report::{Report, SignatureReport, Verdict};
 use super::waivers::{Waiver, Waivers};
 
@@ -12,8 +11,6 @@ use super::waivers::{Waiver, Waivers};
 pub struct Overrides {
     /// These checks may have failed, or not have been made.
     pub named: Waivers,
-    /// Any check of the prescription may not have been made.
-    pub accept_unverified: bool,
     /// A document that names somebody else only gets a warning.
     pub allow_mismatch: bool,
 }
@@ -58,13 +55,12 @@ impl Decision {
                     return Self { concerns, waived: waive, objection };
                 }
             };
-            let accepts_unverified = overrides.accept_unverified || overrides.named.has(Waiver::Unverified);
-            for (name, check) in doctors.detail.checks.by_name() {
+            for (name, check) in doctors.checks.by_name() {
                 match check {
                     Check::Passed => {}
                     _ if overrides.named.has(name) => waived.push(name),
                     Check::Failed => open.push(name),
-                    _ if accepts_unverified => waived.push(name),
+                    _ if overrides.named.has(Waiver::Unverified) => waived.push(name),
                     _ => open.push(Waiver::Unverified),
                 }
             }
@@ -123,8 +119,8 @@ impl Report {
     /// Returns the doctor's signature, unless it is missing or wrong.
     fn doctors_signature(&self) -> Result<&SignatureReport, Option<String>> {
         let found = self.signatures.iter().find(|signature| signature.kind == DocumentKind::Prescription);
-        match found.filter(|_| self.problem.as_deref() != Some(STRAY_SIGNATURE)) {
-            Some(wrong) if wrong.detail.checks.signature == Check::Failed => Err(wrong.problem.clone()),
+        match found.filter(|_| !self.has_stray_signature) {
+            Some(wrong) if wrong.checks.signature == Check::Failed => Err(wrong.problem.clone()),
             Some(doctors) => Ok(doctors),
             None => Err(self.problem.clone()),
         }
@@ -134,7 +130,7 @@ impl Report {
 impl SignatureReport {
     /// Returns the gravest reason why the signature is not valid.
     fn cause(&self) -> Option<Concern> {
-        let Checks { chain, role, revocation, .. } = self.detail.checks;
+        let Checks { chain, role, revocation, .. } = self.checks;
         let raised = |concern| (concern, self.has_concern(concern));
         let causes = [
             (Concern::Revoked, revocation == Check::Failed),
@@ -152,7 +148,7 @@ impl SignatureReport {
 
     fn explain(&self, concern: Concern) -> String {
         let timestamp =
-            self.detail.timestamps.problem.as_ref().map(|problem| format!(" The timestamp is not verified: {problem}"));
+            self.timestamps.problem.as_ref().map(|problem| format!(" The timestamp is not verified: {problem}"));
         self.problem.clone().unwrap_or_else(|| self.warning(concern).en + &timestamp.unwrap_or_default())
     }
 }

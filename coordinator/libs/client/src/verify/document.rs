@@ -22,8 +22,6 @@ use super::verifier::{Verifier, VerifyOptions};
 use crate::clock;
 use crate::error::chain;
 
-pub(super) const STRAY_SIGNATURE: &str = "the document has a Signature element where the format allows none";
-
 /// As [`Verifier::verify`], now and without CRLs.
 #[must_use]
 pub fn verify(xml: &[u8], options: &VerifyOptions) -> Report {
@@ -84,7 +82,7 @@ fn verify_document(document: &XmlDocument<'_>, verifier: &Verifier, now: UnixMil
             SignaturePlace::Prescription | SignaturePlace::Dispensing => format!("the {kind} is not signed"),
         })
     } else {
-        Some(STRAY_SIGNATURE.to_owned())
+        Some("the document has a Signature element where the format allows none".to_owned())
     };
     let mut report = Report {
         valid: false,
@@ -94,6 +92,7 @@ fn verify_document(document: &XmlDocument<'_>, verifier: &Verifier, now: UnixMil
         document_id: document.document_id().ok().map(|id| id.to_string()),
         signatures,
         uncovered: uncovered(document, &covered),
+        has_stray_signature: !stray.is_empty(),
     };
     report.conclude();
     Ok(report)
@@ -118,7 +117,7 @@ fn verify_signature(
     let (mut report, mut findings) = (SignatureReport::at(place), Findings::default());
     let mut times = Times::new(now, verifier.at);
     let outcome = Unsigned::of(document, element).and_then(|unsigned| {
-        (times.stamped, report.detail.timestamps) = verifier.check_timestamps(&unsigned, now);
+        (times.stamped, report.timestamps) = verifier.check_timestamps(&unsigned, now);
         let at = times.given.filter(|_| times.stamped.is_none());
         Ok((check_signature(document, place, element, at, &mut findings)?, unsigned))
     });
@@ -133,7 +132,7 @@ fn verify_signature(
     report.claimed_signing_time = times.claimed.map(|claimed| instant(claimed).to_string());
     report.checked_at = findings.checked_at.map(|_| instant(times.of_judgement()).to_string());
     report.trust = if verifier.signers.is_empty() { TrustReport::NotAsked } else { TrustReport::NotReached };
-    report.detail.checks = checks_of(outcome.as_ref().err());
+    report.checks = checks_of(outcome.as_ref().err());
     let differs = findings.certificate.as_ref().is_some_and(|signer| names_another_doctor(&prescriber, signer));
     report.detail.concerns.extend(differs.then_some(Concern::SignerDiffers));
     let (covered, unsigned) = match outcome {
@@ -152,7 +151,7 @@ fn verify_signature(
     let certificate = findings.certificate.expect("a verified signature has a certificate");
     let (others, cas) = ([findings.others, unsigned.certificates].concat(), &verifier.signers);
     let paths = (!cas.is_empty()).then(|| paths_of_signer(cas, &certificate, &others));
-    let unverified = report.detail.timestamps.problem.as_ref().map(|_| Concern::TimestampUnverified);
+    let unverified = report.timestamps.problem.as_ref().map(|_| Concern::TimestampUnverified);
     report.detail.signer = Some(Arc::new(Signer {
         is_of_unknown_ca: matches!(paths, Some(Err(NoPath::Unknown(_))))
             && !cas.listed().any(|ca| names_issuer(&certificate, ca)),
@@ -177,7 +176,7 @@ fn verify_signature(
         times,
     }));
     verifier.judge(&mut report, &Answers::new());
-    let covered = if report.detail.checks.chain == Check::Failed { Vec::new() } else { covered };
+    let covered = if report.checks.chain == Check::Failed { Vec::new() } else { covered };
     (report, covered)
 }
 

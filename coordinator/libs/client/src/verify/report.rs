@@ -46,6 +46,8 @@ pub struct Report {
     pub signatures: Vec<SignatureReport>,
     /// The parts that no valid signature covers.
     pub uncovered: Vec<UncoveredPart>,
+    #[serde(skip)]
+    pub(super) has_stray_signature: bool,
 }
 
 /// The verdict on one signature. Fields stay empty from where the check stopped; before `valid` is true they prove
@@ -77,26 +79,21 @@ pub struct SignatureReport {
     /// The result of validating the certificate chain.
     pub trust: TrustReport,
     /// The result of each check.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub checks: Option<Checks>,
+    pub checks: Checks,
     /// What the reader should know about the signature.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub warnings: Option<Vec<Warning>>,
+    pub warnings: Vec<Warning>,
     /// The result of checking its timestamps.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub timestamps: Option<TimestampReport>,
+    pub timestamps: TimestampReport,
     #[serde(skip)]
     pub(super) detail: Detail,
 }
 
-/// The findings that `warifu verify` prints only on request, and those that the revocation check needs.
+/// The findings from which the warnings are made, and those that the revocation check needs.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(super) struct Detail {
-    pub(super) checks: Checks,
     pub(super) concerns: Vec<Concern>,
     /// The subjects of the certificates that concerns are about.
     pub(super) subjects: Vec<(Concern, String)>,
-    pub(super) timestamps: TimestampReport,
     /// Absent unless the content and the role have passed.
     pub(super) signer: Option<Arc<Signer>>,
     /// True if an unknown issuer is all that is wrong with the signature.
@@ -181,31 +178,11 @@ pub struct UncoveredPart {
 }
 
 impl Report {
-    /// Adds `checks` and `warnings`.
-    #[must_use]
-    pub fn with_checks(mut self) -> Self {
-        for signature in &mut self.signatures {
-            signature.checks = Some(signature.detail.checks);
-            signature.warnings =
-                Some(signature.detail.concerns.iter().map(|concern| signature.warning(*concern)).collect());
-        }
-        self
-    }
-
-    /// Adds `timestamps`.
-    #[must_use]
-    pub fn with_timestamps(mut self) -> Self {
-        for signature in &mut self.signatures {
-            signature.timestamps = Some(signature.detail.timestamps.clone());
-        }
-        self
-    }
-
     /// Waives the checks `chain` and `revocation`, as far as they are named and could not be made.
     #[must_use]
     pub fn waiving(mut self, named: Waivers) -> Self {
         for signature in &mut self.signatures {
-            let Checks { chain, revocation, .. } = &mut signature.detail.checks;
+            let Checks { chain, revocation, .. } = &mut signature.checks;
             for (waiver, check) in [(Waiver::Chain, chain), (Waiver::Revocation, revocation)] {
                 if named.has(waiver) && *check == Check::NotChecked {
                     *check = Check::Waived;
@@ -240,6 +217,7 @@ impl Report {
             document_id: None,
             signatures: Vec::new(),
             uncovered: Vec::new(),
+            has_stray_signature: false,
         }
     }
 }
@@ -260,9 +238,9 @@ impl SignatureReport {
             claimed_signing_time: None,
             checked_at: None,
             trust: TrustReport::NotAsked,
-            checks: None,
-            warnings: None,
-            timestamps: None,
+            checks: Checks::default(),
+            warnings: Vec::new(),
+            timestamps: TimestampReport::default(),
             detail: Detail::default(),
         }
     }
@@ -283,15 +261,16 @@ impl SignatureReport {
         warning
     }
 
-    /// Derives the verdict from the checks.
+    /// Derives the verdict from the checks, and the warnings from the concerns.
     pub(super) fn conclude(&mut self) {
         let of_check = |(_, check)| match check {
             Check::Passed | Check::Waived => Verdict::Valid,
             Check::NotChecked => Verdict::Unverified,
             Check::Failed => Verdict::Invalid,
         };
-        self.verdict = self.detail.checks.by_name().map(of_check).into_iter().fold(Verdict::Valid, Verdict::max);
+        self.verdict = self.checks.by_name().map(of_check).into_iter().fold(Verdict::Valid, Verdict::max);
         self.valid = self.verdict == Verdict::Valid;
+        self.warnings = self.detail.concerns.iter().map(|concern| self.warning(*concern)).collect();
     }
 
     pub(super) fn place_text(place: SignaturePlace) -> String {
@@ -336,9 +315,9 @@ impl fmt::Display for Report {
 impl fmt::Display for SignatureReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut line = |name: &str, text: &str| writeln!(f, "  {name:<12} {}", sanitized(text));
-        let is_intact = self.verdict != Verdict::Invalid && self.detail.checks.signature == Check::Passed;
+        let is_intact = self.verdict != Verdict::Invalid && self.checks.signature == Check::Passed;
         let holds = if is_intact { "" } else { " (not verified)" };
-        let doubt = if is_intact && self.detail.checks.chain == Check::Passed { "" } else { "claims to be " };
+        let doubt = if is_intact && self.checks.chain == Check::Passed { "" } else { "claims to be " };
         line("signature", &format!("{} {}", self.verdict, self.place))?;
         if let Some(problem) = &self.problem {
             line("  problem", problem)?;
@@ -359,7 +338,7 @@ impl fmt::Display for SignatureReport {
         if let Some(time) = &self.claimed_signing_time {
             line("  signed at", &format!("{time} (claimed by the signer)"))?;
         }
-        let stamps = &self.detail.timestamps;
+        let stamps = &self.timestamps;
         match (stamps.time.as_ref().zip(stamps.authority.as_ref()), &stamps.problem) {
             (Some((time, authority)), _) => line("  timestamp", &format!("{time}, verified, by {authority}"))?,
             (None, Some(problem)) => line("  timestamp", &format!("not verified: {problem}"))?,
@@ -376,9 +355,9 @@ impl fmt::Display for SignatureReport {
             TrustReport::Chained { anchor } => format!("chains to {anchor}, judged at {at}"),
         };
         line("  trust", &trust)?;
-        let Checks { signature, chain, role, revocation } = self.detail.checks;
+        let Checks { signature, chain, role, revocation } = self.checks;
         line("  checks", &format!("signature {signature}, chain {chain}, role {role}, revocation {revocation}"))?;
-        self.detail.concerns.iter().try_for_each(|concern| line("  warning", &self.warning(*concern).en))
+        self.warnings.iter().try_for_each(|warning| line("  warning", &warning.en))
     }
 }
 

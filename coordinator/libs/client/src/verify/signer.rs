@@ -38,8 +38,8 @@ impl SignatureReport {
             false => Check::NotChecked,
         };
         let detail = &mut self.detail;
-        detail.checks.chain = check(refusal.is_some(), &[Flaw::ExpiredUnproven]);
-        detail.checks.revocation =
+        self.checks.chain = check(refusal.is_some(), &[Flaw::ExpiredUnproven]);
+        self.checks.revocation =
             check(judgement.has(Flaw::Revoked), &[Flaw::Uncovered, Flaw::RevokedUnproven, Flaw::NotValid]);
         detail.is_only_unknown = (signer.is_of_unknown_ca || signer.paths.is_none()) && !judgement.has(Flaw::NotValid);
         self.problem = failure(Flaw::Revoked).or_else(|| refusal.clone());

@@ -71,6 +71,12 @@ impl Waivers {
         Self(self.0 | other.0)
     }
 
+    /// Adds `unverified` if a request has `accept_unverified_prescription`.
+    #[must_use]
+    pub fn accepting_unverified(self, is_accepted: bool) -> Self {
+        self.and(Self::from_iter(is_accepted.then_some(Waiver::Unverified)))
+    }
+
     fn members(self) -> impl Iterator<Item = (Waiver, &'static str)> {
         Waiver::NAMES.into_iter().filter(move |(waiver, _)| self.has(*waiver))
     }
