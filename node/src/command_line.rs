@@ -370,7 +370,8 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
         }
         Some(NodeCommand::Backup { config, to, keys_to }) => {
             let config = load_for_shares(&config)?;
-            print(&runtime()?.block_on(site_backup::run(&config, &to, &keys_to))?)
+            let backup = runtime()?.block_on(site_backup::run(&config, &to, &keys_to))?;
+            print(&backup).and_then(|()| backup.check_place())
         }
         Some(NodeCommand::Restore { config, from }) => {
             print(&offline_store::restore(&load_for_shares(&config)?, &from)?)

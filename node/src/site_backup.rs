@@ -41,6 +41,9 @@ pub struct SiteBackup {
     pub recoverable_from: Option<UnixMillis>,
     /// Weaknesses of the destinations, and what a recovery still lacks.
     pub notes: Vec<String>,
+    /// True if it does not count, and a destination is on the data disk.
+    #[serde(skip)]
+    is_misplaced: bool,
 }
 
 /// Backs up a running node's backup point and audit archive into `to`, and its keys into `keys_to`.
@@ -131,7 +134,8 @@ async fn back_up(
         "the audit archive is copied, but no share is backed up: set `journal` in [node], and restart the node"
     );
 
-    let mut backup = SiteBackup { new_segments, point: None, recoverable_from: None, notes: Vec::new() };
+    let mut backup =
+        SiteBackup { new_segments, point: None, recoverable_from: None, notes: Vec::new(), is_misplaced: false };
     let stored = match prepared {
         Ok(ref status @ BackupStatus { prepared: Some(ref point), .. }) => {
             let copy = PointFiles::new(&to, site.store, point.index);
@@ -151,11 +155,24 @@ async fn back_up(
     backup.notes.append(&mut site.repairs);
     let note = |path: PathBuf| format!("{} is on the data disk, and would be lost with it", path.display());
     let places = [to, keys_to].into_iter().chain(config.node.journal.clone());
-    backup.notes.splice(..0, places.filter(|path| Storage::of(config).is_on_data_disk(path)).map(note));
+    let storage = Storage::of(config);
+    let misplaced = Vec::from_iter(places.filter(|path| storage.is_on_data_disk(path)).map(note));
+    let is_refused = backup.point.is_none() && status.trouble.is_some();
+    backup.is_misplaced = is_refused && !misplaced.is_empty() && !storage.is_waived();
+    backup.notes.splice(..0, misplaced);
     Ok(backup)
 }
 
 impl SiteBackup {
+    /// Fails if only another destination would make the backup count.
+    pub(crate) fn check_place(&self) -> anyhow::Result<()> {
+        ensure!(
+            !self.is_misplaced,
+            "{UNCOUNTED}: the site's administrator must mount the directories that the notes name"
+        );
+        Ok(())
+    }
+
     fn describe(&mut self, config: &NodeConfig, status: &BackupStatus, failure: Option<anyhow::Error>) {
         let own = status.latest.as_ref().filter(|point| point.stored.contains(&config.node.id));
         (self.point, self.recoverable_from) = (own.map(|point| point.index), status.recoverable_from);

@@ -7,6 +7,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf, absolute};
 
 use anyhow::{Context as _, bail, ensure};
+use rustix::fs::{Access, access};
 use warifu_protocol::health::StorageFault;
 
 use crate::config::{KekSource, NodeConfig};
@@ -44,11 +45,16 @@ pub(crate) struct BackupDevices {
 pub(crate) struct Storage<'a> {
     config: &'a NodeConfig,
     device: fn(&Path) -> Option<u64>,
+    is_writable: fn(&Path) -> bool,
 }
 
 impl<'a> Storage<'a> {
     pub(crate) fn of(config: &'a NodeConfig) -> Self {
-        Self { config, device: |path| fs::metadata(path).ok().map(|found| found.dev()) }
+        Self {
+            config,
+            device: |path| fs::metadata(path).ok().map(|found| found.dev()),
+            is_writable: |path| path.is_dir() && access(path, Access::WRITE_OK).is_ok(),
+        }
     }
 
     /// Returns true if a path exists, and is on the device of the stores.
@@ -93,7 +99,10 @@ impl<'a> Storage<'a> {
             let is_of_devices = faults.iter().any(|fault| *fault != StorageFault::NoJournal);
             let waiver = "; for a trial, `allow_backups_on_data_disk = true` in [node] waives the devices";
             let faults = Vec::from_iter(faults.iter().map(ToString::to_string)).join("; it ");
-            bail!("this site {faults}{}", if is_of_devices { waiver } else { "" });
+            bail!(
+                "the site's administrator must mend its storage: this site {faults}{}",
+                if is_of_devices { waiver } else { "" }
+            );
         }
         self.config.node.journal.iter().try_for_each(|journal| self.require(journal, "the journal"))
     }
@@ -103,11 +112,17 @@ impl<'a> Storage<'a> {
     }
 
     fn require(&self, directory: &Path, what: &str) -> anyhow::Result<()> {
-        ensure!(
-            self.is_waived() || (self.device)(directory).is_some(),
-            "cannot find {}, the directory of {what}, so its device is unknown: mount it",
-            directory.display()
-        );
+        if !self.is_waived() {
+            let shown = directory.display();
+            ensure!(
+                (self.device)(directory).is_some(),
+                "cannot find {shown}, the directory of {what}, so its device is unknown: mount it"
+            );
+            ensure!(
+                (self.is_writable)(directory),
+                "cannot write into {shown}, the directory of {what}: mount it for writing, and give it to the node's user"
+            );
+        }
         Ok(())
     }
 
@@ -137,7 +152,8 @@ pub(crate) fn close_to_others(data: &Path) -> anyhow::Result<()> {
 mod tests {
     use super::*;
 
-    /// Checks a new site whose directories are `/DEVICE/…`. A device that is no number is not mounted.
+    /// Checks a new site whose directories are `/DEVICE/…`. A device that is no number is not mounted, and device 9
+    /// is read-only.
     fn refusal([data, kek, journal, to, keys_to]: [&str; 5], more: &str) -> String {
         let journal = if journal.is_empty() { String::new() } else { format!("journal = '/{journal}/journal'") };
         let text = format!(
@@ -145,7 +161,11 @@ mod tests {
              [node]\nid = 1\ngenesis = 'g'\nkeys = '/{kek}/keys'\ndata = '/{data}/data'\n{journal}\n{more}"
         );
         let config = NodeConfig::from_toml(&text).expect("valid");
-        let storage = Storage { config: &config, device: |path| path.iter().nth(1)?.to_str()?.parse().ok() };
+        let storage = Storage {
+            config: &config,
+            device: |path| path.iter().nth(1)?.to_str()?.parse().ok(),
+            is_writable: |path| !path.starts_with("/9"),
+        };
         let places = BackupPlaces { to: format!("/{to}/to").into(), keys_to: format!("/{keys_to}/keys").into() };
         storage.check_new(&places).err().map(|error| error.to_string()).unwrap_or_default()
     }
@@ -161,6 +181,7 @@ mod tests {
             (["1", "2", "3", "4", "1"], "journal on the data disk"),
             (["1", "2", "3", "4", "4"], "on the device of its backups"),
             (["1", "4", "3", "4", "5"], "on the device of its backups"),
+            (["1", "2", "9", "4", "5"], "cannot write into /9/journal"),
             (["1", "2", "away", "4", "5"], "cannot find /away/journal"),
             (["1", "2", "3", "away", "5"], "cannot find /away/to"),
             (["1", "2", "3", "4", "away"], "cannot find /away/keys"),

@@ -8,11 +8,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 use std::process::{Command, Output};
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use tempfile::TempDir;
 use warifu_client::keys::{Kdf, OfficerKeyFile, Passphrase};
 use warifu_desk::genesis::AnchorArgument;
-use warifu_protocol::{AnchorKind, Genesis, GenesisBody, GenesisDocument, OfficerEntry, Threshold};
-use warifu_testkit::Officers;
+use warifu_protocol::{AnchorKind, Genesis, GenesisBody, GenesisDocument, OfficerEntry, SubjectFields, Threshold};
+use warifu_testkit::{Ca, Officers};
 use warifu_trial::cluster::NODE_COMMAND;
 
 const CREDENTIAL: &str = "00112233445566778899aabbccddeeff";
@@ -541,6 +543,30 @@ fn an_https_certificate_for_trials_is_taken_by_a_client_of_its_ca() {
     desk.refuses("trial-ca https coordinator-1.example.jp --dir https", 1, "https.key");
     desk.refuses("trial-ca https 名前 --dir other", 1, "cannot create a certificate for these names");
     desk.refuses("trial-ca https --dir other", 2, "<NAME>");
+}
+
+#[test]
+fn an_order_for_a_certificate_waits_until_its_licence_is_compared() {
+    let desk = Desk::founded();
+    let subject = SubjectFields::new("JP", None, "Hanako Iryo", "1").unwrap();
+    let key = warifu_testkit::trial_key_pair(1);
+    let certificate =
+        Ca::new(AnchorKind::HpkiSigning, "CA").certify(1, key.public_key_raw(), &subject, "Dentist", |_| {});
+    desk.write("hers.crt", certificate.as_slice());
+    let install = format!(
+        "credential install {CREDENTIAL} --certificate hers.crt --genesis genesis.toml --object-version 3 --order-out install.json"
+    );
+    desk.refuses(&install, 3, "--change-licence");
+    desk.refuses(&format!("{install} --change-licence"), 0, "NOT COMPARED");
+}
+
+#[test]
+fn a_prescription_that_is_cut_off_is_refused_before_the_session_is_read() {
+    let (desk, data) = (Desk::new(), warifu_document::sample::prescription_data());
+    let encoded = |text: &str| BASE64.encode(text);
+    let whole = warifu_document::prescription_of_data(data.as_bytes()).unwrap();
+    desk.write("cut.xml", whole.replace(&encoded(data), &encoded(&data[..data.len() - 8])));
+    desk.refuses("terminal sign cut.xml --session session.json --kind prescription --out signed.xml", 1, "line");
 }
 
 #[test]

@@ -219,9 +219,12 @@ impl SiteChecker {
     }
 }
 
-/// Returns what the last backup that passed has found out about its directories.
+/// Returns what the last backup that passed has found out about its directories, and whether one has lost its mount since.
 pub(crate) fn last_backup_devices(config: &NodeConfig) -> Option<BackupDevices> {
-    LastBackup::read(config)?.1.devices()
+    let (_, last) = LastBackup::read(config)?;
+    let mut devices = last.devices()?;
+    devices.is_on_data_disk |= last.directories.iter().any(|path| Storage::of(config).is_on_data_disk(path));
+    Some(devices)
 }
 
 fn length(path: &Path) -> Option<u64> {

@@ -78,7 +78,9 @@ impl DailyBackup<'_> {
 
 const fn device_fault([data, to, key_to]: [u64; 3]) -> Option<&'static str> {
     if to == data || key_to == data {
-        Some("the copy or its key would be lost with the store's disk: mount a volume at each directory")
+        Some(
+            "the copy or its key would be lost with the store's disk: the administrator must mount a volume at --to, and one at --key-to",
+        )
     } else if to == key_to {
         Some("whoever steals that volume would have the copy and its key: give the key a volume of its own")
     } else {

@@ -1,9 +1,10 @@
 //! Files that their owner replaces while the registrar runs.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
@@ -22,8 +23,8 @@ struct Reading<T> {
 /// An unchanged file that could not be read is tried again after this time, because its permissions may have been mended.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 
-/// A file's path, time of change and size.
-type Stamp = (PathBuf, Option<SystemTime>, u64);
+/// A file's path, size and time of last change. Unlike the time of modification, `cp -p` cannot keep that.
+type Stamp = (PathBuf, u64, (i64, i64));
 
 impl<T> Watched<T> {
     pub(crate) const fn new(path: PathBuf) -> Self {
@@ -58,7 +59,9 @@ impl<T> Watched<T> {
 
     fn stamps(&self) -> Vec<Stamp> {
         let inside = fs::read_dir(&self.path).into_iter().flatten().flatten().map(|entry| entry.path());
-        let stamp = |path: PathBuf| fs::metadata(&path).ok().map(|found| (path, found.modified().ok(), found.len()));
+        let stamp = |path: PathBuf| {
+            fs::metadata(&path).ok().map(|found| (path, found.len(), (found.ctime(), found.ctime_nsec())))
+        };
         let mut stamps: Vec<Stamp> = inside.chain([self.path.clone()]).filter_map(stamp).collect();
         stamps.sort_unstable();
         stamps
@@ -77,6 +80,21 @@ mod tests {
         assert_eq!(watched.current(|_| Ok(1)), Err("broken".to_owned()));
         fs::write(&file, "mended").expect("writes");
         assert_eq!(watched.current(|_| Ok(2)), Ok(Arc::new(2)));
+    }
+
+    #[test]
+    fn a_copy_of_the_same_size_and_time_of_modification_is_read() -> std::io::Result<()> {
+        let file = tempfile::NamedTempFile::new()?;
+        let watched = Watched::new(file.path().to_owned());
+        for text in ["有効", "取消"] {
+            // File times have the precision of the kernel's tick.
+            std::thread::sleep(Duration::from_millis(30));
+            fs::write(&file, text)?;
+            file.as_file().set_modified(std::time::UNIX_EPOCH)?;
+            let read = watched.current(|path| fs::read_to_string(path).map_err(|error| error.to_string()));
+            assert_eq!(read, Ok(Arc::new(text.to_owned())));
+        }
+        Ok(())
     }
 
     #[test]

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use warifu_client::clock::now;
-use warifu_client::files::{self, FileError, MODE_PUBLIC};
+use warifu_client::files::{self, FileError, MODE_PERSONAL, MODE_PUBLIC};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, to_utf8};
 use warifu_pki::CertificateSerial;
 use warifu_protocol::UnixMillis;
@@ -218,7 +218,7 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
             let file = files::read(&document, "document", DOCUMENT_FILE_BYTES_MAX)?;
             let xml = to_utf8(&file).map_err(TrialPkiError::from)?;
             let stamped = TimestampAuthority::load(&dir)?.stamp(&xml, at.unwrap_or_else(now))?;
-            files::write_new(&out, stamped.as_bytes(), MODE_PUBLIC)?;
+            files::write_new(&out, stamped.as_bytes(), MODE_PERSONAL)?;
             Created { written: out, policy: None }
         }
         TrialCaCommand::Crl { kind, dir, number, revoke, reason, root, point, out } => {

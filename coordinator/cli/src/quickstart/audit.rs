@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL, MODE_PUBLIC};
 use warifu_desk::Silent;
 use warifu_desk::audit::evidence::{Verdict, prove, verify};
 use warifu_desk::audit::{Auditor, report};
@@ -55,7 +55,7 @@ async fn auditor(cluster: &LocalCluster) -> Result<Auditor, QuickstartError> {
 async fn write_evidence(auditor: &Auditor, prescription: &Path, path: &Path) -> Result<Vec<String>, QuickstartError> {
     let document = files::read(prescription, "prescription", DOCUMENT_FILE_BYTES_MAX)?;
     let evidence = prove(auditor, &document, &Silent).await?.to_bytes();
-    files::write_new(path, &evidence, MODE_PUBLIC)?;
+    files::write_new(path, &evidence, MODE_PERSONAL)?;
     let verification = verify(&evidence, &document, auditor.genesis());
     match verification.checks.iter().find(|check| check.verdict != Verdict::Proved) {
         Some(check) => Err(QuickstartError::Unproved { reason: check.reason.clone() }),
@@ -66,6 +66,6 @@ async fn write_evidence(auditor: &Auditor, prescription: &Path, path: &Path) -> 
 async fn write_report(auditor: &Auditor, path: &Path) -> Result<Tally, QuickstartError> {
     let period = Period { from: auditor.genesis().body().created, to: now() };
     let signed = report::prepare(auditor, period, &Silent).await?;
-    files::write_new(path, signed.to_html().as_bytes(), MODE_PUBLIC)?;
+    files::write_new(path, signed.to_html().as_bytes(), MODE_PERSONAL)?;
     Ok(signed.report.tally())
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, Embedding, sample, to_utf8};
 use warifu_protocol::{CredentialId, DocumentKind, NodeId, RequestHash, SubjectFields};
@@ -335,7 +335,7 @@ async fn sign(
         SignedFile::AsSigned(path) => (path, &signed.xml),
         SignedFile::Registered(path) => (path, &registered),
     };
-    files::write_new(path, written.as_bytes(), MODE_PUBLIC)?;
+    files::write_new(path, written.as_bytes(), MODE_PERSONAL)?;
     let roles = signed.certificate.hc_roles().unwrap_or_default().join(", ");
     let signer = signed.certificate.subject().to_string();
     let later = if registered == signed.xml {

@@ -116,7 +116,7 @@ impl Agent {
     }
 
     /// Sends a request as an application does.
-    fn call(&self, method: &str, path: &str, body: &Value) -> anyhow::Result<(u16, Value)> {
+    pub(super) fn call(&self, method: &str, path: &str, body: &Value) -> anyhow::Result<(u16, Value)> {
         let (host, token) = (format!("host: {}", self.address), format!("authorization: Bearer {}", self.token));
         let body = if body.is_null() { String::new() } else { body.to_string() };
         let (status, answer) = self.raw(method, path, &[&host, &token], &body)?;
@@ -190,7 +190,11 @@ pub(super) fn faketime() -> Option<PathBuf> {
 }
 
 fn document(holder: &str, id: &str) -> Value {
-    json!({ "holder": holder, "kind": "prescription", "id": id, "csv": BASE64.encode(sample::prescription_data()) })
+    document_of(sample::prescription_data(), holder, id)
+}
+
+pub(super) fn document_of(data: &str, holder: &str, id: &str) -> Value {
+    json!({ "holder": holder, "kind": "prescription", "id": id, "csv": BASE64.encode(data) })
 }
 
 /// Extracts the signed document from a response of `/v1/sign`.

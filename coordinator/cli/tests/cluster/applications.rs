@@ -427,7 +427,7 @@ async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_le
 /// Applies on the agent's page with a name that differs, and returns the application's identifier.
 async fn apply_at_the_agent(office: &Office) -> anyhow::Result<String> {
     let (cluster, holder) = (&office.run.cluster, office.card("c", "髙橋花子", 3)?);
-    let holders = vec![HolderConfig { trial_pin_file: None, ..holder.at_agent("dr-3", None) }];
+    let holders = vec![HolderConfig { credential: None, trial_pin_file: None, ..holder.at_agent("dr-3", None) }];
     let registrar = Some(RegistrarConfig { url: office.files.url.clone(), ca: office.files.ca_file.clone() });
     let config = cluster.agent_config(&cluster.directory().join("agent"), &office.run.clinic, holders);
     let agent = warifu_agent::start(AgentConfig { registrar, ..config }).await?;

@@ -32,7 +32,7 @@ async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Res
     let met = with_status(&signed, Status::Met);
     ensure!(met == "K6 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
     let not_met = with_status(&signed, Status::NotMet);
-    ensure!(not_met == "K5 A1 A3", "{not_met}");
+    ensure!(not_met == "K5 A1", "{not_met}");
     ensure_contains!(signed.to_html(), "strict since its genesis");
     ensure_contains!(signed.to_html(), "Weaker than the strict default: key rule dealers");
     ensure_contains!(signed.to_html(), "Revocations that the CA owes: 2 ");

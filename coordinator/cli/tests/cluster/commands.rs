@@ -265,8 +265,9 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
     let desk = Desk { run: &run };
 
     let policy = desk.ends(0, &["policy", "show"])?.out;
-    let changed =
-        |line: &&str| ["session_signatures_max", "clock_skew_millis_max"].iter().any(|field| line.starts_with(field));
+    let changed = |line: &&str| {
+        ["session_signatures_max", "clock_skew_millis_max", "destroy_after"].iter().any(|field| line.starts_with(field))
+    };
     let kept: String = policy.lines().filter(|line| !changed(line)).map(|line| format!("{line}\n")).collect();
     let new = format!(
         "session_signatures_max = 77\nclock_skew_millis_max = {}\ndestroy_after_revocation_millis = 0\n",

@@ -49,7 +49,8 @@ is_strict() {
     signal TERM agent
 }
 
-agent_signs() { agent /v1/sessions -d '{"holder":"dr-1","wait_seconds":0}' && sign_at agent dr-1 "$1"; }
+# The released agent knows no waivers.
+agent_signs() { agent /v1/sessions -d '{"holder":"dr-1","wait_seconds":0}' && waive_field='' sign_at agent dr-1 "$1"; }
 has_new_point() { is '[., inputs | .. | .point? | numbers] | length == 5 and (unique | length == 1)' back_up; }
 
 unpack_into stored

@@ -63,7 +63,7 @@ impl Holder {
         HolderConfig {
             name: name.parse().expect("a name"),
             label: label.map(str::to_owned),
-            credential: None,
+            credential: Some(self.credential),
             card: self.card_file.clone(),
             trial_pin_file: Some(self.pin_file.clone()),
         }

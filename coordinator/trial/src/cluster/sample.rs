@@ -9,7 +9,7 @@ use warifu_agent::{AgentConfig, HolderConfig};
 use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_client::cluster::load_genesis;
-use warifu_client::files::{self, MODE_PUBLIC};
+use warifu_client::files::{self, MODE_PERSONAL, MODE_PUBLIC};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_document::sample;
 use warifu_protocol::wire::ObjectRef;
@@ -96,7 +96,7 @@ pub async fn sign_sample(
     session.log_out().await?;
 
     let (prescription, trust) = (home.join("prescription.xml"), directory.join(HPKI_DIRECTORY).join("ca.crt"));
-    files::replace(&prescription, signed.xml.as_bytes(), MODE_PUBLIC)?;
+    files::replace(&prescription, signed.xml.as_bytes(), MODE_PERSONAL)?;
     if !cluster.verdict(signed.xml.as_bytes())?.valid {
         return Err(LocalClusterError::Unverified { path: prescription });
     }

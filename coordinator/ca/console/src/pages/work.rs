@@ -183,7 +183,7 @@ fn address(target: Target) -> String {
                 Step::Revocation | Step::Hold => "#certificates",
                 Step::Destruction => "?do=destroy",
                 Step::Card | Step::Binding => "#cards",
-                Step::Suspension | Step::Resumption => "",
+                Step::Suspension | Step::Resumption | Step::Retirement => "",
             };
             format!("/holders/{credential}{part}")
         }

@@ -25,7 +25,7 @@ pub enum BatchRequest {
     Certificates { files: Vec<Input>, intermediates: Vec<Blob>, change_licence: bool },
     /// Binds the cards of collected order files.
     Bindings { files: Vec<Input> },
-    /// Suspends credentials. A list's column `reason` takes precedence over `reason`. The text is kept as a note, and may
+    /// Suspends credentials. A word in a list's column `reason` takes precedence. The text is kept as a note, and may
     /// [name a reason](crate::renewal::named_reason).
     Suspend { holders: Holders, reason: Option<Note> },
     /// Revokes credentials, with reasons as for suspensions.

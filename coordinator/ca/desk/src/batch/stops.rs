@@ -15,7 +15,7 @@ use super::error::BatchError;
 use super::reason::Reason;
 use super::selection::{Holders, Selected, Source};
 use crate::facts::Sites;
-use crate::renewal::ordered_reason;
+use crate::renewal::{ordered_reason, reason_of_line};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Stop {
@@ -41,7 +41,7 @@ pub(super) async fn plan(
             draft.add_settled(line);
             continue;
         };
-        let reason = if reason.is_empty() { default_reason.map(Note::to_string).unwrap_or_default() } else { reason };
+        let reason = reason_of_line(reason, default_reason.map_or("", Note::as_str));
         let (ja, en) = if stop == Stop::Revoke { ("永久停止", "REVOKE") } else { ("一時停止", "suspend") };
         line.action = if reason.is_empty() { Text::new(ja, en) } else { text!("{ja}：{reason}", "{en}: {reason}") };
         let key = signed.get(&row.credential).and_then(|fact| fact.key);

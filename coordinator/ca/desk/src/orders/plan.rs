@@ -119,6 +119,9 @@ impl Plan {
             if failure.is_none() {
                 failure = caveat_after(sites, order).await.map(|one| (order.0.body.id, OrderError::Ineffective(one)));
             }
+            if failure.is_none() && matches!(order.0.body.command, OrderCommand::Resume { .. }) {
+                progress.note(&text!("ログインし直すと、署名できます。", "she can sign once she has logged in again"));
+            }
         }
         match failure {
             None => Ok(applied),

@@ -299,7 +299,9 @@ pub(super) fn reach_text(report: &StopReport) -> Text {
         .checked_sub(report.needed)
     {
         None => text!("残りのノードだけで署名できます。", "the others are enough to sign"),
-        Some(0) => text!("1 拠点でも不正があれば、署名できます。", "it bears no dishonest site"),
+        Some(0) => {
+            text!("1 拠点でも不正があれば、署名できます。", "it bears no dishonest site: one would be enough to sign")
+        }
         Some(count) => text!("不正な拠点が {count} つまでなら、署名できません。", "it bears {count} dishonest site(s)"),
     };
     text!(

@@ -10,7 +10,7 @@ mod summary;
 pub use counts::{CountNote, counts_to_show};
 pub use installation::{RenewalFault, installation};
 pub use notes::{KeyNote, suite_name};
-pub(crate) use reasons::ordered_reason;
 pub use reasons::{Unmarked, named_reason, withdrawal};
+pub(crate) use reasons::{ordered_reason, reason_of_line};
 pub use revocations::{KeyEnd, OwedRevocation};
 pub use summary::{FormerSummary, KeySummary};

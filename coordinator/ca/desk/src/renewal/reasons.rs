@@ -11,6 +11,8 @@ use crate::{Desk, Progress, Request};
 /// Other names of a leak, in lower case.
 const LEAK_WORDS: [&str; 8] =
     ["leak", "leaked", "compromise", "keycompromise", "key-compromise", "漏えい", "漏洩", "危殆化"];
+/// Words that may describe a leak, but also a lost card.
+const DOUBTFUL_WORDS: [&str; 4] = ["stolen", "theft", "流出", "盗"];
 
 messages! {
     /// The reason why a stop marks no key, although it speaks of a leak.
@@ -41,6 +43,15 @@ pub fn named_reason(text: &str) -> Option<StopReason> {
         .or_else(|| LEAK_WORDS.contains(&name.as_str()).then_some(StopReason::Leak))
 }
 
+/// Returns the text for one line of a list. A line that has only a note keeps the reason that the whole list was given.
+pub(crate) fn reason_of_line(own: String, of_list: &str) -> String {
+    match (named_reason(&own), named_reason(of_list)) {
+        _ if own.is_empty() => of_list.to_owned(),
+        (None, Some(reason)) => format!("{}: {own}", reason.word()),
+        _ => own,
+    }
+}
+
 /// Returns the reason for an order, and what its writer must know. `key` is the key in use if the sites have signed for it,
 /// and `takes_reasons` is [`Sites::takes_reasons`].
 pub(crate) fn ordered_reason(
@@ -50,7 +61,8 @@ pub(crate) fn ordered_reason(
 ) -> (Option<OrderedReason>, Option<Unmarked>) {
     let Some(reason) = named_reason(text).filter(|reason| *reason != StopReason::Other) else {
         let text = text.to_lowercase();
-        return (None, LEAK_WORDS.iter().any(|word| text.contains(word)).then_some(Unmarked::OnlyNote));
+        let may_be_leak = LEAK_WORDS.iter().chain(&DOUBTFUL_WORDS).any(|word| text.contains(word));
+        return (None, may_be_leak.then_some(Unmarked::OnlyNote));
     };
     // The nodes would refuse the whole stop.
     let obstacle = match takes_reasons {
@@ -96,6 +108,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_note_in_a_list_does_not_replace_the_reason_of_the_command() {
+        for (own, of_list, expected) in [
+            ("USB stolen", "leak", "leak: USB stolen"),
+            ("", "leak: a laptop", "leak: a laptop"),
+            ("retired", "leak", "retired"),
+            ("until May", "on leave", "until May"),
+        ] {
+            assert_eq!(reason_of_line(own.to_owned(), of_list), expected);
+        }
+    }
+
+    #[test]
     fn a_reason_is_its_word_and_free_text_stays_a_note() {
         let key = Sha256::new([7; 32]);
         let leak = Some(OrderedReason::Leak(LeakedKey::Key(key)));
@@ -109,6 +133,7 @@ mod tests {
             ("", Some(true), (None, None)),
             ("her key may have leaked", Some(true), (None, Some(Unmarked::OnlyNote))),
             ("other: 漏洩の疑い", Some(true), (None, Some(Unmarked::OnlyNote))),
+            ("鍵が流出", Some(true), (None, Some(Unmarked::OnlyNote))),
             ("leak", Some(false), (None, Some(Unmarked::BeforeUpgrade))),
             ("leak", None, (None, Some(Unmarked::VersionUnknown))),
             ("leave", Some(false), (None, None)),

@@ -23,7 +23,7 @@ pub(super) fn row(
     let holder = &career.keys.holder;
     let block = CrlBlock::of(career, at.0 == 0, now).filter(|_| duty == Duty::CertificateEnd);
     let suspension = reasons.filter(|_| duty == Duty::Suspension);
-    let after_leak = suspension.and_then(|reasons| step_after_leak(career, reasons));
+    let after_leak = reasons.and_then(|reasons| step_after_leak(duty, career, reasons));
     let is_after_leak = after_leak.is_some();
     let (step, owed) = after_leak.unwrap_or_else(|| next_step(duty, career, block.as_ref()));
     let at = (at.0 > 0).then_some(*at);
@@ -64,6 +64,7 @@ pub(super) fn row(
         Step::Destruction | Step::Generation | Step::Binding => Party::Nobody,
         Step::Revocation | Step::Hold => Party::Ca,
         Step::Resumption => Party::approving(cluster, &[CommandClass::Resume]),
+        Step::Retirement => Party::approving(cluster, &[CommandClass::Revoke]),
         Step::Card | Step::Suspension => Party::Holder,
     };
     Row {
@@ -80,7 +81,15 @@ pub(super) fn row(
 }
 
 /// A suspension for a leak is not the holder's to end: officers owe its last step.
-fn step_after_leak(career: &Career, reasons: &StopRecord) -> Option<(Step, Text)> {
+fn step_after_leak(duty: Duty, career: &Career, reasons: &StopRecord) -> Option<(Step, Text)> {
+    // Only a certified key can have a next one.
+    if duty == Duty::FirstCertificate && reasons.marked_since(career.keys.holder.key).is_some() {
+        let owed = text!("漏えいした鍵の永久停止と、加入者の再登録", "Revoke the leaked key, and enrol her again");
+        return Some((Step::Retirement, owed));
+    }
+    if duty != Duty::Suspension {
+        return None;
+    }
     if reasons.open_entries().next().is_some() {
         return Some((Step::Resumption, text!("漏えいした鍵の特定", "Find out which key has leaked")));
     }

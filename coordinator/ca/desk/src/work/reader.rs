@@ -253,7 +253,10 @@ async fn stop_reasons(
     desk: &Desk,
     duties: &[(Duty, DueRow)],
 ) -> Result<BTreeMap<CredentialId, Fact<StopRecord>>, OrderError> {
-    let concerned = duties.iter().filter(|(duty, _)| matches!(duty, Duty::Suspension | Duty::Revocation));
+    let concerned = duties.iter().filter(|(duty, row)| match duty {
+        Duty::FirstCertificate => row.career.keys.holder.suspended_by_order,
+        _ => matches!(duty, Duty::Suspension | Duty::Revocation),
+    });
     let credentials = Vec::from_iter(concerned.map(|(_, row)| row.career.keys.holder.credential));
     if credentials.is_empty() {
         return Ok(BTreeMap::new());

@@ -46,6 +46,8 @@ pub enum Step {
     Suspension,
     Hold,
     Resumption,
+    /// Officers revoke the credential.
+    Retirement,
 }
 
 /// Those who must act.

@@ -77,7 +77,7 @@ pub(crate) struct SearchArgs {
     /// Print the events as CSV for a spreadsheet
     #[arg(long)]
     csv: bool,
-    /// Exit with code 0 although this check could not be made
+    /// With --archive: exit with code 0 although this check could not be made
     #[arg(long, value_name = "CHECK", value_enum, requires = "archive", conflicts_with = "with_cluster")]
     waive: Option<Waiver>,
     #[command(flatten)]

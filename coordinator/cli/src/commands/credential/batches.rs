@@ -60,7 +60,7 @@ pub(crate) struct StopCredentialsArgs {
     #[arg(long, value_name = "ID", conflicts_with_all = ["list", "approve_with", "inbox"])]
     holder: Option<Name>,
     /// leak, lost-card, licence, misuse, retired, leave or other, and optionally a colon and a note. `leak` marks the key,
-    /// which then never signs again. Other text is only a note. A list's column `reason` takes precedence
+    /// which then never signs again. Other text is only a note. A word in a list's column `reason` takes precedence
     #[arg(long, value_name = "TEXT")]
     reason: Option<Note>,
     #[command(flatten)]

@@ -127,6 +127,7 @@ pub(super) async fn sign(args: &SignArgs, console: Console) -> Result<(), Comman
     }
     let kind = kind.into();
     let xml = read_document(&args.document, console)?;
+    warifu_document::check_not_cut_off(&xml, kind).map_err(TerminalError::from)?;
     let client = args.connection.client()?;
     if out.exists() {
         return Err(

@@ -23,7 +23,7 @@ pub(super) async fn at_an_agent(run: &Running, sato: &Holder, colleague: &Holder
     };
 
     // A listed name keeps working beside the identifiers.
-    let listed = HolderConfig { credential: Some(colleague.credential), ..colleague.at_agent("dr-9", None) };
+    let listed = colleague.at_agent("dr-9", None);
     let agent = start(&AgentConfig { holders: vec![listed], ..by_card.clone() })?;
     ensure!(agent.log_in("dr-9")?.0 == 200);
     signed(&agent.sign("dr-9", "visit-1")?)?;

@@ -180,7 +180,7 @@ impl Hospital {
     }
 
     /// Sends a request as an application does.
-    pub(super) fn call(
+    pub(crate) fn call(
         &self,
         application: &str,
         request: &str,

@@ -90,7 +90,7 @@ async fn cards_work_through_real_middleware() -> anyhow::Result<()> {
     browser.get(&finish)?.must_say("You are logged in.")?;
     signed(&hospital.sign("ehr", "dr-1", "first")?)?;
     let page = browser.get(&format!("{}/login?holder=untied", agent.http()?))?;
-    browser.submit(&page, "1234")?.must_say("Several cards were found")?;
+    browser.submit(&page, "1234")?.must_say("This card cannot log in")?;
     let page = browser.get(&format!("{}/login?holder=dr-1", agent.http()?))?;
     browser.submit(&page, "1234")?.must_say("You are logged in.")?;
 

@@ -19,7 +19,7 @@ use warifu_trial::pki::{RevocationReason, Revoked, list_times};
 
 use super::{NAME, OPERATORS, Office, SECURITY_OFFICERS, apply, http, text};
 use crate::cluster::agent::hospital::Hospital;
-use crate::cluster::agent::{Agent, configure, signed};
+use crate::cluster::agent::{Agent, configure, document_of, signed};
 use crate::cluster::commands::Ended;
 use crate::cluster::generation::generated;
 use crate::cluster::recovery::sites::with_journals;
@@ -131,9 +131,12 @@ async fn a_renewed_card_signs_once_the_crl_is_loaded_and_two_operators_have_appr
     ensure_contains!(agent.log_in("dr-1")?.1.to_string(), "A renewed card works once");
     ensure_eq!(office.signs(OPERATORS[1], "continue")?, 1);
     until("she is logged in", async || Ok(agent.log_in("dr-1")?.0 < 300)).await?;
-    fs::write(office.path("at-agent"), signed(&agent.sign("dr-1", "first")?)?)?;
+    let hers = warifu_document::sample::prescription_data().replace("試験　医師", NAME);
+    let answer = agent.call("POST", "/v1/sign", &document_of(&hers, "dr-1", "first"))?;
+    fs::write(office.path("at-agent"), signed(&answer)?)?;
     hospital.log_in("dentist-1", &renewed)?;
-    fs::write(office.path("at-gateway"), signed(&hospital.sign("ehr", "dentist-1", "second")?)?)?;
+    let answer = hospital.call("ehr", "POST /v1/sign", &[], &document_of(&hers, "dentist-1", "second"))?;
+    fs::write(office.path("at-gateway"), signed(&answer)?)?;
     office.run.proves("at-agent").await?;
     office.run.proves("at-gateway").await?;
     ensure_contains!(office.printed("audit verify evidence --document at-gateway")?, "signed its handover");

@@ -22,7 +22,7 @@ async fn one_light_follows_the_checks_of_the_sites() -> anyhow::Result<()> {
     // Site 3 has only its point on the data disk, and then only its keys.
     fs::create_dir(desk.path("local"))?;
     for places in ["--to local --keys-to vault-3/keys", "--to vault-3/backup --keys-to local"] {
-        let backup = run.at(3, 0, &format!("backup {places}"))?.json()?;
+        let backup = run.at(3, 1, &format!("backup {places}"))?.json()?;
         ensure!(backup["point"].is_null() && backup.to_string().contains("DOES NOT COUNT"), "{backup}");
     }
     run.complete_point(&[1, 2]).await?;

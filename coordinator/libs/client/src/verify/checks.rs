@@ -63,6 +63,7 @@ pub enum Concern {
     Revoked,
     Unverified,
     WrongSignature,
+    FormUnsupported,
     NoDoctor,
     SignerDiffers,
     FacilityDiffers,
@@ -138,6 +139,11 @@ impl Concern {
                 "prescription-unverified",
                 "調剤情報に含まれる処方箋は、医師の署名がないか、署名と内容が一致しません。この確認は免除できません。",
                 "The prescription in this dispensing record has no doctor's signature, or a wrong one. Nobody can waive that.",
+            ],
+            Self::FormUnsupported => [
+                "prescription-unverified",
+                "処方箋の署名は、検証できない形式です。内容が改ざんされていないことも、誰が署名したかも、確認できていません。",
+                "The prescription's signature has a form that cannot be checked. Its content may have been altered, and anybody may have signed it.",
             ],
             Self::NoDoctor => [
                 "prescription-unverified",

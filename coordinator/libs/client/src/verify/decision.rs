@@ -6,6 +6,8 @@ use super::checks::{Check, Checks, Concern, Warning};
 use super::report::{Report, SignatureReport, Verdict};
 use super::waivers::{Waiver, Waivers};
 
+const ASK_PRESCRIBER: (&str, &str) = ("処方元に確認してください。", "Ask the prescribing facility.");
+
 /// What the signer takes the responsibility for, in one document.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Overrides {
@@ -101,7 +103,10 @@ impl Objection {
     /// Returns the message, which says who can mend the cause, and names the waiver.
     #[must_use]
     pub fn message(&self) -> Warning {
-        let (mut message, (ja, en), waive) = (Warning::from(self.concern), self.concern.remedy(), self.waive);
+        let (mut message, waive) = (Warning::from(self.concern), self.waive);
+        // A pharmacist cannot mend a difference inside the doctor's prescription.
+        let is_prescribers = self.verdict.is_some() && self.concern.waiver().is_some();
+        let (ja, en) = if is_prescribers { ASK_PRESCRIBER } else { self.concern.remedy() };
         let others = self.others.iter().map(|other| (other.texts()[1], other.texts()[2]));
         for (ja, en) in [(ja, en)].into_iter().chain(others) {
             message.ja += ja;
@@ -130,12 +135,13 @@ impl Report {
 impl SignatureReport {
     /// Returns the gravest reason why the signature is not valid.
     fn cause(&self) -> Option<Concern> {
-        let Checks { chain, role, revocation, .. } = self.checks;
+        let Checks { signature, chain, role, revocation } = self.checks;
         let raised = |concern| (concern, self.has_concern(concern));
         let causes = [
             (Concern::Revoked, revocation == Check::Failed),
             (Concern::TestPolicy, chain == Check::Failed && self.has_concern(Concern::TestPolicy)),
             (Concern::NoDoctor, role == Check::Failed),
+            (Concern::FormUnsupported, signature == Check::NotChecked),
             (Concern::IssuerUnknown, self.detail.is_only_unknown),
             (Concern::Unverified, self.verdict == Verdict::Invalid),
             raised(Concern::RevokedUnproven),
@@ -184,7 +190,7 @@ impl Concern {
             _ if self.waiver().is_some() => {
                 ("文書と、ログインしている署名者を確認してください。", "Check the document, and who is logged in.")
             }
-            _ => ("処方元に確認してください。", "Ask the prescribing facility."),
+            _ => ASK_PRESCRIBER,
         }
     }
 }

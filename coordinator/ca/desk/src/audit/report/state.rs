@@ -41,7 +41,7 @@ pub(super) async fn sites(reader: &Reader<'_>) -> Result<(Vec<Site>, Vec<Retenti
     for site in &mut sites {
         let Some((_, facts)) = answers.heard.iter().find(|(node, _)| *node == site.node) else { continue };
         let cosigned = cosigned(auditor, auditor.cluster().log_of(site.node), facts).await;
-        let (archive, rule) = (&facts.archive, facts.archive.retention.rule);
+        let (archive, rule) = (&facts.archive, facts.retention.rule);
         let problems = archive.failure.iter().chain(&archive.damage).take(PROBLEMS_MAX);
         let accused = facts.witnessed.iter().filter(|witnessed| witnessed.broken.is_some());
         site.status = Some(SiteStatus {

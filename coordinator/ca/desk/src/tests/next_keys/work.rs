@@ -4,7 +4,7 @@ use warifu_application::RegistrarClient;
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_protocol::career::{DuePlace, Duty};
-use warifu_protocol::stop_reason::LeakedKey;
+use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
 use warifu_protocol::{ObjectVersion, OfficerRole, OrderCommand, Sha256};
 use warifu_testkit::DAY;
 
@@ -75,6 +75,19 @@ async fn a_leak_leads_to_a_next_key_and_at_once_to_a_revocation_for_key_compromi
         assert!(rows.iter().any(|row| row.by == Party::Ca && row.details[0].en.contains("keyCompromise")));
         assert_eq!(rows.iter().any(|row| row.owed.en == "Resume her with the new key"), has_switched);
     }
+}
+
+#[tokio::test]
+async fn a_key_that_leaks_before_its_certificate_is_to_be_revoked() {
+    let mut office = Office::open();
+    office.change(|world| world.generate_as_if(super::holder(3), 3));
+    let owed = async |office: &Office| {
+        let mut rows = office.work().await.rows.into_iter();
+        rows.find(|row| row.person.as_ref().is_some_and(|(id, _)| id.as_str() == "dr-3")).expect("a row").owed.en
+    };
+    assert_eq!(owed(&office).await, "Install the first certificate");
+    office.order(CredentialStop::Suspend.order(id(3), Some(OrderedReason::Leak(LeakedKey::InUseAt(now())))));
+    assert_eq!(owed(&office).await, "Revoke the leaked key, and enrol her again");
 }
 
 #[tokio::test]
