@@ -7,21 +7,16 @@ import contextlib
 import csv
 import itertools
 import json
-import os
-import subprocess
 import sys
 import tempfile
 from pathlib import Path
 
 from album import FLAWS
 from chromium import until
-from week import Week, step
+from week import KEY_SECONDS, Week, step
 
-PRACTICE = Path(__file__).resolve().parents[2] / "coordinator/ca/console/practice"
 DOCTOR = "physician-1001"
 SITTING = "選んだ行をまとめて承認"
-# The search for a key's primes has no upper bound.
-KEY_SECONDS = 1200
 # A person's page down to her cards.
 PICTURE_HEIGHT_MAX = 2000
 SURNAMES = {"山田": "Yamada", "伊藤": "Ito", "中村": "Nakamura", "小林": "Kobayashi", "加藤": "Kato"}
@@ -62,13 +57,6 @@ class Guide(Week):
         self.photograph(f"{name}.ja", *texts)
         self.go("English")
         self.photograph(name)
-
-    def play(self, *arguments: object) -> None:
-        """Has the guide's script act as a doctor, the CA or the sites."""
-        command = [str(word) for word in (PRACTICE, self.cluster, *arguments)]
-        environment = os.environ | {"WARIFU": self.warifu}
-        result = subprocess.run(command, check=False, capture_output=True, text=True, env=environment)
-        assert result.returncode == 0, f"{command}: {result.stderr}"
 
     def await_row(self, officer: str, text: str, *, is_listed: bool = True, among: str = ".work") -> None:
         def has_come() -> bool:
@@ -122,6 +110,8 @@ class Guide(Week):
         self.go("受理する")
         self.sign("署名する")
         self.approve("新しい氏名の承認", "operator-2")
+        self.approve("鍵の承認", "security-1", "security-2")
+        self.await_next_certificate()
         self.approve("証明書の承認", "operator-1")
         self.await_row("operator-1", DOCTOR, is_listed=False)
 

@@ -100,7 +100,9 @@ class Month(Week):
         self.sign("Sign")
         self.go_on("operator-2")
         self.wait_for(application, "waiting for installation")
-        self.go_on("operator-1", "operator-2")
+        self.go_on("operator-1", "operator-2", "security-1", "security-2")
+        self.await_next_certificate()
+        self.go_on("operator-1")
         self.wait_for(application, "ready to sign")
         browser.go("physician-1")
         browser.expect("鈴木 花子", "Hanako Suzuki", "until 20")
@@ -113,12 +115,14 @@ class Month(Week):
         self.sit("security-1", "Holders", "Enrol one holder")
         self.album.add("enrol-one")
         person = {"Name in Japanese": "佐藤 博", "Latin name": "Hiroshi Sato", "Number": "300101", "Identifier": "dr-7"}
-        for field, text in {**person, "Who generates": "security-2"}.items():
+        for field, text in {**person, "Who generates": "This machine"}.items():
             browser.fill(field, text)
         browser.go("Review")
         self.sign()
         self.sit("security-2", "Inbox", "Enrol with new RSA keys")
         self.sign()
+        self.sit("security-1", "Inbox", "Enrol with new RSA keys")
+        self.sign("Generate and deal")
         self.sit("operator-1", "Holders", "佐藤 博")
         browser.press("Install a certificate")
         browser.fill("2. The certificate", str(self.certify(browser.save("1. Save the request", "dr-7.csr"))))

@@ -22,7 +22,10 @@ from album import Album
 from chromium import TAB, Chromium, until
 
 DOCTORS, REVOKED = 20, 15
-STYLE = Path(__file__).resolve().parents[2] / "coordinator/ca/console/src/style.css"
+CONSOLE = Path(__file__).resolve().parents[2] / "coordinator/ca/console"
+STYLE, PRACTICE = CONSOLE / "src/style.css", CONSOLE / "practice"
+# The search for a key's primes has no upper bound.
+KEY_SECONDS = 1200
 
 
 class Week:
@@ -114,6 +117,23 @@ class Week:
         self.run("trial-ca", "certify", *issuing, "--csr", csr, "--out", csr.with_suffix(".pem"))
         return csr.with_suffix(".pem")
 
+    def play(self, *arguments: object) -> None:
+        """Has the guide's script act as a doctor, the CA or the sites."""
+        command = [str(word) for word in (PRACTICE, self.cluster, *arguments)]
+        environment = os.environ | {"WARIFU": self.warifu}
+        result = subprocess.run(command, check=False, capture_output=True, text=True, env=environment)
+        assert result.returncode == 0, f"{command}: {result.stderr}"
+
+    def await_next_certificate(self) -> None:
+        """The CA certifies an application's next key once the sites have generated it and backed it up."""
+
+        def is_issued() -> bool:
+            self.play("back-up")
+            work = self.run("work", "--json", "--genesis", self.cluster / "genesis.toml", *self.connection)
+            return "Approve the certificate" in work
+
+        until("the next key's certificate", is_issued, seconds=KEY_SECONDS, pause=10)
+
     def look_around(self) -> None:
         self.sit("security-1")
         self.album.add("work")
@@ -143,7 +163,7 @@ class Week:
 
         self.sit("security-1", "Batches", "Enrol holders")
         self.upload("doctors.csv", [header, *rows[:DOCTORS]])
-        browser.fill("Who generates the RSA keys", "security-1")
+        browser.fill("Who generates the RSA keys", "This machine")
         browser.go("Review")
         self.album.add("enrol-review")
         digests = browser.ask("return [...document.querySelectorAll('.digest')].map(it => it.textContent)")
@@ -234,7 +254,7 @@ class Week:
         self.sit("operator-2", "Inbox", "Resume")
         self.album.add("resume-review")
         self.sign()
-        browser.expect("The cluster has applied it")
+        browser.expect("the resumption was applied", "she has no usable card")
 
         choose("Renew the certificate of the present key")
         browser.fill("2. The certificate", str(self.certify(browser.save("1. Save the request", f"{holder}.csr"))))
