@@ -52,6 +52,7 @@ impl Desk {
             .args(words.split_whitespace())
             .current_dir(self.directory.path())
             .env_clear()
+            .envs(std::env::vars_os().filter(|(name, _)| name == "WARIFU_MUTANT"))
             .env(warifu_daemon::hardening::WAIVER_VARIABLE, "1")
             .stdin(std::process::Stdio::null())
             .output()
