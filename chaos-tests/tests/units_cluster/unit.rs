@@ -15,7 +15,7 @@ const FILTER: &str = include_str!("confine.c");
 
 /// Settings that take nothing from a daemon that `confine.sh` does not take from every one: they are for the service
 /// manager, or need its control groups.
-const OF_THE_MANAGER: [&str; 22] = [
+const OF_THE_MANAGER: [&str; 25] = [
     "Type",
     "ExecStart",
     "ExecReload",
@@ -27,6 +27,9 @@ const OF_THE_MANAGER: [&str; 22] = [
     "RestartPreventExitStatus",
     "TimeoutStopSec",
     "KillSignal",
+    "WatchdogSec",
+    "WatchdogSignal",
+    "NotifyAccess",
     "MemorySwapMax",
     "LimitNOFILE",
     "StateDirectoryMode",
