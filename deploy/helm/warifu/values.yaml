@@ -110,10 +110,11 @@ networkPolicy:
   metricsFrom: []
 
 # These two need the Prometheus Operator. `labels` are those by which your Prometheus selects them.
+# The ServiceMonitor comes with a PrometheusRule that lists this release's members, so set `prometheusRule.labels` too.
 serviceMonitor:
   enabled: false
   labels: {}
-# Enable the rules once, for the Prometheus that scrapes all nodes and coordinators.
+# Enable the alert rules once, for the Prometheus that scrapes all nodes and coordinators.
 prometheusRule:
   enabled: false
   labels: {}

@@ -93,8 +93,12 @@ spec:
         httpGet: { path: /healthz, port: metrics }
         timeoutSeconds: 5
         failureThreshold: 6
+      {{- $isCoordinator := eq .role "coordinator" }}
+      {{- if $isCoordinator }}
+      # A coordinator gets traffic once it listens. One that cannot sign must still take the desk's CRLs and stops.
+      {{- end }}
       readinessProbe:
-        httpGet: { path: /readyz, port: metrics }
+        httpGet: { path: {{ $isCoordinator | ternary "/healthz" "/readyz" }}, port: metrics }
         periodSeconds: 5
         timeoutSeconds: 4
         failureThreshold: 2

@@ -10,7 +10,8 @@ metadata:
     {{- $labels | nindent 4 }}
 spec:
   replicas: 1
-  # A coordinator keeps no state, so its old pod can serve until the new one is ready.
+  # A coordinator keeps no state, so its old pod can serve until the new one listens and has had time to reach the nodes.
+  minReadySeconds: 10
   strategy:
     rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
   selector:

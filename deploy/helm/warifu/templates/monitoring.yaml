@@ -14,7 +14,7 @@ spec:
   endpoints:
     - { port: metrics, interval: 15s }
 {{- end }}
-{{- if .Values.prometheusRule.enabled }}
+{{- if or .Values.prometheusRule.enabled .Values.serviceMonitor.enabled }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -23,8 +23,22 @@ metadata:
   labels: {{ toJson .Values.prometheusRule.labels }}
 spec:
   groups:
+    {{- if .Values.serviceMonitor.enabled }}
+    # A member without a pod is no target. This series lets the alerts report it as down.
+    - name: warifu-members
+      rules:
+        {{- range $role, $members := include "warifu.members" . | fromJson }}
+        {{- range $members }}
+        - record: warifu:member_expected
+          expr: vector(1)
+          labels: {{ merge (dict "job" (print "warifu-" $role)) .target | toJson }}
+        {{- end }}
+        {{- end }}
+    {{- end }}
+    {{- if .Values.prometheusRule.enabled }}
     {{- range $path, $_ := .Files.Glob "rules/*.yml" }}
     {{- $groups := ($.Files.Get $path | fromYaml).groups }}
     {{- required (printf "%s has no rules; it must be a symbolic link into deploy/observability" $path) $groups | toYaml | nindent 4 }}
+    {{- end }}
     {{- end }}
 {{- end }}

@@ -14,8 +14,10 @@ metadata:
     {{- $labels | nindent 4 }}
   annotations: {{ .service.annotations | default dict | toJson }}
 spec:
-  # Nodes become ready by reaching each other, and the CRLs that every member needs arrive through a coordinator.
+  {{- if ne $role "coordinator" }}
+  # Nodes become ready by reaching each other, and a gateway has no second pod that could serve instead.
   publishNotReadyAddresses: true
+  {{- end }}
   selector:
     {{- $selector | nindent 4 }}
   {{- toYaml (merge (omit .service "annotations") (dict "ports" .ports)) | nindent 2 }}
