@@ -53,7 +53,7 @@ FAULTS = {
     ),
     "wrong-clock": Fault(
         lambda cluster: cluster.set_clock(-120), lambda cluster: cluster.set_clock(0),
-        f"pager: WarifuClockWrong, site {CLOCK_SITE}", "is off by",
+        f"pager: WarifuClockDoubted, site {CLOCK_SITE}", "has jumped",
     ),
     "stale-list": Fault(
         lambda cluster: cluster.load_crl(SHORT_LIFE_SECONDS), lambda cluster: cluster.load_crl(LONG_LIFE_SECONDS),

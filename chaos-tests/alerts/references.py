@@ -37,7 +37,8 @@ def problems() -> Iterator[str]:
         yield from (f"{name} {problem}" for problem in alert_problems(name, rule, cases))
     for name in sorted(set(named_alerts(rules + text("alertmanager.yml"))) - set(alerts)):
         yield f"a matcher names the alert {name}, which does not exist"
-    known = set(documented_metrics()) | set(re.findall(r'record: "?([\w:]+)', rules))
+    chart = (ROOT / "deploy/helm/warifu/templates/monitoring.yaml").read_text()
+    known = set(documented_metrics()) | set(re.findall(r'record: "?([\w:]+)', rules + chart))
     expressions = "\n".join([rules, *(query.expression for query in queries())])
     for name in sorted(set(re.findall(r"\b(?:warifu[_:]|process_)[\w:]+", expressions)) - known):
         yield f"a rule or a dashboard uses {name}, which is neither in metrics.md nor recorded"

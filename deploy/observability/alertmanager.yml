@@ -23,8 +23,11 @@ receivers:
 # An inhibited alert still inhibits others. No rule inhibits a sign of an attack, or a failed disk or key-encryption key.
 inhibit_rules:
   # Causes of an outage.
+  - source_matchers: ['alertname = "WarifuLogAhead"']
+    target_matchers: ['alertname =~ "Warifu(SignersTooFew|SignersNoReserve|SigningImpossible|LoginsImpossible|NoLeader|ProbeFailing)"']
+    equal: [cluster]
   - source_matchers: ['alertname = "WarifuSignersTooFew"']
-    target_matchers: ['alertname =~ "Warifu(SigningImpossible|LoginsImpossible|NoLeader|SignersNoReserve|KeysNoReserve|NodeDown|NodeUnconfirmed|NodeUnreachable|NodeLagging|ClockWrong|LinkDegraded)"']
+    target_matchers: ['alertname =~ "Warifu(SigningImpossible|LoginsImpossible|NoLeader|SignersNoReserve|KeysNoReserve|NodeDown|NodeUnconfirmed|NodeUnreachable|NodeLagging|ClockWrong|LinkDegraded|ProbeFailing|CoordinatorCutOff)"']
     equal: [cluster]
   - source_matchers: ['alertname = "WarifuCrlStale"']
     target_matchers: ['alertname =~ "Warifu(SigningImpossible|LoginsImpossible)"']
@@ -34,6 +37,9 @@ inhibit_rules:
     equal: [cluster]
   - source_matchers: ['alertname = "WarifuHttpsCertificateExpired"']
     target_matchers: ['alertname =~ "Warifu(SigningImpossible|LoginsImpossible)"']
+    equal: [cluster, instance]
+  - source_matchers: ['alertname = "WarifuCoordinatorCutOff"']
+    target_matchers: ['alertname =~ "Warifu(SigningImpossible|LoginsImpossible|NodeUnreachable)"']
     equal: [cluster, instance]
   - source_matchers: ['alertname = "WarifuSigningImpossible"']
     target_matchers: ['alertname =~ "Warifu(LoginsImpossible|NodeUnreachable)"']
@@ -45,17 +51,17 @@ inhibit_rules:
 
   # The loss of the reserve speaks for the sites that are lost.
   - source_matchers: ['alertname = "WarifuSignersNoReserve"']
-    target_matchers: ['alertname =~ "Warifu(KeysNoReserve|NodeDown|NodeUnconfirmed|ClockWrong)"']
+    target_matchers: ['alertname =~ "Warifu(KeysNoReserve|NodeDown|NodeUnconfirmed|ClockWrong|ProbeFailing)"']
     equal: [cluster]
   - source_matchers: ['alertname = "WarifuKeysNoReserve"']
-    target_matchers: ['alertname =~ "Warifu(NodeDown|NodeUnconfirmed|ClockWrong)"']
+    target_matchers: ['alertname =~ "Warifu(NodeDown|NodeUnconfirmed|ClockWrong|ProbeFailing)"']
     equal: [cluster]
 
   # Causes at one site.
-  - source_matchers: ['alertname =~ "Warifu(NodeDown|NodeAlarm|StoreFailed|KekAway|ClockWrong)"']
-    target_matchers: ['alertname =~ "Warifu(NodeUnconfirmed|NodeCutOff)"']
+  - source_matchers: ['alertname =~ "Warifu(NodeDown|NodeAlarm|StoreFailed|DiskStalled|KekAway|ClockWrong|ClockDoubted)"']
+    target_matchers: ['alertname =~ "Warifu(NodeUnconfirmed|NodeCutOff|ProbeFailing)"']
     equal: [cluster, site]
-  - source_matchers: ['alertname =~ "Warifu(NodeDown|NodeAlarm|StoreFailed|KekAway|ClockWrong|NodeUnconfirmed|NodeCutOff)"']
+  - source_matchers: ['alertname =~ "Warifu(NodeDown|NodeAlarm|StoreFailed|DiskStalled|KekAway|ClockWrong|ClockDoubted|NodeUnconfirmed|NodeCutOff)"']
     target_matchers: ['alertname =~ "Warifu(NodeUnreachable|NodeLagging|NodeBehind|LinkDegraded|AuditLogUnwitnessed|RsaRefreshStalled|KeyGenerationWaiting|SharesMissing)"']
     equal: [cluster, site]
   - source_matchers: ['alertname = "WarifuLinkDegraded"']
@@ -63,6 +69,15 @@ inhibit_rules:
     equal: [cluster, site]
   - source_matchers: ['alertname = "WarifuStoreFailed"']
     target_matchers: ['alertname =~ "Warifu(AuditUnwritable|AuditSlow|ArchiveFailing|DiskFilling)"']
+    equal: [cluster, site]
+  - source_matchers: ['alertname = "WarifuDiskStalled"']
+    target_matchers: ['alertname =~ "Warifu(AuditUnwritable|AuditSlow)"']
+    equal: [cluster, site]
+  - source_matchers: ['alertname = "WarifuJournalStalled"']
+    target_matchers: ['alertname = "WarifuJournalFailing"']
+    equal: [cluster, site]
+  - source_matchers: ['alertname = "WarifuClockDoubted"']
+    target_matchers: ['alertname =~ "Warifu(ClockWrong|ClockOffset|HoldOpen)"']
     equal: [cluster, site]
   - source_matchers: ['alertname = "WarifuClockWrong"']
     target_matchers: ['alertname =~ "Warifu(ClockOffset|HoldOpen)"']
@@ -78,6 +93,9 @@ inhibit_rules:
     equal: [cluster, site]
 
   # What has happened replaces the warning of it.
+  - source_matchers: ['alertname = "WarifuConnectionsFull"']
+    target_matchers: ['alertname = "WarifuConnectionsNearLimit"']
+    equal: [cluster, instance, port]
   - source_matchers: ['alertname = "WarifuCrlStale"']
     target_matchers: ['alertname =~ "Warifu(CrlOld|CrlExpiring)"']
     equal: [cluster, issuer]

@@ -7,9 +7,13 @@
 groups:
   - name: warifu-watched
     rules:
+      # Service discovery drops a member that has no pod, so `up` is absent and not 0. The chart records the members.
+      - record: warifu:member_missing
+        expr: warifu:member_expected unless on (job, site, coordinator, gateway) up
+
       # No other rule can fire for a process that is not scraped.
       - alert: WarifuCoordinatorDown
-        expr: up{job="warifu-coordinator"} == 0
+        expr: up{job="warifu-coordinator"} == 0 or warifu:member_missing{job="warifu-coordinator"}
         for: 1m
         labels: { severity: page }
         annotations:
@@ -32,8 +36,81 @@ groups:
           summary: "Coordinator {{ $labels.coordinator }} cannot reach node {{ $labels.node }}."
           runbook: "deploy/runbooks/coordinator-down.md"
 
+      - alert: WarifuCoordinatorCutOff
+        expr: warifu_coordinator_cut_off == 1
+        for: 45s
+        keep_firing_for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "Coordinator {{ $labels.coordinator }} reaches fewer than t nodes, and refuses documents and logins. Clients that list another coordinator use that."
+          runbook: "deploy/runbooks/coordinator-down.md"
+
+      # A gateway asks for the roster at least every 15 minutes.
+      - record: warifu:roster_revision
+        expr: warifu_node_roster_revision or warifu_coordinator_roster_revision or warifu_gateway_roster_revision
+
+      - alert: WarifuRostersDiffer
+        expr: warifu:roster_revision < scalar(max(warifu:roster_revision))
+        for: 20m
+        labels: { severity: page }
+        annotations:
+          summary: "{{ $labels.instance }} ({{ $labels.job }}) has revision {{ $value }} of the roster, and others have a later one. After a recovery, this means that retired machines still run."
+          runbook: "deploy/runbooks/coordinator-down.md"
+
+  - name: warifu-connections
+    rules:
+      - record: warifu:connections_used_percent
+        expr: >-
+          warifu_node_connections_used_percent or warifu_coordinator_connections_used_percent
+          or warifu_gateway_connections_used_percent or warifu_registrar_connections_used_percent
+
+      - record: warifu:connections_closed_total
+        expr: >-
+          warifu_node_connections_closed_total or warifu_coordinator_connections_closed_total
+          or warifu_gateway_connections_closed_total or warifu_registrar_connections_closed_total
+
+      - alert: WarifuConnectionsNearLimit
+        expr: warifu:connections_used_percent >= 70
+        for: 5m
+        labels: { severity: ticket }
+        annotations:
+          summary: "The {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) has {{ $value }} % of its connections in use."
+          runbook: "deploy/runbooks/limit-near.md"
+
+      - alert: WarifuConnectionsFull
+        expr: >-
+          increase(warifu:connections_closed_total{reason="full"}[10m]) > 0
+          or (warifu:connections_closed_total{reason="full"} unless last_over_time(warifu:connections_closed_total{reason="full"}[1h] offset 10m) and on (job, instance) (up offset 10m == 1)) > 0
+        labels: { severity: ticket }
+        annotations:
+          summary: "The {{ $labels.port }} port of {{ $labels.instance }} ({{ $labels.job }}) was full, and closed connections."
+          runbook: "deploy/runbooks/limit-near.md"
+
   - name: warifu-signing
     rules:
+      # While this alert is pending, the reserve that a drained node takes away does not page.
+      - alert: WarifuLeftDrained
+        expr: warifu_node_draining == 1 or warifu_coordinator_draining == 1
+        for: 30m
+        labels: { severity: ticket }
+        annotations:
+          summary: "{{ with $labels.site }}The node at site {{ . }}{{ else }}Coordinator {{ $labels.coordinator }}{{ end }} has been drained for half an hour, and takes no work."
+          runbook: "deploy/runbooks/README.md"
+
+      # All coordinators that see the node as confirmed must agree. A node that is down or drained has other alerts.
+      - record: warifu:node_probe_failing
+        expr: >-
+          min by (node) (warifu_coordinator_node_probe_failing and warifu_coordinator_node_confirmed == 1) == 1
+          unless on (node) label_replace(warifu_node_draining == 1, "node", "$1", "site", "(.*)")
+
+      - alert: WarifuProbeFailing
+        expr: warifu:node_probe_failing
+        for: 2m
+        labels: { severity: page, site: "{{ $labels.node }}" }
+        annotations:
+          summary: "Node {{ $labels.node }} responds, but fails the coordinators' probes, so it is not asked to sign."
+          runbook: "deploy/runbooks/disk-stalled.md"
+
       # The best coordinator speaks for the cluster. One that is cut off has alerts of its own.
       - alert: WarifuSignersTooFew
         expr: max(warifu_coordinator_signers_ready - warifu_coordinator_cluster_threshold) < 0
@@ -41,20 +118,22 @@ groups:
         keep_firing_for: 2m
         labels: { severity: page }
         annotations:
-          summary: "Fewer than t nodes are ready, so nobody can sign.{{ range query `max by (node) (warifu_coordinator_node_confirmed) == 0` | sortByLabel `node` }} Site {{ .Labels.node }} is down or not confirmed.{{ end }}"
+          summary: "Fewer than t nodes are ready, so nobody can sign.{{ range query `max by (node) (warifu_coordinator_node_confirmed) == 0` | sortByLabel `node` }} Site {{ .Labels.node }} is down or not confirmed.{{ end }}{{ range query `warifu:node_probe_failing` | sortByLabel `node` }} Site {{ .Labels.node }} fails its probes.{{ end }}{{ range query `warifu_node_draining == 1` | sortByLabel `site` }} Site {{ .Labels.site }} is drained.{{ end }}"
           runbook: "deploy/runbooks/node-unconfirmed.md"
 
       - alert: WarifuSignersNoReserve
-        expr: max(warifu_coordinator_signers_ready - warifu_coordinator_cluster_threshold) == 0
+        expr: >-
+          max(warifu_coordinator_signers_ready - warifu_coordinator_cluster_threshold) == 0
+          unless on () ALERTS{alertname="WarifuLeftDrained",alertstate="pending",job="warifu-node"}
         for: 1m
         keep_firing_for: 1m
         labels: { severity: page }
         annotations:
-          summary: "Signing works, but it will stop if one more node fails.{{ range query `max by (node) (warifu_coordinator_node_confirmed) == 0` | sortByLabel `node` }} Site {{ .Labels.node }} is down or not confirmed.{{ end }}"
+          summary: "Signing works, but it will stop if one more node fails.{{ range query `max by (node) (warifu_coordinator_node_confirmed) == 0` | sortByLabel `node` }} Site {{ .Labels.node }} is down or not confirmed.{{ end }}{{ range query `warifu:node_probe_failing` | sortByLabel `node` }} Site {{ .Labels.node }} fails its probes.{{ end }}{{ range query `warifu_node_draining == 1` | sortByLabel `site` }} Site {{ .Labels.site }} is drained.{{ end }}"
           runbook: "deploy/runbooks/node-unconfirmed.md"
 
       - alert: WarifuSigningImpossible
-        expr: warifu_coordinator_signing_possible == 0
+        expr: warifu_coordinator_signing_possible == 0 unless warifu_coordinator_draining == 1
         for: 1m
         labels: { severity: page }
         annotations:
@@ -71,7 +150,9 @@ groups:
           runbook: "deploy/runbooks/keys-cannot-sign.md"
 
       - alert: WarifuKeysNoReserve
-        expr: max by (suite) (warifu_coordinator_suite_reserve_sites and warifu_coordinator_suite_keys > 0 and warifu_coordinator_suite_keys_unable == 0) == 0
+        expr: >-
+          max by (suite) (warifu_coordinator_suite_reserve_sites and warifu_coordinator_suite_keys > 0 and warifu_coordinator_suite_keys_unable == 0) == 0
+          unless on () ALERTS{alertname="WarifuLeftDrained",alertstate="pending",job="warifu-node"}
         for: 1m
         keep_firing_for: 30s
         labels: { severity: page }
@@ -80,7 +161,7 @@ groups:
           runbook: "deploy/runbooks/keys-cannot-sign.md"
 
       - alert: WarifuLoginsImpossible
-        expr: warifu_coordinator_logins_possible == 0
+        expr: warifu_coordinator_logins_possible == 0 unless warifu_coordinator_draining == 1
         for: 1m30s
         labels: { severity: page }
         annotations:
@@ -129,7 +210,7 @@ groups:
   - name: warifu-nodes
     rules:
       - alert: WarifuNodeDown
-        expr: up{job="warifu-node"} == 0
+        expr: up{job="warifu-node"} == 0 or warifu:member_missing{job="warifu-node"}
         for: 2m
         keep_firing_for: 30s
         labels: { severity: page }
@@ -382,7 +463,7 @@ groups:
           runbook: "deploy/runbooks/node-alarm.md"
 
       - alert: WarifuNodeUnconfirmed
-        expr: warifu_node_confirmed == 0 and warifu_node_alarm == 0
+        expr: warifu_node_confirmed == 0 and warifu_node_alarm == 0 unless warifu_node_draining == 1
         for: 2m
         labels: { severity: page }
         annotations:
@@ -395,6 +476,28 @@ groups:
         annotations:
           summary: "The disk at site {{ $labels.site }} was full or failed. The node will not write again until it is restarted."
           runbook: "deploy/runbooks/audit-unwritable.md"
+
+      # A disk that hangs, or one whose writes end but were slow for half of the last two minutes.
+      - record: warifu:disk_stalled
+        expr: warifu_node_write_wait_seconds >= 10 or count_over_time((warifu_node_write_wait_seconds >= 2)[2m:15s]) >= 4
+
+      - alert: WarifuDiskStalled
+        expr: warifu:disk_stalled{disk!="journal"}
+        for: 15s
+        keep_firing_for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "The {{ $labels.disk }} disk at site {{ $labels.site }} hangs or is very slow. The node's /readyz gives the path."
+          runbook: "deploy/runbooks/disk-stalled.md"
+
+      - alert: WarifuJournalStalled
+        expr: warifu:disk_stalled{disk="journal"}
+        for: 1m30s
+        keep_firing_for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "The journal's disk at site {{ $labels.site }} hangs or is very slow. The node keeps signing, but a recovery could undo recent stops."
+          runbook: "deploy/runbooks/disk-stalled.md"
 
       - alert: WarifuAuditUnwritable
         expr: >-
@@ -444,6 +547,25 @@ groups:
           summary: "The audit archive at site {{ $labels.site }} has lacked a checkpoint or records for a day."
           runbook: "deploy/runbooks/archive.md"
 
+      # A machine that was only paused ends its doubt before this fires.
+      - alert: WarifuClockDoubted
+        expr: warifu_node_clock_doubted == 1
+        for: 45s
+        keep_firing_for: 1m
+        labels: { severity: page }
+        annotations:
+          summary: "The clock at site {{ $labels.site }} has jumped. The node signs nothing until the clock returns or the new time is confirmed."
+          runbook: "deploy/runbooks/clock-doubted.md"
+
+      # The median ignores a node whose own clock is behind. The alert outlasts the last minute and WarifuSignersTooFew.
+      - alert: WarifuLogAhead
+        expr: quantile(0.5, warifu_node_log_ahead_seconds unless warifu_node_clock_doubted == 1) > 60
+        keep_firing_for: 4m
+        labels: { severity: page }
+        annotations:
+          summary: "The Raft log's time is {{ $value | humanizeDuration }} ahead of most nodes' clocks, so nobody can sign or log in."
+          runbook: "deploy/runbooks/clock-behind.md"
+
       # All coordinators must agree, or one of them has the wrong clock itself.
       - alert: WarifuClockWrong
         expr: min by (node) (abs(warifu_coordinator_node_clock_offset_seconds)) > 10
@@ -456,13 +578,14 @@ groups:
 
       # Refusals and dropped nonces stay in their windows after the clock is set, when inhibition has ended.
       - record: warifu:clock_was_wrong
-        expr: max by (site) (max_over_time(ALERTS{alertname="WarifuClockWrong",alertstate="firing"}[11m]))
+        expr: max by (site) (max_over_time(ALERTS{alertname=~"WarifuClockWrong|WarifuClockDoubted",alertstate="firing"}[11m]))
 
       - alert: WarifuClockBehind
         expr: >-
           (increase(warifu_node_items_refused_total{code="clock-behind"}[5m]) > 0
           or (warifu_node_items_refused_total{code="clock-behind"} unless warifu_node_items_refused_total{code="clock-behind"} offset 5m and on (job, instance) (up offset 5m == 1)) > 0)
           unless on (site) warifu:clock_was_wrong
+          unless on () max_over_time(ALERTS{alertname="WarifuLogAhead",alertstate="firing"}[6m])
         for: 3m
         labels: { severity: page }
         annotations:
@@ -538,11 +661,11 @@ groups:
           runbook: "deploy/runbooks/no-leader.md"
 
       - alert: WarifuLimitNear
-        expr: max by (limit) (warifu_node_limit_used_percent or warifu_coordinator_limit_used_percent) >= 70
+        expr: max by (limit, coordinator) (warifu_node_limit_used_percent or warifu_coordinator_limit_used_percent) >= 70
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "The limit `{{ $labels.limit }}` is {{ $value }} % used."
+          summary: "The limit `{{ $labels.limit }}` is {{ $value }} % used{{ with $labels.coordinator }} at coordinator {{ . }}{{ end }}."
           runbook: "deploy/runbooks/limit-near.md"
 
       - alert: WarifuHolderCertificatesEnding
@@ -623,7 +746,7 @@ groups:
         expr: >-
           group by (site, peer) (warifu_node_link_up == 0 or warifu_node_link_round_trip_seconds > 0.25
           or rate(warifu_node_link_packets_lost_total[2m]) / rate(warifu_node_link_packets_sent_total[2m]) > 0.05)
-          unless on (peer) label_replace(up{job="warifu-node"} == 0, "peer", "$1", "site", "(.*)")
+          unless on (peer) label_replace(up{job="warifu-node"} == 0 or warifu:member_missing{job="warifu-node"}, "peer", "$1", "site", "(.*)")
 
       - record: warifu:site_links_degraded
         expr: count by (site) (warifu:link_degraded) > count by (site) (warifu_node_link_up) / 2
@@ -642,7 +765,7 @@ groups:
   - name: warifu-gateways
     rules:
       - alert: WarifuGatewayDown
-        expr: up{job="warifu-gateway"} == 0
+        expr: up{job="warifu-gateway"} == 0 or warifu:member_missing{job="warifu-gateway"}
         for: 1m
         labels: { severity: page }
         annotations:

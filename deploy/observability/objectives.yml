@@ -41,16 +41,18 @@ groups:
       # The coordinators whose failures have a page already.
       - record: warifu:coordinator_paged
         expr: >-
-          group by (coordinator) (ALERTS{alertstate="firing",alertname=~"WarifuSigningImpossible|WarifuLoginsImpossible"}
+          group by (coordinator) (ALERTS{alertstate="firing",alertname=~"WarifuSigningImpossible|WarifuLoginsImpossible|WarifuCoordinatorCutOff"}
           or up{job="warifu-coordinator"} and on ()
-          ALERTS{alertstate="firing",alertname=~"WarifuSignersTooFew|WarifuNoLeader|WarifuKeysCannotSign|WarifuCrlStale|WarifuCrlMissing"})
+          ALERTS{alertstate="firing",alertname=~"WarifuSignersTooFew|WarifuLogAhead|WarifuNoLeader|WarifuKeysCannotSign|WarifuCrlStale|WarifuCrlMissing"})
 
       # Inhibition ends with an outage, but its failures stay in the windows and would page again. So they are left out
       # here. The offset gives the outage's own alert time to fire, and the range covers the offset and increase5m.
+      # A drained coordinator's refusals are left out too, because its clients use another.
       - record: warifu:objective_unpaged_failures:increase5m
         expr: >-
           sum by (objective) (warifu:objective_failures:increase5m offset 3m
-          unless on (coordinator) max_over_time(warifu:coordinator_paged[9m]))
+          unless on (coordinator) max_over_time(warifu:coordinator_paged[9m])
+          unless on (coordinator) max_over_time(warifu_coordinator_draining[9m]) == 1)
           or 0 * warifu:objective_budget:ratio
 
       # A quiet period counts as 20 events, so that one failure at night does not page.

@@ -15,12 +15,15 @@ SIZES = {"stat": (4, 4), "timeseries": (8, 8)}
 METRICS = Path(__file__).resolve().parents[1] / "metrics.md"
 MEANINGS = dict(re.findall(r"^\| `(\w+)` \|.*\|.*\| (.+) \|$", METRICS.read_text(), re.MULTILINE)) | {
     "ALERTS": "Alerts in Prometheus, before Alertmanager groups and inhibits them",
+    "warifu:connections_closed_total": "Connections that a daemon closed, because its port was full or the client was too slow",
+    "warifu:connections_used_percent": "Use of the connections that a daemon's port allows",
     "warifu:crl_fresh_seconds": "Time until a CA's first CRL goes stale, as the median of the nodes",
     "warifu:objective_budget:ratio": "Fraction of bad events that an objective allows",
     "warifu:objective_burn_rate:1h": "Rate of bad events in one hour, divided by the rate that the objective allows",
     "warifu:objective_burn_rate:6h": "Rate of bad events in six hours, divided by the rate that the objective allows",
     "warifu:objective_events:increase5m": "Documents or logins that count towards an objective",
     "warifu:objective_failures:increase5m": "Documents or logins that missed an objective",
+    "warifu:roster_revision": "Revision of the roster at a node, coordinator or gateway",
 }
 
 
@@ -118,12 +121,24 @@ CLUSTER = [
     stat("Leader", "none", {"site {{site}}": "warifu_node_raft_leader == 1"}, text="name"),
     stat("Node versions", "none", {"{{site}}: {{version}} {{commit}}": "warifu_node_build_info"}, text="name"),
     stat("Coordinator versions", "none", {"{{coordinator}}: {{version}} {{commit}}": "warifu_coordinator_build_info"}, text="name"),
+    stat("Nodes that a coordinator reaches", "none", {"{{coordinator}}": "warifu_coordinator_nodes_reached"}),
+    faults("Probes failing", "bool_yes_no", {"site {{node}}": "max by (node) (warifu_coordinator_node_probe_failing)"}),
+    faults("Clock doubted", "bool_yes_no", {"site {{site}}": "warifu_node_clock_doubted"}),
+    faults("Log ahead of the clock", "s", {"site {{site}}": "warifu_node_log_ahead_seconds"}),
+    faults("Drained", "bool_yes_no", {"site {{site}}": "warifu_node_draining", "{{coordinator}}": "warifu_coordinator_draining"}),
+    stat("Roster revision", "none", {"lowest": "min(warifu:roster_revision)", "highest": "max(warifu:roster_revision)"}),
     *recovery("site {{site}}"),
     graph("Firing alerts, inhibited ones included", "none", {
         "{{alertname}}": 'count by (alertname) (ALERTS{alertstate="firing",alertname=~"Warifu.+"})',
     }),
     graph("Confirmed nodes", "none", {"site {{node}}": "max by (node) (warifu_coordinator_node_confirmed)"}),
     graph("Lag behind the Raft log", "s", {"site {{node}}": "max by (node) (warifu_coordinator_node_lag_seconds)"}),
+    graph("Wait for a disk", "s", {"site {{site}} {{disk}}": "warifu_node_write_wait_seconds"}),
+    graph("Connections in use", "percent", {"{{instance}} {{port}}": "warifu:connections_used_percent"}),
+    graph("Connections closed", "ops", {
+        reason: f'sum(rate(warifu:connections_closed_total{{reason="{reason}"}}[$__rate_interval])) or vector(0)'
+        for reason in ("full", "silent", "half-request", "stalled-upload")
+    }),
     graph("Round trip between sites", "s", {"{{site}} to {{peer}}": "warifu_node_link_round_trip_seconds"}),
     graph("Packet loss between sites", "percentunit", {
         "{{site}} to {{peer}}": loss("warifu_node_link_packets_lost_total", "warifu_node_link_packets_sent_total", "site, peer"),
@@ -176,6 +191,8 @@ SIGNING = [
         "{{coordinator}} to {{node}}": loss("warifu_coordinator_link_packets_lost_total", "warifu_coordinator_link_packets_sent_total", "coordinator, node"),
     }),
     graph("Signatures by purpose", "ops", {"{{purpose}}": rate("warifu_coordinator_signatures_total", "purpose")}),
+    graph("Use of the coordinators' limits", "percent", {"{{coordinator}} {{limit}}": "warifu_coordinator_limit_used_percent"}),
+    graph("Coordinators that are cut off", "none", {"{{coordinator}}": "warifu_coordinator_cut_off"}),
 ]
 
 # A site's own Prometheus has only its node's metrics, so this dashboard uses no others.
@@ -199,6 +216,9 @@ SITE = [
     graph("Time to answer a batch", "s", percentiles(f"warifu_node_sign_batch_seconds_bucket{HERE}")),
     graph("Audit commit time", "s", percentiles(f"warifu_node_audit_commit_seconds_bucket{HERE}")),
     graph("Raft write time", "s", percentiles(f"warifu_node_raft_write_seconds_bucket{HERE}")),
+    graph("Wait for a disk", "s", {"{{disk}}": f"warifu_node_write_wait_seconds{HERE}"}),
+    graph("Clock doubted, or node drained", "none", {"doubted": f"warifu_node_clock_doubted{HERE}", "drained": f"warifu_node_draining{HERE}"}),
+    graph("Log ahead of the clock", "s", {"ahead": f"warifu_node_log_ahead_seconds{HERE}"}),
     graph("Raft writes", "Bps", {"written": rate(f"warifu_node_raft_written_bytes_total{HERE}", "site")}),
     graph("Clock offset of the other sites", "s", {"site {{peer}}": f"warifu_node_link_clock_offset_seconds{HERE}"}),
     graph("Round trip", "s", {"to {{peer}}": f"warifu_node_link_round_trip_seconds{HERE}"}),

@@ -43,6 +43,16 @@ tests:
       - { eval_time: 10m, alertname: WarifuBudgetBurnFast }
       - { eval_time: 67m, alertname: WarifuBudgetBurnFast }
 
+  - name: what a drained coordinator refuses does not page
+    interval: 1m
+    input_series:
+      - { series: 'warifu_coordinator_platform_documents_total{coordinator="c1",outcome="signed"}', values: "0+100x20" }
+      - { series: 'warifu_coordinator_platform_documents_total{coordinator="c1",outcome="failed"}', values: "0x4 50x15" }
+      - { series: 'warifu_coordinator_draining{coordinator="c1"}', values: "0x4 1 0x14" }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: WarifuBudgetBurnFast }
+      - { eval_time: 15m, alertname: WarifuBudgetBurnFast }
+
   - name: an outage that has its own page does not page again, during it or afterwards
     interval: 1m
     input_series:
