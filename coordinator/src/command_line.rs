@@ -10,6 +10,7 @@ use warifu_protocol::probe;
 
 use crate::config::Config;
 use crate::daemon::{self, RunError, Running};
+use crate::drain;
 
 /// Arguments of the program.
 #[derive(Parser, Debug, Clone)]
@@ -51,6 +52,19 @@ enum Command {
         #[arg(long)]
         live: bool,
     },
+    /// Take the running coordinator out of service before it is stopped.
+    ///
+    /// It sends new logins and documents to the other coordinators, finishes those in hand, and still passes on stops.
+    /// If the nodes see no other coordinator that serves, the exit code is 1 and it keeps serving. A restart ends the
+    /// drain. Run this on the coordinator's machine, as root or as its user.
+    Drain {
+        /// The coordinator's configuration file.
+        #[arg(long)]
+        config: PathBuf,
+        /// Take a drained coordinator back into service.
+        #[arg(long)]
+        cancel: bool,
+    },
 }
 
 /// Carries out a command, or runs the coordinator until SIGTERM or SIGINT.
@@ -70,6 +84,10 @@ pub fn run_daemon(args: &Args) -> Result<(), RunError> {
         }
         (Some(Command::Probe { config, live }), _) => {
             runtime.block_on(probe::ask(Config::load(config)?.metrics, if *live { "/healthz" } else { "/readyz" }))?
+        }
+        (Some(Command::Drain { config, cancel }), _) => {
+            let drained = runtime.block_on(drain::ask(Config::load(config)?.metrics, !cancel))?;
+            format!("{:#}", serde_json::json!(drained))
         }
         (None, Some(path)) => return runtime.block_on(serve(path)),
         (None, None) => unreachable!("clap requires --config without a command"),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use warifu_daemon::LogSettings;
-use warifu_https::limits::CLIENT_HEAD_DEADLINE;
+use warifu_daemon::connections::HEAD_DEADLINE;
 use warifu_protocol::{Name, NodeId, SpkiHash, text};
 
 /// Largest configuration file that is read: 200,000 clients with one facility each take 30 MB.
@@ -142,7 +142,7 @@ pub struct Limits {
     pub requests_burst: u32,
     /// Open connections of clients; default 1,024. Further ones are closed.
     pub connections: u32,
-    /// See [`CLIENT_HEAD_DEADLINE`]. Only a program that embeds the coordinator can change it.
+    /// See [`HEAD_DEADLINE`]. Only a program that embeds the coordinator can change it.
     #[serde(skip)]
     pub head_deadline: Duration,
 }
@@ -154,7 +154,7 @@ impl Default for Limits {
             requests_per_second: 200,
             requests_burst: 400,
             connections: 1_024,
-            head_deadline: CLIENT_HEAD_DEADLINE,
+            head_deadline: HEAD_DEADLINE,
         }
     }
 }

@@ -11,15 +11,18 @@ use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use warifu_daemon::connections::serve_plain;
 use warifu_https::limits::LINGER_QUIET;
-use warifu_https::{TlsError, serve, tls_config};
+use warifu_https::{IsFavoured, TlsError, serve, tls_config};
 use warifu_protocol::cluster::RosterFileError;
 use warifu_protocol::probe::ProbeError;
 use warifu_protocol::transport::{ClientError, IdentityError, TlsIdentity};
 use warifu_protocol::{ClusterId, ClusterRecord, Genesis, GenesisError, Name, RosterChain, RosterFile, SpkiHash, text};
 
-use crate::config::{ClientEntry, Config, ConfigError, TlsFiles};
+use crate::config::{ClientEntry, ClientRole, Config, ConfigError, TlsFiles};
+use crate::drain::{self, DrainError};
 use crate::http::{App, Clients, pages, router};
+use crate::limits::UPKEEP_CALL_DEADLINE;
 use crate::metrics::Metrics;
 use crate::nodes::{CallNode, Nodes, QuicNodes, Roster, Stops};
 
@@ -90,6 +93,9 @@ pub enum RunError {
     /// A running coordinator did not pass a probe.
     #[error(transparent)]
     Probe(#[from] ProbeError),
+    /// A running coordinator was not drained.
+    #[error(transparent)]
+    Drain(#[from] DrainError),
     /// Signals cannot be received, or threads not started.
     #[error("cannot start threads or install signal handlers")]
     System {
@@ -184,19 +190,21 @@ pub async fn start(
 
     let (handle, lingering) = (Handle::new(), TaskTracker::new());
     let routes = router(Arc::clone(&app));
-    let server = tokio::spawn(serve(
-        listener,
-        tls,
-        config.limits.connections,
-        config.limits.head_deadline,
-        handle.clone(),
-        lingering.clone(),
-        routes,
-    ));
+    let clients = Arc::clone(&app.clients);
+    let is_desk: IsFavoured =
+        Arc::new(move |certificate| clients.by_certificate(certificate).is_some_and(|one| one.role == ClientRole::Ca));
+    let port = Arc::clone(&app.https_port);
+    let server = tokio::spawn(serve(listener, tls, port, Some(is_desk), handle.clone(), lingering.clone(), routes));
 
-    let (router, ended) = (pages(Arc::clone(&app)), background.clone());
+    match drain::listen(metrics_address) {
+        Ok(listener) => {
+            drop(tasks.spawn(background.clone().run_until_cancelled_owned(drain::serve(listener, Arc::clone(&app)))))
+        }
+        Err(error) => tracing::warn!(%error, "cannot listen on a Unix socket, so `drain` will not work"),
+    }
+    let pages = serve_plain(pages_listener, Arc::clone(&app.metrics_port), pages(Arc::clone(&app)));
     let pages = tokio::spawn(async move {
-        if let Err(error) = axum::serve(pages_listener, router).with_graceful_shutdown(ended.cancelled_owned()).await {
+        if let Err(error) = pages.await {
             tracing::error!(%error, "the metrics and health endpoints stopped");
         }
     });
@@ -233,7 +241,8 @@ impl Running {
         let Stop { app, handle, server, background, pages, tasks, lingering, config } = self.stop;
         app.begin_stopping();
         handle.graceful_shutdown(Some(config.shutdown_deadline));
-        match server.await {
+        let (server, _) = tokio::join!(server, timeout(UPKEEP_CALL_DEADLINE, app.nodes.announce_leaving(true)));
+        match server {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::error!(%error, "the HTTPS server failed"),
             Err(error) => tracing::error!(%error, "the HTTPS server failed"),

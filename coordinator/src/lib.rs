@@ -9,6 +9,7 @@ mod command_line;
 pub mod config;
 mod daemon;
 mod dealings;
+mod drain;
 mod http;
 pub mod limits;
 mod metrics;
@@ -18,4 +19,5 @@ mod signing;
 
 pub use command_line::{Args, run_daemon};
 pub use daemon::{RunError, Running, start};
+pub use drain::DrainError;
 pub use nodes::{CallFailure, CallNode};

@@ -1,5 +1,5 @@
 //! Limits and timeouts of the coordinator's I/O layer. Those of the HTTP interface are in `warifu_api::limits`, those
-//! of connections in `warifu_https::limits`, and those of frames in the protocol crate.
+//! of connections in `warifu_daemon::connections`, and those of frames in the protocol crate.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -19,6 +19,15 @@ pub const UPKEEP_EVERY: Duration = Duration::from_millis(100);
 pub const UPKEEP_EVERY_SILENT: Duration = Duration::from_millis(500);
 /// Interval between status requests to each node.
 pub const STATUS_EVERY: Duration = Duration::from_millis(1_000);
+/// Interval between probes of each node along the path of a signature.
+pub const PROBE_EVERY: Duration = Duration::from_secs(3);
+/// A node that fails its status request, and has answered no other call for this long, is not reached. It is longer than
+/// the interval of probes, and short enough for a client to finish at another coordinator within ten seconds.
+pub const UNREACHED_MILLIS: u64 = 3_500;
+/// Interval at which a running login or document checks whether the coordinator is cut off.
+pub const CUT_OFF_LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Time for the logins and documents in hand when the coordinator is drained. It is longer than their deadlines.
+pub const DRAIN_DEADLINE: Duration = Duration::from_secs(30);
 /// Interval between readiness checks for the log, which records each change.
 pub const READINESS_LOGGED_EVERY: Duration = Duration::from_secs(2);
 /// Faulty keys that the status names; further ones are in the log and the metric only.
@@ -179,6 +188,8 @@ pub const CLIENT_BODY_DEADLINE: Duration = Duration::from_secs(30);
 /// Bodies that are received or worked on at the same time; with the bound on one body this bounds the memory. Further
 /// callers wait for their turn until their body deadline.
 pub const BODIES_MAX: usize = 16;
+/// Further bodies that only the CA's clients may use, so that no platform holds up a stop.
+pub const DESK_BODIES_MAX: usize = 8;
 /// Bodies that one client may have at once, so that a slow client cannot block the others.
 pub const BODIES_PER_CLIENT_MAX: usize = 4;
 /// A small body counts as a part of one, down to this fraction: while the nodes keep up, a platform has about a

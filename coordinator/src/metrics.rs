@@ -7,8 +7,10 @@ use std::time::{Duration, Instant};
 
 use warifu_api::Problem;
 use warifu_coordinator_core::{NodeView, SignFailure, Signed};
+use warifu_daemon::connections::Port;
 use warifu_metrics::{
-    GaugeVec, Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Links, Registry, whole,
+    Connections, GaugeVec, Histogram, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Links, Registry,
+    whole,
 };
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::LinkStats;
@@ -69,6 +71,20 @@ pub(crate) struct Metrics {
     suite_keys_unable: IntGaugeVec,
     certificate_expiry: IntGaugeVec,
     limit_used: IntGaugeVec,
+    node_probe_failing: IntGaugeVec,
+    nodes_reached: IntGauge,
+    cut_off: IntGauge,
+    draining: IntGauge,
+    roster_revision: IntGauge,
+    connections: Connections,
+}
+
+/// The state of the coordinator's HTTP side.
+pub(crate) struct OwnState<'a> {
+    pub(crate) is_drained: bool,
+    pub(crate) ports: [(&'a str, &'a Port); 2],
+    /// The use of each limit on work in hand, in percent.
+    pub(crate) limits: [(&'a str, usize); 3],
 }
 
 /// The latest that is known of a node of the roster.
@@ -76,6 +92,7 @@ pub(crate) struct Member {
     pub(crate) node: NodeId,
     pub(crate) view: Option<NodeView>,
     pub(crate) probe: Option<Probe>,
+    pub(crate) fails_probes: bool,
     pub(crate) link: LinkStats,
 }
 
@@ -210,7 +227,22 @@ impl Metrics {
             ),
             cluster_nodes: registry.gauge("cluster_nodes", "Nodes in the roster (n)"),
             cluster_threshold: registry.gauge("cluster_threshold", "Nodes needed for a signature (t)"),
-            limit_used: registry.gauges("limit_used_percent", "Use of a size limit: `configuration`", &["limit"]),
+            limit_used: gauges(
+                "limit_used_percent",
+                "Use of a limit: `configuration`, `bodies`, `documents` or `logins`",
+                "limit",
+            ),
+            node_probe_failing: gauges(
+                "node_probe_failing",
+                "1 when the node fails the probes along the path of a signature",
+                "node",
+            ),
+            nodes_reached: registry.gauge("nodes_reached", "Nodes that have responded in the last seconds"),
+            cut_off: registry
+                .gauge("cut_off", "1 when fewer than t nodes are reached, so that documents and logins are refused"),
+            draining: registry.gauge("draining", "1 while the coordinator is drained"),
+            roster_revision: registry.gauge("roster_revision", "Revision of the roster that the coordinator knows"),
+            connections: Connections::new(&registry),
             signers_ready: registry.gauge("signers_ready", "Nodes that can be asked for a share now"),
             signing_possible: registry
                 .gauge("signing_possible", "1 when documents can be signed; `/readyz` lists the reasons if not"),
@@ -275,6 +307,17 @@ impl Metrics {
         self.limit_used.with_label_values(&["configuration"]).set(whole(100 * bytes / CONFIG_BYTES_MAX));
     }
 
+    pub(crate) fn set_own(&self, own: &OwnState<'_>, reached: usize, is_cut_off: bool, revision: u64) {
+        self.nodes_reached.set(whole(reached));
+        self.cut_off.set(is_cut_off.into());
+        self.roster_revision.set(whole(revision));
+        self.draining.set(own.is_drained.into());
+        self.connections.set(own.ports);
+        for (limit, percent) in own.limits {
+            self.limit_used.with_label_values(&[limit]).set(whole(percent));
+        }
+    }
+
     fn set_readiness(&self, readiness: &Readiness) {
         self.signers_ready.set(whole(readiness.signers.len()));
         self.signing_possible.set(readiness.no_signature.is_empty().into());
@@ -301,6 +344,7 @@ impl Metrics {
         self.links.set(members.iter().map(|member| (member.node, member.link)));
         [&self.pool, &self.node_up, &self.node_confirmed, &self.node_excluded].iter().for_each(|gauge| gauge.reset());
         [&self.node_latency, &self.node_clock_offset, &self.node_lag].iter().for_each(|gauge| gauge.reset());
+        self.node_probe_failing.reset();
         for member in members {
             // A node that has not been asked yet is neither up nor down.
             let (Some(view), Some(probe)) = (&member.view, &member.probe) else { continue };
@@ -308,6 +352,8 @@ impl Metrics {
             self.node_up.with_label_values(&label).set(report.is_some().into());
             let is_confirmed = probe.status().is_some_and(|status| status.confirmed);
             self.node_confirmed.with_label_values(&label).set(is_confirmed.into());
+            // A node that is down has an alert of its own.
+            self.node_probe_failing.with_label_values(&label).set((is_confirmed && member.fails_probes).into());
             self.node_excluded.with_label_values(&label).set(view.excluded.into());
             self.pool.with_label_values(&label).set(report.map_or(0, |_| whole(view.commitments)));
             self.node_lag.with_label_values(&label).set(report.map_or(0.0, |report| report.lag_millis as f64 / 1000.0));

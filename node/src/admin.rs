@@ -17,12 +17,15 @@ use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::{NodeStatus, ObjectRef};
 use warifu_protocol::{
-    ArchiveStatus, AuditEntry, Checkpoint, Consent, NodeSigned, ObjectVersion, Order, RosterFile, Sha256, WitnessedLog,
+    ArchiveStatus, AuditEntry, Checkpoint, Consent, NodeSigned, ObjectVersion, Order, RosterFile, Sha256, UnixMillis,
+    WitnessedLog,
 };
 
 use crate::archive::Archiver;
 use crate::background::work::Work;
+use crate::cluster::{clock_doubt, drain};
 use crate::consent::{ConsentService, Given};
+use crate::gate::Drain;
 use crate::kek::manager::KekManager;
 pub use crate::kek::manager::{CustodyStatus, RotationOutcome};
 use crate::local::LocalStore;
@@ -98,6 +101,14 @@ pub enum AdminRequest {
     PreviewOverrule,
     /// Lets a node that waits for its journal be confirmed without it.
     OverruleJournal,
+    /// Shows the jump of a doubted clock, and the danger of [`Self::ConfirmTime`].
+    PreviewTime,
+    /// Ends the doubt of the clock, which [`Self::PreviewTime`] showed at this time.
+    ConfirmTime { shown: UnixMillis },
+    /// Takes the node out of service, if the cluster can do without it.
+    Drain,
+    /// Takes a drained node back into service.
+    CancelDrain,
     /// The roster pin.
     RosterPin,
     /// Reports on backup points, or records a step of a backup.
@@ -107,9 +118,19 @@ pub enum AdminRequest {
 }
 
 impl AdminRequest {
-    /// Whether a node that has stopped for good still answers it. Its successor may use the same token and backups.
-    const fn only_reads(&self) -> bool {
-        matches!(self, Self::Status | Self::Work | Self::Checkpoint | Self::Witnessed | Self::Audit { .. } | Self::Kek)
+    /// Whether a node that has stopped for good still answers it. Its successor may use the same token and backups, but
+    /// only this node has the end of its audit log.
+    const fn outlasts_a_stop(&self) -> bool {
+        matches!(
+            self,
+            Self::Status
+                | Self::Work
+                | Self::Checkpoint
+                | Self::Witnessed
+                | Self::Audit { .. }
+                | Self::Kek
+                | Self::Archive(ArchiveRequest::Status | ArchiveRequest::Close)
+        )
     }
 
     /// Whether a node may need it to end its waiting for the log.
@@ -122,6 +143,8 @@ impl AdminRequest {
                 | Self::AcceptSnapshot { .. }
                 | Self::PreviewOverrule
                 | Self::OverruleJournal
+                | Self::PreviewTime
+                | Self::ConfirmTime { .. }
                 | Self::Roster
         )
     }
@@ -192,6 +215,8 @@ pub enum AdminReply {
     Backups(Box<BackupStatus>),
     /// The roster file.
     Roster(RosterFile),
+    /// The time of a doubted clock, and the jump in words.
+    DoubtedTime { now: UnixMillis, lines: Vec<String> },
 }
 
 /// Entries of the audit log in one reply.
@@ -237,6 +262,8 @@ pub struct AdminService {
     pub consent: ConsentService,
     /// Backup points.
     pub backups: Arc<BackupService>,
+    /// Held during a drain, so that a second one does not undo it.
+    pub drain_turn: tokio::sync::Mutex<()>,
 }
 
 /// Why the socket does not work.
@@ -326,7 +353,7 @@ impl AdminService {
 
     fn why_refused(&self, request: &AdminRequest) -> Option<String> {
         let waiting = || self.orders.waiting().filter(|_| !request.helps_to_start());
-        self.orders.stopped_for_good().or_else(waiting).filter(|_| !request.only_reads())
+        self.orders.stopped_for_good().or_else(waiting).filter(|_| !request.outlasts_a_stop())
     }
 
     async fn answer(&self, request: AdminRequest) -> AdminReply {
@@ -334,10 +361,22 @@ impl AdminService {
             return AdminReply::Error(reason);
         }
         match request {
-            AdminRequest::Status => match self.orders.ask_status().await {
-                Ok(status) => AdminReply::Status(Box::new(status)),
-                Err(error) => AdminReply::Error(error.to_string()),
-            },
+            AdminRequest::Status => AdminReply::Status(Box::new(self.orders.ask_status().await)),
+            AdminRequest::PreviewTime => {
+                clock_doubt::preview().map_or_else(refused, |(now, lines)| AdminReply::DoubtedTime { now, lines })
+            }
+            AdminRequest::ConfirmTime { shown } => {
+                clock_doubt::confirm(&self.orders.context, shown).await.map_or_else(refused, |()| AdminReply::Done)
+            }
+            AdminRequest::Drain => {
+                let _turn = self.drain_turn.lock().await;
+                drain::drain(&self.orders).await.map_or_else(refused, |()| AdminReply::Done)
+            }
+            AdminRequest::CancelDrain => {
+                let _turn = self.drain_turn.lock().await;
+                self.orders.context.gate.set_drain(Drain::Off);
+                AdminReply::Done
+            }
             AdminRequest::Work => AdminReply::Work(Box::new(self.orders.work())),
             AdminRequest::Checkpoint => {
                 let local = Arc::clone(&self.local);

@@ -1,16 +1,48 @@
-//! The clocks of this machine, and the watch that notices when they disagree.
+//! The clocks of this machine, and the watches that notice when they disagree.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use parking_lot::Mutex;
 use rustix::time::{ClockId, clock_gettime};
 use warifu_core::signer::{CLOCK_JUMP_MILLIS, MonotonicMillis};
+use warifu_core::site::{Doubt, JumpWatch, Reading};
 use warifu_protocol::UnixMillis;
 
-/// The wall clock.
+/// It is global as the clock is, so that no part of the node can read a doubted time. Only a daemon sets it.
+static JUMPS: Mutex<Option<JumpWatch>> = Mutex::new(None);
+
+/// The time to go by: the wall clock, or the clock from before its jump while the node doubts it.
 #[must_use]
 pub fn now() -> UnixMillis {
+    with_jump_watch(JumpWatch::look).unwrap_or_else(wall)
+}
+
+/// The wall clock, even if it is doubted. It serves only to show and to compare clocks.
+pub(crate) fn wall() -> UnixMillis {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     UnixMillis(u64::try_from(since.as_millis()).unwrap_or(u64::MAX))
+}
+
+/// Begins to watch for jumps, with the doubt that the last process left.
+pub(crate) fn watch_jumps(skew_millis: u64, doubt: Option<Doubt>) {
+    *JUMPS.lock() = Some(JumpWatch::new(read(), skew_millis, doubt));
+}
+
+/// Returns the jump that the node doubts now.
+pub(crate) fn doubt() -> Option<Doubt> {
+    with_jump_watch(|watch, now| {
+        watch.look(now);
+        watch.doubt()
+    })?
+}
+
+/// Calls `act` with a fresh reading, if jumps are watched.
+pub(crate) fn with_jump_watch<T>(act: impl FnOnce(&mut JumpWatch, Reading) -> T) -> Option<T> {
+    JUMPS.lock().as_mut().map(|watch| act(watch, read()))
+}
+
+fn read() -> Reading {
+    Reading { wall: wall(), boot: boot_millis() }
 }
 
 /// The clock that nonces are aged by: counts on through a suspended machine.
@@ -31,7 +63,7 @@ impl ClockWatch {
     /// Takes a first look.
     #[must_use]
     pub fn start() -> Self {
-        Self { wall: now().0, boot: millis(ClockId::Boottime), monotonic: millis(ClockId::Monotonic) }
+        Self { wall: wall().0, boot: millis(ClockId::Boottime), monotonic: millis(ClockId::Monotonic) }
     }
 
     /// Takes another look; says whether the clocks disagree on how long it has been since the last.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{Name, NodeId, Sha256, TerminalId, printable, probe};
+use warifu_protocol::{Name, NodeId, Sha256, TerminalId, UnixMillis, printable, probe};
 
 use crate::admin::{self, AUDIT_PAGE_MAX, AdminReply, AdminRequest, ArchiveRequest, RotationOutcome};
 use crate::cluster::replacement;
@@ -228,11 +228,28 @@ enum AdminCommand {
         #[arg(long)]
         yes: bool,
     },
+    /// Confirm the time of a node that doubts its clock after a jump.
+    ///
+    /// Compare the time that is shown with a source of your own first. The confirmation is written to the audit log.
+    ConfirmTime {
+        /// Confirm without asking.
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Take the node out of service before it is stopped.
+    ///
+    /// The node asks the others whether signing and logins go on without it, moves the leadership, and finishes the
+    /// work in hand. If they would stop, the exit code is 1 and the node keeps serving. A restart ends the drain.
+    Drain {
+        /// Take a drained node back into service.
+        #[arg(long)]
+        cancel: bool,
+    },
     /// Drop all unused nonces.
     DropNonces,
     /// Show the status of the key-encryption key (KEK).
     Kek,
-    /// Rotate the KEK. Existing backups become unreadable within two days.
+    /// Rotate the KEK. Existing backups become unreadable within two days of running time.
     ///
     /// The node creates a new KEK generation, reseals all shares while it keeps signing, and retires the old
     /// generations. It destroys them at once, or waits up to two days for a newer backup point.
@@ -439,6 +456,9 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
             confirm_overrule(&socket, yes).await?;
             AdminRequest::OverruleJournal
         }
+        AdminCommand::ConfirmTime { yes } => AdminRequest::ConfirmTime { shown: confirm_time(&socket, yes).await? },
+        AdminCommand::Drain { cancel: false } => AdminRequest::Drain,
+        AdminCommand::Drain { cancel: true } => AdminRequest::CancelDrain,
         AdminCommand::DropNonces => AdminRequest::DropNonces,
         AdminCommand::Kek => AdminRequest::Kek,
         AdminCommand::RotateKek => return rotate_kek(&socket).await,
@@ -467,6 +487,17 @@ async fn confirm_overrule(socket: &Path, yes: bool) -> anyhow::Result<()> {
     let question = "Are you sure that no recovery has replaced this machine?";
     anyhow::ensure!(consent_command::agrees(&lines, question, yes)?, "not overruled; the node keeps waiting");
     Ok(())
+}
+
+/// Returns the time that the administrator has confirmed.
+async fn confirm_time(socket: &Path, yes: bool) -> anyhow::Result<UnixMillis> {
+    let AdminReply::DoubtedTime { now, lines } = consent_command::exchange(socket, &AdminRequest::PreviewTime).await?
+    else {
+        anyhow::bail!("the node sent an unexpected response instead of its time")
+    };
+    let is_right = consent_command::agrees(&lines, "Is that the right time?", yes)?;
+    anyhow::ensure!(is_right, "not confirmed; the node keeps doubting its clock");
+    Ok(now)
 }
 
 async fn submit(socket: &Path, file: &Path, receipts: Option<&Path>) -> anyhow::Result<()> {

@@ -9,6 +9,8 @@ use futures::FutureExt as _;
 use tokio::sync::watch;
 use warifu_archive::{Archive, StoreInfo};
 use warifu_core::registry::Registry as _;
+use warifu_daemon::connections::{Port, serve_plain};
+use warifu_daemon::health;
 use warifu_protocol::transport::{PeerClient, Role, Server};
 use warifu_protocol::{AuditEntry, AuditEvent, Checkpoint, Command, Genesis};
 
@@ -24,16 +26,16 @@ use crate::background::shred::ShredService;
 use crate::clock::{self, ClockWatch};
 use crate::cluster::current::{CurrentCluster, OwnKeys};
 use crate::cluster::leader_changes::LeaderChanges;
-use crate::cluster::membership;
 use crate::cluster::roster_trust::FILE_REFUSED;
 use crate::cluster::stale_leader::{self, StaleEntries};
-use crate::cluster::store_pin;
+use crate::cluster::{clock_doubt, drain, membership, step_down, store_pin};
 use crate::config::NodeConfig;
 use crate::consent::ConsentService;
 use crate::gate::Gate;
 use crate::holds::Holds;
 use crate::http::{self, Pages};
 use crate::kek::manager::KekManager;
+use crate::last_read::LastRead;
 use crate::local::{AuditWrite, LocalStore, open_compacted};
 use crate::metrics::NodeMetrics;
 use crate::migrate::adopt_raft_log;
@@ -41,8 +43,9 @@ use crate::raft::{RaftConfig, RaftHandle};
 use crate::recovery::{BackupService, Journal, JournalWatch, PointSlot};
 use crate::replicated::{Inspector, NodeRaft, NodeState, members};
 use crate::service::{
-    AuditService, CeremonyService, ConfirmService, GenerationService, NodeContext, NodeRpc, OrderService, PlanService,
-    Refusals, SignService, SnapshotOffers, SnapshotVerifier, StopService, SubmissionService, WitnessService,
+    AuditService, CeremonyService, ConfirmService, Disks, GenerationService, NodeContext, NodeRpc, OrderService,
+    PlanService, Refusals, SignService, SnapshotOffers, SnapshotVerifier, StopService, SubmissionService,
+    WitnessService,
 };
 use crate::start_files::{StartFiles, check_entry, unused_setting};
 use crate::state::StateDatabase;
@@ -100,7 +103,7 @@ struct Node {
     server: parking_lot::Mutex<Option<Server>>,
     /// Ends the background work.
     stopping: watch::Sender<bool>,
-    /// Ends the pages and the socket, which a node that has stopped for good still serves.
+    /// Ends the socket, which a node that has stopped for good still serves.
     closing: watch::Sender<bool>,
 }
 
@@ -238,7 +241,9 @@ impl Node {
         // Ceremonies compute for seconds, and the trial of a key would wait behind them until it is made elsewhere.
         let (key_tests, ceremonies) = (bulk()?, bulk()?);
         let signing = Arc::new(SignService::new(id, state, local, gate, holds, metrics, key_tests));
-        let orders = Arc::new(OrderService::new(context.clone(), raft.clone(), Arc::clone(&refusals)));
+        let disks =
+            Disks { context: context.clone(), raft: raft.clone(), journal: journal.clone(), data: data.clone() };
+        let orders = Arc::new(OrderService::new(context.clone(), raft.clone(), Arc::clone(&refusals), disks));
         let batch = config.background.batch;
         let ceremonies =
             Arc::new(CeremonyService::new(context.clone(), Arc::clone(&orders), ceremonies, batch, keys.sealing));
@@ -336,7 +341,10 @@ impl Node {
     }
 
     async fn serve(&self, stop: &mut watch::Receiver<bool>) -> anyhow::Result<()> {
+        let port = Port::new(health::CONNECTIONS_MAX);
         let pages = Arc::new(Pages {
+            stored: LastRead::default(),
+            port: Arc::clone(&port),
             metrics: self.context.metrics.clone(),
             orders: Arc::clone(&self.orders),
             local: Arc::clone(&self.context.local),
@@ -360,6 +368,7 @@ impl Node {
             snapshots: Arc::clone(&self.snapshots),
             journal: Arc::clone(&self.journal_watch),
             backups: Arc::clone(&self.backups),
+            drain_turn: tokio::sync::Mutex::default(),
             submissions: SubmissionService { orders: Arc::clone(&self.orders), stops: Arc::clone(&self.stops) },
             consent: ConsentService::new(
                 self.context.identity.clone(),
@@ -372,10 +381,7 @@ impl Node {
         let address = self.config.listen.http;
         let listener =
             tokio::net::TcpListener::bind(address).await.with_context(|| format!("cannot listen on TCP {address}"))?;
-        let mut http_stop = self.closing.subscribe();
-        let http = axum::serve(listener, http::router(pages)).with_graceful_shutdown(async move {
-            let _ = http_stop.wait_for(|stop| *stop).await;
-        });
+        let http = serve_plain(listener, port, http::router(pages));
         self.follow_log();
         tokio::select! {
             _ = stop.wait_for(|stop| *stop) => Ok(()),
@@ -392,6 +398,8 @@ impl Node {
         let current = Arc::clone(&self.context.current);
         spawn(membership::run(self.raft.clone(), current, self.context.changes(), self.stopping.subscribe()));
         spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.stopping.subscribe()));
+        spawn(clock_doubt::run(self.context.clone(), self.stopping.subscribe()));
+        spawn(step_down::run(Arc::clone(&self.orders), self.stopping.subscribe()));
         let (compared, context) = (Arc::clone(&self.orders.peer_watch), self.context.clone());
         spawn(crate::cluster::peer_watch::run(compared, context, self.raft.clone(), self.stopping.subscribe()));
         if let Some(confirm) = self.confirm.lock().take() {
@@ -503,6 +511,7 @@ impl Node {
 
     async fn stop(self) {
         self.context.gate.stop();
+        drain::finish(&self.orders, "it is stopping").await;
         self.signing.drop_nonces();
         let _ = self.stopping.send(true);
         let _ = self.closing.send(true);
@@ -513,6 +522,9 @@ impl Node {
             }
             self.raft.shutdown().await;
             self.context.peers.shutdown().await;
+            let local = Arc::clone(&self.context.local);
+            // The write below fails as this one does, and reports it.
+            let _ = crate::blocking::run(move || local.store_clocks(clock::doubt())).await;
             let entry = AuditEntry::new(clock::now(), AuditEvent::Stopped);
             self.context.local.record(vec![AuditWrite::plain(entry)]).await
         });
@@ -542,6 +554,9 @@ fn open_stores(config: &NodeConfig, genesis: Arc<Genesis>, data: &Path) -> anyho
         return Err(outdated).context("this node's binary was downgraded");
     }
     state.begin_census().context("the state store")?;
+    local.note_log_time(view.time().context("the state store")?);
+    let skew_millis = view.cluster().context("the state store")?.policy.clock_skew_millis_max;
+    clock::watch_jumps(skew_millis, local.stored_doubt().context("the local store")?);
     Ok((state, local))
 }
 

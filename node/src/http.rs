@@ -2,72 +2,90 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::State;
-use axum::http::StatusCode;
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
 use axum::routing::get;
 use warifu_core::registry::{Registry as _, consent_rule, inbox_used_percent};
+use warifu_daemon::connections::Port;
 use warifu_daemon::health;
 use warifu_metrics::whole;
 use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::transport::PeerClient;
+use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{NodeId, WitnessedLog};
 
 use crate::clock;
 use crate::cluster::current::CurrentCluster;
+use crate::gate::Drain;
+use crate::last_read::LastRead;
 use crate::local::LocalStore;
 use crate::metrics::NodeMetrics;
 use crate::replicated::NodeRaft;
-use crate::service::{CrlsOfCa, Freshness, OrderService, WitnessService};
+use crate::service::{CrlSummary, CrlsOfCa, Freshness, OrderService, WitnessService};
 use crate::state::StateDatabase;
 
 /// The maximum number of scheduled events that the pending gauges count; more are shown as this number.
 const PENDING_COUNTED_MAX: usize = 10_000;
 
+/// The time for the reads of a scrape. After it, their gauges stay as they were.
+const READ_PATIENCE: Duration = Duration::from_secs(1);
+
+/// What a scrape reads for the gauges that it resets. A field is `None` if it could not be read.
+#[derive(Clone, Default)]
+pub(crate) struct Stored {
+    crls: Option<Arc<CrlSummary>>,
+    witnessed: Option<Vec<WitnessedLog>>,
+}
+
 /// The data that the pages show.
-pub struct Pages {
+pub(crate) struct Pages {
+    pub(crate) stored: LastRead<Stored>,
+    /// The port of the pages.
+    pub(crate) port: Arc<Port>,
     /// Metrics to render.
-    pub metrics: NodeMetrics,
+    pub(crate) metrics: NodeMetrics,
     /// For readiness.
-    pub orders: Arc<OrderService>,
+    pub(crate) orders: Arc<OrderService>,
     /// For gauges.
-    pub local: Arc<LocalStore>,
+    pub(crate) local: Arc<LocalStore>,
     /// For gauges.
-    pub state: StateDatabase,
+    pub(crate) state: StateDatabase,
     /// For gauges.
-    pub raft: NodeRaft,
+    pub(crate) raft: NodeRaft,
     /// Tells how old a CRL may be.
-    pub current: Arc<CurrentCluster>,
+    pub(crate) current: Arc<CurrentCluster>,
     /// For gauges.
-    pub witness: Arc<WitnessService>,
+    pub(crate) witness: Arc<WitnessService>,
     /// Measures the links.
-    pub peers: PeerClient,
+    pub(crate) peers: PeerClient,
     /// The directory of the stores.
-    pub data: PathBuf,
+    pub(crate) data: PathBuf,
     /// The directory of the audit archive.
-    pub archive: PathBuf,
+    pub(crate) archive: PathBuf,
 }
 
 /// The three pages.
-pub fn router(pages: Arc<Pages>) -> Router {
+pub(crate) fn router(pages: Arc<Pages>) -> Router {
     health::pages(get(readyz), get(metrics)).with_state(pages)
 }
 
 async fn readyz(State(pages): State<Arc<Pages>>) -> Response {
-    health::readiness(&pages.orders.ask_reasons().await, &[])
+    health::readiness(&pages.orders.ask_status().await.reasons, &pages.orders.remarks())
 }
 
 async fn metrics(State(pages): State<Arc<Pages>>) -> Response {
-    match crate::blocking::run(move || pages.metrics.render(|| pages.update_gauges())).await {
-        Ok(text) => health::metrics(text),
-        Err(_) => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-    }
+    let reader = Arc::clone(&pages);
+    let stored = pages.stored.refresh(READ_PATIENCE, move || reader.read_stores());
+    let (status, stored) = tokio::join!(pages.orders.ask_status(), stored);
+    health::metrics(pages.metrics.render(|| pages.update_gauges(&status, &stored)))
 }
 
 impl Pages {
-    fn update_gauges(&self) {
+    /// Sets the gauges that need no disk.
+    fn update_gauges(&self, status: &NodeStatus, stored: &Stored) {
         let raft = self.raft.status();
         let metrics = &self.metrics;
         let cluster = self.current.cluster();
@@ -76,13 +94,35 @@ impl Pages {
         metrics.raft_leader.set(i64::from(raft.is_leader));
         metrics.raft_leader_known.set(i64::from(raft.leader.is_some()));
         metrics.raft_term.set(whole(raft.term));
-        metrics.limit_used.with_label_values(&["snapshot"]).set(whole(self.raft.snapshot_used_percent()));
         metrics.members_changing.set(i64::from(!self.orders.work().is_settled()));
-        let status = self.orders.status();
         metrics.confirmed.set(i64::from(status.confirmed));
         metrics.stores_failed.set(whole(self.orders.failed_stores(&raft).count()));
         metrics.alarm.set(i64::from(self.orders.has_alarm()));
         metrics.audit_entries.set(whole(status.audit.size));
+        metrics.roster_revision.set(whole(cluster.revision()));
+        metrics.clock_doubted.set(clock::doubt().is_some().into());
+        metrics.log_ahead.set(whole(self.orders.log_ahead().as_secs()));
+        metrics.draining.set((self.orders.context.gate.drain() == Drain::Done).into());
+        metrics.checkpoint_age.set(whole(self.witness.uncosigned_for().as_secs()));
+        metrics.connections.set([("metrics", &*self.port)]);
+        for wait in self.orders.disks.waits() {
+            metrics.write_wait.with_label_values(&[wait.label]).set(wait.waited.as_secs_f64());
+        }
+        if let Some(crls) = &stored.crls {
+            metrics.crl_missing.reset();
+            crls.missing.iter().for_each(|issuer| metrics.crl_missing.with_label_values(&[issuer]).set(1));
+            self.update_crl_gauges(&crls.active);
+        }
+        if let Some(witnessed) = &stored.witnessed {
+            self.update_witness_gauges(witnessed, status.node);
+        }
+        self.update_link_gauges();
+    }
+
+    /// Sets the gauges that need a disk and no reset, and returns what the others need. Blocks.
+    fn read_stores(&self) -> Stored {
+        let (metrics, cluster) = (&self.metrics, self.current.cluster());
+        metrics.limit_used.with_label_values(&["snapshot"]).set(whole(self.raft.snapshot_used_percent()));
         if let Ok(count) = self.local.share_count() {
             metrics.shares_stored.set(whole(count));
         }
@@ -96,14 +136,15 @@ impl Pages {
             let seconds = clock::now().0.saturating_sub(time.0) / 1000;
             metrics.backup_age.with_label_values::<&str>(&[]).set(whole(seconds));
         }
-        metrics.checkpoint_age.set(whole(self.witness.uncosigned_for().as_secs()));
         if let Ok(kek) = self.local.kek_status() {
             metrics.kek_unlocked.set(i64::from(kek.unlocked));
             metrics.kek_writable.set(i64::from(kek.unlocked && kek.unwritable.is_none()));
             metrics.kek_generation.set(kek.current.map_or(0, |generation| i64::from(generation.0)));
             metrics.kek_records_left.set(whole(kek.records_left));
             metrics.kek_retired.set(whole(kek.retired.len()));
-            metrics.kek_awaits_daily_point.set(self.local.awaits_daily_point(clock::now()).unwrap_or(false).into());
+            metrics
+                .kek_awaits_daily_point
+                .set(self.local.awaits_daily_point(self.local.moment()).unwrap_or(false).into());
         }
         if let Ok(view) = self.state.view() {
             metrics.replacements_need_consent.set(consent_rule(&view).is_ok_and(|rule| rule.holds).into());
@@ -114,16 +155,9 @@ impl Pages {
             metrics.bindings_pending.set(counted(view.pending_bindings(PENDING_COUNTED_MAX)));
             metrics.destructions_pending.set(counted(view.pending_destructions(PENDING_COUNTED_MAX)));
         }
-        if let Some(crls) = self.state.view().ok().and_then(|view| self.orders.crls.look(&view).ok()) {
-            metrics.crl_missing.reset();
-            crls.missing.iter().for_each(|issuer| metrics.crl_missing.with_label_values(&[issuer]).set(1));
-            self.update_crl_gauges(&crls.active);
-        }
-        if let Ok(witnessed) = self.witness.witnessed() {
-            self.update_witness_gauges(&witnessed, status.node);
-        }
-        self.update_link_gauges();
         self.update_disk_gauges();
+        let crls = self.state.view().ok().and_then(|view| self.orders.crls.look(&view).ok());
+        Stored { crls, witnessed: self.witness.witnessed().ok() }
     }
 
     fn update_link_gauges(&self) {

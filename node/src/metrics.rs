@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use warifu_core::ceremony::RsaRefreshProgress;
-use warifu_metrics::{GaugeVec, Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Links, Registry, whole};
+use warifu_metrics::{
+    Connections, GaugeVec, Histogram, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Links, Registry, whole,
+};
 use warifu_protocol::generation::GenerationStatus;
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup, RefreshProgress, StorageFault};
 
@@ -40,6 +42,18 @@ pub struct NodeMetrics {
     pub confirmed: IntGauge,
     /// Stores that take no more writes.
     pub stores_failed: IntGauge,
+    /// Seconds for which the disk has kept each writer waiting.
+    pub write_wait: GaugeVec,
+    /// 1 while the node doubts its clock.
+    pub clock_doubted: IntGauge,
+    /// Seconds by which the log's time is ahead of the clock.
+    pub log_ahead: IntGauge,
+    /// 1 while the node is drained.
+    pub draining: IntGauge,
+    /// The revision of the applied roster.
+    pub roster_revision: IntGauge,
+    /// The connections to the pages.
+    pub connections: Connections,
     /// 1 when an alarm was raised.
     pub alarm: IntGauge,
     /// 1 when this node leads and a majority answers it.
@@ -322,6 +336,16 @@ impl NodeMetrics {
                 "stores_failed",
                 "Stores that reject writes until the node restarts, because the disk was full or failed",
             ),
+            write_wait: registry.float_gauges(
+                "write_wait_seconds",
+                "Time for which a durable write has waited, with the slow writes just before it; 0 if none waits",
+                &["disk"],
+            ),
+            clock_doubted: gauge("clock_doubted", "1 while the node doubts its clock after a jump"),
+            log_ahead: gauge("log_ahead_seconds", "Time by which the log is ahead of the node's clock; 0 if it is not"),
+            draining: gauge("draining", "1 while the node is drained"),
+            roster_revision: gauge("roster_revision", "Revision of the roster that the node has applied"),
+            connections: Connections::new(&registry),
             alarm: gauge("alarm", "1 when the node has detected a possible safety violation and has stopped signing"),
             raft_leader: gauge("raft_leader", "1 when this node is the leader and a majority responds to it"),
             raft_leader_known: gauge(

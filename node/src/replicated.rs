@@ -31,6 +31,7 @@ use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, NodeId, Refusal
 
 use crate::budget::Budgets;
 use crate::clock;
+use crate::cluster::clock_doubt;
 use crate::cluster::current::CurrentCluster;
 use crate::cluster::departure::Departure;
 use crate::cluster::membership::plan_members;
@@ -237,6 +238,7 @@ impl NodeState {
                 responses.push(Vec::new());
                 continue;
             };
+            self.local.note_log_time(outcome.at);
             let refusal = outcome.verdict.outcome.as_ref().err().cloned();
             ended.extend(watcher.notice(&mut self.own_start.lock(), payload, &outcome, clock::boot_millis()));
             cluster_changes |= refusal.is_none() && CHANGES_CLUSTER.contains(&outcome.kind);
@@ -550,6 +552,9 @@ impl InspectEntries for Inspector {
         };
         if let Some(reason) = self.current.waiting().filter(|_| !matches!(command, Command::NodeStarted(_))) {
             return Err(InspectRefusal::new(reason));
+        }
+        if let Some(doubt) = clock::doubt() {
+            return Err(InspectRefusal::new(clock_doubt::describe(doubt)));
         }
         // The entries before it in this leader's log say that everybody reads this version.
         let entry = LogEntry::for_log(clock::now().minus(ENTRY_LAG_MILLIS), command, self.current.log_version());

@@ -74,7 +74,8 @@ pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Resu
     lock.try_lock().with_context(|| format!("another backup is writing to {}", to.display()))?;
 
     let backup = back_up(config, cluster, to, keys_to, passed).await;
-    if let Err(error) = &backup {
+    // The earlier backups are as good as before the clock went wrong.
+    if let Some(error) = backup.as_ref().err().filter(|error| !error.is::<WrongTime>()) {
         let fault = if error.is::<KeysUnusable>() { BackupFault::KeysUnusable } else { BackupFault::BackupFailed };
         // A node that does not take this has usually caused the failure.
         let _ = report(&socket, BackupOutcome::Failed(fault)).await;
@@ -85,6 +86,16 @@ pub async fn run(config: &NodeConfig, to: &Path, keys_to: &Path) -> anyhow::Resu
 #[derive(Debug, thiserror::Error)]
 #[error("this site's saved keys are unusable, so it does not count for a recovery")]
 struct KeysUnusable;
+
+#[derive(Debug, thiserror::Error)]
+#[error("no backup is made or deleted, because {0}")]
+struct WrongTime(String);
+
+/// Returns the node's status, unless its time cannot be relied on.
+async fn status(socket: &Path) -> anyhow::Result<BackupStatus> {
+    let mut status = ask(socket, BackupRequest::Status).await?;
+    status.wrong_time.take().map_or(Ok(status), |reason| Err(WrongTime(reason).into()))
+}
 
 pub(crate) async fn ask(socket: &Path, request: BackupRequest) -> anyhow::Result<BackupStatus> {
     match admin::ask(socket, &AdminRequest::Backups(request)).await? {
@@ -107,7 +118,7 @@ async fn back_up(
     passed: BackupOutcome,
 ) -> anyhow::Result<SiteBackup> {
     let socket = config.admin_socket();
-    let BackupStatus { store, has_journal, .. } = ask(&socket, BackupRequest::Status).await?;
+    let BackupStatus { store, has_journal, .. } = status(&socket).await?;
     let store = store.context("the node still runs an older version: restart it with this program")?;
     let mut site =
         Destinations { config, cluster, store, to: &to, keys_to: &keys_to, verified: None, repairs: Vec::new() };
@@ -257,8 +268,7 @@ impl Destinations<'_> {
         let (socket, node) = (self.config.admin_socket(), self.config.node.id);
         // A failure must hold up neither a new point nor the deletion of keys.
         let daily = self.write_daily().await;
-        let BackupStatus { points_kept, generation_kept, daily_points, .. } =
-            ask(&socket, BackupRequest::Status).await?;
+        let BackupStatus { points_kept, generation_kept, daily_points, .. } = status(&socket).await?;
         let mut unpacked = None;
         if let Err(error) = daily {
             notes.push(format!("this site LACKS THE DAILY POINT'S FILE: {error:#}"));

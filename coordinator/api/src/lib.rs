@@ -27,6 +27,7 @@ mod plans;
 mod problem;
 mod problem_code;
 mod refusal_problem;
+pub mod revision;
 pub mod schema;
 mod suites;
 mod tls_key;

@@ -6,14 +6,20 @@ use std::sync::Arc;
 use governor::clock::Clock as _;
 use governor::{DefaultKeyedRateLimiter, Quota};
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, watch};
 use warifu_api::{Problem, ProblemCode};
+use warifu_daemon::connections::Port;
+use warifu_daemon::health;
 use warifu_https::Validity;
 use warifu_protocol::{Fault, Name};
 
 use super::clients::Clients;
 use crate::config::Limits;
-use crate::limits::{BODIES_MAX, LOGINS_MAX, PARTS_PER_BODY, PLATFORM_FACTS_MAX, READINESS_LOGGED_EVERY};
+use crate::limits::{
+    BODIES_MAX, CUT_OFF_LOOK_EVERY, DESK_BODIES_MAX, LOGINS_MAX, PARTS_PER_BODY, PLATFORM_FACTS_MAX,
+    READINESS_LOGGED_EVERY,
+};
+use crate::metrics::OwnState;
 use crate::nodes::{Nodes, Roster, Stops};
 use crate::readiness::{Local, Readiness};
 use crate::signing::Views;
@@ -32,6 +38,13 @@ pub(crate) struct App {
     pub(crate) platform_facts: Semaphore,
     /// One permit for each body in memory.
     pub(crate) bodies: Arc<Semaphore>,
+    /// The same for the CA's clients.
+    pub(crate) desk_bodies: Arc<Semaphore>,
+    pub(crate) https_port: Arc<Port>,
+    pub(crate) metrics_port: Arc<Port>,
+    documents_max: usize,
+    /// Each login or request for documents that is in hand holds a receiver.
+    pub(crate) in_hand: watch::Sender<()>,
     rates: DefaultKeyedRateLimiter<Name>,
     local: Mutex<Local>,
 }
@@ -47,15 +60,19 @@ impl App {
         let at_least_one = |number: u32| NonZeroU32::new(number).unwrap_or(NonZeroU32::MIN);
         let quota = Quota::per_second(at_least_one(limits.requests_per_second))
             .allow_burst(at_least_one(limits.requests_burst));
+        let documents_max = usize::try_from(limits.documents_in_flight).unwrap_or(Semaphore::MAX_PERMITS);
         Self {
             views: Arc::new(Views::new(Arc::clone(&nodes))),
             nodes,
             roster,
             stops,
             clients,
-            documents: Arc::new(Semaphore::new(
-                usize::try_from(limits.documents_in_flight).unwrap_or(Semaphore::MAX_PERMITS),
-            )),
+            documents: Arc::new(Semaphore::new(documents_max)),
+            documents_max,
+            desk_bodies: Arc::new(Semaphore::new(DESK_BODIES_MAX * PARTS_PER_BODY)),
+            https_port: Port::with_deadline(limits.connections, limits.head_deadline),
+            metrics_port: Port::new(health::CONNECTIONS_MAX),
+            in_hand: watch::Sender::new(()),
             logins: Semaphore::new(LOGINS_MAX),
             platform_facts: Semaphore::new(PLATFORM_FACTS_MAX),
             bodies: Arc::new(Semaphore::new(BODIES_MAX * PARTS_PER_BODY)),
@@ -81,6 +98,50 @@ impl App {
 
     pub(crate) fn begin_stopping(&self) {
         self.local.lock().is_stopping = true;
+    }
+
+    pub(crate) fn set_drained(&self, is_drained: bool) {
+        self.local.lock().is_drained = is_drained;
+    }
+
+    /// Returns the reason why this coordinator takes no logins and no documents.
+    pub(crate) fn why_refusing(&self) -> Option<String> {
+        let leaving = self.local.lock().why_leaving();
+        leaving.map(str::to_owned).or_else(|| self.nodes.why_cut_off())
+    }
+
+    /// Works on a login or on documents. It refuses them at once if another coordinator would do better, and gives them up
+    /// when this one is cut off meanwhile.
+    pub(crate) async fn serve<T>(&self, work: impl Future<Output = Result<T, Problem>>) -> Result<T, Problem> {
+        let _in_hand = self.in_hand.subscribe();
+        if let Some(reason) = self.why_refusing() {
+            return Err(Problem::of(503, ProblemCode::SignersUnavailable, Fault::Cluster, reason));
+        }
+        let cut_off = async {
+            loop {
+                tokio::time::sleep(CUT_OFF_LOOK_EVERY).await;
+                if let Some(reason) = self.nodes.why_cut_off() {
+                    return Problem::of(503, ProblemCode::OutcomeUnknown, Fault::Cluster, reason);
+                }
+            }
+        };
+        tokio::select! {
+            outcome = work => outcome,
+            problem = cut_off => Err(problem),
+        }
+    }
+
+    /// Returns the text of `/metrics`.
+    pub(crate) fn metrics_page(&self) -> String {
+        let used = |semaphore: &Semaphore, all: usize| 100 * (all - semaphore.available_permits()) / all.max(1);
+        let limits = [
+            ("bodies", used(&self.bodies, BODIES_MAX * PARTS_PER_BODY)),
+            ("documents", used(&self.documents, self.documents_max)),
+            ("logins", used(&self.logins, LOGINS_MAX)),
+        ];
+        let ports = [("https", &*self.https_port), ("metrics", &*self.metrics_port)];
+        let is_drained = self.local.lock().is_drained;
+        self.nodes.metrics_page(&self.readiness(), &OwnState { is_drained, ports, limits })
     }
 
     /// Records the certificate chain that new connections receive.

@@ -1,5 +1,7 @@
 //! Request bodies, read within limits on size, time and memory.
 
+use std::error::Error;
+use std::io;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -17,6 +19,7 @@ use warifu_protocol::Fault;
 use super::app::App;
 use super::clients::Client;
 use super::problem_response::ProblemResponse;
+use crate::config::ClientRole;
 use crate::limits::{BODY_PART_BYTES, CLIENT_BODY_DEADLINE, PARTS_PER_BODY};
 
 /// A request whose body is read only after the client is authorized.
@@ -73,7 +76,8 @@ impl UnreadBody {
             let mut own = permit(&client.bodies, PARTS_PER_BODY).await;
             let parts = parts_of(announced).max(client.window.parts_min());
             drop(own.split(PARTS_PER_BODY - parts));
-            let permits = [own, permit(&app.bodies, parts).await];
+            let all = if client.role == ClientRole::Ca { &app.desk_bodies } else { &app.bodies };
+            let permits = [own, permit(all, parts).await];
             Ok(Received { value: read(request.into_body(), bytes_max).await?, permits })
         };
         timeout(CLIENT_BODY_DEADLINE, receive).await.unwrap_or_else(|_| {
@@ -133,7 +137,9 @@ async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
     let mut kept = BytesMut::new();
     while let Some(chunk) = stream.next().await {
         let chunk = chunk.map_err(|error| {
-            Problem::of(400, ProblemCode::Malformed, Fault::Request, format!("the request body is incomplete: {error}"))
+            let (status, code) =
+                if is_stalled(&error) { (408, ProblemCode::BodyTooSlow) } else { (400, ProblemCode::Malformed) };
+            Problem::of(status, code, Fault::Request, format!("the request body is incomplete: {error}"))
         })?;
         if kept.len() + chunk.len() > bytes_max {
             return Err(too_large());
@@ -141,6 +147,11 @@ async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
         kept.extend_from_slice(&chunk);
     }
     Ok(kept.freeze())
+}
+
+fn is_stalled(error: &axum::Error) -> bool {
+    let mut causes = std::iter::successors(Some(error as &dyn Error), |error| (*error).source());
+    causes.any(|cause| cause.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::TimedOut))
 }
 
 fn too_large() -> Problem {

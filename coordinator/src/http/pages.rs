@@ -20,7 +20,7 @@ pub(crate) fn pages(app: Arc<App>) -> Router {
 }
 
 async fn metrics(State(app): State<Arc<App>>) -> Response {
-    health::metrics(app.nodes.metrics_page(&app.readiness()))
+    health::metrics(app.metrics_page())
 }
 
 #[derive(Deserialize)]

@@ -11,6 +11,7 @@ use warifu_api::{
     OpenSessionsAnswer, OpenSessionsQuery, OrderAnswer, Problem, ProblemCode, SessionAnswer, SessionOpened,
 };
 use warifu_pki::enquiry;
+use warifu_protocol::request_id::RequestId;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
     CardClosing, Command, CredentialId, Fault, Name, Refusal, SessionClosing, SessionId, SessionOpening, SignedEnquiry,
@@ -24,6 +25,7 @@ use super::clients::Client;
 use super::orders::parse_id;
 use super::problem_response::{ProblemResponse, malformed};
 use super::stops;
+use super::trace::log_outcome;
 use crate::clock::wall_now;
 use crate::config::ClientRole;
 use crate::limits::{PROPOSE_CALL_DEADLINE, PROPOSE_DEADLINE, PROPOSE_PAUSE};
@@ -38,8 +40,10 @@ pub(super) async fn open_session(
     body: UnreadBody,
 ) -> Result<(StatusCode, Json<SessionOpened>), ProblemResponse> {
     let Received { value: opening, .. } = body.json::<SessionOpening>(&app, &caller.client).await?;
-    let login = app.nodes.metrics.begin_login();
-    let opened = log_in(&app, &caller.client, opening).await;
+    let (login, started) = (app.nodes.metrics.begin_login(), Instant::now());
+    let request_id = RequestId::of_login(opening.statement.session());
+    let opened = app.serve(log_in(&app, &caller.client, opening)).await;
+    log_outcome(request_id, opened.as_ref().err(), started.elapsed());
     login.end(opened.as_ref().err());
     Ok((StatusCode::CREATED, Json(opened?)))
 }

@@ -6,15 +6,18 @@ use std::time::Instant;
 
 use axum::Json;
 use axum::extract::State;
-use tokio::sync::{OnceCell, Semaphore};
+use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 use warifu_api::limits::DOCUMENTS_MAX;
-use warifu_api::{DocumentsToSign, Problem, ProblemCode, SignAnswerBody, SignResult};
+use warifu_api::{DocumentToSign, DocumentsToSign, Problem, ProblemCode, SignAnswerBody, SignResult};
+use warifu_protocol::request_id::RequestId;
 use warifu_protocol::{Blob, Fault};
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Caller, Platform};
+use super::clients::Client;
 use super::problem_response::{ProblemResponse, malformed};
+use super::trace::log_outcome;
 use crate::signing::sign_document;
 
 /// Signs documents. Each document succeeds or fails independently, and the results are in the order of the request.
@@ -31,15 +34,37 @@ pub(super) async fn sign(
         let detail = format!("a request must have 1 to {DOCUMENTS_MAX} documents, not {count}");
         return Err(malformed(detail).into());
     }
+    let started = Instant::now();
+    let ids = Vec::from_iter(documents.iter().map(|document| RequestId::of_document(&document.request.request)));
+    let answer = app.serve(sign_all(&app, &caller.client, documents, of_body)).await;
+    for (place, id) in ids.into_iter().enumerate() {
+        let problem = match answer.as_ref().map(|answer| &answer.results[place]) {
+            Ok(SignResult::Signed { .. }) => None,
+            Ok(SignResult::Failed { problem, .. }) | Err(problem) => Some(problem),
+        };
+        log_outcome(id, problem, started.elapsed());
+    }
+    // Documents that were begun count themselves.
+    if let Some(problem) = answer.as_ref().err().filter(|problem| !problem.is(ProblemCode::OutcomeUnknown)) {
+        app.nodes.metrics.count_unsigned_documents(problem, count);
+    }
+    Ok(Json(answer?))
+}
+
+async fn sign_all(
+    app: &App,
+    client: &Arc<Client>,
+    documents: Vec<DocumentToSign>,
+    of_body: [OwnedSemaphorePermit; 2],
+) -> Result<SignAnswerBody, Problem> {
+    let count = documents.len();
     let permits = u32::try_from(count)
         .ok()
         .and_then(|count| Arc::<Semaphore>::clone(&app.documents).try_acquire_many_owned(count).ok());
     let Some(of_documents) = permits else {
         let detail =
             "this coordinator has reached its limit of documents in flight; try again, or use another coordinator";
-        let problem = Problem::of(503, ProblemCode::Busy, Fault::Cluster, detail).retry_after(1);
-        app.nodes.metrics.count_unsigned_documents(&problem, count);
-        return Err(problem.into());
+        return Err(Problem::of(503, ProblemCode::Busy, Fault::Cluster, detail).retry_after(1));
     };
     if count > 1 {
         app.nodes.fleet.lock().announce(count, app.nodes.facts.threshold, app.nodes.clock.now());
@@ -55,7 +80,7 @@ pub(super) async fn sign(
         let session = document.request.request.session;
         let read = Arc::clone(reads.entry(session).or_default());
         addresses.push((session, document.request.request.seq));
-        let (nodes, views, client) = (Arc::clone(&app.nodes), Arc::clone(&app.views), Arc::clone(&caller.client));
+        let (nodes, views, client) = (Arc::clone(&app.nodes), Arc::clone(&app.views), Arc::clone(client));
         let permits = Arc::clone(&permits);
         let signing = async move {
             let since = Instant::now();
@@ -82,7 +107,7 @@ pub(super) async fn sign(
         results.push(result);
         certificates.extend(certificate.map(|der| der.0));
     }
-    Ok(Json(SignAnswerBody { results, intermediates: intermediates(&app, certificates).await }))
+    Ok(SignAnswerBody { results, intermediates: intermediates(app, certificates).await })
 }
 
 async fn intermediates(app: &App, certificates: BTreeSet<Vec<u8>>) -> Option<Vec<Blob>> {

@@ -1,7 +1,8 @@
-//! Middleware for every request: a request id, a log line, metrics, and a response even if a handler panics.
+//! Middleware for every request: the roster's revision, an id, a log line, metrics, and a response even if a handler panics.
 
 use std::any::Any;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::to_bytes;
 use axum::extract::{MatchedPath, Request, State};
@@ -12,8 +13,10 @@ use http::{HeaderName, HeaderValue};
 use rand::RngCore;
 use tokio::time::Instant;
 use tracing::Instrument;
+use warifu_api::revision::{ROSTER_REVISION_HEADER, check_recovery, roster_revision};
 use warifu_api::{Problem, ProblemCode};
 use warifu_protocol::Fault;
+use warifu_protocol::request_id::{RequestId, SLOW_REQUEST};
 
 use super::app::App;
 use super::problem_response::{ProblemResponse, document};
@@ -35,8 +38,13 @@ pub(crate) async fn trace(State(app): State<Arc<App>>, request: Request, next: N
         .map_or_else(|| "unmatched".to_owned(), |path| path.as_str().to_owned());
     let method = request.method().clone();
     let span = tracing::info_span!("request", id, %method, route, client = tracing::field::Empty);
-    let response = next.run(request).instrument(span.clone()).await;
-    let response = with_id(as_problem(response).await, &id);
+    let revision = app.nodes.cluster().revision();
+    let response = match check_recovery(revision, roster_revision(request.headers()).unwrap_or(0)) {
+        Ok(()) => next.run(request).instrument(span.clone()).await,
+        Err(problem) => ProblemResponse(problem).into_response(),
+    };
+    let mut response = with_id(as_problem(response).await, &id);
+    response.headers_mut().insert(ROSTER_REVISION_HEADER, revision.into());
     let (status, seconds) = (response.status().as_u16(), started.elapsed().as_secs_f64());
     app.nodes.metrics.observe_request(&route, status, seconds);
     span.in_scope(|| match response.extensions().get::<Problem>() {
@@ -47,6 +55,16 @@ pub(crate) async fn trace(State(app): State<Arc<App>>, request: Request, next: N
         None => tracing::debug!(status, seconds, "answered"),
     });
     response
+}
+
+/// Logs one document or login. The default level has those that fail or are slow.
+pub(super) fn log_outcome(request_id: RequestId, problem: Option<&Problem>, took: Duration) {
+    let (code, seconds) = (problem.map_or("done", Problem::code), took.as_secs_f64());
+    if problem.is_some() || took >= SLOW_REQUEST {
+        tracing::info!(%request_id, code, seconds, "a document or login failed or was slow");
+    } else {
+        tracing::debug!(%request_id, code, seconds, "served a document or login");
+    }
 }
 
 pub(crate) fn panic_answer(_: Box<dyn Any + Send + 'static>) -> Response {

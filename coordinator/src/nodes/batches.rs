@@ -112,6 +112,12 @@ async fn send(nodes: &Nodes, node: NodeId, batch: Vec<Queued>) {
     match reply {
         Ok(reply) => {
             nodes.fleet.lock().call_answered(node, count, micros_since(started), nodes.clock.now());
+            if reply.answers.iter().any(|answer| !matches!(answer, SignAnswer::NotYet { .. } | SignAnswer::Refused(_)))
+            {
+                let mut contacts = nodes.contacts.lock();
+                let contact = contacts.entry(node).or_default();
+                (contact.signed, contact.fails_probes) = (Some(nodes.clock.now()), false);
+            }
             for ((attempt, answers), answer) in addresses.into_iter().zip(reply.answers) {
                 nodes.metrics.count_answer(node, &answer);
                 // The receiver is gone if the signature is already complete.

@@ -24,12 +24,14 @@ impl Nodes {
             faulty.retain(|_, seen| now.since(*seen) < FAULTY_KEY_SHOWN_MILLIS);
             faulty.keys().copied().collect()
         };
-        let clocks = self.clocks();
+        let (clocks, cut_off) = (self.clocks(), self.why_cut_off());
         let probes = self.probes.lock().clone();
         let mut readiness = Readiness::of(&Inputs {
             cluster: &cluster,
             probes: &probes,
             views: &views,
+            failing_probes: &Vec::from_iter(cluster.node_ids().into_iter().filter(|node| self.fails_probes(*node))),
+            cut_off: cut_off.as_deref(),
             clocks: &clocks,
             crls: self.crls.lock().as_deref(),
             faulty_keys: &faulty_keys,

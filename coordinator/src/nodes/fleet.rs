@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::AtomicI64;
+use std::sync::atomic::{AtomicBool, AtomicI64};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
@@ -25,12 +25,13 @@ use super::dealing_reads::DealingReads;
 use super::log_version::keep_log_version;
 use super::missed_stops::keep_missed_stops;
 use super::probe::keep_status;
+use super::reach::{Contact, keep_probing};
 use super::rsa_keys::keep_rsa_keys;
 use super::rsa_turns::RsaTurns;
 use super::storage::keep_storage_faults;
 use crate::clock::Clock;
 use crate::limits::NODE_QUEUE_MAX;
-use crate::metrics::{Member, Metrics};
+use crate::metrics::{Member, Metrics, OwnState};
 use crate::readiness::{Probe, Readiness};
 
 /// The parts of the genesis that never change.
@@ -58,6 +59,9 @@ pub(crate) struct Nodes {
     pub(crate) clock: Clock,
     pub(crate) fleet: Mutex<Fleet>,
     pub(crate) probes: Mutex<BTreeMap<NodeId, Probe>>,
+    pub(super) contacts: Mutex<BTreeMap<NodeId, Contact>>,
+    /// True from the start of a drain or a shutdown.
+    pub(super) is_leaving: AtomicBool,
     pub(crate) metrics: Arc<Metrics>,
     /// Wakes the upkeep tasks when pools may have run low.
     pub(crate) pools_used: Notify,
@@ -109,6 +113,8 @@ impl Nodes {
             clock: Clock::start(),
             fleet: Mutex::new(Fleet::new(cluster.node_ids())),
             probes: Mutex::default(),
+            contacts: Mutex::default(),
+            is_leaving: AtomicBool::default(),
             metrics,
             pools_used: Notify::new(),
             rsa_turns: RsaTurns::new(std::thread::available_parallelism().map_or(1, usize::from)),
@@ -143,12 +149,13 @@ impl Nodes {
     }
 
     /// Returns the text of `/metrics`.
-    pub(crate) fn metrics_page(&self, readiness: &Readiness) -> String {
+    pub(crate) fn metrics_page(&self, readiness: &Readiness, own: &OwnState<'_>) -> String {
         self.metrics.expose(readiness, self.facts.threshold, || {
+            self.metrics.set_own(own, self.reached(), self.why_cut_off().is_some(), self.cluster().revision());
             let member = |node| {
                 let view = self.fleet.lock().view(node, self.clock.now());
                 let probe = self.probes.lock().get(&node).cloned();
-                Member { node, view, probe, link: self.calls.link(node) }
+                Member { node, view, probe, fails_probes: self.fails_probes(node), link: self.calls.link(node) }
             };
             self.cluster().node_ids().into_iter().map(member).collect()
         })
@@ -177,6 +184,7 @@ impl Nodes {
         *self.cluster.write() = Arc::new(cluster);
         self.fleet.lock().set_nodes(ids.iter().copied());
         self.probes.lock().retain(|node, _| ids.contains(node));
+        self.contacts.lock().retain(|node, _| ids.contains(node));
         self.work_for_members();
     }
 
@@ -199,6 +207,7 @@ impl Nodes {
             self.tasks.spawn(stop.clone().run_until_cancelled_owned(batches::serve(Arc::clone(self), node, receiver)));
             self.tasks.spawn(stop.clone().run_until_cancelled_owned(background::keep_pool(Arc::clone(self), node)));
             self.tasks.spawn(stop.clone().run_until_cancelled_owned(keep_status(Arc::clone(self), node)));
+            self.tasks.spawn(stop.clone().run_until_cancelled_owned(keep_probing(Arc::clone(self), node)));
             queues.insert(node, NodeWorker { queue, stop });
         }
     }
@@ -227,6 +236,7 @@ impl Nodes {
         deadline: Duration,
     ) -> Result<R, CallFailure> {
         let reply = self.calls.call_node(node, role, request, deadline).await?;
+        self.contacts.lock().entry(node).or_default().heard = Some(self.clock.now());
         match postcard::take_from_bytes(&reply) {
             Ok((reply, [])) => Ok(reply),
             Ok(_) | Err(_) => {
@@ -257,7 +267,10 @@ mod tests {
             metrics.count_culprit(id);
             metrics.count_unproved(id);
         }
-        let named = |id: NodeId| nodes.metrics_page(&Readiness::default()).matches(&format!("node=\"{id}\"")).count();
+        let port = warifu_daemon::connections::Port::new(1);
+        let own = OwnState { is_drained: false, ports: [("https", &*port); 2], limits: [("bodies", 0); 3] };
+        let named =
+            |id: NodeId| nodes.metrics_page(&Readiness::default(), &own).matches(&format!("node=\"{id}\"")).count();
         assert_eq!(ids.map(named), [11; 4]);
         nodes.follow(cluster(3));
         // A request and a probe that were under way end afterwards.

@@ -17,6 +17,7 @@ mod missed_stops;
 mod plans;
 mod probe;
 mod propose;
+mod reach;
 mod reads;
 mod roster;
 mod rsa_keys;

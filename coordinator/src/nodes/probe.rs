@@ -36,11 +36,13 @@ pub(super) async fn keep_status(nodes: Arc<Nodes>, node: NodeId) {
             }))
         });
         {
+            let fails_probes = nodes.fails_probes(node);
             let mut fleet = nodes.fleet.lock();
             if matches!(probe, Probe::Answered(_)) {
                 fleet.status_answered(node, micros_since(started));
             }
             match probe.status() {
+                Some(status) if status.confirmed && fails_probes => fleet.note(node, nodes.clock.now(), NodeNote::Slow),
                 Some(status) if status.confirmed => fleet.ready(node),
                 Some(_) => {
                     let millis = 2 * u64::try_from(STATUS_EVERY.as_millis()).unwrap_or(u64::MAX);

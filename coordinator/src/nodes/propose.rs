@@ -7,6 +7,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
 use warifu_api::{Problem, ProblemCode};
+use warifu_protocol::health::Cause;
 use warifu_protocol::transport::transfer_time;
 use warifu_protocol::wire::{Applied, OrderCall, OrderReply, Verdict};
 use warifu_protocol::{Command, Fault, LogEntry, NodeId, Refusal, UnixMillis};
@@ -113,7 +114,11 @@ impl Nodes {
         let clocks = self.clocks();
         let probes = self.probes.lock();
         let leader = order.iter().find_map(|node| probes.get(node)?.status()?.leader);
-        let is_down = |node: &NodeId| matches!(probes.get(node), Some(Probe::Failed(_)));
+        // A node whose disk hangs may never hear the verdict.
+        let is_down = |node: &NodeId| match probes.get(node) {
+            Some(Probe::Answered(report)) => report.health.reasons.iter().any(|reason| reason.cause != Cause::Other),
+            probe => probe.is_some(),
+        };
         order.sort_by_key(|node| (is_down(node), clocks.why_wrong(*node, None).is_some(), Some(*node) != leader));
         order
     }
@@ -134,6 +139,8 @@ fn verdict(node: NodeId, answer: Result<OrderReply, CallFailure>) -> Result<Verd
             | OrderReply::PlanShown(_)
             | OrderReply::LogVersion(_)
             | OrderReply::StorageFaults(_)
+            | OrderReply::Clock(_)
+            | OrderReply::ServingCoordinators(_)
             | OrderReply::StopsAfter(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)

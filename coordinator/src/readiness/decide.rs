@@ -21,6 +21,10 @@ pub(crate) struct Inputs<'a> {
     pub(crate) probes: &'a BTreeMap<NodeId, Probe>,
     /// Each node's record of answering other calls.
     pub(crate) views: &'a BTreeMap<NodeId, NodeView>,
+    /// The nodes that fail their probes along the path of a signature.
+    pub(crate) failing_probes: &'a [NodeId],
+    /// Why this coordinator reaches too few nodes, if it does.
+    pub(crate) cut_off: Option<&'a str>,
     pub(crate) clocks: &'a Clocks,
     /// The active CRLs, if enough nodes have agreed on them.
     pub(crate) crls: Option<&'a [CrlView]>,
@@ -35,8 +39,19 @@ pub(crate) struct Inputs<'a> {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Local {
     pub(crate) is_stopping: bool,
+    pub(crate) is_drained: bool,
     /// The certificates that HTTPS clients check.
     pub(crate) https: Vec<Validity>,
+}
+
+impl Local {
+    pub(crate) const fn why_leaving(&self) -> Option<&'static str> {
+        match (self.is_stopping, self.is_drained) {
+            (true, _) => Some("this coordinator is stopping; use another one"),
+            (false, true) => Some("this coordinator is drained, until a restart or `drain --cancel`; use another one"),
+            (false, false) => None,
+        }
+    }
 }
 
 /// The result.
@@ -81,9 +96,7 @@ impl Readiness {
         let mut readiness = Self { signers: ed25519.current.clone(), ..Self::default() };
 
         // First the causes that stop logins and every suite alike.
-        if inputs.local.is_stopping {
-            readiness.no_signature.push("this coordinator is stopping; use another one".to_owned());
-        }
+        readiness.no_signature.extend(inputs.local.why_leaving().into_iter().chain(inputs.cut_off).map(str::to_owned));
         certificates::judge_https(&inputs.local.https, inputs.clocks.time(inputs.now), &mut readiness);
         if let Some(crls) = inputs.crls {
             let crls::Refused { to_all, to_some } = crls::refused(inputs.cluster, crls, now);

@@ -65,6 +65,7 @@ fn why_absent(inputs: &Inputs<'_>, node: NodeId, algorithm: KeyAlgorithm) -> Opt
         return Some(format!("reports: {reason}"));
     }
     let why = match inputs.views.get(&node) {
+        _ if inputs.failing_probes.contains(&node) => "fails its probes; see runbooks/disk-stalled.md",
         Some(view) if view.excluded => "returned an invalid signature share or failed to prove one",
         Some(view) if !view.answering || !view.may_sign => "does not accept signing requests",
         Some(view) if view.usable || algorithm == KeyAlgorithm::Rsa => return None,
@@ -80,7 +81,10 @@ pub(super) fn lag(report: &Report) -> Option<String> {
 
 /// Returns the reason why the node does not get new log entries.
 pub(super) fn why_behind(report: &Report) -> Option<String> {
-    report.health.reason(Cause::LogStopped).map(|reason| format!("reports: {reason}")).or_else(|| lag(report))
+    // A node applies no entry that it cannot audit, and a log that is ahead refuses every login as too old.
+    let causes = [Cause::LogStopped, Cause::LocalStoreFailed, Cause::ClockBehindLog];
+    let reason = causes.into_iter().find_map(|cause| report.health.reason(cause));
+    reason.map(|reason| format!("reports: {reason}")).or_else(|| lag(report))
 }
 
 /// Returns the number of further nodes that the log can do without, or the reason why nothing is ordered.

@@ -125,6 +125,8 @@ fn readiness(change: impl FnOnce(&mut Scenario)) -> Readiness {
         views: &views,
         clocks: &Clocks::of(&probes, terminal_offset, cluster.policy.clock_skew_millis_max),
         crls: Some(&crls),
+        failing_probes: &[],
+        cut_off: None,
         faulty_keys: &faulty_keys,
         local: &local,
         now: NOW,

@@ -138,7 +138,7 @@ async fn idle_connections_make_room_and_half_a_request_does_not_wait_for_ever() 
             }
             kept.push(connection);
         }
-        assert!(fixture.caller("watch").connect().await.is_err(), "there is no room for a fifth");
+        assert!(fixture.client("watch").status().await.is_err(), "there is no room for a fifth");
         tokio::time::sleep(HEAD_DEADLINE + Duration::from_secs(2)).await;
         assert_eq!(fixture.caller("watch").get(paths::STATUS).await.status, 200);
     }

@@ -1,6 +1,8 @@
 //! A client with several coordinators.
 
-use warifu_api::{ApiClient, ApiClientConfig};
+use serde_json::{Value, json};
+use warifu_api::{ApiClient, ApiClientConfig, DocumentsToSign, Problem, ProblemCode, SignResult};
+use warifu_protocol::{Fault, SessionId, Sha256};
 
 use super::newer_coordinator::mock_coordinator;
 
@@ -54,4 +56,47 @@ async fn a_replay_after_an_attempt_that_may_have_taken_effect_is_an_unknown_outc
         let error = client_with_conflict(&[first, Some(409)], code).await.status().await.expect_err("none succeeds");
         assert_eq!(error.problem().map(|problem| problem.status), Some(expected), "{first:?}, then {code}");
     }
+}
+
+/// A client of mock coordinators, each of which responds to everything with one body.
+async fn client_answered_with(bodies: &[Value]) -> ApiClient {
+    let mut configs = Vec::new();
+    for answer in bodies {
+        configs.push(mock_coordinator(200, |body| merge(body, answer)).await);
+    }
+    let base = Vec::from_iter(configs.iter().map(|config| config.base.as_str())).join(",");
+    let ca_pem = configs.iter().flat_map(|config| config.ca_pem.clone()).collect();
+    ApiClient::new(&ApiClientConfig { base, ca_pem, ..configs.remove(0) }).expect("a client")
+}
+
+fn merge(body: &mut Value, fields: &Value) {
+    fields.as_object().into_iter().flatten().for_each(|(name, value)| body[name] = value.clone());
+}
+
+#[tokio::test]
+async fn a_client_leaves_a_coordinator_that_fails_a_document_and_returns_only_when_that_is_ready() {
+    let failed = |status, fault| {
+        let problem = Problem::of(status, ProblemCode::SignersUnavailable, fault, "no");
+        json!([SignResult::Failed { session: SessionId::new([1; SessionId::LEN]), seq: 1, problem }])
+    };
+    let nothing = DocumentsToSign { documents: Vec::new() };
+    for (status, fault, moves) in [(409, Fault::Request, false), (503, Fault::Cluster, true)] {
+        for reasons in [json!([]), json!(["it is cut off"])] {
+            let first = json!({ "results": failed(status, fault), "reasons": reasons });
+            let client = client_answered_with(&[first, json!({ "reasons": [] })]).await;
+            client.sign_documents(&nothing).await.expect("an answer");
+            assert_eq!(client.has_moved(), moves, "{status}");
+            client.prefer_ready().await.expect("a status");
+            assert_eq!(client.has_moved(), reasons != json!([]));
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_client_that_knows_a_recovery_asks_a_coordinator_of_the_last_release_for_its_roster() {
+    let head = |revision| json!({ "revision": revision, "chain": Sha256::new([1; 32]) });
+    let client = client_answered_with(&[head(4), head(5)]).await;
+    client.require_recovery(5);
+    client.status().await.expect("the second has the recovery");
+    assert!(client.has_moved());
 }

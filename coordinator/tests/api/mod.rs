@@ -11,6 +11,7 @@ mod failover;
 mod holders;
 mod newer_coordinator;
 mod orders;
+mod partial_faults;
 mod readiness;
 mod roles;
 mod roster;

@@ -6,6 +6,9 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodRouter, get};
 
+/// Connections to the pages at once: many times those of all scrapers and probes.
+pub const CONNECTIONS_MAX: u32 = 256;
+
 /// Returns the three pages. `/healthz` shows only that the process responds.
 pub fn pages<S: Clone + Send + Sync + 'static>(ready: MethodRouter<S>, metrics: MethodRouter<S>) -> Router<S> {
     Router::new().route("/healthz", get(async || "ok\n")).route("/readyz", ready).route("/metrics", metrics)

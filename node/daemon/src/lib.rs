@@ -3,6 +3,7 @@
 //! A daemon starts its [`Log`], creates its `Process` before it listens, serves its [`health`] pages, and runs until
 //! `Process::until_stopped` returns.
 
+pub mod connections;
 pub mod hardening;
 pub mod health;
 mod log;

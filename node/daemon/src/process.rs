@@ -1,7 +1,8 @@
-//! The signals of a daemon.
+//! The signals of a daemon, and systemd's watchdog.
 
 use std::error::Error;
 use std::io;
+use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
@@ -35,6 +36,9 @@ impl Process {
     pub fn new(name: &'static str, log: Log) -> io::Result<Self> {
         let [terminate, interrupt, hangup] =
             [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::hangup()].map(signal);
+        if let Some(patience) = sd_notify::watchdog_enabled() {
+            tokio::spawn(feed_watchdog(patience));
+        }
         Ok(Self { name, log, terminate: terminate?, interrupt: interrupt?, hangup: hangup? })
     }
 
@@ -70,5 +74,15 @@ impl Process {
                 );
             }
         }
+    }
+}
+
+/// Shows that the event loop runs. It waits for no disk, because a restart does not mend one that hangs.
+async fn feed_watchdog(patience: Duration) {
+    loop {
+        if let Err(error) = sd_notify::notify(&[sd_notify::NotifyState::Watchdog]) {
+            tracing::warn!(%error, "cannot feed systemd's watchdog");
+        }
+        tokio::time::sleep(patience / 4).await;
     }
 }

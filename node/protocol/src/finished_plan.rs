@@ -8,6 +8,14 @@ use crate::{Consent, NodeSigned, Order, Sha256};
 
 /// The number of recoveries that a cluster can have. Further proofs in a node's reply are dropped.
 pub const PLANS_MAX: usize = u8::MAX as usize;
+/// The identifier of a plan's first replacement begins with this, so that the roster chain counts the recoveries.
+pub const RECOVERY_MARK: &[u8] = b"recovery";
+
+/// Returns true for the first of the replacements by which a recovery retires every store.
+#[must_use]
+pub fn begins_recovery(order: &Order) -> bool {
+    order.body.id.as_bytes().starts_with(RECOVERY_MARK)
+}
 
 /// The proof that some replacements in a roster chain are those of a finished recovery plan.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

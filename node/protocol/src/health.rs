@@ -65,10 +65,18 @@ pub enum Cause {
     LocalStoreFailed,
     /// The node's clock is behind the last log entry, and it gives no signature share.
     ClockBehindLog,
-    /// The node takes no more log entries until it is restarted. It still signs in the sessions that it knows.
+    /// The node takes no log entries until it is restarted or its disk responds. It still signs in the sessions that it knows.
     LogStopped,
     /// A coordinator learns this from the status itself, or it does not affect signatures and logins.
     Other,
+}
+
+/// The clock of a node that does not doubt it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub struct SteadyClock {
+    pub now: UnixMillis,
+    /// The time since which the node has run without a jump.
+    pub since: UnixMillis,
 }
 
 /// The version of a node's log, and what keeps it from the newest.

@@ -50,6 +50,7 @@ pub mod refusal;
 pub mod renewal;
 pub mod repair;
 pub mod request;
+pub mod request_id;
 pub mod retention;
 pub mod roster;
 pub mod rsa_refresh;

@@ -15,6 +15,7 @@ use super::erase::Erasure;
 use crate::config::ArchiveSection;
 use crate::local::{AuditWrite, LocalStore, Mark};
 use crate::service::{NodeContext, WitnessService};
+use crate::state::StateView;
 use crate::{blocking, clock};
 
 /// The interval at which the task looks for work.
@@ -179,14 +180,7 @@ impl Archiver {
         let cosigned = self.witness.cosigned(size).await;
         let end = cosigned.as_ref().map_or(size, |cosigned| cosigned.checkpoint.size);
         let (state, genesis) = (self.context.state.clone(), Arc::clone(&self.genesis));
-        let describe = move |local: &LocalStore| {
-            let view = state.view()?;
-            let retention = registry::retention(&view)?;
-            let consents = registry::applied_consents(&view)?;
-            let chain = RosterChain::verify(&genesis, view.roster_orders(0, usize::MAX)?, &consents)?;
-            local.attached()?.describe(&genesis, &chain, &retention)?;
-            Ok(retention)
-        };
+        let describe = move |local: &LocalStore| describe(local, &state.view()?, &genesis);
         let (retention, entries) = (self.on_store(describe).await?, self.settings.segment_entries);
         // One segment at a time, so that a long backlog does not delay a shutdown.
         loop {
@@ -233,4 +227,12 @@ impl Archiver {
         let local = Arc::clone(&self.context.local);
         blocking::run_behind_signing(move || work(&local)).await.context("the archiver's task")?
     }
+}
+
+/// Writes into the archive what a reader needs to check it without the cluster. Returns the retention record.
+pub(crate) fn describe(local: &LocalStore, view: &StateView, genesis: &Genesis) -> anyhow::Result<Retention> {
+    let retention = registry::retention(view)?;
+    let chain = RosterChain::verify(genesis, view.roster_orders(0, usize::MAX)?, &registry::applied_consents(view)?)?;
+    local.attached()?.describe(genesis, &chain, &retention)?;
+    Ok(retention)
 }

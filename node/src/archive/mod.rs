@@ -8,6 +8,7 @@ mod erase;
 mod origins;
 
 pub use archiver::Archiver;
+pub(crate) use archiver::describe;
 pub use backfill::Backfill;
 pub use origins::OriginProofs;
 pub(crate) use origins::read_proofs;

@@ -217,7 +217,7 @@ fn has_rotated_today(
     now: UnixMillis,
 ) -> Result<bool, LocalStoreError> {
     let current = local.kek_status()?.current.map(|generation| u64::from(generation.0));
-    let is_recent = local.generation_made_at()?.is_some_and(|at| now.distance(at) < SHRED_EVERY_MILLIS);
+    let is_recent = local.generation_made_at()?.is_some_and(|at| now.0.abs_diff(at.wall) < SHRED_EVERY_MILLIS);
     let attested = local.mark(Mark::DestructionGeneration)?;
     Ok(is_recent && current == Some(unattested.map_or(attested, |generation| generation.0.into())))
 }

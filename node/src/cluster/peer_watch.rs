@@ -11,8 +11,9 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use warifu_protocol::NodeId;
-use warifu_protocol::health::{LAG_MILLIS_MAX, LagMeter, attested_index, clock_offset_millis};
+use warifu_protocol::health::{LAG_MILLIS_MAX, LagMeter, NodeHealth, attested_index, clock_offset_millis};
 use warifu_protocol::transport::Role;
+use warifu_protocol::versions::PROTOCOL_VERSION;
 use warifu_protocol::wire::{OrderCall, OrderReply};
 
 use crate::clock;
@@ -140,7 +141,7 @@ pub(crate) async fn run(watch: Arc<PeerWatch>, context: NodeContext, raft: NodeR
 
 async fn compare(watch: &PeerWatch, context: &NodeContext, raft: &NodeRaft) {
     let cluster = context.current.cluster();
-    let others: Vec<NodeId> = cluster.node_ids().into_iter().filter(|node| *node != context.identity.node()).collect();
+    let others = context.peer_ids();
     let (asked_millis, applied) = (clock::boot_millis().0, raft.status().applied.map_or(0, |position| position.index));
     let answers = join_all(others.iter().map(|node| ask(context, *node))).await;
     let peers: Vec<Peer> = answers.into_iter().flatten().collect();
@@ -156,11 +157,32 @@ async fn compare(watch: &PeerWatch, context: &NodeContext, raft: &NodeRaft) {
     }
 }
 
+/// Returns false for a node of the release before, which would audit a newer call as malformed or denied.
+pub(super) fn speaks_newest(context: &NodeContext, node: NodeId) -> bool {
+    context.peers.version_of(node).is_some_and(|version| version >= PROTOCOL_VERSION)
+}
+
+pub(super) async fn call(context: &NodeContext, node: NodeId, call: &OrderCall) -> Option<OrderReply> {
+    let request = postcard::to_stdvec(call).ok()?;
+    postcard::from_bytes(&context.peers.call(node, Role::Order, &request, INTERVAL).await.ok()?).ok()
+}
+
+/// Asks a peer for its typed reasons. A node of the release before gives only its status, with reasons of no known cause.
+pub(super) async fn ask_health(context: &NodeContext, node: NodeId) -> Option<NodeHealth> {
+    let question = if speaks_newest(context, node) { OrderCall::Health } else { OrderCall::Status };
+    match call(context, node, &question).await? {
+        OrderReply::Health(health) => Some(*health),
+        OrderReply::Status(status) => {
+            Some(NodeHealth { status: *status, reasons: Vec::new(), keys: None, refresh: None })
+        }
+        _ => None,
+    }
+}
+
 pub(super) async fn ask(context: &NodeContext, node: NodeId) -> Option<Peer> {
-    let (request, sent) = (postcard::to_stdvec(&OrderCall::Status).ok()?, clock::now());
-    let reply = context.peers.call(node, Role::Order, &request, INTERVAL).await.ok()?;
-    let OrderReply::Status(status) = postcard::from_bytes(&reply).ok()? else { return None };
-    let clock_offset_millis = clock_offset_millis(status.now, sent, clock::now());
+    let sent = clock::wall();
+    let OrderReply::Status(status) = call(context, node, &OrderCall::Status).await? else { return None };
+    let clock_offset_millis = clock_offset_millis(status.now, sent, clock::wall());
     Some(Peer { node, applied: status.applied, is_confirmed: status.confirmed, clock_offset_millis })
 }
 

@@ -10,7 +10,6 @@ use tokio::sync::{Notify, watch};
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::{ClusterId, NodeId};
 
-use crate::clock;
 use crate::config::KekSource;
 use crate::gate::Gate;
 use crate::kek::{FileKek, KekError, KekGeneration, KekProvider, Pkcs11Kek};
@@ -234,7 +233,7 @@ impl KekManager {
 
     fn is_due(&self) -> bool {
         let made_at = self.local.generation_made_at().ok().flatten();
-        made_at.is_some_and(|made_at| clock::now().0.saturating_sub(made_at.0) >= (self.age_max)())
+        made_at.is_some_and(|made_at| self.local.moment().since(made_at) >= (self.age_max)())
     }
 
     fn note(&self, outcome: Result<Shredded, LocalStoreError>) -> bool {

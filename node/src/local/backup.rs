@@ -224,7 +224,7 @@ impl LocalStore {
         }
         let (header, digest) = check_backup(&file, self.cluster, self.node, &**kek, |_| {})?;
         let found = summary(&header, digest);
-        let now = clock::now();
+        let now = self.moment();
         let destroyed = self
             .database
             .write_blocking(move |transaction| {
@@ -257,7 +257,7 @@ impl LocalStore {
                     return Err(StoreError::declined("the backup was changed while it was read"));
                 }
                 let event = AuditEvent::Restored { shares: header.shares - destroyed, digest };
-                audit::append_plain(transaction, &AuditEntry::new(now, event))?;
+                audit::append_plain(transaction, &AuditEntry::new(UnixMillis(now.wall), event))?;
                 Ok(destroyed)
             })
             .map_err(|error| BackupError::Store(error.into()))?;

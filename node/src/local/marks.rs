@@ -56,6 +56,18 @@ pub enum Mark {
     SavedGeneration,
     /// The KEK generation that the latest attested destructions made.
     DestructionGeneration,
+    /// The running time, as it was last stored.
+    RunningTime,
+    /// The fields of a [`warifu_core::site::Doubt`]; all 0 without one.
+    DoubtOffset,
+    DoubtBefore,
+    DoubtAfter,
+    /// The wall clock and the running time at which the file of [`Self::DailyPoint`] was written.
+    DailyWallTime,
+    DailyRunningTime,
+    /// The oldest KEK generation of an earlier daily point that stays, and the running time until which it does.
+    HeldGeneration,
+    HeldUntil,
 }
 
 impl Mark {
@@ -84,6 +96,14 @@ impl Mark {
             Self::AwaitsDailyPoints => "awaits-daily-points",
             Self::SavedGeneration => "saved-generation",
             Self::DestructionGeneration => "destruction-generation",
+            Self::RunningTime => "running-time",
+            Self::DoubtOffset => "doubt-offset",
+            Self::DoubtBefore => "doubt-before",
+            Self::DoubtAfter => "doubt-after",
+            Self::DailyWallTime => "daily-wall-time",
+            Self::DailyRunningTime => "daily-running-time",
+            Self::HeldGeneration => "held-generation",
+            Self::HeldUntil => "held-until",
         }
     }
 }

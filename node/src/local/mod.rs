@@ -4,6 +4,7 @@
 mod audit;
 mod backup;
 mod check;
+mod clocks;
 mod destroyed;
 mod holds;
 mod marks;
@@ -23,6 +24,7 @@ mod witnessed;
 pub use backup::{BackupError, BackupHeader, BackupSummary, RestoredShares};
 pub(crate) use backup::{FrozenShares, check_backup};
 pub use check::LocalDamage;
+pub(crate) use clocks::Moment;
 pub use destroyed::{Destruction, Ended, Gone};
 pub use marks::Mark;
 pub(crate) use meta::found_as;
@@ -39,6 +41,7 @@ pub use warifu_core::site::{AuditWrite, HoldEnd, HoldRecord, SpendOutcome, Start
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use warifu_archive::{ArchiveError, StoreArchive};
@@ -51,6 +54,7 @@ use crate::store::{Database, DatabaseOptions, StoreHealth};
 pub struct LocalStore {
     database: Database,
     vault: vault::Vault,
+    clocks: clocks::Clocks,
     archive: OnceLock<StoreArchive>,
     /// What the archiver and the background check last found.
     archive_notes: Mutex<ArchiveStatus>,
@@ -101,6 +105,7 @@ impl LocalStore {
         shares::create_tables(&database)?;
         records::create_tables(&database)?;
         Ok(Self {
+            clocks: clocks::Clocks::open(&database)?,
             database,
             vault: vault::Vault::default(),
             archive: OnceLock::new(),
@@ -156,6 +161,18 @@ impl LocalStore {
     #[must_use]
     pub fn health(&self) -> StoreHealth {
         self.database.health()
+    }
+
+    pub(crate) fn write_wait(&self) -> Duration {
+        self.database.write_wait()
+    }
+
+    /// Seals and opens a record, and writes durably, as a signature does. Blocks.
+    pub(crate) fn probe(&self) -> Result<(), LocalStoreError> {
+        const LABEL: &[u8] = b"warifu-probe";
+        let sealer = self.vault.unlocked()?.sealer;
+        sealer.unseal(LABEL, &sealer.seal(LABEL, LABEL)?)?;
+        Ok(self.database.probe()?)
     }
 
     pub(crate) fn commits(&self) -> tokio::sync::watch::Receiver<()> {

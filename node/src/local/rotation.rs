@@ -8,7 +8,8 @@
 //! 4. In one transaction the old wrapped keys are deleted and their generations noted as retired. *A crash after it:
 //!    the generations are still noted.*
 //! 5. The KEK destroys them; that is noted with the audit entry. A generation that the complete backup point needs waits
-//!    for the next point, for a day at most. In a strict cluster it waits for the next daily point, for two days at most.
+//!    for the next point, for a day of running time at most. In a strict cluster it waits for the next daily point, for
+//!    two such days at most. None is destroyed while the time is wrong.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -22,7 +23,7 @@ use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, NodeId, UnixMillis};
 use super::marks::{Mark, read_mark};
 use super::shares::{DAMAGED, SHARES, parse_share_key};
 use super::vault::{self, RETIRED, Unlocked, WRAPPED, context};
-use super::{LocalStore, LocalStoreError, audit};
+use super::{LocalStore, LocalStoreError, Moment, audit};
 use crate::clock;
 use crate::kek::{FreshKey, KekError, KekGeneration, RecordSealer, SealError};
 use crate::store::{Database, StoreError};
@@ -80,19 +81,26 @@ impl LocalStore {
         let _only = self.vault.rotating.lock().await;
         let unlocked = self.vault.unlocked()?;
         let database = self.database.clone();
-        let (due, wrapped) =
-            run_blocking(move || Ok((due(&database, clock::now())?, vault::wrapped_keys(&database)?))).await?;
-        if wrapped.len() <= 1 && due.is_empty() {
+        let wrapped = run_blocking(move || vault::wrapped_keys(&database)).await?;
+        if wrapped.len() <= 1 && self.due_now().await?.is_empty() {
             return Ok(None);
         }
         self.finish(&unlocked).await.map(Some)
     }
 
     /// Returns true if generations are retired, and all of them wait for a daily point that is not late. Blocks.
-    pub(crate) fn awaits_daily_point(&self, now: UnixMillis) -> Result<bool, LocalStoreError> {
+    pub(crate) fn awaits_daily_point(&self, now: Moment) -> Result<bool, LocalStoreError> {
         Ok(self.mark(Mark::AwaitsDailyPoints)? > 0
             && !self.kek_status()?.retired.is_empty()
             && due(&self.database, now.plus(DAILY_WAIT_MILLIS - USUAL_WAIT_MILLIS))?.is_empty())
+    }
+
+    async fn due_now(&self) -> Result<Vec<KekGeneration>, LocalStoreError> {
+        if self.why_time_is_wrong().is_some() {
+            return Ok(Vec::new());
+        }
+        let (database, now) = (self.database.clone(), self.moment());
+        run_blocking(move || due(&database, now)).await
     }
 
     /// Steps 1 and 2.
@@ -106,12 +114,12 @@ impl LocalStore {
         .await?;
         let (database, sealer, switching) =
             (self.database.clone(), Arc::clone(&unlocked.sealer), Arc::clone(&self.vault.switching));
+        let now = self.moment();
         // A task of its own: once stored, the key must be taken up even if the caller has gone away.
         let switched = tokio::spawn(async move {
             let _alone = switching.write_owned().await;
             let (generation, wrapped) = (fresh.generation(), fresh.wrapped().clone());
-            let now = clock::now();
-            let entry = AuditEntry::new(now, AuditEvent::KekRotating { generation: generation.0 });
+            let entry = AuditEntry::new(UnixMillis(now.wall), AuditEvent::KekRotating { generation: generation.0 });
             database
                 .write(move |transaction| {
                     vault::store_wrapped(transaction, generation, &wrapped, now)?;
@@ -196,8 +204,7 @@ impl LocalStore {
         current: KekGeneration,
         resealed: u64,
     ) -> Result<Vec<KekGeneration>, LocalStoreError> {
-        let database = self.database.clone();
-        let waiting = run_blocking(move || due(&database, clock::now())).await?;
+        let waiting = self.due_now().await?;
         for generation in waiting.clone() {
             vault::ask(&unlocked.kek, move |kek| match kek.destroy(generation) {
                 // Destroyed just before a crash.
@@ -231,18 +238,17 @@ impl LocalStore {
 }
 
 /// Returns the retired generations that are to be destroyed now.
-fn due(database: &Database, now: UnixMillis) -> Result<Vec<KekGeneration>, LocalStoreError> {
+fn due(database: &Database, now: Moment) -> Result<Vec<KekGeneration>, LocalStoreError> {
     let retired = vault::retired(database)?;
     Ok(database.read(|transaction| {
         let has_point = read_mark(transaction, Mark::CompleteGeneration)? > 0;
-        let (saved, made_at) =
-            (read_mark(transaction, Mark::SavedGeneration)?, transaction.open_table(vault::MADE_AT)?);
+        let saved = read_mark(transaction, Mark::SavedGeneration)?;
         let is_daily = read_mark(transaction, Mark::AwaitsDailyPoints)? > 0;
         let wait_millis = if is_daily { DAILY_WAIT_MILLIS } else { BACKUP_WAIT_MILLIS };
         let mut due = Vec::new();
         for (generation, _) in retired.into_iter().filter(|(_, is_destroyed)| !is_destroyed) {
-            let retired_at = made_at.range(generation.0 + 1..)?.next().transpose()?.map_or(0, |(_, at)| at.value());
-            let waits = has_point && u64::from(generation.0) >= saved && now.0.abs_diff(retired_at) < wait_millis;
+            let retired_at = vault::made_at(transaction, generation.0 + 1)?;
+            let waits = has_point && u64::from(generation.0) >= saved && now.since(retired_at) < wait_millis;
             due.extend((!waits).then_some(generation));
         }
         Ok(due)
@@ -402,8 +408,8 @@ mod tests {
         let store = LocalStore::open(&path, Default::default(), kek, warifu_testkit::node(1), ClusterId::new([1; 32]))?;
         store.set_mark(Mark::CompleteGeneration, 1)?;
         assert_eq!(tokio::runtime::Runtime::new()?.block_on(store.shred())?.destroyed, []);
-        assert_eq!(due(&store.database, clock::now().plus(BACKUP_WAIT_MILLIS))?, [KekGeneration(1)]);
-        let now = clock::now();
+        assert_eq!(due(&store.database, store.moment().plus(BACKUP_WAIT_MILLIS))?, [KekGeneration(1)]);
+        let now = store.moment();
         assert!(!store.awaits_daily_point(now)?);
 
         store.set_mark(Mark::AwaitsDailyPoints, 1)?;

@@ -8,10 +8,9 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 use redb::{ReadableTable as _, TableDefinition};
-use warifu_protocol::{ClusterId, NodeId, UnixMillis};
+use warifu_protocol::{ClusterId, NodeId};
 
-use super::{LocalStore, LocalStoreError};
-use crate::clock;
+use super::{LocalStore, LocalStoreError, Moment};
 use crate::kek::{FreshKey, KekError, KekGeneration, KekProvider, RecordSealer, WrappedKey};
 use crate::store::{Database, StoreError};
 
@@ -22,7 +21,9 @@ pub(super) const WRAPPED: TableDefinition<'static, u32, &[u8]> = TableDefinition
 pub(super) const RETIRED: TableDefinition<'static, u32, bool> = TableDefinition::new("retired_generations");
 
 /// When the record key of a generation was made, in milliseconds since 1970.
-pub(super) const MADE_AT: TableDefinition<'static, u32, u64> = TableDefinition::new("generations_made_at");
+const MADE_AT: TableDefinition<'static, u32, u64> = TableDefinition::new("generations_made_at");
+/// The same by the running time. A generation from before the running time was counted has no row.
+const MADE_AT_RUNNING: TableDefinition<'static, u32, u64> = TableDefinition::new("generations_made_at_running");
 
 /// Time for one call of the KEK. A token on the network that takes longer is as good as away; what it does later is
 /// found at the next look.
@@ -95,6 +96,7 @@ pub(super) fn create_tables(database: &Database) -> Result<(), LocalStoreError> 
         transaction.open_table(WRAPPED)?;
         transaction.open_table(RETIRED)?;
         transaction.open_table(MADE_AT)?;
+        transaction.open_table(MADE_AT_RUNNING)?;
         Ok(())
     })?)
 }
@@ -104,11 +106,22 @@ pub(super) fn store_wrapped(
     transaction: &redb::WriteTransaction,
     generation: KekGeneration,
     wrapped: &WrappedKey,
-    made_at: UnixMillis,
+    made_at: Moment,
 ) -> Result<(), StoreError> {
     transaction.open_table(WRAPPED)?.insert(generation.0, wrapped.0.as_slice())?;
-    transaction.open_table(MADE_AT)?.insert(generation.0, made_at.0)?;
-    Ok(())
+    transaction.open_table(MADE_AT)?.insert(generation.0, made_at.wall)?;
+    transaction.open_table(MADE_AT_RUNNING)?.insert(generation.0, made_at.running)?;
+    made_at.store(transaction)
+}
+
+/// Returns when the first generation from this one on was made; the beginning of time if that is not known.
+pub(super) fn made_at(transaction: &redb::ReadTransaction, from: u32) -> Result<Moment, StoreError> {
+    let table = transaction.open_table(MADE_AT)?;
+    let Some((generation, wall)) = table.range(from..)?.next().transpose()? else {
+        return Ok(Moment { wall: 0, running: 0 });
+    };
+    let running = transaction.open_table(MADE_AT_RUNNING)?.get(generation.value())?;
+    Ok(Moment { wall: wall.value(), running: running.map_or(wall.value(), |running| running.value()) })
 }
 
 impl LocalStore {
@@ -124,7 +137,7 @@ impl LocalStore {
             let newest = kek.generations()?.last().copied();
             let generation = newest.map_or_else(|| kek.create(KekGeneration(0)), Ok)?;
             let fresh = FreshKey::make(&*kek, generation, &context)?;
-            let (wrapped, now) = (fresh.wrapped().clone(), clock::now());
+            let (wrapped, now) = (fresh.wrapped().clone(), self.moment());
             self.database.write_blocking(move |transaction| store_wrapped(transaction, generation, &wrapped, now))?;
             stored.insert(generation, fresh.wrapped().clone());
         }
@@ -147,13 +160,9 @@ impl LocalStore {
     ///
     /// # Errors
     /// When the store fails.
-    pub fn generation_made_at(&self) -> Result<Option<UnixMillis>, LocalStoreError> {
+    pub(crate) fn generation_made_at(&self) -> Result<Option<Moment>, LocalStoreError> {
         let Ok(unlocked) = self.vault.unlocked() else { return Ok(None) };
-        let current = unlocked.sealer.current().0;
-        let made_at = self
-            .database
-            .read(|transaction| Ok(transaction.open_table(MADE_AT)?.get(current)?.map(|made_at| made_at.value())))?;
-        Ok(Some(UnixMillis(made_at.unwrap_or(0))))
+        Ok(Some(self.database.read(|transaction| made_at(transaction, unlocked.sealer.current().0))?))
     }
 
     /// Why the KEK cannot be written to, as far as [`Self::look_at_kek`] has seen: then no rotation ends, and nothing

@@ -108,6 +108,9 @@ impl RaftStatus {
     pub const fn leaderless(&self) -> Option<&'static str> {
         match (self.leader, self.has_lost_majority) {
             (Some(_), _) => None,
+            (None, _) if matches!(self.store, StoreHealth::Failed { .. }) => {
+                Some("this node follows no leader, because it cannot write its Raft log")
+            }
             (None, false) => Some("no leader is known: nothing can be written to the log; signing is not affected"),
             (None, true) => Some(
                 "no leader is known, because this node is the leader and no majority responds to it: nothing can be written to the log; signing is not affected",
@@ -269,6 +272,28 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
     /// Hands leadership to another node, in the background.
     pub fn transfer_leadership(&self, to: NodeId) {
         tokio::spawn(abstention::hand_over(self.inner.raft.clone(), to.get().into(), self.inner.abstention.clone()));
+    }
+
+    /// Returns that one of these voters which has most of this leader's log.
+    pub(crate) fn best_successor(&self, candidates: &[NodeId]) -> Option<NodeId> {
+        let watched = self.inner.raft.metrics();
+        let metrics = watched.borrow_watched();
+        let matched = |node: &NodeId| {
+            let id = u64::from(node.get());
+            let index = metrics.replication.as_ref()?.get(&id)?.as_ref()?.index;
+            metrics.membership_config.voter_ids().any(|voter| voter == id).then_some((index, *node))
+        };
+        candidates.iter().filter_map(matched).max().map(|(_, node)| node)
+    }
+
+    /// Waits until this node knows of another leader. Returns false if it does not by the deadline.
+    pub(crate) async fn wait_for_other_leader(&self, deadline: Duration) -> bool {
+        let raft = &self.inner.raft;
+        tokio::time::timeout(deadline, propose::led_by_another_than(raft, *raft.node_id())).await.is_ok()
+    }
+
+    pub(crate) fn write_wait(&self) -> Duration {
+        self.inner.log.database().write_wait()
     }
 
     /// Has the cluster elect another leader, whether or not the present one agrees: this node begins a new term, in

@@ -2,6 +2,7 @@
 
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
 use warifu_core::recovery::{FILE_BYTES_MAX, Plan, PlanFile};
@@ -10,6 +11,7 @@ use warifu_protocol::{Genesis, printable, text};
 use super::BackupRequest;
 use super::old_machine::OldMachine;
 use super::site::Site;
+use super::survivor;
 use crate::command_line::{load_for_shares, print, runtime};
 use crate::config::NodeConfig;
 use crate::storage::{PACKAGED_BACKUPS, PACKAGED_SAVED_KEYS};
@@ -62,6 +64,14 @@ pub(crate) enum RecoverCommand {
         #[arg(long, value_name = "FILE")]
         registry: Option<PathBuf>,
     },
+    /// Move the whole audit log of a stopped or retired store into its archive, so that searches can read it.
+    ///
+    /// `offer`, `consent` and `apply` do that first. Use this command on an old machine that takes no part in them.
+    Archive {
+        /// The node's configuration file.
+        #[arg(long)]
+        config: PathBuf,
+    },
     /// Verify the result of a drill, and have the running node record it.
     RecordDrill {
         /// The node's configuration file.
@@ -97,7 +107,7 @@ impl RecoverCommand {
         match self {
             Self::Offer { site, drill, address, registry } => {
                 let site = site.open()?;
-                let _locks = (!drill).then(|| site.lock()).transpose()?;
+                let _locks = (!drill).then(|| site.lock(say)).transpose()?;
                 let offer = site.offer(drill, address.as_deref(), &registry, say)?;
                 say(format!("site {} offers {}", offer.node, offer.body.describe_points()));
                 offer.body.successor.iter().for_each(|node| say(format!("its new key is {}", node.identity)));
@@ -111,7 +121,7 @@ impl RecoverCommand {
             }
             Self::Consent { site, plan, old_machine, yes } => {
                 let site = site.open()?;
-                let (_locks, (mut file, plan)) = (site.lock()?, read_plan(&plan, &site.genesis)?);
+                let (_locks, (mut file, plan)) = (site.lock(say)?, read_plan(&plan, &site.genesis)?);
                 let confirm = || {
                     consent_command::confirm(&[plan.describe(), vec![plan.summary()]].concat(), yes)?;
                     site.note_old_machine(&plan, old_machine, yes)
@@ -123,8 +133,16 @@ impl RecoverCommand {
             }
             Self::Apply { site, plan, registry } => {
                 let site = site.open()?;
-                let (_locks, (file, plan)) = (site.lock()?, read_plan(&plan, &site.genesis)?);
+                let (_locks, (file, plan)) = (site.lock(say)?, read_plan(&plan, &site.genesis)?);
                 print(&site.apply(plan, &file, registry.as_deref())?)
+            }
+            Self::Archive { config } => {
+                let config = NodeConfig::load(&config)?;
+                start_files::refuse_root(&config)?;
+                let genesis = Arc::new(start_files::read_genesis(&config.node.genesis)?);
+                let new_entries = survivor::close_archive(&config, &genesis)?;
+                let (archive, keys) = (config.archive_directory(), config.archive_keys());
+                print(&serde_json::json!({ "new_entries": new_entries, "archive": archive, "keys": keys }))
             }
             Self::RecordDrill { config, plan } => {
                 let config = NodeConfig::load(&config)?;

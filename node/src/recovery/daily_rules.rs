@@ -3,8 +3,12 @@
 use warifu_core::registry::{DailyPoint, daily_points, lacks_daily_point};
 use warifu_protocol::UnixMillis;
 
-use crate::local::{LocalStore, Mark};
+use crate::local::{LocalStore, Mark, Moment};
 use crate::state::StateView;
+
+const DAY_MILLIS: u64 = 24 * 3_600_000;
+/// The downtime between two daily points that delays no deletion.
+const DOWNTIME_MILLIS: u64 = 3_600_000;
 
 /// The daily points of the log, and how far this site has kept them.
 #[derive(Default)]
@@ -15,7 +19,7 @@ pub(super) struct DailyRules {
     is_strict: bool,
     /// The latest daily point whose file this store has written; 0 for none.
     kept: u64,
-    /// The oldest KEK generation that this point needs.
+    /// The oldest KEK generation that this point needs, or an earlier one that stays.
     generation: u64,
 }
 
@@ -30,13 +34,30 @@ impl DailyRules {
         if is_strict && local.mark(Mark::CompleteGeneration)? > 0 && local.mark(Mark::AwaitsDailyPoints)? == 0 {
             local.set_mark(Mark::AwaitsDailyPoints, 1)?;
         }
+        let generation = local.mark(Mark::DailyGeneration)?;
         Ok(Self {
             marked: daily_points(state)?,
             is_due: lacks_daily_point(state, now)?,
             is_strict,
             kept: local.mark(Mark::DailyPoint)?,
-            generation: local.mark(Mark::DailyGeneration)?,
+            generation: held_generation(local)?.map_or(generation, |held| held.min(generation)),
         })
+    }
+
+    /// Notes the file of a daily point. If the node has not run for the time since the last one, the new day may come from
+    /// a wrong clock, so the last one stays until the node has.
+    pub(super) fn note_kept(local: &LocalStore, point: u64, generation: u64) -> anyhow::Result<()> {
+        let now = local.moment();
+        if local.mark(Mark::DailyPoint)? < point {
+            let last = Moment { wall: local.mark(Mark::DailyWallTime)?, running: local.mark(Mark::DailyRunningTime)? };
+            let until = last.running + now.wall.saturating_sub(last.wall).min(DAY_MILLIS);
+            if now.running + DOWNTIME_MILLIS < until {
+                let held = held_generation(local)?.unwrap_or(local.mark(Mark::DailyGeneration)?);
+                local.set_marks([(Mark::HeldGeneration, held), (Mark::HeldUntil, until)])?;
+            }
+            local.set_marks([(Mark::DailyWallTime, now.wall), (Mark::DailyRunningTime, now.running)])?;
+        }
+        Ok(local.set_marks([(Mark::DailyPoint, point), (Mark::DailyGeneration, generation)])?)
     }
 
     /// Returns the oldest KEK generation that the backups need, given that of the complete point.
@@ -58,6 +79,11 @@ impl DailyRules {
     pub(super) fn up_to(&self, stored: u64) -> Vec<DailyPoint> {
         self.marked.iter().copied().filter(|point| point.index <= stored).collect()
     }
+}
+
+fn held_generation(local: &LocalStore) -> anyhow::Result<Option<u64>> {
+    let is_held = local.moment().running < local.mark(Mark::HeldUntil)?;
+    Ok(is_held.then_some(local.mark(Mark::HeldGeneration)?))
 }
 
 #[cfg(test)]

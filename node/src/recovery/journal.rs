@@ -20,6 +20,7 @@ use warifu_protocol::{Genesis, NodeId, RosterChain, UnixMillis};
 use crate::local::{LocalStore, Mark, Waiting};
 use crate::replicated::Progress;
 use crate::service::NodeContext;
+use crate::store::{STALL, WriteWatch};
 use crate::{blocking, durable};
 
 /// The time for which a stop's receipt waits for the journal. It is well below the coordinator's deadline.
@@ -38,11 +39,13 @@ const LINE_BYTES_MAX: u64 = 8 * LOG_ENTRY_BYTES_MAX as u64;
 /// The journal of a running node.
 pub struct Journal {
     context: NodeContext,
-    pub(super) path: PathBuf,
+    pub(crate) path: PathBuf,
     /// Held during a write, so that a hanging mount occupies one thread.
     turn: Arc<tokio::sync::Mutex<Written>>,
     trouble: parking_lot::Mutex<Option<String>>,
     is_lost: AtomicBool,
+    /// It covers only the journal's own file, so that a stalled store is not blamed on it.
+    watch: WriteWatch,
 }
 
 /// What this process has journalled of the state.
@@ -67,6 +70,7 @@ impl Journal {
                 turn: Arc::default(),
                 trouble: parking_lot::Mutex::default(),
                 is_lost: AtomicBool::default(),
+                watch: WriteWatch::default(),
             })
         }))
     }
@@ -102,9 +106,13 @@ impl Journal {
         self.trouble.lock().clone()
     }
 
-    /// Writes a stop before its receipt. A journal that fails never blocks a stop; [`Self::run`] reports it.
+    pub(crate) fn write_wait(&self) -> Duration {
+        self.watch.waited()
+    }
+
+    /// Writes a stop before its receipt. A journal that fails or hangs never blocks a stop; [`Self::run`] reports it.
     pub(crate) async fn sync_for_receipt(self: &Arc<Self>) {
-        if self.trouble().is_none() {
+        if self.trouble().is_none() && self.write_wait() < RECEIPT_PATIENCE {
             let _ = tokio::time::timeout(RECEIPT_PATIENCE, self.sync()).await;
         }
     }
@@ -127,13 +135,16 @@ impl Journal {
             let journal = Arc::clone(self);
             blocking::run(move || work(&journal, &mut turn)).await?
         };
-        let written = tokio::time::timeout(PATIENCE, write).await.context("it does not respond").flatten();
+        let late =
+            || if self.write_wait() >= STALL { "it does not respond" } else { "the node's stores do not respond" };
+        let written = tokio::time::timeout(PATIENCE, write).await.with_context(late).flatten();
         written.with_context(|| format!("cannot write the journal {}", self.path.display()))
     }
 
     fn write(&self, written: &mut Written) -> anyhow::Result<()> {
         let local = &self.context.local;
         let known = local.mark(Mark::JournalBytes)?;
+        let opening = self.watch.begin();
         // A missing file is not created again: the directory may be a bare mount point.
         let mut file = File::options()
             .append(true)
@@ -142,6 +153,7 @@ impl Journal {
             .open(&self.path)
             .context("create or mount its directory; if the file is lost for good, see runbooks/restore.md")?;
         let mut length = file.metadata()?.len();
+        drop(opening);
         ensure!(
             length >= known,
             "it has lost lines, and begins again once a recovery is ruled out: see runbooks/node-unconfirmed.md"
@@ -173,10 +185,12 @@ impl Journal {
                 text.append(&mut encode(&JournalLine { number, at, entry }));
             }
             drop(state);
+            let writing = self.watch.begin();
             length = append(&mut file, length, &std::mem::take(&mut text))?;
             if known == 0 {
                 sync_parent(&self.path)?;
             }
+            drop(writing);
             local.note_journalled(last, length, orders)?;
         }
         Ok(())

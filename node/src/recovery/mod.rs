@@ -18,6 +18,7 @@ mod saved_keys;
 mod site;
 mod site_check;
 mod stored_point;
+mod survivor;
 
 pub(crate) use command::RecoverCommand;
 pub(crate) use daily_file::DailyFile;

@@ -106,6 +106,9 @@ pub struct BackupStatus {
     /// The log's daily points, up to the latest point that this store has stored.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub daily_points: Vec<registry::DailyPoint>,
+    /// The reason why the node's time cannot be relied on. A backup then makes and deletes nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wrong_time: Option<String>,
 }
 
 /// A point in the data directory that has this node's shares of every key in use.
@@ -251,8 +254,7 @@ impl BackupService {
                 self.note_stored(prepared).await?;
             }
             BackupRequest::DailyKept { point, generation } => {
-                let marks = [(Mark::DailyPoint, point), (Mark::DailyGeneration, generation)];
-                self.on_disk(move |this| Ok(this.context.local.set_marks(marks)?)).await?;
+                self.on_disk(move |this| DailyRules::note_kept(&this.context.local, point, generation)).await?;
             }
             BackupRequest::DailyMissing { point } => {
                 let forget = move |this: &Self| {
@@ -495,7 +497,8 @@ impl BackupService {
                 .then_some(Need::NewPoint { after: latest.index })
         };
         let needs_check = !kek.rotating && !is_preparing && self.checker.needs_backup(stored.0 > 0);
-        let need = need.or_else(|| needs_check.then_some(Need::Check));
+        let wrong_time = local.why_time_is_wrong().map(str::to_owned);
+        let need = need.or_else(|| needs_check.then_some(Need::Check)).filter(|_| wrong_time.is_none());
         let recovery = self.light(&backups)?;
         let status = BackupStatus {
             store: Some(local.meta().store),
@@ -515,6 +518,7 @@ impl BackupService {
             points_kept: [complete.0, stored.0],
             generation_kept,
             daily_points: daily.up_to(stored.0),
+            wrong_time,
         };
         self.set_gauges(&backups, &status);
         self.context.metrics.daily_points_behind.set(if has_journal { whole(daily.unwritten().count()) } else { 0 });

@@ -14,7 +14,7 @@ use warifu_protocol::{Consent, Genesis, NodeEntry, NodeSigned, Order, OrderComma
 use super::fence::Fence;
 use super::point_check::PointCheck;
 use super::stored_point::StoredPoint;
-use super::{SavedKeys, journal};
+use super::{SavedKeys, journal, survivor};
 use crate::config::{KekSource, NodeConfig};
 use crate::kek::manager::connect;
 use crate::kek::{KekError, KekProvider};
@@ -42,8 +42,9 @@ impl Site {
         Ok(Self { config, genesis, backups, keys, journal })
     }
 
-    /// Keeps the node and other recovery commands away from the data directory, until the result is dropped.
-    pub(super) fn lock(&self) -> anyhow::Result<Vec<File>> {
+    /// Keeps the node and other recovery commands away from the data directory, until the result is dropped. A store
+    /// that has survived is archived first.
+    pub(super) fn lock(&self, say: impl Fn(String)) -> anyhow::Result<Vec<File>> {
         start_files::refuse_root_for(&self.keys)?;
         durable::create_directory(&self.config.node.data)?;
         let lock = |path: &Path| {
@@ -51,13 +52,17 @@ impl Site {
             file.try_lock().ok().with_context(|| {
                 format!("{} is in use: stop the node, and run one command at a time", path.display())
             })?;
-            Ok(file)
+            anyhow::Ok(file)
         };
-        [self.config.node.data.clone(), self.config.local_store()]
-            .iter()
-            .filter(|path| path.exists())
-            .map(|path| lock(path))
-            .collect()
+        let mut locks = vec![lock(&self.config.node.data)?];
+        let store = self.config.local_store();
+        if store.exists() {
+            drop(lock(&store)?);
+            // Opening the store takes the same lock.
+            survivor::save_evidence(&self.config, &self.genesis, say);
+            locks.push(lock(&store)?);
+        }
+        Ok(locks)
     }
 
     /// Checks every point, and signs the offer. `say` gets the progress, and the reason for each point that is left out.

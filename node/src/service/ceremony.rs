@@ -364,6 +364,8 @@ impl CeremonyService {
             | OrderReply::PlanShown(_)
             | OrderReply::LogVersion(_)
             | OrderReply::StorageFaults(_)
+            | OrderReply::Clock(_)
+            | OrderReply::ServingCoordinators(_)
             | OrderReply::StopsAfter(_)
             | OrderReply::Stop(_)
             | OrderReply::Receipts(_)

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use warifu_core::identity::NodeIdentity;
+use warifu_protocol::NodeId;
 use warifu_protocol::transport::PeerClient;
 
 use crate::cluster::current::CurrentCluster;
@@ -34,6 +35,11 @@ pub struct NodeContext {
 }
 
 impl NodeContext {
+    /// Returns the other nodes of the roster.
+    pub(crate) fn peer_ids(&self) -> Vec<NodeId> {
+        self.current.cluster().node_ids().into_iter().filter(|node| *node != self.identity.node()).collect()
+    }
+
     pub(crate) fn changes(&self) -> StoreChanges {
         StoreChanges::new([self.state.commits(), self.local.commits()])
     }

@@ -8,7 +8,8 @@ use parking_lot::Mutex;
 use warifu_core::registry::{
     CrlRecord, CrlTally, Registry as _, StateStoreError, crl_tally, crls_in_use, crls_missing,
 };
-use warifu_protocol::{Policy, UnixMillis};
+use warifu_pki::Certificate;
+use warifu_protocol::{AnchorKind, ClusterRecord, Policy, UnixMillis};
 
 use crate::state::StateView;
 
@@ -23,6 +24,49 @@ pub struct CrlSummary {
     pub active: Vec<CrlsOfCa>,
     /// The subjects of the pinned CAs that have none.
     pub missing: BTreeSet<String>,
+    /// The subjects of the pinned signing CAs, and of the pinned CAs of cards. A signature needs one of each.
+    pinned: [BTreeSet<String>; 2],
+}
+
+/// What stale and missing CRLs refuse.
+#[derive(Debug, Default)]
+pub(super) struct CrlRefusals {
+    pub(super) to_all: Vec<String>,
+    pub(super) to_some: Vec<String>,
+}
+
+impl CrlSummary {
+    pub(super) fn refusals(&self, cluster: &ClusterRecord, now: UnixMillis) -> CrlRefusals {
+        let policy = &cluster.policy;
+        let is_fresh = |of_ca: &&CrlsOfCa| {
+            let Freshness { count, stale, .. } = of_ca.look(policy, now);
+            stale < count
+        };
+        let fresh = BTreeSet::from_iter(self.active.iter().filter(is_fresh).map(|of_ca| &of_ca.issuer));
+        let stopped = self.pinned.iter().filter(|issuers| !issuers.iter().any(|issuer| fresh.contains(issuer)));
+        let stopped = BTreeSet::from_iter(stopped.flatten());
+        let stale = self.active.iter().filter_map(|of_ca| Some((&of_ca.issuer, of_ca.trouble(policy, now)?)));
+        let missing = self.missing.iter().map(|issuer| {
+            (
+                issuer,
+                format!("there is no CRL of {issuer}; sessions with its certificates are refused until one is loaded"),
+            )
+        });
+        let mut refusals = CrlRefusals::default();
+        for (issuer, text) in stale.chain(missing) {
+            if stopped.contains(issuer) { &mut refusals.to_all } else { &mut refusals.to_some }.push(text);
+        }
+        refusals
+    }
+}
+
+fn pinned_subjects(cluster: &ClusterRecord) -> [BTreeSet<String>; 2] {
+    [true, false].map(|is_signing| {
+        let anchors = cluster.node_anchors().filter(|anchor| (anchor.kind == AnchorKind::HpkiSigning) == is_signing);
+        // Every pinned certificate was parsed when it was pinned.
+        let certificates = anchors.filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok());
+        certificates.map(|certificate| certificate.subject().to_string()).collect()
+    })
 }
 
 /// It changes with the CRLs, and with the pinned CAs.
@@ -62,7 +106,8 @@ impl KnownCrls {
         }
         let all = crls_in_use(state, None, usize::MAX)?;
         let active = CrlsOfCa::group(all.into_iter().map(|(_, crl)| crl));
-        let known = Arc::new(CrlSummary { active, missing: crls_missing(state)? });
+        let known =
+            Arc::new(CrlSummary { active, missing: crls_missing(state)?, pinned: pinned_subjects(&state.cluster()?) });
         // Without a tally nobody could tell when that is outdated.
         *self.0.lock() = tally.map(|tally| (tally, Arc::clone(&known)));
         Ok(known)

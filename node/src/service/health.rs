@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
-use tokio::task::JoinError;
 use warifu_core::registry::{awaited_nodes, log_version};
 use warifu_protocol::health::{Cause, LogVersion, NodeHealth, Reason, StorageFault};
 use warifu_protocol::limits::LOG_AHEAD_MILLIS_MAX;
@@ -16,28 +16,22 @@ use crate::clock;
 use crate::raft::RaftStatus;
 use crate::store::StoreHealth;
 
+/// The time for a read of the stores, well within the deadline of a call for the status. After it, the last read counts.
+const READ_PATIENCE: Duration = Duration::from_millis(500);
+
 impl OrderService {
-    /// The status, for callers that run async code.
-    ///
-    /// # Errors
-    /// When the process ends meanwhile.
-    pub async fn ask_status(self: &Arc<Self>) -> Result<NodeStatus, JoinError> {
-        let service = Arc::clone(self);
-        crate::blocking::run(move || service.status()).await
+    /// The status.
+    pub async fn ask_status(self: &Arc<Self>) -> NodeStatus {
+        self.ask_health().await.status
     }
 
     /// The status with typed reasons and the holders of keys.
-    ///
-    /// # Errors
-    /// When the process ends meanwhile.
-    pub async fn ask_health(self: &Arc<Self>) -> Result<NodeHealth, JoinError> {
+    pub async fn ask_health(self: &Arc<Self>) -> NodeHealth {
         let service = Arc::clone(self);
-        crate::blocking::run(move || {
-            let (status, reasons) = service.status_and_reasons();
-            let (keys, refresh) = (service.context.state.key_groups(), service.context.metrics.refresh_progress());
-            NodeHealth { status, reasons, keys, refresh: Some(refresh) }
-        })
-        .await
+        let read = move || service.stored_status.read(&service.context, &service.crls);
+        let stored = self.last_status.refresh(READ_PATIENCE, read).await;
+        let (status, reasons) = self.status_and_reasons(&stored);
+        NodeHealth { status, reasons, keys: stored.keys, refresh: Some(self.context.metrics.refresh_progress()) }
     }
 
     /// The version of the applied log, and the nodes that it waits for.
@@ -54,15 +48,15 @@ impl OrderService {
         self.context.metrics.storage_faults()
     }
 
-    /// The reasons why this node is not ready; empty when it is.
-    pub async fn ask_reasons(self: &Arc<Self>) -> Vec<String> {
-        self.ask_status().await.map_or_else(|_| vec!["shutting down".to_owned()], |status| status.reasons)
+    /// What refuses only some holders, as of the last status.
+    pub(crate) fn remarks(&self) -> Vec<String> {
+        let cluster = self.context.current.cluster();
+        self.last_status.get().crls.map(|crls| crls.refusals(&cluster, clock::now()).to_some).unwrap_or_default()
     }
 
-    /// The status. Reads the stores.
-    #[must_use]
-    pub fn status(&self) -> NodeStatus {
-        self.status_and_reasons().0
+    /// The time by which the log is ahead of the clock, as of the last status.
+    pub(crate) fn log_ahead(&self) -> Duration {
+        Duration::from_millis(self.last_status.get().log_time.map_or(0, |time| time.0.saturating_sub(clock::now().0)))
     }
 
     /// Whether the node has raised an alarm.
@@ -97,10 +91,9 @@ impl OrderService {
         })
     }
 
-    fn status_and_reasons(&self) -> (NodeStatus, Vec<Reason>) {
+    fn status_and_reasons(&self, stored: &StoredStatus) -> (NodeStatus, Vec<Reason>) {
         let raft = self.raft.status();
-        let stored = self.stored_status.read(&self.context, &self.crls);
-        let reasons = self.reasons(&raft, &stored);
+        let reasons = self.reasons(&raft, stored);
         let status = NodeStatus {
             node: self.context.identity.node(),
             cluster: self.context.current.cluster().cluster,
@@ -111,8 +104,8 @@ impl OrderService {
             term: raft.term,
             applied: raft.applied.map_or(0, |position| position.index),
             last_log: raft.last_log_index.unwrap_or(0),
-            now: clock::now(),
-            audit: stored.audit.unwrap_or(Checkpoint { size: 0, root: Sha256::new([0; 32]) }),
+            now: clock::wall(),
+            audit: stored.audit.clone().unwrap_or(Checkpoint { size: 0, root: Sha256::new([0; 32]) }),
             shares_given: self.context.metrics.shares_given.get(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
         };
@@ -125,7 +118,8 @@ impl OrderService {
         if let Some(text) = self.context.gate.stopped_for_good() {
             return vec![other(format!("ALARM: {text}"))];
         }
-        let mut reasons: Vec<Reason> = self.context.gate.reasons().into_iter().map(other).collect();
+        let mut reasons = Vec::from_iter(self.disks.reasons());
+        reasons.extend(self.context.gate.reasons().into_iter().map(other));
         reasons.extend(raft.leaderless().map(str::to_owned).map(other));
         reasons.extend(self.context.local.kek_unwritable().map(|reason| {
             other(format!(
@@ -144,17 +138,11 @@ impl OrderService {
         if stored.log_time.is_some_and(|time| now.plus(LOG_AHEAD_MILLIS_MAX) < time) {
             reasons.push(Reason {
                 cause: Cause::ClockBehindLog,
-                text: "this machine's clock is behind the log".to_owned(),
+                text: "this machine's clock is behind the log; see runbooks/clock-behind.md".to_owned(),
             });
         }
         if let Some(known) = &stored.crls {
-            let policy = &self.context.current.cluster().policy;
-            reasons.extend(known.active.iter().filter_map(|of_ca| of_ca.trouble(policy, now)).map(other));
-            for issuer in &known.missing {
-                reasons.push(other(format!(
-                    "there is no CRL of {issuer}; sessions with its certificates are refused until one is loaded"
-                )));
-            }
+            reasons.extend(known.refusals(&self.context.current.cluster(), now).to_all.into_iter().map(other));
         }
         reasons
     }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tokio::sync::watch;
 use warifu_core::directory::next_key_view;
 use warifu_core::registry::{
     self, CrlRecord, KeyReads as _, Overlay, Registry as _, StateStoreError, VerifiedLogin, crl_number, crls_in_use,
@@ -10,6 +11,7 @@ use warifu_core::registry::{
 use warifu_protocol::limits::{
     CRLS_MAX, CRLS_PER_REPLY_MAX, ROSTER_CONSENTS_PER_REPLY_MAX, ROSTER_ORDERS_PER_REPLY_MAX,
 };
+use warifu_protocol::request_id::{RequestId, SLOW_REQUEST};
 use warifu_protocol::transport::RpcRefusal;
 use warifu_protocol::wire::{Applied, CeremonyView, CrlDetails, CrlPlace, CrlView, OrderReply, Read, Verdict, View};
 use warifu_protocol::{
@@ -19,9 +21,10 @@ use warifu_protocol::{
 
 use super::context::NodeContext;
 use super::crls::KnownCrls;
+use super::disks::Disks;
 use super::facts::FactSigner;
 use super::refusals::Refusals;
-use super::stored_status::StoredStatusCache;
+use super::stored_status::{StoredStatus, StoredStatusCache};
 use crate::background::bulk::BulkThread;
 use crate::background::work::Work;
 use crate::budget::Budgets;
@@ -29,6 +32,7 @@ use crate::clock;
 use crate::cluster::departure::Departure;
 use crate::cluster::peer_watch::PeerWatch;
 use crate::intake;
+use crate::last_read::LastRead;
 use crate::raft::Proposed;
 use crate::replicated::NodeRaft;
 use crate::state::StateView;
@@ -42,8 +46,8 @@ const PAGE_MAX: u16 = 1000;
 
 /// Takes commands and answers questions.
 pub struct OrderService {
-    pub(super) context: NodeContext,
-    pub(super) raft: NodeRaft,
+    pub(crate) context: NodeContext,
+    pub(crate) raft: NodeRaft,
     refusals: Arc<Refusals>,
     facts: FactSigner,
     /// What each coordinator may bring into the log by this node.
@@ -51,6 +55,10 @@ pub struct OrderService {
     /// What the status says of the active CRLs.
     pub crls: KnownCrls,
     pub(super) stored_status: StoredStatusCache,
+    pub(super) last_status: LastRead<StoredStatus>,
+    pub(crate) disks: Disks,
+    /// Each call that a drain must finish holds a receiver.
+    pub(crate) calls_in_hand: watch::Sender<()>,
     /// How this node's log and clock compare with its peers'.
     pub peer_watch: Arc<PeerWatch>,
 }
@@ -58,8 +66,11 @@ pub struct OrderService {
 impl OrderService {
     /// Puts the parts together.
     #[must_use]
-    pub fn new(context: NodeContext, raft: NodeRaft, refusals: Arc<Refusals>) -> Self {
+    pub fn new(context: NodeContext, raft: NodeRaft, refusals: Arc<Refusals>, disks: Disks) -> Self {
         Self {
+            last_status: LastRead::default(),
+            disks,
+            calls_in_hand: watch::Sender::new(()),
             stored_status: StoredStatusCache::new(&context),
             context,
             raft,
@@ -96,7 +107,11 @@ impl OrderService {
             return Err(RpcRefusal::malformed("the command cannot be encoded"));
         };
         self.budgets.weigh(coordinator, Some(&self.context.state), &encoded).await.map_err(RpcRefusal::busy)?;
-        let peer = PeerId::Coordinator(coordinator.clone());
+        let (peer, started) = (PeerId::Coordinator(coordinator.clone()), Instant::now());
+        let login = match &command {
+            Command::SessionOpened(opening) => Some(RequestId::of_login(opening.statement.session())),
+            _ => None,
+        };
         let reply = if matches!(command, Command::KeyDealt(_)) {
             self.propose_tried(peer, command, |trial| bulk.run(trial)).await
         } else {
@@ -104,6 +119,9 @@ impl OrderService {
         };
         if matches!(&reply, OrderReply::Verdict(verdict) if verdict.index > 0 && verdict.outcome.is_err()) {
             self.budgets.refused(Instant::now(), coordinator);
+        }
+        if let Some(request_id) = login {
+            log_login(request_id, &reply, started.elapsed());
         }
         Ok(reply)
     }
@@ -466,6 +484,19 @@ fn ceremony(state: &StateView, id: CeremonyId) -> Result<Option<CeremonyView>, S
         failed: record.step == registry::ImportStep::Failed,
         confirmed: record.confirmed,
     }))
+}
+
+fn log_login(request_id: RequestId, reply: &OrderReply, took: Duration) {
+    let seconds = took.as_secs_f64();
+    let code = match reply {
+        OrderReply::Verdict(Verdict { outcome: Ok(_), .. }) if took < SLOW_REQUEST => {
+            return tracing::debug!(%request_id, seconds, "logged a login");
+        }
+        OrderReply::Verdict(Verdict { outcome: Ok(_), .. }) => "opened".to_owned(),
+        OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) => refusal.code(),
+        _ => "outcome-unknown".to_owned(),
+    };
+    tracing::info!(%request_id, code, seconds, "a login failed or was slow");
 }
 
 const fn refused(refusal: Refusal) -> OrderReply {

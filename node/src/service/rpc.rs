@@ -5,8 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use warifu_core::site::JumpWatch;
 use warifu_protocol::transport::{BodyStream, PeerId, Role, RpcHandler, RpcRefusal};
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, PacketAnswer};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, NodeStatus, OrderCall, OrderReply, PacketAnswer};
 use warifu_protocol::{Name, NodeId};
 
 use super::generation::GenerationService;
@@ -14,6 +15,7 @@ use super::refusals::{Call, Refusals};
 use super::submission::answer_node;
 use super::{AuditService, CeremonyService, OrderService, PlanService, SignService, StopService, WitnessService};
 use crate::archive::{Backfill, OriginProofs};
+use crate::clock;
 use crate::raft::RaftService;
 use crate::recovery::JournalWatch;
 use crate::replicated::{Inspector, NodeState};
@@ -73,6 +75,8 @@ impl NodeRpc {
         match decode(request)? {
             call @ (OrderCall::Status
             | OrderCall::Health
+            | OrderCall::Clock
+            | OrderCall::ServingCoordinators
             | OrderCall::LogVersion
             | OrderCall::Plans
             | OrderCall::ShowPlan { .. }) => Ok(call),
@@ -94,11 +98,10 @@ impl NodeRpc {
                 self.packet(coordinator, Call::from(&*packet), request, self.ceremonies.take_key_packet(*packet)).await
             }
             OrderCall::Propose(command) => {
+                let _in_hand = self.orders.calls_in_hand.subscribe();
                 self.orders.propose_for(&coordinator, *command, self.ceremonies.bulk_thread()).await?
             }
-            OrderCall::Health => OrderReply::Health(Box::new(
-                self.orders.ask_health().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
-            )),
+            OrderCall::Health => OrderReply::Health(Box::new(self.orders.ask_health().await)),
             OrderCall::LogVersion => OrderReply::LogVersion(
                 self.orders.ask_log_version().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
             ),
@@ -107,9 +110,9 @@ impl NodeRpc {
             OrderCall::Plans => self.plans.proofs().await,
             OrderCall::ShowPlan { skipped, plan } => self.plans.show(coordinator, skipped, *plan).await,
             OrderCall::Read(read) => self.orders.read(read).await,
-            OrderCall::Status => OrderReply::Status(Box::new(
-                self.orders.ask_status().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
-            )),
+            OrderCall::Status => OrderReply::Status(Box::new(self.orders.ask_status().await)),
+            OrderCall::Clock => steady_clock(),
+            OrderCall::ServingCoordinators => OrderReply::ServingCoordinators(self.signing.probes.serving()),
         })
     }
 
@@ -133,13 +136,20 @@ impl RpcHandler for NodeRpc {
     async fn handle(&self, peer: PeerId, role: Role, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
         match (role, peer) {
             (Role::Raft, PeerId::Node(node)) => self.raft.handle(node, request).await,
-            (Role::Sign, PeerId::Coordinator(name)) => encode(&self.signing.handle(name, decode(&request)?).await),
+            (Role::Sign, PeerId::Coordinator(name)) => {
+                let _in_hand = self.orders.calls_in_hand.subscribe();
+                encode(&self.signing.handle(name, decode(&request)?).await)
+            }
             (Role::Ceremony, PeerId::Node(node)) => encode(&self.ceremony(node, &request).await?),
             (Role::Order, PeerId::Coordinator(name)) => encode(&self.order(name, &request).await?),
             (Role::Order, PeerId::Node(node)) => match self.order_call(&request)? {
-                OrderCall::Status => encode(&OrderReply::Status(Box::new(
-                    self.orders.ask_status().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
-                ))),
+                OrderCall::Status => {
+                    let status = self.orders.ask_status().await;
+                    // A doubted clock must not make a peer whose clock is right give up its leadership.
+                    encode(&OrderReply::Status(Box::new(NodeStatus { now: clock::now(), ..status })))
+                }
+                OrderCall::Health => encode(&OrderReply::Health(Box::new(self.orders.ask_health().await))),
+                OrderCall::Clock => encode(&steady_clock()),
                 OrderCall::Plans => encode(&self.plans.proofs().await),
                 call => encode(&answer_node(&self.orders, &self.stops, node, call).await?),
             },
@@ -163,6 +173,10 @@ impl RpcHandler for NodeRpc {
     async fn refused(&self, peer: PeerId, role: Role, request: Option<Bytes>, refusal: RpcRefusal) {
         self.refusals.frame(peer, role, request, refusal).await;
     }
+}
+
+fn steady_clock() -> OrderReply {
+    OrderReply::Clock(clock::with_jump_watch(JumpWatch::steady).flatten())
 }
 
 /// Whether a node that only waits answers this: its peers need it to start or to catch up.

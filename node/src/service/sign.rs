@@ -2,18 +2,21 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use rand_core::OsRng;
+use warifu_core::registry::Registry as _;
 use warifu_core::signer::{KeyShare, NoncePools, ShareRecord};
 use warifu_core::site::{MapItems as _, REFUSALS_AUDITED_PER_SECOND, RateBound, ShareIssuer, unconfirmed};
 use warifu_protocol::limits::{COMMITMENTS_PER_REPLY_MAX, SIGN_BATCH_MAX};
+use warifu_protocol::request_id::{RequestId, SLOW_REQUEST};
 use warifu_protocol::wire::{FreshCommitments, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork};
 use warifu_protocol::{AuditEntry, AuditEvent, CredentialId, Epoch, Name, NodeId, Refusal};
 use warifu_threshold::wiping_stack;
 
 use super::all_cores::{AllCores, SIGNING_STACK_BYTES};
+use super::probes::Probes;
 use crate::background::Bulk;
 use crate::clock;
 use crate::gate::Gate;
@@ -21,6 +24,7 @@ use crate::holds::Holds;
 use crate::local::{AuditWrite, LocalStore, LocalStoreError};
 use crate::metrics::NodeMetrics;
 use crate::state::StateDatabase;
+use crate::store::{STALL, StoreError};
 
 /// The service that answers coordinators' requests for commitments and signature shares.
 pub struct SignService {
@@ -34,8 +38,11 @@ pub struct SignService {
     /// Counts the calls of `drop_nonces`, so that pairs generated before a drop never enter a pool after it.
     drops: AtomicU64,
     refusals: RateBound,
+    /// Bounds the lines about documents in the log.
+    logged: RateBound,
     /// Runs the test signatures of dealt keys in the background, because no holder waits for them.
     bulk: Bulk,
+    pub(super) probes: Probes,
 }
 
 impl SignService {
@@ -60,7 +67,9 @@ impl SignService {
             pools: Mutex::new(NoncePools::new(&mut OsRng)),
             drops: AtomicU64::new(0),
             refusals: RateBound::new(REFUSALS_AUDITED_PER_SECOND),
+            logged: RateBound::new(REFUSALS_AUDITED_PER_SECOND),
             bulk,
+            probes: Probes::default(),
         }
     }
 
@@ -69,8 +78,13 @@ impl SignService {
         let (items, refill) = match call {
             SignCall::Commitments { count } => (Vec::new(), count),
             SignCall::SignBatch { items, refill } => (items, refill),
+            SignCall::Probe { is_serving } => {
+                self.probes.note(coordinator, is_serving);
+                return SignReply { answers: Vec::from_iter(self.probe().await.err()), commitments: Vec::new() };
+            }
         };
         let (started, is_bulk) = (Instant::now(), is_bulk(&items));
+        let request_ids = Vec::from_iter(items.iter().take(SIGN_BATCH_MAX).map(request_id));
         let (answers, commitments) = if items.is_empty() {
             let service = Arc::clone(self);
             let made = crate::blocking::run(move || service.commitments(&coordinator, refill)).await;
@@ -80,6 +94,9 @@ impl SignService {
                 Refusal::TooLarge { what: "the number of items in a batch".to_owned(), limit: SIGN_BATCH_MAX as u64 };
             self.record_refused_batch(&coordinator, &refusal).await;
             (vec![SignAnswer::Refused(refusal); SIGN_BATCH_MAX], Vec::new())
+        } else if self.local.write_wait() >= STALL {
+            // The batch would only occupy a thread, while other nodes can sign it.
+            (vec![busy(); items.len()], Vec::new())
         } else {
             self.answer(&coordinator, items, refill).await
         };
@@ -87,8 +104,45 @@ impl SignService {
             let took = started.elapsed();
             self.metrics.sign_seconds.observe(took.as_secs_f64());
             self.bulk.pace.signed(clock::now(), took);
+            self.log(request_ids, &answers, took);
         }
         SignReply { answers, commitments }
+    }
+
+    /// Takes a signature's path through the blocking threads, the state, the sealer and the audit log's writer.
+    async fn probe(self: &Arc<Self>) -> Result<(), SignAnswer> {
+        let turn = tokio::time::timeout(STALL, Arc::clone(&self.probes.passed).lock_owned());
+        let mut passed = turn.await.map_err(|_| busy())?;
+        if Probes::is_recent(*passed) {
+            return Ok(());
+        }
+        let (service, started) = (Arc::clone(self), Instant::now());
+        let probe = move || {
+            service.state.view()?.time()?;
+            service.local.probe()?;
+            *passed = Some(started);
+            anyhow::Ok(())
+        };
+        let outcome = crate::blocking::run(probe).await.map_err(anyhow::Error::from).flatten();
+        outcome.inspect_err(|error| tracing::debug!("a probe failed: {error:#}")).map_err(|_| busy())
+    }
+
+    /// Logs each document. The default level has those that are refused or slow, within a bound on their rate.
+    fn log(&self, request_ids: Vec<Option<RequestId>>, answers: &[SignAnswer], took: Duration) {
+        for (request_id, answer) in request_ids.into_iter().zip(answers) {
+            let Some(request_id) = request_id else { continue };
+            let (code, is_given) = match answer {
+                SignAnswer::Refused(refusal) => (refusal.code(), false),
+                SignAnswer::NotYet { reason, .. } => (not_yet_label(*reason).to_owned(), false),
+                _ => ("share".to_owned(), true),
+            };
+            let seconds = took.as_secs_f64();
+            if (!is_given || took >= SLOW_REQUEST) && self.logged.admits(clock::boot_millis().0 / 1000) {
+                tracing::info!(%request_id, code, seconds, "a document got no share, or got it late");
+            } else {
+                tracing::debug!(%request_id, code, seconds, "answered a document");
+            }
+        }
     }
 
     /// Drops every nonce: after a clock jump, a restore, or before the node is confirmed again.
@@ -167,10 +221,11 @@ impl SignService {
         self.metrics.audit_seconds.observe(took.as_secs_f64());
         let outcomes = outcomes
             .inspect_err(|error| {
-                tracing::error!(
-                    error = error as &dyn std::error::Error,
-                    "the audit log cannot be written; refusing to sign"
-                );
+                // The store has logged its failure once, and the health page keeps saying it.
+                if !matches!(error, LocalStoreError::Store(StoreError::Latched { .. })) {
+                    let error = error as &dyn std::error::Error;
+                    tracing::error!(error, "the audit log cannot be written; refusing to sign");
+                }
             })
             .ok();
         let last = Mutex::new(None);
@@ -230,6 +285,15 @@ impl SignService {
         let Self { node, gate, holds, pools, refusals, .. } = self;
         ShareIssuer { node: *node, gate, holds, pools, refusals, mapper: AllCores }
     }
+}
+
+const fn busy() -> SignAnswer {
+    SignAnswer::NotYet { reason: NotYet::Busy, retry_after_millis: 1_000 }
+}
+
+fn request_id(item: &SignItem) -> Option<RequestId> {
+    let SignWork::Document { request, .. } = &item.work else { return None };
+    Some(RequestId::of_document(&request.request))
 }
 
 fn is_bulk(items: &[SignItem]) -> bool {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use warifu_core::registry::Registry as _;
+use warifu_protocol::health::KeyGroup;
 use warifu_protocol::{Checkpoint, UnixMillis};
 
 use super::context::NodeContext;
@@ -17,6 +18,7 @@ pub(super) struct StoredStatus {
     pub(super) audit: Option<Checkpoint>,
     pub(super) log_time: Option<UnixMillis>,
     pub(super) crls: Option<Arc<CrlSummary>>,
+    pub(super) keys: Option<Vec<KeyGroup>>,
 }
 
 pub(super) struct StoredStatusCache(Mutex<(StoreChanges, StoredStatus)>);
@@ -35,8 +37,10 @@ impl StoredStatusCache {
                 audit: context.local.checkpoint().ok(),
                 log_time: view.as_ref().and_then(|view| view.time().ok()),
                 crls: view.and_then(|view| crls.look(&view).ok()),
+                keys: None,
             };
         }
-        known.clone()
+        // The count of keys advances without a commit.
+        StoredStatus { keys: context.state.key_groups(), ..known.clone() }
     }
 }

@@ -205,7 +205,9 @@ pub(super) async fn answer_node(
         OrderCall::Read(Read::Facts(query)) if matches!(query.questions[..], [Question::Journalled(_)]) => {
             Ok(orders.read(Read::Facts(query)).await)
         }
-        _ => Err(RpcRefusal::denied("nodes may only relay stop orders, and ask for the status, plans and journals")),
+        _ => Err(RpcRefusal::denied(
+            "nodes may only relay stop orders, and ask for the status, clock, plans and journals",
+        )),
     }
 }
 

@@ -141,6 +141,10 @@ impl StateDatabase {
         self.database.health()
     }
 
+    pub(crate) fn write_wait(&self) -> std::time::Duration {
+        self.database.write_wait()
+    }
+
     pub(crate) fn commits(&self) -> tokio::sync::watch::Receiver<()> {
         self.database.commits()
     }

@@ -12,6 +12,7 @@ use warifu_archive::atomic_file::PRIVATE;
 use super::acknowledged::{Acknowledged, last_commit};
 use super::error::StoreError;
 use super::verify::verify;
+use super::write_watch::WriteWatch;
 use super::writer::{self, Commits, JOBS_WAITING_MAX, Job, Latch, StoreHealth};
 
 /// Settings of one store.
@@ -42,6 +43,7 @@ struct Inner {
     jobs: Option<mpsc::Sender<Box<dyn Job>>>,
     latch: Arc<Latch>,
     watchers: watch::Sender<()>,
+    watch: Arc<WriteWatch>,
     writer: Option<std::thread::JoinHandle<()>>,
 }
 
@@ -79,8 +81,9 @@ impl Database {
     }
 
     fn with(database: redb::Database, acknowledged: Option<Acknowledged>) -> Result<Self, StoreError> {
-        let watchers = watch::Sender::new(());
-        let commits = Commits { last: last_commit(&database.begin_read()?)?, acknowledged, watchers: watchers.clone() };
+        let (watchers, watch) = (watch::Sender::new(()), Arc::<WriteWatch>::default());
+        let last = last_commit(&database.begin_read()?)?;
+        let commits = Commits { last, acknowledged, watchers: watchers.clone(), watch: Arc::clone(&watch) };
         let database = Arc::new(database);
         let latch = Arc::new(Latch::new());
         let (jobs, mut queue) = mpsc::channel(JOBS_WAITING_MAX);
@@ -91,7 +94,7 @@ impl Database {
             })
         }
         .map_err(redb::Error::Io)?;
-        Ok(Self { inner: Arc::new(Inner { database, jobs: Some(jobs), latch, watchers, writer: Some(writer) }) })
+        Ok(Self { inner: Arc::new(Inner { database, jobs: Some(jobs), latch, watchers, watch, writer: Some(writer) }) })
     }
 
     /// Reads from a consistent view of everything committed, on the caller's thread: never one that runs async code,
@@ -192,6 +195,18 @@ impl Database {
         self.inner.latch.health()
     }
 
+    /// Returns how long the disk has kept the writer waiting.
+    pub(crate) fn write_wait(&self) -> Duration {
+        self.inner.watch.waited()
+    }
+
+    /// Waits in the writer's queue for a commit that changes no data. Blocks.
+    pub(crate) fn probe(&self) -> Result<(), StoreError> {
+        let (answer, waiting) = oneshot::channel();
+        self.jobs().blocking_send(Box::new(Probe(answer))).map_err(|_| StoreError::Closed)?;
+        waiting.blocking_recv().unwrap_or(Err(StoreError::Closed))
+    }
+
     /// Returns a receiver that changes with each later commit.
     #[must_use]
     pub fn commits(&self) -> watch::Receiver<()> {
@@ -223,6 +238,23 @@ impl Drop for Inner {
         {
             tracing::error!("the store's writer had panicked");
         }
+    }
+}
+
+struct Probe(oneshot::Sender<Result<(), StoreError>>);
+
+impl Job for Probe {
+    fn run(&mut self, _: &WriteTransaction) -> Result<(), StoreError> {
+        Ok(())
+    }
+
+    fn finish(self: Box<Self>, outcome: Result<(), StoreError>) {
+        // A caller that has gone away does not want it.
+        let _ = self.0.send(outcome);
+    }
+
+    fn changes_data(&self) -> bool {
+        false
     }
 }
 

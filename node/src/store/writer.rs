@@ -8,6 +8,7 @@ use warifu_protocol::printable::error_chain;
 
 use super::acknowledged::{Acknowledged, count};
 use super::error::StoreError;
+use super::write_watch::{WriteWatch, Writing};
 
 /// Jobs that may wait for the writer. A full queue makes callers wait, which is the back-pressure of a slow disk.
 pub const JOBS_WAITING_MAX: usize = 1024;
@@ -34,6 +35,11 @@ pub(super) trait Job: Send {
 
     /// Answers the caller: with what the last run gave, or with the error that kept it from being committed.
     fn finish(self: Box<Self>, outcome: Result<(), StoreError>);
+
+    /// False for a job that only tries the disk. Its commit wakes no reader.
+    fn changes_data(&self) -> bool {
+        true
+    }
 }
 
 /// Shared with readers of the health.
@@ -68,6 +74,7 @@ pub(super) struct Commits {
     pub(super) acknowledged: Option<Acknowledged>,
     /// Is told of each, once readers can see it.
     pub(super) watchers: watch::Sender<()>,
+    pub(super) watch: Arc<WriteWatch>,
 }
 
 /// Takes jobs until every sender is gone.
@@ -96,10 +103,13 @@ pub(super) fn run(
 
 /// Commits what does not decline: all of it, or nothing.
 fn commit(database: &Database, commits: &mut Commits, latch: &Latch, mut batch: Vec<Box<dyn Job>>) {
+    let watch = Arc::clone(&commits.watch);
     while !batch.is_empty() {
-        match attempt(database, commits, &mut batch) {
-            Ok(()) => {
-                commits.watchers.send_replace(());
+        match attempt(database, commits, &mut batch, &watch) {
+            Ok(_writing) => {
+                if batch.iter().any(|job| job.changes_data()) {
+                    commits.watchers.send_replace(());
+                }
                 for job in batch {
                     job.finish(Ok(()));
                 }
@@ -129,7 +139,13 @@ struct Failed {
     error: StoreError,
 }
 
-fn attempt(database: &Database, commits: &mut Commits, batch: &mut [Box<dyn Job>]) -> Result<(), Failed> {
+/// Only the commit is watched, because a job may compute for a long time on a sound disk.
+fn attempt<'a>(
+    database: &Database,
+    commits: &mut Commits,
+    batch: &mut [Box<dyn Job>],
+    watch: &'a WriteWatch,
+) -> Result<Writing<'a>, Failed> {
     let engine = |error: StoreError| Failed { job: None, error };
     let mut transaction = database.begin_write().map_err(|error| engine(error.into()))?;
     transaction.set_durability(Durability::Immediate).map_err(|error| engine(error.into()))?;
@@ -142,10 +158,11 @@ fn attempt(database: &Database, commits: &mut Commits, batch: &mut [Box<dyn Job>
     }
     let number = commits.last + 1;
     count(&transaction, number).map_err(engine)?;
+    let writing = watch.begin();
     transaction.commit().map_err(|error| engine(error.into()))?;
     commits.last = number;
-    match &commits.acknowledged {
-        Some(acknowledged) => acknowledged.note(number).map_err(|error| engine(redb::Error::Io(error).into())),
-        None => Ok(()),
+    if let Some(acknowledged) = &commits.acknowledged {
+        acknowledged.note(number).map_err(|error| engine(redb::Error::Io(error).into()))?;
     }
+    Ok(writing)
 }

@@ -296,10 +296,13 @@ impl World {
                 | OrderCall::Health
                 | OrderCall::LogVersion
                 | OrderCall::StorageFaults
+                | OrderCall::Clock
+                | OrderCall::ServingCoordinators
                 | OrderCall::StopsAfter(_)
                 | OrderCall::Plans
                 | OrderCall::ShowPlan { .. },
-            ) => {}
+            )
+            | Request::Sign(_, SignCall::Probe { .. }) => {}
             Request::Ceremony(call) => self.ceremony_called(place, from, call),
             Request::Forward(command) => self.take_command(place, command, Some(from)),
         }

@@ -23,8 +23,8 @@ use crate::limits::ROSTER_ORDERS_MAX;
 use crate::messages::{
     CeremonyAnswer, CredentialAnswer, CredentialsAnswer, CrlsAnswer, CsrAnswer, DealKeyAnswer, DealKeyBody,
     DealingAnswer, DocumentsToSign, HistoryAnswer, OpenSessionsAnswer, OrderAnswer, PacketsAnswer, PacketsBody,
-    RosterAnswer, SessionAnswer, SessionOpened, SignAnswerBody, SignBody, StatusAnswer, StopAnswerBody, StopReport,
-    VersionAnswer,
+    RosterAnswer, SessionAnswer, SessionOpened, SignAnswerBody, SignBody, SignResult, StatusAnswer, StopAnswerBody,
+    StopReport, VersionAnswer,
 };
 use crate::{
     ActiveCrl, CardAnswer, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
@@ -91,7 +91,11 @@ impl ApiClient {
 
     /// Signs documents like [`Self::sign`], with options for each document.
     pub async fn sign_documents(&self, body: &DocumentsToSign) -> Result<SignAnswerBody, ApiError> {
-        self.post(paths::SIGN, body).await
+        self.post_or_move_on(paths::SIGN, body, |answer: &SignAnswerBody| {
+            let is_fault = |result: &_| matches!(result, SignResult::Failed { problem, .. } if problem.status >= 500);
+            answer.results.iter().any(is_fault)
+        })
+        .await
     }
 
     /// Relays an order.

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,7 +25,10 @@ use super::failover::{Failure, Outcome, ask_each, resend};
 use super::proxy::Proxy;
 use super::tls;
 use crate::limits::ANSWER_BYTES_MAX;
-use crate::{API_VERSION, API_VERSION_HEADER, PROBLEM_TYPE_PREFIX, Problem, ProblemCode, lenient, version};
+use crate::revision::{ROSTER_REVISION_HEADER, check_recovery, roster_revision};
+use crate::{
+    API_VERSION, API_VERSION_HEADER, PROBLEM_TYPE_PREFIX, Problem, ProblemCode, StatusAnswer, lenient, version,
+};
 
 type Exchange<'a> = Pin<Box<dyn Future<Output = Outcome> + Send + 'a>>;
 type Pool = Client<HttpsConnector<Connector>, Full<Bytes>>;
@@ -67,6 +70,8 @@ pub struct ApiClient {
     bases: Arc<[String]>,
     /// The index of the coordinator that is tried first.
     first: Arc<AtomicUsize>,
+    /// The roster's revision at the last recovery that the caller knows; 0 for none.
+    recovery: Arc<AtomicU64>,
     deadline: Duration,
     resend_after: Option<Duration>,
     connector: HttpsConnector<Connector>,
@@ -120,6 +125,7 @@ impl ApiClient {
         Ok(Self {
             bases,
             first: Arc::default(),
+            recovery: Arc::default(),
             deadline: config.deadline,
             resend_after: None,
             pool: Arc::new(Mutex::new(empty_pool(&connector))),
@@ -134,6 +140,42 @@ impl ApiClient {
         Self { resend_after: Some(silence), ..self.clone() }
     }
 
+    /// Uses no coordinator from now on whose roster ends before this revision, at which the cluster was recovered. That holds
+    /// for all clones too.
+    pub fn require_recovery(&self, revision: u64) {
+        self.recovery.fetch_max(revision, Ordering::Relaxed);
+    }
+
+    /// Returns the same client, which always requires the recovery that `other` requires.
+    #[must_use]
+    pub fn shunning_as(self, other: &Self) -> Self {
+        Self { recovery: Arc::clone(&other.recovery), ..self }
+    }
+
+    /// Returns the status of the first listed coordinator that is ready, and tries that one first from now on. If none is,
+    /// it returns the first status that it got.
+    pub async fn prefer_ready(&self) -> Result<StatusAnswer, ApiError> {
+        let (in_use, mut best) = (self.first.load(Ordering::Relaxed), None);
+        for index in 0..self.bases.len() {
+            let deadline = if index == in_use { self.deadline } else { self.deadline.min(OTHER_DEADLINE) };
+            match (Self { deadline, ..self.only(index) }).status().await {
+                Ok(status) if status.reasons.is_empty() => {
+                    self.first.store(index, Ordering::Relaxed);
+                    return Ok(status);
+                }
+                outcome if !matches!(best, Some(Ok(_))) => best = Some(outcome),
+                _ => {}
+            }
+        }
+        best.expect("a client has at least one coordinator")
+    }
+
+    /// Returns true if a coordinator other than the first listed one is in use.
+    #[must_use]
+    pub fn has_moved(&self) -> bool {
+        self.first.load(Ordering::Relaxed) > 0
+    }
+
     /// Returns the URL of the coordinator that is tried first.
     #[must_use]
     pub fn url(&self) -> &str {
@@ -144,9 +186,11 @@ impl ApiClient {
     /// responses, and must go on to the next coordinator after a false one.
     #[must_use]
     pub fn each(&self) -> Vec<Self> {
-        let only =
-            |index: usize| Self { bases: [self.bases[index].clone()].into(), first: Arc::default(), ..self.clone() };
-        self.sequence().map(only).collect()
+        self.sequence().map(|index| self.only(index)).collect()
+    }
+
+    fn only(&self, index: usize) -> Self {
+        Self { bases: [self.bases[index].clone()].into(), first: Arc::default(), ..self.clone() }
     }
 
     fn sequence(&self) -> impl Iterator<Item = usize> + use<> {
@@ -185,7 +229,21 @@ impl ApiClient {
         body: &B,
     ) -> Result<A, (ApiError, Value)> {
         let bytes = serde_json::to_vec(body).expect("bodies of calls serialize to JSON");
-        self.send(Method::POST, path, Some("application/json"), bytes.into()).await
+        self.send(Method::POST, path, Some("application/json"), bytes.into(), |_| false).await
+    }
+
+    /// As [`Self::post`], for a response that can report the coordinator's failure in a part of the work. The next request
+    /// then goes to the next coordinator first.
+    pub(super) async fn post_or_move_on<B: Serialize + Sync, A: DeserializeOwned>(
+        &self,
+        path: &str,
+        body: &B,
+        has_failed: fn(&A) -> bool,
+    ) -> Result<A, ApiError> {
+        let bytes = serde_json::to_vec(body).expect("bodies of calls serialize to JSON");
+        self.send(Method::POST, path, Some("application/json"), bytes.into(), has_failed)
+            .await
+            .map_err(|(error, _)| error)
     }
 
     /// Sends a request unchanged and reads a JSON response.
@@ -196,7 +254,7 @@ impl ApiClient {
         content_type: Option<&str>,
         body: Bytes,
     ) -> Result<A, ApiError> {
-        self.send(method, path, content_type, body).await.map_err(|(error, _)| error)
+        self.send(method, path, content_type, body, |_| false).await.map_err(|(error, _)| error)
     }
 
     async fn send<A: DeserializeOwned>(
@@ -205,11 +263,13 @@ impl ApiClient {
         path: &str,
         content_type: Option<&str>,
         body: Bytes,
+        has_failed: fn(&A) -> bool,
     ) -> Result<A, Failure> {
         let ask = |index: usize| self.send_to(&self.bases[index], method.clone(), path, content_type, body.clone());
         let (responder, outcome) = ask_each(self.sequence(), ask, read).await;
         if let Some(index) = responder {
-            self.first.store(index, Ordering::Relaxed);
+            let step = usize::from(outcome.as_ref().is_ok_and(has_failed));
+            self.first.store((index + step) % self.bases.len(), Ordering::Relaxed);
         }
         outcome
     }
@@ -232,6 +292,10 @@ impl ApiClient {
                 .header(API_VERSION_HEADER, API_VERSION);
             if let Some(content_type) = content_type {
                 request = request.header(CONTENT_TYPE, content_type);
+            }
+            let recovery = self.recovery.load(Ordering::Relaxed);
+            if recovery > 0 {
+                request = request.header(ROSTER_REVISION_HEADER, recovery);
             }
             let request = request.body(Full::new(body)).map_err(|_| (ApiError::Url { url }, Value::Null));
             self.ask(base, request?).await
@@ -284,6 +348,7 @@ impl ApiClient {
             url: base.to_owned(),
             reason: format!("{prefix}{}", causes(error).replace(CA_SHOWN, CA_SHOWN_IN_WORDS)),
         };
+        let recovery = roster_revision(request.headers());
         let response = self.pool.lock().request(request);
         let response =
             response.await.map_err(|error| unreachable(if error.is_connect() { NOT_CONNECTED } else { "" }, &error))?;
@@ -293,9 +358,16 @@ impl ApiClient {
             let problem = Problem::of(502, ProblemCode::ApiVersion, Fault::Coordinator, detail);
             return Err(ApiError::Problem(Box::new(problem)));
         }
-        let status = response.status();
+        let (status, served) = (response.status(), roster_revision(response.headers()));
         let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
-        Ok((status, body.map_err(|error| unreachable("", error.as_ref()))?.to_bytes()))
+        let body = body.map_err(|error| unreachable("", error.as_ref()))?.to_bytes();
+        if let Some(recovery) = recovery.filter(|_| served.is_none()) {
+            // The retired machines may still run 0.5.0, which ignores the header.
+            let unchecked = Self { bases: [base.to_owned()].into(), recovery: Arc::default(), ..self.only(0) };
+            let served = unchecked.roster_head().await?.revision;
+            check_recovery(served, recovery).map_err(|problem| ApiError::Problem(Box::new(problem)))?;
+        }
+        Ok((status, body))
     }
 
     /// Whatever broke one pooled connection has probably broken the others. Running requests keep theirs.
@@ -328,6 +400,8 @@ fn base_url(text: &str) -> Result<String, ApiError> {
     }
 }
 
+/// The time for the status of a coordinator that is not in use.
+const OTHER_DEADLINE: Duration = Duration::from_secs(2);
 const NO_PROBLEM: &str = "the body is not a problem document, so it may come from a proxy in front of the coordinator";
 /// The message of rustls for a server that presents a CA certificate, such as `openssl req -x509` creates.
 const CA_SHOWN: &str = "Other(OtherError(CaUsedAsEndEntity))";

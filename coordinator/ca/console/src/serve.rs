@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use warifu_daemon::connections::{Port, serve_plain};
 use warifu_desk::work::Extent;
 use warifu_protocol::OfficerEntry;
 
@@ -65,7 +66,7 @@ fn spawn(config: ConsoleConfig, listener: TcpListener, address: SocketAddr) -> R
     let (router, counting, mut tasks) = (router(Arc::clone(&app)), Arc::clone(&app), JoinSet::new());
     tasks.spawn(async move {
         // It ends only with the process.
-        let _ = axum::serve(listener, router).await;
+        let _ = serve_plain(listener, Port::new(CONNECTIONS_MAX), router).await;
     });
     tasks.spawn(async move {
         loop {
@@ -80,3 +81,5 @@ fn spawn(config: ConsoleConfig, listener: TcpListener, address: SocketAddr) -> R
 
 /// The age that the work list's number in the navigation can reach.
 const RECOUNT_PAUSE: Duration = Duration::from_secs(60);
+/// Many times the connections of one officer's browser.
+const CONNECTIONS_MAX: u32 = 256;

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use tokio::task::block_in_place;
 use warifu_application::Stage;
 use warifu_client::clock::now;
+use warifu_daemon::connections::Port;
 use warifu_daemon::health;
 use warifu_https::Validity;
 use warifu_metrics::whole;
@@ -29,12 +30,16 @@ pub(crate) struct Health {
     pub(crate) chain: Mutex<Vec<Validity>>,
     /// The reasons and the warnings of the last check.
     found: Mutex<(Vec<String>, Vec<String>)>,
+    /// The port of the pages.
+    pub(crate) port: Arc<Port>,
+    https: Arc<Port>,
 }
 
 impl Health {
-    pub(crate) fn new(registrar: Arc<Registrar>, chain: Vec<Validity>) -> Self {
+    pub(crate) fn new(registrar: Arc<Registrar>, chain: Vec<Validity>, https: Arc<Port>) -> Self {
         let reasons = vec!["the registrar has not heard from the cluster yet".to_owned()];
-        Self { registrar, chain: Mutex::new(chain), found: Mutex::new((reasons, Vec::new())) }
+        let port = Port::new(health::CONNECTIONS_MAX);
+        Self { registrar, chain: Mutex::new(chain), found: Mutex::new((reasons, Vec::new())), port, https }
     }
 
     /// Checks the cluster, the store and the files, forever. Probes read the last result, and so never wait.
@@ -92,6 +97,7 @@ impl Health {
         health::metrics(metrics.registry.render(|| {
             metrics.ready.set(self.findings().0.is_empty().into());
             metrics.stalled.set(self.registrar.stall.lock().is_some().into());
+            metrics.connections.set([("https", &*self.https), ("metrics", &*self.port)]);
             metrics.certificate_expiry.reset();
             if let Some(expiry) = self.chain.lock().iter().map(|validity| validity.not_after).min() {
                 metrics.certificate_expiry.with_label_values::<&str>(&[]).set(whole(expiry.as_secs()));

@@ -1,6 +1,6 @@
 //! The registrar's metrics. No label names an applicant.
 
-use warifu_metrics::{IntCounterVec, IntGauge, IntGaugeVec, Registry};
+use warifu_metrics::{Connections, IntCounterVec, IntGauge, IntGaugeVec, Registry};
 
 use crate::error::Failure;
 
@@ -12,6 +12,7 @@ pub(crate) struct Metrics {
     pub(crate) undelivered_notices: IntGauge,
     pub(crate) open_applications: IntGaugeVec,
     pub(crate) certificate_expiry: IntGaugeVec,
+    pub(crate) connections: Connections,
     submissions: IntCounterVec,
 }
 
@@ -38,6 +39,7 @@ impl Metrics {
                 "Submissions, as `received` or by error code",
                 &["outcome"],
             ),
+            connections: Connections::new(&registry),
             registry,
         }
     }

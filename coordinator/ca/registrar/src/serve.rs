@@ -14,8 +14,8 @@ use tokio_util::task::TaskTracker;
 use warifu_client::clock::now;
 use warifu_client::cluster::{ChainMemory, load_genesis};
 use warifu_client::files;
+use warifu_daemon::connections::{Port, serve_plain};
 use warifu_daemon::{Process, ReloadError, Reloaded};
-use warifu_https::limits::CLIENT_HEAD_DEADLINE;
 use warifu_https::{Validity, log_renewal, tls_config_for};
 use warifu_protocol::RosterChain;
 use warifu_protocol::transport::KnownKeys;
@@ -54,25 +54,17 @@ pub fn start(config: Config) -> Result<Serving, StartError> {
     server_tls(&config, None)?;
     let registrar = Arc::new(block_in_place(|| Registrar::open(config))?);
     let (tls, chain) = server_tls(&registrar.config, Some(Arc::clone(&registrar) as _))?;
-    let (tls, health) =
-        (RustlsConfig::from_config(Arc::new(tls)), Arc::new(Health::new(Arc::clone(&registrar), chain)));
+    let (tls, port) = (RustlsConfig::from_config(Arc::new(tls)), Port::new(CONNECTIONS_MAX));
+    let health = Arc::new(Health::new(Arc::clone(&registrar), chain, Arc::clone(&port)));
     let (listener, address) = listen(registrar.config.https.listen)?;
     let (handle, mut server, mut tasks) = (Handle::new(), JoinSet::new(), JoinSet::new());
     if let Some(metrics) = registrar.config.metrics {
-        let pages = axum::serve(listen(metrics)?.0, Arc::clone(&health).pages());
+        let pages = serve_plain(listen(metrics)?.0, Arc::clone(&health.port), Arc::clone(&health).pages());
         tasks.spawn(async { drop(pages.await) });
         tasks.spawn(Arc::clone(&health).follow());
     }
     let routes = http::router(Arc::clone(&registrar));
-    let https = warifu_https::serve(
-        listener,
-        tls.clone(),
-        CONNECTIONS_MAX,
-        CLIENT_HEAD_DEADLINE,
-        handle.clone(),
-        TaskTracker::new(),
-        routes,
-    );
+    let https = warifu_https::serve(listener, tls.clone(), port, None, handle.clone(), TaskTracker::new(), routes);
     server.spawn(async {
         if let Err(error) = https.await {
             tracing::error!(%error, "the HTTPS listener stopped");

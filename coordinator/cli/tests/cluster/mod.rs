@@ -14,6 +14,7 @@ mod crls;
 mod daemon_checks;
 mod desk_reads;
 mod desk_renewal;
+mod drain;
 mod evidence;
 mod former_keys;
 mod generation;

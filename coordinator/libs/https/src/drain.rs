@@ -17,8 +17,8 @@ use http::HeaderValue;
 use http::header::{CONNECTION, EXPECT};
 use tokio::runtime::Handle;
 use tokio::time::timeout;
+use warifu_daemon::connections::ActiveRequest;
 
-use crate::connections::ActiveRequest;
 use crate::limits::{BODY_DROP_DEADLINE, BODY_DROP_MAX};
 
 /// A body whose remainder is drained when it is dropped.

@@ -41,6 +41,8 @@ pub enum Fault {
     Down,
     /// Calls never end.
     Hang,
+    /// It says that it is well, and its probes fail.
+    FailsProbes,
     /// Its signature shares are wrong.
     FalseShare,
     /// Its commitments are no points.
@@ -273,6 +275,11 @@ impl Sites {
         let (items, count) = match call {
             SignCall::Commitments { count } => (Vec::new(), count),
             SignCall::SignBatch { items, refill } => (items, refill),
+            SignCall::Probe { .. } => {
+                let fails = self.site(node).lock().fault == Some(Fault::FailsProbes);
+                let answers = Vec::from_iter(fails.then_some(SignAnswer::Refused(Refusal::ShareMissing)));
+                return SignReply { answers, commitments: Vec::new() };
+            }
         };
         let answers = items.iter().map(|item| self.sign(node, item)).collect();
         let mut site = self.site(node).lock();
@@ -359,6 +366,8 @@ impl Sites {
 
     fn handle_order(&self, node: NodeId, fault: Option<Fault>, call: OrderCall) -> OrderReply {
         match call {
+            OrderCall::Clock => OrderReply::Clock(None),
+            OrderCall::ServingCoordinators => OrderReply::ServingCoordinators(Vec::new()),
             OrderCall::StorageFaults => OrderReply::StorageFaults([].into()),
             OrderCall::StopsAfter(_) => OrderReply::StopsAfter(0),
             OrderCall::LogVersion => {

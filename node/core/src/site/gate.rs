@@ -36,7 +36,19 @@ struct Inner {
     shut_out_by: Vec<NodeId>,
     /// The peers whose addresses responded with an unexpected TLS key at this node's start.
     other_keys: Vec<NodeId>,
+    /// The jump of the clock, while the node doubts it.
+    clock_doubt: Option<String>,
+    drain: Drain,
     stopping: bool,
+}
+
+/// How far the administrator has drained the node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Drain {
+    Off,
+    /// The node still signs while it asks its peers. Those that are being drained too no longer count on it.
+    Asked,
+    Done,
 }
 
 /// By whom and where the node was confirmed.
@@ -65,6 +77,8 @@ impl Gate {
             waiting_at: None,
             shut_out_by: Vec::new(),
             other_keys: Vec::new(),
+            clock_doubt: None,
+            drain: Drain::Off,
             stopping: false,
         };
         Self { inner: RwLock::new(inner) }
@@ -82,7 +96,8 @@ impl Gate {
         let inner = self.inner.read();
         let alarmed = inner.alarm.is_some();
         let is_log_unfit = inner.outdated.is_some() || inner.waiting_at.is_some();
-        let closed = alarmed || inner.locked.is_some() || inner.retired.is_some() || is_log_unfit || inner.stopping;
+        let is_leaving = inner.retired.is_some() || inner.drain == Drain::Done || inner.stopping;
+        let closed = alarmed || inner.locked.is_some() || inner.clock_doubt.is_some() || is_log_unfit || is_leaving;
         inner.confirmed.is_some() && !closed
     }
 
@@ -200,6 +215,21 @@ impl Gate {
         self.inner.write().other_keys.push(node);
     }
 
+    /// Closes while the node doubts its clock.
+    pub fn doubt_clock(&self, reason: Option<String>) {
+        self.inner.write().clock_doubt = reason;
+    }
+
+    /// Closes while the drain is [`Drain::Done`].
+    pub fn set_drain(&self, drain: Drain) {
+        self.inner.write().drain = drain;
+    }
+
+    #[must_use]
+    pub fn drain(&self) -> Drain {
+        self.inner.read().drain
+    }
+
     /// Closes for shutdown.
     pub fn stop(&self) {
         self.inner.write().stopping = true;
@@ -244,6 +274,12 @@ impl Gate {
         }
         if let Some(version) = inner.waiting_at {
             reasons.insert("log version", why_waiting(version));
+        }
+        if let Some(doubt) = &inner.clock_doubt {
+            reasons.insert("clock", doubt.clone());
+        }
+        if inner.drain != Drain::Off {
+            reasons.insert("drain", "this node is drained, until a restart or `admin drain --cancel`".to_owned());
         }
         if inner.stopping {
             reasons.insert("stopping", "shutting down".to_owned());

@@ -14,6 +14,7 @@ mod hold_record;
 mod hold_schedule;
 pub mod holds;
 mod journal_check;
+mod jump_watch;
 mod own_shares;
 mod pending_starts;
 mod query_guard;
@@ -31,6 +32,7 @@ pub use ceremonies::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Parcel, SHARES
 pub use confirming::{ANSWER_MILLIS, ConfirmStep, Confirming, RETRY_MILLIS};
 pub use hold_record::{HoldEnd, HoldRecord};
 pub use journal_check::{JournalCheck, JournalFinding, JournalStep, JournalTally, TooFewJournals};
+pub use jump_watch::{Doubt, JumpWatch, Reading};
 pub use own_shares::OwnShares;
 pub use query_guard::QueryGuard;
 pub use rate_bound::RateBound;

@@ -47,6 +47,10 @@ pub enum OrderCall {
     /// The number of officers' stops that are in the log after this index, or are held outside it. Frames of version 5
     /// do not have this call.
     StopsAfter(u64),
+    /// The node's time, for a peer that doubts its own.
+    Clock,
+    /// The coordinators whose recent probes said that they serve.
+    ServingCoordinators,
 }
 
 /// Reads of applied state. Except for [`Self::Facts`], the answer is the node's word and not a proof.
@@ -187,6 +191,10 @@ pub enum OrderReply {
     StorageFaults(std::collections::BTreeSet<crate::health::StorageFault>),
     /// Answer to a call for the number of later stops.
     StopsAfter(u64),
+    /// `None` while the node doubts its clock.
+    Clock(Option<crate::health::SteadyClock>),
+    /// Their names.
+    ServingCoordinators(Vec<crate::Name>),
 }
 
 /// A node's response to a packet.

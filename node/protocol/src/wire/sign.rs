@@ -19,6 +19,11 @@ pub enum SignCall {
         /// Fresh commitments wanted with the reply.
         refill: u16,
     },
+    /// Takes the path of a signature without a key or an audit entry. The reply has an answer only if that fails.
+    Probe {
+        /// Whether the coordinator takes documents. Another coordinator asks for that before it is drained.
+        is_serving: bool,
+    },
 }
 
 /// One signature share to make.

@@ -88,8 +88,10 @@ macro_rules! runbooks {
 
 runbooks! {
     "README", "archive", "audit-log-broken", "audit-unwritable", "binding-pending", "budget-burn",
-    "certificate-expiry", "change-roster", "clock-behind", "coordinator-down", "crl-stale",
-    "culprit-named", "damaged-store", "dealing-machine", "end-a-key", "gateway-down", "holder-certificates-ending",
+    "certificate-expiry", "change-roster", "clock-behind",
+    "clock-doubted", "coordinator-down", "crl-stale",
+    "culprit-named", "damaged-store", "dealing-machine",
+    "disk-stalled", "end-a-key", "gateway-down", "holder-certificates-ending",
     "import-key", "kek", "key-generation", "keys-cannot-sign", "limit-near", "lost-disk", "no-leader", "node-alarm",
     "node-unconfirmed", "officer-key", "recover", "refresh-due", "restore",
     "rsa-refresh-stalled", "shares-missing", "slow-link",

@@ -20,26 +20,26 @@ async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
     clock.set(0, 1)?;
     let (directory, options) = Running::options(3, 2)?;
-    let run = start_with_journals(found_legacy(&options)?, directory).await?;
-    let desk = run.desk();
-    crate::cluster::rsa_keys::deposit(&run, &desk.path("deposit"), "dr-1")?;
-    let import = || {
+    let mut run = start_with_journals(found_legacy(&options)?, directory).await?;
+    crate::cluster::rsa_keys::deposit(&run, &run.desk().path("deposit"), "dr-1")?;
+    let import = |run: &Running| {
+        let desk = run.desk();
         desk.by(
             "security-1",
             0,
             &format!("credential import --rsa-key deposit --yes --approve-with {}", desk.key_of("security-2")),
         )
     };
-    let is_recoverable = || anyhow::Ok(!run.admin(1, "backups")?["backups"]["recoverable_from"].is_null());
+    let is_recoverable = |run: &Running| anyhow::Ok(!run.admin(1, "backups")?["backups"]["recoverable_from"].is_null());
     // Site 3 saves its keys, but stores no point.
-    fs::write(desk.path("vault-3/backup/archive"), "")?;
+    fs::write(run.desk().path("vault-3/backup/archive"), "")?;
     run.at(3, 1, "backup --to vault-3/backup --keys-to vault-3/keys")?;
-    fs::remove_file(desk.path("vault-3/backup/archive"))?;
+    fs::remove_file(run.desk().path("vault-3/backup/archive"))?;
     run.back_up(1)?;
-    ensure!(!is_recoverable()?, "one site is too few");
+    ensure!(!is_recoverable(&run)?, "one site is too few");
     run.complete_point(&[1, 2]).await?;
     let credential = convert(&run).await?;
-    says(&import()?, "not backed up yet")?;
+    says(&import(&run)?, "not backed up yet")?;
 
     let stop = run.cluster.order(OrderCommand::Destroy { credential }, None).await?.stop.expect("a stop").stop;
     let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
@@ -55,7 +55,7 @@ async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal
     run.back_up(1)?;
     ensure!(fs::read(&old_kek)? != [7; 32], "the KEK that only the old point needs is not mended");
     ensure!(old_kek.exists(), "the old KEK is gone before the new point is complete");
-    ensure!(is_recoverable()?, "the old point no longer counts");
+    ensure!(is_recoverable(&run)?, "the old point no longer counts");
     ensure!(attested().await?.is_empty(), "the new point is not complete");
     run.complete_point(&[3, 2, 1]).await?;
     ensure!(old_kek.exists(), "the old KEK is gone before the next daily point");
@@ -66,9 +66,10 @@ async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal
     let registries = run.files("vault-1/backup", ".registry")?;
     ensure!(!old_kek.exists(), "the old KEK is still saved");
     ensure!(registries.len() == 1, "{registries:?}");
-    says(&import()?, "safe to destroy")?;
+    says(&import(&run)?, "safe to destroy")?;
 
     // The journal's volume goes away, and comes back.
+    let desk = run.desk();
     let (journal, away) = (run.files("vault-1/journal", ".journal")?.remove(0), desk.path("away"));
     let suspend = |code| desk.by("operator-1", code, "credential suspend dr-1 --no-wait --yes --approve-with");
     eventually(async || says(&suspend(0)?, "journalled: ")).await?;
@@ -78,11 +79,11 @@ async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal
     ensure!(backup.to_string().contains("DOES NOT COUNT"), "{backup}");
     fs::rename(&away, &journal)?;
     run.journalled(&[1], "credential-suspended: dr-1").await?;
-    until("the sites count again", async || is_recoverable()).await?;
+    until("the sites count again", async || is_recoverable(&run)).await?;
 
     fs::write(&journal, "")?;
     fs::write(run.files("vault-3/journal", ".journal")?.remove(0), "")?;
-    until("the point no longer counts", async || Ok(!is_recoverable()?)).await?;
+    until("the point no longer counts", async || Ok(!is_recoverable(&run)?)).await?;
     // Two of three journals are gone, as after a recovery. Site 1 may have begun again before the second went.
     eventually(async || {
         let _ = run.admin(1, "overrule-journal --yes");
@@ -99,7 +100,7 @@ async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal
     let newer = format!("-{}.shares", run.back_up(1)?["point"]);
     fs::remove_file(run.files("vault-1/backup", &newer)?.remove(0))?;
     let backup = run.back_up(1)?;
-    ensure!(backup["point"].is_null() && is_recoverable()?, "only the newer point is gone: {backup}");
+    ensure!(backup["point"].is_null() && is_recoverable(&run)?, "only the newer point is gone: {backup}");
     run.files("vault-1/backup", ".registry")?.into_iter().try_for_each(|path| fs::write(path, "cut"))?;
     ensure!(run.back_up(1)?["recoverable_from"].is_null(), "the point is damaged");
     Ok(())

@@ -6,6 +6,9 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
+use tokio::task::block_in_place;
+use warifu_node::local::{LocalStore, Mark};
+use warifu_node::store::Database;
 use warifu_protocol::{CredentialId, OrderCommand, StopId};
 use warifu_testkit::{ensure_eq, eventually, until};
 use warifu_trial::cluster::LocalCluster;
@@ -75,7 +78,7 @@ async fn copies_of_five_different_hours_recover_the_daily_point_though_a_key_is_
 async fn nodes_request_daily_points_and_wait_two_days_at_most_for_one() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
     clock.set(0, 1)?;
-    let run = with_journals(3, 2).await?;
+    let mut run = with_journals(3, 2).await?;
     let first = run.certified("first", DOCTOR).await?;
     let second = run.certified("second", DOCTOR).await?;
     run.certified("third", DOCTOR).await?;
@@ -112,6 +115,38 @@ async fn nodes_request_daily_points_and_wait_two_days_at_most_for_one() -> anyho
     ensure!(!run.files("vault-1/keys", "site-")?.remove(0).join("kek/kek-00000001").exists());
     ensure_eq!(run.files("vault-1/backup", "daily-")?.len(), 0);
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime and a release run"]
+async fn a_jump_across_a_restart_deletes_no_daily_point_and_no_kek_generation() -> anyhow::Result<()> {
+    const SITES: &[u8] = &[1, 2, 3];
+    let Some(clock) = Clock::take_over()? else { return Ok(()) };
+    clock.set(0, 1)?;
+    let mut run = with_journals(3, 2).await?;
+    let first = run.certified("first", DOCTOR).await?;
+    run.certified("second", DOCTOR).await?;
+    run.complete_point(SITES).await?;
+    run.back_up(1)?;
+    let daily = run.only_daily_file(1)?;
+    run.destroy(first, SITES, &[1]).await?;
+
+    run.restart_at(&clock, 400, 1, false).await?;
+    until("site 1 has the file of the new day", async || {
+        run.complete_point(SITES).await?;
+        Ok(run.files("vault-1/backup", "daily-")?.iter().any(|file| *file != daily))
+    })
+    .await?;
+    run.back_up(1)?;
+    ensure!(daily.exists(), "the earlier daily point is gone");
+    ensure_eq!(run.admin(1, "kek")?["kek"]["kek"]["destroyed"], json!([]));
+
+    run.jump(&clock, 401, 2).await?;
+    until("the generation is destroyed once the node has run for its age", async || {
+        run.complete_point(SITES).await?;
+        Ok(run.admin(1, "kek")?["kek"]["kek"]["destroyed"][0] == 1)
+    })
+    .await
 }
 
 /// Damages the backups of the stopped site 2 in ways that it can overcome, and puts them back with the daily points as one file only.
@@ -156,9 +191,35 @@ pub(super) fn a_borrowed_registry_is_no_pin(run: &Running) -> anyhow::Result<()>
 }
 
 impl Running {
-    pub(super) async fn jump(&self, clock: &Clock, day: u64, hour: u64) -> anyhow::Result<()> {
+    /// Lets time pass, as if the nodes had run all along.
+    pub(super) async fn jump(&mut self, clock: &Clock, day: u64, hour: u64) -> anyhow::Result<()> {
+        self.restart_at(clock, day, hour, true).await
+    }
+
+    /// Moves the clock while the nodes are stopped, because a running node would doubt it.
+    async fn restart_at(&mut self, clock: &Clock, day: u64, hour: u64, has_run: bool) -> anyhow::Result<()> {
         until_all_applied(&self.cluster).await?;
-        clock.set(day, hour)
+        let sites = Vec::from_iter(self.cluster.running());
+        sites.iter().for_each(|site| self.cluster.stop_node(*site));
+        clock.set(day, hour)?;
+        for site in sites {
+            if has_run {
+                let path = self.cluster.node_directory(site).join("data/local.redb");
+                let cluster = self.cluster.genesis().cluster();
+                block_in_place(|| {
+                    let local = LocalStore::open_locked(Database::open(&path, Default::default())?, site, cluster)?;
+                    local.set_mark(Mark::RunningTime, warifu_client::clock::now().0)
+                })?;
+            }
+            self.cluster.start_node(site)?;
+        }
+        for site in self.cluster.running() {
+            let is_confirmed = async || self.cluster.node_status(site).await.is_some_and(|status| status.confirmed);
+            until("the node is confirmed", async || Ok(is_confirmed().await)).await?;
+        }
+        let desk = self.cluster.client(LocalCluster::CLIENT_CA, READY)?;
+        until("the coordinator reaches the nodes", async || Ok(desk.status().await?.nodes.iter().all(|one| one.usable)))
+            .await
     }
 
     /// Destroys a key, and waits until these sites have retired exactly these KEK generations.

@@ -2,6 +2,7 @@
 
 mod backups;
 mod clock;
+mod clock_jumps;
 mod conversion;
 mod daily;
 mod journal_check;
@@ -10,6 +11,7 @@ mod new_coordinator;
 mod plans;
 mod routine;
 pub(super) mod sites;
+mod stalled_disks;
 mod switch;
 
 use std::fs;
@@ -62,6 +64,8 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
 
     // Site 1 survives, and site 3 has kept its key files.
     run.lose(&[2])?;
+    says(&run.recover_at(1, 0, "offer")?, "archived the last")?;
+    ensure_eq!(run.at(1, 0, "recover archive")?.json()?["new_entries"], 0);
     daily::an_offer_names_each_way_that_is_left(&run)?;
     fs::remove_dir_all(run.desk().path("cluster/node-3/data"))?;
     for path in [run.files("vault-3/backup", ".shares")?, run.files("vault-3/backup", "daily-")?].concat() {

@@ -38,7 +38,7 @@ pub(crate) async fn start_with_journals(
 }
 
 impl Running {
-    pub(super) const fn desk(&self) -> Desk<'_> {
+    pub(crate) const fn desk(&self) -> Desk<'_> {
         Desk { run: self }
     }
 
@@ -50,6 +50,20 @@ impl Running {
         self.desk()
             .ends(0, &words(&format!("{NODE_COMMAND} admin --socket cluster/node-{site}/data/admin.sock {line}")))?
             .json()
+    }
+
+    pub(super) async fn page(&self, site: u8, path: &str) -> anyhow::Result<String> {
+        Ok(http::get(self.cluster.node_http(node(site)).context("an address")?, path).await?.text())
+    }
+
+    pub(super) async fn until_page_says(&self, site: u8, text: &str) -> anyhow::Result<()> {
+        until(text, async || Ok(self.page(site, "/readyz").await.is_ok_and(|page| page.contains(text)))).await
+    }
+
+    /// Waits until a site knows a leader, and returns that.
+    pub(crate) async fn leader_at(&self, site: u8) -> anyhow::Result<u8> {
+        let leader = async || self.cluster.node_status(node(site)).await.and_then(|status| status.leader);
+        eventually(async || Ok(leader().await.context("no leader")?.get())).await
     }
 
     pub(super) fn back_up(&self, site: u8) -> anyhow::Result<Value> {

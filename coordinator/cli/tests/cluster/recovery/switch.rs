@@ -47,6 +47,7 @@ async fn a_switch_waits_for_a_backup_and_outlasts_a_recovery_from_before_it() ->
     let desk = run.cluster.desk(READY);
     ensure!(desk.sites()?.key_receipts(credential, former.handle).await?.is_empty(), "the daily point has the key");
     run.jump(&clock, 1, 0).await?;
+    let desk = run.cluster.desk(READY);
     until("all sites attest", async || {
         run.complete_point(ALL).await?;
         let receipts = desk.sites()?.key_receipts(credential, former.handle).await?;

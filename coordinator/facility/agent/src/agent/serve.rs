@@ -7,6 +7,7 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use warifu_client::clock::now;
 use warifu_client::terminal::{clock_ahead, suite_refuses_clock};
+use warifu_daemon::connections::Port;
 
 use crate::agent::apply::Portal;
 use crate::agent::checkup::{Finding, Part, check_card, check_clock};
@@ -60,7 +61,10 @@ pub async fn start_card_agent(config: CardAgentConfig) -> Result<CardAgent, Agen
     let relay = card_relay(&config)?;
     let portal = Portal::of_card_agent(&config, relay.roster.configured().cluster, &relay.readers);
     let (listener, address) = listen(config.listen).await?;
-    Ok(CardAgent { address, _tasks: serve(listener, card_router(relay, portal, Guard::for_pages(address))) })
+    Ok(CardAgent {
+        address,
+        _tasks: serve(listener, Port::new(CONNECTIONS_MAX), card_router(relay, portal, Guard::for_pages(address))),
+    })
 }
 
 fn card_relay(config: &CardAgentConfig) -> Result<Relay, AgentError> {
@@ -120,7 +124,11 @@ fn spawn(config: AgentConfig, listener: TcpListener) -> Result<Serving, AgentErr
     warnings(&agent.config).iter().for_each(|warning| tracing::warn!("{warning}"));
     let ids =
         (!agent.folders.is_empty()).then(|| folder::FileIds::open(&agent.config.state)).transpose()?.map(Arc::new);
-    let mut tasks = serve(listener, router(Arc::clone(&agent), relay, Guard::open(&agent.config)?, ids.clone()));
+    let mut tasks = serve(
+        listener,
+        Port::new(CONNECTIONS_MAX),
+        router(Arc::clone(&agent), relay, Guard::open(&agent.config)?, ids.clone()),
+    );
     for (index, ids) in ids.iter().cycle().take(agent.folders.len()).cloned().enumerate() {
         let agent = Arc::clone(&agent);
         tasks.spawn(async move {
@@ -135,3 +143,6 @@ fn spawn(config: AgentConfig, listener: TcpListener) -> Result<Serving, AgentErr
     tasks.spawn(async move { follower.roster.follow(&follower.coordinators).await });
     Ok(Serving { address, agent, tasks })
 }
+
+/// Several times the requests that an agent works on or lets wait for a login.
+const CONNECTIONS_MAX: u32 = 2048;

@@ -99,7 +99,7 @@ impl Health {
 
     async fn follow_cluster(&self, common: &Common) {
         loop {
-            let reasons = match common.coordinators.status().await {
+            let reasons = match common.coordinators.prefer_ready().await {
                 Ok(status) => {
                     let for_rsa =
                         clock_ahead(&status, now()).filter(|ahead| suite_refuses_clock(Some("rsa-2048"), *ahead));

@@ -1,11 +1,15 @@
 //! The gateway's metrics.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use warifu_daemon::connections::Port;
+use warifu_daemon::health;
 use warifu_https::Validity;
-use warifu_metrics::{HistogramVec, IntCounterVec, IntGauge, IntGaugeVec, Registry, whole};
+use warifu_metrics::{Connections, HistogramVec, IntCounterVec, IntGauge, IntGaugeVec, Registry, whole};
 use warifu_protocol::Name;
 
+use crate::shared::roster::Roster;
 use crate::shared::sessions::Agent;
 
 /// The metrics of one gateway. No label names a holder.
@@ -24,6 +28,16 @@ pub(super) struct Metrics {
     sessions: IntGaugeVec,
     unconfirmed_logouts: IntGaugeVec,
     certificate_expiry: IntGaugeVec,
+    roster_revision: IntGauge,
+    connections: Connections,
+    pub(super) ports: Ports,
+}
+
+/// The gateway's ports, whose connections the metrics count.
+pub(super) struct Ports {
+    pub(super) https: Arc<Port>,
+    pub(super) mutual: Arc<Port>,
+    pub(super) metrics: Arc<Port>,
 }
 
 impl Metrics {
@@ -66,6 +80,13 @@ impl Metrics {
                 "Earliest expiry in the chain of the HTTPS certificate",
                 &[],
             ),
+            roster_revision: registry.gauge("roster_revision", "Revision of the roster that the gateway knows"),
+            connections: Connections::new(&registry),
+            ports: Ports {
+                https: Port::new(CONNECTIONS_MAX),
+                mutual: Port::new(CONNECTIONS_MAX),
+                metrics: Port::new(health::CONNECTIONS_MAX),
+            },
             registry,
         }
     }
@@ -85,8 +106,9 @@ impl Metrics {
         self.requests.with_label_values(&[application.as_str(), &line.to_string()]).inc();
     }
 
-    pub(super) fn set_roster_problems(&self, count: usize) {
-        self.roster_problems.set(whole(count as u64));
+    pub(super) fn set_roster(&self, roster: &Roster) {
+        self.roster_problems.set(whole(roster.problems().len()));
+        self.roster_revision.set(whole(roster.chain().cluster().revision()));
     }
 
     pub(super) fn set_reload_failed(&self, has_failed: bool) {
@@ -124,6 +146,8 @@ impl Metrics {
     ) -> String {
         self.registry.render(|| {
             self.ready.set(i64::from(is_ready));
+            let Ports { https, mutual, metrics } = &self.ports;
+            self.connections.set([("https", &**https), ("mutual", mutual), ("metrics", metrics)]);
             self.crl_problems.set(whole(crl_problems));
             // A facility that has left must not keep an alert firing.
             for gauges in [&self.facility_ready, &self.sessions, &self.unconfirmed_logouts] {
@@ -140,6 +164,8 @@ impl Metrics {
     }
 }
 
+/// Connections of one listener: many times what one application may use for a facility. Further ones are closed.
+const CONNECTIONS_MAX: u32 = 16 * 1024;
 /// From an Ed25519 signature on one network to the end of the retries.
 const SIGN_BUCKETS: [f64; 12] = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0];
 

@@ -34,7 +34,7 @@ async fn facility_ready(State(gateway): State<Arc<Gateway>>, Path(id): Path<Name
 async fn metrics(State(gateway): State<Arc<Gateway>>) -> Response {
     let tenants = gateway.tenants();
     let facilities = tenants.facilities.iter().map(|(id, one)| (&*one.agent, gateway.health.problem_of(id).is_none()));
-    gateway.metrics.set_roster_problems(tenants.common.roster.problems().len());
+    gateway.metrics.set_roster(&tenants.common.roster);
     health::metrics(gateway.metrics.render(
         gateway.reasons().is_empty(),
         tenants.common.trust.problems().len(),

@@ -20,8 +20,8 @@ use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
 use warifu_client::card::{Card, CardError, Pin};
 use warifu_client::files;
+use warifu_daemon::connections::Port;
 use warifu_daemon::{Process, ReloadError, Reloaded};
-use warifu_https::limits::CLIENT_HEAD_DEADLINE;
 use warifu_https::{Validity, log_renewal, names_host, tls_config};
 use warifu_pages::loopback::{protect_page, protect_response};
 use warifu_protocol::transport::KnownKeys;
@@ -138,16 +138,17 @@ fn spawn(
         config: config.clone(),
         listeners: Vec::new(),
         servers: JoinSet::new(),
-        tasks: serve(metrics.0, probes::routes(Arc::clone(&gateway))),
+        tasks: serve(metrics.0, Arc::clone(&gateway.metrics.ports.metrics), probes::routes(Arc::clone(&gateway))),
         _lock: lock,
     };
     running.tasks.spawn(maintain(Arc::clone(&gateway), Arc::clone(&running.reloaded), config.state.clone()));
     let api = Router::new()
         .route("/v1/{*path}", any(applications::dispatch))
         .route(OPENAPI_PATH, description::route(&config.url, true).with_state(()));
-    running.listen(public.0, None, api.clone().merge(browsers::routes()).merge(agents::routes()))?;
+    let ports = &gateway.metrics.ports;
+    running.listen(public.0, &ports.https, None, api.clone().merge(browsers::routes()).merge(agents::routes()))?;
     if let Some((listener, _)) = mutual {
-        running.listen(listener, Some(gateway), api)?;
+        running.listen(listener, &ports.mutual, Some(Arc::clone(&gateway) as _), api)?;
     }
     Ok(running)
 }
@@ -204,6 +205,7 @@ impl Running {
     fn listen(
         &mut self,
         listener: TcpListener,
+        port: &Arc<Port>,
         clients: Option<Arc<dyn KnownKeys>>,
         routes: Router<Arc<Gateway>>,
     ) -> Result<(), AgentError> {
@@ -214,8 +216,8 @@ impl Running {
         let server = warifu_https::serve(
             listener,
             tls.clone(),
-            CONNECTIONS_MAX,
-            CLIENT_HEAD_DEADLINE,
+            Arc::clone(port),
+            None,
             handle.clone(),
             TaskTracker::new(),
             router,
@@ -341,7 +343,5 @@ async fn protect(mut response: Response) -> Response {
     response
 }
 
-/// Connections of one listener: many times what one application may use for a facility. Further ones are closed at once.
-const CONNECTIONS_MAX: u32 = 16 * 1024;
 /// Longer than a document is retried.
 const SHUTDOWN_DEADLINE: Duration = Duration::from_secs(20);

@@ -63,6 +63,7 @@ pub(super) fn read(config: &GatewayConfig, earlier: Option<&Tenants>) -> Result<
     let followed = earlier.map(|earlier| &*earlier.roster);
     let roster = Arc::new(Roster::open(&config.genesis, config.roster.as_deref(), Some(&config.state), followed)?);
     let coordinators = config.coordinators.client()?;
+    roster.followed.shun_retired(&coordinators);
     Applications::open(&config.applications, &config.state.join(TOKENS_DIRECTORY), false)?;
     let trust = Arc::new(Trust::open(
         config.trust.as_ref(),
@@ -77,7 +78,10 @@ pub(super) fn read(config: &GatewayConfig, earlier: Option<&Tenants>) -> Result<
         if let Some(other) = owners.insert(terminal.terminal, id) {
             return Err(inconsistent(format!("gives {other} and {id} the same terminal key; each needs its own")));
         }
-        let coordinators = if facility.client.is_some() { config.coordinators.client()? } else { coordinators.clone() };
+        let coordinators = match facility.client {
+            Some(_) => config.coordinators.client()?.shunning_as(&coordinators),
+            None => coordinators.clone(),
+        };
         let group = terminals
             .entry(config.coordinators.certificate.clone())
             .or_insert_with(|| (coordinators.clone(), Vec::new()));

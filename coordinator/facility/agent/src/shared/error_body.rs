@@ -17,6 +17,7 @@ use warifu_client::verify::{Verdict, Waiver, Waivers};
 use warifu_document::{DataError, DocumentError};
 use warifu_protocol::Fault;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
+use warifu_protocol::request_id::RequestId;
 
 use self::codes::Row;
 pub use self::codes::{Code, Retry};
@@ -40,6 +41,10 @@ pub struct ErrorBody {
     #[schema(value_type = Option<String>)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub login_url: Option<Box<str>>,
+    /// Finds the document or login in the logs of the coordinators and nodes, if it was sent to them.
+    #[schema(value_type = Option<String>)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request_id: Option<RequestId>,
     /// The verdict on the prescription in a refused dispensing record.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub verdict: Option<Verdict>,
@@ -54,7 +59,17 @@ impl ErrorBody {
         let Row { code, retry, ja, en, .. } = code.row();
         let plain = |text: &str| text.replace("{n}", "").trim_end().to_owned();
         let (ja, en, waive) = (plain(ja), plain(en), Waivers::default());
-        Self { code: code.to_owned(), ja, en, retry, detail: None, login_url: None, verdict: None, waive }
+        Self {
+            code: code.to_owned(),
+            ja,
+            en,
+            retry,
+            detail: None,
+            login_url: None,
+            request_id: None,
+            verdict: None,
+            waive,
+        }
     }
 
     pub(crate) fn with_detail(code: Code, detail: impl Into<String>) -> Self {

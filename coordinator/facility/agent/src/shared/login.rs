@@ -16,6 +16,7 @@ use warifu_client::terminal::{
     LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, countersign, open_session,
 };
 use warifu_protocol::directory::CARD_NOTICE_MILLIS;
+use warifu_protocol::request_id::RequestId;
 use warifu_protocol::{Blob, CredentialId, Name, Policy, SessionOpening, Statement, UnixMillis};
 
 use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
@@ -277,7 +278,8 @@ impl Agent {
         let call = self.coordinators.open_session(opening);
         let outcome = open_session(&secret, &path, call).await;
         let is_unopened = !path.exists() || matches!(outcome, Err(TerminalError::File(_)));
-        let outcome = outcome.map_err(|error| self.session_failed(&error));
+        let request_id = Some(RequestId::of_login(secret.session()));
+        let outcome = outcome.map_err(|error| ErrorBody { request_id, ..self.session_failed(&error) });
         if is_unopened {
             erase_session(&path, &self.stores.disk);
             return outcome.map(drop);

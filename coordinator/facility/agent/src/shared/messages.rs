@@ -9,6 +9,7 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 use warifu_client::verify::{Waiver, Waivers, Warning};
+use warifu_protocol::request_id::RequestId;
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
 
 use crate::shared::error_body::{Code, ErrorBody};
@@ -59,6 +60,10 @@ pub struct SignedResponse {
     /// The credential that signed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signer: Option<Signer>,
+    /// Finds the document in the logs of the coordinators and nodes. A repetition that was not sent to them has none.
+    #[schema(value_type = Option<String>)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub request_id: Option<RequestId>,
     /// As a session's `renew`.
     pub renew: bool,
     /// What the user should know about the document.

@@ -1,12 +1,13 @@
 //! A plain HTTP server.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 
 use axum::Router;
-use axum::serve::ListenerExt as _;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tracing::Instrument as _;
+use warifu_daemon::connections::{Port, serve_plain};
 
 use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
@@ -20,15 +21,11 @@ pub(crate) async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAd
 }
 
 /// Serves plain HTTP until the returned tasks are dropped.
-pub(crate) fn serve(listener: TcpListener, router: Router) -> JoinSet<()> {
-    let listener = listener.tap_io(|stream| {
-        // Without this, a response may wait for the acknowledgement of the previous one.
-        let _ = stream.set_nodelay(true);
-    });
+pub(crate) fn serve(listener: TcpListener, port: Arc<Port>, router: Router) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     tasks.spawn(async move {
         // It ends only with the process.
-        let _ = axum::serve(listener, router).await;
+        let _ = serve_plain(listener, port, router).await;
     });
     tasks
 }

@@ -68,6 +68,7 @@ impl Loaded {
         let roster = Arc::new(Roster::open(&config.genesis, config.roster.as_deref(), Some(&config.state), None)?);
         let trust = Arc::new(Trust::open(config.trust.as_ref(), Arc::clone(&roster), &config.state, None)?);
         let (terminal, coordinators) = (TerminalKey::load(&config.terminal_key)?, config.coordinators.client()?);
+        roster.followed.shun_retired(&coordinators);
         Ok(Self { config, roster, terminal, coordinators, trust })
     }
 }
@@ -191,7 +192,7 @@ impl Agent {
 
     /// Reports the state of the cluster, clock, readers, cards, sessions and folders.
     pub(crate) async fn status(&self) -> StatusResponse {
-        let status = self.coordinators.status();
+        let status = self.coordinators.prefer_ready();
         let status = match tokio::time::timeout(STATUS_WAIT, status).await {
             Ok(answer) => answer.map_err(|error| warifu_client::error::chain(&error)),
             Err(_) => Err(format!("no coordinator responded within {STATUS_WAIT:?}")),

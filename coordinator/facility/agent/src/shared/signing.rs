@@ -15,6 +15,7 @@ use warifu_client::verify::{Waivers, Warning};
 use warifu_document::{Prescriber, check_not_cut_off, dispensing_of_data, prescription_of_data, to_utf8};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
+use warifu_protocol::request_id::RequestId;
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, SignedRequest};
 
 use crate::shared::coordinators::RECONNECT_AFTER;
@@ -255,7 +256,9 @@ impl Agent {
                 _ => outage.take().inspect(|_| self.is_in_outage.store(true, Ordering::Relaxed)),
             };
             if let Some(cause) = cause {
-                vague.into_iter().for_each(|failure| failure.clone_from(&cause));
+                vague
+                    .into_iter()
+                    .for_each(|failure| *failure = ErrorBody { request_id: failure.request_id, ..cause.clone() });
             }
         }
         Ok(outcomes)
@@ -272,6 +275,7 @@ impl Agent {
             signing_time: metadata.signing_time,
             remaining,
             signer,
+            request_id: None,
             renew: false,
             warnings: Vec::new(),
             waived: Waivers::default(),
@@ -371,6 +375,7 @@ impl Agent {
             }
         }
         let sent: BTreeMap<usize, Prepared> = sent.into_iter().collect();
+        let request_id = |index| sent.get(&index).map(|one: &Prepared| RequestId::of_document(&one.request.request));
         let answers =
             outcomes.into_iter().zip(documents).enumerate().map(|(index, (outcome, document))| match outcome {
                 Ok(signed) => Ok(SignedResponse {
@@ -379,14 +384,17 @@ impl Agent {
                     signing_time: sent[&index].request.request.signing_time,
                     remaining,
                     signer: state.signer.current(),
+                    request_id: request_id(index),
                     renew: false,
                     warnings: Vec::new(),
                     waived: Waivers::default(),
                 }),
-                Err(failure) if failure.is(Code::LoginNeeded) => {
-                    Err(ErrorBody { detail: failure.detail, ..self.login_needed(holder) })
-                }
-                Err(failure) => Err(failure),
+                Err(failure) if failure.is(Code::LoginNeeded) => Err(ErrorBody {
+                    detail: failure.detail,
+                    request_id: request_id(index),
+                    ..self.login_needed(holder)
+                }),
+                Err(failure) => Err(ErrorBody { request_id: request_id(index), ..failure }),
             });
         Ok((answers.collect(), too_old))
     }
@@ -486,7 +494,8 @@ impl Agent {
             signing_time: prepared.request.request.signing_time,
         };
         let Reference { holder, kind, id } = reference;
-        tracing::info!(%holder, %kind, %id, seq = prepared.request.request.seq, "signed");
+        let request_id = RequestId::of_document(&prepared.request.request);
+        tracing::info!(%holder, %kind, %id, %request_id, seq = prepared.request.request.seq, "signed");
         self.stores.results.store(metadata, &signed.xml).map_err(|error| self.disk_failed(&error))
     }
 

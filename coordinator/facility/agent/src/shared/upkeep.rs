@@ -11,7 +11,7 @@ use crate::shared::holder_state::Stores;
 use crate::shared::sessions::Agent;
 
 impl Agent {
-    /// Resends unconfirmed logouts, retries a failed disk and runs the upkeep, forever.
+    /// Resends unconfirmed logouts, retries a failed disk, returns to the first coordinator and runs the upkeep, forever.
     pub(crate) async fn maintain(self: Arc<Self>) {
         let closings = async {
             loop {
@@ -38,7 +38,16 @@ impl Agent {
                 }
             }
         };
-        tokio::join!(closings, upkeep, disk);
+        let coordinators = async {
+            loop {
+                tokio::time::sleep(RETURN_PAUSE).await;
+                if self.coordinators.has_moved() {
+                    // Without an answer, the coordinator in use stays.
+                    let _ = self.coordinators.prefer_ready().await;
+                }
+            }
+        };
+        tokio::join!(closings, upkeep, disk, coordinators);
     }
 
     /// Removes expired sessions and documents, and prompts holders to renew sessions that are due.
@@ -70,5 +79,7 @@ pub(crate) const CLOSING_PAUSE: Duration = Duration::from_secs(3);
 
 /// Interval of [`Agent::run_upkeep`].
 const UPKEEP_PAUSE: Duration = Duration::from_secs(30);
+/// Interval at which an agent that has left its first coordinator asks whether that is ready again.
+const RETURN_PAUSE: Duration = Duration::from_secs(30);
 /// Interval at which a disk that has failed is tried again.
 const RECOVERY_PAUSE: Duration = Duration::from_secs(1);

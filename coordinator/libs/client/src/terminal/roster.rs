@@ -13,6 +13,7 @@ use warifu_api::limits::ROSTER_ORDERS_MAX;
 use warifu_api::{ApiClient, ApiError, RosterAnswer, RosterConsentsAnswer, paths};
 use warifu_protocol::cluster::follow_all;
 use warifu_protocol::facts::{FactQuery, TallyError};
+use warifu_protocol::finished_plan::begins_recovery;
 use warifu_protocol::limits::ROSTER_CONSENTS_PER_REPLY_MAX;
 use warifu_protocol::{
     AnchorKind, Challenge, ClusterRecord, Consent, Genesis, NodeId, NodeSigned, Order, RosterChain, RosterChainError,
@@ -121,9 +122,19 @@ impl FollowedRoster {
         if self.configured.goes_through(applied.hash()) { Arc::clone(&self.configured) } else { applied }
     }
 
+    /// Keeps a client and its clones away from the machines that the last known recovery has retired.
+    pub fn shun_retired(&self, coordinators: &ApiClient) {
+        let chain = self.chain();
+        if let Some(place) = chain.orders().iter().rposition(begins_recovery) {
+            let replacements = chain.orders()[place..].iter().take_while(|order| order.body.command.replaces_store());
+            coordinators.require_recovery((place + replacements.count()) as u64);
+        }
+    }
+
     /// Takes a coordinator's chain if it is newer. An unchanged chain costs one small request, which reaches no node.
     pub async fn catch_up(&self, coordinator: &ApiClient) -> Result<(), FollowError> {
         let known = self.chain();
+        self.shun_retired(coordinator);
         // The box keeps the futures of logins and signatures small.
         let newer = Box::pin(self.newer_than(&known, coordinator)).await.map_err(|failure| FollowError {
             url: coordinator.url().to_owned(),
@@ -137,6 +148,7 @@ impl FollowedRoster {
                 "took a newer roster"
             );
             self.take(Arc::new(newer));
+            self.shun_retired(coordinator);
         }
         Ok(())
     }

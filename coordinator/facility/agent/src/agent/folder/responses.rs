@@ -154,6 +154,7 @@ mod tests {
             signing_time: UnixMillis(0),
             remaining: 1,
             signer: None,
+            request_id: None,
             renew: false,
             warnings: Vec::new(),
             waived: warifu_client::verify::Waivers::default(),

@@ -1,6 +1,5 @@
-//! Limits on the number of connections and on their idle time. The idle timeout is long while there are free slots, so
-//! that no connection is closed just as a request is sent, and short when slots are scarce. A request that has begun
-//! must always make progress.
+//! Limits on a connection's idle time. The idle timeout is long while there are free slots, so that no connection is
+//! closed just as a request is sent, and short when slots are scarce. A request that has begun must always make progress.
 
 use std::io;
 use std::pin::Pin;
@@ -9,72 +8,41 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use axum_server::accept::Accept;
+use axum::body::{Body, Bytes, HttpBody};
+use axum::http::Request;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use http::Request;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, Sleep, sleep};
 use tower::Service;
 
-use crate::limits::CLIENT_IDLE_MAX;
+use super::port::{Closed, Port};
+use super::upload::Upload;
 
-/// Closes connections beyond a number before any handshake is made for them, and open ones when they are idle for too
-/// long.
-#[derive(Clone, Debug)]
-pub(crate) struct LimitConnections<A> {
-    inner: A,
-    room: Slots,
+/// Idle timeout of a connection while there are free slots. It exceeds the 5 minutes for which common HTTP clients keep
+/// an idle connection at most, so that none is closed just as a request is sent.
+const IDLE_MAX: Duration = Duration::from_secs(600);
+
+/// Wraps the service of a new connection. TLS wraps it in turn, because it takes only hyper's own bodies.
+pub(super) fn count<S>(service: S, port: &Arc<Port>) -> (Counted<S>, Arc<Requests>) {
+    let requests = Arc::new(Requests::default());
+    (Counted { service, port: Arc::clone(port), requests: Arc::clone(&requests) }, requests)
 }
 
-/// Free connection slots.
-#[derive(Clone, Debug)]
-struct Slots {
-    free: Arc<Semaphore>,
-    /// With fewer, idle connections are closed soon.
-    wanted: usize,
-    head_deadline: Duration,
-}
-
-impl<A> LimitConnections<A> {
-    pub(crate) fn new(inner: A, connections: u32, head_deadline: Duration) -> Self {
-        let connections = usize::try_from(connections).unwrap_or(Semaphore::MAX_PERMITS);
-        Self {
-            inner,
-            room: Slots { free: Arc::new(Semaphore::new(connections)), wanted: connections.div_ceil(4), head_deadline },
-        }
-    }
-}
-
-impl<A, I, S> Accept<I, S> for LimitConnections<A>
-where
-    A: Accept<I, S>,
-    A::Future: Send + 'static,
-{
-    type Stream = IdleTimeout<A::Stream>;
-    type Service = Counted<A::Service>;
-    type Future = BoxFuture<'static, io::Result<(Self::Stream, Self::Service)>>;
-
-    fn accept(&self, stream: I, service: S) -> Self::Future {
-        let room = self.room.clone();
-        let permit = Arc::clone(&room.free).try_acquire_owned();
-        let accepted = permit.map(|permit| (permit, self.inner.accept(stream, service)));
-        async move {
-            let Ok((permit, accepted)) = accepted else { return Err(io::Error::other("too many connections")) };
-            let (stream, service) = accepted.await?;
-            let requests = Arc::new(Requests::default());
-            let kept =
-                IdleTimeout { stream, room, requests: Arc::clone(&requests), seen: 0, has_begun: false, idle: None };
-            Ok((kept, Counted { service, requests, _permit: Arc::new(permit) }))
-        }
-        .boxed()
-    }
+/// Puts the limits on the stream of a connection that has its slot.
+pub(super) fn watch<I>(
+    stream: I,
+    port: Arc<Port>,
+    requests: Arc<Requests>,
+    slot: OwnedSemaphorePermit,
+) -> IdleTimeout<I> {
+    IdleTimeout { stream, port, requests, seen: 0, has_begun: false, idle: None, _slot: slot }
 }
 
 /// Request counts that a connection's service shares with its stream.
 #[derive(Debug, Default)]
-struct Requests {
+pub(super) struct Requests {
     /// Requests of which the head has arrived.
     arrived: AtomicU64,
     /// Those of them that are not over.
@@ -83,7 +51,7 @@ struct Requests {
 
 /// A request in progress: it is being handled, or the rest of its body is being read.
 #[derive(Debug)]
-pub(crate) struct ActiveRequest(Arc<Requests>);
+pub struct ActiveRequest(Arc<Requests>);
 
 impl Drop for ActiveRequest {
     fn drop(&mut self) {
@@ -91,18 +59,19 @@ impl Drop for ActiveRequest {
     }
 }
 
-/// A connection's service; the connection counts until it is dropped. Each request has its [`ActiveRequest`] among its
-/// extensions.
+/// A connection's service. Each request has its [`ActiveRequest`] among its extensions.
 #[derive(Clone, Debug)]
-pub(crate) struct Counted<S> {
+pub struct Counted<S> {
     service: S,
+    port: Arc<Port>,
     requests: Arc<Requests>,
-    _permit: Arc<OwnedSemaphorePermit>,
 }
 
-impl<S: Service<Request<B>>, B> Service<Request<B>> for Counted<S>
+impl<S: Service<Request<Body>>, B> Service<Request<B>> for Counted<S>
 where
     S::Future: Send + 'static,
+    B: HttpBody<Data = Bytes> + Send + 'static,
+    B::Error: Into<axum::BoxError>,
 {
     type Response = S::Response;
     type Error = S::Error;
@@ -117,7 +86,7 @@ where
         self.requests.arrived.fetch_add(1, Ordering::AcqRel);
         let turn = Arc::new(ActiveRequest(Arc::clone(&self.requests)));
         request.extensions_mut().insert(Arc::clone(&turn));
-        let answer = self.service.call(request);
+        let answer = self.service.call(request.map(|body| Upload::watch(Body::new(body), &self.port)));
         async move {
             let answer = answer.await;
             drop(turn);
@@ -129,15 +98,16 @@ where
 
 /// A connection's stream, which closes when it has been idle for too long.
 #[derive(Debug)]
-pub(crate) struct IdleTimeout<S> {
+pub struct IdleTimeout<S> {
     stream: S,
-    room: Slots,
+    port: Arc<Port>,
     requests: Arc<Requests>,
     /// Requests that had arrived at the last look.
     seen: u64,
     /// A part of the next request's head is here.
     has_begun: bool,
     idle: Option<Idle>,
+    _slot: OwnedSemaphorePermit,
 }
 
 /// The start of an idle period, and the timer for the next check.
@@ -151,13 +121,15 @@ impl<S> IdleTimeout<S> {
     fn is_over(&mut self, context: &mut Context<'_>) -> bool {
         let idle = self
             .idle
-            .get_or_insert_with(|| Idle { since: Instant::now(), look: Box::pin(sleep(self.room.head_deadline)) });
+            .get_or_insert_with(|| Idle { since: Instant::now(), look: Box::pin(sleep(self.port.head_deadline)) });
         while idle.look.as_mut().poll(context).is_ready() {
-            let is_crowded = self.room.free.available_permits() < self.room.wanted;
-            if self.has_begun || is_crowded || idle.since.elapsed() >= CLIENT_IDLE_MAX {
+            if self.has_begun || self.port.is_crowded() || idle.since.elapsed() >= IDLE_MAX {
+                if self.has_begun || self.seen == 0 {
+                    self.port.count(if self.has_begun { Closed::HalfRequest } else { Closed::Silent });
+                }
                 return true;
             }
-            idle.look.as_mut().reset(Instant::now() + self.room.head_deadline);
+            idle.look.as_mut().reset(Instant::now() + self.port.head_deadline);
         }
         false
     }
