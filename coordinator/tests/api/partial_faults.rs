@@ -5,7 +5,7 @@ use warifu_testkit::{ensure_contains, http, metric_value, until};
 
 use super::support::{Fault, Fixture, code, must_fixture_with_session, must_sign, must_signing_fixture};
 
-async fn until_metric(fixture: &Fixture, name: &str, is_wanted: fn(f64) -> bool) -> anyhow::Result<()> {
+pub(super) async fn until_metric(fixture: &Fixture, name: &str, is_wanted: fn(f64) -> bool) -> anyhow::Result<()> {
     let name = format!("warifu_coordinator_{name}");
     until(&name, async || Ok(metric_value(&fixture.page("/metrics").await.1, &name).is_some_and(is_wanted))).await
 }

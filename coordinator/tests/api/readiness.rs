@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
-use warifu_api::{SignDocument, StatusAnswer};
+use warifu_api::{SignBody, SignDocument, StatusAnswer};
 use warifu_protocol::{OrderCommand, Statement};
 use warifu_testkit::{HOUR, Wait, metric_value, set_validity};
 
+use super::partial_faults::until_metric;
 use super::support::{
-    CARDS, CREDENTIAL, DOCTORS, Fault, Fixture, crl, failed, must_fixture_with_session, must_sign, now, order, sign_one,
+    CARDS, CREDENTIAL, DOCTORS, Fault, Fixture, code, crl, failed, must_fixture_with_session, must_sign, now, order,
+    sign_one,
 };
 
 /// How soon a change is told.
@@ -105,7 +107,9 @@ async fn status_page_and_metrics_say_what_a_document_meets() {
     assert_eq!(few.status.signers_ready, 2, "{few:?}");
     assert!(few.ready.1.contains("a signature needs 3") && few.ready.1.contains("node 2 does not respond"), "{few:?}");
     assert!(few.metrics.contains("warifu_coordinator_node_up{node=\"2\"} 0"), "{}", few.metrics);
-    assert_eq!(failed(&sign_one(&fixture, fixture.document(5)).await), ("signers-unavailable", 503));
+    until_metric(&fixture, "cut_off", |value| value == 1.0).await.unwrap();
+    let refused = fixture.client("clinic").sign(&SignBody { documents: vec![fixture.document(5)] }).await;
+    assert_eq!(code(&refused.unwrap_err()), ("signers-unavailable", 503));
 
     let end = Said::by(&fixture).await;
     for (name, value) in [

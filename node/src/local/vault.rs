@@ -121,7 +121,7 @@ pub(super) fn made_at(transaction: &redb::ReadTransaction, from: u32) -> Result<
         return Ok(Moment { wall: 0, running: 0 });
     };
     let running = transaction.open_table(MADE_AT_RUNNING)?.get(generation.value())?;
-    Ok(Moment { wall: wall.value(), running: running.map_or(wall.value(), |running| running.value()) })
+    Ok(Moment { wall: wall.value(), running: running.as_ref().unwrap_or(&wall).value() })
 }
 
 impl LocalStore {

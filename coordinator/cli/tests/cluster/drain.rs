@@ -41,8 +41,8 @@ async fn a_drain_moves_the_work_away_and_is_refused_for_the_last_one_that_can_do
     let run = Running::start(LocalCluster::found_with_coordinators(&options, 2)?, directory).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = doctor.log_in(&run.cluster, &run.desk().path("session.json"), KeyKind::Ed25519, 100).await?;
-    let [first, second] = [0, 1].map(|place| run.cluster.client_of(place, doctor.client, READY));
-    let (first, second) = (first?, second?);
+    let first = run.cluster.client_of(0, doctor.client, READY)?;
+    let second = run.cluster.client_of(1, doctor.client, READY)?;
 
     let leader = run.leader_at(1).await?;
     let follower = leader % NODES + 1;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
+use warifu_api::ApiError;
 use warifu_client::keys::KeyKind;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
@@ -92,6 +93,7 @@ async fn status_readiness_and_metrics_agree_on_whether_signing_is_possible() -> 
         match request.sign(&session.client, &session.anchors).await {
             Ok(_) => Ok("signed".to_owned()),
             Err(TerminalError::Refused { problem }) => Ok(problem.code().to_owned()),
+            Err(TerminalError::Api(ApiError::Problem(problem))) => Ok(problem.code().to_owned()),
             Err(other) => Err(other.into()),
         }
     };

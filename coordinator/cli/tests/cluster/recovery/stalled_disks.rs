@@ -1,6 +1,6 @@
 //! Disks that hang under running nodes.
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use warifu_protocol::OrderCommand;
 use warifu_testkit::disk::{Disk, Fault, Occasion, Shim};
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, metric_value, node, until};
@@ -37,9 +37,9 @@ async fn a_disk_that_hangs_is_named_and_costs_the_leadership_unless_it_is_the_jo
 
     let leader = run.leader_at(1).await?;
     hang(leader, ".journal")?;
-    let stop = run.cluster.order(OrderCommand::Suspend { credential: other }, None).await?.stop.expect("a stop").stop;
+    let stop = run.cluster.order(OrderCommand::Suspend { credential: other }, None).await;
+    ensure_contains!(stop.err().context("a journal lacks the stop")?.to_string(), "in force, but NOT DONE");
     let desk = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
-    until("all sites hold the stop", async || Ok(desk.stop(stop).await?.receipts.len() == 3)).await?;
     run.until_page_says(leader, "a write to the journal has waited").await?;
     run.sign_as(&doctor, "beside-the-journal").await?;
     eventually(async || {

@@ -55,7 +55,7 @@ impl Part {
     pub(crate) fn found(self, outcome: Result<String, ErrorBody>) -> Finding {
         match outcome {
             Ok(detail) => Finding { part: self, result: Check::Passed, advice: Text::default(), detail },
-            Err(failure) => self.failed(Text::new(failure.ja, failure.en), failure.detail.unwrap_or_default()),
+            Err(failure) => self.failed(Text::new(failure.ja, failure.en), failure.detail.unwrap_or_default().into()),
         }
     }
 

@@ -35,8 +35,9 @@ pub struct ErrorBody {
     pub en: String,
     pub retry: Retry,
     /// Technical details for support staff.
+    #[schema(value_type = Option<String>)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub detail: Option<String>,
+    pub detail: Option<Box<str>>,
     /// The URL at which the holder logs in, if that is needed.
     #[schema(value_type = Option<String>)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -73,7 +74,7 @@ impl ErrorBody {
     }
 
     pub(crate) fn with_detail(code: Code, detail: impl Into<String>) -> Self {
-        Self { detail: Some(detail.into()), ..Self::new(code) }
+        Self { detail: Some(detail.into().into()), ..Self::new(code) }
     }
 
     /// Replaces the code's default message with a more specific one. Applications rely on the code.
@@ -139,7 +140,7 @@ impl ErrorBody {
     fn untried_pin(error: &CardError, ja: &str, en: &str) -> Self {
         let ja = format!("このカードの暗証番号は{ja}です。カードには送っていないため、残り回数は減っていません。");
         let en = format!("This card's PIN has {en}. It was not sent to the card, so no try was used.");
-        Self { detail: Some(chain(error)), ..Self::wrong_pin_with(&ja, &en) }
+        Self { detail: Some(chain(error).into()), ..Self::wrong_pin_with(&ja, &en) }
     }
 
     fn wrong_pin_with(ja: &str, en: &str) -> Self {
@@ -173,7 +174,9 @@ impl IntoResponse for ErrorBody {
 impl From<&CardError> for ErrorBody {
     fn from(error: &CardError) -> Self {
         let code = match error {
-            CardError::WrongPin { tries } => return Self { detail: Some(chain(error)), ..Self::wrong_pin(*tries) },
+            CardError::WrongPin { tries } => {
+                return Self { detail: Some(chain(error).into()), ..Self::wrong_pin(*tries) };
+            }
             CardError::Locked { .. } => Code::CardLocked,
             CardError::NoModule { .. }
             | CardError::NoToken { .. }

@@ -157,7 +157,7 @@ impl Agent {
 
     /// Returns the error for an operation that a logout interrupted.
     pub(crate) fn logged_out(&self, holder: &Name) -> ErrorBody {
-        ErrorBody { detail: Some("the holder logged out during the request".to_owned()), ..self.login_needed(holder) }
+        ErrorBody { detail: Some("the holder logged out during the request".into()), ..self.login_needed(holder) }
     }
 
     /// Rewords `clock-wrong` at a gateway, where the clock of the holder's own machine is not the cause.
