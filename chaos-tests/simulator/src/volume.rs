@@ -194,7 +194,9 @@ impl Volume {
 }
 
 pub(crate) fn plan_body(offers: Vec<NodeSigned<Offer>>, added: Vec<Order>, at: UnixMillis) -> PlanBody {
-    PlanBody { added, ..PlanBody::new(at, offers) }
+    // The officers accept whatever time a wrong clock has left in an offer.
+    let accepts_future_time = offers.iter().map(|offer| offer.node).collect();
+    PlanBody { added, accepts_future_time, ..PlanBody::new(at, offers) }
 }
 
 /// Has the security officers approve a plan, and each site check it and consent, with its old and its new identity.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use warifu_archive::atomic_file::sync_parent;
 use warifu_core::identity::NodeIdentity;
-use warifu_core::recovery::{Extract, Journals, Offer, OfferedPoint, Plan, PlanFile, store_of};
+use warifu_core::recovery::{Extract, Journals, Offer, OfferedPoint, Plan, PlanFile, journal_start, store_of};
 use warifu_protocol::{Consent, Genesis, NodeEntry, NodeSigned, Order, OrderCommand, RosterChain, StoreId, UnixMillis};
 
 use super::fence::Fence;
@@ -22,9 +22,6 @@ use crate::keys::{KeysError, NodeKeys, load_identity_key};
 use crate::state::StateDatabase;
 use crate::store::DatabaseOptions;
 use crate::{clock, durable, start_files};
-
-/// The offered journal begins this long before the site's oldest point, because the plan may choose an older one.
-const JOURNAL_LEAD_MILLIS: u64 = 7 * 24 * 3_600_000;
 
 pub(super) struct Site {
     pub(super) config: NodeConfig,
@@ -78,8 +75,10 @@ impl Site {
         let scratch =
             temporary.as_ref().map_or(&*self.config.node.data, |directory| directory.path()).join("recovery-scratch");
         let (mut points, of_point) = self.check_points(&scratch, registries, &say)?;
-        let journals =
-            self.journals(points.first().map(|oldest| oldest.point.at.minus(JOURNAL_LEAD_MILLIS)).unwrap_or_default())?;
+        // The earlier recoveries decide where the offered journal begins, so a first reading keeps only the roster.
+        let changes = self.journals(UnixMillis(u64::MAX))?.into_extract().roster;
+        let since = points.first().map(|oldest| journal_start(&oldest.point, &changes, clock::now()));
+        let journals = self.journals(since.unwrap_or_default())?;
         let is_current = points.iter().all(|one| journals.reaches(one.point.index));
         points.iter_mut().for_each(|one| one.is_journalled = is_current && journals.covers(one.point.index));
         let mut journal = journals.into_extract();
@@ -106,12 +105,7 @@ impl Site {
     ) -> anyhow::Result<Vec<NodeSigned<Consent>>> {
         let (node, entry) = (self.config.node.id, self.old_entry(plan)?);
         plan.approved(file)?;
-        let latest = clock::now().plus(plan.chain.cluster().policy.clock_skew_millis_max);
-        ensure!(
-            plan.body.at <= latest,
-            "the plan is dated {}, which is in the future: correct the clocks",
-            plan.body.at
-        );
+        plan.check_date(clock::now())?;
         let (old, new) = (self.saved_identity(entry)?, self.offered_keys(plan)?.identity(node, self.genesis.cluster()));
         let journal = self.journals(plan.offer(node)?.journal.since)?.into_extract();
         plan.check_journal(node, &journal)?;

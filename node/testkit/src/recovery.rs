@@ -2,7 +2,7 @@
 
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{Extract, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary};
-use warifu_protocol::{FinishedPlan, NodeEntry, RosterChain, Sha256};
+use warifu_protocol::{FinishedPlan, NodeEntry, RosterChain, Sha256, UnixMillis};
 
 use crate::roster::{identity, node_entry_of, node_key};
 use crate::world::World;
@@ -23,6 +23,12 @@ impl Recovery {
         Self::of(world, &RosterChain::founded(&world.genesis), &sites, 40)
     }
 
+    /// As [`Self::first`], with journals that end at this future time.
+    pub fn from_future(world: &World, future: UnixMillis) -> Self {
+        let sites = [1, 2, 3].map(|site| identity(world.cluster(), site));
+        Self::of_journals(world, &RosterChain::founded(&world.genesis), &sites, 40, Some(future))
+    }
+
     /// The same sites recover it again.
     pub fn second(&self, world: &World) -> Self {
         Self::of(world, &self.chain, &self.sites, 50)
@@ -30,13 +36,26 @@ impl Recovery {
 
     /// These sites recover the cluster of this chain. Site k gets the keys of number `seed` + k.
     pub fn of(world: &World, before: &RosterChain, named: &[NodeIdentity], seed: u8) -> Self {
+        Self::of_journals(world, before, named, seed, None)
+    }
+
+    fn of_journals(
+        world: &World,
+        before: &RosterChain,
+        named: &[NodeIdentity],
+        seed: u8,
+        future: Option<UnixMillis>,
+    ) -> Self {
         let successor =
             |old: &NodeIdentity| NodeIdentity::new(old.node(), world.cluster(), node_key(seed + old.node().get()));
         let offers = named.iter().map(|old| {
             let entry = node_entry_of(old.node(), seed + old.node().get());
-            old.sign(offer(world, before, NodeEntry { identity: successor(old).public_key(), ..entry }))
+            let mut offer = offer(world, before, NodeEntry { identity: successor(old).public_key(), ..entry });
+            offer.journal.end = future.unwrap_or_default();
+            old.sign(offer)
         });
-        let body = PlanBody::new(world.now, offers.collect());
+        let mut body = PlanBody::new(world.now, offers.collect());
+        body.accepts_future_time.extend(named.iter().map(NodeIdentity::node).filter(|_| future.is_some()));
         let plan = Plan::of(&world.genesis, body.clone()).unwrap();
         let orders = Vec::from_iter(plan.replacements().map(|order| world.officers.approve(order.clone(), &[])));
         let approvals =

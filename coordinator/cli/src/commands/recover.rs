@@ -10,8 +10,11 @@ use warifu_client::files::{self, MODE_PERSONAL, MODE_PUBLIC};
 use warifu_core::recovery::{FILE_BYTES_MAX, Offer, Plan, PlanBody, PlanFile, PointSummary, RecoveryError};
 use warifu_desk::orders::OrderFile;
 use warifu_protocol::printable::error_chain;
-use warifu_protocol::{FinishedPlan, Genesis, NodeId, NodeSigned, Refusal, RosterChain, RosterFile, Sha256};
+use warifu_protocol::{
+    FinishedPlan, Genesis, NodeId, NodeSigned, Refusal, RosterChain, RosterFile, Sha256, UnixMillis,
+};
 
+use super::credential::node_id;
 use crate::args::PassphraseArgs;
 use crate::console::Console;
 use crate::error::CommandError;
@@ -34,6 +37,10 @@ pub(crate) enum RecoverCommand {
         /// Go on although fewer than t journals are whole. What was revoked after the backup may then sign again
         #[arg(long, conflicts_with = "drill")]
         accept_journal_gaps: bool,
+        /// Go on although the journals or points of these sites have a time in the future. Until that time, the old stores
+        /// count in searches and proofs of absence
+        #[arg(long, value_name = "SITE", num_args = 1.., value_parser = node_id)]
+        accept_future_time: Vec<NodeId>,
         /// The SHA-256 of each earlier plan that some sites consented to, and that is given up
         #[arg(long, value_name = "SHA256", num_args = 1..)]
         replaces: Vec<Sha256>,
@@ -91,6 +98,8 @@ pub(crate) struct GenesisArg {
 struct Outline<'a> {
     plan: Sha256,
     point: &'a PointSummary,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    future_time: Option<UnixMillis>,
     sites: BTreeSet<NodeId>,
     share_holders: BTreeSet<NodeId>,
     restrictions: Vec<&'a str>,
@@ -101,7 +110,16 @@ struct Outline<'a> {
 
 pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), CommandError> {
     let plan = match command {
-        RecoverCommand::Plan { offers, drill, add, accept_journal_gaps, replaces, out, cluster } => {
+        RecoverCommand::Plan {
+            offers,
+            drill,
+            add,
+            accept_journal_gaps,
+            accept_future_time,
+            replaces,
+            out,
+            cluster,
+        } => {
             let genesis = load_genesis(&cluster.genesis)?;
             let offers = offers.iter().map(|path| files::read_json(path, "recovery offer", FILE_BYTES_MAX));
             let offers: Vec<NodeSigned<Offer>> = offers.collect::<Result<_, _>>()?;
@@ -111,6 +129,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
                 PlanBody {
                     is_drill: drill,
                     accepts_journal_gaps: accept_journal_gaps,
+                    accepts_future_time: BTreeSet::from_iter(accept_future_time),
                     added,
                     replaces,
                     ..PlanBody::new(now(), offers)
@@ -186,6 +205,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
     let outline = Outline {
         plan: plan.digest,
         point: &plan.point,
+        future_time: plan.future_time(),
         sites: plan.sites(),
         share_holders: plan.share_holders(),
         restrictions: plan.restrictions.certain.iter().map(|one| &*one.summary).collect(),

@@ -2,7 +2,7 @@
 
 use warifu_protocol::description::{Description, NoSources};
 use warifu_protocol::language::Language;
-use warifu_protocol::{ClusterRecord, Order, OrderCommand};
+use warifu_protocol::{ClusterRecord, Order, OrderCommand, UnixMillis};
 
 use super::indexes::recoveries_before;
 use super::{Offer, OfferedPoint, Plan, Restriction, recovered_node};
@@ -29,8 +29,9 @@ impl Plan {
             0 => String::new(),
             count => format!("; {count} switch(es) to a new key only suspend"),
         };
+        let set_back = if self.sets_times_back() { ", set back to the plan's time" } else { "" };
         format!(
-            "point of {}; all {} key(s) at {} sites; {} later restriction(s) hold; {} later order(s) are lost{suspended}",
+            "point of {}{set_back}; all {} key(s) at {} sites; {} later restriction(s) hold; {} later order(s) are lost{suspended}",
             self.point.at,
             self.point.keys,
             self.share_holders().len(),
@@ -57,7 +58,12 @@ impl Plan {
                 end if !offer.follows(&self.point) => format!("its journal MAY LACK restrictions, and ends at {end}"),
                 end => format!("its journal ends at {end}"),
             };
-            lines.push(format!("  site {site}: {shares}; {journal}"));
+            let latest = match offer.latest_time() {
+                UnixMillis(0) => String::new(),
+                at if self.present.precedes(at) => format!("; its latest time is {at}, IN THE FUTURE"),
+                at => format!("; its latest time is {at}"),
+            };
+            lines.push(format!("  site {site}: {shares}; {journal}{latest}"));
             lines.extend(
                 offer.successor.iter().map(|node| format!("    new key {} at {}", node.identity, node.address)),
             );
@@ -66,14 +72,11 @@ impl Plan {
             lines.extend((!items.is_empty()).then(|| format!("{title}:")));
             lines.extend(items.into_iter().map(|item| format!("  {item}")));
         };
-        let newer = self.body.offers.iter().filter_map(|offer| {
-            let point = &offer.body.points.last().filter(|one| one.point.index > self.point.index)?.point;
-            Some(format!("site {}: point {} of {}", offer.node, point.index, point.at))
-        });
         section(
             "Too few sites offer these NEWER points; less is lost if the others can correct their offers, or have a later copy",
-            newer.collect(),
+            self.describe_newer_points(false),
         );
+        section("These newer points are SKIPPED, because they lie in the future", self.describe_newer_points(true));
         let changes = self.later_changes().flat_map(|(order, before)| self.describe_change(order, before));
         section("These later changes of the cluster hold", changes.collect());
         section(
@@ -119,13 +122,60 @@ impl Plan {
         lines
     }
 
+    /// Names each site's newest point after the plan's, among those that lie in the future or among the others.
+    fn describe_newer_points(&self, in_future: bool) -> Vec<String> {
+        let newer = self.body.offers.iter().filter_map(|offer| {
+            let is_meant = |one: &&OfferedPoint| {
+                // A plan that takes a future point has skipped none for its time.
+                let is_skipped = self.present.precedes(one.point.at) && !self.sets_times_back();
+                one.point.index > self.point.index && is_skipped == in_future
+            };
+            let point = &offer.body.points.iter().rfind(is_meant)?.point;
+            Some(format!("site {}: point {} of {}", offer.node, point.index, point.at))
+        });
+        newer.collect()
+    }
+
+    /// Returns the latest true time that the journals are known to reach.
+    fn journalled_until(&self) -> Option<UnixMillis> {
+        let mut times = vec![self.point.at];
+        for offer in &self.body.offers {
+            let journal = &offer.body.journal;
+            times.push(journal.end);
+            if self.present.precedes(journal.end) {
+                times.extend(journal.dates().into_values());
+            }
+        }
+        times.into_iter().filter(|at| at.0 > 0 && !self.present.precedes(*at)).max()
+    }
+
     /// Says what the plan cannot know or promise.
     fn describe_limits(&self) -> Vec<String> {
         let cluster = self.chain.cluster();
-        let end = self.body.offers.iter().map(|offer| offer.body.journal.end).fold(self.point.at, Ord::max);
-        let mut lines = vec![format!(
-            "Orders after {end} are in no offered journal. If the CA's records have a later stop, the desk must add it."
-        )];
+        let advice = "If the CA's records have a later stop, the desk must add it.";
+        let mut lines = vec![match (self.journalled_until(), self.future_time()) {
+            (Some(end), None) => format!("Orders after {end} are in no offered journal. {advice}"),
+            (Some(end), Some(_)) => format!("Orders after {end} may be in no offered journal. {advice}"),
+            (None, _) => {
+                "No offered journal shows when it truly ends. If the CA's records have a stop that neither the \
+                point nor this plan has, the desk must add it."
+                    .to_owned()
+            }
+        }];
+        if let Some(future) = self.future_time() {
+            lines.push(format!(
+                "A FUTURE TIME IS ACCEPTED: the new log begins at {}, and the old stores count in searches and proofs of \
+                 absence until {future}.",
+                self.body.at
+            ));
+        }
+        if self.sets_times_back() {
+            lines.push(
+                "No earlier point is complete, so the point's TIMES ARE SET BACK. Certificates that ended too early hold \
+                 again, and cards whose notice ended too early are unbound."
+                    .to_owned(),
+            );
+        }
         if self.body.accepts_journal_gaps {
             lines
                 .push("GAPS IN THE JOURNALS ARE ACCEPTED: what was revoked after the point may sign again.".to_owned());
@@ -133,7 +183,7 @@ impl Plan {
         if cluster.is_strict() {
             lines.push("The cluster stays strict.".to_owned());
         }
-        lines.push("All sessions and all orders in the inbox end.".to_owned());
+        lines.push("All sessions and all orders in the inbox end, and all handovers of cards become void.".to_owned());
         if self.sites().len() < cluster.stop_quorum() {
             lines.push(format!(
                 "A lying site could still sign together with the absent ones; offers of {} sites would rule that out.",

@@ -29,6 +29,20 @@ pub enum RecoveryError {
     TooFewSites { present: usize, needed: usize },
     #[error("the offer of site {site} is dated {at}, after the plan: correct the clocks")]
     Future { site: NodeId, at: UnixMillis },
+    #[error(
+        "these offers have a time in the future: {found}. The desk checks its own clock first. If that is right, the security officers must accept those times: pass `--accept-future-time {sites}` (runbook recover)"
+    )]
+    FutureTime { found: String, sites: String },
+    #[error("the plan is dated {at}, which is in the future: correct the clocks")]
+    PlanAhead { at: UnixMillis },
+    #[error(
+        "the plan is dated {at}, more than {days} days ago: this site and the desk check their clocks, and the desk makes the plan again"
+    )]
+    PlanTooOld { at: UnixMillis, days: u64 },
+    #[error(
+        "the plan of {at} takes the backup point of {point} for a future one, but that time has passed: this site and the desk check their clocks, and the desk makes the plan again"
+    )]
+    FuturePassed { at: UnixMillis, point: UnixMillis },
     #[error("the offer of site {site} is for a drill, and can recover nothing")]
     DrillOffer { site: NodeId },
     #[error("the offer of site {site} is for a real recovery, not for a drill")]

@@ -10,10 +10,13 @@
 //! 5. Each site derives the same state from the backup point and the plan, which carries later restrictions over
 //!    ([`crate::registry::recover`]).
 //! 6. An old node that is shown the finished plan stops for good (`finished.rs`).
+//!
+//! A recovery is also the way back from a log whose time is in the future (`future.rs`).
 
 mod description;
 mod error;
 mod finished;
+mod future;
 mod indexes;
 mod journal;
 mod offer;
@@ -24,6 +27,7 @@ mod switches;
 
 pub use error::RecoveryError;
 pub use finished::{PlanIgnored, count_recoveries, finished_plans, judge_plan};
+pub use future::{accepted_future, journal_start};
 pub use indexes::{begins_recovery, is_carried};
 pub use journal::{CrlNumbers, Extract, JournalEntry, JournalLine, Journals, LostOrder, Restriction};
 pub use offer::{Offer, OfferedPoint, PointSummary};

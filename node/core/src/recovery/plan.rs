@@ -12,6 +12,7 @@ use warifu_protocol::{
     OrderId, PublicKey, RosterChain, Sha256, SpkiHash, StoreId, UnixMillis,
 };
 
+use super::future::{Present, carrying};
 use super::indexes::{MARK, begins_recovery, first_index};
 use super::{JournalEntry, JournalLine, LostOrder, Offer, PointSummary, RecoveryError, Restriction, Restrictions};
 
@@ -27,9 +28,13 @@ pub struct PlanBody {
     pub added: Vec<Order>,
     /// The plans that were given up for this one.
     pub replaces: Vec<Sha256>,
-    /// The version at which the new log begins. Stored plans name none and keep their digest, so this is the last field.
+    /// The version at which the new log begins. Stored plans name none and keep their digest, so only fields that
+    /// they lack too may follow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_version: Option<u16>,
+    /// The sites whose time in the future the officers accept.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub accepts_future_time: BTreeSet<NodeId>,
 }
 
 impl PlanBody {
@@ -44,7 +49,13 @@ impl PlanBody {
             added: Vec::new(),
             replaces: Vec::new(),
             log_version: Some(LOG_ENTRY_VERSION),
+            accepts_future_time: BTreeSet::new(),
         }
+    }
+
+    /// Returns true for a plan of a release before 0.6.0.
+    pub(super) fn is_stored(&self) -> bool {
+        self.log_version.is_none_or(|version| version < 6)
     }
 }
 
@@ -62,6 +73,9 @@ pub struct Plan {
     pub number: u8,
     /// True for a stored plan in which a site of release 0.4.0 took part. It still derives the state as that release did.
     pub follows_version_4: bool,
+    /// The point's time, unless that was in the future at this recovery or an earlier one: then the time of that recovery.
+    pub(crate) point_time: UnixMillis,
+    pub(super) present: Present,
     /// The cluster at each revision of the chain.
     rosters: Vec<ClusterRecord>,
     /// The median of the journals' times for each order, by digest.
@@ -71,23 +85,28 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Verifies the offers, and chooses the newest point that t of them have.
+    /// Verifies the offers, and chooses the newest point that t of them have. A point in the future is the last resort.
     pub fn of(genesis: &Genesis, body: PlanBody) -> Result<Self, RecoveryError> {
         if let Some(version) = body.log_version.filter(|version| *version > LOG_ENTRY_VERSION) {
             return Err(RecoveryError::PlanTooNew { version });
         }
         let (chain, rosters) = newest_chain(genesis, &body.offers)?;
         check_offers(chain.cluster(), &body)?;
-        let point = newest_point(chain.cluster(), &body.offers)?;
-        let (present, needed) =
+        let present = Present::of(&body, chain.cluster());
+        present.check_accepted(&body)?;
+        let point = newest_point(chain.cluster(), &body.offers, present)?;
+        let point_time = present.true_time(&body, &point, chain.orders());
+        let (whole, needed) =
             (body.offers.iter().filter(|offer| offer.body.follows(&point)).count(), chain.cluster().threshold.0);
-        if present < needed.into() && (body.is_drill || !body.accepts_journal_gaps) {
-            return Err(RecoveryError::JournalGaps { present, needed });
+        if whole < needed.into() && (body.is_drill || !body.accepts_journal_gaps) {
+            return Err(RecoveryError::JournalGaps { present: whole, needed });
         }
         let follows_version_4 = body.log_version.is_none()
             && !chain.cluster().is_strict()
             && body.offers.iter().any(|offer| offer.body.journal.is_of_version_4());
-        let restrictions = Restrictions::of(&body, &point, &rosters[point.revision as usize..], follows_version_4)?;
+        let truly_dated = PointSummary { at: point_time, ..point.clone() };
+        let restrictions =
+            Restrictions::of(&body, &truly_dated, &rosters[point.revision as usize..], follows_version_4)?;
         let dates = median_dates(&body.offers);
         // Every version counts, so that one site can hide neither an order's holders nor its expiry.
         let lost =
@@ -106,6 +125,8 @@ impl Plan {
             lost,
             number,
             follows_version_4,
+            point_time,
+            present,
             rosters,
             dates,
             replacements: Vec::new(),
@@ -164,7 +185,7 @@ impl Plan {
     #[must_use]
     pub fn time_of(&self, order: &Order) -> UnixMillis {
         let journalled = self.dates.get(&order.body.digest()).copied().unwrap_or(self.body.at);
-        journalled.min(self.body.at).max(self.point.at)
+        journalled.min(self.body.at).max(self.point_time)
     }
 
     /// Returns by log index those other orders on which f + 1 journals agree.
@@ -183,6 +204,26 @@ impl Plan {
         agreed
     }
 
+    /// Returns by digest the journalled orders up to the point that are unexpired at the plan's time. Each has its latest
+    /// offered expiry, and whether f + 1 journals have it.
+    pub(crate) fn earlier_orders(&self) -> impl Iterator<Item = (Sha256, UnixMillis, bool)> {
+        let mut all = BTreeMap::<_, (UnixMillis, BTreeSet<NodeId>)>::new();
+        for offer in &self.body.offers {
+            let journal = &offer.body.journal;
+            let others = journal.other_orders().map(|one| (one.index, one.digest, one.not_after));
+            let applied = |one: &Restriction| Some((one.index?, one.order.body.digest(), one.order.body.not_after));
+            for (index, digest, not_after) in others.chain(journal.restrictions.iter().filter_map(applied)) {
+                if index <= self.point.index && not_after >= self.body.at {
+                    let (expiry, sites) = all.entry(digest).or_default();
+                    *expiry = not_after.max(*expiry);
+                    sites.insert(offer.node);
+                }
+            }
+        }
+        let liars = usize::from(self.chain.cluster().liars);
+        all.into_iter().map(move |(digest, (expiry, sites))| (digest, expiry, sites.len() > liars))
+    }
+
     /// Returns the journal that each site keeps of the plan, for a second recovery from the same point. `chain` is
     /// [`Self::signed_chain`].
     #[must_use]
@@ -198,7 +239,7 @@ impl Plan {
         };
         let failed = self.restrictions.failed_switches.iter().map(|(one, _)| one);
         for one in self.restrictions.certain.iter().chain(failed) {
-            let is_unexpired = one.order.body.not_after >= self.point.at;
+            let is_unexpired = one.order.body.not_after >= self.point_time;
             entries.push(restriction(one, one.index.or_else(|| is_unexpired.then(|| self.index()))));
         }
         // A stop that has merely expired is left out, because the next recovery would take it for certain if every site held it.
@@ -220,9 +261,10 @@ impl Plan {
             if self.replacements.is_empty() {
                 id[..MARK.len()].copy_from_slice(MARK);
             }
+            let future = self.future_time().filter(|_| self.replacements.len() == 1);
             let order = OrderBody {
                 cluster: cluster.cluster,
-                id: OrderId::new(id),
+                id: future.map_or(OrderId::new(id), carrying),
                 not_after: self.body.at,
                 object_version: cluster.roster_version,
                 command: OrderCommand::ReplaceStore { store: store_of(&node.identity), node },
@@ -308,14 +350,19 @@ fn check_offers(cluster: &ClusterRecord, body: &PlanBody) -> Result<(), Recovery
     if present < needed { Err(RecoveryError::TooFewSites { present, needed }) } else { Ok(()) }
 }
 
-fn newest_point(cluster: &ClusterRecord, offers: &[NodeSigned<Offer>]) -> Result<PointSummary, RecoveryError> {
+fn newest_point(
+    cluster: &ClusterRecord,
+    offers: &[NodeSigned<Offer>],
+    present: Present,
+) -> Result<PointSummary, RecoveryError> {
     let needed = cluster.threshold.0;
     let is_complete = |point: &&PointSummary| {
         point.revision <= cluster.revision()
             && offers.iter().filter(|offer| offer.body.has(point)).count() >= needed.into()
     };
     let points = offers.iter().flat_map(|offer| &offer.body.points).map(|one| &one.point);
-    points.filter(is_complete).max_by_key(|point| point.index).cloned().ok_or_else(|| {
+    let rank = |point: &&PointSummary| (!present.precedes(point.at), point.index);
+    points.filter(is_complete).max_by_key(rank).cloned().ok_or_else(|| {
         let found = offers.iter().map(|offer| format!("site {} has {}", offer.node, offer.body.describe_points()));
         RecoveryError::NoCommonPoint { needed, found: Vec::from_iter(found).join("; ") }
     })

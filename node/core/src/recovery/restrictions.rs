@@ -24,7 +24,7 @@ pub struct Restrictions {
 type Copies<'a> = BTreeMap<Sha256, Vec<&'a Restriction>>;
 
 impl Restrictions {
-    /// `rosters` has the cluster at each revision from the point's on.
+    /// `rosters` has the cluster at each revision from the point's on. `point` has its true time.
     pub(super) fn of(
         body: &PlanBody,
         point: &PointSummary,
@@ -33,8 +33,7 @@ impl Restrictions {
     ) -> Result<Self, RecoveryError> {
         let newest = rosters.last().expect("the point's revision is in the chain");
         // One site alone must not end a key for good. Stored plans must still derive the state that they did.
-        let is_stored = body.log_version.is_none_or(|version| version < 6);
-        let vouchers = usize::from(if is_stored { newest.liars } else { newest.liars.max(1) }) + 1;
+        let vouchers = usize::from(if body.is_stored() { newest.liars } else { newest.liars.max(1) }) + 1;
         let is_vouched = |copies: &[&Restriction]| {
             // Fewer than t sites must not erase evidence, even with a retired store's key for the missing consent.
             let needs_threshold =

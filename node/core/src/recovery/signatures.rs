@@ -69,7 +69,9 @@ impl Plan {
             && offered.other_orders().eq(journal.other_orders())
             && offered.roster.starts_with(&journal.roster)
             && offered.has_consent_rule >= journal.has_consent_rule;
-        if !is_offered {
+        // A node that has run since the plan may have signed at a time that the plan knows nothing of.
+        let has_run = journal.end > offered.end && self.present.precedes(journal.end);
+        if !is_offered || has_run {
             return Err(RecoveryError::JournalChanged);
         }
         self.chain.check_pin(chain_hash(self.chain.cluster().cluster, &offered.roster))?;

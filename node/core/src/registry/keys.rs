@@ -210,7 +210,8 @@ pub mod table {
     pub const BACKUPS: u8 = 0x7b;
     /// The time of the latest recovery.
     pub const RECOVERED: u8 = 0x7c;
-    /// Credentials, terminals and cards that were stopped, and whose record a recovery has lost.
+    /// Credentials, terminals and cards that were stopped, and whose record a recovery has lost. Also the lost log's CRL
+    /// numbers, and the future times of handover statements.
     pub const TOMBSTONE: u8 = 0x7d;
     /// CRL series and serial digest → the date of a signing certificate's routine revocation.
     pub const ROUTINE_REVOCATION: u8 = 0x7e;

@@ -27,6 +27,18 @@ pub(super) fn lose_later<S: StateStore>(state: &mut Overlay<'_, S>, plan: &Plan)
     Ok(())
 }
 
+/// Keeps the orders from being applied again that a log in the future has forgotten, because it took them for expired.
+pub(super) fn recall_earlier<S: StateStore>(state: &mut Overlay<'_, S>, plan: &Plan) -> Result<(), StateStoreError> {
+    for (digest, not_after, is_agreed) in plan.earlier_orders() {
+        if !state.order_applied(digest)? && !orders::is_order_lost(state, digest)? {
+            // One site's word must not have an order called applied.
+            let record = if is_agreed { orders::remember } else { orders::lose };
+            record(state, digest, not_after);
+        }
+    }
+    Ok(())
+}
+
 /// Marks the orders whose keys are still being generated or dealt. A lasting queue keeps its own.
 pub(super) fn lose_unfinished<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), StateStoreError> {
     let mut ceremonies = Vec::from_iter(state.open_ceremonies(usize::MAX)?.into_iter().map(|(id, _)| id));

@@ -36,6 +36,7 @@ mod recovery;
 mod replacements;
 mod roster;
 mod sessions;
+mod set_back;
 pub mod state_root;
 mod stops;
 mod store;

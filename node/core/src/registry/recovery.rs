@@ -21,8 +21,8 @@ use super::old_rules::{self, Stamp};
 use super::{
     Changes, CredentialRecord, CrlRecord, FacilityRecord, KeyReads as _, MembershipPlan, MembershipPlans, Overlay,
     Registry as _, SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings, credentials,
-    decode, encode, handover, history, key, lost_orders, nodes, orders, plan, reasons, roster, state_root, switch,
-    table,
+    decode, encode, handover, history, key, lost_orders, nodes, orders, plan, reasons, roster, set_back, state_root,
+    switch, table,
 };
 use crate::recovery::{Plan, Restrictions, recovered_node, store_of};
 
@@ -88,7 +88,7 @@ pub fn recover<S: StateStore>(
     if state_root::root(store)? != plan.point.root || !chain.goes_through(applied) {
         return Err(StateStoreError { reason: "it is not the registry of the plan's backup point".to_owned() });
     }
-    let now = plan.body.at.max(store.time()?);
+    let now = if plan.sets_times_back() { plan.body.at } else { plan.body.at.max(store.time()?) };
     let stamp = Stamp::of_recovery(store, plan, cluster)?;
     let context = Context { index: plan.index(), now, stamp, cluster, verified: None };
     let mut steps = Steps { store, write };
@@ -109,6 +109,10 @@ pub fn recover<S: StateStore>(
     steps.each(table::HANDOVERS, |state, key, _| handover::recovery::void_all(state, &context, decode(&key[1..])?))?;
     let carried = carry(&mut steps, &context, plan)?;
     steps.run(|state| Ok(lost_orders::lose_later(state, plan)?))?;
+    if plan.sets_times_back() {
+        steps.run(|state| Ok(lost_orders::recall_earlier(state, plan)?))?;
+        set_back::all(&mut steps, &context)?;
+    }
 
     let journalled = plan.agreed_orders();
     let (version, stores) = (ObjectVersion(u64::from(plan.number) << 32), StoreNumbers::of(cluster));
@@ -144,7 +148,7 @@ pub fn recover<S: StateStore>(
     steps.edit(table::CRL, |record: &mut CrlRecord| {
         // A desk sends a CRL again if its date differs from the active one's.
         record.this_update = record.this_update.minus(1);
-        (record.hash, record.next_update) = (CRL_TO_RELOAD, record.next_update.min(plan.point.at));
+        (record.hash, record.next_update) = (CRL_TO_RELOAD, record.next_update.min(plan.point_time));
     })?;
     Ok(carried)
 }
@@ -372,7 +376,7 @@ fn restrict_in_advance<S: StateStore>(
 }
 
 /// Changes a store in steps, each with its state root.
-struct Steps<'a, S> {
+pub(super) struct Steps<'a, S> {
     store: &'a mut S,
     write: fn(&mut S, &Changes) -> Result<(), StateStoreError>,
 }
@@ -396,7 +400,7 @@ impl<S: StateStore> Steps<'_, S> {
         Ok(result)
     }
 
-    fn each(
+    pub(super) fn each(
         &mut self,
         table: u8,
         step: impl Fn(&mut Overlay<'_, S>, Vec<u8>, &[u8]) -> Result<(), ApplyAbort>,
@@ -409,7 +413,7 @@ impl<S: StateStore> Steps<'_, S> {
         Ok(())
     }
 
-    fn edit<T: Serialize + DeserializeOwned>(
+    pub(super) fn edit<T: Serialize + DeserializeOwned>(
         &mut self,
         table: u8,
         edit: impl Fn(&mut T),

@@ -36,6 +36,7 @@ mod order_descriptions;
 mod orders;
 mod rebinding;
 mod recovery;
+mod recovery_future;
 mod recovery_orders;
 mod recovery_switches;
 mod refresh;

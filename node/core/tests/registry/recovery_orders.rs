@@ -355,7 +355,8 @@ fn one_sites_false_copy_neither_redates_an_order_nor_has_it_called_ignored() {
     order.approvals.clear();
     let entry = JournalEntry::of_order(&disaster.point, order.clone(), LATER).unwrap();
     let lie = read(vec![Some(JournalLine { number: 1, at: UnixMillis(u64::MAX), entry })]).into_extract();
-    let (plan, _) = disaster.signed(disaster.body(|offer| offer.journal = lie.clone()));
+    let body = disaster.body(|offer| offer.journal = lie.clone());
+    let (plan, _) = disaster.signed(PlanBody { accepts_future_time: [node(1)].into(), ..body });
     assert_eq!((plan.time_of(&order), plan.restrictions.ignored.len()), (plan.point.at, 0));
 }
 
@@ -386,8 +387,9 @@ fn a_carried_order_has_its_journalled_time_between_the_point_and_the_plan() {
     disaster.world.now = point.plus(99);
     for (at, expected) in [(point.plus(7), 7), (UnixMillis(0), 0), (UnixMillis(u64::MAX), 100)] {
         let journal = read(vec![Some(JournalLine { number: 1, at, entry: entry.clone() })]).into_extract();
-        let (store, carried) =
-            derive(&disaster, &disaster.signed(disaster.body(|offer| offer.journal = journal.clone())));
+        let mut body = disaster.body(|offer| offer.journal = journal.clone());
+        body.accepts_future_time.insert(node(1));
+        let (store, carried) = derive(&disaster, &disaster.signed(body));
         let event = store.history(credential).unwrap().pop().unwrap();
         let entry = Box::new(LogEntry::new(point.plus(expected), Command::Order(order.clone())));
         assert!(event.at == entry.at && is_carried(event.index), "{event:?}");

@@ -26,7 +26,7 @@ use warifu_protocol::{
 };
 
 use super::copies::{ArchiveCopy, Copies};
-use super::coverage::{Answers, Coverage, Tally};
+use super::coverage::{Answers, Coverage, Retirement, Tally};
 use super::error::AuditError;
 use super::remote::{Remote, Unanswered, gather};
 use super::revisions::Revisions;
@@ -39,8 +39,8 @@ pub struct Auditor {
     pub(super) trust: Trust,
     cluster: ClusterRecord,
     pub(super) revisions: Revisions,
-    /// For each retired store, a time by which the order that retired it was applied.
-    retired_by: Vec<UnixMillis>,
+    /// One for each retired store.
+    retirements: Vec<Retirement>,
     remote: Option<Remote>,
     /// Beside a cluster, they are those of its retired stores.
     copies: Option<Arc<Copies>>,
@@ -132,7 +132,7 @@ impl Auditor {
                 self.entries(&filter, Records::Omit, 1, &Silent).await.map(|found| found.entries).unwrap_or_default();
             let sites = BTreeSet::from_iter(found.iter().map(|found| found.log.node));
             if let Some(last) = found.last().filter(|_| sites.len() > self.cluster.liars.into()) {
-                self.retired_by[places].fill(last.entry.at);
+                self.retirements[places].iter_mut().for_each(|one| one.by = last.entry.at);
             }
         }
     }
@@ -191,15 +191,11 @@ impl Auditor {
     }
 
     fn new(genesis: &Genesis, revisions: Revisions) -> Self {
-        let mut retired_by = Vec::new();
-        for (order, record) in revisions.orders().iter().zip(&revisions.records[1..]) {
-            retired_by.resize(record.retired.len(), order.body.not_after);
-        }
         Self {
             trust: Trust::founded(genesis.clone()),
             cluster: revisions.latest().clone(),
+            retirements: revisions.retirements(),
             revisions,
-            retired_by,
             remote: None,
             copies: None,
         }
@@ -384,7 +380,7 @@ impl Auditor {
             }
         }
         let is_outdated = self.remote().is_some_and(|remote| remote.is_roster_outdated(&self.cluster));
-        tally.coverage(&self.cluster, &self.retired_by, from, is_outdated)
+        tally.coverage(&self.cluster, &self.retirements, from, is_outdated)
     }
 
     const fn remote(&self) -> Option<&Remote> {

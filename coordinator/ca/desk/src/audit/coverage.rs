@@ -56,6 +56,15 @@ pub struct UnheardLog {
     pub reason: String,
 }
 
+/// When a retired store's log ends at the latest.
+#[derive(Clone, Copy)]
+pub(super) struct Retirement {
+    /// A time by which the order that retired it was applied.
+    pub(super) by: UnixMillis,
+    /// The future time up to which its entries may be dated, if a recovery has accepted one.
+    pub(super) future: Option<UnixMillis>,
+}
+
 /// The answers so far, from which the coverage is computed.
 #[derive(Default)]
 pub(super) struct Tally {
@@ -93,12 +102,12 @@ impl Tally {
         }
     }
 
-    /// Computes the coverage of a period that starts at `from`. `retired_by` has, for each retired store, a time by
-    /// which it had left the cluster; it may be empty.
+    /// Computes the coverage of a period that starts at `from`. `retirements` has one for each retired store,
+    /// or is empty.
     pub(super) fn coverage(
         mut self,
         cluster: &ClusterRecord,
-        retired_by: &[UnixMillis],
+        retirements: &[Retirement],
         from: Option<UnixMillis>,
         roster_outdated: bool,
     ) -> Coverage {
@@ -108,7 +117,9 @@ impl Tally {
             let store = cluster.retired[..place].iter().filter(|earlier| earlier.id == retired.id).count() as u32;
             let successor =
                 self.heard.get(&LogId { node: retired.id, store: store + 1 }).and_then(|next| next.first_at);
-            let ended = successor.into_iter().chain(retired_by.get(place).copied()).min();
+            let retirement = retirements.get(place);
+            let left = successor.into_iter().chain(retirement.map(|one| one.by)).min();
+            let ended = left.max(retirement.and_then(|one| one.future));
             let (log, is_expected) =
                 (LogId { node: retired.id, store }, from.zip(ended).is_none_or(|(from, ended)| from < ended));
             expected.extend(is_expected.then_some((log, RETIRED)));

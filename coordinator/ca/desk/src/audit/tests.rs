@@ -11,11 +11,12 @@ use warifu_protocol::{
     AuditEntry, AuditEvent, Blob, Checkpoint, ClusterId, ClusterRecord, LogId, NodeSigned, ObjectVersion, RetiredNode,
     Sha256, UnixMillis,
 };
-use warifu_testkit::{NOW, cluster_record, identity, node};
+use warifu_testkit::{DAY, NOW, Recovery, World, cluster_record, identity, node};
 
 use super::coverage::{Coverage, Tally};
 use super::entries::{Found, Paging};
 use super::remote::verified_answer;
+use super::revisions::Revisions;
 use super::search::SearchResult;
 
 const CLUSTER: ClusterId = ClusterId::new([1; 32]);
@@ -160,6 +161,21 @@ fn four_of_five_sites_see_every_signature_and_a_lost_store_counts_as_missing() {
     let (during, after) = (coverage(&cluster, cut(), None), coverage(&cluster, cut(), Some(NOW)));
     assert!(!during.sees_every_signature && after.heard.iter().all(|one| one.gaps.is_empty()));
     assert_eq!(after.and(during.clone()), during, "an export keeps the gaps of each part");
+}
+
+#[test]
+fn a_search_lacks_the_old_stores_until_the_future_time_that_a_recovery_accepted() {
+    let (world, future) = (World::founded(), NOW.plus(30 * DAY));
+    let unheard = |recovery: Recovery, from| {
+        let revisions = Revisions::of(&world.genesis, recovery.chain).unwrap();
+        let mut tally = Tally::default();
+        (1..=5).for_each(|site| tally.add(state(log(site, 1), Vec::new())));
+        let coverage = tally.coverage(revisions.latest(), &revisions.retirements(), Some(from), false);
+        (coverage.unheard.len(), coverage.sees_every_signature)
+    };
+    assert_eq!(unheard(Recovery::first(&world), future.minus(1)), (0, true));
+    assert_eq!(unheard(Recovery::from_future(&world, future), future.minus(1)), (5, false));
+    assert_eq!(unheard(Recovery::from_future(&world, future), future), (0, true));
 }
 
 #[test]

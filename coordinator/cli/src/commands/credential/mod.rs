@@ -559,6 +559,6 @@ fn needs_notice(
     }
 }
 
-fn node_id(text: &str) -> Result<NodeId, String> {
+pub(super) fn node_id(text: &str) -> Result<NodeId, String> {
     text.parse().ok().and_then(NodeId::new).ok_or_else(|| format!("a node id must be 1 to {}", NodeId::MAX))
 }

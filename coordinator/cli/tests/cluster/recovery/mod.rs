@@ -5,6 +5,7 @@ mod clock;
 mod clock_jumps;
 mod conversion;
 mod daily;
+mod future;
 mod journal_check;
 mod light;
 mod new_coordinator;

@@ -10,7 +10,7 @@ use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{AuthenticatorKind, CertificateHash, PublicKey, Refusal, UnixMillis};
 
-use super::{records, voiding};
+use super::{records, recovery, voiding};
 use crate::registry::cards::{self, Evidence};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials::{existing, write_changed, wrong_state};
@@ -68,6 +68,9 @@ fn check_fresh<S: StateStore>(
     let recovered: Option<UnixMillis> = read(state, &[table::RECOVERED])?;
     if recovered.is_some_and(|at| statement.at <= at.plus(skew)) {
         return Err(times("it may be from before the cluster was recovered; try again in five minutes"));
+    }
+    if recovery::may_be_used(state, statement.credential, statement.at)? {
+        return Err(times("it may be from a time when the cluster's clocks were ahead; try again tomorrow"));
     }
     Ok(())
 }

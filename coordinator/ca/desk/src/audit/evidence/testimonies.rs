@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use warifu_core::audit::open_cosigned;
+use warifu_core::recovery::accepted_future;
 use warifu_pages::{Text, text};
 use warifu_protocol::audit_query::{AuditCall, AuditReply, ExaminedLog, KnownKey, Presence, Sought, Testimony};
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
@@ -103,13 +104,15 @@ fn lack(finding: Option<Presence>) -> Option<Text> {
 }
 
 /// Returns the stores that may have been in the roster within a day of a signature's period. The sites have applied
-/// each order, so the log's time of that lies within the order's life.
+/// each order, so the log's time of that lies within the order's life. The stores of a log that was in
+/// the future may have signed for any time up to then.
 fn stores_around(revisions: &Revisions, at: UnixMillis) -> BTreeSet<LogId> {
     let reach = revisions.largest_skew_millis() + DAY_MILLIS;
     let expiry = |place: usize| revisions.orders().get(place).map(|order| order.body.not_after);
+    let end = |place: usize| expiry(place).max(accepted_future(revisions.orders(), place));
     let was_in_force = |(place, _): &(usize, &ClusterRecord)| {
         place.checked_sub(1).and_then(expiry).is_none_or(|start| start.minus(ORDER_MILLIS_MAX) <= at.plus(reach))
-            && expiry(*place).is_none_or(|end| end >= at.minus(reach))
+            && end(*place).is_none_or(|end| end >= at.minus(reach))
     };
     let rosters = revisions.records.iter().enumerate().filter(was_in_force);
     rosters.flat_map(|(_, roster)| roster.node_ids().into_iter().map(|node| roster.log_of(node))).collect()

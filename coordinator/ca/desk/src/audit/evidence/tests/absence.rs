@@ -7,15 +7,17 @@ use proptest::sample::Index;
 use warifu_client::cluster::Trust;
 use warifu_protocol::audit_query::{ExaminedLog, Presence, Testimony};
 use warifu_protocol::{LogId, Order, OrderCommand, StoreId, chain_hash};
-use warifu_testkit::{DAY, NOW, World, identity, node, node_entry_of};
+use warifu_testkit::{DAY, NOW, Recovery, World, identity, node, node_entry_of};
 
 use super::super::absence::{FORMAT, STRICT_FORMAT};
 use super::super::document::SignedDocument;
+use super::super::testimonies::Weighed;
 use super::super::verify::follow;
 use super::super::{Absence, Verdict, verify_either};
 use super::changes::{change, fields, verdict_after_change};
 use super::story::Story;
 use crate::audit::add_pin_check;
+use crate::audit::revisions::Revisions;
 
 /// Returns the testimonies of all sites but number 2, which cosigns. Site 1 signs an edited one.
 pub(super) fn absence(story: &Story, orders: &[Order], edit: impl Fn(&mut Testimony)) -> Absence {
@@ -110,6 +112,19 @@ fn a_lost_store_counts_only_near_its_time() {
     assert_eq!(verdict(&story, &absence(&story, &orders, |_| {})), Verdict::Incomplete);
     story.request.signing_time = NOW.plus(10 * DAY);
     assert_eq!(verdict(&story, &absence(&story, &orders, |_| {})), Verdict::Absent);
+}
+
+#[test]
+fn the_old_stores_count_until_the_future_time_that_a_recovery_accepted() {
+    let (world, future) = (World::founded(), NOW.plus(30 * DAY));
+    // Without testimonies, every store that counts is missing.
+    let counted = |recovery: Recovery, at| {
+        Weighed::of(&Revisions::of(&world.genesis, recovery.chain).unwrap(), &[], 0, at).missing.len()
+    };
+    assert_eq!(counted(Recovery::first(&world), future), 5);
+    for (at, stores) in [(NOW.plus(10 * DAY), 10), (future, 10), (future.plus(2 * DAY), 5)] {
+        assert_eq!(counted(Recovery::from_future(&world, future), at), stores, "{at}");
+    }
 }
 
 #[test]

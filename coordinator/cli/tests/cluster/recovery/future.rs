@@ -1,0 +1,65 @@
+//! The way back from a log whose time is in the future.
+
+use anyhow::ensure;
+use warifu_client::clock::now;
+use warifu_protocol::{OrderCommand, UnixMillis};
+use warifu_testkit::{ensure_eq, node};
+
+use super::clock::Clock;
+use super::sites::with_journals;
+use super::{DOCTOR, says};
+use crate::cluster::commands::words;
+use crate::cluster::{READY, Running};
+
+const ALL: &[u8] = &[1, 2, 3];
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs libfaketime and a release run"]
+async fn a_cluster_that_started_in_the_future_signs_at_the_true_time_after_a_recovery() -> anyhow::Result<()> {
+    let Some(clock) = Clock::take_over()? else { return Ok(()) };
+    clock.set(0, 1)?;
+    let mut run = with_journals(3, 2).await?;
+    let doctor = run.holder("doctor", DOCTOR).await?;
+    let before = run.certified("before", DOCTOR).await?;
+    let during = run.certified("during", DOCTOR).await?;
+    run.cluster.order(OrderCommand::Revoke { credential: before }, None).await?;
+
+    // The only points are made in the future, so the plan must set one back.
+    run.stop_and_set(&clock, 20, 1)?;
+    ALL.iter().try_for_each(|site| run.cluster.start_node(node(*site)))?;
+    run.cluster.start_coordinator(0)?;
+    run.cluster.wait_ready(READY).await?;
+    run.complete_point(ALL).await?;
+    run.cluster.order(OrderCommand::Suspend { credential: during }, None).await?;
+    run.journalled(ALL, "credential-suspended").await?;
+
+    run.stop_and_set(&clock, 0, 2)?;
+    let offers = run.collect(ALL, "offer", "offer")?;
+    says(&run.desk().ends(1, &words(&format!("recover plan {offers} --out refused")))?, "--accept-future-time 1 2 3")?;
+    let plan = run.approved_plan("plan", &format!("{offers} --accept-future-time 1 2 3"))?;
+    let point_time: UnixMillis = serde_json::from_value(plan["point"]["at"].clone())?;
+    ensure!(point_time > now() && !plan["future_time"].is_null(), "{plan}");
+    run.finish(ALL, "plan")?;
+    run.come_back(ALL).await?;
+
+    for (holder, state) in [("before", "revoked"), ("during", "suspended")] {
+        ensure_eq!(run.desk().json(&["credential", "show", holder])?["credential"]["state"], state);
+    }
+    run.complete_point(ALL).await?;
+    let offers = run.collect(ALL, "drill", "offer --drill")?;
+    let drill =
+        run.desk().json(&words(&format!("recover plan --drill {offers} --accept-future-time 1 2 3 --out drill")))?;
+    let point_time: UnixMillis = serde_json::from_value(drill["point"]["at"].clone())?;
+    ensure!(point_time <= now(), "the new cluster's point is not offered: {drill}");
+    run.sign_as(&doctor, "after").await?;
+    run.proves("after").await
+}
+
+impl Running {
+    /// A running node would doubt a clock that jumps, so everything is stopped first.
+    fn stop_and_set(&mut self, clock: &Clock, day: u64, hour: u64) -> anyhow::Result<()> {
+        self.cluster.kill_coordinator(0);
+        self.cluster.kill_all_nodes();
+        clock.set(day, hour)
+    }
+}
