@@ -28,6 +28,7 @@ use crate::commands::registrar::{self, RegistrarCommand};
 use crate::commands::roster::{self, RosterCommand};
 use crate::commands::session::{self, SessionCommand};
 use crate::commands::status;
+use crate::commands::support_bundle::{self, SupportBundleArgs};
 use crate::commands::terminal::{self, TerminalCommand};
 use crate::commands::trial_ca::{self, TrialCaCommand};
 use crate::commands::verify::{self, VerifyArgs};
@@ -121,7 +122,8 @@ enum Command {
     /// Search the audit logs, prove signatures and report to an assessor
     Audit(Group<AuditCommand>),
     /// Show the health of the cluster
-    #[command(after_help = "Exits with code 3 if the cluster cannot sign.\n\n\
+    #[command(after_help = "Asks every listed coordinator, compares their rosters, clocks and signers, and names the \
+        runbook for each finding. Exits with code 3 if the cluster cannot sign through any of them.\n\n\
         Examples:\n  \
         warifu status --connection connection.toml\n  \
         warifu status --api https://coordinator:8443 --ca ca.pem --cert operations.pem \\\n    \
@@ -135,6 +137,14 @@ enum Command {
         #[command(flatten)]
         connection: ConnectionArgs,
     },
+    /// Collect status, metrics, settings and recent logs for an engineer, without secrets or names
+    #[command(
+        after_help = "With connection options, the bundle also has the cluster's status. Exits with code 3 if it was \
+        written, but lacks a part; its `summary.json` says which.\n\n\
+        Example:\n  \
+        warifu support-bundle --config /etc/warifu/node.toml --out bundle.zip"
+    )]
+    SupportBundle(Box<SupportBundleArgs>),
     /// Create trial CAs and issue certificates and CRLs (NOT for production)
     TrialCa(Group<TrialCaCommand>),
     /// Generate shell completions
@@ -266,9 +276,10 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::Manual(args) => manual::run(&args, self::command())?,
             Command::TrialCa(group) => trial_ca::run(group.command, Console::new(group.json))?,
             Command::Status { json, trust, connection } => {
-                let able = status::run(&trust, &connection, Console::new(json)).await?;
+                let able = Box::pin(status::run(&trust, &connection, Console::new(json))).await?;
                 return Ok(if able { Exit::Done } else { Exit::Unknown });
             }
+            Command::SupportBundle(args) => return Box::pin(support_bundle::run(*args)).await,
             Command::Recover(group) => recover::run(group.command, Console::new(group.json))?,
             Command::Receipts(group) => {
                 let proved = receipts::run(group.command, Console::new(group.json)).await?;

@@ -11,7 +11,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
     ),
     (
         "Commands for security officers and site administrators",
-        &["setup", "genesis", "status", "roster", "policy", "anchors", "recover"],
+        &["setup", "genesis", "status", "support-bundle", "roster", "policy", "anchors", "recover"],
     ),
     ("Commands for auditors", &["audit", "receipts"]),
     ("Commands for everyone", &["completions", "manual", "help"]),

@@ -1,4 +1,4 @@
-//! `/healthz`, `/readyz` and `/metrics`, which a daemon serves in plain HTTP on an address of their own.
+//! `/healthz`, `/readyz`, `/metrics` and `/logz`, which a daemon serves in plain HTTP on an address of their own.
 
 use axum::Router;
 use axum::http::StatusCode;
@@ -6,12 +6,19 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::{MethodRouter, get};
 
+use crate::log::recent::RECENT;
+
 /// Connections to the pages at once: many times those of all scrapers and probes.
 pub const CONNECTIONS_MAX: u32 = 256;
 
-/// Returns the three pages. `/healthz` shows only that the process responds.
+/// Returns the pages. `/healthz` shows only that the process responds. `/logz` has the recent events of the log, without
+/// anything that could name a person.
 pub fn pages<S: Clone + Send + Sync + 'static>(ready: MethodRouter<S>, metrics: MethodRouter<S>) -> Router<S> {
-    Router::new().route("/healthz", get(async || "ok\n")).route("/readyz", ready).route("/metrics", metrics)
+    Router::new()
+        .route("/healthz", get(async || "ok\n"))
+        .route("/readyz", ready)
+        .route("/metrics", metrics)
+        .route("/logz", get(async || axum::Json(RECENT.events())))
 }
 
 /// Returns the response of `/readyz`: the word `ready` or the reasons against it, and then the remarks.

@@ -1,5 +1,8 @@
 //! The log on standard error.
 
+mod literals;
+pub(crate) mod recent;
+
 use std::io::{self, IsTerminal as _};
 
 use serde::{Deserialize, Serialize};
@@ -10,6 +13,8 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use tracing_subscriber::{EnvFilter, Registry, filter, fmt, reload};
 use warifu_protocol::printable;
+
+use self::recent::{Keeper, RECENT};
 
 /// The `[log]` table of a configuration file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,7 +74,8 @@ impl Log {
     /// takes its place.
     pub fn start(settings: &LogSettings) -> Self {
         let (filter, handle) = reload::Layer::new(EnvFilter::new("info"));
-        let (registry, lines) = (tracing_subscriber::registry().with(filter), fmt::layer().with_writer(io::stderr));
+        let registry = tracing_subscriber::registry().with(filter).with(Keeper(&RECENT));
+        let lines = fmt::layer().with_writer(io::stderr);
         let _ = match settings.format {
             LogFormat::Text => {
                 registry.with(lines.with_ansi(io::stderr().is_terminal()).fmt_fields(OneLine)).try_init()

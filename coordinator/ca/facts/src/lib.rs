@@ -31,4 +31,4 @@ pub use error::FactsError;
 pub use lookups::Fact;
 pub use memory::Memory;
 pub use origins::{CheckedKey, Provenance};
-pub use sites::{Asker, Sites, served_roster};
+pub use sites::{Asker, Recovered, Sites, Survey, served_roster};

@@ -26,6 +26,7 @@ pub(crate) mod session;
 #[cfg(feature = "embedded")]
 pub(crate) mod setup;
 pub(crate) mod status;
+pub(crate) mod support_bundle;
 pub(crate) mod terminal;
 pub(crate) mod trial_ca;
 pub(crate) mod verify;

@@ -18,6 +18,7 @@ mod pharmacy;
 mod renewal;
 mod roster;
 mod sandbox;
+mod support_bundle;
 mod tenants;
 mod truth;
 mod web;

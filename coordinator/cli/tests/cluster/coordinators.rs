@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use anyhow::ensure;
+use anyhow::{Context as _, ensure};
 use tokio::time::sleep;
 use warifu_api::ApiClient;
 use warifu_client::keys::KeyKind;
@@ -11,8 +11,10 @@ use warifu_client::terminal::{self, Prepared, SignedDocument, TerminalError};
 use warifu_document::sample;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::DocumentKind;
+use warifu_testkit::{ensure_eq, must_signal};
 use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
 
+use crate::cluster::commands::Desk;
 use crate::cluster::hammer::{Hammer, SharedSession};
 use crate::cluster::{ALONE, NODES, Running, THRESHOLD};
 
@@ -48,6 +50,29 @@ pub(crate) async fn code(document: &Prepared, client: &ApiClient, anchors: &[Tru
         }
     }
     format!("nothing after {TRIES} tries: {last}")
+}
+
+/// The status compares both coordinators, and does without the first while that hangs.
+fn status_covers_both(run: &Running) -> anyhow::Result<()> {
+    let urls = run.cluster.urls();
+    // The command would outlast the test if it waited for this timeout.
+    let status = || {
+        let arguments = ["status", "--json", "--timeout", "600", "--api", &urls.join(",")];
+        Desk { run }.ends(0, &arguments)?.json()
+    };
+    let both = status()?["coordinators"].take();
+    ensure!(both[0]["roster"].is_object() && both[0]["roster"] == both[1]["roster"], "{both}");
+
+    let first = run.cluster.coordinator_process(0).context("it runs")?;
+    must_signal("STOP", first);
+    let without_first = status();
+    must_signal("CONT", first);
+    let status = without_first?;
+    ensure_eq!(status["coordinators"][0]["state"], "no-status");
+    ensure_eq!(status["coordinator"], status["coordinators"][1]["name"]);
+    let finding = &status["findings"][0];
+    ensure!(finding["runbook"] == "coordinator-down" && finding["text"].to_string().contains(&urls[0]), "{finding}");
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -89,6 +114,8 @@ async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answeri
     for client in [&first, &second] {
         assert_eq!(code(&other, client, &anchors).await, "seq-used");
     }
+
+    status_covers_both(&run)?;
 
     let load = Hammer::start(&session, vec![run.cluster.client_of(1, doctor.client, CALL)?], &anchors);
     load.sign_on(MORE).await?;

@@ -10,6 +10,7 @@ use warifu_pages::text;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{CeremonyId, OrderId};
 
+use super::detour::send_to_current_cluster;
 use super::error::OrderError;
 use super::file::OrderFile;
 use super::plan::{Attachment, Plan};
@@ -66,6 +67,20 @@ impl Plan {
     /// Sends the orders, and returns their results in sequence. Orders beyond the last result were not sent. The caller
     /// must have the sites confirm the orders that are no stops.
     pub(crate) async fn deliver(
+        &self,
+        sites: &Sites,
+        pace: Pace<'_>,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Vec<Result<Sent, OrderError>> {
+        let send = |sites: Sites| Box::pin(async move { self.send_in_turn(&sites, pace, wait, progress).await });
+        match self.orders.iter().find(|order| order.0.body.command.is_stopping()) {
+            Some(stop) => Box::pin(send_to_current_cluster(sites, stop.0.body.cluster, send)).await,
+            None => send(sites.clone()).await,
+        }
+    }
+
+    async fn send_in_turn(
         &self,
         sites: &Sites,
         pace: Pace<'_>,

@@ -141,6 +141,7 @@ impl Desk {
     /// Returns the desk for orders that stop signing. They wait for no facts, and go out whatever roster is served.
     pub async fn for_stop(&self) -> Self {
         let Ok(sites) = self.sites() else { return self.clone() };
+        sites.prefer_responding().await;
         match tokio::time::timeout(ROSTER_DEADLINE, sites.served_roster()).await {
             Ok(Ok(served)) => return self.shown(&served),
             Ok(Err(error)) if error.is_refusal() => sites.warn_once(chain(&error)),

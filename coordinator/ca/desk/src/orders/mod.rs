@@ -8,6 +8,7 @@ mod dealing;
 mod delivery;
 mod departures;
 mod desk;
+mod detour;
 mod error;
 mod faults;
 mod file;

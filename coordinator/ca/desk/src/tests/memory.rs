@@ -47,11 +47,11 @@ impl Machine {
         self.memory().load(&self.world.genesis).expect("a memory").map_or(0, |roster| roster.orders().len())
     }
 
-    fn chain(&self, orders: &[Order]) -> RosterChain {
+    pub(super) fn chain(&self, orders: &[Order]) -> RosterChain {
         RosterChain::verify(&self.world.genesis, orders.to_vec(), &consents(&self.world, orders)).expect("a chain")
     }
 
-    fn applied(&self, orders: &[Order]) -> Coordinator {
+    pub(super) fn applied(&self, orders: &[Order]) -> Coordinator {
         replaced(&self.world, &self.tls, orders).with(|script| script.consents = consents(&self.world, orders))
     }
 

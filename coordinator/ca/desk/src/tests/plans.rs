@@ -1,20 +1,23 @@
 //! A desk carries finished recovery plans from the recovered cluster to the retired ones.
 
 use std::fs;
+use std::net::TcpListener;
 
 use parking_lot::Mutex;
 use warifu_api::paths;
+use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::error::chain;
-use warifu_protocol::{FinishedPlan, Sha256};
+use warifu_protocol::{CredentialId, FinishedPlan, ObjectVersion, OrderCommand, Sha256};
 use warifu_testkit::{DAY, Recovery, World, identity};
 
 use super::coordinator::{Coordinator, Facts, connection};
 use super::memory::Machine;
-use super::rosters::{must_refuse, revision};
+use super::rosters::{must_refuse, replacements, revision};
 use crate::crl::{crl_set, one_crl};
 use crate::facts::{Asker, Memory, Sites};
-use crate::{Desk, Silent, StopWait};
+use crate::orders::{Attachment, OrderFile};
+use crate::{Desk, Plan, Silent, StopWait};
 
 impl Machine {
     fn founded(&self) -> Coordinator {
@@ -56,6 +59,14 @@ impl Machine {
         sites.of_service(self.memory(), warn)
     }
 
+    /// Returns sites with a roster pin. Unlike a new machine's, they begin with the first coordinator.
+    fn pinned_service(&self, coordinators: &[&Coordinator]) -> Sites {
+        let mut trust = Trust::founded(self.world.genesis.clone());
+        trust.is_pin_set = true;
+        let sites = Sites::new(&connection(&self.tls, coordinators), trust, Asker::default()).expect("a client");
+        sites.of_service(self.memory(), |_| {})
+    }
+
     /// Submits a CRL alone and in a set, both of which must fail with this text.
     async fn must_withhold_crls(&self, sites: &Sites, text: &str) {
         let desk =
@@ -68,6 +79,25 @@ impl Machine {
             assert!(error.contains(text), "{error}");
         }
     }
+}
+
+/// Submits this many suspensions.
+async fn suspend(machine: &Machine, sites: &Sites, count: u8) -> Result<(), String> {
+    let order = |number| {
+        let command = OrderCommand::Suspend { credential: CredentialId::new([number; 16]) };
+        OrderFile::draft(machine.world.cluster(), command, ObjectVersion(0), now(), DAY)
+    };
+    let plan = Plan::new((0..count).map(order).collect(), Attachment::None);
+    plan.submit(sites, StopWait::No, &Silent).await.map(drop).map_err(|failure| chain(&failure.error))
+}
+
+/// Returns a machine that has followed the first cluster beyond its genesis, and that cluster's coordinator.
+fn machine_at_first_cluster() -> (Machine, Coordinator) {
+    let mut machine = Machine::strict();
+    let orders = replacements(&mut machine.world, 1);
+    machine.memory().advance(&machine.world.genesis, &machine.chain(&orders)).expect("a directory");
+    let old = machine.applied(&orders);
+    (machine, old)
 }
 
 fn shown(one: &Coordinator) -> Vec<FinishedPlan> {
@@ -132,6 +162,67 @@ async fn crls_go_only_to_the_recovered_one_of_two_coordinators() {
         assert_eq!((client.url(), client.each().len()), (new.url.as_str(), 1));
         assert!(shown(&old).contains(&recovery.finished) && WARNINGS.lock().contains(&old.url));
     }
+}
+
+#[tokio::test]
+async fn stop_reaches_the_recovered_cluster_and_the_retired_one_gets_the_plan() {
+    for (knows_plan, is_old_first) in [(false, true), (false, false), (true, true), (true, false)] {
+        let machine = Machine::strict();
+        let recovery = Recovery::first(&machine.world);
+        let (old, new) = (machine.founded(), machine.recovered(&[&recovery]));
+        if knows_plan {
+            assert_eq!(machine.current(&new).await, Ok(5));
+        }
+        let both = if is_old_first { [&old, &new] } else { [&new, &old] };
+        assert_eq!(suspend(&machine, &machine.pinned_service(&both), 1).await, Ok(()));
+        assert!(new.calls(paths::ORDERS) > 0, "{knows_plan}, {is_old_first}");
+        assert!(shown(&old).contains(&recovery.finished), "{knows_plan}, {is_old_first}");
+    }
+}
+
+#[tokio::test]
+async fn stop_at_a_retired_cluster_is_not_done_while_the_recovered_one_is_silent() {
+    let machine = Machine::strict();
+    let old = machine.founded();
+    let new = machine.recovered(&[&Recovery::first(&machine.world)]).with(|script| script.signers.clear());
+    let error = suspend(&machine, &machine.pinned_service(&[&old, &new]), 1).await.expect_err("no receipts count");
+    assert!(error.contains("NOT PROVED"), "{error}");
+    // No node has shown the recovery as applied, so the first cluster may be the one in use.
+    assert_eq!((old.calls(paths::ORDERS), new.calls(paths::ORDERS), shown(&old)), (1, 1, Vec::new()));
+}
+
+#[tokio::test]
+async fn stop_is_not_done_at_a_retired_cluster_whose_roster_went_on() {
+    let (machine, old) = machine_at_first_cluster();
+    let new = machine.recovered(&[&Recovery::first(&machine.world)]);
+    assert_eq!(suspend(&machine, &machine.service(&[&old], |_| {}), 1).await, Ok(()));
+    let error = suspend(&machine, &machine.service(&[&old, &new], |_| {}), 1).await.expect_err("it is retired");
+    assert!(error.contains("NOT PROVED") && new.calls(paths::ORDERS) == 1, "{error}");
+}
+
+#[tokio::test]
+async fn many_stops_ask_the_other_coordinator_once() {
+    let machine = Machine::strict();
+    let (first, other) = (machine.founded(), machine.founded());
+    assert_eq!(suspend(&machine, &machine.pinned_service(&[&first, &other]), 40).await, Ok(()));
+    // A busy machine may begin with either. The one that gets the stops also serves the roster for their receipts.
+    let sum = |path| first.calls(path) + other.calls(path);
+    assert_eq!((sum(paths::ORDERS), sum(paths::ROSTER)), (40, 3));
+}
+
+#[tokio::test]
+async fn silent_coordinator_holds_up_no_stop() {
+    static WARNINGS: Mutex<String> = Mutex::new(String::new());
+    let machine = Machine::strict();
+    let (listener, working) = (TcpListener::bind("127.0.0.1:0").expect("a port"), machine.founded());
+    let url = format!("https://{}", listener.local_addr().expect("an address"));
+    let silent = Coordinator { url, ..machine.founded() };
+    for both in [[&silent, &working], [&working, &silent]] {
+        let sites = machine.service(&both, |text| WARNINGS.lock().push_str(text));
+        let half_a_timeout = connection(&machine.tls, &[]).timeout / 2;
+        assert_eq!(tokio::time::timeout(half_a_timeout, suspend(&machine, &sites, 1)).await, Ok(Ok(())));
+    }
+    assert!(WARNINGS.lock().contains(&format!("NOT CHECKED whether the coordinator at {}", silent.url)));
 }
 
 #[tokio::test]

@@ -2,6 +2,7 @@
 
 mod plans;
 mod rosters;
+mod survey;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -22,6 +23,7 @@ use warifu_protocol::{Challenge, ClusterRecord, NodeId, RosterChain, Sha256, Uni
 
 use self::rosters::roster_of;
 pub use self::rosters::served_roster;
+pub use self::survey::{Recovered, Survey};
 use crate::error::{FactsError, Failure};
 use crate::memory::Memory;
 

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
+use futures::future::join_all;
 use warifu_api::retry::patiently;
 use warifu_api::{ApiClient, ApiError, FactsFailure};
 use warifu_client::cluster::{ChainMemory, Trust};
@@ -39,11 +40,23 @@ impl Sites {
         Box::pin(self.ask_part(&[])).await?;
         let mut others = self.client.each();
         let chosen = others.remove(0);
-        for other in others {
-            // It warns of a retired one, and any other failure is of no account here.
-            let _ = tokio::time::timeout(OTHER_COORDINATOR_DEADLINE, self.show(other, &plans)).await;
-        }
+        self.show_to_all(others, &plans, OTHER_COORDINATOR_DEADLINE).await;
         Ok(chosen)
+    }
+
+    /// Shows plans to these coordinators at once. It warns of those that lack one, and returns their URLs. Any other failure
+    /// is of no account here.
+    pub(super) async fn show_to_all(
+        &self,
+        coordinators: Vec<ApiClient>,
+        plans: &[FinishedPlan],
+        deadline: Duration,
+    ) -> Vec<String> {
+        let show = |one: &ApiClient| tokio::time::timeout(deadline, self.show(one.clone(), plans));
+        let answers = join_all(Vec::from_iter(coordinators.iter().map(show))).await;
+        let retired =
+            coordinators.iter().zip(answers).filter(|(_, answer)| matches!(answer, Ok(Err(Failure::Retired { .. }))));
+        retired.map(|(one, _)| one.url().to_owned()).collect()
     }
 
     /// Fails if the coordinator's cluster turns out to be retired. `served` is as much of its chain as is known.
@@ -134,7 +147,7 @@ impl Sites {
     }
 
     /// As [`Self::read_plans`], but a damaged memory must not hold up a stop.
-    fn kept_plans(&self, cluster: ClusterId) -> Vec<FinishedPlan> {
+    pub(super) fn kept_plans(&self, cluster: ClusterId) -> Vec<FinishedPlan> {
         self.read_plans(cluster).inspect_err(|error| self.warn_once(chain(error))).unwrap_or_default()
     }
 

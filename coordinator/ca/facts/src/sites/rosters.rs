@@ -10,7 +10,7 @@ use warifu_api::retry::patiently;
 use warifu_client::cluster::{RosterError, Trust};
 use warifu_client::error::chain;
 use warifu_protocol::cluster::revisions;
-use warifu_protocol::{ClusterRecord, NodeId, RosterChain};
+use warifu_protocol::{ClusterRecord, NodeId, Order, RosterChain};
 
 use super::{Sites, from_any};
 use crate::error::{FactsError, Failure};
@@ -27,6 +27,13 @@ pub(super) struct Served {
     length: usize,
     /// Present if the coordinator serves only a beginning of the known chain.
     pub(super) shorter: Option<Failure>,
+}
+
+impl Served {
+    /// Returns the orders that the coordinator serves.
+    pub(super) fn orders(&self) -> &[Order] {
+        &self.roster.orders()[..self.length]
+    }
 }
 
 impl Sites {
@@ -74,7 +81,7 @@ impl Sites {
             Ok(served) => served,
             Err(failure) => return Err(self.explain(client, trust, failure).await),
         };
-        self.refuse_retired(client, trust.genesis.cluster(), &served.roster.orders()[..served.length]).await?;
+        self.refuse_retired(client, trust.genesis.cluster(), served.orders()).await?;
         Ok(served)
     }
 
