@@ -168,7 +168,9 @@ async fn crls_go_only_to_the_recovered_one_of_two_coordinators() {
 async fn stop_reaches_the_recovered_cluster_and_the_retired_one_gets_the_plan() {
     for (knows_plan, is_old_first) in [(false, true), (false, false), (true, true), (true, false)] {
         let machine = Machine::strict();
-        let recovery = Recovery::first(&machine.world);
+        // Three sites would give too few receipts.
+        let sites = [1, 2, 3, 4, 5].map(|site| identity(machine.world.cluster(), site));
+        let recovery = Recovery::of(&machine.world, &machine.world.roster_chain(), &sites, 40);
         let (old, new) = (machine.founded(), machine.recovered(&[&recovery]));
         if knows_plan {
             assert_eq!(machine.current(&new).await, Ok(5));

@@ -60,7 +60,7 @@ async fn a_support_bundle_names_no_holder_and_is_written_while_daemons_are_down(
     let mut control = contents(run.directory.path()) + &shown;
     control += &format!("pin={}", secrets["PIN"]);
     control += &document(HOLDER, DOCUMENT).to_string();
-    control += &Certificate::parse(&holder.card()?.certificate()?)?.serial().to_string();
+    control += &secrets["card serial"];
     ensure_eq!(found_in(&control, &secrets), Vec::from_iter(secrets.keys().copied()));
     let in_log = found_in(&hospital.log(), &secrets);
     ensure!(["holder", "document"].iter().all(|what| in_log.contains(what)), "the raw log has {in_log:?}");
@@ -106,7 +106,7 @@ async fn serve_and_suspend(run: &Running, hospital: &Hospital, holder: &Holder) 
         ("credential", holder.credential.to_string()),
         ("session", session.to_string()),
         ("card", card.as_str().context("a card")?.to_owned()),
-        ("card serial", Certificate::parse(&holder.card()?.certificate()?)?.serial().to_string()),
+        ("card serial", hex::encode(Certificate::parse(&holder.card()?.certificate()?)?.serial().as_bytes())),
         ("document", DOCUMENT.to_owned()),
         ("patient", BASE64.encode(sample::prescription_data())),
         ("PIN", pin.trim().to_owned()),
