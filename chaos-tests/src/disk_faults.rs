@@ -76,6 +76,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         sites: [*nodes, *threshold],
         plan: Box::new(plan),
         needs_disks: true,
+        has_half_faults: false,
         length: ROUND * (iterations + faults + 1),
         rate: *rate,
         clients: CLIENTS,

@@ -123,6 +123,11 @@ impl Fixture {
         Ok(())
     }
 
+    /// The physician who logs in.
+    pub(crate) const fn doctor(&self) -> &Holder {
+        &self.doctor
+    }
+
     /// The key of the physician who logs in.
     pub(crate) const fn credential(&self) -> CredentialId {
         self.doctor.credential

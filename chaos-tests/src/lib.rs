@@ -1,6 +1,7 @@
 //! Test tools for a Warifu cluster: a deterministic simulator, fault injection, invariant checks and benchmarks.
 
 pub mod audit_scale;
+mod availability;
 pub mod command;
 mod commands;
 mod copies;
@@ -11,6 +12,7 @@ pub mod disk_faults;
 mod fixture;
 pub mod gateway_holders;
 pub mod generation;
+mod half_faults;
 mod key_queue;
 pub mod ledger;
 mod memory;

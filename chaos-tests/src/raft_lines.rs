@@ -123,6 +123,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Ran> {
         sites: [NODES, THRESHOLD],
         plan: Box::new(plan(KINDS.to_vec(), seed, length, 0).take(rounds)),
         needs_disks: true,
+        has_half_faults: false,
         length: length + heal,
         rate: RATE,
         clients: options.clients,

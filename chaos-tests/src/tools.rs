@@ -10,8 +10,8 @@ use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 use crate::command::{WARIFU_COMMAND, finish, run_until_interrupted};
 use crate::preload::{WRITER_COMMAND, run_writer};
 use crate::{
-    audit_scale, counts, crl_lists, custody, disk_faults, gateway_holders, generation, ledger, memory, mutants, nation,
-    raft_lines, recovery, runbooks, sign_latency, torment, years,
+    audit_scale, availability, counts, crl_lists, custody, disk_faults, gateway_holders, generation, ledger, memory,
+    mutants, nation, raft_lines, recovery, runbooks, sign_latency, torment, years,
 };
 use warifu_simulator::{ReplayError, ReplayOptions, harms};
 
@@ -30,6 +30,7 @@ enum Tool {
     Mutants(mutants::Options),
     Counts(counts::Options),
     Memory(memory::Options),
+    Availability(availability::Options),
     Nation(nation::Options),
     SignLatency(sign_latency::Options),
     GatewayHolders(gateway_holders::Options),
@@ -73,6 +74,7 @@ pub fn run_main() -> anyhow::Result<ExitCode> {
         Tool::GatewayHolders(options) => run_until_interrupted(&options.cluster.common, gateway_holders::run(&options)),
         Tool::Counts(options) => run_until_interrupted(&options.cluster.common, counts::run(&options)),
         Tool::Memory(options) => run_until_interrupted(&options.cluster.common, memory::run(&options)),
+        Tool::Availability(options) => run_until_interrupted(&options.common, availability::run(&options)),
         Tool::Nation(options) => run_until_interrupted(&options.cluster.common, nation::run(&options)),
         Tool::Custody(options) => run_until_interrupted(&options.cluster.common, custody::run(&options)),
         Tool::Generation(options) => run_until_interrupted(&options.cluster.common, generation::run(&options)),

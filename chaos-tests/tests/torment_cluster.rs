@@ -27,7 +27,9 @@ fn lost_sites_lines_disks_and_power_cost_no_document_and_nothing_that_was_acknow
         assert!(round["times"].as_u64() > Some(0), "nothing was done in {}: {shown}", round["title"]);
     }
     let checked = report["checked"].as_array().expect("promises");
-    assert_eq!(checked.len(), 16, "{shown}");
+    // The lights are judged only if requests have failed for long, as on a busy machine.
+    let always = checked.iter().filter(|promise| promise["invariant"] != "lasting_failures_are_shown");
+    assert_eq!(always.count(), 16, "{shown}");
     for promise in checked {
         assert_eq!(promise["violations"].as_array().map(Vec::len), Some(0), "{shown}");
         assert!(promise["looked_at"].as_u64() > Some(0), "nothing was looked at for {}: {shown}", promise["invariant"]);

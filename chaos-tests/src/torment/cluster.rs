@@ -22,6 +22,7 @@ use super::oracle::Oracle;
 use super::platform::Platform;
 use crate::commands::Commands;
 use crate::fixture::Fixture;
+use crate::half_faults::{ClientLink, Lights, Machine};
 use crate::key_queue::{OrderedKeys, approve_again};
 use crate::renewal::Cardholder;
 use crate::site::numbered_holder;
@@ -57,6 +58,11 @@ pub(super) struct Cluster {
     pub(super) taken: FaultedSites,
     /// The nodes' disks, if they can forget and fail.
     pub(super) disks: BTreeMap<NodeId, Disk>,
+    /// The nodes' machines, if their disks can stall and their clocks jump.
+    pub(super) machines: BTreeMap<NodeId, Machine>,
+    /// The link of each coordinator to its clients, if they can be cut.
+    pub(super) client_links: Vec<ClientLink>,
+    pub(super) lights: Lights,
     /// Whether nodes say what became of their disks.
     pub(super) told: Checked,
     /// How long one fault is held.
@@ -167,7 +173,7 @@ impl Cluster {
 
     /// What a node has in its environment when nothing is done to it.
     pub(super) fn environment(&self, node: NodeId) -> Vec<(OsString, OsString)> {
-        let mut environment = self.disks.get(&node).map(Disk::environment).unwrap_or_default();
+        let mut environment = hardware_environment(self.disks.get(&node), self.machines.get(&node));
         if self.upgraded.contains(&node) {
             environment.push((versions::VARIABLE.into(), "next".into()));
         }
@@ -291,7 +297,16 @@ impl Cluster {
     }
 }
 
-fn signal_process(id: u32, signal: Signal) -> anyhow::Result<()> {
+/// What puts a node on this disk and this machine.
+pub(super) fn hardware_environment(disk: Option<&Disk>, machine: Option<&Machine>) -> Vec<(OsString, OsString)> {
+    let environment = disk.map(Disk::environment).unwrap_or_default();
+    match machine {
+        Some(machine) => machine.environment(environment),
+        None => environment,
+    }
+}
+
+pub(crate) fn signal_process(id: u32, signal: Signal) -> anyhow::Result<()> {
     let process = Pid::from_raw(id.cast_signed()).context("a process id")?;
     Ok(kill_process(process, signal)?)
 }

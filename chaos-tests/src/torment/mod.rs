@@ -18,6 +18,7 @@ mod sessions;
 mod writers;
 
 pub use checker::Checked;
+pub(crate) use cluster::signal_process;
 pub(crate) use links::lay;
 pub use nemesis::Nemesis;
 pub use options::Options;

@@ -14,7 +14,8 @@ use crate::command::ClusterOptions;
 /// program's proxies. The exit code is 1 if an invariant was violated, if a document was not signed while at most n - t
 /// nodes were down, or if a time exceeds three times its goal. The goals are 1 s without a signature, 3 s for a log
 /// write, and 5 s from a node's start to its first share. They scale up when documents take longer than 0.1 s without
-/// faults. Behind a slow link, a write may also wait for the leader to send one piece of a CRL to its followers.
+/// faults. Behind a slow link, a write may also wait for the leader to send one piece of a CRL to its followers,
+/// and behind a stalled leader for 5 s. Whenever requests fail for more than 10 s, /readyz must say so and name the part.
 #[derive(Debug, Clone, Parser)]
 #[command(name = "torment", version)]
 #[command(
@@ -39,7 +40,8 @@ pub struct Options {
     /// Milliseconds for which each of the two clients that write to the log rests between its orders.
     #[arg(long, default_value_t = 0, value_parser = clap::value_parser!(u64).range(0..=10_000))]
     pub write_pause: u64,
-    /// Seconds for which a fault lasts. Some kinds last twice or half as long.
+    /// Seconds for which a fault lasts. Some kinds last twice or half as long, and those that a light must show
+    /// at least 16 s.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=60))]
     pub hold: u64,
     /// Seconds without faults at the start, as a baseline.

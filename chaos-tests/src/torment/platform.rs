@@ -1,8 +1,11 @@
 //! A platform with several coordinators: it asks another one when the first cannot be reached or goes away, with the
 //! same request.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
+use tokio::time::Instant;
 use warifu_api::{ApiClient, ApiError, SignAnswerBody, SignBody, SignDocument, SignResult};
 use warifu_client::clock::now;
 use warifu_client::error::chain;
@@ -24,18 +27,44 @@ const CALL_DEADLINE: Duration = Duration::from_secs(8);
 pub(super) struct Platform {
     clients: Vec<ApiClient>,
     oracle: Oracle,
+    distrust: Arc<Mutex<Distrust>>,
+}
+
+#[derive(Debug, Default)]
+struct Distrust {
+    /// The coordinator that is cut off.
+    place: Option<usize>,
+    /// When the documents were sent that such a coordinator answered with a failure.
+    refusals: Vec<Instant>,
 }
 
 impl Platform {
     /// The clinic's.
     pub(super) fn new(cluster: &LocalCluster, coordinators: u8, oracle: Oracle) -> anyhow::Result<Self> {
         let client = |place| Ok(cluster.client_of(place, LocalCluster::CLIENT_CLINIC, CALL_DEADLINE)?);
-        Ok(Self { clients: (0..coordinators.into()).map(client).collect::<anyhow::Result<_>>()?, oracle })
+        let clients = (0..coordinators.into()).map(client).collect::<anyhow::Result<_>>()?;
+        Ok(Self { clients, oracle, distrust: Arc::default() })
     }
 
-    /// A client, another one with every number.
+    /// A client, another one with every number, but not that of a distrusted coordinator.
     pub(super) fn client(&self, number: usize) -> &ApiClient {
-        &self.clients[number % self.clients.len()]
+        let skip = usize::from(self.distrusts(number % self.clients.len()));
+        &self.clients[(number + skip) % self.clients.len()]
+    }
+
+    /// Names the one coordinator whose failures are not final. To pass over every failure would hide those that no
+    /// fault explains.
+    pub(super) fn distrust(&self, place: Option<usize>) {
+        self.distrust.lock().place = place;
+    }
+
+    fn distrusts(&self, place: usize) -> bool {
+        self.distrust.lock().place == Some(place)
+    }
+
+    /// When the documents were sent that a distrusted coordinator refused. Its light must show that.
+    pub(super) fn refusals_passed_over(&self) -> Vec<Instant> {
+        self.distrust.lock().refusals.clone()
     }
 
     /// Has documents signed in one call to one coordinator, and no other: why those that it does not sign are not. What
@@ -75,18 +104,27 @@ impl Platform {
     }
 
     /// Has a fresh document signed under a number of the session: the sets of nodes that a coordinator asked, or why it
-    /// is not signed. A coordinator's no is final, and so is its silence beyond its deadline; only one that is gone is
-    /// passed over.
+    /// is not signed. A coordinator's no is final, and so is its silence beyond its deadline; only one that is gone or
+    /// distrusted is passed over.
     pub(super) async fn sign(&self, session: &OpenSession, seq: u32) -> Result<u32, NotSigned> {
         let xml = sample::prescription(&document_id());
         let prepared =
             Prepared::new(xml, DocumentKind::Prescription, session.session(), seq, &session.file.secret.key, now());
         let prepared = prepared.map_err(|error| NotSigned::Refused(chain(&error)))?;
         for step in 0..self.clients.len() {
-            let outcome = prepared.sign(self.client(seq as usize + step), &session.anchors).await;
+            let (place, sent) = ((seq as usize + step) % self.clients.len(), Instant::now());
+            let was_distrusted = self.distrusts(place);
+            let outcome = prepared.sign(&self.clients[place], &session.anchors).await;
+            let has_next = step + 1 < self.clients.len();
+            let passes_over = has_next && (was_distrusted || self.distrusts(place));
             let (outcome, answer) = match outcome {
                 Ok(signed) => (Outcome::Signed(signed.xml), Ok(signed.attempts)),
-                Err(TerminalError::Api(ApiError::Unreachable { .. })) if step + 1 < self.clients.len() => continue,
+                Err(TerminalError::Api(ApiError::Unreachable { .. })) if has_next => continue,
+                Err(TerminalError::Api(ApiError::Deadline { .. })) if passes_over => continue,
+                Err(error) if passes_over && !matches!(error, TerminalError::Answer { .. }) => {
+                    self.distrust.lock().refusals.push(sent);
+                    continue;
+                }
                 Err(error @ TerminalError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. })) => {
                     (Outcome::Unknown, Err(NotSigned::Unanswered(chain(&error))))
                 }

@@ -56,9 +56,9 @@ pub struct Round {
     pub longest_gap: f64,
     /// Longest time that a write of the log took, in seconds; absent if none ended meanwhile.
     pub longest_write: Option<f64>,
-    /// Seconds that a slow leader's link needs for one entry. The next write must wait for it, so they do not count
-    /// against the goal.
-    pub link_busy: f64,
+    /// Seconds that a slow leader's link needs for one entry, or that a stalled leader may wait before it hands over.
+    /// The next write must wait for that, so they do not count against the goal.
+    pub write_allowance: f64,
     /// Longest time from a node's start on its own disk to its first signature share, in seconds; absent if none was
     /// started.
     pub recovery: Option<f64>,
@@ -212,7 +212,12 @@ fn times_missed(rounds: &[Round], slowness: f64) -> Vec<String> {
     for round in rounds {
         if round.away == Away::Spare {
             look("a time without a signature", round, round.longest_gap, SIGNING_GAP_GOAL);
-            look("a write of the log", round, round.longest_write.unwrap_or_default() - round.link_busy, WRITE_GOAL);
+            look(
+                "a write of the log",
+                round,
+                round.longest_write.unwrap_or_default() - round.write_allowance,
+                WRITE_GOAL,
+            );
         }
         look("a recovery", round, round.recovery.unwrap_or_default(), RECOVERY_GOAL);
     }
@@ -332,7 +337,7 @@ mod tests {
             unknown: 1,
             longest_gap: 0.5,
             longest_write: None,
-            link_busy: 0.0,
+            write_allowance: 0.0,
             recovery: Some(4.0),
             healed: None,
             signed_in_the_dark: 0,
@@ -395,7 +400,7 @@ mod tests {
         assert!(!idle.passes(), "no fault came about");
         for (write, passes) in [(16.9, true), (17.1, false)] {
             let mut slow = report();
-            (slow.rounds[0].link_busy, slow.rounds[0].longest_write) = (8.0, Some(write));
+            (slow.rounds[0].write_allowance, slow.rounds[0].longest_write) = (8.0, Some(write));
             assert_eq!(slow.judged().passes(), passes, "{write} s behind a slow link");
         }
         let mut dark = report();

@@ -17,8 +17,8 @@ use warifu_testkit::proxy::{Faults, Injected};
 use warifu_testkit::{SeedTree, Wait};
 use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
-use super::checker::{Checked, Evidence, check_all};
-use super::cluster::{COORDINATORS, Cluster};
+use super::checker::{Checked, Culprit, Evidence, Outage, Requests, check_all, lasting_failures_are_shown};
+use super::cluster::{COORDINATORS, Cluster, hardware_environment};
 use super::faulted_sites::FaultedSites;
 use super::links::lay;
 use super::namespaces::Namespaces;
@@ -34,6 +34,7 @@ use super::writers::Writers;
 use crate::command::{Again, ClusterOptions, Progress};
 use crate::commands::Commands;
 use crate::fixture::{Fixture, NODES, THRESHOLD};
+use crate::half_faults::{ClientLink, Lights, Machine, Reading};
 use crate::numbers::Numbers;
 use crate::open_loop::{Attempts, Load};
 use crate::renewal::Cardholder;
@@ -53,7 +54,7 @@ const RSA_RATE: u32 = 2;
 /// Numbers of the session that is revoked.
 const CONDEMNED_SIGNATURES: u32 = 20;
 /// Longest that rounds take beyond the time in which they are begun: those of every kind, once.
-const OVERTIME: Duration = Duration::from_secs(900);
+const OVERTIME: Duration = Duration::from_secs(1_500);
 /// What a round usually takes beside its fault.
 const ROUND_RECOVERY: Duration = Duration::from_secs(12);
 /// What a generated key adds to a round: a silent attempt, the pause after it, and a search behind signing.
@@ -79,6 +80,8 @@ pub(crate) struct Course<'a> {
     pub(crate) plan: Box<dyn Iterator<Item = (u64, Planned)> + Send + 'a>,
     /// Whether any of them needs disks that forget and fail.
     pub(crate) needs_disks: bool,
+    /// Whether any of them is half present. The nodes then keep journals, and clients go through a relay.
+    pub(crate) has_half_faults: bool,
     /// How long all of it takes at most, so that there are numbers for as many documents.
     pub(crate) length: Duration,
     /// Documents a second.
@@ -118,6 +121,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         seed,
         sites: [NODES, THRESHOLD],
         needs_disks: kinds.iter().any(|kind| kind.needs_disks()),
+        has_half_faults: kinds.iter().any(|kind| kind.is_half_fault()),
         plan: Box::new(plan(kinds.clone(), seed, length, kinds.len() as u64)),
         length: Duration::from_secs(options.quiet) + length + OVERTIME + for_keys,
         rate: options.rate,
@@ -135,7 +139,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         html: options.html.as_deref(),
     };
     course.progress.tell(&format!(
-        "this run will outlast {} s: each of {} kinds of faults runs at least once, for about {} s, and all disks are \
+        "this run will outlast {} s: each of {} kinds of faults runs at least once, most for about {} s, and all disks are \
          checked afterwards; --only selects fewer kinds",
         length.as_secs(),
         kinds.len(),
@@ -159,7 +163,18 @@ impl Course<'_> {
         let mut cluster = Fixture::found_with(founding, COORDINATORS).await?;
         let mesh = lay(&mut cluster, COORDINATORS, namespaces.as_ref(), seed).await?;
         let disks =
-            if self.needs_disks { watched_disks(&mut cluster, directory.path(), progress)? } else { BTreeMap::new() };
+            if self.needs_disks { watched_disks(&cluster, directory.path(), progress)? } else { BTreeMap::new() };
+        let (mut machines, mut client_links) = (BTreeMap::new(), Vec::new());
+        if self.has_half_faults {
+            machines = machines_of(&cluster, directory.path(), progress)?;
+            for place in 0..COORDINATORS.into() {
+                client_links.push(ClientLink::lay(&cluster, place).await?);
+            }
+        }
+        for node in &sites {
+            cluster.set_node_environment(*node, hardware_environment(disks.get(node), machines.get(node)));
+        }
+        let lights = Lights::of(&cluster)?;
         let mut fixture = Fixture::open(cluster).await?;
         let oracle = Oracle::default();
         let platform = Platform::new(&fixture.cluster, COORDINATORS, oracle.clone())?;
@@ -198,6 +213,9 @@ impl Course<'_> {
             upgraded: BTreeSet::new(),
             taken: FaultedSites::new(sites, threshold.into()),
             disks,
+            machines,
+            client_links,
+            lights,
             told: Checked::new("disk_fault_is_told"),
             hold: self.hold,
             is_restless: self.is_restless,
@@ -215,7 +233,7 @@ impl Course<'_> {
         progress.tell(&format!("{rate} documents a second without faults, for {} s", self.quiet.as_secs()))?;
         // The first documents come while connections are made.
         sleep(SETTLE).await;
-        let started = Instant::now();
+        let (started, watch) = (Instant::now(), cluster.lights.watch());
         sleep(self.quiet).await;
         let quiet = Instant::now();
         let (struck, mut stuck) = torment(&mut cluster, self.plan, seed, self.hold, progress).await;
@@ -228,6 +246,7 @@ impl Course<'_> {
         }
         sleep(SETTLE).await;
         let ended = Instant::now();
+        let readings = watch.finish().await?;
         progress.tell("stopping the load")?;
         if signing.is_spent() {
             stuck.get_or_insert_with(|| NUMBERS_SPENT.to_owned());
@@ -258,7 +277,10 @@ impl Course<'_> {
         let failures =
             failures.map(|(at, reason)| Failure { at: seconds(at, started), reason: reason.to_owned() }).collect();
         let rounds = struck.iter().map(|one| one.round(&attempts, &writes, started)).collect();
-        let checked = check(cluster, level).await?;
+        let shown = check_lights(&cluster.platform, &attempts, &writes, &struck, &readings, started);
+        let mut checked = check(cluster, level).await?;
+        // In a restless run, the faults change faster than any light could follow.
+        checked.extend((shown.looked_at > 0 && !self.is_restless).then_some(shown));
         let kept = self.keep.then(|| directory.path().display().to_string());
         let report = Report {
             program: progress.0,
@@ -294,9 +316,9 @@ impl Course<'_> {
     }
 }
 
-/// Puts the shim under every node's disk; none without a C compiler.
+/// Makes a disk under the shim for every node; none without a C compiler.
 fn watched_disks(
-    cluster: &mut LocalCluster,
+    cluster: &LocalCluster,
     directory: &Path,
     progress: Progress,
 ) -> anyhow::Result<BTreeMap<NodeId, Disk>> {
@@ -311,10 +333,24 @@ fn watched_disks(
     let nodes: Vec<NodeId> = cluster.genesis().body().nodes.iter().map(|entry| entry.id).collect();
     for node in nodes {
         let disk = Disk::new(&shim, &cluster.node_directory(node), "log", &directory.join(format!("journal-{node}")))?;
-        cluster.set_node_environment(node, disk.environment());
         disks.insert(node, disk);
     }
     Ok(disks)
+}
+
+/// Makes a machine for every node; none without a C compiler.
+fn machines_of(
+    cluster: &LocalCluster,
+    directory: &Path,
+    progress: Progress,
+) -> anyhow::Result<BTreeMap<NodeId, Machine>> {
+    match Machine::build_library(directory) {
+        Ok(library) => Machine::for_each_node(cluster, &library),
+        Err(error) => {
+            progress.tell(&format!("stalled disks and jumping clocks are disabled: {error:#}"))?;
+            Ok(BTreeMap::new())
+        }
+    }
 }
 
 /// All rounds; and what ended them early.
@@ -426,6 +462,23 @@ async fn until_level(cluster: &mut Cluster, deadline: Duration) -> anyhow::Resul
     }
 }
 
+/// Compares the times in which documents or logins failed with the lights, and with the faults that were in force.
+fn check_lights(
+    platform: &Platform,
+    attempts: &Attempts,
+    writes: &[Written],
+    struck: &[Struck],
+    readings: &[Reading],
+    started: Instant,
+) -> Checked {
+    let failed = attempts.failures_outside(&[]).map(|(sent, _)| sent);
+    let mut outages = Outage::of_documents(failed.chain(platform.refusals_passed_over()).collect());
+    let of_login = |one: &Written| Some(Outage { of: Requests::Logins, from: one.began, until: one.last_failure? });
+    outages.extend(writes.iter().filter_map(of_login));
+    let culprits: Vec<Culprit> = struck.iter().flat_map(|one| one.injection.culprits.iter().copied()).collect();
+    lasting_failures_are_shown::check(&outages, &culprits, readings, started)
+}
+
 /// Kills everything, so that the disks are as a power cut leaves them, and reads them.
 async fn check(cluster: Cluster, level: Option<u64>) -> anyhow::Result<Vec<Checked>> {
     let Cluster { fixture, mesh, oracle, lost, tried, told, taken, .. } = cluster;
@@ -463,7 +516,7 @@ impl Struck {
             unknown: attempts.unanswered(*from, *until),
             longest_gap: attempts.longest_gap(*from, *until).as_secs_f64(),
             longest_write: meanwhile.map(|one| one.ended - one.began).max().map(|time| time.as_secs_f64()),
-            link_busy: injection.link_busy.as_secs_f64(),
+            write_allowance: injection.write_allowance.as_secs_f64(),
             recovery: injection.recoveries.iter().map(|(_, time)| *time).max().map(|time| time.as_secs_f64()),
             healed: injection.healed.map(|time| time.as_secs_f64()),
             signed_in_the_dark: attempts.signed_within(&injection.dark),

@@ -32,6 +32,8 @@ const SIGNATURES: u32 = 2;
 pub(super) struct Written {
     pub(super) began: Instant,
     pub(super) ended: Instant,
+    /// When the last try that failed was begun.
+    pub(super) last_failure: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -105,8 +107,8 @@ impl Opener {
         let path = self.directory.join(format!("session-{number}.json"));
         SessionFile::create(&path, &secret)?;
         let began = Instant::now();
-        let client = self.written(&opening, &secret, number, stopped).await?;
-        let written = Written { began, ended: Instant::now() };
+        let (client, last_failure) = self.written(&opening, &secret, number, stopped).await?;
+        let written = Written { began, ended: Instant::now(), last_failure };
         let anchors = trust_anchors(&secret.anchors)?;
         Ok((OpenSession { file: SessionFile::open(&path)?, path, client, anchors }, written))
     }
@@ -129,21 +131,22 @@ impl Opener {
         Ok((opening, secret))
     }
 
-    /// The client that was told of it.
+    /// The client that was told of it, and when the last try that failed was begun.
     async fn written(
         &self,
         opening: &SessionOpening,
         secret: &SessionSecret,
         number: usize,
         stopped: watch::Receiver<bool>,
-    ) -> anyhow::Result<ApiClient> {
-        let mut patience = Patience::new(stopped);
+    ) -> anyhow::Result<(ApiClient, Option<Instant>)> {
+        let (mut patience, mut last_failure) = (Patience::new(stopped), None);
         for step in number.. {
-            let client = self.platform.client(step);
-            let Err(error) = client.open_session(opening).await else { return Ok(client.clone()) };
+            let (client, begun) = (self.platform.client(step), Instant::now());
+            let Err(error) = client.open_session(opening).await else { return Ok((client.clone(), last_failure)) };
             if client.session(secret.session()).await.is_ok() {
-                return Ok(client.clone());
+                return Ok((client.clone(), last_failure));
             }
+            last_failure = Some(begun);
             patience.wait(&error).await?;
         }
         unreachable!("a step is never the last")

@@ -8,6 +8,7 @@ mod checkpoints_are_of_the_audit_logs;
 mod client_was_never_misled;
 mod evidence;
 mod generation_leaves_a_key_or_nothing;
+pub(super) mod lasting_failures_are_shown;
 mod logs_agree;
 mod nonce_used_at_most_once;
 mod old_disk_gave_no_share;
@@ -28,6 +29,7 @@ use std::fmt;
 use serde::Serialize;
 
 pub(super) use evidence::{Evidence, TriedDisk, audit_size};
+pub(super) use lasting_failures_are_shown::{Culprit, Outage, Requests};
 
 #[derive(Debug, Clone, Serialize)]
 pub struct Checked {

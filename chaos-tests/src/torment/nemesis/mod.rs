@@ -1,8 +1,11 @@
 //! The nemeses: the kinds of fault that are injected into the cluster.
 
 mod clock_skew;
+mod clocks_jump;
+mod coordinator_cut_off;
 mod coordinator_killed;
 mod disk;
+mod disk_stalls;
 mod disk_wiped;
 mod network;
 mod old_disk;
@@ -19,8 +22,10 @@ use serde::Serialize;
 use tokio::time::Instant;
 use warifu_protocol::NodeId;
 
+use super::checker::Culprit;
 use super::cluster::Cluster;
 use super::plan::Planned;
+use crate::half_faults::{Part, Stall};
 use second::Second;
 use warifu_testkit::proxy::Faults;
 
@@ -30,6 +35,8 @@ pub(super) const NOT_DONE: &str = "not done";
 pub(super) const MEANWHILE: &str = "meanwhile ";
 /// What is said where there is no C compiler.
 const NO_SHIM: &str = "the disk shim is not available: not done";
+/// The shortest fault that a light must show: the 10 s that the lights may take, and some readings after them.
+const LASTING_MIN: Duration = Duration::from_secs(16);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -56,6 +63,8 @@ pub enum Nemesis {
     Split,
     /// Let one node send but not receive.
     Deaf,
+    /// Let one node receive but not send.
+    Mute,
     /// Make the links of one node flap.
     Flapping,
     /// Add 150 ms of round-trip time and 5 % loss to all links of n - t nodes.
@@ -72,6 +81,10 @@ pub enum Nemesis {
     OneWay,
     /// Kill one coordinator and then the other with SIGKILL, under load.
     CoordinatorKilled,
+    /// Cut a coordinator off from the nodes, in one direction or both, while it still serves HTTPS.
+    CoordinatorWithoutNodes,
+    /// Cut a coordinator off from its clients, while it still reaches the nodes.
+    CoordinatorWithoutClients,
     /// Restart the nodes gracefully, one after the other.
     RollingRestart,
     /// Upgrade the nodes to the next version, one after the other. Available only in test builds.
@@ -86,6 +99,14 @@ pub enum Nemesis {
     DiskFails,
     /// Make every fsync of a node take five seconds.
     DiskSlow,
+    /// Let the state store, the Raft log, the audit log and the journal hang in turn, at the leader or a follower.
+    DiskHangs,
+    /// Make every fsync take three seconds, for the same stores in turn.
+    DiskCrawls,
+    /// Take n - t nodes down, and let the audit log of another one hang. Nothing may be signed then.
+    LastSignerHangs,
+    /// Let the wall clocks of a majority jump a year ahead and return, and then a year behind.
+    ClocksJump,
     /// Skew a node's wall clock. Needs libfaketime.
     ClockSkew,
     /// Revoke a physician's key while links lose, duplicate and reorder datagrams.
@@ -111,12 +132,14 @@ pub(super) struct Injection {
     /// The longest time from its end until whoever it had hit served again, where that took no start of a node on its
     /// own disk.
     pub(super) healed: Option<Duration>,
-    /// How long one entry occupies the leader's link, if that was slowed down.
-    pub(super) link_busy: Duration,
+    /// How long one entry occupies the leader's link, if that was slowed down; or how long the leader may stall.
+    pub(super) write_allowance: Duration,
     /// When fewer than t nodes were there.
     pub(super) dark: Vec<(Instant, Instant)>,
     /// When documents may fail: from the beginning of the dark until t nodes gave shares again.
     pub(super) excused: Vec<(Instant, Instant)>,
+    /// What the lights must name if requests fail for long.
+    pub(super) culprits: Vec<Culprit>,
     pub(super) notes: Vec<String>,
 }
 
@@ -135,6 +158,8 @@ impl Injection {
         missing: usize,
     ) -> Self {
         self.dark.push((down, started));
+        let culprit = |node: &NodeId| Culprit { part: Part::Node(*node), from: down, until: started };
+        self.culprits.extend(recoveries.keys().map(culprit));
         self.excused.push((down, started + until_enough(recoveries, missing)));
         self.recovered(recoveries.clone())
     }
@@ -153,7 +178,9 @@ impl Injection {
 impl Nemesis {
     pub const fn away(self) -> Away {
         match self {
-            Self::TooManyLost | Self::EverythingKilled | Self::PowerCut => Away::TooMany,
+            Self::TooManyLost | Self::EverythingKilled | Self::PowerCut | Self::LastSignerHangs | Self::ClocksJump => {
+                Away::TooMany
+            }
             _ => Away::Spare,
         }
     }
@@ -182,6 +209,18 @@ impl Nemesis {
         matches!(self, Self::PowerCut | Self::DiskFull | Self::DiskFails | Self::DiskSlow)
     }
 
+    /// Whether it needs disks that stall, clocks that jump, or links to clients that can be cut.
+    pub const fn is_half_fault(self) -> bool {
+        matches!(
+            self,
+            Self::DiskHangs
+                | Self::DiskCrawls
+                | Self::LastSignerHangs
+                | Self::ClocksJump
+                | Self::CoordinatorWithoutClients
+        )
+    }
+
     /// As it is written on the command line.
     pub fn name(self) -> String {
         self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
@@ -201,6 +240,7 @@ impl Nemesis {
             Self::LeaderNearlyAlone => network::leader_nearly_alone(cluster).await,
             Self::Split => network::split(cluster).await,
             Self::Deaf => network::deaf(cluster).await,
+            Self::Mute => network::mute(cluster).await,
             Self::Flapping => network::flapping(cluster).await,
             Self::SlowSites => network::slow_sites(cluster).await,
             Self::SlowLink => network::slow_link(cluster).await,
@@ -209,6 +249,8 @@ impl Nemesis {
             Self::Storm => network::storm(cluster).await,
             Self::OneWay => network::one_way(cluster).await,
             Self::CoordinatorKilled => coordinator_killed::strike(cluster).await,
+            Self::CoordinatorWithoutNodes => coordinator_cut_off::from_nodes(cluster).await,
+            Self::CoordinatorWithoutClients => coordinator_cut_off::from_clients(cluster).await,
             Self::RollingRestart => processes::rolling_restart(cluster).await,
             Self::RollingUpgrade => processes::rolling_upgrade(cluster).await,
             Self::DiskWiped => disk_wiped::strike(cluster).await,
@@ -216,6 +258,10 @@ impl Nemesis {
             Self::DiskFull => disk::strike(cluster, disk::Kind::Full).await,
             Self::DiskFails => disk::strike(cluster, disk::Kind::Fails).await,
             Self::DiskSlow => disk::strike(cluster, disk::Kind::Slow).await,
+            Self::DiskHangs => disk_stalls::each_store(cluster, Stall::Hang).await,
+            Self::DiskCrawls => disk_stalls::each_store(cluster, disk_stalls::CRAWL).await,
+            Self::LastSignerHangs => disk_stalls::last_signer(cluster).await,
+            Self::ClocksJump => clocks_jump::strike(cluster).await,
             Self::ClockSkew => clock_skew::strike(cluster).await,
             Self::Revoked => revoked::strike(cluster).await,
         }
@@ -228,8 +274,17 @@ impl Planned {
         let Some(kind) = self.second else { return self.nemesis.strike(cluster).await };
         let second = Second::begin(cluster, kind).await?;
         let mut injection = self.nemesis.strike(cluster).await?;
-        let Injection { times, recoveries, healed, notes, second_times: _, link_busy: _, dark: _, excused: _ } =
-            second.end(cluster).await?;
+        let Injection {
+            times,
+            recoveries,
+            healed,
+            notes,
+            second_times: _,
+            write_allowance: _,
+            dark: _,
+            excused: _,
+            culprits: _,
+        } = second.end(cluster).await?;
         injection.second_times = Some(times);
         injection.recoveries.extend(recoveries);
         injection.healed = injection.healed.max(healed);
@@ -248,6 +303,11 @@ async fn end_darkness(
     let (missing, started) = (cluster.taken.missing(cluster.taken.free().len() - nodes.len()), Instant::now());
     let recoveries = cluster.bring_back(nodes).await?;
     Ok(Injection::of(nodes.len() as u32, note).darkened(down, started, &recoveries, missing))
+}
+
+/// How long a fault is held that a light must show.
+fn lasting(cluster: &Cluster) -> Duration {
+    (cluster.hold * 2).max(LASTING_MIN)
 }
 
 /// How long it took until so many nodes served.

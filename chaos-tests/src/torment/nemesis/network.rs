@@ -80,6 +80,15 @@ pub(super) async fn deaf(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     over(cluster, named(&nodes)).await
 }
 
+/// A node hears all and is heard by nobody.
+pub(super) async fn mute(cluster: &mut Cluster) -> anyhow::Result<Injection> {
+    let node = cluster.draw_one()?;
+    for other in cluster.mesh.parties().into_iter().filter(|other| *other != Party::Node(node)) {
+        cluster.mesh.link_faults().set(Party::Node(node), other, Faults::CUT);
+    }
+    over(cluster, named(&[node])).await
+}
+
 /// The lines of one node come and go.
 pub(super) async fn flapping(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let nodes = cluster.draw(1, None);
@@ -100,7 +109,7 @@ pub(super) async fn slow_link(cluster: &mut Cluster) -> anyhow::Result<Injection
     let node = if cluster.dice.permille(500) { cluster.leader().await? } else { cluster.draw_one()? };
     let leads = cluster.status(node).await.is_some_and(|status| status.leader == Some(node));
     let copies = if leads { cluster.taken.all().len() - 1 } else { 0 };
-    let link_busy = Duration::from_secs((8 * CRL_CHUNK_BYTES * copies) as u64) / SLOW_BITS_PER_SECOND;
+    let write_allowance = Duration::from_secs((8 * CRL_CHUNK_BYTES * copies) as u64) / SLOW_BITS_PER_SECOND;
     cluster.mesh.link_faults().throttle(Party::Node(node), SLOW_BITS_PER_SECOND);
     let since = Instant::now();
     let outcome = match bring_large_crl(&cluster.fixture.cluster, CRL_BYTES).await {
@@ -110,7 +119,7 @@ pub(super) async fn slow_link(cluster: &mut Cluster) -> anyhow::Result<Injection
         Err(error) => return Err(error.context(format!("a CRL, with node {node} on a slow link"))),
     };
     let role = if leads { "leader" } else { "node" };
-    Ok(Injection { link_busy, ..over(cluster, format!("{role} {node}; {outcome}")).await? })
+    Ok(Injection { write_allowance, ..over(cluster, format!("{role} {node}; {outcome}")).await? })
 }
 
 /// Each directed pair has faults of its own, and some are cut: nobody promises that enough nodes hear each other

@@ -1,0 +1,64 @@
+//! What a node spends while nobody asks for anything. Not even its pages are read meanwhile.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use tokio::time::sleep;
+use warifu_measure::processor_seconds;
+
+use super::programs::Programs;
+use super::report::{Idle, IdleCost};
+use super::stage::Stage;
+
+/// Time for the work of the founding to end.
+const SETTLE: Duration = Duration::from_secs(20);
+
+/// Measures both clusters over the same seconds, so that the machine's other work disturbs them alike.
+pub(super) async fn measure(
+    directory: &Path,
+    programs: &Programs,
+    baseline: Option<&Programs>,
+    length: Duration,
+) -> anyhow::Result<Idle> {
+    let stage = Stage::set(&directory.join("idle"), programs, None).await?;
+    let other = match baseline {
+        Some(programs) => Some(Stage::set(&directory.join("idle-baseline"), programs, None).await?),
+        None => None,
+    };
+    sleep(SETTLE).await;
+    let of_other = async {
+        match &other {
+            Some(other) => cost(other, length).await.map(Some),
+            None => Ok(None),
+        }
+    };
+    let (cost, baseline) = tokio::try_join!(cost(&stage, length), of_other)?;
+    Ok(Idle { seconds: length.as_secs(), cost, baseline })
+}
+
+async fn cost(stage: &Stage, length: Duration) -> anyhow::Result<IdleCost> {
+    let (entries, seconds) = (audit_entries(stage).await?, seconds_spent(stage)?);
+    sleep(length).await;
+    let seconds = seconds_spent(stage)? - seconds;
+    let entries = audit_entries(stage).await? - entries;
+    let nodes = stage.nodes().len() as f64;
+    Ok(IdleCost {
+        processor_millis_per_second: 1e3 * seconds / nodes / length.as_secs_f64(),
+        audit_entries: entries as f64 / nodes,
+    })
+}
+
+fn seconds_spent(stage: &Stage) -> anyhow::Result<f64> {
+    let of_node = |node| stage.cluster().node_process(node).and_then(processor_seconds).context("a node has ended");
+    stage.nodes().into_iter().map(of_node).sum()
+}
+
+async fn audit_entries(stage: &Stage) -> anyhow::Result<u64> {
+    let mut entries = 0;
+    for node in stage.nodes() {
+        let status = stage.cluster().node_status(node).await;
+        entries += status.with_context(|| format!("node {node} does not respond"))?.audit.size;
+    }
+    Ok(entries)
+}

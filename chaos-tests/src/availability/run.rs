@@ -1,0 +1,127 @@
+//! The steps of `availability`.
+
+use std::path::Path;
+use std::time::Duration;
+
+use clap::ValueEnum as _;
+use tokio::time::{Instant, sleep};
+use warifu_measure::load_average;
+
+use super::clinic::Clinic;
+use super::faults::{Struck, strike};
+use super::options::Options;
+use super::programs::Programs;
+use super::report::{Measured, Report, Requests};
+use super::rows::{Fault, Row};
+use super::stage::Stage;
+use super::{backups, idle};
+use crate::command::Progress;
+use crate::half_faults::Reading;
+
+const PROGRESS: Progress = Progress("availability");
+/// The first requests make connections and fill caches, and are not counted.
+const WARM_UP: Duration = Duration::from_secs(5);
+/// Different complaints of the lights that a row reports.
+const COMPLAINTS_SHOWN: usize = 5;
+
+pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
+    let mut directory = options.common.working_directory(PROGRESS)?;
+    directory.disable_cleanup(options.keep);
+    let directory = directory.path();
+    let programs = Programs::new(options.programs.as_deref(), &directory.join("programs"))?;
+    let baseline = options.idle_baseline.as_deref().map(|path| Programs::new(Some(path), &directory.join("baseline")));
+    let baseline = baseline.transpose()?;
+    let rows: Vec<(String, Option<Fault>)> = match options.busy_minutes {
+        Some(minutes) => vec![(format!("busy-{minutes}-minutes"), Some(Fault::BusyMachine))],
+        None => {
+            let is_selected = |row: &&Row| options.only.is_empty() || options.only.contains(row);
+            Row::value_variants().iter().filter(is_selected).map(|row| (row.name(), row.fault())).collect()
+        }
+    };
+    let mut report = Report {
+        programs: options.programs.clone(),
+        rate: options.rate,
+        fault_seconds: options.seconds,
+        slow_millis: options.slow,
+        load_average: [load_average(), None],
+        kept: options.keep.then(|| directory.to_owned()),
+        ..Report::default()
+    };
+    for (number, (name, fault)) in (1..).zip(&rows) {
+        PROGRESS.tell(&format!("{name} ({number} of {}): founding a cluster", rows.len()))?;
+        let outcome = match fault {
+            Some(fault) => {
+                let measured = measure(name, *fault, &directory.join(name), &programs, options).await;
+                measured.map(|measured| report.rows.push(measured))
+            }
+            None => {
+                let length = Duration::from_secs(options.idle_seconds);
+                idle::measure(directory, &programs, baseline.as_ref(), length)
+                    .await
+                    .map(|idle| report.idle = Some(idle))
+            }
+        };
+        // The other rows have clusters of their own.
+        if let Err(error) = outcome {
+            PROGRESS.tell(&format!("{name}: {error:#}"))?;
+            report.unfinished.push(format!("{name}: {error:#}"));
+        }
+    }
+    report.load_average[1] = load_average();
+    Ok(report)
+}
+
+async fn measure(
+    name: &str,
+    fault: Fault,
+    directory: &Path,
+    programs: &Programs,
+    options: &Options,
+) -> anyhow::Result<Measured> {
+    let mut stage = Stage::set(directory, programs, Some(fault)).await?;
+    let clinic = Clinic::open(&stage, options.rate).await?;
+    if fault == Fault::Clocks {
+        backups::make_first(&stage).await?;
+    }
+    sleep(WARM_UP).await;
+    PROGRESS.tell(&format!("{name}: measuring"))?;
+    let term = stage.newest_status().await?.term;
+    let (from, watch) = (Instant::now(), stage.lights.watch());
+    let Struck { until, parts, backups, notes } = strike(&mut stage, fault, options).await?;
+    let readings = watch.finish().await?;
+    let (documents, logins) = clinic.close().await?;
+    stage.fixture.cluster.check_processes()?;
+
+    let names_all = |reading: &&Reading| !parts.is_empty() && parts.iter().all(|part| part.is_named_in(reading));
+    let measured = Measured {
+        row: name.to_owned(),
+        documents: Requests::of(&documents, from, until),
+        logins: Requests::of(&logins, from, until),
+        elections: stage.newest_status().await?.term.saturating_sub(term),
+        readings: readings.len(),
+        red_readings: readings.iter().filter(|reading| !reading.complaints().is_empty()).count(),
+        named_after: readings.iter().find(names_all).map(|reading| (reading.at - from).as_secs_f64()),
+        complaints: first_complaints(&readings, from),
+        backups,
+        notes,
+        missed: Vec::new(),
+    }
+    .judged(fault);
+    PROGRESS.tell(&format!("{name}: {}", measured.verdict()))?;
+    Ok(measured)
+}
+
+/// Returns the first complaints that differ in more than their numbers, each with its time.
+fn first_complaints(readings: &[Reading], from: Instant) -> Vec<String> {
+    let (mut kinds, mut shown) = (Vec::new(), Vec::new());
+    for reading in readings {
+        for complaint in reading.complaints() {
+            let kind = complaint.replace(|letter: char| letter.is_ascii_digit(), "");
+            if shown.len() < COMPLAINTS_SHOWN && !kinds.contains(&kind) {
+                kinds.push(kind);
+                shown.push(format!("at {:.0} s, {complaint}", (reading.at - from).as_secs_f64()));
+            }
+        }
+    }
+    shown
+}
