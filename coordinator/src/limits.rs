@@ -21,9 +21,6 @@ pub const UPKEEP_EVERY_SILENT: Duration = Duration::from_millis(500);
 pub const STATUS_EVERY: Duration = Duration::from_millis(1_000);
 /// Interval between probes of each node along the path of a signature.
 pub const PROBE_EVERY: Duration = Duration::from_secs(3);
-/// A node that fails its status request, and has answered no other call for this long, is not reached. It is longer than
-/// the interval of probes, and short enough for a client to finish at another coordinator within ten seconds.
-pub const UNREACHED_MILLIS: u64 = 3_500;
 /// Interval at which a running login or document checks whether the coordinator is cut off.
 pub const CUT_OFF_LOOK_EVERY: Duration = Duration::from_millis(250);
 /// Time for the logins and documents in hand when the coordinator is drained. It is longer than their deadlines.

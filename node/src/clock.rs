@@ -51,6 +51,11 @@ pub fn boot_millis() -> MonotonicMillis {
     MonotonicMillis(millis(ClockId::Boottime))
 }
 
+/// The clock that writes are timed by. It stands while the machine is suspended.
+pub(crate) fn awake_millis() -> MonotonicMillis {
+    MonotonicMillis(millis(ClockId::Monotonic))
+}
+
 /// Compares how far the wall, boot and monotonic clocks went between two looks.
 #[derive(Debug, Clone, Copy)]
 pub struct ClockWatch {

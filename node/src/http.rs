@@ -9,6 +9,7 @@ use axum::extract::State;
 use axum::response::Response;
 use axum::routing::get;
 use warifu_core::registry::{Registry as _, consent_rule, inbox_used_percent};
+use warifu_core::site::DurableFile;
 use warifu_daemon::connections::Port;
 use warifu_daemon::health;
 use warifu_metrics::whole;
@@ -105,8 +106,8 @@ impl Pages {
         metrics.draining.set((self.orders.context.gate.drain() == Drain::Done).into());
         metrics.checkpoint_age.set(whole(self.witness.uncosigned_for().as_secs()));
         metrics.connections.set([("metrics", &*self.port)]);
-        for wait in self.orders.disks.waits() {
-            metrics.write_wait.with_label_values(&[wait.label]).set(wait.waited.as_secs_f64());
+        for file in DurableFile::ALL {
+            metrics.write_wait.with_label_values(&[file.label()]).set(self.orders.disks.waited(file).as_secs_f64());
         }
         if let Some(crls) = &stored.crls {
             metrics.crl_missing.reset();

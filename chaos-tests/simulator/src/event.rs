@@ -193,6 +193,8 @@ pub(super) enum Event {
     Fault(Fault),
     /// A fault that comes once.
     Strike(Fault),
+    /// A fault that is half present begins, goes on or ends.
+    OutageTick,
 }
 
 /// Faults that come by themselves, again and again.

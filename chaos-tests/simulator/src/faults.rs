@@ -51,6 +51,9 @@ impl World {
             let after = self.dice.below(2 * every);
             self.after(after, Event::Fault(fault));
         }
+        if self.plan.has_outages() {
+            self.after(1, Event::OutageTick);
+        }
     }
 
     pub(super) fn fault(&mut self, fault: Fault) {

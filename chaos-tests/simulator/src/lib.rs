@@ -8,7 +8,7 @@
 //!
 //! After every event every promise in `invariants` is checked. Then
 //! faults end, and within bounded virtual time every node must sign again and every client must have its answer.
-//! Runs about `recovery` first lose the whole cluster once or twice.
+//! Runs about `recovery` first lose the whole cluster once or twice. Runs about `outages` also check the coordinators' lights.
 
 mod attack;
 mod byzantine;
@@ -31,6 +31,7 @@ pub mod invariants;
 mod knowledge;
 mod log;
 mod options;
+mod outages;
 mod people;
 mod pki;
 mod plan;

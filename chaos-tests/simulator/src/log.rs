@@ -7,6 +7,7 @@ use warifu_core::registry::{
     self, ApplyError, CeremonyStep, ClusterRecord, ImportStep, KeyReads as _, MembershipPlans, MemoryStore, Overlay,
     Registry as _, state_root, table,
 };
+use warifu_core::site::DurableFile;
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::{OrderReply, Verdict};
 use warifu_protocol::{
@@ -117,6 +118,11 @@ impl OrderedLog {
     /// The index of the last entry.
     pub(super) fn last(&self) -> u64 {
         self.first + self.entries.len() as u64
+    }
+
+    /// The number of entries that the leader has, and no majority yet.
+    pub(super) fn uncommitted(&self) -> u64 {
+        self.pending.len() as u64
     }
 
     /// The last index that was committed by an instant.
@@ -345,7 +351,7 @@ impl World {
     }
 
     /// The process that leads.
-    fn leader(&self) -> Option<Place> {
+    pub(super) fn leader(&self) -> Option<Place> {
         self.reached.get(&self.log.leader?).copied()
     }
 
@@ -368,7 +374,11 @@ impl World {
         let voters = self.voters();
         let mut reached = 0;
         let mut appended = 0;
-        for place in self.voters_up().filter(|place| self.is_connected(leader, *place)) {
+        let can_append = |place: &Place| {
+            let stall = self.sites[place].stall.as_ref().filter(|stall| stall.file == DurableFile::RaftLog);
+            self.is_connected(leader, *place) && stall.is_none_or(|stall| stall.has_flushed(self.now))
+        };
+        for place in self.voters_up().filter(can_append) {
             let clock = self.clock_of(place);
             reached += 1;
             appended += usize::from(place == leader || (at <= clock && (inherited || clock <= at.plus(skew))));
@@ -395,7 +405,8 @@ impl World {
         // After a recovery, a new store takes part only once it has a snapshot.
         let has_log = |place: &Place| self.sites[place].disk.state.applied >= self.log.first;
         let up: Vec<NodeId> = self.voters_up().filter(has_log).map(|place| place.node).collect();
-        let others: Vec<NodeId> = up.iter().copied().filter(|node| Some(*node) != self.log.leader).collect();
+        let may_follow = |node: &NodeId| Some(*node) != self.log.leader && self.is_fit_to_lead(self.reached[node]);
+        let others: Vec<NodeId> = up.iter().copied().filter(may_follow).collect();
         let candidates = if others.is_empty() { &up } else { &others };
         if up.len() * 2 > self.voters().len()
             && let Some(leader) = self.dice.pick(candidates)
@@ -434,6 +445,11 @@ impl World {
         let is_late = lag > LAG_USUAL && last < self.log.last_by(self.now - LAG_USUAL.min(self.now));
         self.counters.injected("entries late at a site", u64::from(is_late));
         let known = self.process(place).map_or(last, |process| process.known);
+        let has_news = known < last || self.log.uncommitted() > 0;
+        let stall = self.sites.get_mut(&place).and_then(|site| site.stall_of(DurableFile::RaftLog));
+        if stall.is_some_and(|stall| has_news && !stall.poll(self.now)) {
+            return;
+        }
         let is_purged = self.faults.log_kept > 0 && known + self.faults.log_kept < last;
         if (is_purged && place != leader) || known < self.log.first {
             let forged = self.dice.permille(self.faults.leader_forges);

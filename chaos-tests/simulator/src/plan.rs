@@ -148,6 +148,9 @@ pub enum Focus {
     Recovery,
     /// Switches to next keys and handovers of cards, in some runs with backups and a recovery. No seed chooses it.
     Renewal,
+    /// Disks that hang, links that work in one direction and clocks that jump by a year, one at a time and among honest
+    /// nodes. The coordinators' lights must show each lasting failure. No seed chooses it.
+    Outages,
 }
 
 impl Focus {
@@ -190,6 +193,7 @@ impl Focus {
                 faults.leader_forges = faults.leader_forges.max(1);
                 faults.generation_struck = dice.between(300, 800) as u32;
             }
+            Self::Outages => *faults = Faults { duplicate: faults.duplicate, ..Faults::none() },
             Self::Renewal => {
                 // A next key needs every node, and a change of nodes sends its order back for approval.
                 faults.replace_every *= 2;
@@ -369,6 +373,17 @@ impl Plan {
         Self { recoveries: recovers.into(), rsa_holders: 1, ..self.with_liars(nodes, threshold, dice) }
     }
 
+    pub(super) fn has_outages(&self) -> bool {
+        self.focus == Some(Focus::Outages)
+    }
+
+    /// Makes it an honest cluster at work, so that every failure has one known cause.
+    fn for_outages(self, dice: &mut Dice) -> Self {
+        let (nodes, threshold) = *dice.pick(&RECOVERING_CLUSTERS).expect("the list is not empty");
+        let plan = self.with_liars(nodes, threshold, dice);
+        Self { corrupt: BTreeMap::new(), origin: Origin::Current, coordinators: 2, holders: 4, ..plan }
+    }
+
     /// Draws a run: about `focus`, or about what is drawn too.
     pub fn draw(seed: u64, safety_millis: u64, focus: Option<Focus>) -> Self {
         let tree = SeedTree::new(seed);
@@ -422,6 +437,7 @@ impl Plan {
             Some(Focus::Generation) => plan.for_generation(&mut lens),
             Some(Focus::Recovery) => plan.for_recovery(&mut lens),
             Some(Focus::Renewal) => plan.for_renewal(&mut lens),
+            Some(Focus::Outages) => plan.for_outages(&mut lens),
             _ => plan,
         }
     }

@@ -117,7 +117,8 @@ impl UnderFault {
 
 impl Report {
     pub(super) fn new(safety_millis: u64, focus: Option<Focus>, elapsed: Duration) -> Self {
-        let (seconds, invariants) = (elapsed.as_secs_f64(), Invariants::names());
+        let (seconds, mut invariants) = (elapsed.as_secs_f64(), Invariants::names());
+        invariants.extend((focus == Some(Focus::Outages)).then_some(crate::outages::LASTING_FAILURES_ARE_SHOWN));
         Self { safety_millis, focus, seconds, commit: commit(), invariants, ..Self::default() }
     }
 

@@ -15,6 +15,7 @@ use super::generation::Generating;
 use super::invariants::{Ground, Invariants, Violation};
 use super::knowledge::Knowledge;
 use super::log::OrderedLog;
+use super::outages::Outage;
 use super::people::People;
 use super::pki::EPOCH;
 use super::plan::{DELAY_USUAL, Faults, Plan};
@@ -70,6 +71,7 @@ pub(super) struct World {
     pub(super) generating: Generating,
     pub(super) renewing: Renewing,
     pub(super) recovering: Recovering,
+    pub(super) outage: Option<Outage>,
     pub(super) trace: Trace,
     invariants: Invariants,
     pub(super) violations: Vec<Violation>,
@@ -127,6 +129,7 @@ impl World {
             generating: Generating::default(),
             renewing: Renewing::default(),
             recovering: Recovering::default(),
+            outage: None,
             trace: Trace::new(keep_facts),
             invariants: Invariants::all(),
             violations: Vec::new(),
@@ -273,6 +276,7 @@ impl World {
             Event::Insist(insistence) => self.insist(*insistence),
             Event::Fault(fault) => self.fault(fault),
             Event::Strike(fault) => self.strike(fault),
+            Event::OutageTick => self.outage_tick(),
         }
     }
 

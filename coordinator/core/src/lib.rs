@@ -15,6 +15,7 @@ mod health;
 mod job;
 mod key;
 pub mod limits;
+pub mod readiness;
 mod refusals;
 mod signing;
 mod time;

@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use warifu_api::{Problem, ProblemCode};
+use warifu_coordinator_core::readiness::Findings;
 use warifu_protocol::health::{KeyAlgorithm, clock_offset_millis};
 use warifu_protocol::{CredentialId, Fault, NodeId, UnixMillis};
 
@@ -27,12 +28,14 @@ impl Nodes {
         let (clocks, cut_off) = (self.clocks(), self.why_cut_off());
         let probes = self.probes.lock().clone();
         let mut readiness = Readiness::of(&Inputs {
-            cluster: &cluster,
-            probes: &probes,
-            views: &views,
-            failing_probes: &Vec::from_iter(cluster.node_ids().into_iter().filter(|node| self.fails_probes(*node))),
+            nodes: Findings {
+                cluster: &cluster,
+                probes: &probes,
+                views: &views,
+                failing_probes: &Vec::from_iter(cluster.node_ids().into_iter().filter(|node| self.fails_probes(*node))),
+                clocks: &clocks,
+            },
             cut_off: cut_off.as_deref(),
-            clocks: &clocks,
             crls: self.crls.lock().as_deref(),
             faulty_keys: &faulty_keys,
             local,

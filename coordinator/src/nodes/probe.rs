@@ -4,36 +4,25 @@ use std::sync::Arc;
 
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use warifu_coordinator_core::NodeNote;
+use warifu_coordinator_core::readiness::{Meters, Probe};
 use warifu_protocol::NodeId;
-use warifu_protocol::health::{LagMeter, NodeHealth, attested_index, clock_offset_millis};
+use warifu_protocol::health::{NodeHealth, clock_offset_millis};
 use warifu_protocol::wire::{NodeStatus, OrderCall, OrderReply};
 
 use super::fleet::Nodes;
 use crate::clock::{micros_since, wall_now};
 use crate::limits::{STATUS_EVERY, UPKEEP_CALL_DEADLINE};
-use crate::readiness::{Probe, Report};
 
 pub(super) async fn keep_status(nodes: Arc<Nodes>, node: NodeId) {
     let mut every = interval(STATUS_EVERY);
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut lag, mut stall) = (LagMeter::default(), LagMeter::default());
+    let mut meters = Meters::default();
     loop {
         every.tick().await;
         let (started, sent) = (Instant::now(), wall_now());
         let probe = ask_health(&nodes, node).await.map_or_else(Probe::Failed, |health| {
-            let (status, now) = (&health.status, nodes.clock.now().0);
-            let probes = nodes.probes.lock();
-            let applied = probes.values().filter_map(Probe::status).map(|status| status.applied);
-            if let Some(index) = attested_index(applied, nodes.facts.liars) {
-                lag.expect(index, now);
-            }
-            stall.expect(status.last_log, now);
-            Probe::Answered(Arc::new(Report {
-                clock_offset_millis: clock_offset_millis(status.now, sent, wall_now()),
-                lag_millis: lag.lag_millis(status.applied, now),
-                stalled_millis: stall.lag_millis(status.applied, now),
-                health,
-            }))
+            let offset = clock_offset_millis(health.status.now, sent, wall_now());
+            meters.measure(health, offset, nodes.probes.lock().values(), nodes.facts.liars, nodes.clock.now())
         });
         {
             let fails_probes = nodes.fails_probes(node);

@@ -7,13 +7,13 @@ use std::sync::atomic::Ordering;
 use futures::future::join_all;
 use tokio::time::sleep;
 use warifu_coordinator_core::MonotonicMillis;
+use warifu_coordinator_core::readiness::{is_reached, why_cut_off};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{OrderCall, OrderReply, SignCall, SignReply};
 use warifu_protocol::{Name, NodeId};
 
 use super::fleet::{Nodes, encode};
-use crate::limits::{PROBE_EVERY, SIGN_CALL_DEADLINE, UNREACHED_MILLIS, UPKEEP_EVERY_SILENT};
-use crate::readiness::Probe;
+use crate::limits::{PROBE_EVERY, SIGN_CALL_DEADLINE, UPKEEP_EVERY_SILENT};
 
 /// What the calls to one node have shown.
 #[derive(Clone, Copy, Default, Debug)]
@@ -55,27 +55,16 @@ impl Nodes {
         self.contacts.lock().get(&node).is_some_and(|contact| contact.fails_probes)
     }
 
-    /// Counts the nodes that respond. One that is only slow still does, and so does one that has not been asked yet.
+    /// Counts the nodes that respond.
     pub(crate) fn reached(&self) -> usize {
         let (now, probes, contacts) = (self.clock.now(), self.probes.lock(), self.contacts.lock());
-        let is_lost = |node: &NodeId| {
-            let heard = contacts.get(node).and_then(|contact| contact.heard);
-            matches!(probes.get(node), Some(Probe::Failed(_)))
-                && heard.is_none_or(|at| now.since(at) > UNREACHED_MILLIS)
-        };
-        self.cluster().node_ids().iter().filter(|node| !is_lost(node)).count()
+        let heard = |node| contacts.get(&node).and_then(|contact| contact.heard);
+        self.cluster().node_ids().into_iter().filter(|node| is_reached(probes.get(node), heard(*node), now)).count()
     }
 
     /// Says so if this coordinator reaches too few nodes for a signature.
     pub(crate) fn why_cut_off(&self) -> Option<String> {
-        let (reached, threshold) = (self.reached(), self.facts.threshold.0);
-        (reached < threshold.into()).then(|| {
-            format!(
-                "this coordinator reaches only {reached} of {} nodes, and a signature needs {threshold}; use another \
-                 one, and see runbooks/coordinator-down.md",
-                self.cluster().nodes.len()
-            )
-        })
+        why_cut_off(self.reached(), &self.cluster())
     }
 
     /// Tells the nodes at once whether this coordinator is about to stop serving.

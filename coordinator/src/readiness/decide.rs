@@ -3,29 +3,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_api::SuiteReport;
-use warifu_coordinator_core::NodeView;
+use warifu_coordinator_core::readiness::{Findings, Signers, lag, log_reserve};
 use warifu_https::Validity;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::CrlView;
-use warifu_protocol::{ClusterRecord, CredentialId, NodeId, UnixMillis};
+use warifu_protocol::{CredentialId, NodeId, UnixMillis};
 
-use super::certificates;
-use super::clocks::Clocks;
-use super::probe::{Probe, Report};
-use super::{crls, signers, suites};
+use super::{certificates, crls, suites};
 
 /// The latest that is known of the cluster.
 pub(crate) struct Inputs<'a> {
-    pub(crate) cluster: &'a ClusterRecord,
-    /// Each node's last status.
-    pub(crate) probes: &'a BTreeMap<NodeId, Probe>,
-    /// Each node's record of answering other calls.
-    pub(crate) views: &'a BTreeMap<NodeId, NodeView>,
-    /// The nodes that fail their probes along the path of a signature.
-    pub(crate) failing_probes: &'a [NodeId],
+    pub(crate) nodes: Findings<'a>,
     /// Why this coordinator reaches too few nodes, if it does.
     pub(crate) cut_off: Option<&'a str>,
-    pub(crate) clocks: &'a Clocks,
     /// The active CRLs, if enough nodes have agreed on them.
     pub(crate) crls: Option<&'a [CrlView]>,
     /// Keys whose shares recently made up no signature.
@@ -79,51 +69,42 @@ pub(crate) struct Readiness {
     pub(crate) lacks_crls: bool,
 }
 
-impl Inputs<'_> {
-    pub(super) fn report(&self, node: NodeId) -> Option<&Report> {
-        self.probes.get(&node)?.report()
-    }
-
-    pub(super) fn threshold(&self) -> usize {
-        self.cluster.threshold.0.into()
-    }
-}
-
 impl Readiness {
     pub(crate) fn of(inputs: &Inputs<'_>) -> Self {
-        let [rsa, ed25519] = [KeyAlgorithm::Rsa, KeyAlgorithm::Ed25519].map(|of| signers::Signers::of(inputs, of));
+        let nodes = &inputs.nodes;
+        let [rsa, ed25519] = [KeyAlgorithm::Rsa, KeyAlgorithm::Ed25519].map(|of| Signers::of(nodes, of));
         let now = time_of_signers(inputs, &ed25519.giving);
         let mut readiness = Self { signers: ed25519.current.clone(), ..Self::default() };
 
         // First the causes that stop logins and every suite alike.
         readiness.no_signature.extend(inputs.local.why_leaving().into_iter().chain(inputs.cut_off).map(str::to_owned));
-        certificates::judge_https(&inputs.local.https, inputs.clocks.time(inputs.now), &mut readiness);
+        certificates::judge_https(&inputs.local.https, nodes.clocks.time(inputs.now), &mut readiness);
         if let Some(crls) = inputs.crls {
-            let crls::Refused { to_all, to_some } = crls::refused(inputs.cluster, crls, now);
+            let crls::Refused { to_all, to_some } = crls::refused(nodes.cluster, crls, now);
             readiness.lacks_crls = !to_all.is_empty() || !to_some.is_empty();
             readiness.no_signature.extend(to_all);
             readiness.refused_to_some = to_some;
         }
         readiness.no_login = readiness.no_signature.clone();
-        match signers::log_reserve(inputs) {
+        match log_reserve(nodes) {
             Ok(reserve) => readiness.log_reserve = reserve,
             Err(reason) => readiness.no_login.push(reason),
         }
-        certificates::judge_anchors(inputs.cluster, now, &mut readiness);
+        certificates::judge_anchors(nodes.cluster, now, &mut readiness);
 
-        if rsa.giving.union(&ed25519.giving).count() < inputs.threshold() {
-            readiness.no_signature.push(ed25519.shortage(inputs, &inputs.cluster.node_ids()));
+        if rsa.giving.union(&ed25519.giving).count() < nodes.threshold() {
+            readiness.no_signature.push(ed25519.shortage(nodes, &nodes.cluster.node_ids()));
         }
-        suites::judge(inputs, &rsa, &ed25519, &mut readiness);
+        suites::judge(nodes, &rsa, &ed25519, &mut readiness);
         readiness.refused_to_some.extend(inputs.faulty_keys.iter().map(|credential| {
             format!("ALARM: the key shares of credential {credential} do not combine to a valid signature")
         }));
-        for node in inputs.cluster.node_ids() {
-            if inputs.clocks.why_wrong(node, None).is_some() {
+        for node in nodes.cluster.node_ids() {
+            if nodes.clocks.why_wrong(node, None).is_some() {
                 readiness.wrong_clocks.insert(node);
             }
-            let clock = inputs.clocks.why_wrong(node, Some(KeyAlgorithm::Rsa));
-            let troubles = clock.into_iter().chain(inputs.report(node).and_then(signers::lag));
+            let clock = nodes.clocks.why_wrong(node, Some(KeyAlgorithm::Rsa));
+            let troubles = clock.into_iter().chain(nodes.report(node).and_then(lag));
             readiness.warnings.extend(troubles.map(|trouble| format!("node {node} {trouble}")));
         }
         readiness
@@ -132,8 +113,9 @@ impl Readiness {
 
 /// A CRL counts as long as t nodes say that it is fresh, each by its own clock.
 fn time_of_signers(inputs: &Inputs<'_>, signers: &BTreeSet<NodeId>) -> UnixMillis {
+    let nodes = &inputs.nodes;
     let mut clocks: Vec<UnixMillis> =
-        signers.iter().filter_map(|node| Some(inputs.report(*node)?.health.status.now)).collect();
+        signers.iter().filter_map(|node| Some(nodes.report(*node)?.health.status.now)).collect();
     clocks.sort_unstable();
-    clocks.get(inputs.threshold().saturating_sub(1)).or_else(|| clocks.last()).copied().unwrap_or(inputs.now)
+    clocks.get(nodes.threshold().saturating_sub(1)).or_else(|| clocks.last()).copied().unwrap_or(inputs.now)
 }

@@ -5,15 +5,11 @@
 //! with one leader. Both need fresh CRLs, right clocks, and an HTTPS certificate that clients accept.
 
 mod certificates;
-mod clocks;
 mod crls;
 mod decide;
-mod probe;
-mod signers;
 mod suites;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use clocks::Clocks;
 pub(crate) use decide::{Inputs, Local, Readiness};
-pub(crate) use probe::{Probe, Report};
+pub(crate) use warifu_coordinator_core::readiness::{Clocks, Probe};

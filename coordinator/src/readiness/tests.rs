@@ -2,6 +2,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use warifu_coordinator_core::NodeView;
+use warifu_coordinator_core::readiness::{Findings, Report};
 use warifu_https::Validity;
 use warifu_protocol::health::{Cause, KeyAlgorithm, KeyGroup, LAG_MILLIS_MAX, NodeHealth, Reason};
 use warifu_protocol::wire::{CrlView, NodeStatus};
@@ -9,7 +10,6 @@ use warifu_protocol::{AnchorKind, ClusterId, ClusterRecord, CredentialId, NodeId
 use warifu_testkit::{Ca, HOUR, NOW, cluster_record, node, node_status, set_validity};
 
 use super::crls::NAMED_MAX;
-use super::probe::{Probe, Report};
 use super::*;
 
 const DAY: u64 = 24 * HOUR;
@@ -120,12 +120,14 @@ fn readiness(change: impl FnOnce(&mut Scenario)) -> Readiness {
     };
     let probes = cluster.node_ids().into_iter().map(|node| (node, probe(node))).collect();
     Readiness::of(&Inputs {
-        cluster: &cluster,
-        probes: &probes,
-        views: &views,
-        clocks: &Clocks::of(&probes, terminal_offset, cluster.policy.clock_skew_millis_max),
+        nodes: Findings {
+            cluster: &cluster,
+            probes: &probes,
+            views: &views,
+            failing_probes: &[],
+            clocks: &Clocks::of(&probes, terminal_offset, cluster.policy.clock_skew_millis_max),
+        },
         crls: Some(&crls),
-        failing_probes: &[],
         cut_off: None,
         faulty_keys: &faulty_keys,
         local: &local,

@@ -17,8 +17,6 @@ use crate::service::{NodeContext, OrderService};
 
 /// The pause between two looks.
 const TICK: Duration = Duration::from_millis(500);
-/// A leader whose store has stalled for this long hands over. It leaves a login half of its time.
-const STALL_MAX: Duration = Duration::from_secs(5);
 /// Once one peer could lead, the others are waited for this long.
 const GRACE: Duration = Duration::from_millis(50);
 /// The time for the successor's election.
@@ -41,7 +39,7 @@ pub(crate) async fn run(orders: Arc<OrderService>, mut stop: watch::Receiver<boo
 }
 
 fn why_unfit(orders: &OrderService) -> Option<&'static str> {
-    if orders.disks.store_wait() >= STALL_MAX {
+    if orders.disks.cost_leadership() {
         Some("a store has stalled")
     } else if clock::doubt().is_some() {
         Some("it doubts its clock")

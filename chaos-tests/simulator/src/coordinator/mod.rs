@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use warifu_coordinator_core::{Commitments, Fleet, GroupKey, MonotonicMillis, NodeNote, Signing, StopProgress};
 use warifu_core::registry::CredentialRecord;
+use warifu_protocol::health::clock_offset_millis;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{CredentialView, OrderCall, OrderReply, SignCall, SignReply};
 use warifu_protocol::{Blob, Command, CredentialId, Epoch, Name, NodeId, OrderId, SignedRequest, StopId};
@@ -17,6 +18,7 @@ use super::attack::{Hoard, hoard};
 use super::cost::{self, Of};
 use super::event::{Event, Party, Reply, Request, StopErrand, Then};
 use super::fact::{AskedFor, Fact, asked_for};
+use super::outages::{Answers, Service};
 use super::people::coordinator_name;
 use super::plan::Plan;
 use super::world::World;
@@ -34,6 +36,7 @@ pub(crate) struct Coordinator {
     /// It asks for what it should not, beside what clients ask it for.
     pub(crate) lies: bool,
     pub(crate) fleet: Fleet,
+    pub(crate) answers: Answers,
     pub(crate) dice: Dice,
     /// A liar keeps commitments for itself.
     pub(crate) hoard: BTreeMap<NodeId, Hoard>,
@@ -115,6 +118,7 @@ impl Coordinator {
             is_up: false,
             lies: plan.faults.attack_every > 0 && number + 1 == usize::from(plan.coordinators),
             fleet: Fleet::new([]),
+            answers: Answers::default(),
             dice: tree.rng("coordinator", number as u64),
             hoard: BTreeMap::new(),
             jobs: BTreeMap::new(),
@@ -190,7 +194,7 @@ impl World {
                 self.call(Party::Coordinator(number), node, request, UPKEEP_CALL_DEADLINE, then);
             }
             if asks_status {
-                let (request, then) = (Request::Order(OrderCall::Status), Then::Status { node, asked: now });
+                let (request, then) = (Request::Order(OrderCall::Health), Then::Status { node, asked: now });
                 self.call(Party::Coordinator(number), node, request, UPKEEP_CALL_DEADLINE, then);
             }
         }
@@ -227,16 +231,7 @@ impl World {
                     hoard(coordinator.hoard.entry(node).or_default(), now, commitments);
                 }
             }
-            Then::Status { node, asked } => {
-                if let Some(Reply::Order(OrderReply::Status(status))) = reply {
-                    coordinator.fleet.status_answered(node, (self.now - asked) * 1_000);
-                    if status.confirmed {
-                        coordinator.fleet.ready(node);
-                    } else {
-                        coordinator.fleet.note(node, clock, NodeNote::Unready { millis: 2 * STATUS_EVERY });
-                    }
-                }
-            }
+            Then::Status { node, asked } => self.health_answered(number, node, asked, reply),
             Then::View { node, credential } => self.view_answered(number, node, credential, reply),
             Then::Stop { node, stop } => {
                 let Some((progress, _)) = coordinator.stops.get_mut(&stop) else { return };
@@ -252,6 +247,7 @@ impl World {
             Then::Order { errand, tried } => match reply {
                 Some(Reply::Order(OrderReply::Verdict(verdict))) => {
                     coordinator.errands.remove(&errand);
+                    self.note_request(number, Service::Log, true);
                     self.errand_over(errand, Some(verdict));
                 }
                 Some(_) | None => self.propose_errand(number, errand, tried),
@@ -267,6 +263,22 @@ impl World {
             | Then::Proposed(_)
             | Then::Nothing => {}
         }
+    }
+
+    fn health_answered(&mut self, number: usize, node: NodeId, asked: u64, reply: Option<Reply>) {
+        let (clock, now, millis) = (self.coordinator_clock(), self.unix(), self.now - asked);
+        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+        let Some(Reply::Order(OrderReply::Health(health))) = reply else {
+            return coordinator.answers.note(node, None, self.plan.liars, clock);
+        };
+        coordinator.fleet.status_answered(node, millis * 1_000);
+        if health.status.confirmed {
+            coordinator.fleet.ready(node);
+        } else {
+            coordinator.fleet.note(node, clock, NodeNote::Unready { millis: 2 * STATUS_EVERY });
+        }
+        let offset = clock_offset_millis(health.status.now, now.minus(millis), now);
+        coordinator.answers.note(node, Some((*health, offset)), self.plan.liars, clock);
     }
 
     /// What every answer on the signing path says of a node, beside the answer.

@@ -8,6 +8,7 @@ use warifu_protocol::{Command, ReceiptQuorum, StopCommand};
 
 use crate::event::{Party, Request, StopErrand, Then};
 use crate::fact::Fact;
+use crate::outages::Service;
 use crate::workload::Acknowledged;
 use crate::world::World;
 
@@ -37,6 +38,7 @@ impl World {
         let node = order.get(tried as usize % order.len().max(1)).copied();
         let (Some(node), true) = (node, now < until) else {
             coordinator.errands.remove(&errand);
+            self.note_request(number, Service::Log, false);
             return self.errand_over(errand, None);
         };
         let deadline = PROPOSE_CALL_DEADLINE.min(until - now);

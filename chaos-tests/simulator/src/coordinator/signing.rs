@@ -16,6 +16,7 @@ use super::{CachedView, Pursuit, Reading, Wish};
 use crate::cost::{self, Of};
 use crate::event::{Event, Party, Reply, Request, Then};
 use crate::fact::{Fact, Released, Unshown};
+use crate::outages::Service;
 use crate::world::World;
 
 /// Deadlines of the coordinator's shell.
@@ -155,6 +156,10 @@ impl World {
     }
 
     fn gathered(&mut self, number: usize, job: u64, outcome: Result<Signed, SignFailure>) {
+        // A refusal says nothing of the service: one node more than may lie can give it.
+        if matches!(outcome, Ok(_) | Err(SignFailure::Unavailable { .. })) {
+            self.note_request(number, Service::Documents, outcome.is_ok());
+        }
         let Some(coordinator) = self.coordinators.get_mut(number) else { return };
         let Some(pursuit) = coordinator.jobs.get_mut(&job) else { return };
         match outcome {

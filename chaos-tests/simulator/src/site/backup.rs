@@ -2,6 +2,7 @@
 
 use warifu_core::registry::{CredentialRecord, KeyReads as _, MemoryStore, Registry as _, backups, site_checks};
 use warifu_core::signer::KeyShare;
+use warifu_core::site::DurableFile;
 use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
 use warifu_protocol::{Command, CredentialId, NodeId};
 
@@ -44,6 +45,9 @@ impl World {
 
     /// Writes what the disk has and the journal lacks. Only a receipt and a point wait for this.
     pub(super) fn sync_journal(&mut self, place: Place) {
+        if self.is_journal_stalled(place) {
+            return;
+        }
         let now = self.clock_of(place);
         let Some(site) = self.sites.get_mut(&place) else { return };
         let Some(volume) = &mut site.volume else { return };
@@ -54,8 +58,16 @@ impl World {
         written.expect("a map in memory does not fail");
     }
 
+    fn is_journal_stalled(&mut self, place: Place) -> bool {
+        let stall = self.sites.get_mut(&place).and_then(|site| site.stall_of(DurableFile::Journal));
+        stall.is_some_and(|stall| !stall.poll(self.now))
+    }
+
     /// Stores the point that the node has just applied, if it has its shares of every key in use.
     pub(super) fn store_point(&mut self, place: Place) {
+        if self.is_journal_stalled(place) {
+            return;
+        }
         self.sync_journal(place);
         let now = self.clock_of(place);
         let Some(site) = self.sites.get_mut(&place) else { return };

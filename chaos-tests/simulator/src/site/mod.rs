@@ -7,6 +7,7 @@ mod confirm;
 mod destroy;
 mod fence;
 mod generation;
+mod health;
 mod import;
 mod process;
 mod sign;
@@ -23,6 +24,7 @@ use std::sync::Arc;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{ClusterRecord, Registry as _};
 use warifu_core::signer::MonotonicMillis;
+use warifu_core::site::{DurableFile, Reading};
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, SignCall, View};
 use warifu_protocol::{NodeId, SpkiHash, StoreId, UnixMillis};
 use warifu_testkit::Dice;
@@ -30,6 +32,7 @@ use warifu_testkit::Dice;
 use super::disk::{Disk, Survive};
 use super::event::{Event, Party, Place, Proposal, Reply, ReplyTo, Request, Then};
 use super::fact::Fact;
+use super::outages::Stall;
 use super::plan::Misbehaviour;
 use super::volume::Volume;
 use super::world::World;
@@ -47,7 +50,7 @@ pub(crate) struct Site {
     /// Which of its stores this is, from 0.
     pub(crate) store_number: u32,
     pub(crate) disk: Disk,
-    /// Only runs that recover have journals and backups.
+    /// Only runs that recover or have outages have journals and backups.
     pub(crate) volume: Option<Volume>,
     pub(crate) mount: Mount,
     pub(crate) process: Option<Process>,
@@ -63,6 +66,7 @@ pub(crate) struct Site {
     pub(crate) tampering: Option<witness::Tampering>,
     /// Its disk takes no writes until then.
     pub(crate) full_until: u64,
+    pub(crate) stall: Option<Stall>,
     /// An image of its disk, to be put back.
     pub(crate) image: Option<Disk>,
     /// It was turned away, or stopped for good: only an order brings the node back.
@@ -78,6 +82,11 @@ impl Site {
     /// Whether a roster has it under this number, with its keys.
     pub(crate) fn is_in(&self, cluster: &ClusterRecord, node: NodeId) -> bool {
         cluster.node(node).is_some_and(|entry| entry.identity == self.identity.public_key())
+    }
+
+    /// The stall of this file, if it has one.
+    pub(crate) fn stall_of(&mut self, file: DurableFile) -> Option<&mut Stall> {
+        self.stall.as_mut().filter(|stall| stall.file == file)
     }
 
     /// A copy of the node as it is on its disk, not running.
@@ -96,6 +105,7 @@ impl Site {
             mischief: None,
             tampering: None,
             full_until: 0,
+            stall: None,
             image: None,
             is_lost: false,
             is_tried_again: false,
@@ -129,7 +139,7 @@ impl World {
             tls_spki: self.people.entry(node, store_number).tls_spki,
             store_number,
             disk: Disk::new(node, self.people.cluster(), store, registry),
-            volume: (self.plan.recoveries > 0).then(|| Volume::new(self.unix())),
+            volume: (self.plan.recoveries > 0 || self.plan.has_outages()).then(|| Volume::new(self.unix())),
             mount: Mount::Whole,
             process: None,
             generation: 0,
@@ -138,6 +148,7 @@ impl World {
             mischief: self.plan.corrupt.get(&node).copied().filter(|_| !self.is_quiet),
             tampering: None,
             full_until: 0,
+            stall: None,
             image: None,
             is_lost: false,
             is_tried_again: false,
@@ -169,9 +180,20 @@ impl World {
         self.reached.iter().filter_map(|(node, place)| Some((*node, self.sites.get(place)?)))
     }
 
+    /// The time that a node goes by: its earlier clock while it doubts a jump.
     pub(super) fn clock_of(&self, place: Place) -> UnixMillis {
+        let now = self.clocks_of(place);
+        self.process(place).map_or(now.wall, |process| process.jumps.lock().look(now))
+    }
+
+    fn clocks_of(&self, place: Place) -> Reading {
         let skew = self.sites.get(&place).map_or(0, |site| site.skew);
-        UnixMillis(self.unix().0.saturating_add_signed(skew))
+        Reading { wall: UnixMillis(self.unix().0.saturating_add_signed(skew)), boot: self.boot_clock() }
+    }
+
+    pub(super) fn doubts_clock(&self, place: Place) -> bool {
+        self.clock_of(place);
+        self.process(place).is_some_and(|process| process.jumps.lock().doubt().is_some())
     }
 
     /// The clock of a node that only goes on.
@@ -252,6 +274,7 @@ impl World {
         let boot_now = self.boot_clock();
         if let Some(process) = self.process(place) {
             process.pools.lock().drop_expired(boot_now);
+            process.gate.doubt_clock(self.doubts_clock(place).then(|| "this node doubts its clock".to_owned()));
         }
         self.confirm_step(place);
         self.look_at_snapshot(place);
@@ -287,13 +310,13 @@ impl World {
             },
             Request::Order(OrderCall::Stop(stop)) => self.obey(place, from, *stop),
             Request::Order(OrderCall::Read(read)) => self.read(place, from, &read),
-            Request::Order(OrderCall::Status) => self.give_status(place, from),
+            Request::Order(OrderCall::Health) => self.give_health(place, from),
             Request::Order(OrderCall::ImportPacket(packet)) => self.take_packet(place, from, &packet),
             Request::Order(OrderCall::KeyPacket(packet)) => self.take_key_packet(place, from, &packet),
             Request::Order(
                 OrderCall::Receipts(_)
                 | OrderCall::Audit(_)
-                | OrderCall::Health
+                | OrderCall::Status
                 | OrderCall::LogVersion
                 | OrderCall::StorageFaults
                 | OrderCall::Clock

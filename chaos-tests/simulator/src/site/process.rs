@@ -9,7 +9,7 @@ use warifu_core::signer::NoncePools;
 use warifu_core::site::gate::Gate;
 use warifu_core::site::holds::Holds;
 use warifu_core::site::{
-    ANSWER_MILLIS, Admission, AuditWrite, Ceremonies, Confirming, HoldRecord, InTurn, OwnStart,
+    ANSWER_MILLIS, Admission, AuditWrite, Ceremonies, Confirming, HoldRecord, InTurn, JumpWatch, OwnStart,
     REFUSALS_AUDITED_PER_SECOND, RateBound, ShareIssuer,
 };
 use warifu_protocol::wire::CeremonyCall;
@@ -29,6 +29,7 @@ pub(crate) struct Process {
     pub(crate) gate: Gate,
     pub(crate) holds: Holds,
     pub(crate) pools: Mutex<NoncePools>,
+    pub(super) jumps: Mutex<JumpWatch>,
     pub(super) refusals: RateBound,
     pub(super) ceremonies: Ceremonies<Sealing, TrialKeys>,
     pub(super) generations: RsaGenerations<TrialKeys>,
@@ -122,6 +123,7 @@ impl Process {
 impl World {
     pub(crate) fn start_site(&mut self, place: Place) {
         let (rank, boot_now) = (u64::from(place.node.get()) - 1, self.boot_clock());
+        let jumps = JumpWatch::new(self.clocks_of(place), self.log.cluster().policy.clock_skew_millis_max, None);
         let Some(site) = self.sites.get_mut(&place) else { return };
         if site.process.is_some() || site.is_lost {
             return;
@@ -141,6 +143,7 @@ impl World {
             gate,
             holds: Holds::new(held, rank, boot_now),
             pools: Mutex::new(NoncePools::new(&mut dice.0)),
+            jumps: Mutex::new(jumps),
             refusals: RateBound::new(REFUSALS_AUDITED_PER_SECOND),
             ceremonies: Ceremonies::new(site.identity.clone(), boot, sealing, one_time_keys.clone(), SWEEP_REST),
             generations: RsaGenerations::new(

@@ -4,8 +4,8 @@ use warifu_core::ceremony::OpenShare as _;
 use warifu_core::registry::Registry as _;
 use warifu_core::site::AuditWrite;
 use warifu_protocol::limits::{COMMITMENTS_PER_REPLY_MAX, SIGN_BATCH_MAX};
-use warifu_protocol::wire::{FreshCommitments, NodeStatus, OrderReply, SignAnswer, SignItem, SignReply, SignWork};
-use warifu_protocol::{AuditEvent, Checkpoint, Name, Refusal, Sha256, UnixMillis};
+use warifu_protocol::wire::{FreshCommitments, SignAnswer, SignItem, SignReply, SignWork};
+use warifu_protocol::{AuditEvent, Name, Refusal, UnixMillis};
 
 use super::storage::{LocalWait, SignWait};
 use crate::byzantine;
@@ -126,27 +126,6 @@ impl World {
             checked,
         };
         self.tell(Fact::ShareGiven(Box::new(given)));
-    }
-
-    pub(super) fn give_status(&mut self, place: Place, from: ReplyTo) {
-        let Some(site) = self.sites.get(&place) else { return };
-        let Some(process) = &site.process else { return };
-        let status = NodeStatus {
-            node: place.node,
-            cluster: self.people.cluster(),
-            boot: process.gate.boot(),
-            confirmed: process.gate.is_open(),
-            reasons: process.gate.reasons(),
-            leader: self.log.leader,
-            term: self.log.term,
-            applied: site.disk.state.applied,
-            last_log: process.known,
-            now: self.clock_of(place),
-            audit: Checkpoint { size: site.disk.local.audit.len() as u64, root: Sha256::new([0; 32]) },
-            shares_given: 0,
-            version: "simulated".to_owned(),
-        };
-        self.reply(place, from, Reply::Order(OrderReply::Status(Box::new(status))));
     }
 }
 

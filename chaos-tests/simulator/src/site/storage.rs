@@ -2,7 +2,7 @@
 
 use warifu_core::signer::{KeyShare, ShareRecord};
 use warifu_core::site::gate::Confirmed;
-use warifu_core::site::{HoldEnd, ShareBatch};
+use warifu_core::site::{DurableFile, HoldEnd, ShareBatch};
 use warifu_protocol::wire::SignItem;
 use warifu_protocol::{AuditEvent, BootId, Name, NonceId, Sha256, StopCommand, StopId};
 
@@ -104,6 +104,8 @@ impl World {
         let generation = site.generation;
         let is_full = now < site.full_until;
         let (fate, millis) = draw(&mut site.dice, is_full, fails, slow);
+        let file = if store == Store::Local { DurableFile::AuditLog } else { DurableFile::State };
+        let millis = millis + site.stall_of(file).map_or(0, |stall| stall.write(now));
         let process = site.process.as_mut()?;
         let (has_failed, done_at) = match store {
             Store::Local => (process.local_failed, &mut process.local_done_at),

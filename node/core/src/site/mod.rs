@@ -24,6 +24,7 @@ mod share_batch;
 mod shred_watch;
 mod snapshot;
 mod start_record;
+mod write_waits;
 
 pub use admission::{Admission, AdmissionError};
 pub use applied::{OwnStart, Watcher, applied_event};
@@ -41,3 +42,4 @@ pub use share_batch::{InTurn, MapItems, REFUSALS_AUDITED_PER_SECOND, ShareBatch,
 pub use shred_watch::ShredWatch;
 pub use snapshot::{SnapshotSummary, mark};
 pub use start_record::{BOOTS_KEPT_MAX, StartRecord};
+pub use write_waits::{DurableFile, STALL_MILLIS, WriteWaits};

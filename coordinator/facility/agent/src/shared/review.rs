@@ -61,6 +61,6 @@ impl From<Objection> for ErrorBody {
     fn from(objection: Objection) -> Self {
         let (Warning { ja, en, .. }, Objection { verdict, detail, waive, .. }) = (objection.message(), objection);
         let code = if verdict.is_some() { Code::PrescriptionUnverified } else { Code::DocumentRefused };
-        Self { ja, en, detail, verdict, waive, ..Self::new(code) }
+        Self { ja, en, detail: detail.map(Into::into), verdict, waive, ..Self::new(code) }
     }
 }

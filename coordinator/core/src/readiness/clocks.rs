@@ -13,7 +13,7 @@ use super::probe::Probe;
 
 /// All offsets are milliseconds ahead of this coordinator's clock.
 #[derive(Debug)]
-pub(crate) struct Clocks {
+pub struct Clocks {
     offsets: BTreeMap<NodeId, i64>,
     /// The offset of the time that is taken to be right.
     reference: i64,
@@ -22,7 +22,7 @@ pub(crate) struct Clocks {
 
 impl Clocks {
     /// `terminal` is the offset of the signing time of the last document that was signed.
-    pub(crate) fn of(probes: &BTreeMap<NodeId, Probe>, terminal: i64, skew_millis: u64) -> Self {
+    pub fn of(probes: &BTreeMap<NodeId, Probe>, terminal: i64, skew_millis: u64) -> Self {
         let offset = |(node, probe): (&NodeId, &Probe)| Some((*node, probe.report()?.clock_offset_millis));
         let offsets: BTreeMap<NodeId, i64> = probes.iter().filter_map(offset).collect();
         let mut sorted: Vec<i64> = offsets.values().copied().collect();
@@ -37,13 +37,13 @@ impl Clocks {
     }
 
     /// The right time when this coordinator's clock reads `now`.
-    pub(super) const fn time(&self, now: UnixMillis) -> UnixMillis {
+    pub const fn time(&self, now: UnixMillis) -> UnixMillis {
         UnixMillis(now.0.saturating_add_signed(self.reference))
     }
 
     /// Describes the node's clock offset if it makes the node refuse documents of this algorithm, or logins if no
     /// algorithm is given.
-    pub(crate) fn why_wrong(&self, node: NodeId, algorithm: Option<KeyAlgorithm>) -> Option<String> {
+    pub fn why_wrong(&self, node: NodeId, algorithm: Option<KeyAlgorithm>) -> Option<String> {
         let ahead = self.offsets.get(&node)?.saturating_sub(self.reference);
         let limit = match algorithm {
             Some(KeyAlgorithm::Rsa) if ahead > 0 => self.skew_millis.min(RSA_REQUEST_AGE_MILLIS_MAX),
