@@ -12,17 +12,17 @@ from pathlib import Path
 from typing import NamedTuple
 
 from customer import Customer
+from machine import FOR_EVER
 from monitoring import Monitoring
 from processes import Failure, until
 from readings import check_dashboards, check_first_counts, check_series
-from trial_cluster import CLOCK_SITE, FAR_SITE, Cluster
+from trial_cluster import FAR_SITE, LONG_LIFE_SECONDS, Cluster
 
 # These two are divided by the speed. A fault lasts until its consequences with a `for` of five minutes would have been
 # sent. After the repair, the trial waits for what the end of an inhibition or the delayed burn rates might send.
 FAULT_SECONDS, AFTERMATH_SECONDS = 7 * 60, 4 * 60
 # The life of the CRL and the certificates that expire. They must be loaded within it.
 SHORT_LIFE_SECONDS = 30
-LONG_LIFE_SECONDS = 90 * 86400
 # The time for which the doctor keeps her session after a fault has begun.
 SESSION_KEPT_SECONDS = 5
 
@@ -43,6 +43,13 @@ def sites_down(sites: tuple[int, ...], notification: str) -> Fault:
     return Fault(lambda cluster: cluster.kill_sites(*sites), lambda cluster: cluster.start_sites(*sites), notification, summary)
 
 
+def disk_stalls(site: int, store: str, millis: int, alert: str, summary: str) -> Fault:
+    return Fault(
+        lambda cluster: cluster.stall(site, store, millis), lambda cluster: cluster.stall(site, store, 0),
+        f"pager: {alert}, site {site}", summary,
+    )
+
+
 FAULTS = {
     "site-down": sites_down((5,), "pager: WarifuNodeDown, site 5"),
     "two-down": sites_down((1, 3), "pager: WarifuSignersNoReserve"),
@@ -52,9 +59,20 @@ FAULTS = {
         f"tickets: WarifuLinkDegraded, site {FAR_SITE}", "to most other sites",
     ),
     "wrong-clock": Fault(
-        lambda cluster: cluster.set_clock(-120), lambda cluster: cluster.set_clock(0),
-        f"pager: WarifuClockDoubted, site {CLOCK_SITE}", "has jumped",
+        lambda cluster: cluster.set_clocks(-120, 2), lambda cluster: cluster.set_clocks(0, 2),
+        "pager: WarifuClockDoubted, site 2", "has jumped",
     ),
+    "three-clocks-jump": Fault(
+        lambda cluster: cluster.set_clocks(365 * 86400, 1, 2, 3), lambda cluster: cluster.set_clocks(0, 1, 2, 3),
+        "pager: WarifuSignersTooFew", "The clock at site 3 has jumped", is_outage=True,
+    ),
+    "state-hangs": disk_stalls(1, "state.redb", FOR_EVER, "WarifuDiskStalled", "The state disk"),
+    "audit-log-crawls": disk_stalls(3, "local.redb", 4_000, "WarifuDiskStalled", "The audit-log disk"),
+    "journal-hangs": disk_stalls(5, "journal", FOR_EVER, "WarifuJournalStalled", "The journal's disk"),
+    "deaf-coordinator": Fault(
+        lambda cluster: cluster.deafen("coordinator-1"), Cluster.mend_links, "pager: WarifuCoordinatorCutOff", "coordinator-1",
+    ),
+    "deaf-site": Fault(lambda cluster: cluster.deafen("site-5"), Cluster.mend_links, "tickets: WarifuNodeCutOff, site 5", "link between sites has failed"),
     "stale-list": Fault(
         lambda cluster: cluster.load_crl(SHORT_LIFE_SECONDS), lambda cluster: cluster.load_crl(LONG_LIFE_SECONDS),
         "pager: WarifuCrlStale", "is stale", is_outage=True,

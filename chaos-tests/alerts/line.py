@@ -5,6 +5,7 @@ import socket
 import threading
 import time
 from collections import deque
+from contextlib import suppress
 
 HOST = "127.0.0.1"
 DATAGRAM_BYTES_MAX = 65_535
@@ -39,4 +40,6 @@ class Line:
                 waiting.append((time.monotonic() + self.round_trip_seconds / 2, datagram, *self.routes[inlet, sender]))
             while waiting and waiting[0][0] <= time.monotonic():
                 _, datagram, outlet, address = waiting.popleft()
-                outlet.sendto(datagram, address)
+                # A rule may drop it.
+                with suppress(OSError):
+                    outlet.sendto(datagram, address)

@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 from line import HOST, Line
+from machine import Machine, build_library
 from processes import responds, run, start, until
 
 SITES = (1, 2, 3, 4, 5)
@@ -16,10 +17,9 @@ QUIC_PORT, NODE_METRICS_PORT = 7400, 7500
 COORDINATORS = {"coordinator-1": (8443, 9401), "coordinator-2": (8444, 9402)}
 # All traffic of this site passes the line, whose other ports begin here.
 FAR_SITE, LINE_PORT = 4, 7600
-# This site's wall clock is read from a file.
-CLOCK_SITE = 2
 # The namespace's own file system in memory. A slow or full disk of this machine would raise alerts, and rightly so.
 STORES = "/dev/shm"
+LONG_LIFE_SECONDS = 90 * 86400
 OPENSSL_CONFIGURATION = """
 [ca]
 default_ca = trial
@@ -51,7 +51,11 @@ class Cluster:
         self.warifu("setup", "--trial", "--out", ".")
         self.line = self.lay_line()
         self.openssl_directory = self.create_https_ca()
-        self.set_clock(0)
+        library = build_library(directory)
+        self.machines = {site: Machine(library, directory / f"machine-{site}") for site in SITES}
+        # Rules that drop datagrams must come before the one that delivers them.
+        run(directory, "ip", "rule", "add", "pref", "100", "lookup", "local")
+        run(directory, "ip", "rule", "del", "pref", "0")
         for site in SITES:
             path = directory / f"site-{site}/node.toml"
             path.write_text(path.read_text().replace('data = "data"', f'data = "{STORES}/site-{site}"'))
@@ -99,14 +103,8 @@ class Cluster:
         until("every daemon to be ready", lambda: all(responds(f"{page}/readyz") for page in self.pages()))
 
     def start_sites(self, *sites: int) -> None:
-        clock = {
-            "LD_PRELOAD": str(next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"))),
-            "FAKETIME_TIMESTAMP_FILE": str(self.directory / "clock"),
-            "FAKETIME_CACHE_DURATION": "1",
-            "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-        }
         for site in sites:
-            name, environment = f"site-{site}", clock if site == CLOCK_SITE else {}
+            name, environment = f"site-{site}", self.machines[site].environment
             self.daemons[name] = start(self.directory, name, self.program, "__node", "--config", f"{name}/node.toml", **environment)
 
     def kill_sites(self, *sites: int) -> None:
@@ -115,10 +113,28 @@ class Cluster:
         for site in sites:
             self.daemons[f"site-{site}"].wait()
 
-    def set_clock(self, offset_seconds: int) -> None:
-        """Steps the clock of the running node at CLOCK_SITE."""
-        (self.directory / "clock.new").write_text(f"{offset_seconds:+}s\n")
-        (self.directory / "clock.new").replace(self.directory / "clock")
+    def set_clocks(self, offset_seconds: int, *sites: int) -> None:
+        for site in sites:
+            self.machines[site].set_clock(offset_seconds)
+
+    def stall(self, site: int, store: str, millis: int) -> None:
+        """Stalls the journal, or a file in the data directory."""
+        if store == "journal":
+            self.machines[site].stall(self.directory / f"site-{site}/journal", millis)
+            # Neither documents nor logins are journalled, but the number of a new CRL is.
+            self.load_crl(LONG_LIFE_SECONDS)
+        else:
+            self.machines[site].stall(Path(f"{STORES}/site-{site}/{store}"), millis)
+
+    def deafen(self, name: str) -> None:
+        """Drops every datagram to this daemon, which can still send."""
+        sockets = run(self.directory, "ss", "--udp", "--all", "--numeric", "--processes").splitlines()
+        for line in (line for line in sockets if f"pid={self.daemons[name].pid}," in line):
+            port = line.split()[3].rpartition(":")[2]
+            run(self.directory, "ip", "rule", "add", "pref", "10", "ipproto", "udp", "dport", port, "blackhole")
+
+    def mend_links(self) -> None:
+        run(self.directory, "ip", "rule", "flush", "pref", "10")
 
     def set_round_trip(self, seconds: float) -> None:
         self.line.round_trip_seconds = seconds

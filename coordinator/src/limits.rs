@@ -182,9 +182,11 @@ pub const ISSUER_CACHE_LIFE: Duration = Duration::from_secs(60);
 
 /// Time for the body of a request to arrive.
 pub const CLIENT_BODY_DEADLINE: Duration = Duration::from_secs(30);
-/// Bodies that are received or worked on at the same time; with the bound on one body this bounds the memory. Further
+/// Bodies that are worked on at the same time; with the bound on one body this bounds the memory. Further
 /// callers wait for their turn until their body deadline.
 pub const BODIES_MAX: usize = 16;
+/// Bytes of bodies that are still arriving, and do not count among those yet.
+pub const ARRIVING_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Further bodies that only the CA's clients may use, so that no platform holds up a stop.
 pub const DESK_BODIES_MAX: usize = 8;
 /// Bodies that one client may have at once, so that a slow client cannot block the others.

@@ -118,7 +118,7 @@ groups:
         keep_firing_for: 2m
         labels: { severity: page }
         annotations:
-          summary: "Fewer than t nodes are ready, so nobody can sign.{{ range query `max by (node) (warifu_coordinator_node_confirmed) == 0` | sortByLabel `node` }} Site {{ .Labels.node }} is down or not confirmed.{{ end }}{{ range query `warifu:node_probe_failing` | sortByLabel `node` }} Site {{ .Labels.node }} fails its probes.{{ end }}{{ range query `warifu_node_draining == 1` | sortByLabel `site` }} Site {{ .Labels.site }} is drained.{{ end }}"
+          summary: "Fewer than t nodes are ready, so nobody can sign.{{ range query `max by (node) (warifu_coordinator_node_confirmed) == 0` | sortByLabel `node` }} Site {{ .Labels.node }} is down or not confirmed.{{ end }}{{ range query `warifu:node_probe_failing` | sortByLabel `node` }} Site {{ .Labels.node }} fails its probes.{{ end }}{{ range query `warifu_node_draining == 1` | sortByLabel `site` }} Site {{ .Labels.site }} is drained.{{ end }}{{ range query `warifu_node_clock_doubted == 1` | sortByLabel `site` }} The clock at site {{ .Labels.site }} has jumped.{{ end }}"
           runbook: "deploy/runbooks/node-unconfirmed.md"
 
       - alert: WarifuSignersNoReserve
@@ -129,7 +129,7 @@ groups:
         keep_firing_for: 1m
         labels: { severity: page }
         annotations:
-          summary: "Signing works, but it will stop if one more node fails.{{ range query `max by (node) (warifu_coordinator_node_confirmed) == 0` | sortByLabel `node` }} Site {{ .Labels.node }} is down or not confirmed.{{ end }}{{ range query `warifu:node_probe_failing` | sortByLabel `node` }} Site {{ .Labels.node }} fails its probes.{{ end }}{{ range query `warifu_node_draining == 1` | sortByLabel `site` }} Site {{ .Labels.site }} is drained.{{ end }}"
+          summary: "Signing works, but it will stop if one more node fails.{{ range query `max by (node) (warifu_coordinator_node_confirmed) == 0` | sortByLabel `node` }} Site {{ .Labels.node }} is down or not confirmed.{{ end }}{{ range query `warifu:node_probe_failing` | sortByLabel `node` }} Site {{ .Labels.node }} fails its probes.{{ end }}{{ range query `warifu_node_draining == 1` | sortByLabel `site` }} Site {{ .Labels.site }} is drained.{{ end }}{{ range query `warifu_node_clock_doubted == 1` | sortByLabel `site` }} The clock at site {{ .Labels.site }} has jumped.{{ end }}"
           runbook: "deploy/runbooks/node-unconfirmed.md"
 
       - alert: WarifuSigningImpossible

@@ -134,7 +134,11 @@ fn sign_calls(ground: &Ground, document: &Prepared) -> Vec<Vec<u8>> {
         (SignWork::Proof(Box::new(SignWork::KeyTest { credential: being_dealt })), epoch),
     ];
     let items = work.map(|(work, epoch)| SignItem { work, epoch, signers: signers.clone() }).to_vec();
-    let calls = [SignCall::Commitments { count: 4 }, SignCall::SignBatch { items, refill: 2 }];
+    let calls = [
+        SignCall::Commitments { count: 4 },
+        SignCall::SignBatch { items, refill: 2 },
+        SignCall::Probe { is_serving: true },
+    ];
     calls.iter().map(postcard).collect()
 }
 

@@ -16,8 +16,8 @@ use warifu_protocol::{Fault, Name};
 use super::clients::Clients;
 use crate::config::Limits;
 use crate::limits::{
-    BODIES_MAX, CUT_OFF_LOOK_EVERY, DESK_BODIES_MAX, LOGINS_MAX, PARTS_PER_BODY, PLATFORM_FACTS_MAX,
-    READINESS_LOGGED_EVERY,
+    ARRIVING_BYTES_MAX, BODIES_MAX, CUT_OFF_LOOK_EVERY, DESK_BODIES_MAX, LOGINS_MAX, PARTS_PER_BODY,
+    PLATFORM_FACTS_MAX, READINESS_LOGGED_EVERY,
 };
 use crate::metrics::OwnState;
 use crate::nodes::{Nodes, Roster, Stops};
@@ -40,6 +40,8 @@ pub(crate) struct App {
     pub(crate) bodies: Arc<Semaphore>,
     /// The same for the CA's clients.
     pub(crate) desk_bodies: Arc<Semaphore>,
+    /// One permit for each byte of a body that is still arriving.
+    pub(crate) arriving_bytes: Semaphore,
     pub(crate) https_port: Arc<Port>,
     pub(crate) metrics_port: Arc<Port>,
     documents_max: usize,
@@ -70,6 +72,7 @@ impl App {
             documents: Arc::new(Semaphore::new(documents_max)),
             documents_max,
             desk_bodies: Arc::new(Semaphore::new(DESK_BODIES_MAX * PARTS_PER_BODY)),
+            arriving_bytes: Semaphore::new(ARRIVING_BYTES_MAX),
             https_port: Port::with_deadline(limits.connections, limits.head_deadline),
             metrics_port: Port::new(health::CONNECTIONS_MAX),
             in_hand: watch::Sender::new(()),

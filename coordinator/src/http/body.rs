@@ -76,9 +76,13 @@ impl UnreadBody {
             let mut own = permit(&client.bodies, PARTS_PER_BODY).await;
             let parts = parts_of(announced).max(client.window.parts_min());
             drop(own.split(PARTS_PER_BODY - parts));
-            let all = if client.role == ClientRole::Ca { &app.desk_bodies } else { &app.bodies };
-            let permits = [own, permit(all, parts).await];
-            Ok(Received { value: read(request.into_body(), bytes_max).await?, permits })
+            let (all, reserved) = match client.role {
+                ClientRole::Ca => (&app.desk_bodies, Some(permit(&app.desk_bodies, parts).await)),
+                _ => (&app.bodies, None),
+            };
+            let room = Room { all, parts, reserved, arriving: &app.arriving_bytes };
+            let (value, reserved) = read(request.into_body(), bytes_max, room).await?;
+            Ok(Received { value, permits: [own, reserved] })
         };
         timeout(CLIENT_BODY_DEADLINE, receive).await.unwrap_or_else(|_| {
             let detail = format!(
@@ -131,10 +135,21 @@ async fn permit(semaphore: &Arc<Semaphore>, parts: usize) -> OwnedSemaphorePermi
     Arc::clone(semaphore).acquire_many_owned(parts).await.expect("the semaphore is never closed")
 }
 
-/// Reads at most the bytes that were reserved.
-async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
+/// A body's place among those of all clients.
+struct Room<'a> {
+    all: &'a Arc<Semaphore>,
+    parts: usize,
+    reserved: Option<OwnedSemaphorePermit>,
+    /// One permit for each byte of the bodies that have no place yet.
+    arriving: &'a Semaphore,
+}
+
+/// Reads at most so many bytes. The body takes its place only when it is whole, so that a stalled upload holds up no other
+/// client. If too many bytes are arriving, it waits for its place first.
+async fn read(body: Body, bytes_max: usize, mut room: Room<'_>) -> Result<(Bytes, OwnedSemaphorePermit), Problem> {
     let mut stream = body.into_data_stream();
     let mut kept = BytesMut::new();
+    let mut arrived = room.arriving.try_acquire_many(0).expect("the semaphore is never closed");
     while let Some(chunk) = stream.next().await {
         let chunk = chunk.map_err(|error| {
             let (status, code) =
@@ -144,9 +159,19 @@ async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Problem> {
         if kept.len() + chunk.len() > bytes_max {
             return Err(too_large());
         }
+        if room.reserved.is_none() {
+            match room.arriving.try_acquire_many(u32::try_from(chunk.len()).unwrap_or(u32::MAX)) {
+                Ok(more) => arrived.merge(more),
+                Err(_) => room.reserved = Some(permit(room.all, room.parts).await),
+            }
+        }
         kept.extend_from_slice(&chunk);
     }
-    Ok(kept.freeze())
+    let reserved = match room.reserved {
+        Some(reserved) => reserved,
+        None => permit(room.all, room.parts).await,
+    };
+    Ok((kept.freeze(), reserved))
 }
 
 fn is_stalled(error: &axum::Error) -> bool {
@@ -171,8 +196,30 @@ mod tests {
     async fn a_body_counts_by_the_size_that_it_announces_and_has_no_more() {
         let announced = [Some(0), Some(4_096), Some(4_097), Some(128 * 1024), Some(BODY_BYTES_MAX), None];
         assert_eq!(announced.map(parts_of), [1, 1, 2, 32, 32, 32]);
-        assert!(read(Body::from("four"), 4).await.is_ok());
-        assert_eq!(read(Body::from("four"), 3).await, Err(too_large()));
+        let (all, arriving) = (Arc::new(Semaphore::new(1)), Semaphore::new(9));
+        let room = || Room { all: &all, parts: 1, reserved: None, arriving: &arriving };
+        assert!(read(Body::from("four"), 4, room()).await.is_ok());
+        assert_eq!(read(Body::from("four"), 3, room()).await.err(), Some(too_large()));
+    }
+
+    #[tokio::test]
+    async fn a_stalled_upload_takes_a_place_only_when_too_many_bytes_are_arriving() {
+        let (all, arriving) = (Arc::new(Semaphore::new(2)), Semaphore::new(6));
+        let stalled = || {
+            let chunks = futures::stream::iter([io::Result::Ok("four")]).chain(futures::stream::pending());
+            Box::pin(read(
+                Body::from_stream(chunks),
+                9,
+                Room { all: &all, parts: 1, reserved: None, arriving: &arriving },
+            ))
+        };
+        let (mut first, mut second) = (stalled(), stalled());
+        assert!(futures::poll!(&mut first).is_pending());
+        assert_eq!((all.available_permits(), arriving.available_permits()), (2, 2));
+        assert!(futures::poll!(&mut second).is_pending());
+        assert_eq!((all.available_permits(), arriving.available_permits()), (1, 2));
+        drop((first, second));
+        assert_eq!((all.available_permits(), arriving.available_permits()), (2, 6));
     }
 
     #[test]

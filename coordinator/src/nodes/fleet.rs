@@ -271,11 +271,11 @@ mod tests {
         let own = OwnState { is_drained: false, ports: [("https", &*port); 2], limits: [("bodies", 0); 3] };
         let named =
             |id: NodeId| nodes.metrics_page(&Readiness::default(), &own).matches(&format!("node=\"{id}\"")).count();
-        assert_eq!(ids.map(named), [11; 4]);
+        assert_eq!(ids.map(named), [12; 4]);
         nodes.follow(cluster(3));
         // A request and a probe that were under way end afterwards.
         metrics.count_failure(ids[3]);
         nodes.probes.lock().insert(ids[3], Probe::Failed("it is away".to_owned()));
-        assert_eq!(ids.map(named), [11, 11, 11, 0]);
+        assert_eq!(ids.map(named), [12, 12, 12, 0]);
     }
 }

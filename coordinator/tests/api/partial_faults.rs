@@ -48,14 +48,14 @@ async fn the_desk_has_connections_and_room_for_bodies_of_its_own() -> anyhow::Re
     let fixture = must_signing_fixture("limits = { connections = 2 }").await;
     let headers = ["host: localhost", "content-type: application/json", "expect: 100-continue"];
     let mut stalled = Vec::new();
-    for (client, path, percent) in [("authority", paths::ORDERS, 0.0), ("clinic", paths::SIGN, 6.0)] {
+    for (client, path) in [("authority", paths::ORDERS), ("clinic", paths::SIGN)] {
         let mut connection = fixture.caller(client).connect().await?;
         connection.send(http::request_head(&format!("POST {path}"), &headers, 200_000).as_bytes()).await?;
-        assert_eq!(connection.answer().await?.status, 100, "the body has its room");
+        assert_eq!(connection.answer().await?.status, 100, "the body is being read");
         stalled.push(connection);
         let used =
             metric_value(&fixture.page("/metrics").await.1, r#"warifu_coordinator_limit_used_percent{limit="bodies"}"#);
-        assert_eq!(used, Some(percent), "{client}");
+        assert_eq!(used, Some(0.0), "a stalled upload of {client} holds up platforms");
     }
     until_metric(&fixture, r#"connections_used_percent{port="https"}"#, |value| value == 100.0).await?;
     fixture.client("clinic").status().await.expect_err("no slot is free");

@@ -55,7 +55,11 @@ async fn n_minus_t_lost_nodes_cost_no_document_and_one_more_is_said_plainly() {
             must_sign(&fixture, &fixture.document(seq)).await;
         }
         fixture.sites.fault(5, Some(fault));
-        assert_eq!(failed(&sign_one(&fixture, fixture.document(11)).await), ("signers-unavailable", 503));
+        // Once the coordinator knows that it is cut off, it refuses the whole request.
+        match fixture.client("clinic").sign(&SignBody { documents: vec![fixture.document(11)] }).await {
+            Ok(answer) => assert_eq!(failed(&answer.results[0]), ("signers-unavailable", 503)),
+            Err(error) => assert!(error.is_transient() && error.to_string().contains("reaches only 2 of 5"), "{error}"),
+        }
         let (status, reasons) = fixture.page("/readyz").await;
         assert_eq!(status, 503);
         assert!(reasons.contains("a signature needs 3"), "{reasons}");

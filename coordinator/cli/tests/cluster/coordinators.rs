@@ -11,7 +11,7 @@ use warifu_client::terminal::{self, Prepared, SignedDocument, TerminalError};
 use warifu_document::sample;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::DocumentKind;
-use warifu_testkit::{ensure_eq, must_signal};
+use warifu_testkit::{ensure_eq, must_signal, until};
 use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
 
 use crate::cluster::commands::Desk;
@@ -115,6 +115,9 @@ async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answeri
         assert_eq!(code(&other, client, &anchors).await, "seq-used");
     }
 
+    // The second coordinator reads the CRLs that came through the first a little later.
+    let second = run.cluster.client_of(1, doctor.client, CALL)?;
+    until("both are ready", async || Ok(second.status().await?.reasons.is_empty())).await?;
     status_covers_both(&run)?;
 
     let load = Hammer::start(&session, vec![run.cluster.client_of(1, doctor.client, CALL)?], &anchors);

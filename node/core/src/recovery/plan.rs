@@ -264,7 +264,7 @@ impl Plan {
             let future = self.future_time().filter(|_| self.replacements.len() == 1);
             let order = OrderBody {
                 cluster: cluster.cluster,
-                id: future.map_or(OrderId::new(id), carrying),
+                id: future.map_or_else(|| OrderId::new(id), carrying),
                 not_after: self.body.at,
                 object_version: cluster.roster_version,
                 command: OrderCommand::ReplaceStore { store: store_of(&node.identity), node },

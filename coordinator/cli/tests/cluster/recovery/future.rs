@@ -26,7 +26,9 @@ async fn a_cluster_that_started_in_the_future_signs_at_the_true_time_after_a_rec
 
     // The only points are made in the future, so the plan must set one back.
     run.stop_and_set(&clock, 20, 1)?;
-    ALL.iter().try_for_each(|site| run.cluster.start_node(node(*site)))?;
+    for site in ALL {
+        run.cluster.start_node(node(*site))?;
+    }
     run.cluster.start_coordinator(0)?;
     run.cluster.wait_ready(READY).await?;
     run.complete_point(ALL).await?;
