@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use warifu_api::SignBody;
 use warifu_coordinator::limits::NEAREST_READ_DEADLINE;
 use warifu_coordinator_core::limits::{LACKING_VIEW_LIFE_MILLIS, LACKING_VIEW_LIFE_MILLIS_MIN};
 use warifu_protocol::health::KeyAlgorithm::{Ed25519, Rsa};
@@ -9,7 +10,6 @@ use warifu_testkit::until;
 
 use super::support::{
     Fault, failed, must_be_signed, must_fixture_of, must_fixture_with_session, must_sign, must_signing_fixture, sign,
-    sign_one,
 };
 
 #[tokio::test(flavor = "multi_thread")]
