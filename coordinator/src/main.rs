@@ -1,8 +1,7 @@
 //! The program `warifu-coordinator`.
 
-use anyhow::Context as _;
 use clap::Parser as _;
 
 fn main() -> anyhow::Result<()> {
-    warifu_coordinator::run_daemon(&warifu_coordinator::Args::parse()).context("the coordinator cannot run")
+    Ok(warifu_coordinator::run_daemon(&warifu_coordinator::Args::parse())?)
 }

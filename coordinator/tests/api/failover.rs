@@ -1,5 +1,7 @@
 //! A client with several coordinators.
 
+use std::time::Duration;
+
 use serde_json::{Value, json};
 use warifu_api::{ApiClient, ApiClientConfig, DocumentsToSign, Problem, ProblemCode, SignResult};
 use warifu_protocol::{Fault, SessionId, Sha256};
@@ -43,6 +45,17 @@ async fn the_next_coordinator_is_asked_after_an_outage_but_not_after_a_refusal()
     assert_eq!(refused.problem().map(|problem| problem.status), Some(403));
     let unknown = client_of(&[None, Some(504), None]).await.status().await.expect_err("none succeeds");
     assert!(!unknown.was_never_sent(), "the request may have taken effect: {unknown}");
+}
+
+#[tokio::test]
+async fn a_silent_coordinator_is_left_before_the_deadline() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
+    let sound = mock_coordinator(200, |_| {}).await;
+    let base = format!("https://{},{}", silent.local_addr().expect("an address"), sound.base);
+    let client = ApiClient::new(&ApiClientConfig { base, deadline: Duration::from_secs(3600), ..sound });
+    let client = client.expect("a client").resending_after(Duration::from_millis(50));
+    tokio::time::timeout(Duration::from_secs(30), client.status()).await.expect("no wait").expect("a status");
+    assert!(client.has_moved());
 }
 
 #[tokio::test]

@@ -50,6 +50,8 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
     /// [`RpcRefusal`].
     pub async fn handle(&self, from: NodeId, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
         let request = messages::decode(&request).map_err(|error| RpcRefusal::malformed(error.to_string()))?;
+        // Raft would log an error for each of the leader's many attempts.
+        self.raft.metrics().borrow_watched().running_state.as_ref().map_err(stopped)?;
         match request {
             RaftRequest::Append(request) => {
                 let (mut request, cut) = self.check_append(from, request)?;

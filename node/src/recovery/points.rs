@@ -8,7 +8,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use parking_lot::Mutex;
@@ -31,6 +31,8 @@ use crate::site_backup::{POINT_DIRECTORY, REQUEST_FILE};
 use crate::state::{FrozenState, StateDatabase};
 use crate::{blocking, clock, durable};
 
+/// A node that cannot apply the log never sees its own report, and each further copy would be logged and refused.
+const REPEAT_REPORT_AFTER: Duration = Duration::from_secs(600);
 /// The interval at which the node looks whether it needs a backup.
 const TICK: Duration = Duration::from_secs(2);
 /// The interval at which the node looks whether its backups are still there.
@@ -378,7 +380,7 @@ impl BackupService {
 
     /// Checks this site, and logs the result if it is new. The next check tries again if that fails.
     async fn check(self: &Arc<Self>) {
-        let _turn = self.checker.turn.lock().await;
+        let mut last_report = self.checker.turn.lock().await;
         let check = async {
             let journal = match &self.journal {
                 Some(journal) => journal.sync().await.map_err(|_| BackupFault::JournalFailing),
@@ -392,8 +394,12 @@ impl BackupService {
             let status = self.on_disk(Self::review).await?.status;
             let needed = Needed { point: status.points_kept[0], oldest_generation: status.generation_kept };
             let check = self.checker.look(needed, journal).await;
-            if logged != Some(check) {
-                self.log(BackupStep::Checked { after: after.unwrap_or(0), check }).await?;
+            let report = BackupStep::Checked { after: after.unwrap_or(0), check };
+            let is_repeated =
+                last_report.as_ref().is_some_and(|(last, at)| *last == report && at.elapsed() < REPEAT_REPORT_AFTER);
+            if logged != Some(check) && !is_repeated {
+                self.log(report.clone()).await?;
+                *last_report = Some((report, Instant::now()));
             }
             anyhow::Ok(())
         };

@@ -7,11 +7,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use warifu_protocol::backup::{BackupFault, Placement, SiteCheck};
+use warifu_protocol::backup::{BackupFault, BackupStep, Placement, SiteCheck};
 use warifu_protocol::health::StorageFault;
 use warifu_protocol::{StoreId, UnixMillis};
 
@@ -83,8 +83,8 @@ pub(crate) struct SiteChecker {
     found: Mutex<Option<SiteCheck>>,
     /// Held during a look, so that a hanging mount occupies one thread.
     looking: Arc<tokio::sync::Mutex<()>>,
-    /// Held from a look until it is logged, so that no older result follows a newer one.
-    pub(super) turn: tokio::sync::Mutex<()>,
+    /// Held from a look until it is logged, so that no older result follows a newer one. It has the last report and its time.
+    pub(super) turn: tokio::sync::Mutex<Option<(BackupStep, Instant)>>,
 }
 
 impl SiteChecker {

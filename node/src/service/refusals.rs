@@ -17,6 +17,7 @@ use warifu_protocol::{
 use crate::clock;
 use crate::local::{AuditWrite, LocalStore};
 use crate::metrics::NodeMetrics;
+use crate::store::StoreHealth;
 
 /// Refusals written to the audit log in one second, of all peers together; more are only counted, so that nobody can
 /// fill the disk with them.
@@ -136,7 +137,9 @@ impl Refusals {
     async fn record(&self, event: impl FnOnce() -> AuditEvent) {
         let now = clock::now();
         let writing = self.writing.try_acquire();
-        let (true, Ok(_writing)) = (self.bound.admits(now.as_secs()), writing) else {
+        // A store that has failed has logged that once.
+        let may_write = self.bound.admits(now.as_secs()) && !matches!(self.local.health(), StoreHealth::Failed { .. });
+        let (true, Ok(_writing)) = (may_write, writing) else {
             self.metrics.refusals_unrecorded.inc();
             return;
         };

@@ -35,11 +35,11 @@ pub(super) async fn ask_each<A, F: Future<Output = Outcome>>(
 }
 
 /// Awaits `first`, and also starts `second` if the connection is lost or stays silent for `silence`.
-pub(super) async fn resend(
-    first: impl Future<Output = Outcome>,
+pub(super) async fn resend<A>(
+    first: impl Future<Output = Result<A, Failure>>,
     silence: Duration,
-    second: impl Future<Output = Outcome>,
-) -> Outcome {
+    second: impl Future<Output = Result<A, Failure>>,
+) -> Result<A, Failure> {
     let (mut first, mut second) = (pin!(first), pin!(second));
     match tokio::time::timeout(silence, &mut first).await {
         Ok(Err(lost @ (ApiError::Unreachable { .. }, _))) if !lost.0.was_never_sent() => {

@@ -133,8 +133,9 @@ impl ApiClient {
         })
     }
 
-    /// Returns the same client, which sends a request again on a new connection if its connection is lost or stays
-    /// silent for this long. Pooled connections break unnoticed when a machine sleeps or changes networks.
+    /// Returns the same client, which sends a request again if its connection is lost or stays silent for this long. It
+    /// takes new connections, because pooled ones break unnoticed when a machine sleeps or changes networks, and it begins
+    /// with the next coordinator.
     #[must_use]
     pub fn resending_after(&self, silence: Duration) -> Self {
         Self { resend_after: Some(silence), ..self.clone() }
@@ -186,16 +187,15 @@ impl ApiClient {
     /// responses, and must go on to the next coordinator after a false one.
     #[must_use]
     pub fn each(&self) -> Vec<Self> {
-        self.sequence().map(|index| self.only(index)).collect()
+        self.sequence_from(self.first.load(Ordering::Relaxed)).map(|index| self.only(index)).collect()
     }
 
     fn only(&self, index: usize) -> Self {
         Self { bases: [self.bases[index].clone()].into(), first: Arc::default(), ..self.clone() }
     }
 
-    fn sequence(&self) -> impl Iterator<Item = usize> + use<> {
-        let first = self.first.load(Ordering::Relaxed);
-        (first..self.bases.len()).chain(0..first)
+    fn sequence_from(&self, start: usize) -> impl Iterator<Item = usize> + use<> {
+        (start..self.bases.len()).chain(0..start)
     }
 
     /// Tries the coordinator of one of the clients from [`Self::each`] first from now on.
@@ -212,18 +212,22 @@ impl ApiClient {
     }
 
     /// Reads the JSON at a path. This is for other services that speak as the coordinator does, such as the registrar.
-    pub async fn get<A: DeserializeOwned>(&self, path: &str) -> Result<A, ApiError> {
+    pub async fn get<A: DeserializeOwned + Send>(&self, path: &str) -> Result<A, ApiError> {
         self.call(Method::GET, path, None, Bytes::new()).await
     }
 
     /// Posts JSON to a path and reads the response; see [`Self::get`].
-    pub async fn post<B: Serialize + Sync, A: DeserializeOwned>(&self, path: &str, body: &B) -> Result<A, ApiError> {
+    pub async fn post<B: Serialize + Sync, A: DeserializeOwned + Send>(
+        &self,
+        path: &str,
+        body: &B,
+    ) -> Result<A, ApiError> {
         self.post_for_problem(path, body).await.map_err(|(error, _)| error)
     }
 
     /// As [`Self::post`]. An error comes with its whole problem document, or with `null`, so that the caller can read
     /// extension members.
-    pub async fn post_for_problem<B: Serialize + Sync, A: DeserializeOwned>(
+    pub async fn post_for_problem<B: Serialize + Sync, A: DeserializeOwned + Send>(
         &self,
         path: &str,
         body: &B,
@@ -234,7 +238,7 @@ impl ApiClient {
 
     /// As [`Self::post`], for a response that can report the coordinator's failure in a part of the work. The next request
     /// then goes to the next coordinator first.
-    pub(super) async fn post_or_move_on<B: Serialize + Sync, A: DeserializeOwned>(
+    pub(super) async fn post_or_move_on<B: Serialize + Sync, A: DeserializeOwned + Send>(
         &self,
         path: &str,
         body: &B,
@@ -247,7 +251,7 @@ impl ApiClient {
     }
 
     /// Sends a request unchanged and reads a JSON response.
-    pub(super) async fn call<A: DeserializeOwned>(
+    pub(super) async fn call<A: DeserializeOwned + Send>(
         &self,
         method: Method,
         path: &str,
@@ -257,7 +261,7 @@ impl ApiClient {
         self.send(method, path, content_type, body, |_| false).await.map_err(|(error, _)| error)
     }
 
-    async fn send<A: DeserializeOwned>(
+    async fn send<A: DeserializeOwned + Send>(
         &self,
         method: Method,
         path: &str,
@@ -266,12 +270,21 @@ impl ApiClient {
         has_failed: fn(&A) -> bool,
     ) -> Result<A, Failure> {
         let ask = |index: usize| self.send_to(&self.bases[index], method.clone(), path, content_type, body.clone());
-        let (responder, outcome) = ask_each(self.sequence(), ask, read).await;
-        if let Some(index) = responder {
-            let step = usize::from(outcome.as_ref().is_ok_and(has_failed));
-            self.first.store((index + step) % self.bases.len(), Ordering::Relaxed);
-        }
-        outcome
+        let ask_from = |start: usize| async move {
+            let (responder, outcome) = ask_each(self.sequence_from(start), ask, read).await;
+            if let Some(index) = responder {
+                let step = usize::from(outcome.as_ref().is_ok_and(has_failed));
+                self.first.store((index + step) % self.bases.len(), Ordering::Relaxed);
+            }
+            outcome
+        };
+        let first = self.first.load(Ordering::Relaxed);
+        let Some(silence) = self.resend_after else { return ask_from(first).await };
+        let again = async {
+            self.give_up_connections(first);
+            ask_from(first + 1).await
+        };
+        resend(ask_from(first), silence, again).await
     }
 
     /// The future is boxed so that the HTTP stack is compiled here, and not again in every crate that awaits a request.
@@ -298,20 +311,8 @@ impl ApiClient {
                 request = request.header(ROSTER_REVISION_HEADER, recovery);
             }
             let request = request.body(Full::new(body)).map_err(|_| (ApiError::Url { url }, Value::Null));
-            self.ask(base, request?).await
+            self.attempt(base, request?).await
         })
-    }
-
-    /// Asks one coordinator.
-    async fn ask(&self, base: &str, request: Request<Full<Bytes>>) -> Outcome {
-        let Some(silence) = self.resend_after else { return self.attempt(base, request).await };
-        let first = self.attempt(base, request.clone());
-        let second = async {
-            tracing::warn!(coordinator = base, "the connection was lost or is not responding; reconnecting");
-            self.drop_connections();
-            self.attempt(base, request).await
-        };
-        resend(first, silence, second).await
     }
 
     /// Sends a request once, and returns the response if it is a success.
@@ -368,6 +369,11 @@ impl ApiClient {
             check_recovery(served, recovery).map_err(|problem| ApiError::Problem(Box::new(problem)))?;
         }
         Ok((status, body))
+    }
+
+    fn give_up_connections(&self, silent: usize) {
+        tracing::warn!(coordinator = self.bases[silent], "the connection was lost or is not responding; reconnecting");
+        self.drop_connections();
     }
 
     /// Whatever broke one pooled connection has probably broken the others. Running requests keep theirs.
