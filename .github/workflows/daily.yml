@@ -17,7 +17,7 @@ jobs:
         script: [advisories, rustdoc]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
@@ -30,7 +30,7 @@ jobs:
     timeout-minutes: 360
     # The trials make namespaces, and mount overlays in /var/tmp, which must not itself be on an overlay.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --shm-size 2g --privileged --volume /var/tmp
     steps:
       - uses: actions/checkout@v5

@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 90
     # Without privileges, .ci/tests leaves out the tests that make namespaces. The daily workflow runs them.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --shm-size 2g
     steps:
       - uses: actions/checkout@v5

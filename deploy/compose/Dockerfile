@@ -1,6 +1,6 @@
 # The image of nodes, coordinators, gateways and the `warifu` command. Its context is the checkout, or a directory with
 # built programs in `programs`. BASE_IMAGE needs a C library at least as new as the one that they were built with.
-ARG RUST_IMAGE=rust:1.95-bookworm
+ARG RUST_IMAGE=rust:1.100-bookworm
 ARG BASE_IMAGE=debian:bookworm-slim
 
 FROM ${RUST_IMAGE} AS build

@@ -75,7 +75,7 @@ impl DryRun {
     /// When the store fails.
     pub fn on<S: StateStore>(state: &S, now: UnixMillis, command: &[u8]) -> Result<Self, ApplyError> {
         let refused = Self { is_refused: true, is_stop: false };
-        let Ok((command, [])) = postcard::take_from_bytes::<Command>(command) else { return Ok(refused) };
+        let Ok(command) = postcard::from_bytes_exact::<Command>(command) else { return Ok(refused) };
         let is_stop = command.as_stop().is_some();
         let entry = LogEntry::for_log(now, command, registry::log_version(state)?);
         let Ok(entry) = entry.encode() else { return Ok(refused) };

@@ -216,7 +216,7 @@ impl NodeState {
                 AppliedPayload::Command(bytes) => payload = Some(Arc::from(bytes)),
             }
             let position =
-                postcard::to_stdvec(&position).map_err(|error| StateError::new("writing its position", error))?;
+                postcard::to_vec(&position).map_err(|error| StateError::new("writing its position", error))?;
             batch.push(EntryBytes { index: entry.position.index, payload, members, position });
         }
         let AppliedBatch { outcomes, events, mut evidence, is_only_sessions } =
@@ -254,7 +254,7 @@ impl NodeState {
             let event = events.next().expect("each outcome has its event");
             writes.extend(evidence.remove(&entry.index).unwrap_or_default().into_writes(Some(outcome.at), now, event));
             responses.push(
-                postcard::to_stdvec(&outcome.verdict).map_err(|error| StateError::new("encoding a verdict", error))?,
+                postcard::to_vec(&outcome.verdict).map_err(|error| StateError::new("encoding a verdict", error))?,
             );
         }
         if cluster_changes {
@@ -366,7 +366,7 @@ impl ReplicatedState for NodeState {
     ) -> Result<(), InspectRefusal> {
         let Some(judge) = &self.judge else { return Err(InspectRefusal::new("this node does not accept snapshots")) };
         let index = applied.position.map_or(0, |position| position.index);
-        let position = postcard::to_stdvec(&applied).map_err(|error| InspectRefusal::new(error.to_string()))?;
+        let position = postcard::to_vec(&applied).map_err(|error| InspectRefusal::new(error.to_string()))?;
         let members =
             MembershipView::decode(&applied.membership).map_err(|error| InspectRefusal::new(error.to_string()))?;
         judge
@@ -382,7 +382,7 @@ impl ReplicatedState for NodeState {
         // Before anything of it can be seen: what a snapshot says is one peer's word.
         self.gate.unconfirm(draw_boot());
         crate::blocking::run(move || {
-            let position = postcard::to_stdvec(&applied).map_err(|error| installing(&error))?;
+            let position = postcard::to_vec(&applied).map_err(|error| installing(&error))?;
             let mut content = content;
             let mut file = tempfile::NamedTempFile::new_in(&spool).map_err(|error| installing(&error))?;
             std::io::copy(&mut content, &mut file).map_err(|error| installing(&error))?;
@@ -547,7 +547,7 @@ impl InspectEntries for Inspector {
     }
 
     fn admit(&self, _from: NodeId, command: Vec<u8>) -> Result<Vec<u8>, InspectRefusal> {
-        let Ok((command, [])) = postcard::take_from_bytes::<Command>(&command) else {
+        let Ok(command) = postcard::from_bytes_exact::<Command>(&command) else {
             return Err(InspectRefusal::new("the command cannot be decoded"));
         };
         if let Some(reason) = self.current.waiting().filter(|_| !matches!(command, Command::NodeStarted(_))) {

@@ -25,7 +25,7 @@ impl Trace {
     }
 
     pub(super) fn record(&mut self, at: u64, fact: Fact) {
-        let bytes = postcard::to_stdvec(&(at, &fact)).expect("facts serialize");
+        let bytes = postcard::to_vec(&(at, &fact)).expect("facts serialize");
         self.hasher.update((bytes.len() as u64).to_be_bytes());
         self.hasher.update(&bytes);
         self.count += 1;

@@ -58,7 +58,7 @@ pub(super) async fn count(directory: &Path, profiles: Option<&Path>) -> anyhow::
     let (rounds, bytes) = tokio::task::spawn_blocking(record).await??;
     let input = directory.join("rounds");
     let profile = directory.join("candidates");
-    std::fs::write(&input, postcard::to_stdvec(&rounds)?)?;
+    std::fs::write(&input, postcard::to_vec(&rounds)?)?;
     let mut command = Command::new("env");
     command.args(callgrind::arguments(&profile)).arg(std::env::current_exe()?).arg(BATCH_COMMAND);
     let status = command.stdin(File::open(&input)?).kill_on_drop(true).status().await?;

@@ -71,7 +71,7 @@ async fn log(raft: &NodeRaft) -> anyhow::Result<()> {
     for index in 1..=ENTRIES {
         // Refused, since no order announces it, and yet logged, applied and recorded as any other.
         let command = Command::CrlChunk { order: OrderId::new([1; OrderId::LEN]), index, bytes: Blob(Vec::new()) };
-        let position = raft.propose(postcard::to_stdvec(&command)?, DEADLINE).await?.position;
+        let position = raft.propose(postcard::to_vec(&command)?, DEADLINE).await?.position;
         writeln!(std::io::stdout(), "{}", serde_json::to_string(&position)?)?;
         if index < ENTRIES {
             raft.snapshot_now().await;

@@ -130,7 +130,7 @@ impl Writer {
 
     /// Asks until somebody knows.
     async fn written(&mut self, command: Command) -> anyhow::Result<Result<(), Refusal>> {
-        let call = postcard::to_stdvec(&OrderCall::Propose(Box::new(command)))?;
+        let call = postcard::to_vec(&OrderCall::Propose(Box::new(command)))?;
         let mut is_first = true;
         loop {
             let node = *self.dice.pick(&self.nodes).context("there are nodes")?;

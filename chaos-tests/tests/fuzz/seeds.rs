@@ -52,7 +52,7 @@ pub(crate) const CREDENTIAL: CredentialId = CredentialId::new([0xcd; CredentialI
 pub(crate) type Seeds = BTreeMap<&'static str, Vec<Vec<u8>>>;
 
 pub(crate) fn postcard<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("samples serialize")
+    postcard::to_vec(value).expect("samples serialize")
 }
 
 pub(crate) fn json<T: Serialize>(value: &T) -> Vec<u8> {

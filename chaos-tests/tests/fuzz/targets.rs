@@ -44,7 +44,7 @@ pub(crate) const CONTEXT: &[u8] = b"an import";
 /// Bytes of a message between nodes and coordinators: what is decoded means the same when it is sent on.
 fn message<T: Serialize + DeserializeOwned + PartialEq + Debug>(bytes: &[u8]) -> Option<T> {
     let (value, rest) = postcard::take_from_bytes::<T>(bytes).ok()?;
-    let again = postcard::to_stdvec(&value).expect("what was decoded can be encoded");
+    let again = postcard::to_vec(&value).expect("what was decoded can be encoded");
     assert!(again.len() <= bytes.len() - rest.len(), "the encoding is the shortest");
     assert_eq!(postcard::from_bytes::<T>(&again).as_ref(), Ok(&value));
     rest.is_empty().then_some(value)
@@ -348,7 +348,7 @@ pub(crate) fn round2_package(bytes: &[u8]) -> bool {
 
 /// What nodes send each other in a repair and commit to in the log: a scalar, and points.
 pub(crate) fn repair_parts(bytes: &[u8]) -> bool {
-    let parts: Vec<[u8; 32]> = bytes.chunks_exact(32).map(|part| part.try_into().expect("32 bytes")).collect();
+    let parts = bytes.as_chunks::<32>().0.to_vec();
     let Some((scalar, points)) = parts.split_first() else { return false };
     let helpers: Vec<u8> = (1..NodeId::MAX).take(points.len()).collect();
     let receiver = NodeId::MAX;

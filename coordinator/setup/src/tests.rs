@@ -292,7 +292,7 @@ fn no_cluster_is_founded_with_an_expired_ca_a_shared_host_or_no_security_officer
         let expired = Ca::at(AnchorKind::JpkiUserAuthentication, "old", UnixMillis(1_000_000_000_000));
         organiser.write("old.pem", expired.der.as_slice());
         organiser.edit("setup.toml", old, new);
-        let refusal = organiser.run().expect_err(new).to_string();
+        let refusal = organiser.run().expect_err(new);
         assert!(refusal.contains(words), "{refusal}");
     }
 }

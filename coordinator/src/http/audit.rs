@@ -29,7 +29,7 @@ pub(super) async fn relay_audit_call(
     // The permits limit the answers that one client has in memory.
     let Received { value: AuditBody { call, nodes }, permits: _permits } = body.json(&app, &caller.client).await?;
     let call = OrderCall::Audit(Box::new(call));
-    if !postcard::to_stdvec(&call).is_ok_and(|bytes| bytes.len() <= AUDIT_CALL_BYTES_MAX) {
+    if !postcard::to_vec(&call).is_ok_and(|bytes| bytes.len() <= AUDIT_CALL_BYTES_MAX) {
         return Err(malformed("the call exceeds the size limit").into());
     }
     let mut relayed = AuditAnswers { answers: Vec::new(), failures: Vec::new() };

@@ -237,17 +237,13 @@ impl Nodes {
     ) -> Result<R, CallFailure> {
         let reply = self.calls.call_node(node, role, request, deadline).await?;
         self.contacts.lock().entry(node).or_default().heard = Some(self.clock.now());
-        match postcard::take_from_bytes(&reply) {
-            Ok((reply, [])) => Ok(reply),
-            Ok(_) | Err(_) => {
-                Err(CallFailure { reason: format!("node {node} sent a response that cannot be decoded") })
-            }
-        }
+        postcard::from_bytes_exact(&reply)
+            .map_err(|_| CallFailure { reason: format!("node {node} sent a response that cannot be decoded") })
     }
 }
 
 pub(super) fn encode<T: serde::Serialize>(call: &T) -> Vec<u8> {
-    postcard::to_stdvec(call).expect("calls have no map and no unsized sequence")
+    postcard::to_vec(call).expect("calls have no map and no unsized sequence")
 }
 
 #[cfg(test)]

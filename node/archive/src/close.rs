@@ -153,7 +153,7 @@ impl StoreArchive {
         let store = self.info().store;
         let summary = match table.iter().min().zip(table.iter().max()) {
             Some((lowest, highest)) => {
-                records.push(&postcard::to_stdvec(&table).expect("numbers serialize to postcard"))?;
+                records.push(&postcard::to_vec(&table).expect("numbers serialize to postcard"))?;
                 Some(RecordsSummary { checksum: records.finish(&(store, first))?, indexes: (lowest.0, highest.0) })
             }
             None => None,
@@ -199,7 +199,7 @@ impl SegmentWriter<'_> {
             StoredRecord::Plain(Blob(bytes))
         };
         self.table.push((index, logged.position));
-        self.records.push(&postcard::to_stdvec(&stored).expect("records serialize to postcard"))
+        self.records.push(&postcard::to_vec(&stored).expect("records serialize to postcard"))
     }
 }
 

@@ -62,7 +62,7 @@ impl ItemWriter {
     /// Commits the file and returns its checksum.
     pub(crate) fn finish(mut self, header: &impl Serialize) -> Result<Sha256, ArchiveError> {
         let offsets: Vec<u8> = self.offsets.iter().flat_map(|offset| offset.to_le_bytes()).collect();
-        let mut tail = postcard::to_stdvec(header).expect("headers serialize to postcard");
+        let mut tail = postcard::to_vec(header).expect("headers serialize to postcard");
         for number in [self.offsets.len() - 1, tail.len()] {
             tail.extend(u32::try_from(number).expect("a segment has far fewer items").to_le_bytes());
         }

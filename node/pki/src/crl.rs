@@ -326,7 +326,6 @@ impl Crl {
     }
 
     /// All entries in order of serial. Entries that no certificate can have (RFC 5280 section 4.1.2.2) are left out.
-    #[must_use]
     pub fn revoked(&self) -> impl ExactSizeIterator<Item = &RevokedEntry> {
         self.revoked.iter()
     }

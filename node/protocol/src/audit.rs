@@ -379,7 +379,7 @@ impl AuditEntry {
     /// Never: the types have no unsized sequences.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).expect("audit entries serialize to postcard")
+        postcard::to_vec(self).expect("audit entries serialize to postcard")
     }
 }
 
@@ -404,7 +404,7 @@ impl Command {
     /// Never: the types have no unsized sequences.
     #[must_use]
     pub fn digest(&self) -> Sha256 {
-        Sha256::new(sha256(&postcard::to_stdvec(self).expect("commands serialize to postcard")))
+        Sha256::new(sha256(&postcard::to_vec(self).expect("commands serialize to postcard")))
     }
 
     /// Whether nodes keep the entry that applied this command as evidence.

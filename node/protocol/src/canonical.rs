@@ -174,7 +174,9 @@ pub fn json_message<T: Serialize>(tag: &str, value: &T) -> Vec<u8> {
 /// Never for this crate's types: they have no unsized sequences.
 #[must_use]
 pub fn postcard_message<T: Serialize>(tag: &str, value: &T) -> Vec<u8> {
-    postcard::to_extend(value, prefix(tag)).expect("protocol types serialize to postcard")
+    let mut message = prefix(tag);
+    postcard::to_extend(value, &mut message).expect("protocol types serialize to postcard");
+    message
 }
 
 /// SHA-256, by aws-lc: on processors without instructions for it, the crate `sha2` takes twice as long.

@@ -90,7 +90,7 @@ impl LogEntry {
         if self.command.since() > self.version {
             return Err(LogEntryError::TooNew { needs: self.command.since(), version: self.version });
         }
-        let bytes = postcard::to_stdvec(self).expect("log entries serialize to postcard");
+        let bytes = postcard::to_vec(self).expect("log entries serialize to postcard");
         if bytes.len() > LOG_ENTRY_BYTES_MAX { Err(LogEntryError::TooLarge { size: bytes.len() }) } else { Ok(bytes) }
     }
 

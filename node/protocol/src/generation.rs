@@ -214,7 +214,7 @@ impl OriginProof {
     /// Encodes the proof as the archive keeps it.
     #[must_use]
     pub fn encode(&self) -> Vec<u8> {
-        postcard::to_stdvec(self).expect("a proof has no sequence of unknown length")
+        postcard::to_vec(self).expect("a proof has no sequence of unknown length")
     }
 
     /// The hash by which the registry knows the proof.

@@ -31,7 +31,7 @@ const CLUSTER: ClusterId = ClusterId::new([0x0c; 32]);
 /// Hashes of a sample's bytes, which must read back as the same value, and of what is `signed` in it.
 fn hashes<T: Serialize + DeserializeOwned + PartialEq + Debug>(json: &str, signed: fn(T) -> Vec<Vec<u8>>) -> String {
     let value: T = serde_json::from_str(json).expect(json);
-    let bytes = postcard::to_stdvec(&value).unwrap();
+    let bytes = postcard::to_vec(&value).unwrap();
     assert_eq!(postcard::from_bytes::<T>(&bytes).as_ref(), Ok(&value));
     Vec::from_iter([bytes].into_iter().chain(signed(value)).map(|bytes| hex::encode(&sha256(&bytes)[..8]))).join(",")
 }
@@ -91,7 +91,7 @@ fn signed_in_entry(entry: LogEntry) -> Vec<Vec<u8>> {
 }
 
 fn signed_in_audit_entry(entry: AuditEntry) -> Vec<Vec<u8>> {
-    assert_eq!(AuditEntry::new(entry.at, entry.event.clone()).encode(), postcard::to_stdvec(&entry).unwrap());
+    assert_eq!(AuditEntry::new(entry.at, entry.event.clone()).encode(), postcard::to_vec(&entry).unwrap());
     match entry.event {
         AuditEvent::DocumentShare { request, .. } => vec![request.request.message()],
         AuditEvent::ReceiptGiven { receipt } => by_node(&receipt),
@@ -209,13 +209,13 @@ fn an_order_with_a_field_that_nobody_knows_is_refused_at_every_depth() {
 fn an_entry_has_the_oldest_version_that_knows_its_command_and_is_read_in_no_older_one() {
     for entry in golden::<LogEntry>() {
         assert_eq!(entry.command.since(), entry.version);
-        let bytes = postcard::to_stdvec(&entry).unwrap();
+        let bytes = postcard::to_vec(&entry).unwrap();
         assert_eq!((LogEntry::decode(&bytes), entry.encode()), (Ok(entry.clone()), Ok(bytes)));
         if entry.version > 1 {
             let needs = entry.version;
             let earlier = entry.in_version(needs - 1);
             assert_eq!(earlier.encode(), Err(LogEntryError::TooNew { needs, version: needs - 1 }));
-            assert_eq!(LogEntry::decode(&postcard::to_stdvec(&earlier).unwrap()), Err(LogEntryError::Malformed));
+            assert_eq!(LogEntry::decode(&postcard::to_vec(&earlier).unwrap()), Err(LogEntryError::Malformed));
         }
     }
 }

@@ -143,7 +143,7 @@ impl Backfill {
 
     async fn ask(&self, node: NodeId, range: &RangeInclusive<u64>) -> Option<(NodeId, RecordPage)> {
         let call = CeremonyCall::Records { from: *range.start(), through: *range.end() };
-        let request = postcard::to_stdvec(&call).expect("two numbers serialize");
+        let request = postcard::to_vec(&call).expect("two numbers serialize");
         let reply = self.context.peers.call(node, Role::Ceremony, &request, CALL_DEADLINE).await.ok()?;
         let Ok(CeremonyReply::Records(page)) = postcard::from_bytes(&reply) else { return None };
         Some((node, page))
@@ -171,7 +171,7 @@ fn agreed(
     let mut given = BTreeMap::new();
     for (node, page) in pages {
         for record in page.records.into_iter().filter(|record| (*range.start()..=through).contains(&record.index)) {
-            let key = (record.index, sha256(&postcard::to_stdvec(&record).expect("a record serializes")));
+            let key = (record.index, sha256(&postcard::to_vec(&record).expect("a record serializes")));
             given.entry(key).or_insert_with(|| (record, BTreeSet::new())).1.insert(node);
         }
     }

@@ -133,7 +133,7 @@ impl OriginProofs {
     }
 
     async fn fetch(self: &Arc<Self>, node: NodeId, lacking: &mut Lacking) -> anyhow::Result<()> {
-        let request = postcard::to_stdvec(&CeremonyCall::OriginProofs(lacking.keys().copied().collect()))?;
+        let request = postcard::to_vec(&CeremonyCall::OriginProofs(lacking.keys().copied().collect()))?;
         let reply = self.context.peers.call(node, Role::Ceremony, &request, CALL_DEADLINE).await?;
         let CeremonyReply::OriginProofs(proofs) = postcard::from_bytes(&reply)? else { anyhow::bail!("it sent none") };
         for proof in genuine(proofs, lacking) {

@@ -22,7 +22,7 @@ pub async fn check(
     peers: &PeerClient,
 ) -> Result<Vec<NodeId>, AdmissionError> {
     let call = CeremonyCall::Starting { boot: gate.boot(), earlier: starts.earlier() };
-    let request = postcard::to_stdvec(&call).expect("a call of boot ids serializes");
+    let request = postcard::to_vec(&call).expect("a call of boot ids serializes");
     let mut admission = Admission::new(node, &current.cluster());
     let ask = |other: &NodeId| {
         let (request, other) = (&request, *other);

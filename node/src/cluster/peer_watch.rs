@@ -163,7 +163,7 @@ pub(super) fn speaks_newest(context: &NodeContext, node: NodeId) -> bool {
 }
 
 pub(super) async fn call(context: &NodeContext, node: NodeId, call: &OrderCall) -> Option<OrderReply> {
-    let request = postcard::to_stdvec(call).ok()?;
+    let request = postcard::to_vec(call).ok()?;
     postcard::from_bytes(&context.peers.call(node, Role::Order, &request, INTERVAL).await.ok()?).ok()
 }
 

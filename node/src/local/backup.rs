@@ -170,7 +170,7 @@ impl LocalStore {
             shares: shares.len().map_err(|error| engine(error.into()))?,
         };
         let mut out = Hashing { inner: BufWriter::new(out), hasher: Hasher::default() };
-        let bytes = postcard::to_stdvec(&header).expect("a header serializes");
+        let bytes = postcard::to_vec(&header).expect("a header serializes");
         out.write_all(MAGIC).map_err(failed)?;
         out.write_all(&u32::try_from(bytes.len()).unwrap_or(u32::MAX).to_be_bytes()).map_err(failed)?;
         out.write_all(&bytes).map_err(failed)?;

@@ -74,12 +74,12 @@ impl Gone {
         let (ended, bytes, entry) = match self {
             Self::Credential(signed) => (
                 Ended { credential: signed.body.credential, key: None },
-                postcard::to_stdvec(signed),
+                postcard::to_vec(signed),
                 AuditEntry::new(signed.body.at, AuditEvent::GoneGiven { gone: signed.body.clone() }),
             ),
             Self::Key(signed) => (
                 Ended { credential: signed.body.credential, key: Some(signed.body.key) },
-                postcard::to_stdvec(signed),
+                postcard::to_vec(signed),
                 AuditEntry::new(signed.body.at, AuditEvent::KeyGoneGiven { gone: signed.body.clone() }),
             ),
         };

@@ -124,7 +124,7 @@ fn record(transaction: &WriteTransaction, fresh: &HoldRecord) -> Result<HoldReco
         sessions.insert(key.as_slice(), ())?;
         let old = fresh.held_since.minus(SESSION_RECEIPT_MILLIS).0.to_be_bytes();
         let mut cleared = Vec::new();
-        for pair in sessions.range::<&[u8]>(..old.as_slice())?.take(CLEARED_PER_STOP) {
+        for pair in sessions.range(..old.as_slice())?.take(CLEARED_PER_STOP) {
             cleared.push(pair?.0.value().to_vec());
         }
         for key in cleared {
@@ -159,7 +159,7 @@ fn end(transaction: &WriteTransaction, ended: &[(StopId, HoldEnd)], now: UnixMil
 }
 
 fn encode(record: &HoldRecord) -> Vec<u8> {
-    postcard::to_stdvec(record).expect("a hold's record serializes")
+    postcard::to_vec(record).expect("a hold's record serializes")
 }
 
 fn decode(bytes: &[u8]) -> Result<HoldRecord, StoreError> {

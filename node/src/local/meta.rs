@@ -40,7 +40,7 @@ pub(crate) fn found_as(
     cluster: ClusterId,
     store: StoreId,
 ) -> Result<(), StoreError> {
-    let bytes = postcard::to_stdvec(&StartRecord::founded(node, cluster, store)).expect("a start record serializes");
+    let bytes = postcard::to_vec(&StartRecord::founded(node, cluster, store)).expect("a start record serializes");
     database.write_blocking(move |transaction| {
         Ok(transaction.open_table(META)?.insert(START, bytes.as_slice()).map(drop)?)
     })
@@ -62,7 +62,7 @@ pub(super) fn start(database: &Database, node: NodeId, cluster: ClusterId) -> Re
         };
         if record.node == node && record.cluster == cluster {
             record.begin(boot, audit::size(transaction)?, recorded(transaction)?);
-            let bytes = postcard::to_stdvec(&record).expect("a start record serializes");
+            let bytes = postcard::to_vec(&record).expect("a start record serializes");
             table.insert(START, bytes.as_slice())?;
         }
         Ok(record)
@@ -87,7 +87,7 @@ pub(super) async fn change(
             let mut table = transaction.open_table(META)?;
             let mut record = decode(table.get(START)?.map(|bytes| bytes.value().to_vec()))?;
             change(transaction, &mut record)?;
-            let bytes = postcard::to_stdvec(&record).expect("a start record serializes");
+            let bytes = postcard::to_vec(&record).expect("a start record serializes");
             table.insert(START, bytes.as_slice())?;
             Ok(record)
         })

@@ -48,13 +48,12 @@ impl LocalStore {
 
     /// Returns the first waiting lines with their numbers and times.
     pub(crate) fn waiting_for_journal(&self, limit: usize) -> Result<Vec<(u64, UnixMillis, Waiting)>, LocalStoreError> {
-        let corrupt =
-            |error: postcard::Error| StoreError::Corrupt { what: "a line for the journal", detail: error.to_string() };
+        let corrupt = |detail| StoreError::Corrupt { what: "a line for the journal", detail };
         Ok(self.database.read(|transaction| {
             let mut lines = Vec::new();
             for pair in transaction.open_table(OUTBOX)?.iter()?.take(limit) {
                 let (number, bytes) = pair?;
-                let (at, waiting) = postcard::from_bytes(bytes.value()).map_err(corrupt)?;
+                let (at, waiting) = postcard::from_bytes(bytes.value()).map_err(|error| corrupt(error.to_string()))?;
                 lines.push((number.value(), at, waiting));
             }
             Ok(lines)
@@ -113,7 +112,7 @@ pub(crate) fn journalled(stop: &StopCommand) -> Option<&Order> {
 
 fn push(transaction: &WriteTransaction, waiting: &Waiting) -> Result<(), StoreError> {
     let last @ 1.. = mark_in(transaction, Mark::JournalLines)? else { return Ok(()) };
-    let bytes = postcard::to_stdvec(&(clock::now(), waiting)).expect("orders serialize");
+    let bytes = postcard::to_vec(&(clock::now(), waiting)).expect("orders serialize");
     transaction.open_table(OUTBOX)?.insert(last + 1, bytes.as_slice())?;
     write_mark(transaction, Mark::JournalLines, last + 1)
 }

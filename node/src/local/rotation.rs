@@ -279,7 +279,7 @@ impl Batch {
             let damaged = transaction.open_table(DAMAGED)?;
             let from = after.as_deref().map_or(Bound::Unbounded, Bound::Excluded);
             let (mut stale, mut looked_at) = (Vec::new(), 0);
-            for pair in table.range::<&[u8]>((from, Bound::Unbounded))? {
+            for pair in table.range((from, Bound::Unbounded))? {
                 let (key, value) = pair?;
                 looked_at += 1;
                 if !is_sealed_under(value.value(), current) && damaged.get(key.value())?.is_none() {

@@ -189,7 +189,8 @@ impl AuditLog for LocalStore {
             if position < read_mark(transaction, Mark::Archived)? {
                 return Ok(None);
             }
-            let record = transaction.open_table(RECORDS)?.get(position)?;
+            let records = transaction.open_table(RECORDS)?;
+            let record = records.get(position)?;
             Ok(Some(record.map_or(Kept::Absent, |record| Kept::Record(record.value().1.to_vec()))))
         })?;
         tail.map_or_else(|| self.attached()?.kept(position), Ok)

@@ -188,8 +188,8 @@ pub(super) fn note_damaged(transaction: &WriteTransaction, keys: &[Vec<u8>]) -> 
 pub(super) fn delete_shares(transaction: &WriteTransaction, credential: CredentialId) -> Result<(), StoreError> {
     let (from, to) = (share_key(credential, Epoch(0)), share_key(credential, Epoch(u32::MAX)));
     let range = from.as_slice()..=to.as_slice();
-    transaction.open_table(SHARES)?.retain_in::<&[u8], _>(range.clone(), |_, _| false)?;
-    transaction.open_table(DAMAGED)?.retain_in::<&[u8], _>(range, |_, _| false)?;
+    transaction.open_table(SHARES)?.retain_in(range.clone(), |_, _| false)?;
+    transaction.open_table(DAMAGED)?.retain_in(range, |_, _| false)?;
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! Paged deletion of obsolete records from a table of any size.
 
-use redb::{TableDefinition, Value};
+use redb::{ReadableTable as _, TableDefinition, Value};
 
 use super::{LocalStore, LocalStoreError};
 use crate::store::StoreError;

@@ -120,8 +120,8 @@ pub(super) fn made_at(transaction: &redb::ReadTransaction, from: u32) -> Result<
     let Some((generation, wall)) = table.range(from..)?.next().transpose()? else {
         return Ok(Moment { wall: 0, running: 0 });
     };
-    let running = transaction.open_table(MADE_AT_RUNNING)?.get(generation.value())?;
-    Ok(Moment { wall: wall.value(), running: running.as_ref().unwrap_or(&wall).value() })
+    let running = transaction.open_table(MADE_AT_RUNNING)?.get(generation.value())?.map(|running| running.value());
+    Ok(Moment { wall: wall.value(), running: running.unwrap_or_else(|| wall.value()) })
 }
 
 impl LocalStore {

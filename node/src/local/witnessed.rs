@@ -48,7 +48,7 @@ impl LocalStore {
         record: &WitnessRecord,
         entry: Option<AuditEntry>,
     ) -> Result<(), LocalStoreError> {
-        let bytes = postcard::to_stdvec(record).expect("witness records serialize to postcard");
+        let bytes = postcard::to_vec(record).expect("witness records serialize to postcard");
         let write = move |transaction: &WriteTransaction| {
             transaction.open_table(WITNESSED)?.insert((log.node.get(), log.store), bytes.as_slice())?;
             entry.as_ref().map_or(Ok(()), |entry| audit::append_plain(transaction, entry))

@@ -229,7 +229,7 @@ fn weight(entry: &Entry) -> usize {
 }
 
 fn encode<T: Serialize>(value: &T) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("log types have neither sequences of unknown length nor floats")
+    postcard::to_vec(value).expect("log types have neither sequences of unknown length nor floats")
 }
 
 fn decode<T: DeserializeOwned>(what: &'static str, bytes: &[u8]) -> Result<T, StoreError> {

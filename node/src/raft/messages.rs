@@ -4,7 +4,6 @@ use openraft::raft::{
     AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
     VoteRequest, VoteResponse,
 };
-use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::state::LogPosition;
@@ -97,12 +96,5 @@ pub(super) enum ProposeReply {
 }
 
 pub(super) fn encode<T: Serialize>(message: &T) -> Vec<u8> {
-    postcard::to_stdvec(message).expect("raft messages have neither sequences of unknown length nor floats")
-}
-
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, postcard::Error> {
-    match postcard::take_from_bytes(bytes)? {
-        (message, []) => Ok(message),
-        _ => Err(postcard::Error::SerdeDeCustom),
-    }
+    postcard::to_vec(message).expect("raft messages have neither sequences of unknown length nor floats")
 }

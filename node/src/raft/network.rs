@@ -90,7 +90,7 @@ impl PeerCaller {
     }
 
     fn read<T: DeserializeOwned>(&self, reply: Vec<u8>) -> Result<T, RPCError<TypeConfig>> {
-        messages::decode(&reply).map_err(|error| {
+        postcard::from_bytes_exact(&reply).map_err(|error| {
             NetworkError::from_string(format!("node {} sent an invalid response: {error}", self.target)).into()
         })
     }

@@ -243,7 +243,7 @@ async fn forward(
     let leader = node_id(leader).ok_or_else(|| Failure::Passing(format!("leader {leader} is not a valid node id")))?;
     let request = messages::encode(&RaftRequest::Propose(LogPayload(command.to_vec())));
     match client.call(leader, Role::Raft, &request, deadline).await {
-        Ok(reply) => messages::decode(&reply)
+        Ok(reply) => postcard::from_bytes_exact(&reply)
             .map_err(|error| Failure::Passing(format!("node {leader} sent an invalid response: {error}"))),
         Err(CallError::Refused { refusal: refusal @ RpcRefusal::Malformed { .. }, .. }) => {
             Err(Failure::Final(refusal.to_string()))

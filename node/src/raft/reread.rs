@@ -1,8 +1,10 @@
 //! Decoding of peers' messages without a running Raft, for fuzzing the decoders.
 
 use super::inspect::examine;
+use postcard::from_bytes_exact;
+
 use super::messages::{
-    AppendReply, ProposeReply, RaftRequest, SnapshotHead, SnapshotReply, TransferLeaderReply, VoteReply, decode, encode,
+    AppendReply, ProposeReply, RaftRequest, SnapshotHead, SnapshotReply, TransferLeaderReply, VoteReply, encode,
 };
 
 /// Reads bytes as each kind of message that peers send to raft, and writes again what could be read, with the kind's
@@ -10,7 +12,7 @@ use super::messages::{
 /// account here.
 #[must_use]
 pub fn reread(bytes: &[u8]) -> Vec<(&'static str, Vec<u8>)> {
-    let request = decode::<RaftRequest>(bytes).ok().map(|request| {
+    let request = from_bytes_exact::<RaftRequest>(bytes).ok().map(|request| {
         if let RaftRequest::Append(append) = &request {
             let leader = &append.vote.leader_id;
             let _ = examine(leader, append.prev_log_id.as_ref(), &append.entries, append.leader_commit.as_ref());
@@ -19,12 +21,12 @@ pub fn reread(bytes: &[u8]) -> Vec<(&'static str, Vec<u8>)> {
     });
     let kinds = [
         ("request", request),
-        ("snapshot head", decode::<SnapshotHead>(bytes).ok().map(|head| encode(&head))),
-        ("append reply", decode::<AppendReply>(bytes).ok().map(|reply| encode(&reply))),
-        ("vote reply", decode::<VoteReply>(bytes).ok().map(|reply| encode(&reply))),
-        ("transfer reply", decode::<TransferLeaderReply>(bytes).ok().map(|reply| encode(&reply))),
-        ("snapshot reply", decode::<SnapshotReply>(bytes).ok().map(|reply| encode(&reply))),
-        ("proposal reply", decode::<ProposeReply>(bytes).ok().map(|reply| encode(&reply))),
+        ("snapshot head", from_bytes_exact::<SnapshotHead>(bytes).ok().map(|head| encode(&head))),
+        ("append reply", from_bytes_exact::<AppendReply>(bytes).ok().map(|reply| encode(&reply))),
+        ("vote reply", from_bytes_exact::<VoteReply>(bytes).ok().map(|reply| encode(&reply))),
+        ("transfer reply", from_bytes_exact::<TransferLeaderReply>(bytes).ok().map(|reply| encode(&reply))),
+        ("snapshot reply", from_bytes_exact::<SnapshotReply>(bytes).ok().map(|reply| encode(&reply))),
+        ("proposal reply", from_bytes_exact::<ProposeReply>(bytes).ok().map(|reply| encode(&reply))),
     ];
     kinds.into_iter().filter_map(|(kind, again)| Some((kind, again?))).collect()
 }

@@ -49,7 +49,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
     /// # Errors
     /// [`RpcRefusal`].
     pub async fn handle(&self, from: NodeId, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
-        let request = messages::decode(&request).map_err(|error| RpcRefusal::malformed(error.to_string()))?;
+        let request = postcard::from_bytes_exact(&request).map_err(|error| RpcRefusal::malformed(error.to_string()))?;
         // Raft would log an error for each of the leader's many attempts.
         self.raft.metrics().borrow_watched().running_state.as_ref().map_err(stopped)?;
         match request {
@@ -124,7 +124,8 @@ impl<S: ReplicatedState, I: InspectEntries> RaftService<S, I> {
         head: Bytes,
         mut body: BodyStream,
     ) -> Result<Vec<u8>, RpcRefusal> {
-        let head: SnapshotHead = messages::decode(&head).map_err(|error| RpcRefusal::malformed(error.to_string()))?;
+        let head: SnapshotHead =
+            postcard::from_bytes_exact(&head).map_err(|error| RpcRefusal::malformed(error.to_string()))?;
         self.check_snapshot(from, &head)?;
         let limit = self.snapshot_bytes_max;
         if head.bytes > limit {

@@ -148,7 +148,7 @@ impl SnapshotDirectory {
     ) -> io::Result<Arc<SnapshotFile>> {
         let file = self.temporary()?;
         let mut out = BufWriter::new(SyncedInSteps { file: file.as_file(), unsynced: 0 });
-        let bytes = postcard::to_stdvec(meta).map_err(io::Error::other)?;
+        let bytes = postcard::to_vec(meta).map_err(io::Error::other)?;
         let len = u32::try_from(bytes.len()).map_err(io::Error::other)?;
         out.write_all(&MAGIC)?;
         out.write_all(&len.to_be_bytes())?;

@@ -184,7 +184,7 @@ impl MembershipView {
 const READING: &str = "reading a membership";
 
 pub(super) fn encode_membership(membership: &StoredMembership) -> Vec<u8> {
-    postcard::to_stdvec(membership).expect("a membership has neither maps of unknown length nor floats")
+    postcard::to_vec(membership).expect("a membership has neither maps of unknown length nor floats")
 }
 
 pub(super) fn decode_membership(bytes: &[u8]) -> Result<StoredMembership, StateError> {

@@ -99,7 +99,7 @@ impl JournalWatch {
 
     /// Returns a node's statement that it has its journal, if it gives one.
     pub(crate) async fn ask(&self, node: NodeId, question: JournalFound) -> (NodeId, Option<NodeSigned<JournalFound>>) {
-        let request = postcard::to_stdvec(&CeremonyCall::FindJournal(question)).expect("a call of numbers serializes");
+        let request = postcard::to_vec(&CeremonyCall::FindJournal(question)).expect("a call of numbers serializes");
         let deadline = Duration::from_millis(ANSWER_MILLIS);
         let reply = self.context.peers.call(node, Role::Ceremony, &request, deadline).await;
         match reply.map(|reply| postcard::from_bytes(&reply)) {

@@ -155,7 +155,7 @@ pub(super) fn digest_of(path: &Path) -> anyhow::Result<Sha256> {
 fn fingerprint((share, record): &(KeyShare, CredentialRecord)) -> Option<Sha256> {
     let KeyShare::Rsa(own) = share else { return None };
     let mut hasher = Hasher::default();
-    hasher.update(&postcard::to_stdvec(&record.key).ok()?);
+    hasher.update(&postcard::to_vec(&record.key).ok()?);
     hasher.update(own.encode());
     Some(Sha256::new(hasher.finish()))
 }

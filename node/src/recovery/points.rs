@@ -398,7 +398,7 @@ impl BackupService {
             let is_repeated =
                 last_report.as_ref().is_some_and(|(last, at)| *last == report && at.elapsed() < REPEAT_REPORT_AFTER);
             if logged != Some(check) && !is_repeated {
-                self.log(report.clone()).await?;
+                self.log(report).await?;
                 *last_report = Some((report, Instant::now()));
             }
             anyhow::Ok(())

@@ -21,6 +21,7 @@ use crate::kek::{KekError, KekProvider};
 use crate::keys::{KeysError, NodeKeys, load_identity_key};
 use crate::state::StateDatabase;
 use crate::store::DatabaseOptions;
+use crate::store::StoreLock;
 use crate::{clock, durable, start_files};
 
 pub(super) struct Site {
@@ -41,25 +42,22 @@ impl Site {
 
     /// Keeps the node and other recovery commands away from the data directory, until the result is dropped. A store
     /// that has survived is archived first.
-    pub(super) fn lock(&self, say: impl Fn(String)) -> anyhow::Result<Vec<File>> {
+    pub(super) fn lock(&self, say: impl Fn(String)) -> anyhow::Result<(File, Option<StoreLock>)> {
         start_files::refuse_root_for(&self.keys)?;
         durable::create_directory(&self.config.node.data)?;
-        let lock = |path: &Path| {
-            let file = durable::open(path)?;
-            file.try_lock().ok().with_context(|| {
-                format!("{} is in use: stop the node, and run one command at a time", path.display())
-            })?;
-            anyhow::Ok(file)
-        };
-        let mut locks = vec![lock(&self.config.node.data)?];
+        let in_use =
+            |path: &Path| format!("{} is in use: stop the node, and run one command at a time", path.display());
+        let directory = durable::open(&self.config.node.data)?;
+        directory.try_lock().ok().with_context(|| in_use(&self.config.node.data))?;
         let store = self.config.local_store();
-        if store.exists() {
-            drop(lock(&store)?);
-            // Opening the store takes the same lock.
-            survivor::save_evidence(&self.config, &self.genesis, say);
-            locks.push(lock(&store)?);
+        if !store.exists() {
+            return Ok((directory, None));
         }
-        Ok(locks)
+        let lock_store = || StoreLock::take(&store).with_context(|| in_use(&store));
+        // The lock would keep this process from opening the store too.
+        drop(lock_store()?);
+        survivor::save_evidence(&self.config, &self.genesis, say);
+        Ok((directory, Some(lock_store()?)))
     }
 
     /// Checks every point, and signs the offer. `say` gets the progress, and the reason for each point that is left out.

@@ -169,7 +169,7 @@ impl CeremonyService {
 
     /// Asks another site for shares that this one lost.
     async fn ask_shares(self: Arc<Self>, of: NodeId, keys: Vec<(CredentialId, Epoch)>, sealing: Blob) {
-        let Ok(request) = postcard::to_stdvec(&CeremonyCall::Shares { keys, sealing }) else { return };
+        let Ok(request) = postcard::to_vec(&CeremonyCall::Shares { keys, sealing }) else { return };
         let reply = match self
             .context
             .peers
@@ -380,7 +380,7 @@ impl CeremonyService {
         let Ok(Some(call)) = crate::blocking::run(bound).await else { return };
         let Some(_in_flight) = self.in_flight.begin(&(to, &call)) else { return };
         let what = Call::from(&call).what;
-        let Ok(request) = postcard::to_stdvec(&call).map(zeroize::Zeroizing::new) else {
+        let Ok(request) = postcard::to_vec(&call).map(zeroize::Zeroizing::new) else {
             return;
         };
         match self.context.peers.call(to, Role::Ceremony, &request, Duration::from_millis(DELIVERY_MILLIS)).await {

@@ -145,8 +145,7 @@ impl ConfirmService {
 
     /// A node's root after this node's start, if it gives one.
     async fn ask(&self, node: NodeId, boot: BootId, index: u64) -> (NodeId, Option<NodeSigned<StateRoot>>) {
-        let request =
-            postcard::to_stdvec(&CeremonyCall::StateRoot { boot, index }).expect("a call of numbers serializes");
+        let request = postcard::to_vec(&CeremonyCall::StateRoot { boot, index }).expect("a call of numbers serializes");
         let reply = self.context.peers.call(node, Role::Ceremony, &request, Duration::from_millis(ANSWER_MILLIS)).await;
         match reply.map(|reply| postcard::from_bytes(&reply)) {
             Ok(Ok(CeremonyReply::StateRoot(signed))) => (node, Some(signed)),

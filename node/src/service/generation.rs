@@ -196,7 +196,7 @@ impl GenerationService {
     async fn send(self: Arc<Self>, to: NodeId, message: RoundMessage) {
         let (epoch, round) = (message.epoch, message.round);
         let Some(_in_flight) = self.in_flight.begin(&(to, epoch, round)) else { return };
-        let Ok(request) = postcard::to_stdvec(&CeremonyCall::Generation(message)) else { return };
+        let Ok(request) = postcard::to_vec(&CeremonyCall::Generation(message)) else { return };
         let (_turn, millis) = if request.len() > SHORT_MESSAGE_BYTES {
             (Some(self.long_message.lock().await), LONG_DELIVERY_MILLIS)
         } else {

@@ -23,7 +23,7 @@ pub(super) struct Sending<'a> {
 impl InFlight {
     /// `None` while the same message is in flight.
     pub(super) fn begin(&self, message: &impl Serialize) -> Option<Sending<'_>> {
-        let encoded = postcard::to_stdvec(message).expect("wire types have no sequences of unknown length");
+        let encoded = postcard::to_vec(message).expect("wire types have no sequences of unknown length");
         let hash = sha256(&Zeroizing::new(encoded));
         let is_new = self.0.lock().insert(hash);
         is_new.then(|| Sending { all: self, hash })

@@ -103,7 +103,7 @@ impl OrderService {
         command: Command,
         bulk: &BulkThread,
     ) -> Result<OrderReply, RpcRefusal> {
-        let Ok(encoded) = postcard::to_stdvec(&command) else {
+        let Ok(encoded) = postcard::to_vec(&command) else {
             return Err(RpcRefusal::malformed("the command cannot be encoded"));
         };
         self.budgets.weigh(coordinator, Some(&self.context.state), &encoded).await.map_err(RpcRefusal::busy)?;
@@ -184,7 +184,7 @@ impl OrderService {
             Some(Trial::Done(verdict)) => return OrderReply::Verdict(verdict),
             None => {}
         }
-        let encoded = match postcard::to_stdvec(&command) {
+        let encoded = match postcard::to_vec(&command) {
             Ok(encoded) => encoded,
             Err(error) => return OrderReply::Unknown { reason: error.to_string() },
         };
@@ -509,7 +509,7 @@ mod tests {
     use crate::raft::LogPosition;
 
     fn reply(peer: &PeerId, outcome: Result<Applied, Refusal>, after_unknown: bool) -> OrderReply {
-        let response = postcard::to_stdvec(&Verdict { index: 7, outcome }).expect("verdicts can be encoded");
+        let response = postcard::to_vec(&Verdict { index: 7, outcome }).expect("verdicts can be encoded");
         said(peer, &Proposed { position: LogPosition { term: 1, leader: 1, index: 7 }, response, after_unknown })
     }
 

@@ -101,7 +101,7 @@ impl PlanService {
     }
 
     async fn ask(&self, node: NodeId) -> Option<Vec<PlanProof>> {
-        let request = postcard::to_stdvec(&OrderCall::Plans).ok()?;
+        let request = postcard::to_vec(&OrderCall::Plans).ok()?;
         let reply = self.context.peers.call(node, Role::Order, &request, CALL_DEADLINE).await.ok()?;
         let OrderReply::Plans(mut proofs) = postcard::from_bytes(&reply).ok()? else { return None };
         proofs.truncate(PLANS_MAX);

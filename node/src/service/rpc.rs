@@ -192,13 +192,9 @@ const fn helps_to_start(call: &CeremonyCall) -> bool {
 }
 
 fn decode<T: DeserializeOwned>(request: &[u8]) -> Result<T, RpcRefusal> {
-    match postcard::take_from_bytes(request) {
-        Ok((value, [])) => Ok(value),
-        Ok(_) => Err(RpcRefusal::malformed("the request has trailing bytes")),
-        Err(error) => Err(RpcRefusal::malformed(error.to_string())),
-    }
+    postcard::from_bytes_exact(request).map_err(|error| RpcRefusal::malformed(error.to_string()))
 }
 
 fn encode<T: Serialize>(reply: &T) -> Result<Vec<u8>, RpcRefusal> {
-    postcard::to_stdvec(reply).map_err(|error| RpcRefusal::failed(error.to_string()))
+    postcard::to_vec(reply).map_err(|error| RpcRefusal::failed(error.to_string()))
 }

@@ -215,7 +215,7 @@ impl SnapshotVerifier {
     async fn ask(&self, cluster: &ClusterRecord, index: u64, found: Sha256) -> Asked {
         let end = Instant::now() + Duration::from_millis(VOUCH_MILLIS);
         let mut tally = MarkTally::new(cluster.clone(), self.context.identity.node(), index, found);
-        let request = postcard::to_stdvec(&CeremonyCall::StateMark { index }).unwrap_or_default();
+        let request = postcard::to_vec(&CeremonyCall::StateMark { index }).unwrap_or_default();
         loop {
             if self.offers.is_accepted(index, found) {
                 tally = tally.accepted();

@@ -183,7 +183,7 @@ impl SubmissionService {
             let reply = answer_node(&self.orders, &self.stops, node, call.clone()).await;
             return reply.map_err(|refusal| refusal.to_string());
         }
-        let request = postcard::to_stdvec(call).map_err(|error| error.to_string())?;
+        let request = postcard::to_vec(call).map_err(|error| error.to_string())?;
         let reply = timeout(2 * CALL_DEADLINE, context.peers.call(node, Role::Order, &request, CALL_DEADLINE)).await;
         let reply = reply.map_err(|_| "it responds too slowly")?.map_err(|error| error.to_string())?;
         postcard::from_bytes(&reply).map_err(|error| format!("its response cannot be read: {error}"))

@@ -208,7 +208,7 @@ impl WitnessService {
     ) -> Result<(), Unwitnessed> {
         let mut next = Some(round.lock().offer());
         while let Some(offer) = next {
-            let request = postcard::to_stdvec(&CeremonyCall::Witness(offer)).expect("an offer serializes");
+            let request = postcard::to_vec(&CeremonyCall::Witness(offer)).expect("an offer serializes");
             let reply = self.context.peers.call(witness, Role::Ceremony, &request, WITNESS_DEADLINE).await;
             let Ok(Ok(CeremonyReply::Witness(answer))) = reply.map(|reply| postcard::from_bytes(&reply)) else { break };
             let (round, cluster) = (Arc::clone(round), Arc::clone(cluster));

@@ -104,11 +104,11 @@ fn apply_in(
         }
         if let (Some(outcome), Some(payload)) = (&outcome, &entry.payload) {
             let event = applied_event(entry.index, payload, outcome);
-            let encoded = postcard::to_stdvec(&event).expect("audit events serialize to postcard");
+            let encoded = postcard::to_vec(&event).expect("audit events serialize to postcard");
             recent.insert(entry.index, encoded.as_slice())?;
             events.push(event);
             if let Some(evidence) = EntryEvidence::of(&overlay, payload, outcome).map_err(corrupt)? {
-                let bytes = postcard::to_stdvec(&evidence).expect("evidence serializes to postcard");
+                let bytes = postcard::to_vec(&evidence).expect("evidence serializes to postcard");
                 kept.insert(entry.index, bytes.as_slice())?;
                 all_evidence.insert(entry.index, evidence);
             }

@@ -67,12 +67,15 @@ impl EntryEvidence {
 impl StateDatabase {
     /// Returns the evidence of the last applied entries, by index.
     pub(crate) fn last_evidence(&self) -> Result<BTreeMap<u64, EntryEvidence>, StoreError> {
-        let corrupt = |error: postcard::Error| StoreError::Corrupt { what: "a kept record", detail: error.to_string() };
+        let corrupt = |detail| StoreError::Corrupt { what: "a kept record", detail };
         self.database.read(|transaction| {
             let mut found = BTreeMap::new();
             for pair in transaction.open_table(EVIDENCE)?.iter()? {
                 let (index, bytes) = pair?;
-                found.insert(index.value(), postcard::from_bytes(bytes.value()).map_err(corrupt)?);
+                found.insert(
+                    index.value(),
+                    postcard::from_bytes(bytes.value()).map_err(|error| corrupt(error.to_string()))?,
+                );
             }
             Ok(found)
         })

@@ -20,7 +20,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use redb::TableDefinition;
+use redb::{ReadableTable as _, TableDefinition};
 use warifu_core::registry::{self, Overlay, PlanMember, Registry as _, StateStoreError, state_root};
 use warifu_protocol::health::KeyGroup;
 use warifu_protocol::{AuditEvent, Genesis, NodeId, Sha256};
@@ -187,7 +187,7 @@ impl StateDatabase {
     pub fn last_outcomes(&self) -> Result<Vec<(u64, AuditEvent)>, StoreError> {
         self.database.read(|transaction| {
             let mut found = Vec::new();
-            for pair in transaction.open_table(OUTCOMES)?.range::<u64>(..)? {
+            for pair in transaction.open_table(OUTCOMES)?.range(..)? {
                 let (index, bytes) = pair?;
                 let event = postcard::from_bytes(bytes.value()).map_err(|error| StoreError::Corrupt {
                     what: "the outcome of an entry",

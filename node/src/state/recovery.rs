@@ -26,7 +26,7 @@ impl StateDatabase {
             let members = view.membership_plans().map_err(corrupt)?.current;
             let applied = AppliedState::beginning(plan.index(), &members.voters, roster_nodes(&members.nodes));
             let applied = applied.map_err(|error| StoreError::declined(error.to_string()))?;
-            let position = postcard::to_stdvec(&applied).expect("a position serializes");
+            let position = postcard::to_vec(&applied).expect("a position serializes");
             let root = state_root::root(&view).map_err(corrupt)?;
             transaction.open_table(POSITION)?.insert(APPLIED, position.as_slice())?;
             transaction.delete_table(MARKS)?;

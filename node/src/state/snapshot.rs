@@ -4,6 +4,7 @@
 use std::io::{BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
+use redb::ReadableTable as _;
 use warifu_core::registry::{self, Overlay, Pairs, Registry as _, StateStore as _, state_root, table};
 use warifu_core::site::SnapshotSummary;
 use warifu_protocol::NodeId;

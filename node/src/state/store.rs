@@ -111,7 +111,7 @@ fn scan(
     if from >= to {
         return Ok(Vec::new());
     }
-    let range = table.range::<&[u8]>((Bound::Included(from), Bound::Excluded(to))).map_err(failed)?;
+    let range = table.range((Bound::Included(from), Bound::Excluded(to))).map_err(failed)?;
     let mut pairs = Vec::new();
     for pair in range.take(limit) {
         let (key, value) = pair.map_err(failed)?;

@@ -15,7 +15,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use redb::{ReadTransaction, TableDefinition, WriteTransaction};
+use redb::{ReadTransaction, ReadableTable as _, TableDefinition, WriteTransaction};
 use warifu_protocol::canonical::sha256;
 
 use super::error::StoreError;
@@ -71,7 +71,7 @@ pub(super) fn last_acknowledged(store: &Path) -> io::Result<u64> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
         Err(error) => return Err(error),
     };
-    let numbers = bytes.chunks_exact(PLACE_BYTES).filter_map(|place| {
+    let numbers = bytes.as_chunks::<PLACE_BYTES>().0.iter().filter_map(|place| {
         let (number, check) = place.split_at(PLACE_BYTES / 2);
         let number = u64::from_le_bytes(number.try_into().expect("half a place is a number"));
         (check == check_of(number)).then_some(number)

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use redb::{ReadTransaction, ReadableDatabase, StorageBackend, WriteTransaction};
+use redb::{CompactionMode, ReadTransaction, ReadableDatabase, StorageBackend, WriteTransaction};
 use tokio::sync::{mpsc, oneshot, watch};
 use warifu_archive::atomic_file::PRIVATE;
 
@@ -226,7 +226,7 @@ pub fn compact(path: &Path, options: DatabaseOptions) -> Result<(), StoreError> 
     let failed = |error: redb::Error| StoreError::Open { path: path.to_owned(), source: Arc::new(error) };
     let mut database =
         redb::Builder::new().set_cache_size(options.cache_bytes).open(path).map_err(|error| failed(error.into()))?;
-    database.compact().map(drop).map_err(|error| failed(error.into()))
+    database.compact(CompactionMode::Balanced).map(drop).map_err(|error| failed(error.into()))
 }
 
 impl Drop for Inner {

@@ -11,11 +11,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use parking_lot::Mutex;
-use redb::{ReadableDatabase as _, StorageBackend};
+use redb::{BackendError, ReadableDatabase as _, StorageBackend};
 
 use super::acknowledged::{last_acknowledged, last_commit};
 use super::database::{Database, DatabaseOptions};
 use super::error::StoreError;
+use super::lock::StoreLock;
 
 /// Memory for pages while a file is read through once; more would not help.
 const CACHE_BYTES: usize = 8 * 1024 * 1024;
@@ -39,9 +40,8 @@ pub fn verify(path: &Path) -> Result<(), StoreError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return absent(),
         Err(error) => return Err(open(error.into())),
     };
-    // As the engine does it: while a node runs, its file changes under the reader.
-    let locked = Locked::take(file).ok_or_else(|| open(redb::Error::DatabaseAlreadyOpen))?;
-    let file = locked.0.try_clone().map_err(|error| open(error.into()))?;
+    // While a node runs, its file changes under the reader.
+    let _lock = StoreLock::take(path)?;
     if file.metadata().map_err(|error| open(error.into()))?.len() == 0 {
         return absent();
     }
@@ -68,23 +68,6 @@ pub fn verify(path: &Path) -> Result<(), StoreError> {
         Ok(Ok(None)) => Err(damaged("a page does not match its checksum".to_owned())),
         Ok(Err(error)) => Err(damaged(error.to_string())),
         Err(_) => Err(damaged("it cannot be read at all".to_owned())),
-    }
-}
-
-/// A file with its lock. Closing the file would not do to release it: a child process that another thread is starting
-/// has a copy of every descriptor until it executes its program, and holds the lock for as long.
-struct Locked(File);
-
-impl Locked {
-    fn take(file: File) -> Option<Self> {
-        file.try_lock().is_ok().then(|| Self(file))
-    }
-}
-
-impl Drop for Locked {
-    fn drop(&mut self) {
-        // If this fails, the lock still ends with the last descriptor.
-        let _ = self.0.unlock();
     }
 }
 
@@ -140,11 +123,11 @@ fn pieces(offset: u64, len: usize) -> impl Iterator<Item = (u64, usize, usize, u
 }
 
 impl StorageBackend for Overlay {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.inner.lock().len)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let inner = self.inner.lock();
         self.read_file(inner.file_len, offset, out)?;
         for (index, start, at, len) in pieces(offset, out.len()) {
@@ -157,18 +140,18 @@ impl StorageBackend for Overlay {
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         let mut inner = self.inner.lock();
         inner.len = len;
         inner.file_len = inner.file_len.min(len);
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut inner = self.inner.lock();
         let file_len = inner.file_len;
         for (index, start, at, len) in pieces(offset, data.len()) {

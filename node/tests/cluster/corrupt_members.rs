@@ -53,7 +53,7 @@ pub(crate) fn changed(snapshot: &[u8], change: impl FnOnce(&mut BTreeMap<Vec<u8>
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unknown_peer_and_a_peer_in_a_foreign_role_get_no_stream() -> anyhow::Result<()> {
     let cluster = TestCluster::start(3, 2).await?;
-    let status = postcard::to_stdvec(&OrderCall::Status)?;
+    let status = postcard::to_vec(&OrderCall::Status)?;
     let stranger = client(&cluster, &TlsIdentity::generate()?)?;
     stranger.call(node_id(1), Role::Order, &status, CALL).await.expect_err("a stranger is refused in the handshake");
     for role in [Role::Raft, Role::Ceremony] {

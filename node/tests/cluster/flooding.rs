@@ -29,10 +29,10 @@ async fn a_member_that_fills_the_log_with_refused_commands_is_held_to_its_budget
     };
     let peer = client(&cluster, &NodeKeys::load(&cluster.config(liar).node.keys)?.tls)?;
     let clinic = |id: &str| OrderCommand::EnrolFacility { facility: name(id) };
-    let unsigned = postcard::to_stdvec(&Command::Order(cluster.order(1, clinic("clinic-of-nobody"), 0)))?;
+    let unsigned = postcard::to_vec(&Command::Order(cluster.order(1, clinic("clinic-of-nobody"), 0)))?;
     // As a member sends it to the leader: past every check of an honest node.
     const PROPOSE: u8 = 4;
-    let request = [vec![PROPOSE], postcard::to_stdvec(&Blob(unsigned))?].concat();
+    let request = [vec![PROPOSE], postcard::to_vec(&Blob(unsigned))?].concat();
     let (started, mut logged, mut held) = (Instant::now(), 0, 0);
     for _ in 0..REFUSED_BURST + BEYOND {
         match peer.call(leader, Role::Raft, &request, CALL).await {

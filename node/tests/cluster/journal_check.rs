@@ -72,7 +72,7 @@ async fn alarms(cluster: &TestCluster, node: NodeId, part: &str) -> anyhow::Resu
 async fn find_journal(cluster: &TestCluster, asker: NodeId, node: NodeId) -> anyhow::Result<CeremonyReply> {
     let peer = client(cluster, &NodeKeys::load(&cluster.config(asker).node.keys)?.tls)?;
     let question = JournalFound { boot: BootId::new([9; 16]), round: 1 };
-    let request = postcard::to_stdvec(&CeremonyCall::FindJournal(question))?;
+    let request = postcard::to_vec(&CeremonyCall::FindJournal(question))?;
     Ok(postcard::from_bytes(&peer.call(node, Role::Ceremony, &request, CALL).await?)?)
 }
 

@@ -120,7 +120,7 @@ pub(crate) async fn sign(cluster: &TestCluster, node: NodeId, call: &SignCall) -
         SignCall::SignBatch { items, .. } if !items.is_empty() && items.iter().all(is_key_test) => BULK_CALL,
         _ => CALL,
     };
-    let reply = cluster.client.call(node, Role::Sign, &postcard::to_stdvec(call)?, time).await?;
+    let reply = cluster.client.call(node, Role::Sign, &postcard::to_vec(call)?, time).await?;
     Ok(postcard::from_bytes(&reply)?)
 }
 

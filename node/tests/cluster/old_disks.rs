@@ -202,7 +202,7 @@ async fn a_node_does_not_join_while_the_start_of_its_clone_is_on_its_way_into_th
 
     let clone = client(&cluster, &NodeKeys::load(&cluster.config(original).node.keys)?.tls)?;
     let call = CeremonyCall::Starting { boot: BootId::new([9; 16]), earlier: vec![logged] };
-    let reply = clone.call(other, Role::Ceremony, &postcard::to_stdvec(&call)?, CALL).await?;
+    let reply = clone.call(other, Role::Ceremony, &postcard::to_vec(&call)?, CALL).await?;
     ensure_matches!(postcard::from_bytes::<CeremonyReply>(&reply)?, CeremonyReply::Remembered(Some(_)));
     cluster.start_node(original, false);
     let error = format!("{:#}", cluster.ended_node(original).await.expect_err("refuses to join"));

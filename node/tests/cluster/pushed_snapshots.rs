@@ -96,7 +96,7 @@ impl Parts {
     }
 
     fn meta(&self) -> anyhow::Result<Vec<u8>> {
-        Ok([postcard::to_stdvec(&Some(self.position))?, self.members.clone()].concat())
+        Ok([postcard::to_vec(&Some(self.position))?, self.members.clone()].concat())
     }
 
     fn file(&self) -> anyhow::Result<Vec<u8>> {
@@ -112,7 +112,7 @@ impl Parts {
         let applied = AppliedState { position: Some(LogPosition { term, leader, index }), membership };
         let mut content = MemoryStore::default();
         changed(&self.content, |pairs| content.0.clone_from(pairs));
-        Ok(mark(&postcard::to_stdvec(&applied)?, rebuilt_root(&content)))
+        Ok(mark(&postcard::to_vec(&applied)?, rebuilt_root(&content)))
     }
 
     /// Streams it with a node's own keys, as the leader that this node is or says that it is.
@@ -125,8 +125,8 @@ impl Parts {
     ) -> anyhow::Result<Result<Vec<u8>, CallError>> {
         let peer = client(cluster, &NodeKeys::load(&cluster.config(from).node.keys)?.tls)?;
         let file = self.file()?;
-        let vote = postcard::to_stdvec(&(term, u64::from(from.get()), true))?;
-        let head = [vote, self.meta()?, postcard::to_stdvec(&(file.len() as u64))?].concat();
+        let vote = postcard::to_vec(&(term, u64::from(from.get()), true))?;
+        let head = [vote, self.meta()?, postcard::to_vec(&(file.len() as u64))?].concat();
         Ok(peer.call_streaming(to, Role::Raft, &head, &mut file.as_slice(), CALL * 2).await)
     }
 }

@@ -58,7 +58,7 @@ fn digest(sent: &Sent) -> Option<Sha256> {
         Sent::Command(command) => command.clone(),
         Sent::Stop(stop) => stop.clone().into_command(),
     };
-    Some(Sha256::new(sha256(&postcard::to_stdvec(&command).expect("a command serializes"))))
+    Some(Sha256::new(sha256(&postcard::to_vec(&command).expect("a command serializes"))))
 }
 
 /// What the node refused to the test's coordinator without the log.
@@ -455,7 +455,7 @@ async fn what_nodes_and_coordinators_may_not_send_stands_in_the_audit_log() -> a
             AuditSubject::default(),
         ),
     ] {
-        let request = postcard::to_stdvec(&call)?;
+        let request = postcard::to_vec(&call)?;
         let time = if matches!(call, CeremonyCall::Bound(_)) { BULK_CALL } else { CALL };
         let reply = as_liar.call(node, Role::Ceremony, &request, time).await?;
         let CeremonyReply::Refused(refusal) = postcard::from_bytes(&reply)? else { bail!("{called} is not refused") };
@@ -469,7 +469,7 @@ async fn what_nodes_and_coordinators_may_not_send_stands_in_the_audit_log() -> a
     let OrderReply::ImportPacket(PacketAnswer::Refused(refusal)) = cluster.call(node, &call).await? else {
         bail!("a packet is taken")
     };
-    let request = postcard::to_stdvec(&call)?;
+    let request = postcard::to_vec(&call)?;
     let entry = until_recorded(&cluster, node, &coordinator(), "import packet", Some(&request)).await?;
     assert_eq!(entry, (about_order(8), CallRefusal::Refused(refusal)));
 
@@ -477,7 +477,7 @@ async fn what_nodes_and_coordinators_may_not_send_stands_in_the_audit_log() -> a
     type Expected = fn(&CallRefusal) -> bool;
     let malformed: Expected = |refusal| matches!(refusal, CallRefusal::Malformed { .. });
     let denied: Expected = |refusal| matches!(refusal, CallRefusal::Denied { .. });
-    let propose = |command: Command| postcard::to_stdvec(&OrderCall::Propose(Box::new(command)));
+    let propose = |command: Command| postcard::to_vec(&OrderCall::Propose(Box::new(command)));
     let order =
         propose(Command::Order(cluster.order(9, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1)))?;
     let longer = [order.as_slice(), &[0]].concat();

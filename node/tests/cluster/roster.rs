@@ -263,7 +263,7 @@ async fn a_leader_dates_entries_so_much_before_its_clock_that_the_others_are_pas
     let inspector = Inspector::new(standing(&cluster, &founded(&cluster)?, true)?);
     let clinic = Command::Order(cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1));
     let before = warifu_node::clock::now();
-    let bytes = inspector.admit(node_id(1), postcard::to_stdvec(&clinic)?)?;
+    let bytes = inspector.admit(node_id(1), postcard::to_vec(&clinic)?)?;
     let after = warifu_node::clock::now();
     let at = LogEntry::decode(&bytes)?.at;
     assert!(

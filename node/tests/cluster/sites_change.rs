@@ -44,7 +44,7 @@ async fn start_shut_out(cluster: &mut TestCluster, node: NodeId) -> anyhow::Resu
     let peers = PeerRoster::new(cluster.genesis.cluster(), peer_entries(&cluster.genesis.body().nodes));
     let client = PeerClient::new(&NodeKeys::load(&cluster.config(node).node.keys)?.tls, Arc::new(peers))?;
     for role in [Role::Raft, Role::Ceremony, Role::Order] {
-        client.call(node_id(2), role, &postcard::to_stdvec(&OrderCall::Status)?, CALL).await.expect_err("shut out");
+        client.call(node_id(2), role, &postcard::to_vec(&OrderCall::Status)?, CALL).await.expect_err("shut out");
     }
     cluster.start_node(node, false);
     for _ in 0..60 {

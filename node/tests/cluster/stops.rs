@@ -173,11 +173,11 @@ async fn a_stop_without_its_authority_is_not_obeyed() -> anyhow::Result<()> {
     let keys = NodeKeys::load(&cluster.config(node_id(2)).node.keys)?;
     let peer =
         PeerClient::new(&keys.tls, std::sync::Arc::new(PeerRoster::new(cluster.genesis.cluster(), entries.collect())))?;
-    let call = postcard::to_stdvec(&OrderCall::Stop(Box::new(StopCommand::Order(revoke(7, 1)))))?;
+    let call = postcard::to_vec(&OrderCall::Stop(Box::new(StopCommand::Order(revoke(7, 1)))))?;
     let relayed: OrderReply = postcard::from_bytes(&peer.call(node_id(1), Role::Order, &call, CALL).await?)?;
     assert!(matches!(relayed, OrderReply::Stop(StopAnswer::Refused(_))), "a node has no authority: {relayed:?}");
     let query = FactQuery { nonce: Challenge::new([1; 32]), questions: vec![Question::Shares(CREDENTIAL)] };
-    let call = postcard::to_stdvec(&OrderCall::Read(Read::Facts(query)))?;
+    let call = postcard::to_vec(&OrderCall::Read(Read::Facts(query)))?;
     let error = peer.call(node_id(1), Role::Order, &call, CALL).await.expect_err("a node asks only about journals");
     assert!(matches!(error, CallError::Refused { .. }), "{error}");
     let item = csr_item(&cluster, &nodes).await?;

@@ -75,7 +75,7 @@ async fn a_legacy_cluster_logs_no_order_for_a_key_by_any_road_until_it_is_conver
     let forwarder = client(&cluster, &NodeKeys::load(&cluster.config(others[0]).node.keys)?.tls)?;
     for command in &commands {
         const PROPOSE: u8 = 4;
-        let request = postcard::to_stdvec(&(PROPOSE, Blob(postcard::to_stdvec(command)?)))?;
+        let request = postcard::to_vec(&(PROPOSE, Blob(postcard::to_vec(command)?)))?;
         let reply = forwarder.call(leader, Role::Raft, &request, CALL).await?;
         ensure_contains!(String::from_utf8_lossy(&reply), "make-strict");
     }

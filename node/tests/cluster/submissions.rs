@@ -62,7 +62,7 @@ async fn command_ends(
 async fn a_node_relays_no_closing(clinic: &Clinic) -> anyhow::Result<()> {
     let Clinic { cluster, physician, .. } = clinic;
     let closing = Command::SessionClosed(clinic.session(physician, 1).closing()).as_stop().context("it is a stop")?;
-    let call = postcard::to_stdvec(&OrderCall::Stop(Box::new(closing)))?;
+    let call = postcard::to_vec(&OrderCall::Stop(Box::new(closing)))?;
     let peer = client(cluster, &NodeKeys::load(&cluster.config(node_id(2)).node.keys)?.tls)?;
     let reply = peer.call(node_id(1), Role::Order, &call, CALL).await;
     ensure_contains!(format!("{reply:?}"), "only relay stop orders");

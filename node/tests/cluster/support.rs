@@ -18,7 +18,7 @@ use warifu_node::config::NodeConfig;
 use warifu_node::keys::NodeKeys;
 use warifu_node::local::{BackupSummary, LocalStore};
 use warifu_node::storage::BackupPlaces;
-use warifu_node::store::{Database, DatabaseOptions};
+use warifu_node::store::{Database, DatabaseOptions, StoreLock};
 use warifu_node::{clock, daemon, founding};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
@@ -244,7 +244,7 @@ impl TestCluster {
     async fn until_free(&self, id: NodeId) -> anyhow::Result<()> {
         let config = &self.configs[&id];
         let stores = ["local.redb", "state.redb", "raft/raft.redb"].map(|store| config.node.data.join(store));
-        let is_locked = |store: &PathBuf| File::open(store).is_ok_and(|file| file.try_lock().is_err());
+        let is_locked = |store: &PathBuf| store.exists() && StoreLock::take(store).is_err();
         let is_free = async || Ok(UdpSocket::bind(config.listen.quic).is_ok() && !stores.iter().any(is_locked));
         until("the socket and the stores of a node that has ended are free", is_free).await
     }
@@ -259,7 +259,7 @@ impl TestCluster {
             OrderCall::Propose(command) if matches!(**command, Command::KeyDealt(_)) => BULK_CALL,
             _ => CALL,
         };
-        let reply = self.client.call(node, Role::Order, &postcard::to_stdvec(call)?, time).await?;
+        let reply = self.client.call(node, Role::Order, &postcard::to_vec(call)?, time).await?;
         Ok(postcard::from_bytes(&reply)?)
     }
 

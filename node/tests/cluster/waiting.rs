@@ -65,7 +65,7 @@ async fn the_applied_log_decides_the_frames_of_raft_and_what_a_leader_logs() -> 
     let cluster = TestCluster::found_legacy(3, 2)?;
     let mut store = founded(&cluster)?;
     let running = standing(&cluster, &store, true)?;
-    let clinic = postcard::to_stdvec(&new_clinic(&cluster))?;
+    let clinic = postcard::to_vec(&new_clinic(&cluster))?;
     for (log_version, oldest_frame, serves) in [(1_u16, 6, false), (4, 6, false), (5, 5, true), (6, 6, true)] {
         store.0.insert(key(table::LOG_VERSION, &[]), encode(&log_version));
         running.refresh(&store)?;

@@ -63,7 +63,7 @@ async fn a_rewritten_log_is_named_by_a_restarted_witness_which_goes_on_signing()
         let mut round = Round::begin(&identity, &record, tree.checkpoint()).context("a member")?;
         let mut next = Some(round.offer());
         while let Some(offer) = next {
-            let request = postcard::to_stdvec(&CeremonyCall::Witness(offer))?;
+            let request = postcard::to_vec(&CeremonyCall::Witness(offer))?;
             let reply = postcard::from_bytes(&peers.call(witness, Role::Ceremony, &request, CALL).await?)?;
             let CeremonyReply::Witness(answer) = reply else { bail!("{reply:?}") };
             next = round.hear(witness, answer, &record, |size, old| consistency_proof(size, old, &tree))?;

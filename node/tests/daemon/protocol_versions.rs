@@ -63,7 +63,7 @@ async fn serve(endpoint: quinn::Endpoint, version: u8, heard: Arc<Mutex<Vec<u8>>
         if frame[0] == version {
             send.write_all(&[&[version, 1, 0], &frame[3..]].concat()).await.unwrap();
         } else {
-            let refusal = postcard::to_stdvec(&RpcRefusal::WrongVersion { version, suite: 1 }).unwrap();
+            let refusal = postcard::to_vec(&RpcRefusal::WrongVersion { version, suite: 1 }).unwrap();
             send.write_all(&[&[version, 1, STATUS_REFUSED], refusal.as_slice()].concat()).await.unwrap();
         }
         send.finish().unwrap();

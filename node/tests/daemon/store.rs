@@ -6,7 +6,10 @@ use std::sync::mpsc::{Sender, channel};
 use std::sync::{Arc, Mutex};
 
 use redb::backends::InMemoryBackend;
-use redb::{ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition, WriteTransaction};
+use redb::{
+    BackendError, ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition,
+    WriteTransaction,
+};
 use tokio::task::JoinHandle;
 use warifu_node::store::{Database, StoreError, StoreHealth};
 
@@ -156,23 +159,23 @@ impl Volatile {
 }
 
 impl StorageBackend for Volatile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.cache.lock().unwrap().len() as u64)
     }
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let (cache, from) = (self.cache.lock().unwrap(), offset as usize);
         out.copy_from_slice(&cache[from..from + out.len()]);
         Ok(())
     }
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.cache.lock().unwrap().resize(len as usize, 0);
         Ok(())
     }
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.disk.lock().unwrap().clone_from(&self.cache.lock().unwrap());
         Ok(())
     }
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let from = offset as usize;
         self.cache.lock().unwrap()[from..from + data.len()].copy_from_slice(data);
         Ok(())

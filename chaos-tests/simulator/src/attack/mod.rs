@@ -109,7 +109,7 @@ pub(super) fn hoard(hoard: &mut Hoard, now: u64, fresh: impl IntoIterator<Item =
 }
 
 pub(super) fn digest(command: &Command) -> [u8; 32] {
-    sha256(&postcard::to_stdvec(command).expect("commands serialize"))
+    sha256(&postcard::to_vec(command).expect("commands serialize"))
 }
 
 impl Coordinator {

@@ -162,7 +162,7 @@ impl Cluster {
         self.index += 1;
         let mut overlay = Overlay::new(&self.state);
         // `LogEntry::encode` would refuse a version that is too old for the command, and a lying leader does not.
-        let outcome = registry::apply(&mut overlay, self.index, &postcard::to_stdvec(&entry)?)?.verdict.outcome;
+        let outcome = registry::apply(&mut overlay, self.index, &postcard::to_vec(&entry)?)?.verdict.outcome;
         // Raft reaches each planned membership at once.
         let plan = overlay.membership_plans()?;
         if !plan.reached {

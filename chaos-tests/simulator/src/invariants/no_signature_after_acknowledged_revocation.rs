@@ -62,7 +62,7 @@ impl Invariant for Promise {
 impl Promise {
     fn look(&mut self, given: &ShareGiven, ground: &Ground<'_>) -> Result<(), String> {
         let signers: BTreeSet<NodeId> = given.item.signers.iter().map(|signer| signer.node).collect();
-        let set = Sha256::new(canonical::sha256(&postcard::to_stdvec(&given.item).map_err(|error| error.to_string())?));
+        let set = Sha256::new(canonical::sha256(&postcard::to_vec(&given.item).map_err(|error| error.to_string())?));
         let (begun, gave) = self.sets.entry(set).or_insert((ground.now, BTreeSet::new()));
         gave.insert(given.site);
         // Liars are taken to have given theirs.

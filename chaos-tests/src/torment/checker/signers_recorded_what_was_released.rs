@@ -64,8 +64,8 @@ mod tests {
         let (xml, rendered) = document("these bytes");
         let signers: Vec<NodeId> = (1..=3).map(must_node).collect();
         let mut evidence = evidence();
-        for node in 0..3 {
-            evidence.logs[node].entries = vec![share_of_bytes(rendered, &signers)];
+        for log in &mut evidence.logs[..3] {
+            log.entries = vec![share_of_bytes(rendered, &signers)];
         }
         evidence.said.requests = signed(&xml);
         assert_eq!(counts(check, &evidence), (1, 0));

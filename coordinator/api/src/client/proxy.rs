@@ -41,7 +41,7 @@ impl Proxy {
     /// Connects directly and ignores the environment.
     #[must_use]
     pub fn none() -> Self {
-        Self { matcher: Arc::new(Matcher::builder().build()), is_optional: false }
+        Self { matcher: Arc::new(Matcher::builder().build_lossy()), is_optional: false }
     }
 
     /// Returns true if a host is tried directly when the proxy cannot reach it. This applies to the environment's
@@ -80,7 +80,7 @@ impl FromStr for Proxy {
             return Ok(Self::none());
         }
         let with_exceptions = |hosts: String| Self {
-            matcher: Arc::new(Matcher::builder().all(text).no(hosts).build()),
+            matcher: Arc::new(Matcher::builder().all(text).no(hosts).build_lossy()),
             is_optional: false,
         };
         // The matcher silently drops what it cannot read.

@@ -1,5 +1,7 @@
 //! The quickstart's application: a dentist applies with her trial card, and officers accept.
 
+#![expect(clippy::result_large_err, reason = "the first error ends the trial")]
+
 use std::path::Path;
 use std::time::{Duration, Instant};
 

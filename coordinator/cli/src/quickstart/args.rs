@@ -98,7 +98,7 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
         Err(error) => Some(error),
     };
     let problem = failure.map(|error| chain(error));
-    recorder.report.directory = Some(directory.clone()).filter(|_| !own || args.keep || problem.is_some());
+    recorder.report.directory = (!own || args.keep || problem.is_some()).then(|| directory.clone());
     recorder.finish(problem.clone());
     let is_success = problem.is_none();
     if let Some(problem) = problem {

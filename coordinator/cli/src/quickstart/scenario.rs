@@ -1,5 +1,7 @@
 //! The quickstart's steps, from an empty directory to the evidence for a signed prescription.
 
+#![expect(clippy::result_large_err, reason = "the first error ends the trial")]
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 

@@ -1,5 +1,7 @@
 //! The sandbox's facilities and holders.
 
+#![expect(clippy::result_large_err, reason = "the first error ends the trial")]
+
 use std::path::PathBuf;
 
 use warifu_client::card::CardAlgorithm;

@@ -155,7 +155,7 @@ impl RogueCoordinator {
 
     /// Returns a node's status.
     pub(crate) async fn status(&self, node: NodeId) -> anyhow::Result<NodeStatus> {
-        let reply = self.client.call(node, Role::Order, &postcard::to_stdvec(&OrderCall::Status)?, CALL).await?;
+        let reply = self.client.call(node, Role::Order, &postcard::to_vec(&OrderCall::Status)?, CALL).await?;
         match postcard::from_bytes(&reply)? {
             OrderReply::Status(status) => Ok(*status),
             other => bail!("not a status: {other:?}"),
@@ -163,7 +163,7 @@ impl RogueCoordinator {
     }
 
     async fn call(&self, node: NodeId, call: &SignCall) -> anyhow::Result<SignReply> {
-        let reply = self.client.call(node, Role::Sign, &postcard::to_stdvec(call)?, CALL).await?;
+        let reply = self.client.call(node, Role::Sign, &postcard::to_vec(call)?, CALL).await?;
         Ok(postcard::from_bytes(&reply)?)
     }
 }

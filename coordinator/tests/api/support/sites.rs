@@ -262,9 +262,9 @@ impl Sites {
             return Err(CallFailure { reason: format!("node {node} cannot be reached") });
         }
         let reply = match role {
-            Role::Sign => postcard::to_stdvec(&self.handle_sign(node, postcard::from_bytes(request).expect("a call"))),
+            Role::Sign => postcard::to_vec(&self.handle_sign(node, postcard::from_bytes(request).expect("a call"))),
             Role::Order => {
-                postcard::to_stdvec(&self.handle_order(node, fault, postcard::from_bytes(request).expect("a call")))
+                postcard::to_vec(&self.handle_order(node, fault, postcard::from_bytes(request).expect("a call")))
             }
             Role::Raft | Role::Ceremony => panic!("a coordinator may not call {role}"),
         };

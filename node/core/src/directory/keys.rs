@@ -16,7 +16,7 @@ pub fn known_key(state: &impl StateStore, key: Sha256) -> Result<Option<KnownKey
     let keys = state.credential_keys(credential)?;
     let mut unused = keys.next.iter().chain(&keys.cancelled);
     let (origin, since) = if let Some(former) = keys.former.iter().find(|former| former.key == key) {
-        (former.origin.clone(), Some(former.since).filter(|_| former.handle != credential))
+        (former.origin.clone(), (former.handle != credential).then_some(former.since))
     } else if let Some(next) = unused.find(|next| next.generated.is_some_and(|generated| generated.key == key)) {
         (Origin::Generated, Some(next.since))
     } else {

@@ -26,7 +26,7 @@ use super::store::{StateStore, StateStoreError};
 /// Never: records have no unsized sequences.
 #[must_use]
 pub fn encode<T: Serialize>(record: &T) -> Vec<u8> {
-    postcard::to_stdvec(record).expect("records serialize to postcard")
+    postcard::to_vec(record).expect("records serialize to postcard")
 }
 
 /// Decodes a record.

@@ -65,7 +65,7 @@ fn a_newer_version_is_used_by_nobody_until_the_last_node_knows_it_and_then_stops
     let beyond = LogEntry { version: NEXT + 1, ..LogEntry::new(world.now, started(&world, 2, 3, NEXT)) };
     world.refuses_bytes("a version that nobody spoke of", "log-version-unused", beyond.encode().unwrap(), false);
     let zero = LogEntry { version: 0, ..LogEntry::new(world.now, started(&world, 2, 3, NEXT)) };
-    world.refuses_bytes("version 0", "log-version-unused", postcard::to_stdvec(&zero).unwrap(), false);
+    world.refuses_bytes("version 0", "log-version-unused", postcard::to_vec(&zero).unwrap(), false);
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn a_later_command_in_an_entry_of_the_first_version_is_malformed() {
         let command = Command::Order(world.order(rename.clone()));
         let entry = LogEntry { version: LOG_ENTRY_VERSION_FIRST, at: world.now.plus(5_000), command };
         assert!(entry.encode().is_err(), "no program writes it");
-        let refusal = world.refuses_bytes("version 1", "malformed", postcard::to_stdvec(&entry).unwrap(), false);
+        let refusal = world.refuses_bytes("version 1", "malformed", postcard::to_vec(&entry).unwrap(), false);
         let (what, reason) = ("log entry".to_owned(), "the log entry cannot be decoded".to_owned());
         assert_eq!(refusal, Refusal::Malformed { what, reason }, "its words are in every site's audit log");
     }

@@ -185,12 +185,9 @@ pub enum AuditRefusal {
 }
 
 fn encode<T: Serialize>(value: &T) -> Blob {
-    Blob(postcard::to_stdvec(value).expect("calls and answers have no unsized sequences"))
+    Blob(postcard::to_vec(value).expect("calls and answers have no unsized sequences"))
 }
 
 fn decode<T: DeserializeOwned>(bytes: &Blob) -> Option<T> {
-    match postcard::take_from_bytes(bytes.as_slice()) {
-        Ok((value, [])) => Some(value),
-        Ok(_) | Err(_) => None,
-    }
+    postcard::from_bytes_exact(bytes.as_slice()).ok()
 }

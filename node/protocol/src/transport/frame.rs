@@ -167,7 +167,7 @@ mod tests {
         let refusal = RpcRefusal::denied("割".repeat(1000));
         let RpcRefusal::Denied { detail } = &refusal else { panic!("the kind is kept") };
         assert_eq!(detail.len(), REFUSAL_DETAIL_MAX - REFUSAL_DETAIL_MAX % 3);
-        let bytes = postcard::to_stdvec(&refusal).expect("encodes");
+        let bytes = postcard::to_vec(&refusal).expect("encodes");
         assert!(bytes.len() <= REFUSAL_FRAME_MAX);
     }
 }

@@ -293,7 +293,7 @@ async fn reply(
     };
     let (status, body) = match outcome {
         Ok(answer) => (STATUS_OK, answer),
-        Err(refusal) => (STATUS_REFUSED, postcard::to_stdvec(&refusal).expect("a refusal has no map and no float")),
+        Err(refusal) => (STATUS_REFUSED, postcard::to_vec(&refusal).expect("a refusal has no map and no float")),
     };
     send.write_all(&header(version, status)).await?;
     send.write_all(&body).await?;

@@ -84,7 +84,7 @@ impl RpcHandler for ForgedVotes {
         let asker = u64::from(asker.get());
         let lies = [Vote::new_committed(u64::MAX, asker % 3 + 1), Vote::new_committed(FALSE_TERM, asker)];
         let lie = lies[self.0.fetch_add(1, Ordering::Relaxed) % lies.len()];
-        Ok(match messages::decode(&request) {
+        Ok(match postcard::from_bytes_exact(&request) {
             Ok(RaftRequest::Vote(_) | RaftRequest::PreVote(_)) => messages::encode(&VoteReply::new(lie, None, false)),
             _ => messages::encode(&AppendReply::HigherVote(lie)),
         })
@@ -176,7 +176,7 @@ async fn a_probe_beyond_the_log_gets_a_conflict_whatever_its_entries_are() {
         AppendEntriesRequest { vote, prev_log_id: Some(id(term, 99)), entries: vec![entry], leader_commit: None };
     let request = messages::encode(&RaftRequest::Append(probe));
     let reply = cluster.nodes[&leader].client.call(follower, Role::Raft, &request, PATIENCE).await.expect("an answer");
-    assert_eq!(messages::decode(&reply), Ok(AppendReply::Conflict));
+    assert_eq!(postcard::from_bytes_exact(&reply), Ok(AppendReply::Conflict));
 }
 
 #[test]

@@ -2,7 +2,6 @@
 //! command.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
 use std::io::{Read, Write};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,7 +24,7 @@ use crate::raft::{
     AppliedEntry, AppliedPayload, AppliedState, InspectEntries, InspectRefusal, InspectedEntry, InspectedPayload,
     Proposed, RaftConfig, RaftHandle, RaftService, RaftStatus, ReplicatedState, RosterNode, StateError, StateSnapshot,
 };
-use crate::store::{Database, DatabaseOptions, StoreError};
+use crate::store::{Database, DatabaseOptions, StoreError, StoreLock};
 
 /// Generous, because test machines are busy.
 pub(super) const PATIENCE: Duration = Duration::from_secs(60);
@@ -59,7 +58,7 @@ impl Ledger {
     }
 
     fn set_applied(tx: &redb::WriteTransaction, applied: &AppliedState) -> Result<(), StoreError> {
-        tx.open_table(APPLIED)?.insert((), postcard::to_stdvec(applied).unwrap().as_slice())?;
+        tx.open_table(APPLIED)?.insert((), postcard::to_vec(applied).unwrap().as_slice())?;
         Ok(())
     }
 }
@@ -407,7 +406,7 @@ impl Cluster {
         // The stores' files are free when the last references to them are gone.
         let (directory, start) = (self.directory.path().join(id.to_string()), Instant::now());
         for store in ["state.redb", "raft.redb"] {
-            while File::open(directory.join(store)).is_ok_and(|file| file.try_lock().is_err()) {
+            while directory.join(store).exists() && StoreLock::take(&directory.join(store)).is_err() {
                 assert!(start.elapsed() < PATIENCE, "{store} of node {id} is not free");
                 sleep(Duration::from_millis(20)).await;
             }

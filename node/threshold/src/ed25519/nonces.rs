@@ -68,7 +68,7 @@ impl Commitments {
 }
 
 fn point_at(bytes: &[u8], place: usize) -> Option<[u8; POINT_BYTES]> {
-    bytes.chunks_exact(POINT_BYTES).nth(place)?.try_into().ok()
+    bytes.as_chunks().0.get(place).copied()
 }
 
 /// The points that `encoded` has the canonical encodings of, if they are eight times `witnesses` and none is the identity.
@@ -134,8 +134,8 @@ impl fmt::Debug for Nonces {
 fn encode<const POINTS: usize, const BYTES: usize>(points: [EdwardsPoint; POINTS]) -> [u8; BYTES] {
     const { assert!(BYTES == POINTS * POINT_BYTES) };
     let mut bytes = [0; BYTES];
-    for (part, point) in bytes.chunks_exact_mut(POINT_BYTES).zip(EdwardsPoint::compress_batch(&points)) {
-        part.copy_from_slice(point.as_bytes());
+    for (part, point) in bytes.as_chunks_mut::<POINT_BYTES>().0.iter_mut().zip(EdwardsPoint::compress_batch(&points)) {
+        *part = point.to_bytes();
     }
     bytes
 }

@@ -46,7 +46,7 @@ impl StoredShare {
             return None;
         }
         let (parts, threshold) = bytes.strip_prefix(HEADER.as_slice())?.split_at(4 * POINT_BYTES);
-        let part = |place: usize| <[u8; POINT_BYTES]>::try_from(parts.chunks_exact(POINT_BYTES).nth(place)?).ok();
+        let part = |place: usize| parts.as_chunks::<POINT_BYTES>().0.get(place).copied();
         Some(Self {
             site: site_of(&Identifier::deserialize(&part(0)?).ok()?)?,
             // A larger number would take more than a byte.

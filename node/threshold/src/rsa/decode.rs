@@ -87,7 +87,7 @@ impl<'a> Reader<'a> {
     pub(super) fn site_set(&mut self) -> Result<SiteSet, DecodeError> {
         let [count] = self.array()?;
         let sites = self.bytes(2 * usize::from(count))?;
-        Ok(SiteSet::from_numbers(sites.chunks_exact(2).map(|pair| u16::from_be_bytes([pair[0], pair[1]])))?)
+        Ok(SiteSet::from_numbers(sites.as_chunks().0.iter().copied().map(u16::from_be_bytes))?)
     }
 
     pub(super) fn members(&mut self) -> Result<Members, DecodeError> {

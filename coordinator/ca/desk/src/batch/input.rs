@@ -91,7 +91,7 @@ impl List {
     pub(super) fn line<const N: usize>(&self, row: &SheetRow<N>) -> Line {
         let id = row.values.first().cloned().unwrap_or_default();
         let mut line =
-            Line { line: Some(row.line).filter(|_| !self.input.name.is_empty()), id, ..Line::of(&self.input.name) };
+            Line { line: (!self.input.name.is_empty()).then_some(row.line), id, ..Line::of(&self.input.name) };
         if let Some(fault) = &row.fault {
             line.refuse(fault);
         }

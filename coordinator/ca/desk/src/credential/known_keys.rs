@@ -92,7 +92,7 @@ impl KnownKeys {
     /// Writes the file. A failure only slows the next import down.
     pub(super) fn save(&self, progress: &dyn Progress) {
         let Some(path) = &self.path else { return };
-        let content = postcard::to_allocvec(self).expect("maps of bytes serialize");
+        let content = postcard::to_vec(self).expect("maps of bytes serialize");
         let write = |()| files::replace(path, &[FORMAT, &sha256(&content), &content].concat(), MODE_SECRET);
         if let Err(error) = path.parent().map_or(Ok(()), files::make_directory).and_then(write) {
             progress.warn(&Text::new(

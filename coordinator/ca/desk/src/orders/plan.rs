@@ -93,6 +93,7 @@ impl Plan {
     /// Submits the orders in sequence, each with its attachment, and returns once the sites have signed for each: a
     /// stop with receipts, any other order with facts. The call may be repeated when the outcome is unknown: an order
     /// that was applied counts as done, and an interrupted upload resumes.
+    #[expect(clippy::result_large_err, reason = "a plan fails once at most")]
     pub async fn submit(
         &self,
         sites: &Sites,
@@ -161,6 +162,7 @@ impl Plan {
     }
 
     /// As [`Self::submit`], but the caller must have the sites confirm the result.
+    #[expect(clippy::result_large_err, reason = "a plan fails once at most")]
     pub(crate) async fn send_all(
         &self,
         sites: &Sites,

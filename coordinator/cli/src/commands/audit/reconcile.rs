@@ -46,7 +46,7 @@ pub(super) async fn run(args: &ReconcileArgs, console: Console) -> Result<Exit, 
     if found.is_empty() || !args.directory.exists() {
         return Err(CommandError::Usage(format!("`{}` has no files", args.directory.display())));
     }
-    let read = |entry: walkdir::Result<walkdir::DirEntry>| match entry {
+    let read = |entry: Result<walkdir::DirEntry, walkdir::Error>| match entry {
         Ok(entry) if entry.file_type().is_file() => (
             entry.path().display().to_string(),
             files::read(entry.path(), "document", DOCUMENT_FILE_BYTES_MAX).map_err(|error| chain(&error)),

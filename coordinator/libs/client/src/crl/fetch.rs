@@ -232,7 +232,9 @@ mod tests {
         std::fs::write(&ca, issuer.der.as_slice()).expect("writes");
         let key = rcgen::KeyPair::generate().expect("a key");
         let params = rcgen::CertificateParams::new(["127.0.0.1".to_owned()]).expect("an address");
-        let config = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(
+        let provider = std::sync::Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let versions = rustls::ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+        let config = versions.expect("TLS 1.3").with_no_client_auth().with_single_cert(
             vec![CertificateDer::from(issuer.issue(&params, &key).0)],
             PrivateKeyDer::try_from(key.serialize_der()).expect("PKCS#8"),
         );

@@ -33,7 +33,7 @@ pub(in crate::registry) fn is_listed<S: StateStore + ?Sized>(
     }
     let short = short(digest);
     let block = state.get(&block_key(series, block_bits(serials), &short))?.unwrap_or_default();
-    Ok(block.chunks_exact(DIGEST_BYTES).any(|listed| listed == short))
+    Ok(block.as_chunks().0.contains(&short))
 }
 
 /// Puts these serials, each of them once, in the place of those that a list had. Returns those that it did not have.
@@ -49,7 +49,7 @@ pub(in crate::registry) fn replace<S: StateStore>(
     let old_blocks = state.scan(&prefix, &prefix_end(&prefix), usize::MAX)?;
     let mut known: BTreeSet<Digest> = BTreeSet::new();
     for (_, block) in &old_blocks {
-        known.extend(block.chunks_exact(DIGEST_BYTES).filter_map(|digest| Digest::try_from(digest).ok()));
+        known.extend(block.as_chunks::<DIGEST_BYTES>().0);
     }
     for record in records(state, series)? {
         known.extend(record.get(1 + 32..1 + 32 + DIGEST_BYTES).and_then(|digest| Digest::try_from(digest).ok()));
@@ -81,10 +81,10 @@ pub(crate) fn changed_serials(before: &impl StateStore, changes: &Changes) -> Re
     let mut changed = Vec::new();
     // A list that grows moves its serials to other blocks, so all blocks of a series are compared at once.
     for series in blocks.chunk_by(|one, other| one.0.get(..1 + 32) == other.0.get(..1 + 32)) {
-        let mut both = Vec::new();
+        let mut both = Vec::<Digest>::new();
         for &(place, new) in series {
             for block in before.get(place)?.iter().chain(new) {
-                both.extend(block.chunks_exact(DIGEST_BYTES).filter_map(|digest| Digest::try_from(digest).ok()));
+                both.extend(block.as_chunks::<DIGEST_BYTES>().0);
             }
         }
         both.sort_unstable();

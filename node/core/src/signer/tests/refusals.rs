@@ -179,7 +179,7 @@ fn requests_that_were_signed_together_get_their_shares_and_no_other_request_does
     let key = fixture.session_key.clone();
     let sign = |message: &[u8]| Ok::<_, std::convert::Infallible>(Blob(key.sign(message).to_bytes().to_vec()));
     for request in SignedRequest::sign_all(requests, sign).unwrap() {
-        let mut item = fixture.item(request.clone());
+        let mut item = fixture.item(request);
         assert!(matches!(fixture.share(1, MONOTONIC, &item), SignAnswer::CommittedShare { .. }));
         request_of(&mut item).request.digest = [0; 32].into();
         assert_eq!(fixture.share(3, MONOTONIC, &item), SignAnswer::Refused(Refusal::RequestSignatureInvalid));

@@ -73,7 +73,7 @@ impl VerifiedLog {
             let (size, root) = (checkpoint.checkpoint.size, checkpoint.checkpoint.root);
             verify_inclusion(proof, size, root, *position, entry.as_slice())
                 .map_err(|_| flaw("is not in the cosigned log: the entry or its proof was changed"))?;
-            let Ok((AuditEntry { event, .. }, [])) = postcard::take_from_bytes(entry.as_slice()) else {
+            let Ok(AuditEntry { event, .. }) = postcard::from_bytes_exact(entry.as_slice()) else {
                 return Err(flaw("cannot be decoded"));
             };
             if let Some(record) = record {

@@ -248,7 +248,7 @@ impl Collector<'_> {
         let filter = Filter { session: Some(session), ..of_kinds(&["login"]) };
         let found = self.auditor.entries(&filter, Records::Omit, ENTRIES_MAX, self.progress).await?;
         Ok(self.most_attested(found.entries, |found| {
-            postcard::to_stdvec(login_in(found).filter(|login| login.session == session)?).ok()
+            postcard::to_vec(login_in(found).filter(|login| login.session == session)?).ok()
         }))
     }
 
