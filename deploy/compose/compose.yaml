@@ -11,10 +11,7 @@ x-backup-script: &backup-script ../helm/warifu/backup.sh:/etc/warifu/backup.sh:r
 x-node: &node
   <<: *confined
   image: warifu:local
-  command:
-    - sh
-    - -c
-    - sh /etc/warifu/backup.sh node.toml data trial-backup trial-backup-keys & exec warifu-node --config /var/lib/warifu/node.toml
+  command: ["sh", "-c", "sh /etc/warifu/backup.sh node.toml data trial-backup trial-backup-keys & exec warifu-node --config /var/lib/warifu/node.toml"]
   restart: unless-stopped
   stop_grace_period: 20s
   healthcheck:

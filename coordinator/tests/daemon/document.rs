@@ -148,7 +148,7 @@ fn bad_documents() -> Vec<BadDocument> {
         ("an undeclared entity", with(element_open, &format!("{element_open}&a;")), "well-formed"),
         ("a processing instruction", with("<Prescription>", "<?php x?><Prescription>"), "processing instruction `php`"),
         ("XML 1.1", with("version=\"1.0\"", "version=\"1.1\""), "XML 1.1"),
-        ("a prefix bound to nothing", with("<Version ", "<Version xmlns:p='' "), "prefix `p` to an empty namespace"),
+        ("a prefix bound to nothing", with("<Version ", "<Version xmlns:p='' "), "not well-formed XML"),
         ("a tab in an attribute", with("EPS1.0", "EPS\t1.0"), "an attribute of Version has a tab or line break"),
         (
             "a line break in a namespace",

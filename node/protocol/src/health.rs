@@ -63,7 +63,7 @@ pub struct Reason {
 pub enum Cause {
     /// The node cannot write its audit log, and gives no signature share.
     LocalStoreFailed,
-    /// The node's clock is behind the last log entry, and it gives no signature share.
+    /// The node's clock is behind the last log entry, or the node doubts it. It gives no signature share.
     ClockBehindLog,
     /// The node takes no log entries until it is restarted or its disk responds. It still signs in the sessions that it knows.
     LogStopped,

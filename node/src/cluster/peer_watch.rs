@@ -110,7 +110,7 @@ impl PeerWatch {
                 lag / 1000
             )
         });
-        let clock = self.majority_offset.lock().map(|offset| {
+        let clock = self.majority_offset.lock().filter(|_| clock::doubt().is_none()).map(|offset| {
             let (seconds, side) = (offset.unsigned_abs() / 1000, if offset > 0 { "behind" } else { "ahead of" });
             format!("this machine's clock is {seconds} s {side} the clocks of most other nodes; check the time sources")
         });

@@ -13,6 +13,7 @@ use warifu_protocol::{Checkpoint, Sha256};
 use super::OrderService;
 use super::stored_status::StoredStatus;
 use crate::clock;
+use crate::cluster::clock_doubt;
 use crate::raft::RaftStatus;
 use crate::store::StoreHealth;
 
@@ -119,8 +120,15 @@ impl OrderService {
             return vec![other(format!("ALARM: {text}"))];
         }
         let mut reasons = Vec::from_iter(self.disks.reasons());
-        reasons.extend(self.context.gate.reasons().into_iter().map(other));
-        reasons.extend(raft.leaderless().map(str::to_owned).map(other));
+        // A node whose store is stalled does not learn who leads.
+        let leaderless = raft.leaderless().filter(|_| reasons.iter().all(|reason| reason.cause == Cause::Other));
+        // A doubted clock stops logins too, because the node dates no entry.
+        let doubt = clock::doubt().map(clock_doubt::describe);
+        reasons.extend(self.context.gate.reasons().into_iter().map(|text| Reason {
+            cause: if doubt.as_ref() == Some(&text) { Cause::ClockBehindLog } else { Cause::Other },
+            text,
+        }));
+        reasons.extend(leaderless.map(str::to_owned).map(other));
         reasons.extend(self.context.local.kek_unwritable().map(|reason| {
             other(format!(
                 "the key-encryption key is not writable, so no key can be rotated or destroyed; signing is not affected: {reason}"

@@ -130,7 +130,9 @@ fn the_unit_calls_the_program_rightly_and_gives_it_time_to_stop() {
 fn the_compose_file_calls_the_program_rightly_and_gives_it_time_to_stop() {
     let grace = compose_setting("x-node", "stop_grace_period").expect("a time to stop");
     assert!(seconds(grace) > STOP_DEADLINE, "{grace}");
-    must_be_a_right_call(&compose_list("x-node", "command"));
+    let script = compose_list("x-node", "command").pop().expect("a script");
+    let (_, node) = script.split_once("& exec ").expect("the node replaces the shell, and so gets the signal to stop");
+    must_be_a_right_call(&Vec::from_iter(node.split(' ').map(str::to_owned)));
     must_be_a_right_call(&compose_list("x-node", "test")[1..]);
 }
 

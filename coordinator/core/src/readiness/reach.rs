@@ -20,7 +20,7 @@ pub fn why_cut_off(reached: usize, cluster: &ClusterRecord) -> Option<String> {
     (reached < threshold.into()).then(|| {
         format!(
             "this coordinator reaches only {reached} of {nodes} nodes, and a signature needs {threshold}; use another \
-             one, and see runbooks/coordinator-down.md"
+             one. If none reaches more, the nodes are down; see runbooks/coordinator-down.md"
         )
     })
 }

@@ -58,11 +58,11 @@ fn why_absent(findings: &Findings<'_>, node: NodeId, algorithm: KeyAlgorithm) ->
     if let Some(why) = findings.clocks.why_wrong(node, Some(algorithm)) {
         return Some(why);
     }
-    if !health.status.confirmed {
-        return Some("is not confirmed".to_owned());
-    }
     if let Some(reason) = health.reason(Cause::LocalStoreFailed).or_else(|| health.reason(Cause::ClockBehindLog)) {
         return Some(format!("reports: {reason}"));
+    }
+    if !health.status.confirmed {
+        return Some("is not confirmed".to_owned());
     }
     let why = match findings.views.get(&node) {
         _ if findings.failing_probes.contains(&node) => "fails its probes; see runbooks/disk-stalled.md",

@@ -56,12 +56,6 @@ pub enum DocumentError {
         #[source]
         source: uppsala::XmlError,
     },
-    /// A prefix that is bound to no namespace, which Namespaces in XML 1.0 section 2.2 forbids.
-    #[error("the document binds the prefix `{prefix}` to an empty namespace; remove the declaration")]
-    UnboundPrefix {
-        /// The prefix.
-        prefix: String,
-    },
     /// White space that XML parsers have to replace before anyone sees it, and that not all of them do.
     #[error("{place} has a tab or line break; write it on one line")]
     LineBreak {

@@ -195,7 +195,6 @@ impl<'a> XmlDocument<'a> {
                     return Err(DocumentError::LineBreak { place: "a CDATA section".to_owned() });
                 }
                 Some(NodeKind::Element(element)) => {
-                    check_declarations(element)?;
                     check_attribute_values(element)?;
                     namespaces += element.namespace_declarations.len();
                     // An element with two ids counts as twins: which of them a Reference means would be the reader's
@@ -247,14 +246,6 @@ fn attribute_count(markup: &str) -> usize {
         }
     }
     count
-}
-
-fn check_declarations(element: &Element<'_>) -> Result<(), DocumentError> {
-    let mut declarations = element.namespace_declarations.iter();
-    match declarations.find(|(prefix, namespace)| !prefix.is_empty() && namespace.is_empty()) {
-        Some((prefix, _)) => Err(DocumentError::UnboundPrefix { prefix: prefix.to_string() }),
-        None => Ok(()),
-    }
 }
 
 fn check_attribute_values(element: &Element<'_>) -> Result<(), DocumentError> {

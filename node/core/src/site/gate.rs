@@ -278,9 +278,12 @@ impl Gate {
         if let Some(doubt) = &inner.clock_doubt {
             reasons.insert("clock", doubt.clone());
         }
-        if inner.drain != Drain::Off {
-            reasons.insert("drain", "this node is drained, until a restart or `admin drain --cancel`".to_owned());
-        }
+        let drain = match inner.drain {
+            Drain::Off => None,
+            Drain::Asked => Some("this node is asking its peers whether it may be drained"),
+            Drain::Done => Some("this node is drained, until a restart or `admin drain --cancel`"),
+        };
+        reasons.extend(drain.map(|text| ("drain", text.to_owned())));
         if inner.stopping {
             reasons.insert("stopping", "shutting down".to_owned());
         }

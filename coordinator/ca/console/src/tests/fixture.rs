@@ -122,7 +122,7 @@ impl Fixture {
 
     pub(super) async fn send(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
         let request = Request::builder().method(method).uri(path);
-        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value.as_bytes()));
         let request = request.body(Body::from(body.to_owned())).expect("a request");
         let (parts, body) = self.router.clone().oneshot(request).await.expect("infallible").into_parts();
         let body = String::from_utf8_lossy(&to_bytes(body, usize::MAX).await.expect("a body")).into_owned();

@@ -66,8 +66,13 @@ fn state(report: &NodeReport) -> (String, Option<&'static str>) {
         let why = report.unreachable.as_deref().unwrap_or("no response");
         return (format!("UNREACHABLE: {why}"), Some("node-unconfirmed"));
     };
+    let says = |words| node.reasons.iter().any(|reason| reason.contains(words));
     let (state, runbook) = match node {
         _ if report.excluded => ("EXCLUDED: invalid signature share or missing proof", Some("culprit-named")),
+        // These come before the states that they cause.
+        _ if says("this node doubts its clock") => ("DOUBTS ITS CLOCK", Some("clock-doubted")),
+        _ if says("runbooks/disk-stalled.md") => ("A DISK IS STALLED", Some("disk-stalled")),
+        _ if says("this node is drained") => ("drained", None),
         _ if report.clock_wrong == Some(true) => ("WRONG CLOCK", Some("clock-behind")),
         _ if report.lag_millis.is_some_and(|lag| lag >= LAG_MILLIS_MAX) => ("LAGS BEHIND THE LOG", Some("no-leader")),
         _ if !node.confirmed => ("NOT CONFIRMED", Some("node-unconfirmed")),

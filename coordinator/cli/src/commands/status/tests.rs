@@ -106,13 +106,23 @@ fn a_node_with_a_reason_is_not_called_ready_and_its_runbook_is_named() {
     let mut status = answer(&[], 300);
     let stalled = "the write to the store has waited 9 s; see runbooks/disk-stalled.md";
     status.nodes[0].status.iter_mut().for_each(|node| node.reasons = vec![stalled.to_owned()]);
-    assert_eq!(row(&status.nodes[0])[1], "confirmed, but NOT READY");
+    assert_eq!(row(&status.nodes[0])[1], "A DISK IS STALLED");
     let said = text(&status);
     assert!(said.lines().any(|line| line == format!("node 1: {stalled}")), "CRLs hide no other reason: {said}");
     assert!(said.contains("are refused; see runbooks/crl-stale.md"), "{said}");
     let findings = output::json(&report(&status))["findings"].take();
     let count = |name: &str| findings.as_array().into_iter().flatten().filter(|one| one["runbook"] == name).count();
-    assert_eq!((count("disk-stalled"), count("crl-stale")), (1, 300));
+    assert_eq!((count("disk-stalled"), count("crl-stale")), (2, 300));
+
+    for (reason, is_confirmed, state) in [
+        ("the key-encryption key is not writable", true, "confirmed, but NOT READY"),
+        ("this node doubts its clock, which jumped", false, "DOUBTS ITS CLOCK"),
+        ("this node is drained, until a restart", false, "drained"),
+    ] {
+        let node = status.nodes[0].status.as_mut().expect("a status");
+        (node.reasons, node.confirmed) = (vec![reason.to_owned()], is_confirmed);
+        assert_eq!(row(&status.nodes[0])[1], state);
+    }
 }
 
 #[test]

@@ -48,7 +48,7 @@ const KINDS: [Kind; 4] = [
     },
     Kind {
         name: "gateway",
-        mark: "coordinators",
+        mark: "url",
         health: ("metrics", Some("127.0.0.1:9401")),
         shown: "url state metrics agent_port https.listen https.mutual_listen coordinators.urls trust.policies \
             trust.allow_test_policy facilities.id facilities.holders_by_card facilities.refuse_mismatch applications.name \
@@ -160,6 +160,7 @@ mod tests {
     #[test]
     fn bundled_settings_have_no_holder_no_password_and_nothing_unknown() {
         let text = r#"
+            url = "https://gateway"
             yamada = "unknown"
             coordinators = { urls = ["https://user:hunter2@one"], proxy = "http://user:hunter2@proxy" }
             facilities = [{ id = "1310000001", allowed_holders = ["yamada"], holders = [{ name = "yamada" }] }]
@@ -168,6 +169,12 @@ mod tests {
         let shown = Settings::parse(text).expect("a gateway's settings").shown();
         assert!(!shown.contains("yamada") && !shown.contains("hunter2"), "{shown}");
         assert!(shown.contains("1310000001") && shown.contains("proxy = \"(left out)\""), "{shown}");
+    }
+
+    #[test]
+    fn an_agents_settings_are_not_taken_for_a_gateways() {
+        let error = Settings::parse("[coordinators]\nurls = []\n[gateway]\nurl = 'https://gateway'\n").err();
+        assert!(error.is_some_and(|error| error.starts_with("is not the settings file")));
     }
 
     #[test]

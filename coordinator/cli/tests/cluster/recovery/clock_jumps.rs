@@ -5,6 +5,7 @@ use std::fs;
 use anyhow::{Context as _, ensure};
 use warifu_protocol::OrderCommand;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, metric_value, node, until};
+use warifu_trial::cluster::LocalCluster;
 
 use super::sites::with_journals;
 use super::{DOCTOR, says};
@@ -87,5 +88,12 @@ async fn clocks_that_jump_cost_only_the_time_for_which_they_are_wrong() -> anyho
     run.admin(1, "confirm-time --yes")?;
     run.until_metric(1, "warifu_node_clock_doubted", 0.0).await?;
     ensure_contains!(run.admin(1, "audit --limit 1000")?.to_string(), "has confirmed the time");
+
+    // Its clock is right again, so the coordinator has only the node's own word for the doubt.
+    run.set_clocks(&[1], "+0")?;
+    let desk = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
+    let is_named =
+        async || Ok(desk.status().await?.login_reasons.concat().contains("node 1 reports: this node doubts"));
+    until("the doubt counts against logins", is_named).await?;
     Ok(())
 }

@@ -53,7 +53,7 @@ async fn a_disk_that_hangs_is_named_and_costs_the_leadership_unless_it_is_the_jo
     let follower = if follower == leader { leader % 3 + 1 } else { follower };
     hang(leader, "state.redb")?;
     eventually(async || run.sign_as(&doctor, "beside-the-leader").await).await?;
-    ensure!(run.leader_at(follower).await? != leader, "the node whose store hangs still leads");
+    until("the node whose store hangs has handed over", async || Ok(run.leader_at(follower).await? != leader)).await?;
     ensure_contains!(run.page(leader, "/readyz").await?, "a write to the state store has waited");
     let waited = metric_value(&run.page(leader, "/metrics").await?, r#"warifu_node_write_wait_seconds{disk="state"}"#);
     ensure!(waited >= Some(2.0), "{waited:?}");

@@ -11,6 +11,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use http::header::SET_COOKIE;
 use http::{HeaderMap, HeaderValue, Uri};
 use maud::{Markup, html};
+use percent_encoding::{CONTROLS, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use warifu_client::clock::now;
@@ -124,7 +125,7 @@ async fn finish(State(gateway): State<Arc<Gateway>>, uri: Uri, headers: HeaderMa
         agent.session(&link.holder).map(drop)
     });
     match (opened.await, back) {
-        (Ok(()), Some(back)) => Redirect::to(&back).into_response(),
+        (Ok(()), Some(back)) => redirect_back(&back),
         (Ok(()), None) => {
             let content = html! {
                 p.banner.good role="status" { (Texts::of(language).logged_in) }
@@ -147,7 +148,7 @@ async fn cancel(State(gateway): State<Arc<Gateway>>, uri: Uri, headers: HeaderMa
     let back = gateway.logins.lock().cancel(ticket, Nonce::of_cookie(&headers, COOKIE), now());
     let code = if Code::ALL.iter().any(|known| ErrorBody::new(*known).code == code) { &code } else { "cancelled" };
     if let Some(back) = back.unwrap_or_else(|| way_back(&gateway, &headers, None)) {
-        return Redirect::to(&with_error(&back, code)).into_response();
+        return redirect_back(&with_error(&back, code));
     }
     let language = negotiate_language(None, &headers);
     page(language, None, NO_SWITCH, &html! { p { (close_page(language)) } }).into_response()
@@ -176,7 +177,12 @@ fn to_agent(gateway: &Gateway, path: &str, facility: &Name, ticket: Nonce) -> Re
 }
 
 fn is_redirect_target(url: &str) -> bool {
-    url.len() <= RETURN_BYTES_MAX && HeaderValue::from_str(url).is_ok()
+    url.len() <= RETURN_BYTES_MAX && HeaderValue::from_bytes(url.as_bytes()).is_ok()
+}
+
+/// An application's address may have Japanese in it, and a header may not.
+fn redirect_back(url: &str) -> Response {
+    Redirect::to(&utf8_percent_encode(url, CONTROLS).to_string()).into_response()
 }
 
 fn query<T: DeserializeOwned>(uri: &Uri) -> Result<T, ErrorBody> {
@@ -217,4 +223,16 @@ const RETURN_BYTES_MAX: usize = 4096;
 
 fn close_page(language: Language) -> &'static str {
     language.pick("このページを閉じて、業務ソフトに戻ってください。", "Close this page and return to your application.")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_return_address_may_have_japanese_but_no_line_break() {
+        let url = "https://emr.example/処方?a=%20";
+        assert!(is_redirect_target(url) && !is_redirect_target("https://emr.example/\r\nx: y"));
+        assert_eq!(redirect_back(url).headers()["location"], "https://emr.example/%E5%87%A6%E6%96%B9?a=%20");
+    }
 }

@@ -85,7 +85,8 @@ impl Agent {
                 tracing::info!(%holder, credential, hours, "logged in");
             }
             Err(failure) => {
-                tracing::warn!(%holder, code = failure.code, detail = failure.detail_for_log(), "a login failed");
+                let (detail, request_id) = (failure.detail_for_log(), failure.request_id.map(tracing::field::display));
+                tracing::warn!(%holder, code = failure.code, detail, request_id, "a login failed");
             }
         }
         outcome
