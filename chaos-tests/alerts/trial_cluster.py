@@ -129,12 +129,15 @@ class Cluster:
     def deafen(self, name: str) -> None:
         """Drops every datagram to this daemon, which can still send."""
         sockets = run(self.directory, "ss", "--udp", "--all", "--numeric", "--processes").splitlines()
-        for line in (line for line in sockets if f"pid={self.daemons[name].pid}," in line):
+        # It opens a new socket for each attempt to connect, so the rules name the sockets of all others.
+        for line in (line for line in sockets[1:] if f"pid={self.daemons[name].pid}," not in line):
             port = line.split()[3].rpartition(":")[2]
-            run(self.directory, "ip", "rule", "add", "pref", "10", "ipproto", "udp", "dport", port, "blackhole")
+            run(self.directory, "ip", "rule", "add", "pref", "9", "ipproto", "udp", "dport", port, "lookup", "local")
+        run(self.directory, "ip", "rule", "add", "pref", "10", "ipproto", "udp", "blackhole")
 
     def mend_links(self) -> None:
         run(self.directory, "ip", "rule", "flush", "pref", "10")
+        run(self.directory, "ip", "rule", "flush", "pref", "9")
 
     def set_round_trip(self, seconds: float) -> None:
         self.line.round_trip_seconds = seconds

@@ -749,7 +749,10 @@ groups:
           unless on (peer) label_replace(up{job="warifu-node"} == 0 or warifu:member_missing{job="warifu-node"}, "peer", "$1", "site", "(.*)")
 
       - record: warifu:site_links_degraded
-        expr: count by (site) (warifu:link_degraded) > count by (site) (warifu_node_link_up) / 2
+        expr: >-
+          count by (site) (warifu:link_degraded) > count by (site) (warifu_node_link_up) / 2
+          or count by (site) (label_replace(warifu:link_degraded, "site", "$1", "peer", "(.*)"))
+          > count by (site) (warifu_node_link_up) / 2
 
       # A site whose own line is bad is named once, not once for each of its peers.
       - alert: WarifuLinkDegraded
