@@ -751,7 +751,7 @@ groups:
       - record: warifu:site_links_degraded
         expr: >-
           count by (site) (warifu:link_degraded) > count by (site) (warifu_node_link_up) / 2
-          or count by (site) (label_replace(warifu:link_degraded, "site", "$1", "peer", "(.*)"))
+          or max by (site) (label_replace(count by (peer) (warifu:link_degraded), "site", "$1", "peer", "(.*)"))
           > count by (site) (warifu_node_link_up) / 2
 
       # A site whose own line is bad is named once, not once for each of its peers.

@@ -149,17 +149,6 @@ fn bad_documents() -> Vec<BadDocument> {
         ("a processing instruction", with("<Prescription>", "<?php x?><Prescription>"), "processing instruction `php`"),
         ("XML 1.1", with("version=\"1.0\"", "version=\"1.1\""), "XML 1.1"),
         ("a prefix bound to nothing", with("<Version ", "<Version xmlns:p='' "), "not well-formed XML"),
-        ("a tab in an attribute", with("EPS1.0", "EPS\t1.0"), "an attribute of Version has a tab or line break"),
-        (
-            "a line break in a namespace",
-            with("<Version ", "<Version xmlns:a='urn:\n' "),
-            "an attribute of Version has a tab or line break",
-        ),
-        (
-            "a carriage return in CDATA",
-            with("EPS1.0\"/>", "EPS1.0\"/><![CDATA[\r\n]]>"),
-            "a CDATA section has a tab or line break",
-        ),
         (
             "too deep",
             with("<Version", &format!("{}{}<Version", "<a>".repeat(depth), "</a>".repeat(depth))),
@@ -232,6 +221,24 @@ fn bad_documents() -> Vec<BadDocument> {
         ),
         ("a comment inside what is signed", with(element_open, &format!("{element_open}<!-- -->")), "comment inside"),
     ]
+}
+
+/// XML 1.0 sections 2.11 and 3.3.3. A parser that left this out would digest other bytes than the rest of the world.
+#[test]
+fn white_space_is_normalized_before_the_digest() {
+    let good = sample::prescription(ID);
+    let digest = |place, text: &str| {
+        canonical_digest(good.replacen(place, text, 1).as_bytes(), DocumentKind::Prescription).expect(text)
+    };
+    for (place, written, normalized, other) in [
+        ("EPS1.0", "EPS\t1.0", "EPS 1.0", "EPS&#9;1.0"),
+        ("EPS1.0", "EPS\r\n1.0", "EPS 1.0", "EPS  1.0"),
+        ("<Version ", "<Version xmlns:a='urn:\n' a:b='' ", "<Version xmlns:a='urn: ' a:b='' ", "<Version "),
+        ("<Version ", "<![CDATA[\r\n]]><Version ", "\n<Version ", "&#13;\n<Version "),
+    ] {
+        assert_eq!(digest(place, written), digest(place, normalized), "{written:?}");
+        assert_ne!(digest(place, written), digest(place, other), "{other:?}");
+    }
 }
 
 #[test]

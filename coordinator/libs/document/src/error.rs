@@ -56,12 +56,6 @@ pub enum DocumentError {
         #[source]
         source: uppsala::XmlError,
     },
-    /// White space that XML parsers have to replace before anyone sees it, and that not all of them do.
-    #[error("{place} has a tab or line break; write it on one line")]
-    LineBreak {
-        /// The attribute or section.
-        place: String,
-    },
     /// Two elements have one id, so a Reference could mean either.
     #[error("the id `{id}` appears more than once")]
     DuplicateId {
@@ -185,7 +179,6 @@ impl DocumentError {
                 | Self::TooMuchMarkup { .. }
                 | Self::DocumentType
                 | Self::ProcessingInstruction { .. }
-                | Self::LineBreak { .. }
                 | Self::Namespace { .. }
                 | Self::CommentInSignedElement { .. }
                 | Self::Canonicalization { .. }

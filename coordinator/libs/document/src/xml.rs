@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use uppsala::{Document, Element, NodeId, NodeKind, Parser};
+use uppsala::{Document, NodeId, NodeKind, Parser};
 use warifu_prescription::uri;
 
 use super::error::DocumentError;
@@ -189,13 +189,7 @@ impl<'a> XmlDocument<'a> {
                 Some(NodeKind::ProcessingInstruction(instruction)) => {
                     return Err(DocumentError::ProcessingInstruction { target: instruction.target.to_string() });
                 }
-                // The parser leaves out the normalization of XML 1.0 sections 2.11 and 3.3.3 here, and would digest
-                // other bytes than the rest of the world.
-                Some(NodeKind::CData(text)) if text.contains('\r') => {
-                    return Err(DocumentError::LineBreak { place: "a CDATA section".to_owned() });
-                }
                 Some(NodeKind::Element(element)) => {
-                    check_attribute_values(element)?;
                     namespaces += element.namespace_declarations.len();
                     // An element with two ids counts as twins: which of them a Reference means would be the reader's
                     // choice.
@@ -246,15 +240,6 @@ fn attribute_count(markup: &str) -> usize {
         }
     }
     count
-}
-
-fn check_attribute_values(element: &Element<'_>) -> Result<(), DocumentError> {
-    let attributes = element.attributes.iter().map(|attribute| &attribute.value);
-    let namespaces = element.namespace_declarations.iter().map(|(_, uri)| uri);
-    if attributes.chain(namespaces).any(|value| value.contains(['\t', '\n', '\r'])) {
-        return Err(DocumentError::LineBreak { place: format!("an attribute of {}", element.name.prefixed_name()) });
-    }
-    Ok(())
 }
 
 fn check_limit(what: &'static str, count: usize, max: usize) -> Result<(), DocumentError> {
