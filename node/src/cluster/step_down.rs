@@ -16,7 +16,7 @@ use crate::gate::Drain;
 use crate::service::{NodeContext, OrderService};
 
 /// The pause between two looks.
-const TICK: Duration = Duration::from_millis(500);
+const TICK: Duration = Duration::from_secs(1);
 /// Once one peer could lead, the others are waited for this long.
 const GRACE: Duration = Duration::from_millis(50);
 /// The time for the successor's election.

@@ -10,7 +10,7 @@ use warifu_protocol::Name;
 /// A coordinator that has missed two probes no longer counts as serving.
 const SERVING_LIFE: Duration = Duration::from_secs(7);
 /// A probe that has passed answers others for this long, so that more coordinators cost no more writes.
-const PASS_LIFE: Duration = Duration::from_millis(2_500);
+const PASS_LIFE: Duration = Duration::from_millis(5_500);
 
 #[derive(Default)]
 pub(super) struct Probes {

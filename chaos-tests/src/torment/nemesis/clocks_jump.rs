@@ -1,6 +1,8 @@
 //! The wall clocks of a majority, with the leader's, jump by a year and return, as they would with one bad time source.
 //! Nothing may be signed meanwhile, and everything afterwards.
 
+use std::time::Duration;
+
 use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
@@ -9,6 +11,9 @@ use super::{Injection, NO_SHIM, lasting, named};
 use crate::half_faults::{Part, YEAR_SECONDS};
 use crate::torment::checker::Culprit;
 use crate::torment::cluster::Cluster;
+
+/// A node looks at its clock twice a second, and until then signs by the clock from before the jump.
+const NOTICED_WITHIN: Duration = Duration::from_millis(1_500);
 
 pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     if cluster.machines.is_empty() {
@@ -25,7 +30,7 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
         let until = Instant::now();
         set_clocks(cluster, &nodes, 0)?;
         injection = injection.healed_after(cluster.until_all_serve().await?);
-        injection.dark.push((from, until));
+        injection.dark.push((from + NOTICED_WITHIN, until));
         injection.excused.push((from, Instant::now()));
         injection.culprits.extend(nodes.iter().map(|node| Culprit { part: Part::Clock(*node), from, until }));
         // The next jump must meet a cluster that works.

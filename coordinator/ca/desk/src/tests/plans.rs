@@ -194,6 +194,16 @@ async fn stop_at_a_retired_cluster_is_not_done_while_the_recovered_one_is_silent
 }
 
 #[tokio::test]
+async fn stop_reaches_a_served_recovery_when_the_first_roster_cannot_be_compared() {
+    let machine = Machine::strict();
+    let recovery = Recovery::first(&machine.world);
+    let broken = machine.founded().with(|script| script.served = recovery.chain.orders()[1..].to_vec());
+    let new = machine.recovered(&[&recovery]).with(|script| script.signers.clear());
+    let error = suspend(&machine, &machine.pinned_service(&[&broken, &new]), 1).await.expect_err("no receipts count");
+    assert_eq!(new.calls(paths::ORDERS), 1, "{error}");
+}
+
+#[tokio::test]
 async fn stop_is_not_done_at_a_retired_cluster_whose_roster_went_on() {
     let (machine, old) = machine_at_first_cluster();
     let new = machine.recovered(&[&Recovery::first(&machine.world)]);
