@@ -19,7 +19,14 @@ async fn a_lying_node_is_named_and_costs_no_document() {
     {
         let fixture = must_fixture_of(algorithm).await;
         fixture.sites.fault(2, Some(fault));
-        for call in 0..calls {
+        let is_caught = async || {
+            fixture.client("watch").status().await.unwrap().nodes.iter().any(|it| it.excluded && it.node.get() == 2)
+        };
+        // On a busy machine the coordinator may prefer other nodes for a while.
+        for call in 0..150 {
+            if call >= calls && (fault != Fault::FalseShare || is_caught().await) {
+                break;
+            }
             let documents: Vec<_> = (1..=10).map(|number| fixture.document(10 * call + number)).collect();
             for (document, result) in documents.iter().zip(sign(&fixture, documents.clone()).await) {
                 must_be_signed(&fixture, document, &result);

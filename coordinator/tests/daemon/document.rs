@@ -227,14 +227,16 @@ fn bad_documents() -> Vec<BadDocument> {
 #[test]
 fn white_space_is_normalized_before_the_digest() {
     let good = sample::prescription(ID);
-    let digest = |place, text: &str| {
-        canonical_digest(good.replacen(place, text, 1).as_bytes(), DocumentKind::Prescription).expect(text)
+    let digest = |before: &str, text: &str| {
+        let xml = good.replacen(before, &format!("{text}{before}"), 1);
+        canonical_digest(xml.as_bytes(), DocumentKind::Prescription).expect(text)
     };
+    let (attribute, end) = ("id=\"PrescriptionDocument\"", "</PrescriptionDocument>");
     for (place, written, normalized, other) in [
-        ("EPS1.0", "EPS\t1.0", "EPS 1.0", "EPS&#9;1.0"),
-        ("EPS1.0", "EPS\r\n1.0", "EPS 1.0", "EPS  1.0"),
-        ("<Version ", "<Version xmlns:a='urn:\n' a:b='' ", "<Version xmlns:a='urn: ' a:b='' ", "<Version "),
-        ("<Version ", "<![CDATA[\r\n]]><Version ", "\n<Version ", "&#13;\n<Version "),
+        (attribute, "a='x\ty' ", "a='x y' ", "a='x&#9;y' "),
+        (attribute, "a='x\r\ny' ", "a='x y' ", "a='x  y' "),
+        (attribute, "xmlns:a='urn:\n' a:b='' ", "xmlns:a='urn: ' a:b='' ", "xmlns:a='urn:' a:b='' "),
+        (end, "<![CDATA[\r\n]]>", "\n", "&#13;\n"),
     ] {
         assert_eq!(digest(place, written), digest(place, normalized), "{written:?}");
         assert_ne!(digest(place, written), digest(place, other), "{other:?}");
