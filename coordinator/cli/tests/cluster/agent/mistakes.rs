@@ -165,6 +165,7 @@ fn files_wait_for_the_login_and_for_their_writers(agent: &Agent, pin: &str) -> a
     }
     let (_, session) = agent.call("GET", "/v1/sessions/dr-1", &Value::Null)?;
     ensure!(session["not_after"].as_u64().context("an end")? <= warifu_client::clock::now().0 + 3_600_000, "{session}");
+    ensure!(session["request_id"].as_str().is_some_and(|id| id.len() == 16), "{session}");
     let signer = &session["signer"];
     ensure!(signer["common_name"] == "TRIAL dr-1" && signer["suite"] == "rsa-2048", "{session}");
 

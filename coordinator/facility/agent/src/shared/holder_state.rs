@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use tokio::sync::{RwLock, Semaphore, watch};
 use warifu_client::clock::now;
 use warifu_client::files::FileError;
+use warifu_protocol::request_id::RequestId;
 use warifu_protocol::{ClusterRecord, Name};
 
 use crate::shared::closings::Closings;
@@ -170,6 +171,7 @@ impl HolderState {
             card_ends: self.signer.particulars().card_ends,
             waiting_cards: self.signer.particulars().waiting_cards,
             signer: self.signer.current(),
+            request_id: Some(RequestId::of_login(session.id)),
             login_url: None,
         })
     }

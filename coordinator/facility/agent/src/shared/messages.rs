@@ -151,6 +151,10 @@ pub(crate) struct SessionResponse {
     /// The credential that signs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) signer: Option<Signer>,
+    /// Finds the login in the logs of the coordinators and nodes.
+    #[schema(value_type = Option<String>)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) request_id: Option<RequestId>,
     /// The URL at which the holder renews the session. A gateway gives it while `renew` is true, and an agent
     /// only to a request with `renew`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
