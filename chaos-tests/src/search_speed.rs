@@ -8,7 +8,7 @@ use anyhow::ensure;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use serde::Serialize;
-use warifu_node::background::spare_cores::SpareCores;
+use warifu_node::base::bulk::spare_cores::SpareCores;
 use warifu_threshold::rsa::generate::{Generation, Mail, Next, OneThread, OneTimeKey, Parameters, Workers};
 use zeroize::Zeroizing;
 

@@ -11,7 +11,7 @@ use warifu_api::{ApiClient, ApiError, CredentialView};
 use warifu_client::clock::now;
 use warifu_desk::crl::crl_command;
 use warifu_measure::Memory;
-use warifu_node::admin::AdminReply;
+use warifu_node::daemon::admin::AdminReply;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, OrderCommand, SubjectFields};

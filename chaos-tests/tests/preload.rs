@@ -7,8 +7,8 @@ use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use warifu_chaos::preload::{ENTRIES, GENESIS, WRITER_COMMAND, entries_in_stores, numbers};
-use warifu_node::raft::LogPosition;
-use warifu_node::store::{Database, DatabaseOptions, StoreError};
+use warifu_node::disk::store::{Database, DatabaseOptions, StoreError};
+use warifu_node::replicated::raft::LogPosition;
 use warifu_testkit::disk::{Disk, Fault, Loss, Occasion, Shim};
 
 /// What a writer says of its errors; it is no part of the disk.
@@ -254,8 +254,10 @@ fn a_store_whose_fsync_is_slow_anywhere_acknowledges_nothing_before_it_is_over()
 
 #[test]
 fn a_nodes_stores_have_what_consensus_acknowledged_at_whichever_fsync_their_disk_fails() {
-    let genesis =
-        warifu_testkit::Officers::default().found(|body| body.created = warifu_node::clock::now()).document().to_toml();
+    let genesis = warifu_testkit::Officers::default()
+        .found(|body| body.created = warifu_node::base::clock::now())
+        .document()
+        .to_toml();
     std::thread::scope(|scope| {
         for fault in [
             Fault::SyncFails,

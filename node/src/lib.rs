@@ -1,44 +1,14 @@
-//! Shell of a Warifu node: QUIC, raft, store, metrics and the admin socket around the sans-IO core.
+//! Shell of a Warifu node: QUIC, Raft, stores, metrics and the admin socket around the sans-IO core.
+//!
+//! The modules are layers, in this order: [`base`], [`disk`], [`replicated`], [`services`], [`background`], [`daemon`] and
+//! [`commands`]. Each imports only those before it.
 
-pub mod admin;
-pub mod archive;
 pub mod background;
-pub mod blocking;
-pub mod budget;
-pub mod clock;
-pub mod cluster;
-mod command_line;
-pub mod config;
-pub mod consent;
-mod consent_command;
+pub mod base;
+pub mod commands;
 pub mod daemon;
-mod durable;
-pub mod founding;
-mod http;
-mod inbox_command;
-mod intake;
-pub mod kek;
-pub mod keys;
-mod last_read;
-pub mod local;
-pub mod metrics;
-pub mod migrate;
-pub mod offline_store;
-mod process;
-mod proof_file;
-pub mod raft;
-pub mod recovery;
+pub mod disk;
 pub mod replicated;
-pub mod service;
-pub mod site_backup;
-pub mod site_inbox;
-mod site_lookup;
-pub mod start_files;
-pub mod state;
-pub mod storage;
-pub mod store;
-mod submit_command;
-pub mod vm_clone;
+pub mod services;
 
-pub use command_line::{command, run_main};
-pub use warifu_core::site::{gate, holds};
+pub use commands::command_line::{command, run_main};

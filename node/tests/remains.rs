@@ -12,12 +12,13 @@ use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use rand_core::OsRng;
 use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
 use warifu_core::signer::ShareRecord;
-use warifu_node::clock;
-use warifu_node::kek::{FileKek, KekGeneration, KekProvider, Pkcs11Kek, Pkcs11Settings};
-use warifu_node::local::{
+use warifu_node::base::clock;
+use warifu_node::disk::config::Pkcs11Settings;
+use warifu_node::disk::kek::{FileKek, KekGeneration, KekProvider, Pkcs11Kek};
+use warifu_node::disk::local::{
     BackupError, Destruction, Ended, Gone, LocalStore, LocalStoreError, ShareStatus, SweepCursor, Swept,
 };
-use warifu_node::store::{Database, DatabaseOptions};
+use warifu_node::disk::store::{Database, DatabaseOptions};
 use warifu_protocol::{ClusterId, CredentialId, Epoch, KeyDestructionReceipt};
 use warifu_testkit::{USER_PIN, identity, node, with_softhsm};
 

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
-    CrlNumbers, JournalEntry, JournalLine, Journals, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary,
-    ready_keys,
+    JournalEntry, JournalLine, Journals, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary,
 };
+use warifu_core::recovery_reads::{CrlNumbers, ready_keys};
 use warifu_core::registry::{self, Changes, MemoryStore, Registry as _};
 use warifu_core::signer::ShareRecord;
 use warifu_core::site::{HoldEnd, HoldRecord};

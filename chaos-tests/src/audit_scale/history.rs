@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use tokio::task::block_in_place;
 use warifu_archive::{Archive, AuditLog as _, StoreInfo};
-use warifu_node::config::StoreSection;
-use warifu_node::local::{AppliedWrite, LocalStore};
-use warifu_node::store::{Database, DatabaseOptions};
+use warifu_node::disk::config::StoreSection;
+use warifu_node::disk::local::{AppliedWrite, LocalStore};
+use warifu_node::disk::store::{Database, DatabaseOptions};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::{

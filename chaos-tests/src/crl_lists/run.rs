@@ -10,7 +10,7 @@ use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_document::sample;
 use warifu_measure::{Latencies, Memory, Spread, load_average};
-use warifu_node::config::StoreSection;
+use warifu_node::disk::config::StoreSection;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{CrlSet, DocumentKind, NodeId};
 use warifu_trial::card::new_trial_card_at;

@@ -15,8 +15,8 @@ use warifu_client::clock::now;
 use warifu_core::registry::{
     CredentialRecord, FacilityRecord, Registry as _, StateStore as _, TerminalRecord, encode, key, table,
 };
-use warifu_node::config::RaftSection;
-use warifu_node::state::StateView;
+use warifu_node::disk::config::RaftSection;
+use warifu_node::replicated::state::StateView;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;

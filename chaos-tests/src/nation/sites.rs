@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 use warifu_measure::processor_seconds;
-use warifu_node::admin::{self, AdminRequest};
+use warifu_node::daemon::admin::{self, AdminRequest};
 use warifu_protocol::{NodeId, OfficerRole};
 use warifu_testkit::Wait;
 use warifu_trial::cluster::LocalCluster;

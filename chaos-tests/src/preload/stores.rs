@@ -9,16 +9,16 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use tokio::time::{sleep, timeout};
-use warifu_node::clock;
-use warifu_node::cluster::current::{CurrentCluster, OwnKeys};
-use warifu_node::gate::Gate;
-use warifu_node::holds::Holds;
-use warifu_node::local::LocalStore;
-use warifu_node::metrics::NodeMetrics;
-use warifu_node::raft::{LogPosition, RaftConfig, RaftHandle, entries_on_disk};
-use warifu_node::replicated::{Inspector, NodeRaft, NodeState, members};
-use warifu_node::state::StateDatabase;
-use warifu_node::store::{Database, DatabaseOptions, StoreHealth, open_unchanged};
+use warifu_core::site::gate::Gate;
+use warifu_core::site::holds::Holds;
+use warifu_node::base::clock;
+use warifu_node::base::metrics::NodeMetrics;
+use warifu_node::disk::local::LocalStore;
+use warifu_node::disk::store::{Database, DatabaseOptions, StoreHealth, open_unchanged};
+use warifu_node::replicated::adapter::{Inspector, NodeRaft, NodeState, members};
+use warifu_node::replicated::current::{CurrentCluster, OwnKeys};
+use warifu_node::replicated::raft::{LogPosition, RaftConfig, RaftHandle, entries_on_disk};
+use warifu_node::replicated::state::StateDatabase;
 use warifu_protocol::transport::{PeerClient, TlsIdentity};
 use warifu_protocol::{AuditEvent, Blob, Command, Genesis, NodeId, OrderId};
 

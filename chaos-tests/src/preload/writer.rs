@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::bail;
 use redb::{ReadableTable as _, TableDefinition};
-use warifu_node::store::{Database, DatabaseOptions, StoreError};
+use warifu_node::disk::store::{Database, DatabaseOptions, StoreError};
 
 use super::stores::run_stores;
 

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::Context as _;
-use warifu_node::config::NodeConfig;
+use warifu_node::disk::config::NodeConfig;
 use warifu_protocol::NodeEntry;
 use warifu_testkit::proxy::{Mesh, Party};
 use warifu_trial::cluster::LocalCluster;

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, ensure};
 use frost_ed25519::keys::dkg::{self, round1};
 use rand::rngs::OsRng;
-use warifu_core::ceremony::round2_hash;
 use warifu_core::identity::NodeIdentity;
+use warifu_core::registry::round2_hash;
 use warifu_core::registry::{MemoryStore, Overlay, Registry as _, apply};
 use warifu_protocol::wire::Round2;
 use warifu_protocol::{

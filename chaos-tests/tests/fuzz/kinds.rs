@@ -3,7 +3,7 @@
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use warifu_node::admin::{AdminReply, AdminRequest};
+use warifu_node::daemon::admin::{AdminReply, AdminRequest};
 use warifu_protocol::transport::RpcRefusal;
 use warifu_protocol::wire::{SignCall, SignWork};
 use warifu_protocol::{Command, LogEntry, OrderCommand, StopCommand};

@@ -305,6 +305,6 @@ fn snapshot(ground: &Ground) -> Vec<u8> {
 
 /// One of each message between rafts, as they are kept.
 fn raft_frames() -> Vec<Vec<u8>> {
-    let lines = include_str!("../../../node/src/raft/tests/frames.txt").lines();
+    let lines = include_str!("../../../node/src/replicated/raft/tests/frames.txt").lines();
     lines.filter_map(|line| hex::decode(line.split_once(' ')?.1).ok()).collect()
 }

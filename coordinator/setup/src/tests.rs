@@ -8,7 +8,7 @@ use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_coordinator::config::Config;
-use warifu_node::config::NodeConfig;
+use warifu_node::disk::config::NodeConfig;
 use warifu_protocol::{AnchorKind, Blob, GenesisDocument, GenesisSignature, NodeEntry, OfficerEntry, UnixMillis};
 use warifu_testkit::{Ca, Signer, coordinator_entry, name, node_entry};
 

@@ -4,6 +4,7 @@ use std::fmt;
 
 use ed25519_dalek::{Signer as _, SigningKey};
 use warifu_protocol::{Blob, ClusterId, NodeId, NodeSigned, NodeStatement, PublicKey};
+use warifu_threshold::rsa::SiteSet;
 use zeroize::Zeroizing;
 
 /// A node's number, its cluster and its identity key. The key signs what the node says in the log and to its peers.
@@ -61,6 +62,12 @@ impl fmt::Debug for NodeIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "NodeIdentity(node {} of {}, <redacted>)", self.node, self.cluster)
     }
+}
+
+/// These nodes as the arithmetic names them.
+#[must_use]
+pub fn site_set(nodes: &[NodeId]) -> SiteSet {
+    nodes.iter().fold(SiteSet::EMPTY, |sites, node| sites.with(node.get()))
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use warifu_protocol::{
 use warifu_threshold::rsa::generate::{Parameters, Unsupported};
 use warifu_threshold::rsa::{KeyOrder, KeySize, Members};
 
-use crate::registry::site_set;
+use crate::identity::site_set;
 
 /// Returns the parameters with which this cluster generates a key of this length.
 pub fn parameters(cluster: &ClusterRecord, bits: u16) -> Result<Parameters, Unsupported> {

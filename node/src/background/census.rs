@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use crate::state::StateDatabase;
+use crate::base::blocking;
+use crate::replicated::state::StateDatabase;
 
 /// Rest between two pages, which leaves the disk to signing. 800,000 credentials take about a minute.
 const PAGE_REST: Duration = Duration::from_millis(10);
@@ -17,7 +18,7 @@ const FAILURE_REST: Duration = Duration::from_secs(60);
 pub(crate) async fn run(state: StateDatabase, mut stop: watch::Receiver<bool>) {
     loop {
         let counting = state.clone();
-        let rest = match crate::blocking::run(move || counting.continue_census()).await {
+        let rest = match blocking::run(move || counting.continue_census()).await {
             Ok(Ok(true)) => PAGE_REST,
             Ok(Ok(false)) | Err(_) => IDLE_REST,
             Ok(Err(error)) => {

@@ -15,11 +15,13 @@ use tokio::time::Instant;
 use warifu_core::registry::{DESTROYED_PER_ENTRY_MAX, KeyReads as _, Registry as _, StateStore, StateStoreError};
 use warifu_protocol::{DestructionReceipt, KeyDestructionReceipt, Sha256, UnixMillis};
 
-use crate::clock;
-use crate::kek::KekGeneration;
-use crate::local::{Destruction, Ended, Gone, LocalStore, LocalStoreError, Mark, Shredded};
-use crate::service::{NodeContext, destruction_of};
-use crate::store::{StoreError, quiet_if};
+use crate::base::blocking;
+use crate::base::clock;
+use crate::disk::kek::KekGeneration;
+use crate::disk::local::{Destruction, Ended, Gone, LocalStore, LocalStoreError, Mark, Shredded};
+use crate::disk::store::{StoreError, quiet_if};
+use crate::replicated::context::NodeContext;
+use crate::services::ceremony::inputs::destruction_of;
 
 /// The interval between scans for destroyed credentials.
 const TICK: Duration = Duration::from_millis(500);
@@ -85,7 +87,7 @@ impl DestroyService {
     ) -> Result<(), LocalStoreError> {
         let service = Arc::clone(self);
         let latest = rotated.last().map(|one| one.shredded.current);
-        let found = crate::blocking::run(move || service.found(latest)).await;
+        let found = blocking::run(move || service.found(latest)).await;
         let Ok(found) = found else { return Ok(()) };
         let Found { destroyed, unshredded, has_rotated_today } = found?;
         if let Some((through, _)) = destroyed.last() {
@@ -111,7 +113,7 @@ impl DestroyService {
         // Only what was deleted before the rotation began is out of reach after it.
         let local = Arc::clone(&self.context.local);
         let mut waiting =
-            crate::blocking::run(move || local.unshredded(SHREDDED_MAX)).await.map_err(|_| StoreError::Closed)??;
+            blocking::run(move || local.unshredded(SHREDDED_MAX)).await.map_err(|_| StoreError::Closed)??;
         waiting.retain(|ended| rotated.iter().all(|one| one.waiting.binary_search(ended).is_err()));
         tracing::info!(
             keys = waiting.len(),
@@ -128,7 +130,7 @@ impl DestroyService {
     async fn kept_generations(&self) -> Result<(BTreeSet<KekGeneration>, u64), LocalStoreError> {
         let local = Arc::clone(&self.context.local);
         let look = move || Ok::<_, LocalStoreError>((local.kek_status()?.retired, local.mark(Mark::SavedGeneration)?));
-        crate::blocking::run(look).await.map_err(|_| StoreError::Closed)?
+        blocking::run(look).await.map_err(|_| StoreError::Closed)?
     }
 
     async fn take_complete(&self, rotated: &mut Vec<Rotated>) -> Result<Option<Rotated>, LocalStoreError> {
@@ -147,12 +149,12 @@ impl DestroyService {
             let sign = move || {
                 step.into_iter().map(|ended| service.receipt(ended, &shredded, at)).collect::<Result<Vec<_>, _>>()
             };
-            let receipts = crate::blocking::run(sign).await.map_err(|_| StoreError::Closed)??;
+            let receipts = blocking::run(sign).await.map_err(|_| StoreError::Closed)??;
             self.context.local.record_gone(receipts).await?;
         }
         let local = Arc::clone(&self.context.local);
         let note = move || local.set_mark(Mark::DestructionGeneration, shredded.current.0.into());
-        crate::blocking::run(note).await.map_err(|_| StoreError::Closed)?
+        blocking::run(note).await.map_err(|_| StoreError::Closed)?
     }
 
     fn receipt(
@@ -254,10 +256,10 @@ mod tests {
     use warifu_testkit::World;
 
     use super::*;
-    use crate::kek::FileKek;
-    use crate::local::ShareStatus;
-    use crate::service::share_standing;
-    use crate::store::DatabaseOptions;
+    use crate::disk::kek::FileKek;
+    use crate::disk::local::ShareStatus;
+    use crate::disk::store::DatabaseOptions;
+    use crate::services::ceremony::inputs::share_standing;
 
     #[test]
     fn a_former_key_ends_alone_and_a_credential_with_all_its_keys() -> anyhow::Result<()> {

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use tokio::sync::watch;
 
-use crate::clock;
-use crate::service::NodeContext;
-use crate::store::StoreError;
+use crate::base::blocking;
+use crate::base::clock;
+use crate::disk::store::StoreError;
+use crate::replicated::context::NodeContext;
 
 /// Rest between two pages, which leaves the disk to signing. 800,000 credentials take about two minutes.
 const PAGE_REST: Duration = Duration::from_millis(10);
@@ -22,7 +23,7 @@ const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 pub(crate) async fn run(context: NodeContext, mut stop: watch::Receiver<bool>) {
     loop {
         let working = context.clone();
-        let rest = match crate::blocking::run(move || step(&working)).await {
+        let rest = match blocking::run(move || step(&working)).await {
             Ok(Ok(false)) => PAGE_REST,
             Ok(Ok(true)) | Err(_) => IDLE_REST,
             Ok(Err(error)) => {

@@ -9,10 +9,11 @@ use warifu_core::registry::{StateStoreError, inbox_revision, next_to_submit};
 use warifu_protocol::Command;
 use warifu_protocol::printable::error_chain;
 
-use crate::clock;
-use crate::service::OrderService;
-use crate::state::{StateDatabase, StateView};
-use crate::store::{QUIET_MAX, StoreChanges};
+use crate::base::blocking;
+use crate::base::clock;
+use crate::disk::store::{QUIET_MAX, StoreChanges};
+use crate::replicated::state::{StateDatabase, StateView};
+use crate::services::order::OrderService;
 
 /// The interval at which the leader checks whether the inbox has changed.
 const TICK: Duration = Duration::from_millis(200);
@@ -93,7 +94,7 @@ async fn read<T: Send + 'static>(
     look: impl FnOnce(&StateView) -> Result<T, StateStoreError> + Send + 'static,
 ) -> Option<T> {
     let state = state.clone();
-    let found = crate::blocking::run(move || {
+    let found = blocking::run(move || {
         look(&state.view().map_err(|error| error_chain(&error))?).map_err(|error| error_chain(&error))
     });
     found.await.ok()?.inspect_err(|reason| tracing::error!(reason, "cannot read the inbox")).ok()

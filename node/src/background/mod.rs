@@ -1,37 +1,16 @@
-//! Background work, and the limits on its use of the machine.
+//! The tasks that no request waits for.
 
-pub mod bulk;
+pub mod archive;
+pub mod backup;
 pub(crate) mod census;
 pub mod destroy;
 pub(crate) mod directory;
+pub(crate) mod drain;
 pub(crate) mod inbox;
-pub(crate) mod index;
-pub mod pace;
+pub mod leader_changes;
+pub(crate) mod membership;
+pub(crate) mod peer_comparison;
 pub mod retention;
 pub mod shred;
-pub mod spare_cores;
-pub mod work;
-
-use std::sync::Arc;
-
-use bulk::BulkThread;
-use pace::Pace;
-
-/// A thread for bulk work, and what says when signing leaves room for it.
-#[derive(Clone, Debug)]
-pub struct Bulk {
-    /// Does the work, at the lowest priority.
-    pub thread: BulkThread,
-    /// Watches signing.
-    pub pace: Arc<Pace>,
-}
-
-impl Bulk {
-    /// Starts a thread.
-    ///
-    /// # Errors
-    /// When the system gives no thread.
-    pub fn start(pace: Arc<Pace>) -> std::io::Result<Self> {
-        Ok(Self { thread: BulkThread::start()?, pace })
-    }
-}
+pub(crate) mod stale_leader;
+pub(crate) mod step_down;

@@ -8,10 +8,11 @@ use tokio::sync::watch;
 use warifu_core::registry::Registry as _;
 use warifu_protocol::{SessionId, UnixMillis};
 
-use crate::local::{LocalStoreError, SweepCursor};
-use crate::service::NodeContext;
-use crate::state::StateView;
-use crate::store::StoreError;
+use crate::base::blocking;
+use crate::disk::local::{LocalStoreError, SweepCursor};
+use crate::disk::store::StoreError;
+use crate::replicated::context::NodeContext;
+use crate::replicated::state::StateView;
 
 /// The time for which a used request number is kept after its session expires: long enough to investigate a dispute on
 /// the same day.
@@ -43,7 +44,7 @@ impl Retention {
     pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
         loop {
             let sweeping = Arc::clone(&self);
-            let rest = match crate::blocking::run(move || sweeping.step()).await {
+            let rest = match blocking::run(move || sweeping.step()).await {
                 Ok(Ok(true)) => ROUND_REST,
                 Ok(Ok(false)) => PAGE_REST,
                 Ok(Err(error)) => {

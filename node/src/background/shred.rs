@@ -10,11 +10,13 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 use warifu_core::site::ShredWatch;
 
-use crate::clock;
-use crate::kek::manager::KekManager;
-use crate::local::{LocalStoreError, Mark, SweepCursor};
-use crate::service::{NodeContext, share_standing};
-use crate::store::{StoreError, quiet_if};
+use crate::base::blocking;
+use crate::base::clock;
+use crate::disk::kek_manager::KekManager;
+use crate::disk::local::{LocalStoreError, Mark, SweepCursor};
+use crate::disk::store::{StoreError, quiet_if};
+use crate::replicated::context::NodeContext;
+use crate::services::ceremony::inputs::share_standing;
 
 /// The interval between checks of the refreshes.
 const TICK: Duration = Duration::from_secs(1);
@@ -58,14 +60,14 @@ impl ShredService {
     /// Returns false if a rotation failed.
     async fn step(self: &Arc<Self>) -> Result<bool, LocalStoreError> {
         let service = Arc::clone(self);
-        let swept = crate::blocking::run(move || service.sweep_if_due()).await.map_err(|_| StoreError::Closed)?;
+        let swept = blocking::run(move || service.sweep_if_due()).await.map_err(|_| StoreError::Closed)?;
         let Some(mark) = swept? else { return Ok(true) };
         tracing::info!("all keys have new shares; rotating the key-encryption key, so create a new backup afterwards");
         if !self.kek.rotate_now().await {
             return Ok(false);
         }
         let local = Arc::clone(&self.context.local);
-        crate::blocking::run(move || local.set_mark(Mark::Shredded, mark)).await.map_err(|_| StoreError::Closed)??;
+        blocking::run(move || local.set_mark(Mark::Shredded, mark)).await.map_err(|_| StoreError::Closed)??;
         Ok(true)
     }
 

@@ -6,8 +6,9 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use warifu_archive::{Archive, AuditLog as _, Kept};
-use warifu_node::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
-use warifu_node::{clock, site_backup};
+use warifu_node::base::clock;
+use warifu_node::commands::backup;
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{
     ArchiveStatus, AuditEvent, Command, LogEntry, Login, NodeId, OrderCommand, Period, RetentionOrder, RetentionRule,
@@ -99,7 +100,7 @@ async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_ord
     let [to, keys_to] = ["backup", "key-backup"].map(|name| cluster.directory.path().join(name));
     let config = cluster.config(second).clone();
     let refusal = async |to: &Path, keys_to: &Path| {
-        site_backup::run(&config, to, keys_to).await.err().map(|error| error.to_string()).unwrap_or_default()
+        backup::run(&config, to, keys_to).await.err().map(|error| error.to_string()).unwrap_or_default()
     };
     ensure_contains!(refusal(&to, &keys_to).await, "create or mount");
     [&to, &keys_to].into_iter().try_for_each(fs::create_dir)?;

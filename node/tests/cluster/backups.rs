@@ -5,9 +5,10 @@ use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
-use warifu_node::admin::{self, AdminReply, AdminRequest};
-use warifu_node::recovery::{BackupRequest, BackupStatus};
-use warifu_node::site_backup::{self, REQUEST_FILE, SiteBackup};
+use warifu_node::background::backup::REQUEST_FILE;
+use warifu_node::background::backup::points::{BackupRequest, BackupStatus};
+use warifu_node::commands::backup::{self, SiteBackup};
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::backup::BackupFault;
 use warifu_protocol::facts::{Answer, FactQuery, Question};
 use warifu_protocol::recovery_light::{LackingSite, Recoverable};
@@ -57,7 +58,7 @@ impl Sites {
 
     async fn back_up(&self, site: u8) -> anyhow::Result<SiteBackup> {
         let [to, keys_to] = ["backup", "keys"].map(|part| self.volume(site, part));
-        Box::pin(site_backup::run(self.0.config(node_id(site)), &to, &keys_to)).await
+        Box::pin(backup::run(self.0.config(node_id(site)), &to, &keys_to)).await
     }
 
     /// Backs up until both sites know a complete point after this index, and returns it.

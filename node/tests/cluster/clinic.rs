@@ -2,8 +2,8 @@
 
 use anyhow::Context as _;
 use ed25519_dalek::SigningKey;
-use warifu_node::clock;
-use warifu_node::config::NodeConfig;
+use warifu_node::base::clock;
+use warifu_node::disk::config::NodeConfig;
 use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::health::KeyAlgorithm;

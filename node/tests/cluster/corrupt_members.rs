@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::cluster::support::{CALL, TestCluster, node_id};
-use warifu_node::keys::NodeKeys;
+use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::transport::{CallError, PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::OrderCall;
 

@@ -1,7 +1,7 @@
 //! An RSA key is dealt to full nodes, signs, and gets new shares after a node lost its disk.
 
-use warifu_node::admin::{AdminRequest, RotationOutcome};
-use warifu_node::kek::KekGeneration;
+use warifu_node::daemon::admin::{AdminRequest, RotationOutcome};
+use warifu_node::disk::kek::KekGeneration;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{CredentialState, CredentialView};
 use warifu_protocol::{Blob, Command, OrderId, Refusal, TestedKey};

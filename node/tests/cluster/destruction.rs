@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use warifu_node::admin::{self, AdminRequest};
-use warifu_node::kek::FileKek;
+use warifu_node::daemon::admin::{self, AdminRequest};
+use warifu_node::disk::kek::FileKek;
 use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, StopAnswer};
 use warifu_protocol::{
     Command, CredentialId, Enrolment, NodeId, OrderCommand, Policy, StopCommand, StopKind, check_gone, check_receipts,

@@ -6,16 +6,16 @@ use std::time::Duration;
 
 use redb::backends::InMemoryBackend;
 use redb::{BackendError, StorageBackend};
-use warifu_node::background::Bulk;
-use warifu_node::background::pace::Pace;
-use warifu_node::gate::{Confirmed, Gate};
-use warifu_node::holds::Holds;
-use warifu_node::kek::FileKek;
-use warifu_node::local::LocalStore;
-use warifu_node::metrics::NodeMetrics;
-use warifu_node::service::SignService;
-use warifu_node::state::StateDatabase;
-use warifu_node::store::{Database, DatabaseOptions, StoreHealth};
+use warifu_core::site::gate::{Confirmed, Gate};
+use warifu_core::site::holds::Holds;
+use warifu_node::base::bulk::Bulk;
+use warifu_node::base::bulk::pace::Pace;
+use warifu_node::base::metrics::NodeMetrics;
+use warifu_node::disk::kek::FileKek;
+use warifu_node::disk::local::LocalStore;
+use warifu_node::disk::store::{Database, DatabaseOptions, StoreHealth};
+use warifu_node::replicated::state::StateDatabase;
+use warifu_node::services::sign::SignService;
 use warifu_protocol::wire::{SignAnswer, SignCall, SignItem, SignWork};
 use warifu_protocol::{CredentialId, Epoch, Policy, Refusal};
 use warifu_testkit::ensure_matches;
@@ -71,7 +71,7 @@ async fn a_node_that_cannot_write_its_audit_log_refuses_to_sign() -> anyhow::Res
     .await??;
     let gate = Arc::new(Gate::new(local.meta().boot));
     gate.confirm(local.meta().boot, Confirmed { index: 1, by: vec![] });
-    let holds = Arc::new(Holds::new(Vec::new(), 0, warifu_node::clock::boot_millis()));
+    let holds = Arc::new(Holds::new(Vec::new(), 0, warifu_node::base::clock::boot_millis()));
     let signing = Arc::new(SignService::new(
         node,
         state,
@@ -92,8 +92,8 @@ async fn a_node_that_cannot_write_its_audit_log_refuses_to_sign() -> anyhow::Res
     );
     disk.full.store(true, Ordering::SeqCst);
     // The first write to fail latches the store; from then on every answer waits for nothing and gives nothing.
-    let entry = warifu_protocol::AuditEntry::new(warifu_node::clock::now(), warifu_protocol::AuditEvent::Stopped);
-    let write = warifu_node::local::AuditWrite::plain(entry);
+    let entry = warifu_protocol::AuditEntry::new(warifu_node::base::clock::now(), warifu_protocol::AuditEvent::Stopped);
+    let write = warifu_node::disk::local::AuditWrite::plain(entry);
     local.record(vec![write]).await.expect_err("the disk is full");
     disk.full.store(false, Ordering::SeqCst);
     let after = signing.handle(name("coordinator-1"), call).await;

@@ -3,8 +3,8 @@
 use std::time::Instant;
 
 use anyhow::Context as _;
-use warifu_node::budget::{REFUSED_BURST, REFUSED_FORGIVEN_AFTER};
-use warifu_node::keys::NodeKeys;
+use warifu_node::disk::keys::NodeKeys;
+use warifu_node::replicated::budget::{REFUSED_BURST, REFUSED_FORGIVEN_AFTER};
 use warifu_protocol::transport::{CallError, Role, RpcRefusal};
 use warifu_protocol::wire::OrderReply;
 use warifu_protocol::{Blob, Command, OrderCommand, Policy};

@@ -3,16 +3,17 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
-use warifu_node::config::NodeConfig;
-use warifu_node::storage::BackupPlaces;
-use warifu_node::{founding, start_files};
+use warifu_node::commands::found;
+use warifu_node::daemon::start_files;
+use warifu_node::disk::config::NodeConfig;
+use warifu_node::disk::placement::BackupPlaces;
 use warifu_protocol::Policy;
 use warifu_testkit::ensure_contains;
 
 use crate::cluster::support::{TestCluster, as_trial, node_id};
 
-fn found(config: &NodeConfig) -> anyhow::Result<founding::Founded> {
-    founding::found(config, &BackupPlaces::default())
+fn found(config: &NodeConfig) -> anyhow::Result<found::Founded> {
+    found::found(config, &BackupPlaces::default())
 }
 
 fn check(config: &NodeConfig) -> anyhow::Result<start_files::Checked> {

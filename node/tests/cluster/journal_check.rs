@@ -6,9 +6,9 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use warifu_core::recovery::store_of;
-use warifu_node::admin::{self, AdminReply, AdminRequest};
-use warifu_node::keys::NodeKeys;
-use warifu_node::recovery::BackupRequest;
+use warifu_node::background::backup::points::BackupRequest;
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
+use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound, OrderCall, OrderReply, StopAnswer};
 use warifu_protocol::{AuditEvent, BootId, Genesis, NodeId, OrderCommand, Policy, RosterChain, StopCommand};
@@ -169,7 +169,7 @@ async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -
     let [to, keys_to] = ["backup", "saved-keys"].map(|name| cluster.directory.path().join(name));
     [&to, &keys_to].into_iter().try_for_each(fs::create_dir)?;
     fs::write(keys_to.join(marker(&cluster, other)?.file_name().context("a name")?), "")?;
-    fails(warifu_node::site_backup::run(cluster.config(other), &to, &keys_to).await.map(drop), "has retired")?;
+    fails(warifu_node::commands::backup::run(cluster.config(other), &to, &keys_to).await.map(drop), "has retired")?;
 
     cluster.stop_node(running).await?;
     start_fails(&mut cluster, running, "stopped for good").await
@@ -186,7 +186,7 @@ async fn a_node_completes_a_shortened_plan_from_its_own_chain_and_stops() -> any
     let mut world = World::founded();
     world.genesis = Genesis::clone(&cluster.genesis);
     world.officers = Officers::default();
-    world.now = warifu_node::clock::now();
+    world.now = warifu_node::base::clock::now();
     let identity =
         |node| NodeKeys::load(&cluster.config(node).node.keys).map(|keys| keys.identity(node, world.cluster()));
     let chain = RosterChain::verify(&world.genesis, orders, &[])?;

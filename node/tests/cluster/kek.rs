@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::{Context as _, bail};
-use warifu_node::admin::{self, AdminReply, AdminRequest, CustodyStatus, RotationOutcome};
-use warifu_node::kek::KekGeneration;
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest, CustodyStatus, RotationOutcome};
+use warifu_node::disk::kek::KekGeneration;
 use warifu_protocol::wire::{SignAnswer, SignCall};
 use warifu_testkit::{ensure_matches, until};
 

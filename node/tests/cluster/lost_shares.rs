@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail, ensure};
 use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
-use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{AuditEvent, NodeId};
 use warifu_testkit::{for_both_algorithms, until};

@@ -4,9 +4,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use warifu_node::admin::{self, AdminReply, AdminRequest};
-use warifu_node::keys::NodeKeys;
-use warifu_node::{daemon, offline_store};
+use warifu_node::commands::offline_store;
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
+use warifu_node::daemon::assembly;
+use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, SignAnswer};
 use warifu_protocol::{BootId, NodeId};
@@ -128,7 +129,7 @@ async fn a_backup_brings_signing_back_when_fewer_than_t_sites_are_left() -> anyh
 }
 
 /// The same node once more, on a copy of its disk and another port.
-fn twin(cluster: &TestCluster, of: NodeId, data: &Path) -> anyhow::Result<warifu_node::config::NodeConfig> {
+fn twin(cluster: &TestCluster, of: NodeId, data: &Path) -> anyhow::Result<warifu_node::disk::config::NodeConfig> {
     let mut config = cluster.config(of).clone();
     config.node.data = data.to_owned();
     config.listen.quic = "127.0.0.1:0".parse()?;
@@ -148,7 +149,7 @@ async fn a_clone_beside_a_running_node_is_turned_away_and_the_node_goes_on() -> 
 
     let (_stop, stopped) = tokio::sync::watch::channel(false);
     let outcome =
-        tokio::time::timeout(Duration::from_secs(20), daemon::run(twin(&cluster, original, &copy)?, stopped)).await?;
+        tokio::time::timeout(Duration::from_secs(20), assembly::run(twin(&cluster, original, &copy)?, stopped)).await?;
     let error = format!("{:#}", outcome.expect_err("refuses to join"));
     assert!(error.contains("older than the cluster remembers"), "{error}");
     let item = csr_item(&cluster, &both).await?;
@@ -171,7 +172,7 @@ async fn of_two_clones_that_start_at_once_never_both_may_sign() -> anyhow::Resul
     let config = twin(&cluster, original, &copy)?;
     let sockets = [cluster.config(original).admin_socket(), config.admin_socket()];
     let (stop, stopped) = tokio::sync::watch::channel(false);
-    let clone = tokio::spawn(daemon::run(config, stopped));
+    let clone = tokio::spawn(assembly::run(config, stopped));
     cluster.start_node(original, false);
     let mut ever = [false; 2];
     for _ in 0..60 {

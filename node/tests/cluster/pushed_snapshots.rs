@@ -9,9 +9,9 @@ use anyhow::{Context as _, bail, ensure};
 use warifu_core::registry::{
     AuthenticatorRecord, ClusterRecord, CredentialRecord, MemoryStore, decode, encode, key, table,
 };
-use warifu_node::keys::NodeKeys;
-use warifu_node::raft::{AppliedState, LogPosition};
-use warifu_node::state::mark;
+use warifu_node::disk::keys::NodeKeys;
+use warifu_node::replicated::raft::{AppliedState, LogPosition};
+use warifu_node::replicated::state::mark;
 use warifu_protocol::transport::{CallError, Role};
 use warifu_protocol::wire::{NotYet, OrderCall, OrderReply, Read, SignAnswer, View};
 use warifu_protocol::{AuthenticatorKind, CertificateHash, NodeId, OrderCommand, Policy, Sha256, SpkiHash};

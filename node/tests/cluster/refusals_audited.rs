@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
-use warifu_node::clock;
-use warifu_node::keys::NodeKeys;
+use warifu_node::base::clock;
+use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, LOG_ENTRY_BYTES_MAX, SIGN_BATCH_MAX};

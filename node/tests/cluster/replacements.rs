@@ -4,10 +4,10 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
 use warifu_core::registry::{encode, key, table};
-use warifu_node::admin::{AdminReply, AdminRequest};
-use warifu_node::cluster::replacement::prepare;
-use warifu_node::keys::NodeKeys;
-use warifu_node::site_inbox::{InboxRequest, SiteItem};
+use warifu_node::commands::replacement::prepare;
+use warifu_node::daemon::admin::{AdminReply, AdminRequest};
+use warifu_node::disk::keys::NodeKeys;
+use warifu_node::services::site_inbox::{InboxRequest, SiteItem};
 use warifu_protocol::{
     Command, Consent, ConsentsFile, InboxCommand, InboxState, NodeEntry, NodeId, Order, OrderCommand, Posting,
     RosterFile, Sha256, StoreId, chain_hash, verify_roster_chain,
@@ -200,7 +200,7 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
         ensure_contains!(
             format!(
                 "{:?}",
-                warifu_node::start_files::check(
+                warifu_node::daemon::start_files::check(
                     &crate::cluster::support::as_trial(cluster.config(node)),
                     &Default::default()
                 )

@@ -6,12 +6,14 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
 use warifu_core::registry::{MemoryStore, Overlay, Registry as _, found};
-use warifu_node::admin::{self, AdminReply, AdminRequest};
-use warifu_node::cluster::current::{CurrentCluster, OwnKeys};
-use warifu_node::config::NodeConfig;
-use warifu_node::gate::Gate;
-use warifu_node::raft::{InspectEntries as _, InspectedEntry, InspectedPayload, LogPosition, MembershipView};
-use warifu_node::replicated::{Inspector, members};
+use warifu_core::site::gate::Gate;
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
+use warifu_node::disk::config::NodeConfig;
+use warifu_node::replicated::adapter::{Inspector, members};
+use warifu_node::replicated::current::{CurrentCluster, OwnKeys};
+use warifu_node::replicated::raft::{
+    InspectEntries as _, InspectedEntry, InspectedPayload, LogPosition, MembershipView,
+};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 use warifu_protocol::{
@@ -100,7 +102,7 @@ pub(crate) async fn admit_new_store(
     let keys = cluster.directory.path().join(format!("new-keys-{version}"));
     let (new_keys, node) = (keys.clone(), old.node.clone());
     let prepare = move || {
-        warifu_node::cluster::replacement::prepare(&new_keys, &node.data, &node.genesis, victim, &address, None)
+        warifu_node::commands::replacement::prepare(&new_keys, &node.data, &node.genesis, victim, &address, None)
     };
     let replacement = tokio::task::spawn_blocking(prepare).await??;
     let filled = old.clone();
@@ -131,7 +133,7 @@ async fn a_consent_is_given_at_the_sites_own_socket_and_only_to_what_the_site_wo
     let mut foreign = good.clone();
     foreign.body.cluster = warifu_protocol::ClusterId::new([9; 32]);
     let mut expired = good.clone();
-    expired.body.not_after = warifu_node::clock::now().minus(1);
+    expired.body.not_after = warifu_node::base::clock::now().minus(1);
     let mut forged = good.clone();
     forged.approvals[0].signature.0[3] ^= 1;
     let given = cluster.change(2, 1, policy(), &[1]).await?;
@@ -201,7 +203,7 @@ async fn an_old_entry_is_followed_only_if_an_earlier_term_left_it_or_it_is_commi
     let cluster = TestCluster::found(3, 2, Policy::default())?;
     let inspector = Inspector::new(standing(&cluster, &founded(&cluster)?, true)?);
     let skew = Policy::default().clock_skew_millis_max;
-    let now = warifu_node::clock::now();
+    let now = warifu_node::base::clock::now();
     let clinic = cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1);
     let judge = |at: UnixMillis, claimed_committed: bool, inherited: bool| {
         let bytes = LogEntry::new(at, Command::Order(clinic.clone())).encode().expect("a small entry");
@@ -237,7 +239,7 @@ async fn entries_before_one_that_is_ahead_are_taken() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
     let inspector = Inspector::new(standing(&cluster, &founded(&cluster)?, true)?);
     let clinic = Command::Order(cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1));
-    let now = warifu_node::clock::now();
+    let now = warifu_node::base::clock::now();
     let bytes: Vec<_> = [now.minus(1_000), now, now.plus(10_000), now.plus(11_000)]
         .into_iter()
         .map(|at| LogEntry::new(at, clinic.clone()).encode())
@@ -262,9 +264,9 @@ async fn a_leader_dates_entries_so_much_before_its_clock_that_the_others_are_pas
     let cluster = TestCluster::found(3, 2, Policy::default())?;
     let inspector = Inspector::new(standing(&cluster, &founded(&cluster)?, true)?);
     let clinic = Command::Order(cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1));
-    let before = warifu_node::clock::now();
+    let before = warifu_node::base::clock::now();
     let bytes = inspector.admit(node_id(1), postcard::to_vec(&clinic)?)?;
-    let after = warifu_node::clock::now();
+    let after = warifu_node::base::clock::now();
     let at = LogEntry::decode(&bytes)?.at;
     assert!(
         (before.minus(ENTRY_LAG_MILLIS)..=after.minus(ENTRY_LAG_MILLIS)).contains(&at),
@@ -279,7 +281,7 @@ async fn an_entry_of_an_unknown_version_is_not_appended_and_those_before_it_are_
     let inspector = Inspector::new(standing(&cluster, &founded(&cluster)?, true)?);
     let clinic = cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1);
     let judge = |version: u16| {
-        let entry = LogEntry::new(warifu_node::clock::now(), Command::Order(clinic.clone())).in_version(version);
+        let entry = LogEntry::new(warifu_node::base::clock::now(), Command::Order(clinic.clone())).in_version(version);
         let bytes = entry.encode().expect("a small entry");
         let (position, payload) = (LogPosition { term: 1, leader: 2, index: 9 }, InspectedPayload::Command(&bytes));
         inspector.inspect(node_id(2), &[InspectedEntry { position, payload, claimed_committed: true, inherited: true }])
@@ -300,7 +302,7 @@ async fn a_membership_that_no_order_planned_is_refused_by_every_follower() -> an
     let cluster = TestCluster::found(3, 2, Policy::default())?;
     let store = founded(&cluster)?;
     let inspector = Inspector::new(standing(&cluster, &store, true)?);
-    let judge = |voters: &[&[u8]], edit: &dyn Fn(&mut BTreeMap<NodeId, warifu_node::raft::RosterNode>)| {
+    let judge = |voters: &[&[u8]], edit: &dyn Fn(&mut BTreeMap<NodeId, warifu_node::replicated::raft::RosterNode>)| {
         let mut nodes = members(&cluster.genesis);
         edit(&mut nodes);
         let voters = voters.iter().map(|set| set.iter().map(|id| node_id(*id)).collect::<BTreeSet<_>>()).collect();

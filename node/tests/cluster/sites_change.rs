@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use warifu_node::keys::NodeKeys;
+use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::{PeerClient, PeerRoster, Role};
 use warifu_protocol::wire::{CredentialView, OrderCall, SignAnswer};

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use warifu_node::admin::{self, AdminRequest};
-use warifu_node::blocking::reads_by_async_code;
+use warifu_node::base::blocking::reads_by_async_code;
+use warifu_node::daemon::admin::{self, AdminRequest};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{ObjectRef, OrderCall, Read};
 use warifu_protocol::{CredentialId, Enrolment};

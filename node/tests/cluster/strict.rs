@@ -3,9 +3,9 @@
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
-use warifu_node::admin::AdminRequest;
-use warifu_node::cluster::replacement::Replacement;
-use warifu_node::keys::NodeKeys;
+use warifu_node::commands::replacement::Replacement;
+use warifu_node::daemon::admin::AdminRequest;
+use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::facts::FactQuery;
 use warifu_protocol::strict::Unconverted;
 use warifu_protocol::transport::Role;
@@ -39,7 +39,7 @@ async fn with_a_site_late_the_others_sign_facts_and_refuse_a_takeover() -> anyho
 
     let mut misled = cluster.config(late).clone();
     misled.node.roster = Some(roster_file(&cluster, "forged.json", &[takeover(&cluster, 2)])?);
-    fails(warifu_node::start_files::check(&misled, &Default::default()), "0 of 2 site")?;
+    fails(warifu_node::daemon::start_files::check(&misled, &Default::default()), "0 of 2 site")?;
     cluster.start_node(late, true);
     cluster.until_confirmed(&[late]).await
 }

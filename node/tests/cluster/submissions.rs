@@ -3,9 +3,9 @@
 use std::fs;
 
 use anyhow::{Context as _, bail, ensure};
-use warifu_node::admin::{self, AdminReply, AdminRequest};
-use warifu_node::keys::NodeKeys;
-use warifu_node::service::{LogOutcome, Submission};
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
+use warifu_node::disk::keys::NodeKeys;
+use warifu_node::services::submission::{LogOutcome, Submission};
 use warifu_protocol::directory::SEARCH_BYTES_MAX;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{ObjectRef, OrderCall};

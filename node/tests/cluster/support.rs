@@ -12,14 +12,16 @@ use futures::TryFutureExt as _;
 use tokio::runtime::{self, Runtime};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
-use warifu_node::admin::{self, AdminReply, AdminRequest};
-use warifu_node::background::work::Work;
-use warifu_node::config::NodeConfig;
-use warifu_node::keys::NodeKeys;
-use warifu_node::local::{BackupSummary, LocalStore};
-use warifu_node::storage::BackupPlaces;
-use warifu_node::store::{Database, DatabaseOptions, StoreLock};
-use warifu_node::{clock, daemon, founding};
+use warifu_node::base::clock;
+use warifu_node::commands::found;
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
+use warifu_node::daemon::assembly;
+use warifu_node::disk::config::NodeConfig;
+use warifu_node::disk::keys::NodeKeys;
+use warifu_node::disk::local::{BackupSummary, LocalStore};
+use warifu_node::disk::placement::BackupPlaces;
+use warifu_node::disk::store::{Database, DatabaseOptions, StoreLock};
+use warifu_node::services::work::Work;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{Applied, CredentialView, NodeStatus, OrderCall, OrderReply, Read, Verdict, View};
@@ -208,9 +210,9 @@ impl TestCluster {
         let run = async move {
             if found {
                 let config = as_trial(&config);
-                warifu_node::blocking::run(move || founding::found(&config, &BackupPlaces::default())).await??;
+                warifu_node::base::blocking::run(move || found::found(&config, &BackupPlaces::default())).await??;
             }
-            daemon::run(config, stopped).await
+            assembly::run(config, stopped).await
         };
         // Otherwise a test whose node cannot start shows only what the other nodes wait for.
         let run = run.inspect_err(move |error| {

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
-use warifu_node::vm_clone::FILE_INTERVAL;
+use warifu_node::base::vm_clone::FILE_INTERVAL;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{NotYet, SignAnswer};
 

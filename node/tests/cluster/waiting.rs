@@ -1,9 +1,9 @@
 //! A node whose log is below version 5 only waits, and shares that log with no older program.
 
 use warifu_core::registry::{encode, key, table};
-use warifu_node::admin::AdminRequest;
-use warifu_node::raft::InspectEntries as _;
-use warifu_node::replicated::Inspector;
+use warifu_node::daemon::admin::AdminRequest;
+use warifu_node::replicated::adapter::Inspector;
+use warifu_node::replicated::raft::InspectEntries as _;
 use warifu_protocol::health::LogVersion;
 use warifu_protocol::transport::{PeerDirectory as _, Role};
 use warifu_protocol::wire::{OrderCall, OrderReply, Read};

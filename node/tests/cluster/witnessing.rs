@@ -2,10 +2,10 @@
 
 use anyhow::{Context as _, bail};
 use warifu_core::audit::{MemoryTree, Round, consistency_proof, open_cosigned, verify_consistency};
-use warifu_node::admin::{self, AdminReply, AdminRequest};
-use warifu_node::keys::NodeKeys;
-use warifu_node::local::LocalStore;
-use warifu_node::store::{Database, DatabaseOptions};
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
+use warifu_node::disk::keys::NodeKeys;
+use warifu_node::disk::local::LocalStore;
+use warifu_node::disk::store::{Database, DatabaseOptions};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEvent, ClusterRecord, LogFault, NodeId, Policy, Sha256};
@@ -54,7 +54,7 @@ async fn a_rewritten_log_is_named_by_a_restarted_witness_which_goes_on_signing()
         let store = LocalStore::open_locked(Database::open(&copy, DatabaseOptions::default())?, culprit, id)?;
         anyhow::Ok(store.entries(0, 1000)?)
     };
-    let mut logged = warifu_node::blocking::run(read).await??;
+    let mut logged = warifu_node::base::blocking::run(read).await??;
     logged.pop().context("the entry of its stop")?;
     let mut tree = MemoryTree::default();
     logged.iter().for_each(|(_, entry)| tree.push(&entry.encode()));

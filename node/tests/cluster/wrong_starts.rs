@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use anyhow::Context as _;
-use warifu_node::keys::NodeKeys;
-use warifu_node::store::{Database, DatabaseOptions};
+use warifu_node::disk::keys::NodeKeys;
+use warifu_node::disk::store::{Database, DatabaseOptions};
 use warifu_protocol::{NodeId, Policy};
 
 use crate::cluster::support::{TestCluster, node_id};

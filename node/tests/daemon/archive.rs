@@ -6,9 +6,9 @@ use std::process::Command;
 
 use warifu_archive::{Archive, ArchiveError, AuditLog as _, Kept, StoreInfo};
 use warifu_core::audit::verify_inclusion;
-use warifu_node::local::{AuditWrite, LocalDamage, LocalStore, Mark, open_compacted};
-use warifu_node::migrate::adopt_raft_log;
-use warifu_node::store::{DatabaseOptions, open_unchanged};
+use warifu_node::disk::local::{AuditWrite, LocalDamage, LocalStore, Mark, open_compacted};
+use warifu_node::disk::store::{DatabaseOptions, open_unchanged};
+use warifu_node::replicated::migrate::adopt_raft_log;
 use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, Genesis, Retention, UnixMillis};
 use warifu_testkit::node;
 

@@ -6,9 +6,11 @@ use std::sync::Arc;
 
 use rand_core::OsRng;
 use warifu_core::signer::ShareRecord;
-use warifu_node::clock;
-use warifu_node::kek::{FileKek, KekGeneration, KekProvider};
-use warifu_node::local::{BackupError, BackupSummary, Destruction, LocalStore, LocalStoreError, Mark, RestoredShares};
+use warifu_node::base::clock;
+use warifu_node::disk::kek::{FileKek, KekGeneration, KekProvider};
+use warifu_node::disk::local::{
+    BackupError, BackupSummary, Destruction, LocalStore, LocalStoreError, Mark, RestoredShares,
+};
 use warifu_protocol::{ClusterId, CredentialId, Epoch};
 use warifu_testkit::node;
 use warifu_threshold::rsa::{Members, Shares, SiteSet};

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use redb::{ReadableTable as _, TableDefinition, WriteTransaction};
-use warifu_node::store::{Database, StoreError, verify};
+use warifu_node::disk::store::{Database, StoreError, verify};
 
 use super::support::OPTIONS;
 

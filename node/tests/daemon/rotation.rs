@@ -8,9 +8,9 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
 use redb::{ReadableTable as _, TableDefinition};
 use warifu_core::signer::ShareRecord;
-use warifu_node::kek::{FileKek, KekError, KekGeneration, KekProvider, RECORD_KEY_LEN, WrappedKey};
-use warifu_node::local::{LocalStore, LocalStoreError};
-use warifu_node::store::Database;
+use warifu_node::disk::kek::{FileKek, KekError, KekGeneration, KekProvider, RECORD_KEY_LEN, WrappedKey};
+use warifu_node::disk::local::{LocalStore, LocalStoreError};
+use warifu_node::disk::store::Database;
 use warifu_protocol::{AuditEvent, CredentialId, Epoch};
 use warifu_testkit::node;
 use zeroize::Zeroizing;
@@ -316,7 +316,7 @@ async fn a_locked_store_does_everything_but_seal_and_open() {
     assert!(matches!(store.shred().await, Err(LocalStoreError::Locked)));
     assert!(store.damaged_shares().unwrap().is_empty());
     assert_eq!((store.share_count().unwrap(), store.kek_status().unwrap().current), (3, None));
-    store.begin_again(warifu_node::local::draw_boot()).await.unwrap();
+    store.begin_again(warifu_node::disk::local::draw_boot()).await.unwrap();
 
     let foreign = Arc::new(FileKek::init(&dir.path().join("other")).unwrap());
     let unlock = |kek: Arc<FileKek>| {

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::process::Command;
 
 use warifu_daemon::LogFormat;
-use warifu_node::config::{ArchiveSection, ConfigError, NodeConfig, RaftSection, StoreSection};
-use warifu_node::daemon::STOP_DEADLINE;
+use warifu_node::daemon::assembly::STOP_DEADLINE;
+use warifu_node::disk::config::{ArchiveSection, ConfigError, NodeConfig, RaftSection, StoreSection};
 use warifu_testkit::deploy::{
     compose_list, compose_setting, fields_not_shown, scraped_ports, seconds, uncommented, unit_setting,
 };

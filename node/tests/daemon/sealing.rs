@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::os::unix::fs::PermissionsExt;
 
-use warifu_node::kek::{FileKek, FreshKey, KekError, KekGeneration, KekProvider, RecordSealer, SealError, WrappedKey};
+use warifu_node::disk::kek::{
+    FileKek, FreshKey, KekError, KekGeneration, KekProvider, RecordSealer, SealError, WrappedKey,
+};
 
 const CONTEXT: &[u8] = b"cluster, node 1";
 

@@ -1,6 +1,6 @@
 //! Request numbers: used once while their session is valid, and deleted long after it expires.
 
-use warifu_node::local::{AuditWrite, LocalStoreError, SpendOutcome, SweepCursor};
+use warifu_node::disk::local::{AuditWrite, LocalStoreError, SpendOutcome, SweepCursor};
 use warifu_protocol::{AuditEntry, AuditEvent, RequestHash, SessionId, UnixMillis};
 use warifu_testkit::node;
 

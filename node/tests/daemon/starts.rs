@@ -1,6 +1,6 @@
 //! The start record that a store reports when its node starts.
 
-use warifu_node::local::{AuditWrite, LocalStore, StartRecord};
+use warifu_node::disk::local::{AuditWrite, LocalStore, StartRecord};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, UnixMillis};
 
 use super::support::must_open_locked;

@@ -11,7 +11,7 @@ use redb::{
     WriteTransaction,
 };
 use tokio::task::JoinHandle;
-use warifu_node::store::{Database, StoreError, StoreHealth};
+use warifu_node::disk::store::{Database, StoreError, StoreHealth};
 
 use super::disk::{Disk, Fate};
 use super::support::OPTIONS;

@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use rand_core::OsRng;
 use redb::backends::InMemoryBackend;
-use warifu_node::local::LocalStore;
-use warifu_node::store::{Database, DatabaseOptions};
+use warifu_node::disk::local::LocalStore;
+use warifu_node::disk::store::{Database, DatabaseOptions};
 use warifu_protocol::{ClusterId, NodeId};
 use warifu_testkit::node;
 

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use aws_lc_rs::aead::{AES_256_GCM_SIV, Aad, LessSafeKey, Nonce, UnboundKey};
 use warifu_core::signer::ShareRecord;
-use warifu_node::kek::{KekProvider, WrappedKey};
+use warifu_node::disk::kek::{KekProvider, WrappedKey};
 use warifu_protocol::{ClusterId, CredentialId, Epoch, NodeId};
 
 /// A wrapped record key: nonce, AES-256 key, tag. Both providers write it so.

@@ -6,7 +6,8 @@ use std::fmt;
 use anyhow::{Context as _, Result};
 use rcgen::SigningKey as _;
 use serde::Serialize;
-use warifu_core::registry::{Registry as _, site_set};
+use warifu_core::identity::site_set;
+use warifu_core::registry::Registry as _;
 use warifu_protocol::{
     Blob, Command, Consent, Conversion, DealtKey, KeyRules, KeysReady, LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_SERVED,
     OfficerRole, Order, OrderBody, OrderCommand, OrderId, RetentionOrder, RetentionRule, RosterChain, TestedKey,

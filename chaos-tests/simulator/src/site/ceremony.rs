@@ -2,11 +2,12 @@
 
 use frost_ed25519::keys::dkg::round2;
 use warifu_core::ceremony::{CeremonyEffect, bind};
+use warifu_core::map_items::InTurn;
 use warifu_core::registry::{
     CredentialRecord, KeyReads as _, MemoryStore, Registry as _, RepairRecord, RsaRefreshReads as _,
 };
 use warifu_core::signer::{KeyShare, ShareRecord};
-use warifu_core::site::{CeremoniesStep, DELIVERY_MILLIS, InTurn, Parcel, Scans, StepBudget, mark};
+use warifu_core::site::{CeremoniesStep, DELIVERY_MILLIS, Parcel, Scans, StepBudget, mark};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, CredentialState, OrderReply};
 use warifu_protocol::{Blob, Command, NodeId, RepairPartKind, Sha256, StateRoot};
 

@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, VecDeque};
 use parking_lot::Mutex;
 use rand_core::SeedableRng as _;
 use warifu_core::ceremony::{CeremonyEffect, RsaGenerations};
+use warifu_core::map_items::InTurn;
 use warifu_core::signer::NoncePools;
 use warifu_core::site::gate::Gate;
 use warifu_core::site::holds::Holds;
 use warifu_core::site::{
-    ANSWER_MILLIS, Admission, AuditWrite, Ceremonies, Confirming, HoldRecord, InTurn, JumpWatch, OwnStart,
+    ANSWER_MILLIS, Admission, AuditWrite, Ceremonies, Confirming, HoldRecord, JumpWatch, OwnStart,
     REFUSALS_AUDITED_PER_SECOND, RateBound, ShareIssuer,
 };
 use warifu_protocol::wire::CeremonyCall;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use warifu_node::raft::LogPosition;
+use warifu_node::replicated::raft::LogPosition;
 use warifu_protocol::{NodeId, Sha256};
 
 use super::{Checked, Evidence};

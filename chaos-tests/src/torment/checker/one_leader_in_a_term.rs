@@ -1,9 +1,9 @@
 //! All applied entries of a term are of one leader. This is what openraft keeps of raft's election safety: who is
-//! elected cannot be asked, since a term may see two elections (`LeaderId` in `node/src/raft/types.rs`).
+//! elected cannot be asked, since a term may see two elections (`LeaderId` in `node/src/replicated/raft/types.rs`).
 
 use std::collections::BTreeMap;
 
-use warifu_node::raft::LogPosition;
+use warifu_node::replicated::raft::LogPosition;
 
 use super::{Checked, Evidence};
 

@@ -3,7 +3,7 @@
 
 use anyhow::Context as _;
 use warifu_core::registry::{KeyReads as _, Registry as _};
-use warifu_node::state::StateView;
+use warifu_node::replicated::state::StateView;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{AuditEvent, CertificateHash, CredentialId, NodeId, OrderCommand};

@@ -14,7 +14,7 @@ use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
 use warifu_desk::Silent;
 use warifu_desk::audit::Auditor;
 use warifu_document::sample;
-use warifu_node::admin::{AdminReply, AdminRequest};
+use warifu_node::daemon::admin::{AdminReply, AdminRequest};
 use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditRefusal, AuditReply, CallBody, Filter, Grant, Record, Records, SignedCall, SignedGrant,
 };
@@ -185,7 +185,7 @@ pub(super) async fn signatures_at_most(run: &Running) -> anyhow::Result<u64> {
     let mut shares = 0_u64;
     for id in run.cluster.running() {
         let request = AdminRequest::Audit { from: 0, limit: 1000 };
-        let reply = warifu_node::admin::ask(&run.cluster.admin_socket(id), &request).await?;
+        let reply = warifu_node::daemon::admin::ask(&run.cluster.admin_socket(id), &request).await?;
         let AdminReply::Audit(entries) = reply else { anyhow::bail!("no entries: {reply:?}") };
         shares +=
             entries.iter().filter(|(_, entry)| matches!(entry.event, AuditEvent::DocumentShare { .. })).count() as u64;

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{NodeId, OrderCommand};
 use warifu_testkit::Wait;

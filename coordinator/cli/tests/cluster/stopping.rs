@@ -5,9 +5,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use warifu_api::{ApiClient, SignBody, SignDocument, SignResult};
 use warifu_client::keys::KeyKind;
-use warifu_node::blocking;
-use warifu_node::local::LocalStore;
-use warifu_node::store::{Database, DatabaseOptions};
+use warifu_node::base::blocking;
+use warifu_node::disk::local::LocalStore;
+use warifu_node::disk::store::{Database, DatabaseOptions};
 use warifu_protocol::{AuditEntry, AuditEvent, NodeId};
 use warifu_trial::cluster::LocalCluster;
 

@@ -1,4 +1,4 @@
-//! The allowed dependencies between crates and between modules, so that a new edge is a decision.
+//! The allowed dependencies between crates, so that a new edge is a decision.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -8,8 +8,8 @@ use std::process::Command;
 use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, PackageId};
 
 /// The directories of the crates under `coordinator`.
-const CRATES: &[&str] = &[
-    ".",
+pub(super) const CRATES: &[&str] = &[
+    "daemon",
     "core",
     "api",
     "libs/https",
@@ -221,56 +221,12 @@ fn the_registrar_does_not_link_the_desk() {
 }
 
 #[test]
-fn agent_and_gateway_use_only_their_shared_modules() {
-    for (path, code) in product_code("facility/agent") {
-        for side in ["agent", "gateway"] {
-            assert!(
-                path.starts_with(side) || !code.contains(&format!("crate::{side}::")),
-                "{} uses {side}",
-                path.display()
-            );
-        }
-    }
-}
-
-#[test]
 fn the_client_and_the_desk_name_no_option() {
     for (path, code) in ["libs/client", "libs/sheet", "ca/facts", "ca/desk"].into_iter().flat_map(product_code) {
         let names_option = |line: &&str| {
             line.split("--").skip(1).any(|rest| rest.starts_with(|first: char| first.is_ascii_lowercase()))
         };
         assert_eq!(code.lines().find(names_option), None, "{}: options belong in cli/src/hints", path.display());
-    }
-}
-
-#[test]
-fn no_module_of_the_coordinator_crates_imports_one_above_it() {
-    for directory in CRATES {
-        let mut imports = BTreeMap::<String, BTreeSet<String>>::new();
-        for (mut path, mut code) in product_code(directory) {
-            // The modules in the agent's folders count one by one.
-            for folder in ["shared", "agent"] {
-                code = code.replace(&format!("crate::{folder}::"), "crate::");
-                path = path.strip_prefix(folder).unwrap_or(&path).to_owned();
-            }
-            let top = path.iter().next().and_then(|top| Path::new(top).file_stem()).expect("a file has a name");
-            let module = top.to_string_lossy().into_owned();
-            let is_top_level = path.iter().count() == 1 || (path.iter().count() == 2 && path.ends_with("mod.rs"));
-            let code = if is_top_level { code.replace("super::", "crate::") } else { code };
-            let name =
-                |rest: &str| rest.chars().take_while(|letter| letter.is_alphanumeric() || *letter == '_').collect();
-            let names = code.split("crate::").skip(1).map(name).filter(|name: &String| *name != module);
-            imports.entry(module.clone()).or_default().extend(names);
-        }
-        // Modules that import none of the remaining ones are removed; only cycles stay.
-        while let Some(lowest) = imports
-            .iter()
-            .find(|(_, names)| names.iter().all(|name| !imports.contains_key(name)))
-            .map(|(module, _)| module.clone())
-        {
-            imports.remove(&lowest);
-        }
-        assert!(imports.is_empty(), "coordinator/{directory} has an import cycle: {imports:#?}");
     }
 }
 
@@ -309,7 +265,7 @@ fn bilingual_code() -> impl Iterator<Item = (PathBuf, String)> {
 }
 
 /// The source files of a crate under `coordinator`, without tests and comments; paths are relative to its `src`.
-fn product_code(directory: &str) -> Vec<(PathBuf, String)> {
+pub(super) fn product_code(directory: &str) -> Vec<(PathBuf, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(directory).join("src");
     let (mut waiting, mut found) = (vec![root.clone()], Vec::new());
     while let Some(path) = waiting.pop() {

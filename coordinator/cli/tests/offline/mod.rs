@@ -5,6 +5,7 @@ mod builds;
 mod card_module;
 mod card_software;
 mod help;
+mod layers;
 mod manual;
 mod review_guide;
 pub(crate) mod verify;

@@ -37,11 +37,11 @@ pub enum LocalClusterError {
     NodeKeys {
         node: NodeId,
         #[source]
-        source: warifu_node::keys::KeysError,
+        source: warifu_node::disk::keys::KeysError,
     },
     /// A node's configuration.
     #[error(transparent)]
-    NodeConfig(#[from] warifu_node::config::ConfigError),
+    NodeConfig(#[from] warifu_node::disk::config::ConfigError),
     /// An officer's passphrase.
     #[error(transparent)]
     Passphrase(#[from] PassphraseError),

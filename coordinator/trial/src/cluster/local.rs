@@ -14,8 +14,8 @@ use serde::Serialize;
 use warifu_api::{ApiClient, StatusAnswer};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_daemon::LogSettings;
-use warifu_node::config::{BackgroundSection, ListenSection, NodeConfig, NodeSection};
-use warifu_node::keys::NodeKeys;
+use warifu_node::disk::config::{BackgroundSection, ListenSection, NodeConfig, NodeSection};
+use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::{Genesis, KeyRules, NodeEntry, NodeId, Policy};
 use warifu_setup::GENESIS_FILE;
 

@@ -6,7 +6,7 @@ use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::{Kdf, OfficerKey, OfficerKeyFile};
 use warifu_desk::genesis::{OfficerClient, new_coordinator};
-use warifu_node::keys::NodeKeys;
+use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{GenesisDocument, Name};
 use warifu_setup::{Duty, GENESIS_FILE, Mode, Person, Report, SETUP_FILE, Setup, TRIAL_EXAMPLE};

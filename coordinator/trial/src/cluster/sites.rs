@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use warifu_client::files;
-use warifu_node::admin::{self, AdminReply, AdminRequest};
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::NodeId;
 use warifu_protocol::wire::NodeStatus;
 

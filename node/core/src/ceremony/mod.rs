@@ -22,9 +22,7 @@ mod walk;
 pub use binding::bind;
 pub(crate) use binding::{malformed_secret, reject_binding};
 pub use ed25519::dealing::Imports;
-pub use ed25519::generation::{
-    ATTEMPTS_MAX, CEREMONIES_BEGUN_MAX, DEADLINE_GRACE_MILLIS, Dkg, round2_hash, transcript,
-};
+pub use ed25519::generation::{ATTEMPTS_MAX, CEREMONIES_BEGUN_MAX, DEADLINE_GRACE_MILLIS, Dkg, transcript};
 pub use ed25519::refresh::DueRefreshes;
 pub use ed25519::repair::{Backlog, REPAIR_GRACE_MILLIS, Repairs};
 pub use effect::{CeremonyEffect, CeremonyError};

@@ -18,7 +18,7 @@ const MARK: [u8; 8] = *b"dated-to";
 
 /// The latest time that a plan takes for true.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Present(UnixMillis);
+pub(crate) struct Present(UnixMillis);
 
 impl Present {
     /// Stored plans know no future, and must still derive the state that they did.
@@ -26,7 +26,7 @@ impl Present {
         Self(if body.is_stored() { UnixMillis(u64::MAX) } else { body.at.plus(cluster.policy.clock_skew_millis_max) })
     }
 
-    pub(super) fn precedes(self, at: UnixMillis) -> bool {
+    pub(crate) fn precedes(self, at: UnixMillis) -> bool {
         self.0 < at
     }
 

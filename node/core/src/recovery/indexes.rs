@@ -11,7 +11,7 @@ pub(super) const fn first_index(recoveries: u64) -> u64 {
     recoveries * SPAN
 }
 
-pub(super) const fn recoveries_before(index: u64) -> u64 {
+pub(crate) const fn recoveries_before(index: u64) -> u64 {
     index / SPAN
 }
 

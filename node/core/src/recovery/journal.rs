@@ -11,10 +11,6 @@ use warifu_protocol::{
 
 use super::indexes::{begins_recovery, first_index, recoveries_before};
 use super::switches::ReadyKey;
-use crate::registry::{
-    CrlTally, Registry as _, StateStore, StateStoreError, applied_consents, consent_rule, crl_number, crl_tally,
-    crls_after,
-};
 
 /// No order has this log index, so [`Extract::others`] has its dates under it.
 const DATE_INDEX: u64 = 0;
@@ -96,53 +92,6 @@ impl JournalEntry {
     pub fn outlasts_recovery(command: &OrderCommand) -> bool {
         matches!(command.spec().recovery, RecoveryFate::Applied | RecoveryFate::Chained)
     }
-
-    /// Returns the entry for such an order. Only a restriction is kept whole, so no card's certificate gets into a journal.
-    pub fn of_order<S: StateStore>(state: &S, order: Order, index: Option<u64>) -> Result<Self, StateStoreError> {
-        let command = &order.body.command;
-        let mut holders = Vec::from_iter(command.enrolments().iter().map(|one| one.holder.to_string()));
-        holders.extend(command.next_keys().iter().map(|one| one.holder.to_string()));
-        if let Some(credential) = command.credential().filter(|_| holders.is_empty()) {
-            holders.extend(state.credential(credential)?.map(|record| record.holder.to_string()));
-        }
-        let summary = if holders.is_empty() {
-            order.body.describe().swap_remove(0)
-        } else {
-            format!("{}: {}", command.kind(), holders.join(", "))
-        };
-        Ok(match index.filter(|_| command.spec().recovery != RecoveryFate::Applied) {
-            Some(index) => {
-                Self::Other(LostOrder { digest: order.body.digest(), not_after: order.body.not_after, index, summary })
-            }
-            None => Self::Restriction(Restriction { order, index, summary }),
-        })
-    }
-}
-
-/// The CRLs that a journal has.
-#[derive(Default)]
-pub struct CrlNumbers {
-    tally: Option<CrlTally>,
-    known: BTreeMap<CrlPlace, CrlNumber>,
-}
-
-impl CrlNumbers {
-    /// CRLs in one line.
-    const PER_ENTRY: usize = 256;
-
-    /// Returns the entries for the CRLs that have become active since the last call.
-    pub fn update<S: StateStore>(&mut self, state: &S) -> Result<Vec<JournalEntry>, StateStoreError> {
-        let (tally, mut new) = (crl_tally(state)?, Vec::new());
-        if tally != self.tally {
-            for (place, record) in crls_after(state, None, usize::MAX)? {
-                let number = crl_number(state, place.1, &record)?;
-                new.extend((self.known.get(&place) != Some(&number)).then_some((place, number)));
-            }
-        }
-        self.tally = tally;
-        self.known.extend(new.iter().copied());
-        Ok(new.chunks(Self::PER_ENTRY).map(|some| JournalEntry::Crls(some.to_vec())).collect())
-    }
 }
 
 /// The part of a site's journals that it offers.
@@ -168,16 +117,6 @@ pub struct Extract {
 }
 
 impl Extract {
-    /// Returns what the registry of a point knows without a journal.
-    pub fn of_point<S: StateStore>(state: &S) -> Result<Self, StateStoreError> {
-        Ok(Self {
-            roster: state.roster_orders(0, usize::MAX)?,
-            consents: applied_consents(state)?,
-            has_consent_rule: consent_rule(state)?.holds,
-            ..Self::default()
-        })
-    }
-
     /// Adds what [`Self::of_point`] returned for the site's newest point.
     pub fn complete(&mut self, of_point: Self) {
         self.has_consent_rule |= of_point.has_consent_rule;
@@ -205,7 +144,7 @@ impl Extract {
     }
 
     /// Returns the time at which the site first journalled each order, by digest.
-    pub(super) fn dates(&self) -> BTreeMap<Sha256, UnixMillis> {
+    pub(crate) fn dates(&self) -> BTreeMap<Sha256, UnixMillis> {
         self.others.iter().filter(|one| one.index == DATE_INDEX).map(|one| (one.digest, one.not_after)).collect()
     }
 

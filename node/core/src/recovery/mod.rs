@@ -13,7 +13,6 @@
 //!
 //! A recovery is also the way back from a log whose time is in the future (`future.rs`).
 
-mod description;
 mod error;
 mod finished;
 mod future;
@@ -28,13 +27,14 @@ mod switches;
 pub use error::RecoveryError;
 pub use finished::{PlanIgnored, count_recoveries, finished_plans, judge_plan};
 pub use future::{accepted_future, journal_start};
+pub(crate) use indexes::recoveries_before;
 pub use indexes::{begins_recovery, is_carried};
-pub use journal::{CrlNumbers, Extract, JournalEntry, JournalLine, Journals, LostOrder, Restriction};
+pub use journal::{Extract, JournalEntry, JournalLine, Journals, LostOrder, Restriction};
 pub use offer::{Offer, OfferedPoint, PointSummary};
 pub use plan::{Plan, PlanBody, recovered_node, store_of};
 pub use restrictions::Restrictions;
 pub use signatures::PlanFile;
-pub use switches::{ReadyKey, SwitchFault, ready_keys};
+pub use switches::{ReadyKey, SwitchFault};
 
 /// The largest offer or plan: fifteen journals with some hundred thousand orders each.
 pub const FILE_BYTES_MAX: usize = 1 << 30;

@@ -2,16 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::canonical::TAG_RECOVERY_OFFER;
-use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{ClusterId, Name, NodeEntry, NodeStatement, Sha256, UnixMillis};
 
 use super::Extract;
-use crate::registry::{
-    GenerationReads as _, KeyReads as _, Registry as _, StateStore, StateStoreError, backups, state_root,
-};
-
-/// Credentials in one read.
-const PAGE: usize = 1000;
 
 /// A site's backups, which its last identity key signs.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -50,27 +43,6 @@ pub struct PointSummary {
     pub keys: u64,
     /// The holders whose unfinished key or pending card a recovery would lose.
     pub unfinished: Vec<Name>,
-}
-
-impl PointSummary {
-    /// Summarizes the state right after the entry that opened a point.
-    pub fn of<S: StateStore>(state: &S) -> Result<Self, StateStoreError> {
-        let point =
-            backups(state)?.open.ok_or_else(|| StateStoreError { reason: "it is at no backup point".to_owned() })?;
-        let (mut after, mut keys, mut unfinished) = (None, 0, Vec::new());
-        while let page @ [.., (last, _)] = state.key_records(after, PAGE)?.as_slice() {
-            after = Some(*last);
-            for (_, record) in page {
-                keys += u64::from(record.needs_shares());
-                let loses_key = record.state == CredentialState::Generating
-                    && !(state.is_queue_lasting()? && state.has_queued_keys(record.enrolled_by)?);
-                let waits = loses_key || !record.pending.is_empty();
-                unfinished.extend(waits.then(|| record.holder.clone()));
-            }
-        }
-        let (root, revision) = (state_root::root(state)?, state.cluster()?.revision());
-        Ok(Self { index: point.index, at: point.at, root, revision, keys, unfinished })
-    }
 }
 
 impl Offer {

@@ -75,11 +75,11 @@ pub struct Plan {
     pub follows_version_4: bool,
     /// The point's time, unless that was in the future at this recovery or an earlier one: then the time of that recovery.
     pub(crate) point_time: UnixMillis,
-    pub(super) present: Present,
+    pub(crate) present: Present,
     /// The cluster at each revision of the chain.
     rosters: Vec<ClusterRecord>,
     /// The median of the journals' times for each order, by digest.
-    pub(super) dates: BTreeMap<Sha256, UnixMillis>,
+    pub(crate) dates: BTreeMap<Sha256, UnixMillis>,
     /// The order that replaces each store, with the cluster before it. A drill has none.
     pub(super) replacements: Vec<(OrderBody, ClusterRecord)>,
 }

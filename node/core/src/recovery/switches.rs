@@ -11,11 +11,6 @@ use warifu_protocol::{
 };
 use warifu_threshold::rsa::PublicKey;
 
-use crate::registry::{CredentialRecord, KeyReads as _, Registry as _, StateStore, StateStoreError};
-
-/// Credentials in one read.
-const PAGE: usize = 1000;
-
 /// A generated next key, with what its certificate must say.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ReadyKey {
@@ -39,24 +34,6 @@ pub enum SwitchFault {
     Cancelled,
     #[error("her next key is kept, but needs another certificate: {reason}")]
     Certificate { reason: String },
-}
-
-/// Lists the next keys that a point with this registry has.
-pub fn ready_keys<S: StateStore>(state: &S) -> Result<Vec<ReadyKey>, StateStoreError> {
-    let mut ready = Vec::new();
-    let mut after = None;
-    while let page @ [.., (last, _)] = state.renewed_credentials(after, PAGE)?.as_slice() {
-        after = Some(*last);
-        for (credential, keys) in page {
-            if let Some(next) = keys.next
-                && let Some(generated) = next.generated
-                && let Some(CredentialRecord { subject, .. }) = state.credential(*credential)?
-            {
-                ready.push(ReadyKey { credential: *credential, handle: next.handle, key: generated.key, subject });
-            }
-        }
-    }
-    Ok(ready)
 }
 
 /// Judges the switches of one plan.

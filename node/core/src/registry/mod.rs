@@ -49,12 +49,13 @@ pub use apply::{ApplyError, EntryOutcome, TriedEntry, apply, apply_verified, fou
 pub use backups::{backups, conversion_stage, is_backed_up, recovery_light, site_checks};
 pub(crate) use backups::{expects_backups, makes_points, recoverable_point};
 pub(crate) use card_validity::{card_end, card_status, searches_all_crls};
+pub use ceremony::ed25519::accusations::round2_hash;
 pub(crate) use ceremony::ed25519::refresh::keeps_old_epoch;
 pub use ceremony::ed25519::repair::due_commitments;
 pub(crate) use ceremony::orders::is_ordered;
 pub use ceremony::refreshes_due::{RefreshCause, RefreshRules, due_refreshes_open};
 pub use ceremony::rsa::generation::GenerationReads;
-pub use ceremony::rsa::refresh::{RsaRefreshBatch, RsaRefreshReads, site_set};
+pub use ceremony::rsa::refresh::{RsaRefreshBatch, RsaRefreshReads};
 pub use crl::issuers::{CRL_ISSUER_UNKNOWN, crls_missing};
 pub use crl::lookup::{CrlTally, crl_number, crl_tally, crl_to_rely_on, crls_after, crls_in_use, session_card_listed};
 pub use crl::revocations::revocation_views;

@@ -14,13 +14,13 @@ use warifu_protocol::{
 use super::gate::Gate;
 use super::own_shares::{OwnShares, ShareCheck};
 use super::pending_starts::PendingStarts;
-use super::share_batch::MapItems;
 use crate::ceremony::{
     Backlog, CeremonyEffect, CeremonyError, Dealings, Dkg, DueRefreshes, DueRsaRefreshes, Imports, OneTimeKeys,
     OpenShare, Repairs, RsaRefreshProgress, RsaRefreshes, RsaRepairs, SystemKeys, malformed_secret, reject_binding,
 };
 use crate::identity::NodeIdentity;
 use crate::import::OpenPacket;
+use crate::map_items::MapItems;
 use crate::registry::{Registry as _, StateStore, StateStoreError};
 use crate::signer::MonotonicMillis;
 

@@ -38,7 +38,7 @@ pub use own_shares::OwnShares;
 pub use query_guard::QueryGuard;
 pub use rate_bound::RateBound;
 pub use receipt_issuer::ReceiptIssuer;
-pub use share_batch::{InTurn, MapItems, REFUSALS_AUDITED_PER_SECOND, ShareBatch, ShareIssuer, unconfirmed};
+pub use share_batch::{REFUSALS_AUDITED_PER_SECOND, ShareBatch, ShareIssuer, unconfirmed};
 pub use shred_watch::ShredWatch;
 pub use snapshot::{SnapshotSummary, mark};
 pub use start_record::{BOOTS_KEPT_MAX, StartRecord};

@@ -13,6 +13,7 @@ use super::audit_write::{AuditWrite, SpendOutcome};
 use super::gate::Gate;
 use super::holds::{HoldMark, Holds};
 use super::rate_bound::RateBound;
+use crate::map_items::MapItems;
 use crate::registry::{StateStore, StateStoreError};
 use crate::signer::{
     self, CheckContext, CheckError, CheckedWork, KeyShare, MonotonicMillis, NoncePools, Prepared, RETRY_NONCE_MILLIS,
@@ -24,21 +25,6 @@ const RETRY_UNCONFIRMED_MILLIS: u32 = 1000;
 /// Refusals written to the audit log in one second; more are only counted, so that a coordinator cannot fill the disk
 /// with them.
 pub const REFUSALS_AUDITED_PER_SECOND: u32 = 200;
-
-/// A shell's way to process the items of a batch: sequentially, or on all its cores. The order is preserved.
-pub trait MapItems: Sync {
-    fn map_items<T: Send, U: Send>(&self, items: Vec<T>, map: impl Fn(T) -> U + Sync) -> Vec<U>;
-}
-
-/// Processes the items one after the other, on the calling thread.
-#[derive(Clone, Copy, Debug)]
-pub struct InTurn;
-
-impl MapItems for InTurn {
-    fn map_items<T: Send, U: Send>(&self, items: Vec<T>, map: impl Fn(T) -> U + Sync) -> Vec<U> {
-        items.into_iter().map(map).collect()
-    }
-}
 
 /// The parts of the node that every item is checked against.
 #[derive(Clone, Copy)]

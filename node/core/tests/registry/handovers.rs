@@ -1,7 +1,8 @@
 //! Handovers: how they are made, used and voided.
 
 use rcgen::RevocationReason;
-use warifu_core::recovery::{CrlNumbers, JournalEntry};
+use warifu_core::recovery::JournalEntry;
+use warifu_core::recovery_reads::CrlNumbers;
 use warifu_core::registry::{Registry as _, handover_news, handovers, table};
 use warifu_protocol::handover::{
     HandoverAction, HandoverNews, HandoverObstacle, HandoverState, HandoverStatement, HandoverVoid,

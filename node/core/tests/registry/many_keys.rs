@@ -4,11 +4,12 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use warifu_core::ceremony::CeremonyEffect;
+use warifu_core::map_items::InTurn;
 use warifu_core::registry::{
     CredentialRecord, Holding, MemoryStore, Overlay, Pairs, Registry as _, StateStore, StateStoreError, apply, encode,
     key, table,
 };
-use warifu_core::site::{Ceremonies, InTurn, SHARES_REST_MILLIS, Scans, StepBudget};
+use warifu_core::site::{Ceremonies, SHARES_REST_MILLIS, Scans, StepBudget};
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
 use warifu_protocol::{Command, CredentialId, LogEntry, Refusal, SealingKey};
 use warifu_testkit::{DAY, HOUR, node};

@@ -3,13 +3,13 @@
 use parking_lot::Mutex;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
+use warifu_core::identity::site_set;
+use warifu_core::map_items::InTurn;
 use warifu_core::origin::parameters;
-use warifu_core::registry::{
-    CredentialRecord, KeyReads as _, Registry as _, RsaRefreshReads as _, RsaRefreshStep, site_set,
-};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, Registry as _, RsaRefreshReads as _, RsaRefreshStep};
 use warifu_core::signer::{self, CheckContext, CheckError, CheckedWork, MonotonicMillis, NoncePools, ShareRecord};
 use warifu_core::site::holds::Holds;
-use warifu_core::site::{InTurn, OwnShares as _, RateBound, ShareIssuer, ShredWatch, SpendOutcome};
+use warifu_core::site::{OwnShares as _, RateBound, ShareIssuer, ShredWatch, SpendOutcome};
 use warifu_pki::{CertificateKey, render_csr};
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{NotYet, SignAnswer, SignItem, SignWork, SignerCommitments};

@@ -3,9 +3,10 @@
 use serde_json::{Value, json};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
-    CrlNumbers, JournalEntry, JournalLine, Journals, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary,
-    RecoveryError, Restriction, ready_keys,
+    JournalEntry, JournalLine, Journals, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary, RecoveryError,
+    Restriction,
 };
+use warifu_core::recovery_reads::{CrlNumbers, ready_keys};
 use warifu_core::registry::{self, GenerationReads as _, MemoryStore, Registry as _, state_root};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{

@@ -1,6 +1,7 @@
 //! What a recovery does with next keys, switches and former keys.
 
-use warifu_core::recovery::{JournalEntry, PlanBody, PointSummary, ReadyKey, Restriction, SwitchFault, ready_keys};
+use warifu_core::recovery::{JournalEntry, PlanBody, PointSummary, ReadyKey, Restriction, SwitchFault};
+use warifu_core::recovery_reads::ready_keys;
 use warifu_core::registry::{Carried, KeyReads as _, MemoryStore, Registry as _};
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::CredentialState;

@@ -1,8 +1,9 @@
 //! Nodes that hold RSA shares are shown a state that no log leads to, as a forged snapshot would.
 
 use warifu_core::ceremony::{CeremonyEffect, RsaRepairs, SystemKeys, bind};
+use warifu_core::identity::site_set;
 use warifu_core::registry::{
-    Registry as _, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, VoidCause, encode, site_set, table,
+    Registry as _, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, VoidCause, encode, table,
 };
 use warifu_core::signer::ShareRecord;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, PacketAnswer, SecretBinding};

@@ -10,14 +10,16 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use warifu_core::ceremony::{CeremonyEffect, OneTimeKeys, OpenShare, SystemKeys, bind};
 use warifu_core::identity::NodeIdentity;
+use warifu_core::identity::site_set;
 use warifu_core::import::OpenPacket;
+use warifu_core::map_items::InTurn;
 use warifu_core::registry::{
     CredentialKey, CredentialRecord, EpochMade, Registry as _, RsaRefreshFailures, RsaRefreshReads as _,
-    RsaRefreshRecord, RsaRefreshStep, encode, site_set, table,
+    RsaRefreshRecord, RsaRefreshStep, encode, table,
 };
 use warifu_core::signer::{self, CheckContext, KeyShare, MonotonicMillis, ShareRecord};
 use warifu_core::site::gate::{Confirmed, Gate};
-use warifu_core::site::{Ceremonies, InTurn, OwnShares, Parcel, Scans, StepBudget};
+use warifu_core::site::{Ceremonies, OwnShares, Parcel, Scans, StepBudget};
 use warifu_protocol::wire::{
     CeremonyCall, CeremonyReply, CeremonySecret, SignAnswer, SignItem, SignWork, SignerCommitments,
 };

@@ -67,7 +67,7 @@ async fn start(vaults: &std::path::Path) -> anyhow::Result<Running> {
         }
         std::os::unix::fs::symlink(vaults.join(&vault), directory.path().join(&vault))?;
         let path = cluster.node_directory(node(site)).join("config.toml");
-        let mut config = warifu_node::config::NodeConfig::from_toml(&fs::read_to_string(&path)?)?;
+        let mut config = warifu_node::disk::config::NodeConfig::from_toml(&fs::read_to_string(&path)?)?;
         config.node.journal = Some(vaults.join(vault).join("journal"));
         config.node.allow_backups_on_data_disk = None;
         fs::write(path, toml::to_string(&config)?)?;

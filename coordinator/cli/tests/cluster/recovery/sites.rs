@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_client::keys::KeyKind;
 use warifu_document::sample;
-use warifu_node::admin::{AdminReply, AdminRequest, ask};
+use warifu_node::daemon::admin::{AdminReply, AdminRequest, ask};
 use warifu_protocol::DocumentKind;
 use warifu_testkit::{eventually, http, metric_value, node, until};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND};

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use warifu_client::cluster::load_genesis;
 use warifu_client::files;
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
-use warifu_node::config::NodeConfig;
+use warifu_node::disk::config::NodeConfig;
 use warifu_setup::{GENESIS_FILE, client_key};
 
 use super::founding::{CLIENTS, CRL_LOADER};

@@ -19,8 +19,9 @@ use crate::ceremony::retry::{PROPOSE_RETRY_MILLIS, is_due};
 use crate::ceremony::shares::OpenShare;
 use crate::ceremony::terms::rsa_key_fits;
 use crate::identity::NodeIdentity;
+use crate::identity::site_set;
 use crate::import::OpenPacket;
-use crate::registry::{DealingRecord, Registry, StateStore, is_ordered, site_set};
+use crate::registry::{DealingRecord, Registry, StateStore, is_ordered};
 use crate::signer::ShareRecord;
 
 /// Makes keys that are used for one purpose and forgotten, and seals for those of other sites.

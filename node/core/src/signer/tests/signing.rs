@@ -5,11 +5,12 @@ use warifu_protocol::wire::{CredentialState, NotYet, SignAnswer, SignItem, SignW
 use warifu_protocol::{AuditEvent, Blob, BootId, Epoch, NonceId, Refusal, RequestHash, StopObject};
 
 use super::fixture::{CREDENTIAL, Fixture, MONOTONIC, NOW, certificate_hash, coordinator, node, stored};
+use crate::map_items::InTurn;
 use crate::registry::CredentialKey;
 use crate::signer::{KeyShare, MonotonicMillis, SignError, UnusedNonces};
 use crate::site::gate::{Confirmed, Gate};
 use crate::site::holds::Holds;
-use crate::site::{InTurn, RateBound, ShareIssuer, SpendOutcome};
+use crate::site::{RateBound, ShareIssuer, SpendOutcome};
 use warifu_threshold::ed25519::identifier;
 use warifu_threshold::rsa::{Members, Shares, SiteSet};
 

@@ -11,12 +11,13 @@ use warifu_threshold::ed25519::dkg::{self, Round1Secrets, Round2Secrets};
 use warifu_threshold::ed25519::{KeyPackage, PublicPackage};
 use zeroize::Zeroizing;
 
-use super::transcript::{round2_hash, transcript};
+use super::transcript::transcript;
 use crate::ceremony::effect::{CeremonyEffect, CeremonyError};
 use crate::ceremony::retry::{Outbox, PROPOSE_RETRY_MILLIS, is_due};
 use crate::ceremony::shares::OpenShare;
 use crate::ceremony::terms;
 use crate::identity::NodeIdentity;
+use crate::registry::round2_hash;
 use crate::registry::{
     CeremonyKind, CeremonyMessage, CeremonyRecord, CeremonyStep, KeyReads as _, Registry, StateStore, keeps_old_epoch,
 };

@@ -32,4 +32,4 @@ mod driver;
 mod transcript;
 
 pub use driver::{ATTEMPTS_MAX, CEREMONIES_BEGUN_MAX, DEADLINE_GRACE_MILLIS, Dkg};
-pub use transcript::{round2_hash, transcript};
+pub use transcript::transcript;

@@ -7,8 +7,9 @@ use warifu_protocol::{Blob, Command};
 use warifu_threshold::ed25519::identifier;
 
 use super::cluster::{Mischief, identity, node};
-use crate::ceremony::{CeremonyEffect, round2_hash};
+use crate::ceremony::CeremonyEffect;
 use crate::identity::NodeIdentity;
+use crate::registry::round2_hash;
 
 /// A liar does not give itself away: it keeps quiet about its own log entries being others than it made.
 pub(super) fn is_no_abort(effect: &CeremonyEffect) -> bool {

@@ -20,10 +20,11 @@ use crate::ceremony::rsa::dealing::{OneTimeKeys, SystemKeys};
 use crate::ceremony::shares::OpenShare;
 use crate::ceremony::terms::report_contradiction;
 use crate::identity::NodeIdentity;
+use crate::identity::site_set;
 use crate::origin::OrderedKey;
 use crate::registry::{
     GenerationAttempt, GenerationReads as _, KeyReads as _, Registry as _, RsaRefreshReads as _, StateStore,
-    StateStoreError, site_set,
+    StateStoreError,
 };
 use crate::signer::ShareRecord;
 

@@ -17,11 +17,11 @@ use crate::ceremony::rsa::dealing::OneTimeKeys;
 use crate::ceremony::shares::OpenShare;
 use crate::ceremony::terms;
 use crate::import::OpenPacket;
+use crate::map_items::MapItems;
 use crate::registry::{
     MemberKeys, Registry as _, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, StateStore, StateStoreError,
 };
 use crate::signer::{KeyShare, ShareRecord};
-use crate::site::MapItems;
 
 /// A member waits this part of a step's time for its seeds, 5 s by default. It then names the dealer that withholds them,
 /// before the overdue step would name the dealers that wait for the same seeds.

@@ -16,11 +16,11 @@ use crate::ceremony::rsa::dealing::{OneTimeKeys, SystemKeys};
 use crate::ceremony::shares::OpenShare;
 use crate::ceremony::start_quota::StartQuota;
 use crate::identity::NodeIdentity;
+use crate::identity::site_set;
+use crate::map_items::MapItems;
 use crate::registry::{
     KeyReads as _, Registry as _, RsaRefreshReads as _, RsaRefreshRecord, RsaRefreshStep, StateStore, StateStoreError,
-    site_set,
 };
-use crate::site::MapItems;
 
 /// Pieces are proposed again only after this long. They have some 100 KB, and copies would choke a slow link.
 const PIECES_RETRY_MILLIS: u64 = 4 * PROPOSE_RETRY_MILLIS;

@@ -1,11 +1,11 @@
 //! Accusations between two participants. Every node decides who is at fault from the log and the accuser's evidence.
 
+use warifu_protocol::canonical::Hasher;
 use warifu_protocol::wire::{Applied, Round2};
-use warifu_protocol::{Blob, CeremonyAccusation, NodeId, NodeSigned, Refusal, Round1, Round2Hashes};
+use warifu_protocol::{Blob, CeremonyAccusation, NodeId, NodeSigned, Refusal, Round1, Round2Hashes, Sha256};
 use warifu_threshold::ed25519::dkg::{round1_is_right, round2_is_right};
 
 use super::generation::{at_attempt, check_participant, restart};
-use crate::ceremony::round2_hash;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{CeremonyMessage, Registry};
@@ -95,4 +95,23 @@ impl Case<'_> {
         };
         Ok(as_logged && complete && fits())
     }
+}
+
+/// The hash of one recipient's round-2 packages, as [`Round2Hashes`] names it: SHA-256 of their number and of each with
+/// its length before it, both as 32-bit big-endian numbers.
+///
+/// The packages are hashed where they lie, since a second encoding of them would be a second copy of secrets.
+///
+/// # Panics
+/// When there are 2³² packages or bytes.
+#[must_use]
+pub fn round2_hash(packages: &[Blob]) -> Sha256 {
+    let length = |length: usize| u32::try_from(length).expect("packages are bounded far below 4 GiB").to_be_bytes();
+    let mut hasher = Hasher::default();
+    hasher.update(length(packages.len()));
+    for package in packages {
+        hasher.update(length(package.len()));
+        hasher.update(package.as_slice());
+    }
+    Sha256::new(hasher.finish())
 }

@@ -18,7 +18,7 @@ mod reads;
 mod start;
 mod steps;
 
-pub use reads::{RsaRefreshReads, site_set};
+pub use reads::RsaRefreshReads;
 pub use start::RsaRefreshBatch;
 pub(in crate::registry) use start::{members, order};
 pub(in crate::registry) use steps::{apply, key_destroyed, leave};

@@ -4,8 +4,9 @@ use serde::de::DeserializeOwned;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Blob, CredentialId, Epoch, NodeId};
 use warifu_threshold::rsa::refresh::{Attempt, Candidate, Piece};
-use warifu_threshold::rsa::{KeyState, Members, SiteSet};
+use warifu_threshold::rsa::{KeyState, Members};
 
+use crate::identity::site_set;
 use crate::registry::ceremony::rsa::generation::GenerationReads as _;
 use crate::registry::key_reads::KeyReads as _;
 use crate::registry::reader::{Registry as _, key, read, table};
@@ -141,12 +142,6 @@ impl RsaRefreshRecord {
         let attempt = members.and_then(|members| Attempt::new(self.epoch.0, members, dealers).ok());
         attempt.ok_or_else(|| damaged("its members or dealers are invalid"))
     }
-}
-
-/// These nodes as the arithmetic names them.
-#[must_use]
-pub fn site_set(nodes: &[NodeId]) -> SiteSet {
-    nodes.iter().fold(SiteSet::EMPTY, |sites, node| sites.with(node.get()))
 }
 
 fn item<S: StateStore + ?Sized, T: DeserializeOwned>(state: &S, item: Item) -> Result<T, StateStoreError> {

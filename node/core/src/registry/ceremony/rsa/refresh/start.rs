@@ -5,7 +5,8 @@ use warifu_threshold::Suite;
 use warifu_threshold::rsa::refresh::{WEIGHT_MAX, weight};
 use warifu_threshold::rsa::{Members, SiteSet};
 
-use super::reads::{RsaRefreshReads as _, site_set};
+use super::reads::RsaRefreshReads as _;
+use crate::identity::site_set;
 use crate::registry::ceremony::ed25519::refresh::check_named;
 use crate::registry::ceremony::refreshes_due::RefreshRules;
 use crate::registry::context::{ApplyAbort, Context};

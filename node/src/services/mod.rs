@@ -1,0 +1,32 @@
+//! The services that answer coordinators, other nodes and the site's administrator.
+
+pub mod audit;
+pub mod backfill;
+pub mod ceremony;
+pub mod confirm;
+pub mod consent;
+pub mod crls;
+pub mod disks;
+pub(crate) mod facts;
+pub(crate) mod fence;
+pub mod generation;
+pub(crate) mod health;
+pub(crate) mod in_flight;
+pub mod journal;
+pub mod journal_watch;
+pub mod order;
+pub mod origins;
+pub(crate) mod outstanding;
+pub mod plans;
+pub(crate) mod probes;
+pub mod refusals;
+pub mod rpc;
+pub(crate) mod search_index;
+pub mod sign;
+pub mod site_inbox;
+pub(crate) mod site_lookup;
+pub mod stop;
+pub(crate) mod stored_status;
+pub mod submission;
+pub mod witness;
+pub mod work;

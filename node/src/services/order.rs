@@ -1,0 +1,537 @@
+//! `warifu-order/1`: proposals of commands to the log, and reads of applied state.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use tokio::sync::watch;
+use warifu_core::directory::next_key_view;
+use warifu_core::registry::{
+    self, CrlRecord, KeyReads as _, Overlay, Registry as _, StateStoreError, VerifiedLogin, crl_number, crls_in_use,
+};
+use warifu_protocol::limits::{
+    CRLS_MAX, CRLS_PER_REPLY_MAX, ROSTER_CONSENTS_PER_REPLY_MAX, ROSTER_ORDERS_PER_REPLY_MAX,
+};
+use warifu_protocol::request_id::{RequestId, SLOW_REQUEST};
+use warifu_protocol::transport::RpcRefusal;
+use warifu_protocol::wire::{Applied, CeremonyView, CrlDetails, CrlPlace, CrlView, OrderReply, Read, Verdict, View};
+use warifu_protocol::{
+    CardClosing, CeremonyId, Command, InboxPage, InboxState, LogEntry, LogEntryError, Name, NodeId, Order, OrderId,
+    PeerId, Refusal, SessionClosing,
+};
+
+use super::crls::KnownCrls;
+use super::disks::Disks;
+use super::facts::FactSigner;
+use super::refusals::Refusals;
+use super::stored_status::{StoredStatus, StoredStatusCache};
+use super::work::Work;
+use crate::base::blocking;
+use crate::base::bulk::thread::BulkThread;
+use crate::base::clock;
+use crate::base::last_read::LastRead;
+use crate::replicated::adapter::NodeRaft;
+use crate::replicated::budget::Budgets;
+use crate::replicated::context::NodeContext;
+use crate::replicated::departure::Departure;
+use crate::replicated::intake;
+use crate::replicated::peer_watch::PeerWatch;
+use crate::replicated::raft::Proposed;
+use crate::replicated::state::StateView;
+use crate::services::origins;
+
+/// The time that a command may wait for a leader and its commit: several elections.
+pub(super) const PROPOSE_DEADLINE: Duration = Duration::from_secs(8);
+/// The time for this node to apply its administrator's command. After it, the answer shows the state before.
+const OWN_APPLY_DEADLINE: Duration = Duration::from_secs(3);
+/// Credentials in one page of a listing.
+const PAGE_MAX: u16 = 1000;
+
+/// Takes commands and answers questions.
+pub struct OrderService {
+    pub(crate) context: NodeContext,
+    pub(crate) raft: NodeRaft,
+    refusals: Arc<Refusals>,
+    facts: FactSigner,
+    /// What each coordinator may bring into the log by this node.
+    budgets: Budgets<Name>,
+    /// What the status says of the active CRLs.
+    pub crls: KnownCrls,
+    pub(super) stored_status: StoredStatusCache,
+    pub(super) last_status: LastRead<StoredStatus>,
+    pub(crate) disks: Disks,
+    /// Each call that a drain must finish holds a receiver.
+    pub(crate) calls_in_hand: watch::Sender<()>,
+    /// How this node's log and clock compare with its peers'.
+    pub peer_watch: Arc<PeerWatch>,
+}
+
+impl OrderService {
+    /// Puts the parts together.
+    #[must_use]
+    pub fn new(context: NodeContext, raft: NodeRaft, refusals: Arc<Refusals>, disks: Disks) -> Self {
+        Self {
+            last_status: LastRead::default(),
+            disks,
+            calls_in_hand: watch::Sender::new(()),
+            stored_status: StoredStatusCache::new(&context),
+            context,
+            raft,
+            refusals,
+            facts: FactSigner::default(),
+            budgets: Budgets::default(),
+            crls: KnownCrls::default(),
+            peer_watch: Arc::default(),
+        }
+    }
+
+    /// Reads applied state.
+    pub async fn read(self: &Arc<Self>, read: Read) -> OrderReply {
+        let service = Arc::clone(self);
+        match blocking::run(move || service.look_up(&read)).await {
+            Ok(Ok(view)) => OrderReply::View(view),
+            Ok(Err(error)) => OrderReply::Unknown { reason: error },
+            Err(_) => OrderReply::Unknown { reason: "the read was interrupted".to_owned() },
+        }
+    }
+
+    /// Brings a coordinator's command into the log, within what one may bring. Whether the public part of a dealt key
+    /// would be refused is found out at the priority of bulk work.
+    ///
+    /// # Errors
+    /// [`RpcRefusal::Busy`] when the coordinator has brought too much, or too much that was refused.
+    pub async fn propose_for(
+        self: &Arc<Self>,
+        coordinator: &Name,
+        command: Command,
+        bulk: &BulkThread,
+    ) -> Result<OrderReply, RpcRefusal> {
+        let Ok(encoded) = postcard::to_vec(&command) else {
+            return Err(RpcRefusal::malformed("the command cannot be encoded"));
+        };
+        self.budgets.weigh(coordinator, Some(&self.context.state), &encoded).await.map_err(RpcRefusal::busy)?;
+        let (peer, started) = (PeerId::Coordinator(coordinator.clone()), Instant::now());
+        let login = match &command {
+            Command::SessionOpened(opening) => Some(RequestId::of_login(opening.statement.session())),
+            _ => None,
+        };
+        let reply = if matches!(command, Command::KeyDealt(_)) {
+            self.propose_tried(peer, command, |trial| bulk.run(trial)).await
+        } else {
+            self.propose_tried(peer, command, run_blocking).await
+        };
+        if matches!(&reply, OrderReply::Verdict(verdict) if verdict.index > 0 && verdict.outcome.is_err()) {
+            self.budgets.refused(Instant::now(), coordinator);
+        }
+        if let Some(request_id) = login {
+            log_login(request_id, &reply, started.elapsed());
+        }
+        Ok(reply)
+    }
+
+    /// Brings a command of this node into the log and waits until it is applied. A command that this node, up to date
+    /// with its log, would refuse is refused without filling the log, and the audit log says so; the closing of a
+    /// session that is closed is answered from the state.
+    pub async fn propose(self: &Arc<Self>, command: Command) -> OrderReply {
+        self.propose_tried(PeerId::Node(self.context.identity.node()), command, run_blocking).await
+    }
+
+    /// As [`Self::propose`], for commands of ceremonies: whether they would be refused is found out at the priority of
+    /// bulk work.
+    pub async fn propose_bulk(self: &Arc<Self>, command: Command, bulk: &BulkThread) -> OrderReply {
+        self.propose_tried(PeerId::Node(self.context.identity.node()), command, |trial| bulk.run(trial)).await
+    }
+
+    async fn propose_tried<F: Future<Output = Option<Option<Trial>>>>(
+        self: &Arc<Self>,
+        peer: PeerId,
+        command: Command,
+        run: impl FnOnce(BoxedTrial) -> F,
+    ) -> OrderReply {
+        if let Some(reason) = self.stopped_for_good() {
+            return OrderReply::Unknown { reason };
+        }
+        let refusal = match &command {
+            Command::Order(order) => self.own_veto(order),
+            command => intake::refusal(&self.context, command),
+        };
+        if let Some(refusal) = refusal {
+            self.record_refusal(peer, &command, &refusal).await;
+            return refused(refusal);
+        }
+        let entry = LogEntry::for_log(clock::now(), command.clone(), self.context.current.log_version());
+        let bytes = match entry.encode() {
+            Ok(bytes) => bytes,
+            Err(error) => {
+                let refusal = match error {
+                    LogEntryError::TooNew { needs, version } => {
+                        Refusal::LogVersionUnused { found: needs, active: version }
+                    }
+                    error => Refusal::Malformed { what: "the command".to_owned(), reason: error.to_string() },
+                };
+                self.record_refusal(peer, &command, &refusal).await;
+                return refused(refusal);
+            }
+        };
+        let service = Arc::clone(self);
+        let tried = command.clone();
+        let nodes_stop = command.as_stop().filter(|_| matches!(peer, PeerId::Node(_)));
+        match run(Box::new(move || service.try_out(&tried, &bytes))).await.flatten() {
+            // Only the log's refusal ends a hold. Without it, this node would replace one leader after the other.
+            Some(Trial::Refused(refusal))
+                if nodes_stop.as_ref().is_some_and(|stop| self.context.holds.awaits_refusal(stop, &refusal)) => {}
+            Some(Trial::Refused(refusal)) => {
+                self.record_refusal(peer, &command, &refusal).await;
+                return refused(refusal);
+            }
+            Some(Trial::Done(verdict)) => return OrderReply::Verdict(verdict),
+            None => {}
+        }
+        let encoded = match postcard::to_vec(&command) {
+            Ok(encoded) => encoded,
+            Err(error) => return OrderReply::Unknown { reason: error.to_string() },
+        };
+        let started = Instant::now();
+        match self.raft.propose(encoded, PROPOSE_DEADLINE).await {
+            Ok(done) => {
+                self.context.metrics.raft_proposal_seconds.observe(started.elapsed().as_secs_f64());
+                let reply = said(&peer, &done);
+                if let OrderReply::Verdict(Verdict { index: 0, outcome: Err(vetoed) }) = &reply {
+                    self.record_refusal(peer, &command, vetoed).await;
+                } else if let OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) = &reply
+                    && matches!(command, Command::SessionOpened(_))
+                {
+                    self.refusals.logged_login(peer, &command, refusal).await;
+                } else if let OrderReply::Verdict(Verdict { outcome: Ok(Applied::CrlsTaken(taken)), .. }) = &reply {
+                    self.refusals.crls(peer, &command, &taken.refused).await;
+                }
+                reply
+            }
+            Err(error) => OrderReply::Unknown { reason: error.to_string() },
+        }
+    }
+
+    /// Proposes a command of this site's administrator, and waits until this node has applied it. A repetition succeeds.
+    pub(crate) async fn log_for_administrator(self: &Arc<Self>, command: Command) -> anyhow::Result<()> {
+        match self.propose(command).await {
+            OrderReply::Verdict(Verdict { index, outcome: Ok(_) | Err(Refusal::OrderReplayed) }) => {
+                self.raft.wait_applied(index, OWN_APPLY_DEADLINE).await;
+                Ok(())
+            }
+            OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) => Err(refusal.into()),
+            OrderReply::Unknown { reason } => anyhow::bail!("the outcome is unknown ({reason}); try again"),
+            _ => anyhow::bail!("the log sent an unexpected response"),
+        }
+    }
+
+    /// Returns the refusal that the leader would give an order, by this node's holds and the nodes that answered it lately.
+    pub(crate) fn expected_veto(&self, order: &Order) -> Option<Refusal> {
+        self.own_veto(order).or_else(|| Departure::of(&self.context, order)?.predict(&self.peer_watch).err())
+    }
+
+    /// Returns the refusal for which this node does not even propose an order.
+    fn own_veto(&self, order: &Order) -> Option<Refusal> {
+        let held = self.context.holds.refuses_handover(&order.body.command);
+        held.or_else(|| intake::refusal_of_order(&self.context, order))
+    }
+
+    /// Shows the complete orders that the leader would refuse as blocked. The registry cannot know of them.
+    pub(crate) fn mark_vetoed(&self, page: &mut InboxPage) {
+        for entry in page.entries.iter_mut().filter(|entry| entry.state == InboxState::Submitting) {
+            match entry.order.as_ref().and_then(|order| self.expected_veto(order)) {
+                Some(Refusal::ConsentsMissing { .. }) => entry.state = InboxState::Waiting,
+                Some(refusal) => entry.state = InboxState::Blocked { reason: refusal.to_string() },
+                None => {}
+            }
+        }
+    }
+
+    /// Whether this node leads.
+    #[must_use]
+    pub fn leads(&self) -> bool {
+        self.raft.status().is_leader
+    }
+
+    /// Whether another node leads.
+    pub(crate) fn follows(&self) -> bool {
+        self.raft.status().leader.is_some_and(|leader| leader != self.context.identity.node())
+    }
+
+    /// Returns this node's view of the background work.
+    #[must_use]
+    pub fn work(&self) -> Work {
+        let (plans, members) = (self.context.current.plans(), self.raft.status().members);
+        let (voters, nodes) =
+            members.map_or_else(Default::default, |members| (members.voters, members.nodes.into_keys().collect()));
+        let count = |gauge: &warifu_metrics::IntGauge| u64::try_from(gauge.get()).unwrap_or(0);
+        Work {
+            shares_missing: count(&self.context.metrics.shares_missing).max((!self.context.gate.is_open()).into()),
+            refreshes_due: count(&self.context.metrics.refreshes_due),
+            plan: plans.current.number,
+            plan_reached: plans.reached,
+            planned_voters: plans.current.voters.iter().copied().collect(),
+            voters: voters.into_iter().map(|set| set.into_iter().collect()).collect(),
+            members: nodes,
+        }
+    }
+
+    /// Returns the result of a command that need not be logged: a refusal that holds now, if this node has applied all
+    /// of its log, and a closing that changes nothing.
+    fn try_out(&self, command: &Command, bytes: &[u8]) -> Option<Trial> {
+        // By a wrong clock every login would be refused, and the clinic told to set its own.
+        if !self.context.gate.is_open() || self.peer_watch.is_clock_wrong() {
+            return None;
+        }
+        let raft = self.raft.status();
+        let applied = raft.applied.map(|position| position.index);
+        let view = self.context.state.view().ok()?;
+        let is_closed = match command {
+            Command::SessionClosed(SessionClosing { session, .. })
+            | Command::SessionClosedByCard(CardClosing { session, .. }) => {
+                view.session(*session).ok()?.is_some_and(|session| session.closed)
+            }
+            _ => false,
+        };
+        let up_to_date = raft.leader.is_some() && !raft.is_behind && applied == raft.last_log_index;
+        if !up_to_date && !is_closed {
+            return None;
+        }
+        let login = VerifiedLogin::of(bytes);
+        let tried = registry::try_entry(&Overlay::new(&view), u64::MAX, bytes, login.as_ref()).ok()?;
+        if let Some(login) = login.filter(|_| tried.outcome.is_ok()) {
+            self.context.state.tried_logins.keep(login);
+        }
+        match tried.outcome {
+            // The piece before it may be on its way here over a slow link; only the leader knows.
+            Err(Refusal::CrlChunkUnexpected { index, next: Some(next) }) if next < index && !raft.is_leader => None,
+            Err(refusal) => (up_to_date && !tried.ends_something).then_some(Trial::Refused(refusal)),
+            done @ Ok(_) => is_closed.then_some(Trial::Done(Verdict { index: applied?, outcome: done })),
+        }
+    }
+
+    async fn record_refusal(&self, peer: PeerId, command: &Command, refusal: &Refusal) {
+        self.context.metrics.entries_applied.with_label_values(&[command.kind(), "not-logged"]).inc();
+        self.refusals.command(peer, command, refusal).await;
+    }
+
+    fn look_up(&self, read: &Read) -> Result<Option<View>, String> {
+        if *read == Read::RsaKeys {
+            return Ok(Some(View::RsaKeys(self.context.metrics.rsa_keys_by_sites())));
+        }
+        if *read == Read::Generation {
+            return Ok(self.context.metrics.generation().map(View::Generation));
+        }
+        if let Read::OriginProofs(credentials) = read {
+            let proofs = origins::read_proofs(&self.context, credentials).map_err(|error| error.to_string())?;
+            return Ok(Some(View::OriginProofs(proofs)));
+        }
+        if let Read::Facts(query) = read {
+            return Ok(Some(View::Facts(Box::new(self.facts.sign(&self.context, query)?))));
+        }
+        if let Read::Directory(query) = read {
+            let answer = self.context.state.query_directory(query).map_err(|error| error.to_string())?;
+            return Ok(answer.map(View::Directory));
+        }
+        let view = self.context.state.view().map_err(|error| error.to_string())?;
+        if let Read::KeyReceipt(key) = read {
+            let credential = view.owner_of_key(*key).map_err(|error| error.to_string())?;
+            let receipt = self.context.local.key_gone(credential, *key).map_err(|error| error.to_string())?;
+            return Ok(receipt.map(|signed| View::KeyReceipt(Box::new(signed))));
+        }
+        let mut found = answer(&view, read).map_err(|error| error.to_string())?;
+        if let Some(View::Inbox(page)) = &mut found {
+            self.mark_vetoed(page);
+        }
+        Ok(found)
+    }
+}
+
+/// Finds out what a command would come to.
+type BoxedTrial = Box<dyn FnOnce() -> Option<Trial> + Send>;
+
+async fn run_blocking(trial: BoxedTrial) -> Option<Option<Trial>> {
+    blocking::run(trial).await.ok()
+}
+
+/// The result of a command that is not logged.
+enum Trial {
+    Refused(Refusal),
+    Done(Verdict),
+}
+
+/// Returns the response to the peer whose command was applied.
+fn said(peer: &PeerId, done: &Proposed) -> OrderReply {
+    match postcard::from_bytes::<Verdict>(&done.response) {
+        // A replay shows that the state has the change. Only a coordinator's client cares which attempt made it.
+        Ok(verdict @ Verdict { outcome: Err(Refusal::OrderReplayed), .. }) if matches!(peer, PeerId::Node(_)) => {
+            OrderReply::Verdict(verdict)
+        }
+        Ok(Verdict { outcome: Err(refusal), .. }) if done.after_unknown => OrderReply::Unknown {
+            reason: format!("an earlier attempt may have been applied, and the retry was refused: {refusal}"),
+        },
+        Ok(verdict) => OrderReply::Verdict(verdict),
+        Err(error) => OrderReply::Unknown { reason: format!("the verdict cannot be decoded: {error}") },
+    }
+}
+
+fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreError> {
+    Ok(match read {
+        Read::Credential(id) => {
+            let stores = state.store_numbers()?;
+            state.credential(*id)?.map(|record| View::Credential(Box::new(record.view(*id, &stores))))
+        }
+        Read::Session(id) => state.session(*id)?.map(|record| View::Session(Box::new(record.view()))),
+        Read::SessionWithCredential(id) => {
+            let Some(session) = state.session(*id)? else { return Ok(None) };
+            let (id, stores) = (session.statement.credential, state.store_numbers()?);
+            state
+                .credential(id)?
+                .map(|record| View::SessionWithCredential(Box::new(session.view()), Box::new(record.view(id, &stores))))
+        }
+        Read::OpenSessions(id) => match state.credential(*id)? {
+            Some(_) => Some(View::OpenSessions(state.open_sessions(*id)?)),
+            None => None,
+        },
+        Read::Ceremony(id) => ceremony(state, *id)?.map(View::Ceremony),
+        Read::CredentialOf(whose) => state.holder_view(whose)?.map(|view| View::CredentialOf(Box::new(view))),
+        Read::Dealing(order) => match state.dealing(*order)? {
+            Some(record) => Some(View::Dealing(Box::new(record.view(*order, &state.dealing_keys(*order)?)))),
+            None => None,
+        },
+        Read::ObjectVersion(object) => Some(View::ObjectVersion(state.object_version(object)?)),
+        Read::Credentials { after, limit } => {
+            let found = state.credentials(*after, usize::from((*limit).clamp(1, PAGE_MAX)))?;
+            let stores = state.store_numbers()?;
+            Some(View::Credentials(found.iter().map(|(id, record)| record.view(*id, &stores)).collect()))
+        }
+        Read::Intermediates(der) => registry::intermediates_of(state, der)?.map(View::Intermediates),
+        Read::Revocations(queries) => registry::revocation_views(state, queries)?.map(View::Revocations),
+        Read::SignerRevocations(queries) => registry::signer_revocations(state, queries)?.map(View::SignerRevocations),
+        Read::Inbox(query) => Some(View::Inbox(registry::inbox_page(state, query)?)),
+        Read::RsaKeys
+        | Read::Directory(_)
+        | Read::Facts(_)
+        | Read::Generation
+        | Read::OriginProofs(_)
+        | Read::KeyReceipt(_) => None,
+        Read::NextKey(id) => next_key_view(state, *id)?.map(|view| View::Credential(Box::new(view))),
+        Read::RosterConsents { after } => {
+            Some(View::RosterConsents(registry::roster_consents(state, *after, ROSTER_CONSENTS_PER_REPLY_MAX)?))
+        }
+        Read::Backups => Some(View::Backups(registry::backups(state)?)),
+        Read::RecoveryLight => Some(View::RecoveryLight(registry::recovery_light(state, &state.cluster()?)?)),
+        Read::ConsentRule => Some(View::ConsentRule(registry::consent_rule(state)?)),
+        Read::OrderApplied(digest) => state.order_applied(*digest)?.then_some(View::OrderApplied(*digest)),
+        Read::History(id) => Some(View::History(state.history(*id)?)),
+        Read::RosterOrders { after } => {
+            Some(View::RosterOrders(state.roster_orders(*after, ROSTER_ORDERS_PER_REPLY_MAX)?))
+        }
+        Read::Crls => {
+            let all = crls_in_use(state, None, CRLS_MAX as usize)?;
+            Some(View::Crls(all.into_iter().map(|(place, crl)| crl_view(state, place, crl)).collect::<Result<_, _>>()?))
+        }
+        Read::CrlsAfter(after) => {
+            let mut page = Vec::new();
+            for (place, crl) in crls_in_use(state, *after, CRLS_PER_REPLY_MAX)? {
+                let (hash, points) = (crl.hash, crl.scope.points());
+                page.push(CrlDetails { place, view: crl_view(state, place, crl)?, hash, points });
+            }
+            Some(View::CrlsAfter(page))
+        }
+    })
+}
+
+fn crl_view(state: &StateView, (_, series): CrlPlace, crl: CrlRecord) -> Result<CrlView, StateStoreError> {
+    let number = crl_number(state, series, &crl)?.to_string();
+    Ok(CrlView {
+        issuer: crl.issuer,
+        number,
+        this_update: crl.this_update,
+        next_update: crl.next_update,
+        revoked: crl.revoked,
+    })
+}
+
+fn ceremony(state: &StateView, id: CeremonyId) -> Result<Option<CeremonyView>, StateStoreError> {
+    if let Some(record) = state.ceremony(id)? {
+        return Ok(Some(CeremonyView {
+            ceremony: id,
+            attempt: record.attempt,
+            participants: record.participants,
+            round1: record.round1,
+            confirmed: record.confirmed,
+            done: record.step == registry::CeremonyStep::Done,
+            failed: record.step == registry::CeremonyStep::Failed,
+        }));
+    }
+    if let Some(record) = state.dealing(OrderId::new(*id.as_bytes()))? {
+        let keys = state.dealing_keys(OrderId::new(*id.as_bytes()))?;
+        let is_ready = |node: &NodeId| keys.iter().all(|(_, key)| key.in_use || key.ready.contains(node));
+        let in_use = keys.iter().filter(|(_, key)| key.in_use).count();
+        return Ok(Some(CeremonyView {
+            ceremony: id,
+            attempt: 1,
+            participants: record.nodes(),
+            round1: record.one_time_keys.iter().map(|key| key.node).collect(),
+            confirmed: record.nodes().into_iter().filter(is_ready).collect(),
+            done: record.left == 0 && in_use > 0,
+            failed: record.left == 0 && in_use == 0,
+        }));
+    }
+    Ok(state.import(id)?.map(|record| CeremonyView {
+        ceremony: id,
+        attempt: 1,
+        participants: record.nodes(),
+        round1: Vec::new(),
+        done: record.step == registry::ImportStep::Done,
+        failed: record.step == registry::ImportStep::Failed,
+        confirmed: record.confirmed,
+    }))
+}
+
+fn log_login(request_id: RequestId, reply: &OrderReply, took: Duration) {
+    let seconds = took.as_secs_f64();
+    let code = match reply {
+        OrderReply::Verdict(Verdict { outcome: Ok(_), .. }) if took < SLOW_REQUEST => {
+            return tracing::debug!(%request_id, seconds, "logged a login");
+        }
+        OrderReply::Verdict(Verdict { outcome: Ok(_), .. }) => "opened".to_owned(),
+        OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) => refusal.code(),
+        _ => "outcome-unknown".to_owned(),
+    };
+    tracing::info!(%request_id, code, seconds, "a login failed or was slow");
+}
+
+const fn refused(refusal: Refusal) -> OrderReply {
+    OrderReply::Verdict(Verdict { index: 0, outcome: Err(refusal) })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::replicated::raft::LogPosition;
+
+    fn reply(peer: &PeerId, outcome: Result<Applied, Refusal>, after_unknown: bool) -> OrderReply {
+        let response = postcard::to_vec(&Verdict { index: 7, outcome }).expect("verdicts can be encoded");
+        said(peer, &Proposed { position: LogPosition { term: 1, leader: 1, index: 7 }, response, after_unknown })
+    }
+
+    #[test]
+    fn what_a_second_try_is_refused_for_is_no_verdict_on_the_first() {
+        let coordinator = PeerId::Coordinator("front".parse().expect("it is a name"));
+        let done = |outcome, after_unknown| reply(&coordinator, outcome, after_unknown);
+        let is_verdict = |reply: &OrderReply| matches!(reply, OrderReply::Verdict(_));
+        assert!(is_verdict(&done(Ok(Applied::Done), false)) && is_verdict(&done(Ok(Applied::Done), true)));
+        assert!(is_verdict(&done(Err(Refusal::OrderReplayed), false)));
+        assert!(
+            matches!(done(Err(Refusal::OrderReplayed), true), OrderReply::Unknown { reason } if reason.contains("refused"))
+        );
+    }
+
+    #[test]
+    fn a_nodes_own_retry_has_a_verdict_only_if_it_is_refused_as_a_replay() {
+        let node = PeerId::Node(NodeId::new(1).expect("it is a node's number"));
+        let retry = |refusal| reply(&node, Err(refusal), true);
+        assert!(matches!(retry(Refusal::OrderReplayed), OrderReply::Verdict(Verdict { index: 7, .. })));
+        assert!(matches!(retry(Refusal::ConsentUnneeded), OrderReply::Unknown { .. }));
+    }
+}
