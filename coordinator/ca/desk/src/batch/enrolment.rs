@@ -16,6 +16,7 @@ use super::input::List;
 use super::line::Line;
 use super::names::naming;
 use super::reason::{Mention, Reason};
+use crate::credential::is_same_enrolment;
 use crate::directory::{DirectoryError, look_up};
 use crate::facts::Sites;
 
@@ -61,7 +62,7 @@ pub async fn plan_enrolment(sites: &Sites, list: &List, is_rsa: bool) -> Result<
             (earlier, _) if earlier.line != one.line => {
                 line.skip(&Reason::Repeats { earlier: Mention::Line { line: earlier.line } })
             }
-            (_, Some(row)) if row.subject == one.subject && row.state != CredentialState::Revoked => {
+            (_, Some(row)) if is_same_enrolment(&row.subject, row.state, one) => {
                 line.identify(&row);
                 line.skip(&Reason::State { state: row.state });
             }

@@ -63,6 +63,12 @@ pub async fn find_enrolled(
     Ok(found)
 }
 
+/// Returns true if a line may be skipped for a credential with its holder id. Under another name it may be a second
+/// person, and after a revocation she has no key, so an officer must look at either.
+pub(crate) fn is_same_enrolment(subject: &SubjectFields, state: CredentialState, listed: &ListedHolder) -> bool {
+    *subject == listed.subject && state != CredentialState::Revoked
+}
+
 /// Selects each listed holder who has no credential, once. If any line has a fault, it returns all faults instead.
 pub fn select(
     list: HolderList,
@@ -85,7 +91,7 @@ pub fn select(
                     subject: subject.to_string(),
                     state: state.to_string(),
                 },
-                true,
+                is_same_enrolment(subject, state, &one),
             ),
             (None, None) => {
                 first.insert(holder.clone(), one.clone());
@@ -133,5 +139,20 @@ mod tests {
             (chosen.holders.iter().map(|one| one.line).collect::<Vec<_>>(), lines(&chosen.left_out)),
             (vec![1, 2], vec![3])
         );
+    }
+
+    #[test]
+    fn a_known_id_is_skipped_only_for_the_same_person_who_is_not_revoked() {
+        let ListedHolder { holder, subject, .. } = list("h-1,A,1\n").holders.remove(0);
+        for (text, state, is_skipped) in [
+            ("h-1,A,1\n", CredentialState::Suspended, true),
+            ("h-1,B,2\n", CredentialState::Suspended, false),
+            ("h-1,A,1\n", CredentialState::Revoked, false),
+        ] {
+            let enrolled =
+                Enrolled { credential: CredentialId::new([1; 16]), subject: subject.clone(), state, key: None };
+            let selected = select(list(text), &[(holder.clone(), enrolled)].into(), true);
+            assert_eq!(selected.is_ok(), is_skipped, "{text} while {state}");
+        }
     }
 }

@@ -10,6 +10,7 @@ mod known_keys;
 mod seed;
 
 pub use binding::{CardPosition, agree, bind_command, card_of, with_notice};
+pub(crate) use enrol::is_same_enrolment;
 pub use enrol::{Enrolled, Selection, enrolments, find_enrolled, read_holder_list, select};
 pub use error::CredentialError;
 #[cfg(all(test, unix))]

@@ -48,7 +48,7 @@ pub(crate) struct EnrolArgs {
     /// any order, and `kanji` and `kana` add the name in Japanese
     #[arg(long, value_name = "FILE", conflicts_with_all = ["holder", "common_name", "serial_number", "organization"])]
     csv: Option<PathBuf>,
-    /// With --csv: skip duplicate lines and holders who already have a credential
+    /// With --csv: skip duplicate lines, and holders who have a credential under the same name that is not revoked
     #[arg(long, requires = "csv")]
     skip_existing: bool,
     /// With --csv: accept values that look damaged by a spreadsheet
