@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use warifu_core::identity::NodeIdentity;
+use warifu_core::registry::Registry as _;
 use warifu_core::site::gate::Gate;
 use warifu_core::site::holds::Holds;
-use warifu_protocol::NodeId;
 use warifu_protocol::transport::PeerClient;
+use warifu_protocol::{ClusterRecord, NodeId};
 
 use super::current::CurrentCluster;
-use super::state::StateDatabase;
+use super::state::{StateDatabase, StateView};
 use crate::base::metrics::NodeMetrics;
 use crate::disk::local::LocalStore;
 use crate::disk::store::StoreChanges;
@@ -40,7 +41,34 @@ impl NodeContext {
         self.current.cluster().node_ids().into_iter().filter(|node| *node != self.identity.node()).collect()
     }
 
+    /// Returns applied state, unless a roster file has shown this node newer members: no secret moves under older ones.
+    pub(crate) fn current_view(&self) -> Option<StateView> {
+        let newest = self.current.cluster();
+        let view = self.state.view().ok()?;
+        has_newest_nodes(&view.cluster().ok()?, &newest).then_some(view)
+    }
+
     pub(crate) fn changes(&self) -> StoreChanges {
         StoreChanges::new([self.state.commits(), self.local.commits()])
+    }
+}
+
+fn has_newest_nodes(applied: &ClusterRecord, newest: &ClusterRecord) -> bool {
+    applied.roster_version >= newest.roster_version || applied.nodes == newest.nodes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ceremonies_wait_only_while_a_newer_roster_has_other_nodes() {
+        let older = warifu_testkit::cluster_record(warifu_protocol::ClusterId::new([1; 32]));
+        let mut newer = older.clone();
+        newer.roster_version.0 += 1;
+        assert!(has_newest_nodes(&older, &newer));
+        newer.nodes.pop();
+        assert!(!has_newest_nodes(&older, &newer));
+        assert!(has_newest_nodes(&newer, &older));
     }
 }

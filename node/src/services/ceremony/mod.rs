@@ -17,7 +17,7 @@ use warifu_protocol::health::KeyGroup;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, OrderReply, PacketAnswer};
 use warifu_protocol::{
-    Blob, ClusterRecord, Command, CredentialId, Epoch, ImportPacket, KeyPacket, NodeId, OrderId, SealingKey, Sha256,
+    Blob, Command, CredentialId, Epoch, ImportPacket, KeyPacket, NodeId, OrderId, SealingKey, Sha256,
 };
 
 use self::inputs::Sweep;
@@ -49,7 +49,7 @@ const READ_BACK_PAUSE: Duration = Duration::from_millis(1);
 
 /// This node's part in ceremonies.
 pub struct CeremonyService {
-    pub(super) context: NodeContext,
+    context: NodeContext,
     orders: Arc<OrderService>,
     /// Whatever takes one of the locks in `ceremonies` waits for steps that compute for long, and so is never done on a
     /// thread of the reactor.
@@ -57,7 +57,7 @@ pub struct CeremonyService {
     ceremonies: Ceremonies,
     /// Credentials in one ceremony.
     batch: usize,
-    pub(super) sweep: Mutex<Sweep>,
+    sweep: Mutex<Sweep>,
     /// Rings when the next step should not wait for its tick: a message of another node was taken, which may be the
     /// last that a ceremony waits for, or there is more to read.
     again: Notify,
@@ -405,33 +405,4 @@ impl CeremonyService {
 fn is_bulk(call: &CeremonyCall) -> bool {
     matches!(call, CeremonyCall::Shares { .. })
         || matches!(call, CeremonyCall::Bound(bound) if matches!(bound.secret, CeremonySecret::Repair(_)))
-}
-
-impl NodeContext {
-    /// Returns applied state, unless a roster file has shown this node newer members: no secret moves under older ones.
-    pub(super) fn current_view(&self) -> Option<StateView> {
-        let newest = self.current.cluster();
-        let view = self.state.view().ok()?;
-        has_newest_nodes(&view.cluster().ok()?, &newest).then_some(view)
-    }
-}
-
-fn has_newest_nodes(applied: &ClusterRecord, newest: &ClusterRecord) -> bool {
-    applied.roster_version >= newest.roster_version || applied.nodes == newest.nodes
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ceremonies_wait_only_while_a_newer_roster_has_other_nodes() {
-        let older = warifu_testkit::cluster_record(warifu_protocol::ClusterId::new([1; 32]));
-        let mut newer = older.clone();
-        newer.roster_version.0 += 1;
-        assert!(has_newest_nodes(&older, &newer));
-        newer.nodes.pop();
-        assert!(!has_newest_nodes(&older, &newer));
-        assert!(has_newest_nodes(&newer, &older));
-    }
 }
