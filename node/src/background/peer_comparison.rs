@@ -19,7 +19,7 @@ pub(crate) async fn run(watch: Arc<PeerWatch>, context: NodeContext, raft: NodeR
             compare(&watch, &context, &raft).await;
             let reasons = watch.reasons(raft.status().applied.map_or(0, |position| position.index));
             match (std::mem::replace(&mut reported, reasons.len()) != reasons.len(), reasons.is_empty()) {
-                (true, true) => tracing::info!("this node's log and clock agree with its peers' again"),
+                (true, true) => tracing::info!("this node's log, clock and links agree with its peers' again"),
                 (true, false) => tracing::warn!("{}", reasons.join("; ")),
                 (false, _) => {}
             }

@@ -1,4 +1,5 @@
-//! A leader hands over when a store stalls, when it doubts its clock, and when it is drained. That needs no disk of its own.
+//! A leader hands over when a store stalls, when it doubts its clock, when its peers cannot call it, and when it is
+//! drained. That needs no disk of its own.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -44,6 +45,8 @@ fn why_unfit(orders: &OrderService) -> Option<&'static str> {
         Some("a store has stalled")
     } else if clock::doubt().is_some() {
         Some("it doubts its clock")
+    } else if orders.peer_watch.is_unreachable() {
+        Some("the other nodes cannot call it")
     } else {
         (orders.context.gate.drain() == Drain::Done).then_some("it is drained")
     }

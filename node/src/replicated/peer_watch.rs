@@ -20,6 +20,8 @@ use crate::base::clock;
 pub(crate) const INTERVAL: Duration = Duration::from_secs(2);
 /// An entry that has been missing for less time may be on its way over a sound link.
 const MISSING_MILLIS_MIN: u64 = 1_000;
+/// Peers compare as often as this node does. One that answers this many comparisons without calling cannot call.
+const ANSWERS_WITHOUT_CALL_MAX: u8 = 4;
 
 /// The result of the comparisons.
 #[derive(Debug, Default)]
@@ -31,6 +33,8 @@ pub struct PeerWatch {
     peers: Mutex<BTreeMap<NodeId, (LagMeter, Option<Comparison>)>>,
     /// The peers that did not respond to the last comparison, or were not confirmed; `None` before the first.
     away: Mutex<Option<Vec<NodeId>>>,
+    /// The comparisons in a row that each peer has answered since it last called. A count stands while this machine does.
+    answers_without_call: Mutex<BTreeMap<NodeId, u8>>,
 }
 
 /// A peer's log and clock, compared with this node's.
@@ -80,6 +84,20 @@ impl PeerWatch {
         self.away.lock().clone()
     }
 
+    /// Notes that a peer has called this node.
+    pub(crate) fn note_call(&self, node: NodeId) {
+        self.answers_without_call.lock().insert(node, 0);
+    }
+
+    /// Returns true if peers answer this node but cannot call it, and those that can form no majority with it. Raft lets
+    /// such a node lead, because a leader makes the calls, but no proposal reaches it.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        let nodes = self.peers.lock().len() + 1;
+        let answers = self.answers_without_call.lock();
+        let callers = answers.values().filter(|count| **count < ANSWERS_WITHOUT_CALL_MAX).count();
+        callers < answers.len() && callers < nodes / 2
+    }
+
     /// Asks every peer. If the clocks of a majority differ from this one, returns its member with the longest log.
     pub(crate) async fn compare(&self, context: &NodeContext, applied: u64) -> Option<NodeId> {
         let (cluster, others, asked_millis) = (context.current.cluster(), context.peer_ids(), clock::boot_millis().0);
@@ -98,6 +116,11 @@ impl PeerWatch {
     fn note(&self, asked: &[NodeId], asked_millis: u64, applied: u64, answers: &[Peer]) {
         let is_away = |node: &NodeId| !answers.iter().any(|peer| peer.node == *node && peer.is_confirmed);
         *self.away.lock() = Some(asked.iter().copied().filter(is_away).collect());
+        {
+            let mut counts = self.answers_without_call.lock();
+            let next = |node| (node, counts.get(&node).map_or(1, |count| count.saturating_add(1)));
+            *counts = answers.iter().map(|peer| next(peer.node)).collect();
+        }
         let mut peers = self.peers.lock();
         peers.retain(|node, _| asked.contains(node));
         for node in asked {
@@ -124,7 +147,11 @@ impl PeerWatch {
             let (seconds, side) = (offset.unsigned_abs() / 1000, if offset > 0 { "behind" } else { "ahead of" });
             format!("this machine's clock is {seconds} s {side} the clocks of most other nodes; check the time sources")
         });
-        lag.into_iter().chain(clock).collect()
+        let unreachable = self.is_unreachable().then(|| {
+            "the other nodes answer this node but cannot call it; check its address and inbound UDP: see runbooks/no-leader.md"
+                .to_owned()
+        });
+        lag.into_iter().chain(clock).chain(unreachable).collect()
     }
 }
 
@@ -173,6 +200,24 @@ mod tests {
     use warifu_testkit::node;
 
     use super::*;
+
+    #[test]
+    fn a_node_is_unreachable_only_if_peers_answer_and_too_few_call() {
+        let after = |comparisons, answering: &[u8], calling: &[u8]| {
+            let peer =
+                |number: &u8| Peer { is_confirmed: true, node: node(*number), applied: 0, clock_offset_millis: 0 };
+            let watch = PeerWatch::default();
+            for _ in 0..comparisons {
+                calling.iter().for_each(|number| watch.note_call(node(*number)));
+                watch.note(&[2, 3, 4, 5].map(node), 0, 0, &Vec::from_iter(answering.iter().map(peer)));
+            }
+            watch.is_unreachable()
+        };
+        assert!(after(4, &[2, 3, 4, 5], &[]) && after(4, &[2, 3, 4, 5], &[2]));
+        assert!(!after(3, &[2, 3, 4, 5], &[]), "their calls may be late");
+        assert!(!after(300, &[2, 3, 4, 5], &[2, 3]), "a majority reaches it");
+        assert!(!after(300, &[2], &[2]) && !after(300, &[], &[]), "the others are down");
+    }
 
     #[test]
     fn a_peer_lags_from_when_it_first_lacked_an_entry_and_is_forgotten_when_it_leaves() {

@@ -141,6 +141,9 @@ impl NodeRpc {
 
 impl RpcHandler for NodeRpc {
     async fn handle(&self, peer: PeerId, role: Role, request: Bytes) -> Result<Vec<u8>, RpcRefusal> {
+        if let (Role::Order, PeerId::Node(node)) = (role, &peer) {
+            self.orders.peer_watch.note_call(*node);
+        }
         match (role, peer) {
             (Role::Raft, PeerId::Node(node)) => self.raft.handle(node, request).await,
             (Role::Sign, PeerId::Coordinator(name)) => {

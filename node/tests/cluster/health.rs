@@ -1,10 +1,15 @@
 //! A node's report on its keys, and its readiness when it falls behind.
 
-use anyhow::bail;
-use warifu_protocol::NodeId;
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::sync::Arc;
+
+use anyhow::{Context as _, bail};
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
 use warifu_protocol::wire::{OrderCall, OrderReply};
-use warifu_testkit::until;
+use warifu_protocol::{NodeId, Policy};
+use warifu_testkit::proxy::{Link, Party, Route};
+use warifu_testkit::{SeedTree, until};
 
 use crate::cluster::roster::admin_status;
 use crate::cluster::signing::{enrolled, until_generated_at};
@@ -48,4 +53,30 @@ async fn a_node_that_the_log_does_not_reach_says_that_it_lags_until_it_has_caugh
     cluster.until_confirmed(&[lagging]).await?;
     assert!(!lags().await);
     until_counted(&cluster, lagging, KeyAlgorithm::Rsa, &[1, 2, 3]).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_leader_that_its_peers_cannot_call_hands_over() -> anyhow::Result<()> {
+    let mut cluster = TestCluster::found(3, 2, Policy::default())?;
+    let nodes = [1, 2, 3].map(node_id);
+    let mut ways_in = BTreeMap::new();
+    for to in nodes {
+        let (from, target) = (Party::Coordinator(0), cluster.config(to).listen.quic);
+        let (link_faults, seeds) = (Arc::default(), SeedTree::new(1));
+        let route = Route { from, to: Party::Node(to), target, at: Ipv4Addr::LOCALHOST, link_faults, seeds };
+        let link = Link::open(route).await?;
+        for caller in nodes.into_iter().filter(|caller| *caller != to) {
+            cluster.config_mut(caller).peers.insert(to.to_string(), link.address().to_string());
+        }
+        ways_in.insert(to, link);
+    }
+    cluster.start_all().await?;
+    let leader = cluster.until(nodes[0], "led", |status| status.leader.is_some()).await?.leader.context("a leader")?;
+    let follower = nodes.into_iter().find(|node| *node != leader).context("a follower")?;
+
+    ways_in.remove(&leader);
+    cluster.until(follower, "led by another", |status| status.leader.is_some_and(|one| one != leader)).await?;
+    cluster.write(follower, 1).await?;
+    cluster.until(leader, "saying why", |status| status.reasons.concat().contains("cannot call it")).await?;
+    Ok(())
 }
