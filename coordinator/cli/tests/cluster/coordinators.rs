@@ -122,15 +122,19 @@ async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answeri
 
     let load = Hammer::start(&session, vec![run.cluster.client_of(1, doctor.client, CALL)?], &anchors);
     load.sign_on(MORE).await?;
+    // A request is accepted for 18 s, and the load may take longer on a busy machine.
+    let last = session.prepare(warifu_client::clock::now())?;
+    let at_first = last.sign(&first, &anchors).await?;
     run.cluster.kill_coordinator(0);
+    same(&run.cluster, &at_first, &last.sign(&second, &anchors).await?)?;
     load.sign_on(MORE).await?;
     let asked = load.end().await;
     let failed: Vec<&String> = asked.iter().filter_map(|asked| asked.outcome.as_ref().err()).collect();
     ensure!(failed.is_empty(), "{} of {} documents failed: {failed:?}", failed.len(), asked.len());
-    ensure!(one_by_one.sign(&first, &anchors).await.is_err(), "the first coordinator is gone");
-    same(&run.cluster, &at_first, &one_by_one.sign(&second, &anchors).await?)?;
+    let unsent = session.prepare(warifu_client::clock::now())?;
+    ensure!(unsent.sign(&first, &anchors).await.is_err(), "the first coordinator is gone");
     second.close_session(&terminal::close(session.id(), key)?).await?;
-    assert_eq!(code(&one_by_one, &second, &anchors).await, "session-closed");
+    assert_eq!(code(&unsent, &second, &anchors).await, "session-closed");
     run.cluster.stop();
     Ok(())
 }
