@@ -18,14 +18,14 @@ use crate::fixture::{Fixture, THRESHOLD};
 use crate::recovery;
 use crate::site::{self, Bulk, FOLLOW_DEADLINE};
 
-/// A trial cluster has no certified module, no auditor, and too short a retention.
-const SOUND: &str = "K5 A1 A3";
+/// A trial cluster has no certified module and no auditor.
+const SOUND: &str = "K5 A1";
 /// A key has also signed after its CRL's date, and revoked keys are not destroyed.
-const LATE_CRL: &str = "K5 K8 K9 A1 A3";
+const LATE_CRL: &str = "K5 K8 K9 A1";
 /// A retired store's log is not whole either.
-const RETIRED_STORE: &str = "K5 K8 K9 A1 A2 A3";
+const RETIRED_STORE: &str = "K5 K8 K9 A1 A2";
 /// Every criterion that needs the logs fails too.
-const TOO_FEW_LOGS: &str = "K5 K7 K8 K9 R1 R2 R3 R4 R5 A1 A2 A3 A5";
+const TOO_FEW_LOGS: &str = "K5 K7 K8 K9 R1 R2 R3 R4 R5 A1 A2 A5";
 /// A site's clock and the place of its KEK are unknown too.
 const SITE_UNHEARD: &str = "K4 K5 K7 K8 K9 R1 R2 R3 R4 R5 A1 A2 A3 A4 A5";
 /// A backup point is complete with t + f sites.

@@ -18,7 +18,7 @@ use warifu_protocol::{DestructionReceipt, KeyDestructionReceipt, Sha256, UnixMil
 use crate::base::blocking;
 use crate::base::clock;
 use crate::disk::kek::KekGeneration;
-use crate::disk::local::{Destruction, Ended, Gone, LocalStore, LocalStoreError, Mark, Shredded};
+use crate::disk::local::{Destruction, Ended, Gone, LocalStore, LocalStoreError, Mark, Rotated, Shredded};
 use crate::disk::store::{StoreError, quiet_if};
 use crate::replicated::context::NodeContext;
 use crate::services::ceremony::inputs::destruction_of;
@@ -54,7 +54,7 @@ impl DestroyService {
     /// Works until `stop` says so. Nothing is deleted on the word of a state that is not confirmed: it may be
     /// somebody's invention.
     pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
-        let (mut shred_at, mut rotated) = (None, Vec::new());
+        let (mut shred_at, mut rotated) = (None, None);
         let mut changes = self.context.changes();
         let mut is_idle = false;
         loop {
@@ -67,26 +67,34 @@ impl DestroyService {
                 continue;
             }
             match self.step(&mut shred_at, &mut rotated).await {
-                Ok(()) => is_idle = shred_at.is_none() && rotated.is_empty(),
+                Ok(()) => is_idle = shred_at.is_none() && rotated.as_ref().is_some_and(Vec::is_empty),
                 Err(error) => {
                     tracing::error!(
                         error = &error as &dyn std::error::Error,
                         "cannot shred the shares of destroyed credentials yet"
                     );
-                    shred_at = Some(Instant::now() + SHRED_RETRY);
+                    (shred_at, rotated) = (Some(Instant::now() + SHRED_RETRY), None);
                 }
             }
         }
     }
 
     /// `rotated` has the rotations whose receipts wait for backups, the oldest first. They hold up no further one.
+    /// It is read from the store if it is `None`.
     async fn step(
         self: &Arc<Self>,
         shred_at: &mut Option<Instant>,
-        rotated: &mut Vec<Rotated>,
+        rotated: &mut Option<Vec<Rotated>>,
     ) -> Result<(), LocalStoreError> {
+        let rotated = match rotated {
+            Some(known) => known,
+            None => {
+                let local = Arc::clone(&self.context.local);
+                rotated.insert(blocking::run(move || local.rotated()).await.map_err(|_| StoreError::Closed)??)
+            }
+        };
         let service = Arc::clone(self);
-        let latest = rotated.last().map(|one| one.shredded.current);
+        let latest = rotated.last().map(|one| one.current);
         let found = blocking::run(move || service.found(latest)).await;
         let Ok(found) = found else { return Ok(()) };
         let Found { destroyed, unshredded, has_rotated_today } = found?;
@@ -119,9 +127,11 @@ impl DestroyService {
             keys = waiting.len(),
             "keys were destroyed; rotating the key-encryption key, so create a new backup afterwards"
         );
-        let mut shredded = self.context.local.shred().await?;
-        shredded.destroyed.extend(self.kept_generations().await?.0.range(..shredded.current));
-        rotated.push(Rotated { waiting, shredded });
+        let Shredded { mut destroyed, current, proves_destruction, .. } = self.context.local.shred().await?;
+        destroyed.extend(self.kept_generations().await?.0.range(..current));
+        let latest = Rotated { waiting, current, destroyed, proves_destruction };
+        self.context.local.keep_rotated(&latest).await?;
+        rotated.push(latest);
         *shred_at = None;
         Ok(())
     }
@@ -136,37 +146,33 @@ impl DestroyService {
     async fn take_complete(&self, rotated: &mut Vec<Rotated>) -> Result<Option<Rotated>, LocalStoreError> {
         let Some(oldest) = rotated.first() else { return Ok(None) };
         let (retired, saved) = self.kept_generations().await?;
-        Ok(oldest.is_complete(&retired, saved).then(|| rotated.remove(0)))
+        Ok(is_complete(oldest.current, &retired, saved).then(|| rotated.remove(0)))
     }
 
-    async fn attest(self: &Arc<Self>, Rotated { waiting, shredded }: Rotated) -> Result<(), LocalStoreError> {
+    async fn attest(self: &Arc<Self>, rotated: Rotated) -> Result<(), LocalStoreError> {
         let at = clock::now();
-        let shredded = Arc::new(shredded);
-        for step in waiting.chunks(STEP) {
+        let (current, rotated) = (rotated.current, Arc::new(rotated));
+        for step in rotated.waiting.chunks(STEP) {
             let service = Arc::clone(self);
-            let shredded = Arc::clone(&shredded);
+            let rotated = Arc::clone(&rotated);
             let step = step.to_vec();
             let sign = move || {
-                step.into_iter().map(|ended| service.receipt(ended, &shredded, at)).collect::<Result<Vec<_>, _>>()
+                step.into_iter().map(|ended| service.receipt(ended, &rotated, at)).collect::<Result<Vec<_>, _>>()
             };
             let receipts = blocking::run(sign).await.map_err(|_| StoreError::Closed)??;
             self.context.local.record_gone(receipts).await?;
         }
         let local = Arc::clone(&self.context.local);
-        let note = move || local.set_mark(Mark::DestructionGeneration, shredded.current.0.into());
-        blocking::run(note).await.map_err(|_| StoreError::Closed)?
+        let note = move || local.set_mark(Mark::DestructionGeneration, current.0.into());
+        blocking::run(note).await.map_err(|_| StoreError::Closed)??;
+        self.context.local.forget_rotated(current).await
     }
 
-    fn receipt(
-        &self,
-        Ended { credential, key }: Ended,
-        shredded: &Shredded,
-        at: UnixMillis,
-    ) -> Result<Gone, StoreError> {
+    fn receipt(&self, Ended { credential, key }: Ended, rotated: &Rotated, at: UnixMillis) -> Result<Gone, StoreError> {
         let NodeContext { identity, local, state, .. } = &self.context;
         let store = local.meta().store;
-        let destroyed = Vec::from_iter(shredded.destroyed.iter().map(|generation| generation.0));
-        let proves_destruction = shredded.proves_destruction;
+        let destroyed = Vec::from_iter(rotated.destroyed.iter().map(|generation| generation.0));
+        let proves_destruction = rotated.proves_destruction;
         let Some(key) = key else {
             let receipt = DestructionReceipt { credential, store, destroyed, proves_destruction, at };
             return Ok(Gone::Credential(identity.sign(receipt)));
@@ -233,26 +239,15 @@ struct Found {
     has_rotated_today: bool,
 }
 
-/// A rotation whose receipts are not signed yet.
-struct Rotated {
-    /// Sorted.
-    waiting: Vec<Ended>,
-    /// Its `destroyed` includes the generations that wait, because the receipts name them.
-    shredded: Shredded,
-}
-
-impl Rotated {
-    /// Returns true once no older generation waits for a backup point, or is among the saved keys.
-    fn is_complete(&self, retired: &BTreeSet<KekGeneration>, saved: u64) -> bool {
-        let current = self.shredded.current;
-        retired.range(..current).next().is_none() && (saved == 0 || saved >= current.0.into())
-    }
+/// Returns true once no generation before that of a rotation waits for a backup point, or is among the saved keys.
+fn is_complete(current: KekGeneration, retired: &BTreeSet<KekGeneration>, saved: u64) -> bool {
+    retired.range(..current).next().is_none() && (saved == 0 || saved >= current.0.into())
 }
 
 #[cfg(test)]
 mod tests {
     use warifu_protocol::renewal::KeyHandle;
-    use warifu_protocol::{ClusterId, Epoch, OrderCommand};
+    use warifu_protocol::{ClusterId, CredentialId, Epoch, OrderCommand};
     use warifu_testkit::World;
 
     use super::*;
@@ -291,11 +286,37 @@ mod tests {
 
     #[test]
     fn receipts_wait_for_the_generations_before_their_rotation_only() {
-        let shredded =
-            Shredded { current: KekGeneration(2), destroyed: Vec::new(), resealed: 0, proves_destruction: false };
-        let rotated = Rotated { waiting: Vec::new(), shredded };
-        let is_complete = |retired, saved| rotated.is_complete(&[KekGeneration(retired)].into(), saved);
+        let is_complete = |retired, saved| is_complete(KekGeneration(2), &[KekGeneration(retired)].into(), saved);
         assert_eq!([is_complete(1, 2), is_complete(2, 1), is_complete(2, 2)], [false, false, true]);
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_rotation_outlasts_a_restart_until_its_receipts_are_signed() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let (path, kek) =
+            (directory.path().join("local.redb"), Arc::new(FileKek::init(&directory.path().join("kek"))?));
+        let open = async || {
+            let (path, kek, cluster) = (path.clone(), Arc::clone(&kek), ClusterId::new([7; 32]));
+            let open = move || {
+                let local = LocalStore::open(&path, DatabaseOptions::default(), kek, warifu_testkit::node(1), cluster)?;
+                anyhow::Ok((local.rotated()?, local))
+            };
+            blocking::run(open).await?
+        };
+        let [deleted, attested] = [1, 2].map(|byte| Ended { credential: CredentialId::new([byte; 16]), key: None });
+        let (_, local) = open().await?;
+        local.destroy_shares(vec![Destruction::of_credential(deleted.credential, Vec::new())], 1, clock::now()).await?;
+        let (current, destroyed) = (KekGeneration(2), vec![KekGeneration(1)]);
+        let rotated = Rotated { waiting: vec![deleted, attested], current, destroyed, proves_destruction: true };
+        local.keep_rotated(&rotated).await?;
+        drop(local);
+
+        let (kept, local) = open().await?;
+        assert_eq!(kept, [Rotated { waiting: vec![deleted], ..rotated }]);
+        local.forget_rotated(current).await?;
+        drop(local);
+        assert_eq!(open().await?.0, []);
+        Ok(())
     }
 
     #[test]

@@ -12,7 +12,7 @@ use warifu_document::sample;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::DocumentKind;
 use warifu_testkit::{ensure_eq, must_signal, until};
-use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
+use warifu_trial::cluster::LocalCluster;
 
 use crate::cluster::commands::Desk;
 use crate::cluster::hammer::{Hammer, SharedSession};
@@ -80,8 +80,6 @@ async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answeri
 -> anyhow::Result<()> {
     let _alone = ALONE.lock().await;
     let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
-    // One request is sent again after everything else.
-    let options = LocalClusterOptions { policy: crate::cluster::patient(), ..options };
     let mut run = Running::start(LocalCluster::found_with_coordinators(&options, COORDINATORS)?, directory).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session =

@@ -2,6 +2,7 @@
 
 use redb::{ReadableTable as _, ReadableTableMetadata as _, TableDefinition, WriteTransaction};
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{
     AuditEntry, AuditEvent, CredentialId, DestructionReceipt, KeyDestructionReceipt, NodeSigned, UnixMillis,
@@ -17,12 +18,12 @@ const TOMBSTONES: TableDefinition<'static, &[u8], ()> = TableDefinition::new("de
 /// Log index up to which destroyed credentials and keys were dealt with.
 const THROUGH: TableDefinition<'static, (), u64> = TableDefinition::new("destroyed_through");
 /// Each [`Ended`] whose shares are deleted, but may still be readable in old pages and backups.
-const UNSHREDDED: TableDefinition<'static, &[u8], ()> = TableDefinition::new("destroyed_unshredded");
+pub(super) const UNSHREDDED: TableDefinition<'static, &[u8], ()> = TableDefinition::new("destroyed_unshredded");
 /// This node's destruction receipts.
 const GONE: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("destroyed_gone");
 
 /// The subject of a destruction. A first key's handle is its credential's identifier, so that alone does not tell.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Ended {
     pub credential: CredentialId,
     /// The one key that ends; `None` for the credential with all its keys.
@@ -31,7 +32,7 @@ pub struct Ended {
 
 impl Ended {
     /// Returns its place in the tables, which sorts as the value does.
-    fn place(self) -> Vec<u8> {
+    pub(super) fn place(self) -> Vec<u8> {
         std::iter::once(self.credential).chain(self.key).flat_map(|id| *id.as_bytes()).collect()
     }
 
