@@ -37,14 +37,15 @@ async fn copies_of_five_different_hours_recover_the_daily_point_though_a_key_is_
     run.complete_point(ALL).await?;
     ensure_eq!(run.attestations(stop).await?, 0);
 
-    // Sites 1 to 3 store the next daily point before it is complete, and site 5 two hours after that.
+    // Sites 1 to 3 store the next daily point before it is complete, and site 5 after that.
     run.jump(&clock, 1, 0).await?;
     run.complete_point(&[1, 2, 3, 4]).await?;
-    run.jump(&clock, 1, 2).await?;
     let daily = run.back_up(5)?["point"].take();
     run.complete_point(ALL).await?;
     until("all sites attest", async || Ok(run.attestations(stop).await? == 5)).await?;
 
+    // Destructions cause one rotation in 24 hours.
+    run.jump(&clock, 1, 2).await?;
     let stop = run.destroy(second, ALL, &[2]).await?;
     for site in ALL {
         run.jump(&clock, 1, 4 * u64::from(*site)).await?;
