@@ -91,6 +91,7 @@ terminal_key = "files/terminal.key"
 holders = [{ name = "dr-1", credential = $(cat real/doctor/credential.json) }]
 [[applications]]
 name = "ehr"
+desktop = true
 facilities = ["1310000001"]
 END
     cat >real/gateway/agent.toml <<END
