@@ -118,7 +118,7 @@ recovered() {
     use_namespace site-1
     helm upgrade warifu "$chart" --reuse-values --wait --set node.backup.enabled=false >/dev/null
     eventually expect ' 1/1 +Running ' kubectl get pod warifu-node-1
-    add_backups
+    helm upgrade warifu "$chart" --reuse-values --wait --set node.backup.enabled=true >/dev/null
     eventually kubectl exec warifu-node-1 --container backup -- sh -c 'ls /backup/node-1/point-*'
     kubectl delete namespace site-{1..3} coordinator-1
 }
