@@ -159,6 +159,8 @@ pub(crate) async fn csr(cluster: &TestCluster, credential: &CredentialView, node
     let material = credential.public_key_package.as_ref().context("a key")?;
     let key = CertificateKey::of_threshold(&GroupKey::decode(material.as_slice())?.public_key());
     let info = render_csr(&credential.subject, &key).info;
+    // The request names the version that the first node has, and the view may be another node's.
+    until_credential(cluster, nodes[0], "up to date", |view| view.version >= credential.version).await?;
     let item = SignItem { epoch: credential.epoch, ..csr_item(cluster, nodes).await? };
     let signed = assemble_csr(&info, &signature(cluster, material, &item, &info).await?)?;
     assert_eq!(verify_csr(&signed)?, (credential.subject.clone(), key));
