@@ -120,7 +120,7 @@ impl Fleet {
     /// must report every request with [`Fleet::add_commitments`], even if nothing arrived.
     pub fn commitments_wanted(&mut self, node: NodeId, now: MonotonicMillis) -> usize {
         match self.nodes.get_mut(&node) {
-            Some(member) if !member.health.is_excluded(now) => member.pool.ask(self.spare, now),
+            Some(member) if !member.health.is_culprit(now) => member.pool.ask(self.spare, now),
             Some(_) | None => 0,
         }
     }
@@ -129,7 +129,7 @@ impl Fleet {
     /// no document waits for a whole pool to be filled, and none beside a single one.
     pub fn commitments_beside(&mut self, node: NodeId, items: usize, now: MonotonicMillis) -> usize {
         match self.nodes.get_mut(&node) {
-            Some(member) if !member.health.is_excluded(now) => {
+            Some(member) if !member.health.is_culprit(now) => {
                 member.pool.ask_up_to(if items > 1 { items + items / 4 } else { 0 }, self.spare, now)
             }
             Some(_) | None => 0,
@@ -261,6 +261,11 @@ impl Fleet {
         self.nodes.get(&node).map_or(0, |member| member.health.overdue_micros() / 1_000)
     }
 
+    /// Returns the nodes that are excluded for an invalid share or a missing proof.
+    pub(crate) fn excluded(&self, now: MonotonicMillis) -> impl Iterator<Item = NodeId> {
+        self.nodes.iter().filter(move |(_, member)| member.health.is_excluded(now)).map(|(node, _)| *node)
+    }
+
     /// Returns true if the node is in the roster.
     pub(crate) fn has(&self, node: NodeId) -> bool {
         self.nodes.contains_key(&node)
@@ -269,6 +274,9 @@ impl Fleet {
     /// Takes commitments of t holders out of their pools: those who are expected to answer soonest, with a little
     /// chance in it so that equals share the load. For its first set a document takes the signers of its [`Burst`]
     /// before others, unless they are suspected.
+    ///
+    /// Nodes that missed a proof come last, and only if they are needed. Otherwise one Byzantine node on a busy cluster
+    /// could get honest ones excluded until fewer than t are left.
     pub(crate) fn choose(
         &mut self,
         key: &GroupKey,
@@ -282,11 +290,12 @@ impl Fleet {
         let mut candidates = Vec::with_capacity(key.share_nodes().len());
         for node in key.share_nodes().difference(avoid) {
             let Some(member) = self.nodes.get(node) else { continue };
-            if member.health.may_sign(now) && (!with_commitments || member.pool.has_any(now)) {
+            if member.health.may_sign_as_last_resort(now) && (!with_commitments || member.pool.has_any(now)) {
                 let expected = member.health.expected_micros();
                 // Up to a quarter, and half a millisecond so that idle nodes alternate too.
                 let chance = u64::from(rng.next_u32()) % (expected / 4 + 500);
-                let rank = (member.health.is_suspected(now), !shared.contains(node), expected.saturating_add(chance));
+                let doubts = (member.health.unproved_until(now), member.health.is_suspected(now));
+                let rank = (doubts, !shared.contains(node), expected.saturating_add(chance));
                 candidates.push((rank, *node));
             }
         }

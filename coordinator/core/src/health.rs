@@ -17,7 +17,8 @@ pub(crate) struct Health {
     failed_until: MonotonicMillis,
     unready_until: MonotonicMillis,
     suspected_until: MonotonicMillis,
-    excluded_until: MonotonicMillis,
+    culprit_until: MonotonicMillis,
+    unproved_until: MonotonicMillis,
     /// The number of times it was excluded for a missing proof.
     unproved: u32,
 }
@@ -98,22 +99,32 @@ impl Health {
     }
 
     pub(crate) fn exclude(&mut self, now: MonotonicMillis) {
-        self.excluded_until = now.plus(EXCLUSION_MILLIS);
+        self.culprit_until = now.plus(EXCLUSION_MILLIS);
     }
 
     /// Excludes the node because it did not prove its partial signature in time. Earlier offences are forgotten once it
     /// has been in use for as long as the longest exclusion.
     pub(crate) fn exclude_unproved(&mut self, now: MonotonicMillis) {
-        if now > self.excluded_until.plus(EXCLUSION_MILLIS) {
+        if now > self.unproved_until.plus(EXCLUSION_MILLIS) {
             self.unproved = 0;
         }
         let millis = UNPROVED_MILLIS.saturating_mul(1 << self.unproved.min(10)).min(EXCLUSION_MILLIS);
         self.unproved = self.unproved.saturating_add(1);
-        self.excluded_until = self.excluded_until.max(now.plus(millis));
+        self.unproved_until = self.unproved_until.max(now.plus(millis));
     }
 
     pub(crate) fn is_excluded(&self, now: MonotonicMillis) -> bool {
-        now < self.excluded_until
+        self.is_culprit(now) || self.unproved_until(now).is_some()
+    }
+
+    /// Returns true if the node is excluded on evidence: a share or a proof that was invalid.
+    pub(crate) fn is_culprit(&self, now: MonotonicMillis) -> bool {
+        now < self.culprit_until
+    }
+
+    /// Returns the end of the node's exclusion for a missing proof, while it lasts.
+    pub(crate) fn unproved_until(&self, now: MonotonicMillis) -> Option<MonotonicMillis> {
+        (now < self.unproved_until).then_some(self.unproved_until)
     }
 
     pub(crate) fn is_suspected(&self, now: MonotonicMillis) -> bool {
@@ -126,7 +137,12 @@ impl Health {
     }
 
     pub(crate) fn may_sign(&self, now: MonotonicMillis) -> bool {
-        now >= self.failed_until && now >= self.unready_until && !self.is_excluded(now)
+        self.may_sign_as_last_resort(now) && !self.is_excluded(now)
+    }
+
+    /// As [`Self::may_sign`], but a missing proof does not count: an honest node that is busy misses the deadline too.
+    pub(crate) fn may_sign_as_last_resort(&self, now: MonotonicMillis) -> bool {
+        now >= self.failed_until && now >= self.unready_until && !self.is_culprit(now)
     }
 
     /// Microseconds after which an answer to one more item is expected.

@@ -61,7 +61,8 @@ pub const SUSPECT_MILLIS: u64 = 2_000;
 /// is used again without a restart of the coordinator.
 pub const EXCLUSION_MILLIS: u64 = 10 * 60 * 1_000;
 /// Time for which a node is excluded after it failed to prove its RSA partial signature, doubled each further time up
-/// to [`EXCLUSION_MILLIS`]. The node may be slow, or Byzantine and silent.
+/// to [`EXCLUSION_MILLIS`]. The node may be slow, or Byzantine and silent, so it is still asked when too few others are
+/// left.
 pub const UNPROVED_MILLIS: u64 = 10_000;
 /// Time after which a credential is read again while some nodes lack its shares. A repaired node is then used for
 /// signing again, so that others may fail.

@@ -178,6 +178,10 @@ impl Signing {
             self.avoid.iter().filter(|(_, until)| now < **until).map(|(node, _)| *node).collect();
         // A hedge is to do without the ones that are waited for.
         avoid.extend(self.attempts.values().filter(|attempt| !attempt.is_void).flat_map(Attempt::unanswered));
+        // A hedge is not worth the proofs that an excluded node could cause again.
+        if self.is_hopeful() {
+            avoid.extend(fleet.excluded(now));
+        }
         let chosen = fleet.choose(&self.job.key, &avoid, now, rng);
         self.is_short = chosen.is_err();
         match chosen {
@@ -397,7 +401,7 @@ impl Signing {
         // excluding all signers would let one Byzantine node stop every other document.
         if verdict.unproved.len() + verdict.culprits.len() < usize::from(self.rules.threshold.0) {
             for node in nodes_of(verdict.unproved) {
-                self.leave_out(node, NodeNote::Unproved, now);
+                self.leave_out(node, NodeNote::Unproved, now.plus(UNREADY_MILLIS));
             }
         }
         self.accuse(id, nodes_of(verdict.culprits), now);
@@ -410,13 +414,13 @@ impl Signing {
             return self.finish(Err(SignFailure::ViewStale));
         }
         for culprit in culprits {
-            self.leave_out(culprit, NodeNote::Culprit, now);
+            self.leave_out(culprit, NodeNote::Culprit, now.plus(SIGNING_DEADLINE_MILLIS));
         }
         self.void(id);
     }
 
-    fn leave_out(&mut self, node: NodeId, note: NodeNote, now: MonotonicMillis) {
-        self.avoid.insert(node, now.plus(SIGNING_DEADLINE_MILLIS));
+    fn leave_out(&mut self, node: NodeId, note: NodeNote, until: MonotonicMillis) {
+        self.avoid.insert(node, until);
         self.effects.push_back(Effect::Note { node, note });
     }
 

@@ -1,6 +1,6 @@
 //! RSA signing: nodes without commitments, and an invalid partial signature that only proofs can identify.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, LazyLock};
 
@@ -166,6 +166,47 @@ fn a_liar_that_refuses_its_proof_does_not_hide_behind_one_whose_proof_is_wrong()
     });
     assert_eq!(run.excluded, [(node(LIAR), NodeNote::Unproved), (node(4), NodeNote::Culprit)]);
     assert_eq!(run.outcome.map(|signed| signed.attempts), Ok(2));
+}
+
+#[test]
+fn late_proofs_of_honest_sites_cost_no_document() {
+    let mut fleet = fleet();
+    fleet.note(node(1), START, NodeNote::Unproved);
+    fleet.note(node(2), START, NodeNote::Unproved);
+    // Site 3 is late as well, so only site 4 is above suspicion once the liar is named.
+    let run = sign(&mut fleet, &DEALT.0.encode(), |site, item| match (&item.work, site) {
+        (_, LIAR) => lie(Lie::Proves, site, item),
+        (SignWork::Proof(_), 3) => None,
+        _ => Some(honest(site, item)),
+    });
+    assert_eq!(run.excluded, [(node(3), NodeNote::Unproved), (node(LIAR), NodeNote::Culprit)]);
+    assert_eq!(run.outcome.map(|signed| signed.signers), Ok([1, 2, 4].map(node).into()));
+}
+
+#[test]
+fn a_site_that_was_late_for_this_document_is_asked_again_if_needed() {
+    let mut fleet = fleet();
+    fleet.note(node(1), START, NodeNote::Unready { millis: 60_000 });
+    let first_set = OnceCell::new();
+    let run = sign(&mut fleet, &DEALT.0.encode(), |site, item| {
+        let is_first = first_set.get_or_init(|| signers_of(item)).iter().next() == Some(site);
+        match (&item.work, site) {
+            (_, LIAR) => lie(Lie::Proves, site, item),
+            (SignWork::Proof(_), _) if is_first => None,
+            _ => Some(honest(site, item)),
+        }
+    });
+    assert_eq!(run.excluded.len(), 2);
+    assert_eq!(run.outcome.map(|signed| signed.signers), Ok([2, 3, 4].map(node).into()));
+}
+
+#[test]
+fn a_hedge_takes_no_site_that_missed_a_proof() {
+    let mut fleet = fleet();
+    fleet.note(node(1), START, NodeNote::Unproved);
+    fleet.note(node(2), START, NodeNote::Unproved);
+    let run = sign(&mut fleet, &DEALT.0.encode(), |site, item| (site != 3).then(|| honest(site, item)));
+    assert!(matches!(run.outcome, Err(SignFailure::Unavailable { attempts: 1, .. })), "{:?}", run.outcome);
 }
 
 #[test]
