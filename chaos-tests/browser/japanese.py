@@ -187,7 +187,7 @@ class Guide(Week):
             file = self.work / "doctors.csv"
             file.write_bytes("\r\n".join(rows).encode("cp932"))
             self.sit("security-1", "一括処理", "加入者の登録")
-            self.browser.fill("CSV ファイル", str(file))
+            self.browser.fill("表（CSV か Excel のブック）", str(file))
             self.go("内容を確認")
 
         send("PK\x03\x04")

@@ -109,7 +109,7 @@ class Week:
     def upload(self, name: str, lines: list[str]) -> None:
         """Chooses a list as Japanese Excel saves it."""
         (self.work / name).write_bytes("".join(line + "\r\n" for line in lines).encode("cp932"))
-        self.browser.fill("List (CSV)", str(self.work / name))
+        self.browser.fill("List (CSV or Excel workbook)", str(self.work / name))
 
     def certify(self, csr: Path) -> Path:
         """Does the CA's own work."""

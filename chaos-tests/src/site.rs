@@ -13,6 +13,7 @@ use warifu_desk::crl::crl_command;
 use warifu_measure::Memory;
 use warifu_node::daemon::admin::AdminReply;
 use warifu_pki::CertificateSerial;
+use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, OrderCommand, SubjectFields};
 use warifu_testkit::http;
@@ -147,7 +148,6 @@ impl Bulk<'_> {
 /// Brings in a CRL of the cards' CA that has about this size and revokes no card in use.
 pub(crate) async fn bring_large_crl(cluster: &LocalCluster, bytes: u32) -> anyhow::Result<()> {
     const ENTRY_BYTES: u32 = 35;
-    const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
     let serial = |card: u32| CertificateSerial::new(&(1 << 120 | u128::from(card)).to_be_bytes());
     let revoked = (0..bytes / ENTRY_BYTES).map(serial).collect::<Result<Vec<_>, _>>()?;
     // The time is a number above that of every earlier CRL.

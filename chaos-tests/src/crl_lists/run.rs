@@ -12,6 +12,7 @@ use warifu_document::sample;
 use warifu_measure::{Latencies, Memory, Spread, load_average};
 use warifu_node::disk::config::StoreSection;
 use warifu_pki::CertificateSerial;
+use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::{CrlSet, DocumentKind, NodeId};
 use warifu_trial::card::new_trial_card_at;
 use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
@@ -36,7 +37,6 @@ const SESSIONS: usize = 8;
 const CALLERS: (u32, u32) = (4, 32);
 /// Time for them; it ends when the sessions' numbers are spent.
 const DAY: Duration = Duration::from_secs(60);
-const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 /// The size of each page cache. The CRLs would fill caches of the default size and the other cluster's work would not,
 /// so the ratio would measure a setting.
 const CACHE_BYTES: usize = 1 << 20;

@@ -36,7 +36,7 @@ mod views;
 
 pub use audit::{AuditAnswers, AuditBody, AuditFailure};
 pub use checks::{CardAnswer, SignersAnswer, TerminalShown, TerminalsAnswer, TerminalsBody};
-pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError, retry};
+pub use client::{ApiClient, ApiClientConfig, ApiError, Proxy, ProxyError, describe_failure, retry};
 pub use crls::{
     ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, RefusedCrl, RevocationsAnswer, RevocationsBody,
 };

@@ -1,37 +1,29 @@
 //! Reading of TLS private keys in the formats that CAs and tools produce.
 
 use rustls::pki_types::PrivateKeyDer;
-use rustls::pki_types::pem::PemObject as _;
-use warifu_protocol::text;
+use warifu_protocol::der_or_pem::{self, Object};
 
-/// Reads an unencrypted private key: DER, or PEM in any text encoding and with any surrounding text.
+/// Reads an unencrypted private key: DER, or PEM with any surrounding text.
 ///
 /// # Errors
 /// The message names what the file contains instead, and what to do.
 pub fn read_tls_key(file: &[u8]) -> Result<PrivateKeyDer<'static>, String> {
-    if file.first() == Some(&DER_SEQUENCE) {
-        return PrivateKeyDer::try_from(file.to_vec()).map_err(|_| ENCRYPTED_OR_OTHER.to_owned());
+    let objects = der_or_pem::read(file).map_err(|error| error.to_string())?;
+    let is_key = |object: &&Object| object.label.as_ref().is_none_or(|label| label.ends_with("PRIVATE KEY"));
+    let Some(key) = objects.iter().find(is_key) else {
+        let other = objects.into_iter().find_map(|object| object.label).unwrap_or_default();
+        return Err(format!("the file contains a {} but no private key", other.to_lowercase()));
+    };
+    if key.encryption.is_some() || key.label.as_deref() == Some("ENCRYPTED PRIVATE KEY") {
+        return Err(ENCRYPTED.to_owned());
     }
-    let text = text::decode(file);
-    let pem = text.as_ref().map_or(file, |text| text.as_bytes());
-    let has = |mark: &str| pem.windows(mark.len()).any(|part| part == mark.as_bytes());
-    PrivateKeyDer::from_pem_slice(pem).map_err(|error| {
-        if has("ENCRYPTED") {
-            ENCRYPTED.to_owned()
-        } else if has("BEGIN CERTIFICATE") {
-            "the file contains a certificate but no private key".to_owned()
-        } else {
-            error.to_string()
-        }
-    })
+    PrivateKeyDer::try_from(key.der.to_vec()).map_err(|_| ENCRYPTED_OR_OTHER.to_owned())
 }
 
 const ENCRYPTED: &str = "the key is encrypted, and Warifu does not prompt for its passphrase; decrypt it with `openssl pkey -in FILE -out \
      NEW`, and make the new file readable only by its owner";
 const ENCRYPTED_OR_OTHER: &str = "the file is not an unencrypted private key in DER; extract the key from a .pfx or .p12 file with `openssl pkcs12 \
      -in FILE -noenc`, or decrypt it with `openssl pkey -in FILE -out NEW`";
-/// First byte of a key that is not in PEM.
-const DER_SEQUENCE: u8 = 0x30;
 
 #[cfg(test)]
 mod tests {
@@ -60,7 +52,7 @@ mod tests {
             (sealed.as_bytes(), "is encrypted"),
             (certificate.as_bytes(), "contains a certificate"),
             (b"\x30\x03\x02\x01\x03", "pkcs12"),
-            (b"hello", "no items"),
+            (b"hello", "neither DER nor PEM"),
         ] {
             let error = read_tls_key(file).expect_err(said);
             assert!(error.contains(said), "{error}");

@@ -4,9 +4,9 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use clap::{Parser, Subcommand};
+use warifu_daemon::probe;
 use warifu_daemon::{Log, Process, ReloadError, Reloaded};
 use warifu_https::log_renewal;
-use warifu_protocol::probe;
 
 use crate::config::Config;
 use crate::daemon::{self, RunError, Running};

@@ -12,10 +12,10 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use warifu_daemon::connections::serve_plain;
+use warifu_daemon::probe::ProbeError;
 use warifu_https::limits::LINGER_QUIET;
 use warifu_https::{IsFavoured, TlsError, serve, tls_config};
 use warifu_protocol::cluster::RosterFileError;
-use warifu_protocol::probe::ProbeError;
 use warifu_protocol::transport::{ClientError, IdentityError, TlsIdentity};
 use warifu_protocol::{ClusterId, ClusterRecord, Genesis, GenesisError, Name, RosterChain, RosterFile, SpkiHash, text};
 

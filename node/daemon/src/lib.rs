@@ -9,6 +9,7 @@ pub mod health;
 mod log;
 #[cfg(target_os = "linux")]
 pub mod ports;
+pub mod probe;
 #[cfg(unix)]
 mod process;
 

@@ -3,8 +3,6 @@
 //! The types are inert: no IO, no clock, no policy. Whatever crosses a process boundary or is hashed, signed or stored
 //! is defined here.
 
-#[cfg(feature = "addresses")]
-pub mod addresses;
 pub mod audit;
 pub mod audit_query;
 pub mod backup;
@@ -17,6 +15,7 @@ pub mod command;
 pub mod crl_set;
 pub mod dealing;
 mod departure;
+pub mod der_or_pem;
 pub mod description;
 pub mod directory;
 pub mod document;
@@ -42,8 +41,6 @@ pub mod packet;
 pub mod peer;
 pub mod policy;
 pub mod printable;
-#[cfg(feature = "transport")]
-pub mod probe;
 pub mod recovery_light;
 pub mod refresh;
 pub mod refusal;

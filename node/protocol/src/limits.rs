@@ -1,8 +1,15 @@
 //! Bounds that are equal everywhere in a cluster. Bounds that one process may tune are in its configuration.
 
+/// One minute, for times that are counted in milliseconds.
+pub const MINUTE_MILLIS: u64 = 60 * 1000;
+/// One hour, likewise.
+pub const HOUR_MILLIS: u64 = 60 * MINUTE_MILLIS;
+/// One day, likewise.
+pub const DAY_MILLIS: u64 = 24 * HOUR_MILLIS;
+
 /// Longest session: from the statement's not-before to its not-after. The practice of the deployed service is one PIN
 /// per working day.
-pub const SESSION_MILLIS_MAX: u64 = 18 * 60 * 60 * 1000;
+pub const SESSION_MILLIS_MAX: u64 = 18 * HOUR_MILLIS;
 /// Most signatures that one session may ask for; a busy clinic writes some hundred prescriptions a day.
 pub const SESSION_SIGNATURES_MAX: u32 = 10_000;
 /// A nonce older than this is dropped unused: it bounds how long a share can be completed after a stop, and what a
@@ -45,7 +52,7 @@ pub const LOG_AHEAD_MILLIS_MAX: u64 = 1_000;
 pub const CRLS_MAX: u32 = 10_000;
 /// A CRL that has been stale for so long while its CA renews others belongs to a distribution point that is no more, as
 /// when municipalities merge: what it says of certificates goes on to count, and nobody is told that it is stale.
-pub const CRL_ABANDONED_MILLIS: u64 = 30 * 24 * 60 * 60 * 1000;
+pub const CRL_ABANDONED_MILLIS: u64 = 30 * DAY_MILLIS;
 /// CRLs of one CA that share a name of a distribution point. A CA has one, and for a while another when it goes over to
 /// a new way of cutting them.
 pub const CRLS_AT_POINT_MAX: usize = 16;
@@ -84,7 +91,7 @@ pub const ROSTER_CONSENTS_PER_REPLY_MAX: usize = 256;
 pub const SIGNATURE_BYTES_MAX: usize = 512;
 /// Longest life of an order, from its check to its not-after: an order that lies in a drawer for longer must be written
 /// again.
-pub const ORDER_MILLIS_MAX: u64 = 7 * 24 * 60 * 60 * 1000;
+pub const ORDER_MILLIS_MAX: u64 = 7 * DAY_MILLIS;
 /// Starts in a row that end before a confirmation; a node that fails more often must be looked at.
 pub const EARLIER_BOOTS_MAX: usize = 256;
 /// Cards bound to one credential at once.
@@ -96,7 +103,7 @@ pub const SESSIONS_OPEN_MAX: usize = 16;
 pub const WORKPLACES_MAX: usize = 32;
 /// A holder counts as working at a facility for this long after a login there: a year, for whoever comes once a year.
 /// After it the facility's platform has to see the card again.
-pub const WORKPLACE_MILLIS: u64 = 366 * 24 * 60 * 60 * 1000;
+pub const WORKPLACE_MILLIS: u64 = 366 * DAY_MILLIS;
 /// Stops of objects that a node does not know yet, which it holds all the same (about 1 KiB each): room for what an
 /// officer may order while a node is behind. Known objects bound themselves.
 pub const HOLDS_UNKNOWN_MAX: usize = 10_000;
@@ -127,7 +134,7 @@ pub const INBOX_KEPT_ORDERS_MAX: u64 = 2_000_000;
 /// Bytes of these orders, which every snapshot carries. A binding that has ended has none.
 pub const INBOX_KEPT_BYTES_MAX: u64 = 1024 * 1024 * 1024;
 /// Time for which the inbox keeps an order after its expiry, so that officers see its outcome after a weekend.
-pub const INBOX_KEPT_MILLIS: u64 = 3 * 24 * 60 * 60 * 1000;
+pub const INBOX_KEPT_MILLIS: u64 = 3 * DAY_MILLIS;
 /// Largest sealed packet of a dealing: 256 seeds of 32 bytes.
 pub const KEY_PACKET_BYTES_MAX: usize = 12 * 1024;
 /// Keys of which a site that lost its shares asks another in one call.

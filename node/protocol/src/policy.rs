@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::limits::{ENTRY_LAG_MILLIS, ORDER_MILLIS_MAX, SESSION_MILLIS_MAX, SESSION_SIGNATURES_MAX};
+use crate::limits::{ENTRY_LAG_MILLIS, MINUTE_MILLIS, ORDER_MILLIS_MAX, SESSION_MILLIS_MAX, SESSION_SIGNATURES_MAX};
 use crate::{OfficerEntry, OfficerRole, UnixMillis};
 
 /// The classes of officer commands; every command belongs to exactly one.
@@ -340,20 +340,19 @@ impl Policy {
     /// # Errors
     /// Names the first field or row that is wrong.
     pub fn check(&self, officers: &[OfficerEntry]) -> Result<(), PolicyError> {
-        const MINUTE: u64 = 60_000;
         let ranges: [(&'static str, u64, u64, u64); 8] = [
-            ("session_millis_max", self.session_millis_max, MINUTE, SESSION_MILLIS_MAX),
+            ("session_millis_max", self.session_millis_max, MINUTE_MILLIS, SESSION_MILLIS_MAX),
             ("session_signatures_max", u64::from(self.session_signatures_max), 1, u64::from(SESSION_SIGNATURES_MAX)),
-            ("crl_age_millis_max", self.crl_age_millis_max, MINUTE, 31 * 24 * 60 * MINUTE),
-            ("clock_skew_millis_max", self.clock_skew_millis_max, SKEW_MILLIS_MIN, 5 * MINUTE),
-            ("ceremony_millis_max", self.ceremony_millis_max, 1000, 60 * MINUTE),
-            ("order_millis_max", self.order_millis_max, MINUTE, ORDER_MILLIS_MAX),
-            ("binding_delay_millis", self.binding_delay_millis, 1000, 31 * 24 * 60 * MINUTE),
+            ("crl_age_millis_max", self.crl_age_millis_max, MINUTE_MILLIS, 31 * 24 * 60 * MINUTE_MILLIS),
+            ("clock_skew_millis_max", self.clock_skew_millis_max, SKEW_MILLIS_MIN, 5 * MINUTE_MILLIS),
+            ("ceremony_millis_max", self.ceremony_millis_max, 1000, 60 * MINUTE_MILLIS),
+            ("order_millis_max", self.order_millis_max, MINUTE_MILLIS, ORDER_MILLIS_MAX),
+            ("binding_delay_millis", self.binding_delay_millis, 1000, 31 * 24 * 60 * MINUTE_MILLIS),
             (
                 "destroy_after_revocation_millis",
                 self.destroy_after_revocation_millis.unwrap_or(0),
                 0,
-                366 * 24 * 60 * MINUTE,
+                366 * 24 * 60 * MINUTE_MILLIS,
             ),
         ];
         for (field, value, minimum, maximum) in ranges {
@@ -362,7 +361,7 @@ impl Policy {
             }
         }
         // The default, or an age that leaves time to end before the next.
-        let (value, maximum) = (self.refresh_after_millis, 10 * 366 * 24 * 60 * MINUTE);
+        let (value, maximum) = (self.refresh_after_millis, 10 * 366 * 24 * 60 * MINUTE_MILLIS);
         if value != 0 && !(REFRESH_MILLIS_MIN..=maximum).contains(&value) {
             return Err(PolicyError::OutOfRange {
                 field: "refresh_after_millis",

@@ -1,6 +1,7 @@
 //! Builds the search index of holders, and counts the certificates that end soon.
 
 use std::time::Duration;
+use warifu_protocol::limits::DAY_MILLIS;
 
 use tokio::sync::watch;
 
@@ -17,7 +18,6 @@ const IDLE_REST: Duration = Duration::from_secs(5);
 const FAILURE_REST: Duration = Duration::from_secs(60);
 /// The periods for which ending certificates are counted.
 const PERIOD_DAYS: [u64; 3] = [14, 30, 90];
-const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 /// Works until `stop` says so.
 pub(crate) async fn run(context: NodeContext, mut stop: watch::Receiver<bool>) {

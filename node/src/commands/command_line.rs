@@ -8,8 +8,9 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand};
+use warifu_daemon::probe;
 use warifu_protocol::wire::ObjectRef;
-use warifu_protocol::{Name, NodeId, Sha256, TerminalId, UnixMillis, printable, probe};
+use warifu_protocol::{Name, NodeId, Sha256, TerminalId, UnixMillis, printable};
 
 use super::recover::command::RecoverCommand;
 use super::replacement;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use warifu_daemon::LogSettings;
-use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
+use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DAY_MILLIS};
 use warifu_protocol::{NodeId, Policy, Sha256, text};
 
 /// `warifu-node --config FILE`. Relative paths are taken from the file's own directory.
@@ -258,8 +258,6 @@ impl Default for BackgroundSection {
 
 /// The largest `raft.snapshot_entries`. Nodes keep the marks of many more entries, so that they can vouch for a snapshot.
 const SNAPSHOT_ENTRIES_MAX: u64 = 32_768;
-
-const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 /// Largest configuration file that is read.
 const CONFIG_BYTES_MAX: u64 = 256 * 1024;

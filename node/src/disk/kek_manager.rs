@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
@@ -153,13 +154,12 @@ impl KekManager {
     }
 
     async fn keep(self: &Arc<Self>) {
-        let mut pause = RETRY_MIN;
-        while !self.local.is_unlocked() {
+        let pauses = ExponentialBuilder::new().with_min_delay(RETRY_MIN).with_max_delay(RETRY_MAX).without_max_times();
+        for pause in pauses.build().take_while(|_| !self.local.is_unlocked()) {
             tokio::time::sleep(pause).await;
             if self.reach().await {
                 tracing::info!("the key-encryption key is available; shares are unlocked");
             }
-            pause = (pause * 2).min(RETRY_MAX);
         }
         // Not where the KEK is asked: an answer after the deadline unlocks the store too, though nobody waits for it.
         self.report.lock().trouble = None;

@@ -11,14 +11,13 @@ use rcgen::{
     RevocationReason, RevokedCertParams, SerialNumber, SignatureAlgorithm, SigningKey,
 };
 use warifu_pki::{Certificate, encode_hc_roles};
+pub use warifu_protocol::limits::{DAY_MILLIS as DAY, HOUR_MILLIS as HOUR};
 use warifu_protocol::{AnchorEntry, AnchorKind, Blob, SpkiHash, SubjectFields, UnixMillis};
 use x509_cert::ext::pkix::CertificatePolicies;
 use x509_cert::ext::pkix::certpolicy::PolicyInformation;
 
 /// 2026-01-01T00:00:00Z, when the trial clusters are founded.
 pub const NOW: UnixMillis = UnixMillis(1_767_225_600_000);
-pub const HOUR: u64 = 60 * 60 * 1000;
-pub const DAY: u64 = 24 * HOUR;
 const SUBJECT_DIRECTORY_ATTRIBUTES: [u64; 4] = [2, 5, 29, 9];
 const CERTIFICATE_POLICIES: [u64; 4] = [2, 5, 29, 32];
 

@@ -1,5 +1,6 @@
 //! Errors of the client.
 
+use std::error::Error as _;
 use std::time::Duration;
 
 use crate::{PROBLEM_TYPE_PREFIX, Problem, ProblemCode};
@@ -51,10 +52,15 @@ pub enum ApiError {
 /// Prefix of the reason when no connection was established.
 pub(super) const NOT_CONNECTED: &str = "no connection: ";
 
-/// Formats an error with all its causes on one line.
-pub(super) fn causes(error: &(dyn std::error::Error + 'static)) -> String {
-    let causes = std::iter::successors(Some(error), |error| error.source());
-    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+/// Describes a failed request on one line, with all its causes.
+#[must_use]
+pub fn describe_failure(error: &reqwest::Error) -> String {
+    // The error itself says only that a request failed.
+    let causes = std::iter::successors(Some(error.source().unwrap_or(error)), |error| (*error).source());
+    let mut parts = Vec::from_iter(causes.map(ToString::to_string));
+    parts.retain(|part| !part.starts_with("client error ("));
+    let advice = error.proxy_url().map_or("", |_| "; if this host needs no proxy, list it in NO_PROXY");
+    parts.join(": ") + advice
 }
 
 impl ApiError {

@@ -1,7 +1,6 @@
 //! A client of the coordinator over HTTPS, with a TLS client certificate.
 
 mod calls;
-mod connect;
 mod error;
 mod failover;
 mod proxy;
@@ -9,6 +8,6 @@ pub mod retry;
 mod tls;
 mod transport;
 
-pub use error::ApiError;
+pub use error::{ApiError, describe_failure};
 pub use proxy::{Proxy, ProxyError};
 pub use transport::{ApiClient, ApiClientConfig};

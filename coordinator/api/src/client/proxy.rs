@@ -1,20 +1,20 @@
-//! HTTP proxies: selection for a request, and the `CONNECT` tunnel.
+//! The choice of an HTTP proxy, and clients that follow it.
 
 use std::fmt;
-use std::io;
 use std::net::IpAddr;
 use std::str::FromStr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use http::Uri;
 use http::uri::Scheme;
-use hyper_util::client::legacy::connect::proxy::Tunnel;
 use hyper_util::client::proxy::matcher::{Intercept, Matcher};
-use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
-use tower::{ServiceExt as _, service_fn};
+use reqwest::{Client, redirect};
+use rustls::ClientConfig;
 
-use super::connect::{CONNECT_DEADLINE, connect};
+/// The time for a connection, with its tunnel and its TLS handshake. It is shorter than a request's deadline, so that
+/// another coordinator can be tried.
+const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
 
 /// The HTTP proxy that connections go through. TLS runs from end to end inside a `CONNECT` tunnel. Loopback addresses
 /// and the hosts in `NO_PROXY` are always reached directly.
@@ -23,7 +23,6 @@ use super::connect::{CONNECT_DEADLINE, connect};
 #[derive(Clone)]
 pub struct Proxy {
     matcher: Arc<Matcher>,
-    is_optional: bool,
 }
 
 /// A setting that names no usable proxy. It is not quoted, since it may hold a password.
@@ -35,21 +34,13 @@ impl Proxy {
     /// Returns the proxy that `HTTPS_PROXY`, `HTTP_PROXY` or `ALL_PROXY` names, in upper or lower case.
     #[must_use]
     pub fn from_environment() -> Self {
-        Self { matcher: Arc::new(Matcher::from_env()), is_optional: true }
+        Self { matcher: Arc::new(Matcher::from_env()) }
     }
 
     /// Connects directly and ignores the environment.
     #[must_use]
     pub fn none() -> Self {
-        Self { matcher: Arc::new(Matcher::builder().build_lossy()), is_optional: false }
-    }
-
-    /// Returns true if a host is tried directly when the proxy cannot reach it. This applies to the environment's
-    /// proxy, which is set for all programs and often leads to the internet, while the coordinator is on a closed
-    /// network.
-    #[must_use]
-    pub const fn is_optional(&self) -> bool {
-        self.is_optional
+        Self { matcher: Arc::new(Matcher::builder().build_lossy()) }
     }
 
     /// Returns the proxy for this address, if there is one.
@@ -59,14 +50,30 @@ impl Proxy {
         via.filter(|_| !address.host().is_some_and(is_this_machine))
     }
 
-    /// Opens a TCP connection to the host of this address, through the proxy where there is one.
-    ///
-    /// # Errors
-    /// The error lists the proxy and the addresses that were tried, each with the reason why it failed.
-    pub async fn connect(self, address: Uri) -> io::Result<TokioIo<TcpStream>> {
-        match self.for_address(&address) {
-            Some(via) => connect_through(&via, address, self.is_optional).await,
-            None => connect(address).await,
+    /// Returns a client that uses this proxy. It follows no redirect, and never goes round a proxy that fails.
+    #[must_use]
+    pub fn client(&self, tls: ClientConfig) -> Client {
+        Client::builder()
+            .tls_backend_preconfigured(tls)
+            .proxy(self.for_scheme("http"))
+            .proxy(self.for_scheme("https"))
+            .connect_timeout(CONNECT_DEADLINE)
+            .redirect(redirect::Policy::none())
+            .build()
+            .expect("a client with a TLS configuration of its own reads nothing that could fail")
+    }
+
+    /// Each scheme may have its own proxy, and so its own password.
+    fn for_scheme(&self, scheme: &'static str) -> reqwest::Proxy {
+        let this = self.clone();
+        let proxy = reqwest::Proxy::custom(move |url| {
+            let via = this.for_address(&url.as_str().parse().ok()?).filter(|_| url.scheme() == scheme)?;
+            Some(via.uri().to_string())
+        });
+        let any_host = format!("{scheme}://host.invalid").parse().expect("a URI");
+        match self.for_address(&any_host).and_then(|via| via.basic_auth().cloned()) {
+            Some(credentials) => proxy.custom_http_auth(credentials),
+            None => proxy,
         }
     }
 }
@@ -79,10 +86,8 @@ impl FromStr for Proxy {
         if text.is_empty() || text.eq_ignore_ascii_case("none") {
             return Ok(Self::none());
         }
-        let with_exceptions = |hosts: String| Self {
-            matcher: Arc::new(Matcher::builder().all(text).no(hosts).build_lossy()),
-            is_optional: false,
-        };
+        let with_exceptions =
+            |hosts: String| Self { matcher: Arc::new(Matcher::builder().all(text).no(hosts).build_lossy()) };
         // The matcher silently drops what it cannot read.
         let via = with_exceptions(String::new()).for_address(&Uri::from_static("https://host.invalid"));
         via.filter(|via| via.uri().host().is_some_and(|host| !host.is_empty())).ok_or(ProxyError)?;
@@ -95,23 +100,6 @@ impl fmt::Debug for Proxy {
         // The matcher omits passwords.
         self.matcher.fmt(f)
     }
-}
-
-async fn connect_through(via: &Intercept, address: Uri, is_optional: bool) -> io::Result<TokioIo<TcpStream>> {
-    let mut tunnel = Tunnel::new(via.uri().clone(), service_fn(connect));
-    if let Some(credentials) = via.basic_auth() {
-        tunnel = tunnel.with_auth(credentials.clone());
-    }
-    let reason = match tokio::time::timeout(CONNECT_DEADLINE, tunnel.oneshot(address.clone())).await {
-        Ok(Ok(stream)) => return Ok(stream),
-        Ok(Err(error)) => super::error::causes(&error),
-        Err(_) => format!("no tunnel within {CONNECT_DEADLINE:?}"),
-    };
-    let failure = format!("through the proxy {}: {reason}", via.uri());
-    if !is_optional {
-        return Err(io::Error::other(failure));
-    }
-    connect(address).await.map_err(|error| io::Error::other(format!("{failure}; directly: {error}")))
 }
 
 fn is_this_machine(host: &str) -> bool {
@@ -129,6 +117,7 @@ mod tests {
     use tokio::task::JoinHandle;
 
     use super::*;
+    use crate::ApiClient;
 
     /// A proxy that gives one answer, and returns the request that it got.
     async fn must_serve(status: &'static str) -> (Proxy, JoinHandle<String>) {
@@ -149,28 +138,20 @@ mod tests {
     const COORDINATOR: &str = "https://coordinator.invalid:8443";
 
     #[tokio::test]
-    async fn a_call_goes_through_a_tunnel_and_a_refusal_names_the_proxy_without_its_password() {
-        let (proxy, request) = must_serve("200 OK").await;
+    async fn a_refused_tunnel_names_the_proxy_without_its_password() {
+        let (proxy, request) = must_serve("407 Proxy Authentication Required").await;
         assert!(!format!("{proxy:?}").contains("secret"));
-        proxy.connect(Uri::from_static(COORDINATOR)).await.expect("a tunnel");
+        let ca = rcgen::generate_simple_self_signed([]).expect("a certificate").cert.pem();
+        let client = ApiClient::anonymous(COORDINATOR.to_owned(), ca.into(), Duration::from_secs(60), Some(proxy));
+        let error = client.expect("a client").status().await.expect_err("refused");
+        assert!(error.was_never_sent());
+        let said = error.to_string();
+        assert!(said.contains("proxy (http://127.0.0.1:") && said.contains("authorization required"), "{said}");
+        assert!(!said.contains("secret") && said.contains("NO_PROXY"), "{said}");
+
         let request = request.await.expect("a request");
         assert!(request.starts_with("CONNECT coordinator.invalid:8443 "), "{request}");
         assert!(request.contains("Proxy-Authorization: Basic Y2xpbmljOnNlY3JldA=="), "{request}");
-
-        let (proxy, _) = must_serve("407 Proxy Authentication Required").await;
-        let said = proxy.connect(Uri::from_static(COORDINATOR)).await.expect_err("refused").to_string();
-        assert!(said.contains("the proxy http://127.0.0.1:") && said.contains("authorization required"), "{said}");
-        assert!(!said.contains("secret") && !said.contains("directly"), "{said}");
-    }
-
-    #[tokio::test]
-    async fn a_host_that_the_environments_proxy_does_not_reach_is_tried_directly() {
-        let host = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let address = host.local_addr().expect("an address");
-        let (proxy, _) = must_serve("403 Forbidden").await;
-        let via = proxy.for_address(&Uri::from_static(COORDINATOR)).expect("a proxy");
-        let stream = connect_through(&via, format!("https://{address}").parse().expect("a URI"), true).await;
-        assert_eq!(stream.expect("connected").inner().peer_addr().expect("a peer"), address);
     }
 
     #[test]

@@ -8,19 +8,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use http::header::{ACCEPT, CONTENT_TYPE};
-use http::{Method, Request, StatusCode, Uri};
-use http_body_util::{BodyExt, Full, Limited};
-use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::Client;
-use hyper_util::rt::TokioExecutor;
+use http::{Method, StatusCode, Uri};
+use http_body_util::{BodyExt as _, Limited};
 use parking_lot::Mutex;
+use reqwest::{Body, Client, Request};
+use rustls::ClientConfig;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize as _, Serialize};
 use serde_json::Value;
 use warifu_protocol::Fault;
 
-use super::connect::Connector;
-use super::error::{ApiError, NOT_CONNECTED, causes};
+use super::error::{ApiError, NOT_CONNECTED, describe_failure};
 use super::failover::{Failure, Outcome, ask_each, resend};
 use super::proxy::Proxy;
 use super::tls;
@@ -31,7 +29,6 @@ use crate::{
 };
 
 type Exchange<'a> = Pin<Box<dyn Future<Output = Outcome> + Send + 'a>>;
-type Pool = Client<HttpsConnector<Connector>, Full<Bytes>>;
 
 /// The coordinator's address and the client's TLS identity.
 ///
@@ -74,8 +71,10 @@ pub struct ApiClient {
     recovery: Arc<AtomicU64>,
     deadline: Duration,
     resend_after: Option<Duration>,
-    connector: HttpsConnector<Connector>,
-    pool: Arc<Mutex<Pool>>,
+    proxy: Proxy,
+    tls: Arc<ClientConfig>,
+    /// It is replaced to get rid of its connections.
+    pool: Arc<Mutex<Client>>,
 }
 
 impl fmt::Debug for ApiClient {
@@ -117,19 +116,16 @@ impl ApiClient {
 
     fn build(config: &ApiClientConfig, proxy: Option<Proxy>, is_identified: bool) -> Result<Self, ApiError> {
         let bases = config.base.split(',').map(base_url).collect::<Result<_, _>>()?;
-        let connector = HttpsConnectorBuilder::new()
-            .with_tls_config(tls::client_config(config, is_identified)?)
-            .https_only()
-            .enable_http1()
-            .wrap_connector(Connector(proxy.unwrap_or_else(Proxy::from_environment)));
+        let (proxy, tls) = (proxy.unwrap_or_else(Proxy::from_environment), tls::client_config(config, is_identified)?);
         Ok(Self {
             bases,
             first: Arc::default(),
             recovery: Arc::default(),
             deadline: config.deadline,
             resend_after: None,
-            pool: Arc::new(Mutex::new(empty_pool(&connector))),
-            connector,
+            pool: Arc::new(Mutex::new(proxy.client(tls.clone()))),
+            proxy,
+            tls: Arc::new(tls),
         })
     }
 
@@ -298,11 +294,8 @@ impl ApiClient {
     ) -> Exchange<'a> {
         Box::pin(async move {
             let url = format!("{base}{path}");
-            let mut request = Request::builder()
-                .method(method)
-                .uri(&url)
-                .header(ACCEPT, "application/json")
-                .header(API_VERSION_HEADER, API_VERSION);
+            let request = self.pool.lock().request(method, &url);
+            let mut request = request.header(ACCEPT, "application/json").header(API_VERSION_HEADER, API_VERSION);
             if let Some(content_type) = content_type {
                 request = request.header(CONTENT_TYPE, content_type);
             }
@@ -310,13 +303,13 @@ impl ApiClient {
             if recovery > 0 {
                 request = request.header(ROSTER_REVISION_HEADER, recovery);
             }
-            let request = request.body(Full::new(body)).map_err(|_| (ApiError::Url { url }, Value::Null));
+            let request = request.body(body).build().map_err(|_| (ApiError::Url { url }, Value::Null));
             self.attempt(base, request?).await
         })
     }
 
     /// Sends a request once, and returns the response if it is a success.
-    async fn attempt(&self, base: &str, request: Request<Full<Bytes>>) -> Outcome {
+    async fn attempt(&self, base: &str, request: Request) -> Outcome {
         let late = |_| Err(ApiError::Deadline { url: base.to_owned(), deadline: self.deadline });
         let response = tokio::time::timeout(self.deadline, self.exchange(base, request)).await.unwrap_or_else(late);
         if response.as_ref().is_err_and(ApiError::is_outcome_unknown) {
@@ -344,15 +337,16 @@ impl ApiClient {
         })
     }
 
-    async fn exchange(&self, base: &str, request: Request<Full<Bytes>>) -> Result<(StatusCode, Bytes), ApiError> {
-        let unreachable = |prefix: &str, error: &(dyn std::error::Error + 'static)| ApiError::Unreachable {
+    async fn exchange(&self, base: &str, request: Request) -> Result<(StatusCode, Bytes), ApiError> {
+        let unreachable = |prefix: &str, reason: String| ApiError::Unreachable {
             url: base.to_owned(),
-            reason: format!("{prefix}{}", causes(error).replace(CA_SHOWN, CA_SHOWN_IN_WORDS)),
+            reason: format!("{prefix}{}", reason.replace(CA_SHOWN, CA_SHOWN_IN_WORDS)),
         };
         let recovery = roster_revision(request.headers());
-        let response = self.pool.lock().request(request);
-        let response =
-            response.await.map_err(|error| unreachable(if error.is_connect() { NOT_CONNECTED } else { "" }, &error))?;
+        let response = self.pool.lock().execute(request);
+        let response = response.await.map_err(|error| {
+            unreachable(if error.is_connect() { NOT_CONNECTED } else { "" }, describe_failure(&error))
+        })?;
         if response.headers().get(API_VERSION_HEADER).is_some_and(version::is_outdated) {
             let detail = format!("the coordinator at {base} is older than 0.5.0: have its operator upgrade it");
             // The status makes the client try the next coordinator.
@@ -360,8 +354,8 @@ impl ApiClient {
             return Err(ApiError::Problem(Box::new(problem)));
         }
         let (status, served) = (response.status(), roster_revision(response.headers()));
-        let body = Limited::new(response.into_body(), ANSWER_BYTES_MAX).collect().await;
-        let body = body.map_err(|error| unreachable("", error.as_ref()))?.to_bytes();
+        let body = Limited::new(Body::from(response), ANSWER_BYTES_MAX).collect().await;
+        let body = body.map_err(|error| unreachable("", error.to_string()))?.to_bytes();
         if let Some(recovery) = recovery.filter(|_| served.is_none()) {
             // The retired machines may still run 0.5.0, which ignores the header.
             let unchecked = Self { bases: [base.to_owned()].into(), recovery: Arc::default(), ..self.only(0) };
@@ -378,17 +372,13 @@ impl ApiClient {
 
     /// Whatever broke one pooled connection has probably broken the others. Running requests keep theirs.
     fn drop_connections(&self) {
-        *self.pool.lock() = empty_pool(&self.connector);
+        *self.pool.lock() = self.proxy.client(ClientConfig::clone(&self.tls));
     }
 }
 
 fn read<A: DeserializeOwned>((status, body): (StatusCode, Value)) -> Result<A, (ApiError, Value)> {
     lenient::read(body)
         .map_err(|error| (ApiError::Unexpected { status: status.as_u16(), reason: error.to_string() }, Value::Null))
-}
-
-fn empty_pool(connector: &HttpsConnector<Connector>) -> Pool {
-    Client::builder(TokioExecutor::new()).build(connector.clone())
 }
 
 /// Checks that `text` is `https://host[:port]`, and removes surrounding spaces and a trailing slash.

@@ -3,11 +3,9 @@
 use serde::{Deserialize, Serialize};
 use warifu_pages::{Text, text};
 use warifu_protocol::UnixMillis;
+pub(crate) use warifu_protocol::limits::{DAY_MILLIS as DAY, HOUR_MILLIS as HOUR, MINUTE_MILLIS as MINUTE};
 
 pub(crate) const SECOND: u64 = 1000;
-pub(crate) const MINUTE: u64 = 60 * SECOND;
-pub(crate) const HOUR: u64 = 60 * MINUTE;
-pub(crate) const DAY: u64 = 24 * HOUR;
 
 /// The time that a report covers: from `from`, up to but not including `to`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -11,6 +11,7 @@ use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile, Review, approvals_text};
 use warifu_desk::renewal::KeyNote;
 use warifu_desk::{Desk, Outcome, Plan, Request};
+use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Name, ObjectVersion, OrderCommand, OrderId, limits};
 
 use super::connection::ConnectionArgs;
@@ -459,7 +460,6 @@ fn next_steps(cluster: &ClusterRecord, order: &OrderFile, paths: &[PathBuf]) -> 
     )
 }
 
-const HOUR_MILLIS: u64 = 60 * 60 * 1000;
 /// One day, because the officers may work at different places.
 const VALID_HOURS: u64 = 24;
 const VALID_HOURS_MAX: u64 = limits::ORDER_MILLIS_MAX / HOUR_MILLIS;

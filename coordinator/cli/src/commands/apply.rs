@@ -186,12 +186,12 @@ fn handover_code(args: &ApplyArgs) -> Result<Option<HandoverCode>, CommandError>
                 std::io::stdin().is_terminal().then(|| rpassword::prompt_password("Handover code / 引き継ぎコード: "));
             let unread =
                 || CommandError::Usage("no terminal can ask for the handover code; pass --handover-file".to_owned());
-            Zeroizing::new(typed.and_then(Result::ok).ok_or_else(unread)?.into_bytes())
+            Zeroizing::new(typed.and_then(Result::ok).ok_or_else(unread)?)
         }
         None => return Ok(None),
     };
     let mistyped = |error: HandoverCodeError| CommandError::Usage(format!("{error} / {}", error.japanese()));
-    String::from_utf8_lossy(&typed).parse().map(Some).map_err(mistyped)
+    typed.parse().map(Some).map_err(mistyped)
 }
 
 fn sign(args: &ApplyArgs, file: &[u8]) -> Result<Vec<u8>, CardError> {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use warifu_client::interrupt::interrupted;
 use warifu_console::{ConsoleConfig, start};
 use warifu_protocol::limits;
+use warifu_protocol::limits::HOUR_MILLIS;
 
 use crate::args::{ConnectionArgs, RegistrarArgs, RosterPinArg};
 use crate::console::Console;
@@ -70,6 +71,5 @@ pub(crate) async fn run(args: ConsoleArgs, console: Console) -> Result<(), Comma
     Ok(())
 }
 
-const HOUR_MILLIS: u64 = 60 * 60 * 1000;
 /// Three days, so that an order waits in the inbox over a weekend.
 const VALID_HOURS: u64 = 72;

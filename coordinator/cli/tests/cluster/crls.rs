@@ -9,13 +9,13 @@ use parking_lot::Mutex;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
 use warifu_pki::Certificate;
+use warifu_protocol::limits::DAY_MILLIS;
 use warifu_testkit::Wait;
 use warifu_testkit::http::{self, Message};
 use warifu_trial::pki::{Revoked, list_times};
 
 use crate::cluster::commands::{Desk, Ended};
 
-const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Serves what it has now to whoever asks; nothing means that the CA is out of order.

@@ -7,13 +7,13 @@ use warifu_api::ApiError;
 use warifu_client::keys::KeyKind;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
+use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::{DocumentKind, NodeId};
 use warifu_testkit::{Wait, ensure_eq, http, until, until_some};
 
 use crate::cluster::commands::{Desk, until_all_applied};
 use crate::cluster::{Running, running};
 
-const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 /// The lifetimes of a CRL that is to go stale. One that expires on its way is rightly refused, so the next gets longer.
 const SHORT_MILLIS: [u64; 3] = [2_000, 8_000, 32_000];
 /// The deadline for a change to be reported on a busy machine.

@@ -3,13 +3,12 @@
 use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::Prepared;
 use warifu_document::sample;
+use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_protocol::{DocumentKind, UnixMillis};
 use warifu_trial::cluster::LocalCluster;
 
 use crate::cluster::coordinators::code;
 use crate::cluster::{running, running_under};
-
-const HOUR_MILLIS: u64 = 60 * 60 * 1000;
 
 /// A document with an id of its own.
 fn prescription(number: u32) -> String {

@@ -5,6 +5,7 @@ use warifu_coordinator_core::NodeView;
 use warifu_coordinator_core::readiness::{Findings, Report};
 use warifu_https::Validity;
 use warifu_protocol::health::{Cause, KeyAlgorithm, KeyGroup, LAG_MILLIS_MAX, NodeHealth, Reason};
+use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::wire::{CrlView, NodeStatus};
 use warifu_protocol::{AnchorKind, ClusterId, ClusterRecord, CredentialId, NodeId, Policy, UnixMillis};
 use warifu_testkit::{Ca, HOUR, NOW, cluster_record, node, node_status, set_validity};
@@ -12,7 +13,6 @@ use warifu_testkit::{Ca, HOUR, NOW, cluster_record, node, node_status, set_valid
 use super::crls::NAMED_MAX;
 use super::*;
 
-const DAY: u64 = 24 * HOUR;
 const ALL: &[u8] = &[1, 2, 3, 4, 5];
 
 fn cluster() -> ClusterRecord {
@@ -327,7 +327,7 @@ fn a_faulty_key_is_named() {
 
 /// A CA whose certificate is valid between these days from now.
 fn ca(issuer: Option<&Ca>, name: &str, from: i64, to: i64) -> Ca {
-    let day = |days: i64| UnixMillis(NOW.0.saturating_add_signed(days * DAY.cast_signed()));
+    let day = |days: i64| UnixMillis(NOW.0.saturating_add_signed(days * DAY_MILLIS.cast_signed()));
     let edit = |params: &mut rcgen::CertificateParams| {
         params.distinguished_name.remove(rcgen::DnType::CountryName);
         set_validity(params, day(from), day(to));

@@ -10,9 +10,9 @@ use spki::AlgorithmIdentifierOwned;
 use warifu_client::card::{Card, CardAlgorithm, CardError, Pin};
 use warifu_client::error::chain;
 use warifu_client::files::ber::{self, BerFault};
-use warifu_client::files::pem;
 use warifu_client::signed_data::{self, Content, Hash, SHA_256, SHA_384};
 use warifu_pki::{Certificate, CertificateError, CertificateKeyError, SignatureAlgorithm};
+use warifu_protocol::der_or_pem::{self, Object};
 
 use crate::refusal::{Reason, Refusal};
 
@@ -76,17 +76,12 @@ fn decode(cms: &[u8]) -> Result<(SignedData, Vec<Any>), Refusal> {
     if cms.len() > CMS_BYTES_MAX {
         return Err(Reason::TooLarge.because(format!("the CMS may have {CMS_BYTES_MAX} bytes")));
     }
-    let text = (cms.first() != Some(&SEQUENCE)).then(|| {
-        let blocks = pem::blocks(cms).unwrap_or_default();
-        let block = blocks.into_iter().find(|block| ["CMS", "PKCS7"].contains(&block.label.as_str()));
-        block.map(|block| block.der).or_else(|| pem::bare(cms))
-    });
-    let ber = match &text {
-        None => cms,
-        Some(Some(ber)) => ber.as_slice(),
-        Some(None) if cms.starts_with(b"MIME-Version") => return Err(Reason::CmsMalformed.because("it is S/MIME")),
-        Some(None) => return Err(Reason::CmsMalformed.because("it is neither DER nor PEM")),
-    };
+    if cms.starts_with(b"MIME-Version") {
+        return Err(Reason::CmsMalformed.because("it is S/MIME"));
+    }
+    let objects = der_or_pem::read(cms).map_err(|error| Reason::CmsMalformed.because(error.to_string()))?;
+    let is_cms = |object: &&Object| matches!(object.label.as_deref(), None | Some("CMS" | "PKCS7"));
+    let ber = &objects.iter().find(is_cms).ok_or_else(|| Reason::CmsMalformed.because("its PEM has no CMS"))?.der;
     let der = ber::to_der_within(ber, ELEMENTS_MAX).map_err(|fault| match fault {
         BerFault::Malformed => Reason::CmsMalformed.because("it is cut off or damaged"),
         BerFault::TooComplex => Reason::NestedTooDeeply.into(),
@@ -140,9 +135,6 @@ fn signer(certificates: &[Any], id: &SignerIdentifier) -> Result<Certificate, Re
 fn malformed(error: der::Error) -> Refusal {
     Reason::CmsMalformed.because(error.to_string())
 }
-
-/// The first byte of CMS that is not text.
-const SEQUENCE: u8 = 0x30;
 
 impl std::fmt::Debug for Verified {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {

@@ -96,7 +96,7 @@ impl Connection {
             base,
             ca_pem: files::read_as_pem(ca, "CA certificate", PEM_BYTES_MAX)?,
             certificate_pem: files::read_as_pem(certificate, "client certificate", PEM_BYTES_MAX)?,
-            key_pem: files::read_secret_text(key, "client key", PEM_BYTES_MAX)?.to_vec(),
+            key_pem: files::read_secret(key, "client key", PEM_BYTES_MAX)?.to_vec(),
             deadline: self.timeout,
         };
         Ok(ApiClient::with_proxy(&config, self.proxy.clone())?)

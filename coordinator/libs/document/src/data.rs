@@ -2,7 +2,6 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use encoding_rs::SHIFT_JIS;
 use warifu_protocol::DocumentKind;
 
 use super::cut_off::{check_end, check_last_character};
@@ -21,18 +20,13 @@ pub fn check_data(data: &[u8], kind: DocumentKind) -> Result<(), DataError> {
     if data.len() > DATA_BYTES_MAX {
         return Err(DataError::TooLarge);
     }
-    if let Some((encoding, _)) = encoding_rs::Encoding::for_bom(data) {
-        let found = if encoding == encoding_rs::UTF_8 { "UTF-8 with a byte order mark" } else { encoding.name() };
-        return Err(DataError::Encoding { found });
-    }
     let Ok(text) = std::str::from_utf8(data) else {
         check_last_character(data)?;
-        let is_shift_jis = SHIFT_JIS.decode_without_bom_handling_and_without_replacement(data).is_some();
-        return Err(DataError::Encoding { found: if is_shift_jis { "Shift_JIS" } else { "not UTF-8 text" } });
+        return Err(DataError::Encoding);
     };
-    // Its other bytes are all letters of ASCII.
-    if text.contains('\u{1b}') {
-        return Err(DataError::Encoding { found: "ISO-2022-JP" });
+    // ISO-2022-JP passes for UTF-8, apart from its escape characters.
+    if text.starts_with('\u{feff}') || text.contains('\u{1b}') {
+        return Err(DataError::Encoding);
     }
     if text.trim_start().starts_with('<') {
         return Err(DataError::Xml);
@@ -102,6 +96,8 @@ pub(crate) fn prescription_around(data: &[u8], id: &str) -> String {
 
 #[cfg(test)]
 mod tests {
+    use encoding_rs::SHIFT_JIS;
+
     use super::*;
     use crate::sample;
 
@@ -113,18 +109,17 @@ mod tests {
         let check = |data: &[u8]| check_data(data, DocumentKind::Prescription);
         assert_eq!(check(good.as_bytes()), Ok(()));
         assert_eq!(check(format!("{good}\n").as_bytes()), Ok(()), "with or without a last line end");
-        let encoding = |found| Err(DataError::Encoding { found });
         let (long, marked, windows) =
             (vec![b'S'; DATA_BYTES_MAX + 1], format!("\u{feff}{good}"), good.replacen('\n', "\r\n", 1));
         let record = |line| Err(DataError::Record { line });
         let rows: [(&[u8], Result<(), DataError>); 21] = [
             (b"", Err(DataError::Empty)),
             (&long, Err(DataError::TooLarge)),
-            (marked.as_bytes(), encoding("UTF-8 with a byte order mark")),
-            (&utf16, encoding("UTF-16LE")),
-            (&shift_jis, encoding("Shift_JIS")),
-            (b"SJ1\n\xff\xfe\xfd", encoding("not UTF-8 text")),
-            (b"SJ1\n1,\x1b$B;n83\x1b(B\n", encoding("ISO-2022-JP")),
+            (marked.as_bytes(), Err(DataError::Encoding)),
+            (&utf16, Err(DataError::Encoding)),
+            (&shift_jis, Err(DataError::Encoding)),
+            (b"SJ1\n\xff\xfe\xfd", Err(DataError::Encoding)),
+            (b"SJ1\n1,\x1b$B;n83\x1b(B\n", Err(DataError::Encoding)),
             (windows.as_bytes(), Err(DataError::LineEnd { line: 1 })),
             (b"SJ1\n1,1\r2", Err(DataError::LineEnd { line: 2 })),
             (b" <?xml version=\"1.0\"?><Document/>", Err(DataError::Xml)),

@@ -201,11 +201,8 @@ pub enum DataError {
     #[error("it is XML; submit it as an XML document")]
     Xml,
     /// The national service takes UTF-8 without a byte order mark.
-    #[error("it is {found}; write it as UTF-8 without a byte order mark")]
-    Encoding {
-        /// The apparent encoding.
-        found: &'static str,
-    },
+    #[error("it is not UTF-8 without a byte order mark; convert it to that, also if it is Shift_JIS")]
+    Encoding,
     /// The service's error EPSB0052E.
     #[error("line {line} ends in CR LF or CR; end every line with LF only")]
     LineEnd {

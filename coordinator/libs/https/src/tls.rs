@@ -7,13 +7,12 @@ use std::sync::Arc;
 
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{WebPkiSupportedAlgorithms, aws_lc_rs};
-use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme};
 use warifu_api::read_tls_key;
+use warifu_protocol::der_or_pem;
 use warifu_protocol::secret_file::{MODES, exposed_mode};
-use warifu_protocol::text;
 use warifu_protocol::transport::{Chain, KnownKeys, PinnedClients, spki_der};
 use webpki::RawPublicKeyEntity;
 
@@ -184,21 +183,13 @@ impl ClientCertVerifier for Platforms {
 fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let file = |reason: String| TlsError::File { path: path.to_owned(), what: "certificate", reason };
     let bytes = std::fs::read(path).map_err(|error| file(error.to_string()))?;
-    if bytes.first() == Some(&DER_SEQUENCE) {
-        return Ok(vec![bytes.into()]);
+    let mut objects = der_or_pem::read(&bytes).map_err(|error| file(error.to_string()))?;
+    objects.retain(|object| object.label.as_ref().is_none_or(|label| label == "CERTIFICATE"));
+    if objects.is_empty() {
+        return Err(file("no certificate was found".to_owned()));
     }
-    // Text around the certificates may be in any encoding.
-    let text = text::decode(&bytes);
-    let pem = text.as_ref().map_or(bytes.as_slice(), |text| text.as_bytes());
-    match CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>() {
-        Ok(chain) if !chain.is_empty() => Ok(chain),
-        Ok(_) => Err(file("no certificate was found".to_owned())),
-        Err(error) => Err(file(error.to_string())),
-    }
+    Ok(objects.iter().map(|object| object.der.to_vec().into()).collect())
 }
-
-/// First byte of a certificate that is not in PEM.
-const DER_SEQUENCE: u8 = 0x30;
 
 #[cfg(test)]
 mod tests {

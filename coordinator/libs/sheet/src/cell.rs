@@ -67,7 +67,9 @@ pub(crate) fn is_nothing(value: &str) -> bool {
 /// Returns true for an error that a spreadsheet shows instead of a value.
 pub(crate) fn is_error(value: &str) -> bool {
     const ERRORS: [&str; 8] = ["#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NULL!", "#NUM!", "#SPILL!"];
-    ERRORS.contains(&value) || (value.len() > 1 && value.bytes().all(|byte| byte == b'#'))
+    ERRORS.contains(&value)
+        || value.starts_with(UNREAD_FORMAT)
+        || (value.len() > 1 && value.bytes().all(|byte| byte == b'#'))
 }
 
 /// `4-Mar`, `Mar-04`, `2027/3/4`, `3月4日`: what becomes of 3-4 or 03-04.
@@ -114,7 +116,9 @@ fn damaged_among(values: &[&str]) -> Vec<(usize, Damage)> {
 /// Non-breaking spaces.
 const FIXED_SPACES: [char; 2] = ['\u{a0}', '\u{202f}'];
 /// Digits of a number that Excel keeps.
-const EXCEL_DIGITS: usize = 15;
+pub(crate) const EXCEL_DIGITS: usize = 15;
+/// Stands for a workbook's number whose format is not understood, before that format.
+pub(crate) const UNREAD_FORMAT: &str = "#FORMAT";
 
 /// Returns the places of a column's values that a spreadsheet seems to have changed, each with the symptom. Locales with
 /// a decimal comma use semicolons as separators and points to group thousands.

@@ -8,13 +8,20 @@ use warifu_protocol::{CredentialId, Name};
 messages! {
     /// An error that makes a whole list unreadable.
     pub enum ListError {
-        /// `kind` has its article.
-        NotText { kind: Detail } =>
-            "Excel のブックなど、CSV 以外のファイルは読めません{kind}。シートを「CSV UTF-8」で保存して、そのファイルを使ってください。",
-            "it is {kind}, not a text file: save the sheet as `CSV UTF-8` and use that file";
         Encoding =>
-            "文字コードが UTF-8、UTF-16、Shift_JIS のどれでもありません。「CSV UTF-8」で保存してください。",
-            "its encoding is not UTF-8, UTF-16 or Shift_JIS: save it as `CSV UTF-8`";
+            "文字コードが UTF-8、Shift_JIS、BOM 付きの UTF-16 のどれでもなく、パスワードのない .xlsx のブックでもありません。\
+             「CSV UTF-8」で保存してください。",
+            "its encoding is not UTF-8, Shift_JIS or UTF-16 with a byte order mark, and it is not an .xlsx workbook \
+             without a password: save it as `CSV UTF-8`";
+        Workbook { reason: Detail } =>
+            "Excel のブックとして読めません{reason}。.xlsx か「CSV UTF-8」で保存してください。",
+            "it cannot be read as an Excel workbook ({reason}): save it as .xlsx or as `CSV UTF-8`";
+        WorkbookTooLarge =>
+            "ブックが大きすぎます。シートを「CSV UTF-8」で保存してください。",
+            "the workbook is too large: save the sheet as `CSV UTF-8`";
+        SeveralSheets { first: String, second: String } =>
+            "シート「{first}」と「{second}」の両方に値があります。使わないシートを非表示にするか、削除してください。",
+            "both the sheets `{first}` and `{second}` have values: hide or delete those that are not the list";
         Quotation { line: usize } =>
             "{line} 行目の引用符が閉じていないため、後続の行を読めません。",
             "line {line} has an unmatched quotation mark, so the following lines would be lost";

@@ -12,6 +12,7 @@ mod passphrases;
 mod sheet;
 mod table;
 mod text;
+mod workbook;
 
 pub use columns::{
     COMMON_NAME as NAME_COLUMN, Column, HOLDER as HOLDER_COLUMN, LICENCE as LICENCE_COLUMN,

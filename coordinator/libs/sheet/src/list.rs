@@ -7,7 +7,7 @@ use crate::cell::{damaged, is_error, is_nothing, plain};
 use crate::columns::{Columns, WITHOUT_HEADER, find_holder_header, has_header_word, may_count_lines, quoted_cells};
 use crate::error::{LineFault, ListError, RowFault};
 use crate::table::{LINES_MAX, Row, rows, split_best};
-use crate::text::decode;
+use crate::text::{Format, decode};
 
 /// A parsed holder list.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -46,7 +46,7 @@ pub fn read_holders(bytes: &[u8], as_written: bool) -> Result<HolderList, ListEr
 
 /// As [`read_holders`], for a list of at most `max` lines.
 pub fn read_holders_up_to(bytes: &[u8], as_written: bool, max: usize) -> Result<HolderList, ListError> {
-    let (text, encoding) = decode(bytes)?;
+    let (text, format) = decode(bytes)?;
     let Table { separator, rows, header } =
         split_best(&text, |text, separator| Table::split(text, separator, max), Table::likeness)?;
     let (title, columns) = match header {
@@ -78,7 +78,7 @@ pub fn read_holders_up_to(bytes: &[u8], as_written: bool, max: usize) -> Result<
             Err(reason) => faults.push(LineFault { line: line.number, reason }),
         }
     }
-    Ok(HolderList { holders, faults, reading: describe_format(encoding.name(), separator, title, &columns) })
+    Ok(HolderList { holders, faults, reading: describe_format(&format, separator, title, &columns) })
 }
 
 struct Table {
@@ -241,17 +241,19 @@ fn without_comments(text: &str, separator: char) -> String {
     text.split('\n').flat_map(|line| [kept(line), "\n"]).collect()
 }
 
-fn describe_format(encoding: &str, separator: char, title: Option<&Row>, columns: &Columns) -> String {
+fn describe_format(format: &Format, separator: char, title: Option<&Row>, columns: &Columns) -> String {
     let separator = match separator {
         ',' => "commas",
         ';' => "semicolons",
         '\t' => "tabs",
         _ => "a custom separator",
     };
+    let format = match format {
+        Format::Text(_) => format!("{format} with {separator}"),
+        Format::Workbook { .. } => format.to_string(),
+    };
     let Some(title) = title else {
-        return format!(
-            "{encoding} with {separator}, without a header: holder, common name, serial number, organization, country"
-        );
+        return format!("{format}, without a header: holder, common name, serial number, organization, country");
     };
     let used = [
         ("holder", Some(columns.holder)),
@@ -263,7 +265,7 @@ fn describe_format(encoding: &str, separator: char, title: Option<&Row>, columns
     let called = |place: usize| title.cells.get(place).map(plain).unwrap_or_default();
     let used: Vec<String> =
         used.iter().filter_map(|(field, place)| Some(format!("{field} from `{}`", called((*place)?)))).collect();
-    format!("{encoding} with {separator}, header in line {}: {}", title.line, used.join(", "))
+    format!("{format}, header in line {}: {}", title.line, used.join(", "))
 }
 
 /// Country of HPKI subjects.

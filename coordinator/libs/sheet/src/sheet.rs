@@ -52,7 +52,7 @@ pub fn read_sheet_with<const N: usize>(
     further: &[&Column],
     as_written: bool,
 ) -> Result<Sheet<N>, ListError> {
-    let (text, encoding) = decode(bytes)?;
+    let (text, format) = decode(bytes)?;
     let layout = Layout::of(&text, columns, further)?;
     layout.listed().enumerate().try_for_each(|(place, row)| {
         if place < LINES_MAX { row.map(drop) } else { Err(ListError::TooLong { max: LINES_MAX }) }
@@ -65,7 +65,7 @@ pub fn read_sheet_with<const N: usize>(
         None => Some(column.name().to_owned()),
     });
     let source = title.map_or_else(|| "without a header".to_owned(), |title| format!("header in line {}", title.line));
-    let reading = format!("{}, {source}: {}", encoding.name(), used.collect::<Vec<_>>().join(", "));
+    let reading = format!("{format}, {source}: {}", used.collect::<Vec<_>>().join(", "));
     Ok(Sheet { rows, has_header: title.is_some(), reading })
 }
 

@@ -56,7 +56,7 @@ pub const SHEET_LINES_MAX: usize = 1_048_576;
 /// Rows among which the header is looked for: titles, dates and remarks take a few.
 pub(crate) const HEADER_ROWS_MAX: usize = 20;
 /// The columns of a sheet in Excel.
-const COLUMNS_MAX: usize = 16_384;
+pub(crate) const COLUMNS_MAX: usize = 16_384;
 /// More than two of Excel's longest cells.
 const ROW_BYTES_MAX: u64 = 256 * 1024;
 
@@ -65,6 +65,8 @@ pub(crate) const SEPARATORS: [char; 3] = [',', ';', '\t'];
 
 /// Splits a text at the separator whose result has the greatest likeness. Excel uses the separator of its locale, and may
 /// declare it in a first line such as `sep=;`, which is not a row.
+///
+/// A general detector does not know the names of our columns, and misreads a short list below a title.
 pub(crate) fn split_best<'a, T, L: Ord>(
     text: &'a str,
     split: impl Fn(&'a str, char) -> Result<T, ListError>,

@@ -1,23 +1,44 @@
-//! Detection of a holder list's encoding.
+//! The text of a list, from a text file or a workbook.
 
-use encoding_rs::{Encoding, SHIFT_JIS, UTF_8, UTF_16BE, UTF_16LE};
+use std::fmt;
+
+use encoding_rs::{Encoding, SHIFT_JIS, UTF_8};
 use warifu_client::files::END_OF_FILE;
-use warifu_pages::Detail;
 
 use crate::error::ListError;
+use crate::workbook;
 
-/// Reads text as Excel saves it: UTF-8 or UTF-16 with or without a byte order mark, else Shift_JIS. Line ends become
-/// `\n`.
-///
-/// All values that enter a certificate are ASCII, and a wrong guess between these encodings cannot turn them into other
-/// ASCII.
-pub(crate) fn decode(bytes: &[u8]) -> Result<(String, &'static Encoding), ListError> {
-    if let Some((_, kind)) = BINARY_FORMATS.iter().find(|(start, _)| bytes.starts_with(start)) {
-        return Err(ListError::NotText { kind: Detail((*kind).to_owned()) });
+/// A workbook is a ZIP archive.
+const ZIP: &[u8] = b"PK\x03\x04";
+
+/// The form in which a list was saved.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Format {
+    Text(&'static Encoding),
+    Workbook { sheet: String },
+}
+
+impl fmt::Display for Format {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Text(encoding) => f.write_str(encoding.name()),
+            Self::Workbook { sheet } => write!(f, "sheet `{sheet}`"),
+        }
     }
-    let (encoding, mark) = Encoding::for_bom(bytes).unwrap_or_else(|| (guess_encoding(bytes), 0));
-    let text = encoding.decode_without_bom_handling_and_without_replacement(bytes.get(mark..).unwrap_or_default());
-    let text = text.filter(|text| !text.contains('\0')).ok_or(ListError::Encoding)?;
+}
+
+/// Reads a list as Excel saves it: a workbook, text with a byte order mark, UTF-8 or Shift_JIS. Line ends become `\n`.
+pub(crate) fn decode(bytes: &[u8]) -> Result<(String, Format), ListError> {
+    if bytes.starts_with(ZIP) {
+        let (sheet, text) = workbook::only_sheet(bytes)?;
+        return Ok((format!("sep=,\n{text}"), Format::Workbook { sheet }));
+    }
+    // A statistical detector takes some short Shift_JIS lists for other encodings, and would change their names.
+    let unmarked = if std::str::from_utf8(bytes).is_ok() { UTF_8 } else { SHIFT_JIS };
+    let (text, encoding, is_damaged) = unmarked.decode(bytes);
+    if is_damaged || text.contains('\0') {
+        return Err(ListError::Encoding);
+    }
     let length = text.trim_end_matches(END_OF_FILE).len();
     // In place, because a licence register has some 60 MB.
     let (mut bytes, mut last) = (text.into_owned().into_bytes(), 0);
@@ -25,30 +46,13 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<(String, &'static Encoding), ListEr
     bytes.retain(|byte| (std::mem::replace(&mut last, *byte), *byte) != (b'\r', b'\n'));
     bytes.iter_mut().filter(|byte| **byte == b'\r').for_each(|byte| *byte = b'\n');
     bytes.shrink_to_fit();
-    Ok((String::from_utf8(bytes).map_err(|_| ListError::Encoding)?, encoding))
+    Ok((String::from_utf8(bytes).map_err(|_| ListError::Encoding)?, Format::Text(encoding)))
 }
-
-/// Guesses the encoding. A list has many ASCII characters, and UTF-16 puts a zero byte before or after each.
-fn guess_encoding(bytes: &[u8]) -> &'static Encoding {
-    let has_zeros =
-        |from: usize| bytes.iter().skip(from).step_by(2).filter(|byte| **byte == 0).count() * 8 >= bytes.len().max(1);
-    match (has_zeros(0), has_zeros(1)) {
-        (true, false) => UTF_16BE,
-        (false, true) => UTF_16LE,
-        _ if std::str::from_utf8(bytes).is_ok() => UTF_8,
-        _ => SHIFT_JIS,
-    }
-}
-
-/// The magic bytes of files that are submitted by mistake instead of a CSV file.
-const BINARY_FORMATS: [(&[u8], &str); 3] = [
-    (b"PK\x03\x04", "an Excel or LibreOffice workbook"),
-    (b"\xd0\xcf\x11\xe0", "a legacy Excel workbook"),
-    (b"%PDF", "a PDF"),
-];
 
 #[cfg(test)]
 mod tests {
+    use encoding_rs::{UTF_16BE, UTF_16LE};
+
     use super::*;
 
     const TEXT: &str = "識別子,氏名\nh-1,Iryo\n";
@@ -58,19 +62,17 @@ mod tests {
         let utf16 = |little: bool| {
             TEXT.encode_utf16().flat_map(move |unit| if little { unit.to_le_bytes() } else { unit.to_be_bytes() })
         };
-        let cases: [(Vec<u8>, &Encoding); 9] = [
+        let cases: [(Vec<u8>, &Encoding); 7] = [
             (TEXT.into(), UTF_8),
             ([b"\xef\xbb\xbf", TEXT.as_bytes()].concat(), UTF_8),
             (SHIFT_JIS.encode(TEXT).0.into_owned(), SHIFT_JIS),
-            (utf16(true).collect(), UTF_16LE),
-            (utf16(false).collect(), UTF_16BE),
             ([0xff, 0xfe].into_iter().chain(utf16(true)).collect(), UTF_16LE),
             ([0xfe, 0xff].into_iter().chain(utf16(false)).collect(), UTF_16BE),
             (TEXT.replace('\n', "\r\n").into(), UTF_8),
             ([SHIFT_JIS.encode(TEXT).0.as_ref(), b"\x1a"].concat(), SHIFT_JIS),
         ];
         for (bytes, encoding) in cases {
-            assert_eq!(decode(&bytes), Ok((TEXT.to_owned(), encoding)), "{bytes:x?}");
+            assert_eq!(decode(&bytes), Ok((TEXT.to_owned(), Format::Text(encoding))), "{bytes:x?}");
         }
         assert_eq!(
             decode(TEXT.replace('\n', "\r").as_bytes()).map(|(text, _)| text).as_deref(),
@@ -80,17 +82,10 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_text_is_refused_by_its_name() {
-        for (bytes, expected) in [
-            (
-                &b"PK\x03\x04\x14\0"[..],
-                ListError::NotText { kind: Detail("an Excel or LibreOffice workbook".to_owned()) },
-            ),
-            (b"\xd0\xcf\x11\xe0\xa1", ListError::NotText { kind: Detail("a legacy Excel workbook".to_owned()) }),
-            (b"h-1,Jos\xe9 Aoki,1", ListError::Encoding),
-            (b"h-1,Hanako Iryo\0,1", ListError::Encoding),
-        ] {
-            assert_eq!(decode(bytes), Err(expected), "{bytes:x?}");
+    fn other_encodings_and_binary_files_are_refused() {
+        let old_workbook = b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\0";
+        for bytes in [&old_workbook[..], b"h-1,Jos\xe9 Aoki,1", b"h\0-\x001\0"] {
+            assert_eq!(decode(bytes), Err(ListError::Encoding), "{bytes:x?}");
         }
     }
 }

@@ -15,6 +15,7 @@ use rcgen::{
     IsCa, KeyUsagePurpose, PublicKeyData, SerialNumber,
 };
 use warifu_pki::{CertificateSerial, encode_hc_roles};
+use warifu_protocol::limits::{DAY_MILLIS, HOUR_MILLIS};
 use warifu_protocol::{AnchorKind, SubjectFields, UnixMillis};
 use x509_cert::ext::pkix::CertificatePolicies;
 use x509_cert::ext::pkix::certpolicy::PolicyInformation;
@@ -33,7 +34,6 @@ pub struct Validity {
 
 /// id-at-serialNumber.
 const SERIAL_NUMBER: [u64; 4] = [2, 5, 4, 5];
-const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 /// A CA's certificate is backdated by this much, so that machines whose clocks are behind accept it at once.
 const CA_BACKDATING_MILLIS: u64 = DAY_MILLIS;
 /// The lifetime of a CA's certificate, as in JPKI.
@@ -262,5 +262,3 @@ pub const fn list_times(now: UnixMillis) -> (UnixMillis, UnixMillis) {
     let from = now.minus(60 * 1000);
     (from, from.plus(96 * HOUR_MILLIS))
 }
-
-const HOUR_MILLIS: u64 = 60 * 60 * 1000;

@@ -17,6 +17,7 @@ use warifu_pki::{
     Certificate, CertificateKey, CertificateSerial, Crl, CrlError, TrustAnchor, assemble_csr,
     check_signing_certificate, render_csr, verify_path,
 };
+use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::{AnchorKind, SubjectFields, UnixMillis};
 
 use super::{
@@ -26,8 +27,7 @@ use super::{
 
 /// 2026-01-01T00:00:00Z.
 const NOW: UnixMillis = UnixMillis(1_767_225_600_000);
-const DAY: u64 = 24 * 60 * 60 * 1000;
-const YEAR: Validity = Validity { not_before: NOW, not_after: UnixMillis(NOW.0 + 365 * DAY) };
+const YEAR: Validity = Validity { not_before: NOW, not_after: UnixMillis(NOW.0 + 365 * DAY_MILLIS) };
 
 fn subject() -> SubjectFields {
     SubjectFields::new("JP", Some("Trial Clinic".to_owned()), "Hanako Iryo", "TRIAL-0001").unwrap()
@@ -66,13 +66,13 @@ fn a_signing_certificate_may_be_installed_until_it_is_revoked() {
     let issuer = checked.path.issuer();
     assert!(issuer.subject().to_string().contains("TRIAL"));
     let list = |number, revoked: &[CertificateSerial]| {
-        Crl::parse(&ca.crl(number, revoked, NOW, NOW.plus(4 * DAY)).unwrap()).unwrap()
+        Crl::parse(&ca.crl(number, revoked, NOW, NOW.plus(4 * DAY_MILLIS)).unwrap()).unwrap()
     };
     let clean = list(1, &[]);
-    assert_eq!(clean.check_not_revoked(&certificate, issuer, NOW, DAY, 0), Ok(()));
+    assert_eq!(clean.check_not_revoked(&certificate, issuer, NOW, DAY_MILLIS, 0), Ok(()));
     let next = list(2, &[*certificate.serial()]);
     assert_eq!((clean.series() == next.series(), next.number()), (true, 2.into()));
-    assert!(matches!(next.check_not_revoked(&certificate, issuer, NOW, DAY, 0), Err(CrlError::Revoked { .. })));
+    assert!(matches!(next.check_not_revoked(&certificate, issuer, NOW, DAY_MILLIS, 0), Err(CrlError::Revoked { .. })));
 }
 
 #[test]
@@ -108,11 +108,11 @@ fn a_stored_root_certifies_a_successor_for_both_policies_and_revokes_the_old_ca(
     assert_eq!(issuer_of(new.issue_signing_certificate(&request, &["Dentist"], YEAR)), None);
 
     let revoked = Revoked { serial: *both[0].serial(), since: NOW, reason: RevocationReason::Superseded };
-    let list = new.authority().root().unwrap().dated_crl(None, 1, &[revoked], NOW, NOW.plus(DAY)).unwrap();
+    let list = new.authority().root().unwrap().dated_crl(None, 1, &[revoked], NOW, NOW.plus(DAY_MILLIS)).unwrap();
     let list = Crl::parse(&list).unwrap();
     let reason = Some(warifu_pki::RevocationReason::Superseded);
     assert_eq!(
-        both.map(|ca| list.check_not_revoked(&ca, &anchors[0].certificate, NOW, DAY, 0)),
+        both.map(|ca| list.check_not_revoked(&ca, &anchors[0].certificate, NOW, DAY_MILLIS, 0)),
         [Err(CrlError::Revoked { since: NOW, reason }), Ok(())]
     );
 
@@ -144,7 +144,7 @@ fn cards_of_both_kinds_and_both_algorithms_chain_to_their_own_ca_only() {
             }
         }
     }
-    let list = Crl::parse(&jpki.crl(9, &[serial], NOW, NOW.plus(DAY)).unwrap()).unwrap();
+    let list = Crl::parse(&jpki.crl(9, &[serial], NOW, NOW.plus(DAY_MILLIS)).unwrap()).unwrap();
     assert!(list.is_revoked(&serial).is_some());
 }
 
@@ -244,8 +244,8 @@ fn openssl_accepts_every_chain_and_crl() {
     let [root, between] = [ca.root_der().unwrap(), ca.certificate_der()].map(|der| der.to_vec());
     let (root, between) = (write("root.pem", "CERTIFICATE", &[&root]), write("ca.pem", "CERTIFICATE", &[&between]));
     let signing = write("signing.pem", "CERTIFICATE", &[&der]);
-    let clean = write("clean.pem", "X509 CRL", &[&ca.crl(1, &[], NOW, NOW.plus(DAY)).unwrap()]);
-    let revoked = write("revoked.pem", "X509 CRL", &[&ca.crl(2, &[serial], NOW, NOW.plus(DAY)).unwrap()]);
+    let clean = write("clean.pem", "X509 CRL", &[&ca.crl(1, &[], NOW, NOW.plus(DAY_MILLIS)).unwrap()]);
+    let revoked = write("revoked.pem", "X509 CRL", &[&ca.crl(2, &[serial], NOW, NOW.plus(DAY_MILLIS)).unwrap()]);
     let (holds, said) = verify(&root, &between, &clean, &signing);
     assert!(holds, "{said}");
     let (holds, said) = verify(&root, &between, &revoked, &signing);
@@ -256,7 +256,7 @@ fn openssl_accepts_every_chain_and_crl() {
     let card = jpki.issue_card_certificate(&p384_spki(), &serial, YEAR).unwrap();
     let (trusted, card) =
         (write("jpki.pem", "CERTIFICATE", &[jpki.certificate_der()]), write("card.pem", "CERTIFICATE", &[&card]));
-    let list = write("jpki-list.pem", "X509 CRL", &[&jpki.crl(1, &[], NOW, NOW.plus(DAY)).unwrap()]);
+    let list = write("jpki-list.pem", "X509 CRL", &[&jpki.crl(1, &[], NOW, NOW.plus(DAY_MILLIS)).unwrap()]);
     let (holds, said) = verify(&trusted, &trusted, &list, &card);
     assert!(holds, "{said}");
 }

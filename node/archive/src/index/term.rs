@@ -2,8 +2,7 @@
 
 use warifu_protocol::UnixMillis;
 use warifu_protocol::canonical::sha256;
-
-const HOUR_MILLIS: u64 = 60 * 60 * 1000;
+use warifu_protocol::limits::HOUR_MILLIS;
 
 /// The meaning of a term's value.
 #[derive(Clone, Copy)]

@@ -2,12 +2,12 @@
 //!
 //! A running log is never set back, since what it has forgotten could then be replayed. A recovery is the way back.
 
+use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::{ClusterRecord, NodeId, Order, OrderId, UnixMillis};
 
 use super::indexes::begins_recovery;
 use super::{Offer, Plan, PlanBody, PointSummary, RecoveryError};
 
-const DAY_MILLIS: u64 = 24 * 3_600_000;
 /// An offered journal begins this long before the site's oldest point, because the plan may choose an older one.
 const JOURNAL_LEAD_MILLIS: u64 = 7 * DAY_MILLIS;
 /// The time that officers and sites have for a plan.

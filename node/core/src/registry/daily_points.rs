@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use warifu_protocol::UnixMillis;
 use warifu_protocol::backup::BackupPoint;
+use warifu_protocol::limits::DAY_MILLIS;
 
 use super::old_rules::Rule;
 use super::{Overlay, StateStore, StateStoreError, encode, read, table};
@@ -10,7 +11,6 @@ use super::{Overlay, StateStore, StateStoreError, encode, read, table};
 /// The number of daily points that the log and each site keep. A further one displaces the oldest.
 pub const DAILY_POINTS_KEPT: usize = 7;
 
-const DAY_MILLIS: u64 = 24 * 3_600_000;
 const KEY: [u8; 2] = [table::BACKUPS, 7];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -6,13 +6,13 @@ use warifu_core::site::QueryGuard;
 use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditRefusal, CALL_BYTES_MAX, CallBody, Filter, Grant, Records, SignedCall, SignedGrant,
 };
+use warifu_protocol::limits::MINUTE_MILLIS;
 use warifu_protocol::{Blob, Challenge, ClusterId, OfficerRole, OrderCommand, Origin, UnixMillis};
 use warifu_testkit::{Card, HOUR, Holder, Signer, World, make_legacy, name, node};
 
 use crate::support::Steps as _;
 
 const CHALLENGE: Challenge = Challenge::new([7; 32]);
-const MINUTE: u64 = 60 * 1000;
 
 fn guard() -> QueryGuard {
     QueryGuard::new(node(1), CHALLENGE)
@@ -75,7 +75,7 @@ fn a_query_needs_an_auditors_signature_and_the_grants_key() {
         by_officer(grant, 0x04)
     };
     let operator = by_officer(grant(&world, Asker::Officer(name("op-1"))), 0x01);
-    let count = AuditCall::Count { from: now, to: now, bucket_millis: MINUTE };
+    let count = AuditCall::Count { from: now, to: now, bucket_millis: MINUTE_MILLIS };
     let many = Filter { kinds: vec!["a".to_owned(); 65], ..Filter::default() };
     let many = AuditCall::Search { filter: many, records: Records::Omit, limit: 1, after: Vec::new() };
     let longer = Grant { not_after: right.grant.not_after.plus(1), ..right.grant.clone() };
@@ -91,8 +91,8 @@ fn a_query_needs_an_auditors_signature_and_the_grants_key() {
         ("grant-expired", facts(&edited(|grant| grant.not_after = grant.not_before))),
         ("grant-expired", facts(&edited(|grant| grant.not_before = grant.not_before.plus(HOUR)))),
         ("grant-expired", facts(&edited(|grant| grant.not_before = grant.not_before.minus(HOUR)))),
-        ("call-expired", signed(&right, now.minus(10 * MINUTE), AuditCall::Facts)),
-        ("call-expired", signed(&right, now.plus(10 * MINUTE), AuditCall::Facts)),
+        ("call-expired", signed(&right, now.minus(10 * MINUTE_MILLIS), AuditCall::Facts)),
+        ("call-expired", signed(&right, now.plus(10 * MINUTE_MILLIS), AuditCall::Facts)),
         ("malformed", with_body(&right, Blob(vec![0xff; 9]))),
         ("too-large", with_body(&right, Blob(vec![0; CALL_BYTES_MAX + 1]))),
         ("too-large", signed(&right, now, many)),
@@ -112,7 +112,7 @@ fn a_query_is_answered_once_also_after_a_restart_or_with_the_clock_set_back() {
     assert_eq!(word(guard.admit(&world.store, now, &call)), "admitted");
     assert_eq!(word(guard.admit(&world.store, now, &call)), "replayed");
 
-    let later = now.plus(10 * MINUTE);
+    let later = now.plus(10 * MINUTE_MILLIS);
     assert_eq!(word(guard.admit(&world.store, later, &signed(&grant, later, AuditCall::Facts))), "admitted");
     assert_eq!(word(guard.admit(&world.store, later, &call)), "call-expired");
     assert_eq!(word(guard.admit(&world.store, now, &call)), "replayed", "the call was forgotten, but not its time");
@@ -136,7 +136,7 @@ fn a_card_sees_only_its_holders_entries_and_only_while_it_could_log_in() {
     assert_eq!(word(admit(&world, &by_card(&world, &physician, &pharmacist.card), everything())), "card-unbound");
     let unsigned = SignedGrant { signature: Blob(vec![1; 96]), ..own.clone() };
     assert_eq!(word(admit(&world, &unsigned, everything())), "card-signature-invalid");
-    let late = now.plus(11 * MINUTE);
+    let late = now.plus(11 * MINUTE_MILLIS);
     assert_eq!(word(guard().admit(&world.store, late, &signed(&own, late, everything()))), "grant-expired");
 
     world.must_order(OrderCommand::Suspend { credential: physician.credential });
@@ -162,7 +162,7 @@ fn a_strict_clusters_administrator_counts_nothing() {
         body.officers[0].role = OfficerRole::Administrator;
     });
     let administrator = by_officer(grant(&world, Asker::Officer(name("op-1"))), 0x01);
-    let count = AuditCall::Count { from: world.now, to: world.now, bucket_millis: MINUTE };
+    let count = AuditCall::Count { from: world.now, to: world.now, bucket_millis: MINUTE_MILLIS };
     let call = signed(&administrator, world.now, count);
     assert_eq!(word(guard().admit(&world.store, world.now, &call)), "admitted");
     world.convert();
@@ -179,7 +179,7 @@ fn every_key_of_a_credential_is_known_with_its_own_origin_and_date_for_ever() {
     world.put_credential(credential, &record);
     let mut expected = vec![(world.group_key(credential).into(), imported, world.now)];
     for number in 1..=3_u8 {
-        world.now = world.now.plus(MINUTE);
+        world.now = world.now.plus(MINUTE_MILLIS);
         world.next_key_as_if(credential, [0xa0 + number; 16].into(), number.into());
         let next = world.store.credential_keys(credential).unwrap().next.unwrap();
         expected.push((next.generated.unwrap().key, Origin::Generated, world.now));

@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use const_oid::ObjectIdentifier;
+use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_protocol::{AnchorKind, UnixMillis};
 use warifu_testkit::public_sample;
 
@@ -10,7 +11,6 @@ use crate::{Certificate, CertificateKey, Crl, CrlError, KeyUsage, PathError, Tru
 
 /// 2022-09-07T00:00:00Z, inside the validity of everything in the sample.
 const NOW: UnixMillis = UnixMillis(1_662_508_800_000);
-const HOUR: u64 = 3_600_000;
 /// The policy of test certificates, and that of the production CA that issued this one.
 const POLICIES: [&str; 2] = ["1.2.392.100495.1.5.1.1.0.1", "1.2.392.100495.1.5.1.1.3.1"];
 
@@ -91,14 +91,14 @@ fn the_real_lists_are_read_and_applied() {
     let [holders, authorities] = [Crl::parse(&lists[1]).unwrap(), Crl::parse(&lists[2]).unwrap()];
     assert_eq!((holders.number(), authorities.number()), (1470.into(), 3269.into()));
 
-    assert_eq!(holders.check_not_revoked(&physician, &ca, NOW, 96 * HOUR, 0), Ok(()));
-    assert_eq!(authorities.check_not_revoked(&ca, &root, NOW, 96 * HOUR, 0), Ok(()));
+    assert_eq!(holders.check_not_revoked(&physician, &ca, NOW, 96 * HOUR_MILLIS, 0), Ok(()));
+    assert_eq!(authorities.check_not_revoked(&ca, &root, NOW, 96 * HOUR_MILLIS, 0), Ok(()));
     let first = holders.revoked().next().unwrap();
     assert_eq!(holders.is_revoked(&first.serial), Some(first));
 
     assert!(matches!(holders.verify(&root), Err(CrlError::WrongIssuer { .. })));
     assert!(matches!(authorities.covers(&physician), Err(CrlError::WrongIssuer { .. })));
     assert!(matches!(authorities.covers(&root), Err(CrlError::OutOfScope { .. })));
-    let later = NOW.plus(96 * HOUR);
+    let later = NOW.plus(96 * HOUR_MILLIS);
     assert!(matches!(holders.check_not_revoked(&physician, &ca, later, u64::MAX, 0), Err(CrlError::Stale { .. })));
 }

@@ -9,6 +9,7 @@ use quinn::{Connection, ConnectionError};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::time::{Instant, sleep, timeout};
 
+use super::addresses::resolve;
 use super::dial::{Dialer, Resolver};
 use super::directory::{PeerDirectory, PeerEntry};
 use super::exchange::{Exchange, Request};
@@ -23,7 +24,6 @@ use super::progress::{Progress, Stalled};
 use super::reachability::Reachability;
 use super::role::{PeerId, Role};
 use super::sockets::Sockets;
-use crate::addresses::resolve;
 use crate::versions::protocol_version;
 use crate::{NodeId, SpkiHash};
 

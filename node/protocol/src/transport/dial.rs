@@ -8,6 +8,7 @@ use std::sync::Arc;
 use quinn::{Connection, ConnectionError, TransportErrorCode};
 use tokio::time::timeout;
 
+use super::addresses::{by_turns, describe, first_of};
 use super::client::CallError;
 use super::directory::PeerDirectory;
 use super::identity::TlsIdentity;
@@ -15,7 +16,6 @@ use super::limits::HANDSHAKE_DEADLINE;
 use super::role::Role;
 use super::sockets::Sockets;
 use super::tls;
-use crate::addresses::{by_turns, describe, first_of};
 use crate::{NodeId, SpkiHash};
 
 /// Gives the addresses of a `host:port`.

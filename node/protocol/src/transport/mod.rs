@@ -7,6 +7,7 @@
 //!
 //! The rest of the crate is inert; this module is behind the feature `transport`, which only the shells turn on.
 
+mod addresses;
 mod client;
 mod connection_id;
 mod dial;

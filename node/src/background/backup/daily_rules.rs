@@ -2,11 +2,11 @@
 
 use warifu_core::registry::{DailyPoint, daily_points, lacks_daily_point};
 use warifu_protocol::UnixMillis;
+use warifu_protocol::limits::DAY_MILLIS;
 
 use crate::disk::local::{LocalStore, Mark, Moment};
 use crate::replicated::state::StateView;
 
-const DAY_MILLIS: u64 = 24 * 3_600_000;
 /// The downtime between two daily points that delays no deletion.
 const DOWNTIME_MILLIS: u64 = 3_600_000;
 

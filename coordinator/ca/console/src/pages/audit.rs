@@ -10,6 +10,7 @@ use warifu_desk::Silent;
 use warifu_desk::audit::{Act, Auditor, SearchResult};
 use warifu_pages::{Language, text};
 use warifu_protocol::audit_query::Filter;
+use warifu_protocol::limits::{DAY_MILLIS, HOUR_MILLIS};
 use warifu_protocol::{Name, OfficerRole, Threshold};
 use warifu_report::plot::{self, Buckets, Series, TimePlot};
 
@@ -221,10 +222,9 @@ fn gaps(page: &Page, found: &SearchResult) -> Markup {
     }
 }
 
-pub(super) const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 /// The periods of the plot: name in the query, length, and name in each language.
 const SPANS: [(&str, u64, &str, &str); 3] = [
-    ("hour", DAY_MILLIS / 24, "1 時間", "Hour"),
+    ("hour", HOUR_MILLIS, "1 時間", "Hour"),
     ("day", DAY_MILLIS, "24 時間", "Day"),
     ("month", 30 * DAY_MILLIS, "30 日", "30 days"),
 ];

@@ -183,7 +183,7 @@ pub(super) fn form(page: &Page, kind: &Kind, cluster: &ClusterRecord) -> Markup 
         form.card.narrow method="post" action={ "/batches/" (kind.key) } enctype="multipart/form-data" {
             (page.token())
             label.field {
-                @if kind.columns.is_some() { (page.t("CSV ファイル", "List (CSV)")) } @else { (page.t("ファイル（複数選択できます）", "Files (choose as many as you have)")) }
+                @if kind.columns.is_some() { (page.t("表（CSV か Excel のブック）", "List (CSV or Excel workbook)")) } @else { (page.t("ファイル（複数選択できます）", "Files (choose as many as you have)")) }
                 input type="file" name="files" multiple[kind.columns.is_none()] required[!is_export && kind.key != "next-keys"] autofocus;
             }
             @if let Some(columns) = kind.columns {

@@ -8,9 +8,10 @@ use axum::routing::get;
 use maud::{Markup, html};
 use warifu_desk::audit::report;
 use warifu_pages::Text;
+use warifu_protocol::limits::DAY_MILLIS;
 use warifu_report::{Criterion, Period, Status, Tally, japan_time};
 
-use super::audit::{DAY_MILLIS, reader, show};
+use super::audit::{reader, show};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::Done;

@@ -29,6 +29,7 @@ use warifu_pages::{Language, Text, notes, text};
 use warifu_protocol::audit_query::Labels;
 use warifu_protocol::backup::BackupFault;
 use warifu_protocol::health::RefreshProgress;
+use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_protocol::recovery_light::{LackingSite, Recoverable, RecoveryLight};
 use warifu_protocol::renewal::{GeneratedKey, NextKey};
 use warifu_protocol::wire::{CredentialState, CrlView, NodeStatus};
@@ -48,7 +49,6 @@ use crate::tests::japanese_text;
 
 /// Markup, a formula, a terminal's escape code and a change of direction.
 const HOSTILE: &str = "<img src=x>\"=1+1\u{1b}[2K\u{202e}";
-const HOUR: u64 = 3_600_000;
 
 fn label(number: usize) -> String {
     if number == 2 {
@@ -79,7 +79,7 @@ pub(crate) fn row(number: usize) -> HolderRow {
         suite: Some("rsa-2048".to_owned()),
         key: None,
         certificate: Some(id(number)),
-        certificate_ends: Some(NOW.plus(number as u64 * 300 * HOUR)),
+        certificate_ends: Some(NOW.plus(number as u64 * 300 * HOUR_MILLIS)),
         cards: vec![id(0)],
         suspended_cards: Vec::new(),
         pending_cards: Vec::new(),
@@ -133,12 +133,12 @@ fn overview_of(cluster: &ClusterRecord, rows: usize) -> Overview {
         nodes: cluster.node_ids().into_iter().map(report).collect(),
     };
     let crl = |number: usize| {
-        let this_update = UnixMillis(NOW.0 - 73 * HOUR + number.min(14) as u64 * 5 * HOUR);
+        let this_update = UnixMillis(NOW.0 - 73 * HOUR_MILLIS + number.min(14) as u64 * 5 * HOUR_MILLIS);
         CrlView {
             issuer: format!("CN={}", label(number)),
             number: "1".to_owned(),
             this_update,
-            next_update: NOW.plus(99 * HOUR),
+            next_update: NOW.plus(99 * HOUR_MILLIS),
             revoked: 0,
         }
     };
@@ -185,7 +185,7 @@ fn holder_of(rows: usize) -> Holder {
         let change = if number == 0 { CredentialChange::Enrolled } else { note };
         CredentialEvent {
             index: 1,
-            at: NOW.plus(number as u64 * HOUR),
+            at: NOW.plus(number as u64 * HOUR_MILLIS),
             change: change.into(),
             order: None,
             officers: vec![name("operator-1")],
@@ -219,7 +219,7 @@ fn item(number: usize) -> Item {
         title: String::new(),
         posted_by: Some(name("operator-2")),
         posted_at: NOW.minus(number as u64 * 60_000),
-        not_after: NOW.plus(72 * HOUR),
+        not_after: NOW.plus(72 * HOUR_MILLIS),
         approved_by: vec![name("operator-2")],
         consented_by: Vec::new(),
         missing: vec![ApprovalRule { role: OfficerRole::Operator, count: 1 }],
@@ -273,7 +273,7 @@ fn events(rows: usize) -> SearchResult {
     let heard = logs().map(|log| HeardLog { log, checkpoint: Checkpoint { size: 0, root: id(0) }, gaps: Vec::new() });
     let coverage =
         Coverage { heard: heard.collect(), unheard: Vec::new(), roster_outdated: false, sees_every_signature: true };
-    let cut_at = (rows > 0).then(|| NOW.plus(17 * HOUR));
+    let cut_at = (rows > 0).then(|| NOW.plus(17 * HOUR_MILLIS));
     SearchResult { rows: (0..rows).map(event).collect(), coverage, cut_at, unknown: Vec::new() }
 }
 
@@ -353,7 +353,7 @@ fn views(page: &Page, cluster: &ClusterRecord, rows: usize) -> Vec<(&'static str
         terminal: id(number),
         terminal_name: None,
         not_before: NOW,
-        not_after: NOW.plus(10 * HOUR),
+        not_after: NOW.plus(10 * HOUR_MILLIS),
     });
     let facilities = all(rows, |number| FacilityRow {
         facility: facility(number),

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use futures::stream::{self, StreamExt as _};
 use warifu_client::error::ErrorKind;
-use warifu_client::files::pem;
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::CredentialId;
+use warifu_protocol::der_or_pem;
 use warifu_protocol::directory::{HolderRow, LOOKUP_KEYS_MAX, Lookup};
 use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::wire::CredentialState;
@@ -85,7 +85,7 @@ fn by_name(files: &[Input]) -> BTreeMap<String, &Input> {
 fn plan_file(line: &mut Line, existing: &BTreeMap<String, &Input>, is_wanted: impl Fn(&[u8]) -> bool) {
     let name = file_of(line);
     line.action = text!("{name} を書き出し", "write {name}");
-    match existing.get(&name).map(|file| pem::blocks(&file.bytes).unwrap_or_default()).as_deref() {
+    match existing.get(&name).map(|file| der_or_pem::read(&file.bytes).unwrap_or_default()).as_deref() {
         Some([block]) if is_wanted(&block.der) => line.status = Status::AlreadyDone,
         Some(_) => line.refuse(&Reason::OtherCsr { name }),
         None => {}

@@ -9,7 +9,8 @@ use der::asn1::{AnyRef, OctetStringRef};
 use pkcs1::RsaPrivateKey;
 use pkcs8::PrivateKeyInfo;
 use sha2::{Digest as _, Sha256};
-use warifu_client::files::{ber, certificates_in_der, pem};
+use warifu_client::files::{ber, certificates_in_der};
+use warifu_protocol::der_or_pem;
 use warifu_threshold::rsa::SecretKey;
 use x509_cert::Certificate;
 
@@ -19,11 +20,8 @@ use super::passphrase::Passphrase;
 use super::pkcs12::Container;
 use super::sealed::{self, Sealed};
 
-/// The magic bytes of a legacy Java keystore (JKS).
-const JAVA_KEYSTORE: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
-const DER_SEQUENCE: u8 = 0x30;
 /// The first bytes of a DER sequence of 256 bytes to 64 KiB, which covers every supported key.
-const LONG_DER: [u8; 2] = [DER_SEQUENCE, 0x82];
+const LONG_DER: [u8; 2] = [0x30, 0x82];
 
 /// Keys and certificates of one file.
 #[derive(Default)]
@@ -47,33 +45,31 @@ impl Content {
     /// Reads a file's bytes: PKCS#1, PKCS#8, PKCS#12, PKCS#7 and certificates, as PEM or DER.
     pub(super) fn read(bytes: &[u8], passphrase: Option<&Passphrase>) -> Result<Self, KeyFileError> {
         let mut found = Self::default();
-        if bytes.starts_with(&JAVA_KEYSTORE) {
-            return Err(KeyFileError::JavaKeystore);
-        }
-        if bytes.first() == Some(&DER_SEQUENCE)
-            && let Some(der) = ber::to_der(bytes)
-        {
-            found.add_object(&der, passphrase)?;
-            return Ok(found);
-        }
-        if bytes.starts_with(&LONG_DER) {
-            return Err(KeyFileError::Damaged { what: FilePart::Structure("DER") });
-        }
-        for block in pem::blocks(bytes)? {
+        for block in der_or_pem::read(bytes)? {
+            let Some(label) = block.label else {
+                match ber::to_der(&block.der) {
+                    Some(der) => found.add_object(&der, passphrase)?,
+                    None if block.der.starts_with(&LONG_DER) => {
+                        return Err(KeyFileError::Damaged { what: FilePart::Structure("DER") });
+                    }
+                    None => return Err(KeyFileError::Nothing),
+                }
+                return Ok(found);
+            };
             let der = match &block.encryption {
                 Some(dek_info) => sealed::decrypt(&block.der, passphrase, |buffer, encoded| {
                     old_ciphers::open_pem(dek_info, buffer, encoded)
                 })?,
                 None => block.der,
             };
-            match block.label.as_str() {
+            match label.as_str() {
                 "CERTIFICATE" | "X509 CERTIFICATE" | "PKCS7" | "PKCS #7 SIGNED DATA" | "CMS" => {
                     found.add_certificates(&der)?
                 }
                 "PRIVATE KEY" | "ENCRYPTED PRIVATE KEY" | "RSA PRIVATE KEY" | "PKCS12" => {
                     found.add_object(&der, passphrase).map_err(|error| match error {
                         KeyFileError::Nothing => {
-                            KeyFileError::Damaged { what: FilePart::PemBlock { label: block.label.clone() } }
+                            KeyFileError::Damaged { what: FilePart::PemBlock { label: label.clone() } }
                         }
                         error => error,
                     })?;

@@ -9,7 +9,7 @@ use const_oid::db::DB;
 use serde::ser::{Serialize, SerializeStruct as _, Serializer};
 use warifu_client::error::chain;
 use warifu_client::files::FileError;
-use warifu_client::files::pem::PemFault;
+use warifu_protocol::der_or_pem::ReadError;
 use warifu_protocol::printable;
 use warifu_sheet::ListError;
 use warifu_threshold::rsa::SecretKeyError;
@@ -87,6 +87,8 @@ pub enum KeyFileError {
     Nothing,
     #[error("its PEM block `{label}` is truncated: copy the file again")]
     CutOff { label: String },
+    #[error("{}", ReadError::Utf16)]
+    Utf16,
     #[error("its {what} is damaged: copy the file again, or use a backup")]
     Damaged { what: FilePart },
     #[error("it holds {kind}, which cannot be imported as an RSA signing key")]
@@ -156,11 +158,14 @@ pub enum CipherName {
     Unknown(ObjectIdentifier),
 }
 
-impl From<PemFault> for KeyFileError {
-    fn from(fault: PemFault) -> Self {
-        match fault {
-            PemFault::CutOff { label } => Self::CutOff { label },
-            PemFault::Damaged { label } => Self::Damaged { what: FilePart::PemBlock { label } },
+impl From<ReadError> for KeyFileError {
+    fn from(error: ReadError) -> Self {
+        match error {
+            ReadError::CutOff { label } => Self::CutOff { label },
+            ReadError::Damaged { label } => Self::Damaged { what: FilePart::PemBlock { label } },
+            ReadError::Utf16 => Self::Utf16,
+            ReadError::JavaKeyStore => Self::JavaKeystore,
+            ReadError::TooMany | ReadError::WebPage | ReadError::Unknown => Self::Nothing,
         }
     }
 }

@@ -13,6 +13,7 @@ use warifu_client::files::FileLock;
 use warifu_core::directory::has_words;
 use warifu_facts::applications::{Event, advance, gives_way, is_cluster_clear};
 use warifu_pki::Certificate;
+use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::{CredentialId, Name, Sha256, UnixMillis};
 
 pub use self::backup::Backup;
@@ -46,7 +47,6 @@ pub(crate) const ID_DIGITS_MIN: usize = 8;
 const REFUSED_MAX: i64 = 10;
 /// A year of 365.25 days and one day more, so that leap years never shorten a retention.
 const fn retention_millis(years: u16) -> u64 {
-    const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
     years as u64 * (365 * DAY_MILLIS + DAY_MILLIS / 4) + DAY_MILLIS
 }
 

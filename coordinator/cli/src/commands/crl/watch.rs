@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use warifu_client::error::chain;
 use warifu_client::interrupt::interrupted;
 
@@ -33,19 +34,19 @@ pub(super) async fn watch(args: &WatchArgs, console: Console) -> Result<(), Comm
     }
     order.desk()?;
     let every = Duration::from_secs(*every);
+    let retries = ExponentialBuilder::new().with_min_delay(RETRY_MIN).with_max_delay(every).without_max_times();
     let rounds = async {
-        let mut failures = 0;
+        let mut pauses = retries.build();
         loop {
             let pause = match fetch(sources, order, console).await {
                 Ok(()) => {
-                    failures = 0;
+                    pauses = retries.build();
                     every
                 }
                 Err(error) => {
                     console.error(chain(&error));
                     error.hint().into_iter().for_each(|hint| console.hint(hint));
-                    failures += 1;
-                    retry_pause(failures).min(every)
+                    pauses.next().unwrap_or(every)
                 }
             };
             tokio::time::sleep(pause.mul_f64(0.9 + 0.2 * rand::random::<f64>())).await;
@@ -57,11 +58,6 @@ pub(super) async fn watch(args: &WatchArgs, console: Console) -> Result<(), Comm
     }
 }
 
-/// Returns the pause after `failures` consecutive failed rounds.
-fn retry_pause(failures: u32) -> Duration {
-    RETRY_MIN.saturating_mul(2_u32.saturating_pow(failures.saturating_sub(1)))
-}
-
 /// Four times a day: CAs issue CRLs daily, so two missed rounds still leave time to act.
 const EVERY_SECONDS: u64 = 6 * 60 * 60;
 /// More often would only load a CA that publishes daily.
@@ -70,15 +66,3 @@ const EVERY_SECONDS_MIN: u64 = 10;
 const EVERY_SECONDS_MAX: u64 = 24 * 60 * 60;
 /// The pause after the first failed round. It doubles up to the normal interval.
 const RETRY_MIN: Duration = Duration::from_secs(5);
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn failed_rounds_are_tried_again_ever_later_and_the_pause_never_overflows() {
-        let pauses: Vec<u64> = (1..=4).map(|failures| retry_pause(failures).as_secs()).collect();
-        assert_eq!(pauses, [5, 10, 20, 40]);
-        assert!(retry_pause(u32::MAX) >= Duration::from_secs(EVERY_SECONDS_MAX));
-    }
-}

@@ -56,7 +56,7 @@ pub(crate) async fn run(args: SupportBundleArgs) -> Result<Exit, CommandError> {
 /// Returns `None` if no coordinator is given.
 async fn cluster_status(args: &SupportBundleArgs, console: Console) -> Option<Part> {
     args.connection.api.as_ref()?;
-    let timeout = args.connection.timeout.min(pages::DEADLINE.as_secs());
+    let timeout = args.connection.timeout.min(warifu_daemon::probe::DEADLINE.as_secs());
     let status = status::json(&args.trust, &ConnectionArgs { timeout, ..args.connection.clone() }, console).await;
     Some(Part { name: "status.json".to_owned(), content: status.map(redaction::status).map_err(|error| chain(&error)) })
 }

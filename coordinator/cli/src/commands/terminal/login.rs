@@ -12,7 +12,7 @@ use warifu_client::terminal::{
     suite_refuses_clock,
 };
 use warifu_desk::directory::CredentialRef;
-use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
+use warifu_protocol::limits::{HOUR_MILLIS, SESSION_SIGNATURES_MAX};
 use warifu_protocol::{Blob, Name, SessionId, UnixMillis};
 
 use super::credential::named_or_found;
@@ -139,7 +139,5 @@ pub(super) async fn login(args: &LoginArgs, console: Console) -> Result<(), Comm
     });
     Ok(())
 }
-
-const HOUR_MILLIS: u64 = 60 * 60 * 1000;
 
 const SESSION_HOURS_MAX: u64 = warifu_protocol::limits::SESSION_MILLIS_MAX / HOUR_MILLIS;

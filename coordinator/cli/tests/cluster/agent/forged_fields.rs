@@ -7,19 +7,22 @@ use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
 use warifu_client::clock::now;
+use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_protocol::{ClusterId, Statement};
 
 use super::hospital::{CLINIC, Hospital, PHARMACY};
 use super::*;
 
-const HOUR: u64 = 60 * 60 * 1000;
-
 pub(super) fn are_refused(run: &Running, holder: &Holder) -> anyhow::Result<()> {
     let hospital = Hospital::configure(run, "forger", &run.cluster.url())?;
     let usual =
         warifu_testkit::statement(run.cluster.genesis().cluster(), holder.credential, holder.terminal.public(), now());
-    let good =
-        Statement { facility: CLINIC.parse()?, not_after: usual.not_before.plus(HOUR), max_signatures: 10, ..usual };
+    let good = Statement {
+        facility: CLINIC.parse()?,
+        not_after: usual.not_before.plus(HOUR_MILLIS),
+        max_signatures: 10,
+        ..usual
+    };
     let offered = Arc::new(Mutex::new(good.clone()));
     serve(&hospital, Arc::clone(&offered))?;
     let offer = |statement: Statement| *offered.lock().expect("no panic") = statement;
@@ -27,15 +30,15 @@ pub(super) fn are_refused(run: &Running, holder: &Holder) -> anyhow::Result<()> 
     let query = format!("gateway={}&facility={CLINIC}&ticket={}", hospital.url, "0".repeat(64));
     browser.get(&format!("{}/gateway/login?{query}", hospital.agent_url))?;
     let url = format!("{}/gateway/pin?{query}", hospital.agent_url);
-    let next_week = good.not_before.plus(7 * 24 * HOUR);
+    let next_week = good.not_before.plus(7 * 24 * HOUR_MILLIS);
     hospital.without_signature(&pin, || {
         for (forged, reason) in [
             (Statement { cluster: ClusterId::new([1; 32]), ..good.clone() }, "another cluster"),
             (Statement { facility: PHARMACY.parse()?, ..good.clone() }, "another facility"),
-            (Statement { not_after: good.not_before.plus(19 * HOUR), ..good.clone() }, "exceed the policy"),
+            (Statement { not_after: good.not_before.plus(19 * HOUR_MILLIS), ..good.clone() }, "exceed the policy"),
             (Statement { max_signatures: 2001, ..good.clone() }, "exceed the policy"),
             (
-                Statement { not_before: next_week, not_after: next_week.plus(HOUR), ..good.clone() },
+                Statement { not_before: next_week, not_after: next_week.plus(HOUR_MILLIS), ..good.clone() },
                 "would not begin now",
             ),
         ] {
@@ -51,7 +54,7 @@ pub(super) fn are_refused(run: &Running, holder: &Holder) -> anyhow::Result<()> 
         // The page shows one hour, and then the gateway asks for two.
         offer(good.clone());
         let page = browser.get(&url)?;
-        offer(Statement { not_after: good.not_before.plus(2 * HOUR), ..good.clone() });
+        offer(Statement { not_after: good.not_before.plus(2 * HOUR_MILLIS), ..good.clone() });
         browser.submit(&page, &pin)?.must_refuse("fields-refused")
     })
 }

@@ -4,13 +4,12 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use bytes::Bytes;
-use http::header::{AUTHORIZATION, CONTENT_TYPE};
-use http_body_util::{BodyExt as _, Full, Limited};
-use hyper_util::client::legacy::Client;
-use hyper_util::client::legacy::connect::HttpConnector;
-use hyper_util::rt::TokioExecutor;
+use http::header::CONTENT_TYPE;
+use http_body_util::{BodyExt as _, Limited};
+use reqwest::{Body, Client};
+use warifu_api::describe_failure;
 use warifu_client::error::ErrorKind;
+use warifu_daemon::probe::local_client;
 
 use crate::agent::guard::COMMAND;
 use crate::shared::config::AgentConfig;
@@ -23,7 +22,7 @@ use crate::shared::tokens::{TOKENS_DIRECTORY, read_token};
 pub struct AgentClient {
     address: SocketAddr,
     token: String,
-    client: Client<HttpConnector, Full<Bytes>>,
+    client: Client,
 }
 
 /// An error of [`AgentClient`].
@@ -67,29 +66,23 @@ impl AgentClient {
         let config = AgentConfig::load(config)?;
         let token = token.unwrap_or_else(|| config.state.join(TOKENS_DIRECTORY).join(format!("{COMMAND}.token")));
         let token = read_token(&token).map_err(AgentError::from)?;
-        let mut connector = HttpConnector::new();
-        connector.set_nodelay(true);
-        Ok(Self { address: config.listen, token, client: Client::builder(TokioExecutor::new()).build(connector) })
+        Ok(Self { address: config.listen, token, client: local_client(DEADLINE) })
     }
 
     /// Signs a document through the agent.
     pub async fn sign(&self, document: &DocumentRequest) -> Result<SignedResponse, AgentClientError> {
         let lost = |reason: String| AgentClientError::Unreachable { address: self.address, reason };
-        let request = http::Request::post(format!("http://{}/v1/sign", self.address))
-            .header(AUTHORIZATION, format!("Bearer {}", self.token))
+        let request = self
+            .client
+            .post(format!("http://{}/v1/sign", self.address))
+            .bearer_auth(&self.token)
             .header(warifu_api::API_VERSION_HEADER, warifu_api::API_VERSION)
             .header(CONTENT_TYPE, "application/json")
-            .body(Full::new(Bytes::from(serde_json::to_vec(document).expect("a call serializes to JSON"))))
-            .map_err(|error| lost(error.to_string()))?;
-        let exchange = async {
-            let response =
-                self.client.request(request).await.map_err(|error| lost(warifu_client::error::chain(&error)))?;
-            let is_signed = response.status().is_success();
-            let body = Limited::new(response.into_body(), warifu_api::limits::ANSWER_BYTES_MAX).collect().await;
-            Ok::<_, AgentClientError>((is_signed, body.map_err(|error| lost(error.to_string()))?.to_bytes()))
-        };
-        let (is_signed, body) =
-            tokio::time::timeout(DEADLINE, exchange).await.map_err(|_| lost("the request timed out".to_owned()))??;
+            .body(serde_json::to_vec(document).expect("a call serializes to JSON"));
+        let response = request.send().await.map_err(|error| lost(describe_failure(&error)))?;
+        let is_signed = response.status().is_success();
+        let body = Limited::new(Body::from(response), warifu_api::limits::ANSWER_BYTES_MAX).collect().await;
+        let body = body.map_err(|error| lost(error.to_string()))?.to_bytes();
         let not_ours = |error: serde_json::Error| lost(format!("another program may be using the port: {error}"));
         if is_signed {
             serde_json::from_slice(&body).map_err(not_ours)

@@ -15,7 +15,7 @@ impl CoordinatorsConfig {
             base: self.urls.join(","),
             ca_pem: files::read_as_pem(&self.ca, "CA certificate", PEM_BYTES_MAX)?,
             certificate_pem: files::read_as_pem(&self.certificate, "client certificate", PEM_BYTES_MAX)?,
-            key_pem: files::read_secret_text(&self.key, "client key", PEM_BYTES_MAX)?.to_vec(),
+            key_pem: files::read_secret(&self.key, "client key", PEM_BYTES_MAX)?.to_vec(),
             deadline: REQUEST_DEADLINE,
         };
         Ok(ApiClient::with_proxy(&config, proxy_of(self.proxy.as_deref())?)?.resending_after(RECONNECT_AFTER))

@@ -217,7 +217,7 @@ impl From<&DocumentError> for ErrorBody {
                 DataError::Empty => Code::CsvEmpty,
                 DataError::TooLarge => Code::CsvTooLarge,
                 DataError::Xml => Code::CsvIsXml,
-                DataError::Encoding { .. } => Code::CsvNotUtf8,
+                DataError::Encoding => Code::CsvNotUtf8,
                 DataError::LineEnd { .. } => Code::CsvNotLf,
                 DataError::FirstRecord { .. } => Code::CsvWrongRecord,
                 DataError::Record { .. } | DataError::CutOff { .. } => Code::CsvBadLine,

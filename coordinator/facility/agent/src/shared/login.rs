@@ -16,6 +16,7 @@ use warifu_client::terminal::{
     LoginTerms, SessionSecret, TerminalError, check_clock, clock_ahead, countersign, open_session,
 };
 use warifu_protocol::directory::CARD_NOTICE_MILLIS;
+use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_protocol::request_id::RequestId;
 use warifu_protocol::{Blob, CredentialId, Name, Policy, SessionOpening, Statement, UnixMillis};
 
@@ -422,7 +423,6 @@ fn hours_of(statement: &Statement) -> u64 {
 
 /// A login waits this long for a cluster that takes none, so that nobody notices the election of a leader.
 const ELECTION_WAIT: Duration = Duration::from_secs(8);
-const HOUR_MILLIS: u64 = 60 * 60 * 1000;
 
 #[cfg(test)]
 mod tests {

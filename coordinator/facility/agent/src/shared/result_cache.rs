@@ -14,6 +14,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use warifu_client::files::{self, FileError, MODE_SECRET};
+use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::{DocumentId, DocumentKind, Name, SessionId, UnixMillis};
 
 use crate::shared::disk::Disk;
@@ -268,8 +269,6 @@ impl SessionLog {
 fn open(path: &Path) -> io::Result<File> {
     File::options().read(true).write(true).open(path)
 }
-
-const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 pub(crate) fn is_same_day(one: UnixMillis, other: UnixMillis) -> bool {
     let day = |at: UnixMillis| at.plus(UnixMillis::JAPAN_MILLIS).0 / DAY_MILLIS;

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use backon::{BackoffBuilder as _, ExponentialBuilder};
 use parking_lot::Mutex;
 use rand::Rng as _;
 use tokio::task::block_in_place;
@@ -23,6 +24,8 @@ use crate::shared::error::AgentError;
 const CHECK_PAUSE: Duration = Duration::from_secs(10 * 60);
 /// The mean pause after a failure. It doubles with each further one, up to [`CHECK_PAUSE`].
 const RETRY_PAUSE: Duration = Duration::from_secs(15);
+/// After so many failures, the usual pause applies again.
+const RETRIES_MAX: usize = 6;
 /// The factor on each pause, so that machines which start together do not go on asking together.
 const JITTER: Range<f64> = 0.5..1.5;
 /// A holder waits this long for a newer roster, and then goes on with the known one.
@@ -117,7 +120,7 @@ impl Roster {
     /// Keeps the roster current, forever. Each coordinator is asked on its own, so that none can withhold a change alone.
     pub(crate) async fn follow(&self, coordinators: &ApiClient) {
         let follow_one = |coordinator: ApiClient| async move {
-            let mut failures = 0_u32;
+            let mut failures = 0_usize;
             loop {
                 failures = if self.check(&coordinator).await.is_current { 0 } else { failures.saturating_add(1) };
                 sleep(pause_after(failures)).await;
@@ -166,9 +169,11 @@ impl Roster {
     }
 }
 
-fn pause_after(failures: u32) -> Duration {
-    let backoff = |doublings| RETRY_PAUSE.saturating_mul(2_u32.saturating_pow(doublings)).min(CHECK_PAUSE);
-    failures.checked_sub(1).map_or(CHECK_PAUSE, backoff).mul_f64(rand::thread_rng().gen_range(JITTER))
+fn pause_after(failures: usize) -> Duration {
+    let retries =
+        ExponentialBuilder::new().with_min_delay(RETRY_PAUSE).with_max_delay(CHECK_PAUSE).with_max_times(RETRIES_MAX);
+    let retry = failures.checked_sub(1).and_then(|earlier| retries.build().nth(earlier));
+    retry.unwrap_or(CHECK_PAUSE).mul_f64(rand::thread_rng().gen_range(JITTER))
 }
 
 #[cfg(test)]
@@ -179,7 +184,7 @@ mod tests {
 
     #[test]
     fn checks_of_the_roster_are_spread_and_back_off() {
-        for (failures, seconds) in [(0, 300..=900), (1, 7..=22), (3, 30..=90), (u32::MAX, 300..=900)] {
+        for (failures, seconds) in [(0, 300..=900), (1, 7..=22), (3, 30..=90), (usize::MAX, 300..=900)] {
             let pauses = BTreeSet::from_iter((0..100).map(|_| pause_after(failures).as_secs()));
             assert!(pauses.len() > 1 && pauses.iter().all(|pause| seconds.contains(pause)), "{failures}: {pauses:?}");
         }

@@ -35,9 +35,7 @@ pub(crate) fn issue_token(directory: &Path, application: &Name) -> Result<String
 /// Reads an application's token.
 pub(crate) fn read_token(path: &Path) -> Result<String, FileError> {
     let token = files::read_secret_text(path, "application token", TOKEN_BYTES_MAX)?;
-    let text =
-        std::str::from_utf8(&token).map_err(|_| files::malformed(path, "application token", "it is not text"))?;
-    match text.trim() {
+    match token.trim() {
         "" => Err(files::malformed(
             path,
             "application token",

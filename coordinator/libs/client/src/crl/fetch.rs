@@ -10,6 +10,7 @@ use http_body_util::{BodyExt as _, Empty};
 use tower::ServiceExt as _;
 use tower_http::follow_redirect::FollowRedirect;
 use tower_http::follow_redirect::policy::{Action, Attempt, Limited, PolicyExt as _, redirect_fn};
+use warifu_api::describe_failure;
 use warifu_pki::Profile;
 use warifu_protocol::limits::CRL_BYTES_MAX;
 
@@ -75,7 +76,9 @@ pub async fn fetch_crls(source_name: &str, web: &Web, profile: Profile) -> Resul
     let is_http = |address: &Uri| matches!(address.scheme_str(), Some("http" | "https")) && address.host().is_some();
     let address = source_name.parse::<Uri>().ok().filter(is_http);
     let address = address.ok_or_else(|| FetchError::Address { source_name: source_name.to_owned() })?;
-    Ok(crls_in(&get_by_any_route(&address, web).await?, source_name, profile)?)
+    let fetched = tokio::time::timeout(FETCH_DEADLINE, get(&address, web)).await;
+    let bytes = fetched.map_err(|_| FetchError::Deadline { address: address.to_string() })??;
+    Ok(crls_in(&bytes, source_name, profile)?)
 }
 
 /// Returns the host and port of a source that is a URL.
@@ -90,21 +93,7 @@ fn unquoted(source: &str) -> &str {
     source.trim().trim_matches('"')
 }
 
-async fn get_by_any_route(address: &Uri, web: &Web) -> Result<Vec<u8>, FetchError> {
-    let in_time = async |web: Web| {
-        let fetched = tokio::time::timeout(FETCH_DEADLINE, get(address, web)).await;
-        fetched.map_err(|_| FetchError::Deadline { address: address.to_string() })?
-    };
-    match in_time(web.clone()).await {
-        // A proxy's report of an unreachable host cannot be told from the host's own response.
-        Err(error) if web.proxy.is_optional() && web.proxy.for_address(address).is_some() => {
-            in_time(web.direct()).await.map_err(|_| error)
-        }
-        outcome => outcome,
-    }
-}
-
-async fn get(address: &Uri, web: Web) -> Result<Vec<u8>, FetchError> {
+async fn get(address: &Uri, web: &Web) -> Result<Vec<u8>, FetchError> {
     let unreachable = |reason: String| {
         // The TLS error arrives as text, through the connector and the redirect layer.
         let is_untrusted = reason.contains("UnknownIssuer");
@@ -113,12 +102,12 @@ async fn get(address: &Uri, web: Web) -> Result<Vec<u8>, FetchError> {
     let proxy = web.proxy.for_address(address).map(|via| via.uri().to_string());
     let http_only = redirect_fn(|attempt: &Attempt<'_>| {
         let is_fetched = matches!(attempt.location().scheme_str(), Some("http" | "https"));
-        Ok::<_, std::io::Error>(if is_fetched { Action::Follow } else { Action::Stop })
+        Ok::<_, reqwest::Error>(if is_fetched { Action::Follow } else { Action::Stop })
     });
-    let client = tower::service_fn(move |request| web.clone().send(request));
+    let client = tower::service_fn(|request: Request<Empty<Bytes>>| async move { web.get(request.uri()).await });
     let client = FollowRedirect::with_policy(client, Limited::new(REDIRECTS_MAX).and::<_, Empty<Bytes>, _>(http_only));
     let request = Request::get(address.clone()).body(Empty::new()).map_err(|error| unreachable(error.to_string()))?;
-    let response = client.oneshot(request).await.map_err(|error| unreachable(crate::error::chain(&error)))?;
+    let response = client.oneshot(request).await.map_err(|error| unreachable(describe_failure(&error)))?;
     if response.status().is_redirection()
         && let Some(to) = response.headers().get(LOCATION)
     {
@@ -196,7 +185,8 @@ mod tests {
         let web = Web::new(Some(proxy.parse().expect("a proxy")), &[]).expect("no file is read");
         let requests = tokio::spawn(async move {
             let mut requests = Vec::new();
-            for answer in [response(200, &list()), response(403, b""), response(403, b"")] {
+            let moved = http::response(301, &["location: http://other.invalid/a.crl", "connection: close"], b"");
+            for answer in [moved, response(200, &list()), response(403, b""), response(403, b"")] {
                 let (mut stream, _) = listener.accept().await.expect("a caller");
                 requests.push(Message::receive(&mut stream).await.expect("a whole request").head);
                 stream.write_all(&answer).await.expect("answers");
@@ -206,14 +196,15 @@ mod tests {
         super::fetch_crls("http://ca.invalid/a.crl", &web, Profile::Current).await.expect("a list");
         for source in ["http://ca.invalid/b.crl", "https://ca.invalid/c.crl"] {
             let said = super::fetch_crls(source, &web, Profile::Current).await.expect_err("refused").to_string();
-            assert!(said.contains("through the proxy http://127.0.0.1:") && !said.contains("secret"), "{said}");
+            assert!(said.contains("proxy") && said.contains("http://127.0.0.1:") && !said.contains("secret"), "{said}");
         }
-        let requests = requests.await.expect("three requests");
+        let requests = requests.await.expect("four requests");
+        assert_eq!(requests.matches("Basic ZGVzazpzZWNyZXQ=").count(), 4, "{requests}");
         for part in [
             "GET http://ca.invalid/a.crl ",
             "host: ca.invalid",
             "user-agent: warifu/",
-            "Basic ZGVzazpzZWNyZXQ=",
+            "GET http://other.invalid/a.crl ",
             "|CONNECT ca.invalid:443",
         ] {
             assert!(requests.contains(part), "{part}: {requests}");

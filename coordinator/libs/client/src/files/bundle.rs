@@ -5,13 +5,8 @@ use cms::content_info::ContentInfo;
 use cms::signed_data::SignedData;
 use der::{Decode as _, Encode as _};
 use warifu_protocol::CrlSet;
+use warifu_protocol::der_or_pem::{self, OBJECTS_MAX, ReadError};
 use x509_cert::crl::CertificateList;
-
-use super::pem::{self, Block, PemFault};
-
-/// A file with more objects is refused. JPKI has fewer than 2,000 CRLs.
-pub(crate) const OBJECTS_MAX: usize = 65_536;
-const JAVA_KEY_STORE: [u8; 4] = [0xfe, 0xed, 0xfe, 0xed];
 
 /// What the reader of a file looks for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -32,26 +27,15 @@ pub(crate) enum Object {
 
 /// Returns the objects of DER, PEM, base64 or PKCS#7 in their order. There is at least one.
 pub(crate) fn split(bytes: &[u8], kind: Kind) -> Vec<Object> {
-    let damaged = |reason: &str| vec![Object::Damaged(reason.to_owned())];
-    if bytes.starts_with(&JAVA_KEY_STORE) {
-        return damaged("it is a Java key store; export the certificate from it with keytool -exportcert -rfc");
+    let mut found = Vec::new();
+    for object in der_or_pem::read_each(bytes) {
+        match object {
+            Err(error) => found.push(Object::Damaged(error.to_string())),
+            Ok(der_or_pem::Object { label: Some(label), der, .. }) => found.extend(of_block(&label, &der, kind)),
+            Ok(object) => found.extend(values(&object.der).flat_map(|der| of_der(der, kind)).take(OBJECTS_MAX + 1)),
+        }
     }
-    let found = if bytes.first() == Some(&super::DER_SEQUENCE) {
-        Vec::from_iter(values(bytes).flat_map(|der| of_der(der, kind)).take(OBJECTS_MAX + 1))
-    } else {
-        Vec::from_iter(pem::each_block(bytes).flat_map(|block| of_block(block, kind)).take(OBJECTS_MAX + 1))
-    };
-    if found.len() > OBJECTS_MAX {
-        return damaged(&format!("it has more than {OBJECTS_MAX} objects"));
-    }
-    if !found.is_empty() {
-        return found;
-    }
-    match pem::bare(bytes) {
-        Some(der) => split(&der, kind),
-        None if pem::is_web_page(bytes) => damaged("it is a web page"),
-        None => damaged("it is neither DER nor PEM"),
-    }
+    if found.len() > OBJECTS_MAX { vec![Object::Damaged(ReadError::TooMany.to_string())] } else { found }
 }
 
 /// Returns DER values that follow each other. What is left comes last, for the parser to refuse.
@@ -78,20 +62,14 @@ fn of_der(der: &[u8], kind: Kind) -> Vec<Object> {
     }]
 }
 
-fn of_block(block: Result<Block, PemFault>, kind: Kind) -> Vec<Object> {
-    vec![match block {
-        Err(PemFault::CutOff { label }) => Object::Damaged(format!("its PEM block `{label}` has no END line")),
-        Err(PemFault::Damaged { label }) => Object::Damaged(format!("its PEM block `{label}` is damaged")),
-        Ok(Block { label, der, .. }) => match (kind, label.as_str()) {
-            (Kind::Certificate, "PKCS7" | "PKCS #7 SIGNED DATA" | "CMS") => return of_der(&der, kind),
-            // OpenSSL appends its trust settings to the certificate.
-            (Kind::Certificate, "TRUSTED CERTIFICATE") => {
-                Object::Wanted(values(&der).next().unwrap_or_default().to_vec())
-            }
-            (Kind::Certificate, label) if label.ends_with("CERTIFICATE") => Object::Wanted(der.to_vec()),
-            (Kind::Crl, "X509 CRL" | "CRL") => Object::Wanted(der.to_vec()),
-            _ => Object::Other(format!("it holds a PEM {label}")),
-        },
+fn of_block(label: &str, der: &[u8], kind: Kind) -> Vec<Object> {
+    vec![match (kind, label) {
+        (Kind::Certificate, "PKCS7" | "PKCS #7 SIGNED DATA" | "CMS") => return of_der(der, kind),
+        // OpenSSL appends its trust settings to the certificate.
+        (Kind::Certificate, "TRUSTED CERTIFICATE") => Object::Wanted(values(der).next().unwrap_or_default().to_vec()),
+        (Kind::Certificate, label) if label.ends_with("CERTIFICATE") => Object::Wanted(der.to_vec()),
+        (Kind::Crl, "X509 CRL" | "CRL") => Object::Wanted(der.to_vec()),
+        _ => Object::Other(format!("it holds a PEM {label}")),
     }]
 }
 

@@ -50,7 +50,7 @@ pub fn read_authority(path: &Path) -> Result<Certificate, FileError> {
 /// for the TLS library to reject.
 pub fn read_as_pem(path: &Path, what: &'static str, limit: usize) -> Result<Vec<u8>, FileError> {
     let bytes = read(path, what, limit)?;
-    let encode = |der: &Vec<u8>| ::pem::encode(&::pem::Pem::new("CERTIFICATE", der.as_slice()));
+    let encode = |der: &Vec<u8>| pem::encode(&pem::Pem::new("CERTIFICATE", der.as_slice()));
     Ok(certificates(&bytes).map_or(bytes, |found| found.iter().map(encode).collect::<String>().into()))
 }
 
@@ -127,7 +127,7 @@ mod tests {
     }
 
     fn pem(label: &str, der: &[u8]) -> String {
-        ::pem::encode(&::pem::Pem::new(label, der))
+        pem::encode(&pem::Pem::new(label, der))
     }
 
     #[test]

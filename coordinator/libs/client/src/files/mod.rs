@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tempfile::NamedTempFile;
-use warifu_protocol::text;
+use warifu_protocol::{der_or_pem, text};
 use zeroize::{Zeroize as _, Zeroizing};
 
 pub mod ber;
@@ -18,7 +18,6 @@ pub(crate) mod bundle;
 mod certificates;
 mod journal;
 pub mod owner_only;
-pub mod pem;
 
 pub use bundle::certificates_in_der;
 pub use certificates::{
@@ -181,11 +180,10 @@ pub fn from_json<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
     value
 }
 
-/// Reads a secret text as [`read_secret`] does, without the byte order mark that Windows may add.
-pub fn read_secret_text(path: &Path, what: &'static str, limit: usize) -> Result<Zeroizing<Vec<u8>>, FileError> {
+/// Reads a secret as [`read_secret`] does, and decodes it as [`read_text`] does.
+pub fn read_secret_text(path: &Path, what: &'static str, limit: usize) -> Result<Zeroizing<String>, FileError> {
     let bytes = read_secret(path, what, limit)?;
-    let text = text::decode(&bytes).map(|text| Zeroizing::new(text.into_owned().into_bytes()));
-    Ok(text.unwrap_or(bytes))
+    Ok(Zeroizing::new(text::decode(&bytes).ok_or_else(|| malformed(path, what, text::NO_TEXT))?.into_owned()))
 }
 
 /// Returns the only line of a PIN or passphrase file, without byte order marks, line ends and empty lines. Returns
@@ -264,15 +262,14 @@ pub fn json_bytes<T: Serialize>(value: &T) -> Zeroizing<Vec<u8>> {
 /// # Errors
 /// As [`read`], and [`FileError::Malformed`] when it is neither.
 pub fn read_der(path: &Path, what: &'static str, label: &str, limit: usize) -> Result<Vec<u8>, FileError> {
-    let bytes = read(path, what, limit)?;
-    if bytes.first() == Some(&DER_SEQUENCE) {
-        return Ok(bytes);
-    }
-    let blocks = pem::blocks(&bytes).map_err(|_| malformed(path, what, "its PEM is damaged"))?;
-    match (blocks.iter().find(|block| block.label == label), blocks.first()) {
-        (Some(found), _) => Ok(found.der.to_vec()),
-        (None, Some(other)) => Err(malformed(path, what, &format!("it holds a PEM {}", other.label))),
-        (None, None) => Err(malformed(path, what, "it is neither DER nor PEM")),
+    let objects =
+        der_or_pem::read(&read(path, what, limit)?).map_err(|error| malformed(path, what, &error.to_string()))?;
+    match objects.iter().find(|object| object.label.as_ref().is_none_or(|found| found == label)) {
+        Some(found) => Ok(found.der.to_vec()),
+        None => {
+            let other = objects.into_iter().find_map(|object| object.label).unwrap_or_default();
+            Err(malformed(path, what, &format!("it holds a PEM {other}")))
+        }
     }
 }
 
@@ -406,9 +403,6 @@ const REPLACE_POLL: Duration = Duration::from_millis(20);
 
 /// The DOS end-of-file character, which medical billing software still writes.
 pub const END_OF_FILE: char = '\u{1a}';
-
-/// First byte of a DER SEQUENCE, with which every certificate, CRL and CSR begins.
-const DER_SEQUENCE: u8 = 0x30;
 
 #[cfg(all(test, unix))]
 mod tests {

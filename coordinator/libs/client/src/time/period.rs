@@ -1,6 +1,7 @@
 //! Instants, days and months: in Japan Standard Time, unless they name an offset.
 
 use jiff::{Span, Timestamp, civil};
+use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::{Period, UnixMillis};
 
 use super::date::{Date, DateError};
@@ -86,8 +87,6 @@ fn parse(text: &str, now: UnixMillis) -> Option<(UnixMillis, UnixMillis)> {
         None => whole(date(&format!("{}-28", text.trim_end_matches('月')))?.first_of_month(), month),
     }
 }
-
-const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 #[cfg(test)]
 mod tests {

@@ -12,7 +12,7 @@ use super::loaded::NAMED_MAX;
 use super::stored::EARLIER_MAX;
 use super::*;
 use crate::files::CERTIFICATES_BYTES_MAX;
-use crate::files::bundle::OBJECTS_MAX;
+use warifu_protocol::der_or_pem::OBJECTS_MAX;
 
 fn new_ca() -> Ca {
     Ca::new(AnchorKind::HpkiSigning, "CA")

@@ -10,7 +10,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialChange, Origin, Threshold};
 use warifu_testkit::{NOW, World, name};
 
-use super::{HOUR, Holder, audit, events, holder, holder_of, id, item, japanese_text, page, row};
+use super::{HOUR_MILLIS, Holder, audit, events, holder, holder_of, id, item, japanese_text, page, row};
 use crate::widgets::short;
 
 pub(super) fn career(holder: HolderRow) -> Career {
@@ -25,7 +25,7 @@ pub(super) fn career(holder: HolderRow) -> Career {
         kanji: Some(text.clone()),
         roles: vec!["Dentist".to_owned()],
         not_before: NOW,
-        not_after: NOW.plus(HOUR),
+        not_after: NOW.plus(HOUR_MILLIS),
         listing: CrlListing::Unlisted,
         revocation_due_since: ended_at,
     };
@@ -60,7 +60,7 @@ fn a_retirement_is_complete_only_when_no_certificate_is_left() {
         (CrlListing::Held, |_| {}, "利用終了は未完了"),
         (
             CrlListing::Unlisted,
-            |her| her.certificates[0].revocation_due_since = Some(NOW.minus(200 * HOUR)),
+            |her| her.certificates[0].revocation_due_since = Some(NOW.minus(200 * HOUR_MILLIS)),
             "期限超過",
         ),
         (CrlListing::Revoked, |her| her.unrecorded_certificates.push(id(1)), "完了は未確認"),
@@ -79,7 +79,7 @@ fn a_retirement_is_complete_only_when_no_certificate_is_left() {
 
 #[test]
 fn a_hold_is_explained_until_the_certificate_expires() {
-    for (not_after, is_explained) in [(NOW.plus(HOUR), true), (NOW.minus(1), false)] {
+    for (not_after, is_explained) in [(NOW.plus(HOUR_MILLIS), true), (NOW.minus(1), false)] {
         let mut her = career(HolderRow { state: CredentialState::Suspended, ..row(0) });
         (her.certificates[0].listing, her.certificates[0].not_after) = (CrlListing::Held, not_after);
         assert_eq!(japanese_text(&shown(vec![her])).contains("証明書を保留したため"), is_explained);

@@ -7,7 +7,7 @@ use warifu_core::audit::open_cosigned;
 use warifu_core::recovery::accepted_future;
 use warifu_pages::{Text, text};
 use warifu_protocol::audit_query::{AuditCall, AuditReply, ExaminedLog, KnownKey, Presence, Sought, Testimony};
-use warifu_protocol::limits::ORDER_MILLIS_MAX;
+use warifu_protocol::limits::{DAY_MILLIS, ORDER_MILLIS_MAX};
 use warifu_protocol::{ClusterRecord, LogId, NodeId, NodeSigned, UnixMillis, chain_hash};
 
 use super::flaw::{Flaw, refuted, require};
@@ -15,8 +15,6 @@ use crate::audit::revisions::Revisions;
 use crate::audit::{AuditError, Auditor};
 use crate::progress::{Activity, Progress};
 
-/// A store may go on signing for sessions that were open when it was retired.
-const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;
 /// The time for sites that are still reading their logs. They keep their progress.
 const READING_DEADLINE: Duration = Duration::from_secs(120);
 

@@ -12,16 +12,16 @@ use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 /// Time that an address has before the next is tried beside it (RFC 8305, section 5).
-pub const ADDRESS_DELAY: Duration = Duration::from_millis(250);
+const ADDRESS_DELAY: Duration = Duration::from_millis(250);
 
 /// Addresses of one name that are tried. Further ones are left out, so that a name cannot make a caller busy.
-pub const ADDRESSES_MAX: usize = 8;
+const ADDRESSES_MAX: usize = 8;
 
 /// The addresses of `host:port`, by the system's resolver and in the order in which they are to be tried.
 ///
 /// # Errors
 /// When the name cannot be resolved, or has no address.
-pub async fn resolve(name: &str) -> io::Result<Vec<SocketAddr>> {
+pub(super) async fn resolve(name: &str) -> io::Result<Vec<SocketAddr>> {
     let found = by_turns(tokio::net::lookup_host(name).await?);
     if found.is_empty() {
         Err(io::Error::new(io::ErrorKind::NotFound, "the host name resolves to no address"))
@@ -32,7 +32,7 @@ pub async fn resolve(name: &str) -> io::Result<Vec<SocketAddr>> {
 
 /// Each address once, in the resolver's order but for the families, which take turns (RFC 8305, section 4).
 #[must_use]
-pub fn by_turns(resolved: impl IntoIterator<Item = SocketAddr>) -> Vec<SocketAddr> {
+pub(super) fn by_turns(resolved: impl IntoIterator<Item = SocketAddr>) -> Vec<SocketAddr> {
     let mut all: Vec<SocketAddr> = Vec::new();
     for address in resolved {
         if !all.contains(&address) {
@@ -57,7 +57,7 @@ pub fn by_turns(resolved: impl IntoIterator<Item = SocketAddr>) -> Vec<SocketAdd
 ///
 /// # Errors
 /// What came of each address, when none can be connected to.
-pub async fn first_of<C, E, F>(
+pub(super) async fn first_of<C, E, F>(
     addresses: Vec<SocketAddr>,
     mut attempt: impl FnMut(SocketAddr) -> F,
 ) -> Result<(SocketAddr, C), Vec<(SocketAddr, E)>>
@@ -88,7 +88,7 @@ where
 }
 
 /// Describes the result for each address, in one line.
-pub fn describe<E: std::fmt::Display>(failed: &[(SocketAddr, E)]) -> String {
+pub(super) fn describe<E: std::fmt::Display>(failed: &[(SocketAddr, E)]) -> String {
     failed.iter().map(|(address, error)| format!("{address}: {error}")).collect::<Vec<_>>().join("; ")
 }
 

@@ -1,0 +1,195 @@
+//! An Excel workbook, as the CSV text that Excel would save of it.
+
+use std::io::Cursor;
+
+use calamine::{DataRef, Reader as _, SheetType, SheetVisible, Xlsx, XlsxError};
+use warifu_pages::Detail;
+
+use crate::cell::{EXCEL_DIGITS, UNREAD_FORMAT};
+use crate::error::ListError;
+use crate::table::{COLUMNS_MAX, SHEET_LINES_MAX};
+
+/// A workbook that unpacks to more is refused. A licence register has some 60 MB as text, and several times that as XML.
+const UNPACKED_BYTES_MAX: usize = 1024 * 1024 * 1024;
+
+type Workbook<'a> = Xlsx<Cursor<&'a [u8]>>;
+
+/// Returns the name and the text of the only visible sheet that has values.
+pub(crate) fn only_sheet(bytes: &[u8]) -> Result<(String, String), ListError> {
+    let archive = zip::ZipArchive::new(Cursor::new(bytes)).map_err(XlsxError::Zip)?;
+    if archive.decompressed_size().is_some_and(|size| size > UNPACKED_BYTES_MAX as u128) {
+        return Err(ListError::WorkbookTooLarge);
+    }
+    let mut workbook = Workbook::new(Cursor::new(bytes))?;
+    let mut found: Option<(String, String)> = None;
+    for sheet in workbook.sheets_metadata().to_vec() {
+        if (sheet.typ, sheet.visible) != (SheetType::WorkSheet, SheetVisible::Visible) {
+            continue;
+        }
+        let text = text_of(&mut workbook, &sheet.name)?;
+        let name = sheet.name.escape_debug().to_string();
+        match found {
+            _ if text.is_empty() => {}
+            Some((first, _)) => return Err(ListError::SeveralSheets { first, second: name }),
+            None => found = Some((name, text)),
+        }
+    }
+    Ok(found.unwrap_or_default())
+}
+
+impl From<XlsxError> for ListError {
+    fn from(error: XlsxError) -> Self {
+        Self::Workbook { reason: Detail(error.to_string().escape_debug().to_string()) }
+    }
+}
+
+/// Each row gets the line with its number, so that messages name the row that Excel shows.
+fn text_of(workbook: &mut Workbook<'_>, sheet: &str) -> Result<String, ListError> {
+    let mut cells = workbook.worksheet_cells_reader(sheet)?;
+    let (mut text, mut last) = (String::new(), None);
+    while let Some((cell, style)) = cells.next_cell_with_style_id()? {
+        let format = cells.styles().get(style).and_then(|style| style.number_format.as_ref());
+        let value = shown(cell.get_value(), format.map_or("General", |format| &format.format_code));
+        if value.is_empty() {
+            continue;
+        }
+        let (row, column) = (cell.get_position().0 as usize, cell.get_position().1 as usize);
+        if last >= Some((row, column)) {
+            return Err(XlsxError::Unexpected("its cells are not in order").into());
+        }
+        if row >= SHEET_LINES_MAX || column >= COLUMNS_MAX || text.len() > UNPACKED_BYTES_MAX {
+            return Err(ListError::WorkbookTooLarge);
+        }
+        let (last_row, last_column) = last.replace((row, column)).unwrap_or_default();
+        text += &"\n".repeat(row - last_row);
+        text += &",".repeat(if row == last_row { column - last_column } else { column });
+        let value = value.replace(['\r', '\n', '\0'], " ");
+        // A comment begins with an unquoted `#`, and may contain commas.
+        let needs_quotes = value.contains([',', '"']) && !(column == 0 && value.starts_with("# "));
+        text += &if needs_quotes { format!("\"{}\"", value.replace('"', "\"\"")) } else { value };
+    }
+    Ok(text)
+}
+
+fn shown(value: &DataRef<'_>, format: &str) -> String {
+    match value {
+        DataRef::Empty => String::new(),
+        DataRef::SharedString(text) => (*text).to_owned(),
+        DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => text.clone(),
+        DataRef::Bool(value) => value.to_string().to_uppercase(),
+        DataRef::Error(error) => error.to_string(),
+        DataRef::Int(number) => shown_number(&number.to_string(), format),
+        DataRef::Float(number) => shown_number(&number.to_string(), format),
+        DataRef::DateTime(time) => {
+            let (year, month, day, ..) = time.to_ymd_hms_milli();
+            format!("{year}/{month}/{day}")
+        }
+    }
+}
+
+/// A format can add digits and letters to an identifier, such as the zeros of `001234`. The bare number would then be
+/// another person's, so a format that is not understood makes the cell an error.
+fn shown_number(number: &str, format: &str) -> String {
+    // The first section is for positive numbers, and `_` leaves the room of the next character empty.
+    let digits = format.split([';', '_']).next().unwrap_or_default();
+    let is_whole = number.bytes().all(|byte| byte.is_ascii_digit());
+    if is_whole && number.len() > EXCEL_DIGITS {
+        // Excel has dropped the further digits.
+        format!("{}.{}E+{}", &number[..1], &number[1..EXCEL_DIGITS], number.len() - 1)
+    } else if digits.eq_ignore_ascii_case("General") || digits == "@" {
+        number.to_owned()
+    } else if is_whole && !digits.is_empty() && digits.bytes().all(|byte| byte == b'0') {
+        format!("{}{number}", &digits[number.len().min(digits.len())..])
+    } else {
+        format!("{UNREAD_FORMAT}({format})")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write as _;
+
+    use super::*;
+    use crate::read_holders;
+
+    /// The formats of the styles 1 to 4.
+    const FORMATS: [&str; 4] = ["000000", "0_ ", "000\\-0000", "yyyy/m/d"];
+
+    /// Returns a workbook with these sheets, each with its state and its rows in XML.
+    fn workbook(sheets: &[(&str, &str)]) -> Vec<u8> {
+        let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
+        let mut add = |name: &str, xml: String| {
+            zip.start_file(name, zip::write::SimpleFileOptions::default()).expect("a new name");
+            zip.write_all(xml.as_bytes()).expect("memory");
+        };
+        let (mut listed, mut related, mut formats, mut styles) = <(String, String, String, String)>::default();
+        let kind = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
+        for ((state, rows), id) in sheets.iter().zip(1..) {
+            add(&format!("xl/worksheets/{id}.xml"), format!("<worksheet><sheetData>{rows}</sheetData></worksheet>"));
+            listed += &format!(r#"<sheet name="名簿{id}" sheetId="{id}" state="{state}" r:id="r{id}"/>"#);
+            related += &format!(r#"<Relationship Id="r{id}" Type="{kind}/worksheet" Target="worksheets/{id}.xml"/>"#);
+        }
+        for (format, id) in FORMATS.iter().zip(200..) {
+            formats += &format!(r#"<numFmt numFmtId="{id}" formatCode="{format}"/>"#);
+            styles += &format!(r#"<xf numFmtId="{id}" applyNumberFormat="1"/>"#);
+        }
+        let root = format!(r#"<Relationship Id="r" Type="{kind}/officeDocument" Target="xl/workbook.xml"/>"#);
+        add("_rels/.rels", format!("<Relationships>{root}</Relationships>"));
+        add("xl/workbook.xml", format!(r#"<workbook xmlns:r="{kind}"><sheets>{listed}</sheets></workbook>"#));
+        add("xl/_rels/workbook.xml.rels", format!("<Relationships>{related}</Relationships>"));
+        let styles = format!(r#"<numFmts>{formats}</numFmts><cellXfs><xf numFmtId="0"/>{styles}</cellXfs>"#);
+        add("xl/styles.xml", format!("<styleSheet>{styles}</styleSheet>"));
+        zip.finish().expect("memory").into_inner()
+    }
+
+    fn holder(row: usize, name: &str, number: &str, style: usize) -> String {
+        let text = |column, text| format!(r#"<c r="{column}{row}" t="inlineStr"><is><t>{text}</t></is></c>"#);
+        let cells = text('A', format!("h-{row}")) + &text('B', name.to_owned());
+        format!(r#"<row r="{row}">{cells}<c r="C{row}" s="{style}"><v>{number}</v></c></row>"#)
+    }
+
+    #[test]
+    fn numbers_are_read_as_excel_shows_them() {
+        let rows = holder(2, "Iryo, Hanako", "1234", 1) + &holder(5, "A;B", "123456", 0) + &holder(6, "C", "654321", 2);
+        let list = read_holders(&workbook(&[("hidden", &rows), ("visible", &rows), ("visible", "")]), false);
+        let list = list.expect("a list");
+        assert_eq!(list.faults, []);
+        assert_eq!(
+            Vec::from_iter(list.holders.iter().map(|one| format!("{} {}", one.line, one.subject))),
+            [
+                "2 C=JP, CN=Iryo, Hanako, serialNumber=001234",
+                "5 C=JP, CN=A;B, serialNumber=123456",
+                "6 C=JP, CN=C, serialNumber=654321"
+            ]
+        );
+        assert!(list.reading.starts_with("sheet `名簿2`, without a header"), "{}", list.reading);
+    }
+
+    #[test]
+    fn a_number_that_excel_has_changed_is_no_identifier() {
+        for (number, style, says) in [
+            ("1234567", 3, "#FORMAT(000"),
+            ("1.5", 1, "#FORMAT(000000)"),
+            ("46000", 4, "converted to a date"),
+            ("1234567890123456", 0, "shortened"),
+        ] {
+            let list = read_holders(&workbook(&[("visible", &holder(1, "A", number, style))]), false).expect("a list");
+            let [fault] = &list.faults[..] else { panic!("{number}: {list:?}") };
+            assert!(fault.to_string().contains(says), "{fault}");
+        }
+    }
+
+    #[test]
+    fn an_ambiguous_or_damaged_workbook_is_refused() {
+        let (first, second) = (holder(1, "A", "1", 0), holder(2, "B", "2", 0));
+        let whole = workbook(&[("visible", &first)]);
+        for (bytes, says) in [
+            (workbook(&[("visible", &first), ("visible", &second)]), "`名簿1` and `名簿2`"),
+            (workbook(&[("visible", &(second + &first))]), "not in order"),
+            (whole[..whole.len() / 2].to_vec(), "cannot be read as an Excel workbook"),
+        ] {
+            let error = read_holders(&bytes, false).expect_err(says).to_string();
+            assert!(error.contains(says), "{error}");
+        }
+    }
+}
