@@ -20,7 +20,7 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use serde::Deserialize;
-use warifu_core::recovery::{Plan, PlanFile};
+use warifu_core::recovery::{PlanFile, RecoveryPlan};
 use warifu_core::registry::{self, Changes, MemoryStore, Overlay, PlanMember, state_root, table};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::Applied;
@@ -80,7 +80,7 @@ impl Step {
 }
 
 fn recover(store: &mut MemoryStore, genesis: &Genesis, file: &PlanFile) -> anyhow::Result<()> {
-    let plan = Plan::of(genesis, file.plan.clone())?;
+    let plan = RecoveryPlan::of(genesis, file.plan.clone())?;
     let write = |store: &mut MemoryStore, changes: &Changes| {
         store.write(changes);
         Ok(())

@@ -159,7 +159,7 @@ fn a_share_of_a_destroyed_credential_that_is_found_is_buried_again() {
     let package = must_deal();
     let share = |number, epoch| ShareRecord::new(credential(number), Epoch(epoch), &package);
     runtime.block_on(store.store_shares(&[share(1, 2), share(3, 1), share(3, 2), share(4, 1), share(4, 2)])).unwrap();
-    let standing = |of, epoch: Epoch| -> Result<ShareStatus, LocalStoreError> {
+    let status = |of, epoch: Epoch| -> Result<ShareStatus, LocalStoreError> {
         Ok(match of {
             _ if of == credential(3) => ShareStatus::Destroyed(Destruction::of_credential(of, vec![of])),
             _ if epoch.0 < 2 => ShareStatus::Over,
@@ -167,9 +167,9 @@ fn a_share_of_a_destroyed_credential_that_is_found_is_buried_again() {
         })
     };
     let mut cursor = SweepCursor::default();
-    let swept = store.sweep_shares(&mut cursor, clock::now(), standing).unwrap();
+    let swept = store.sweep_shares(&mut cursor, clock::now(), status).unwrap();
     assert_eq!(swept, Swept { superseded: 1, destroyed: 1, is_last: true });
-    let again = store.sweep_shares(&mut cursor, clock::now(), standing).unwrap();
+    let again = store.sweep_shares(&mut cursor, clock::now(), status).unwrap();
     assert_eq!(again, Swept { is_last: true, ..Swept::default() });
     assert_eq!(store.share_count().unwrap(), 2);
     assert_eq!(

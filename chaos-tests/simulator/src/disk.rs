@@ -302,7 +302,7 @@ mod tests {
 
     fn must_disk() -> Disk {
         let node = NodeId::new(1).expect("a node id");
-        let people = crate::people::People::found(&crate::plan::Plan::draw(1, 1_000, None)).expect("a genesis");
+        let people = crate::people::People::found(&crate::plan::FaultPlan::draw(1, 1_000, None)).expect("a genesis");
         let registry = crate::log::OrderedLog::found(&people).expect("founded").truth().clone();
         Disk::new(node, ClusterId::new([1; 32]), StoreId::new([2; 16]), registry)
     }

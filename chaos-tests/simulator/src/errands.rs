@@ -1,7 +1,7 @@
 //! Commands that users submit through a coordinator, the responses that they get, and their retries when they get none.
 
 use warifu_core::registry::Registry as _;
-use warifu_protocol::wire::{Applied, Verdict};
+use warifu_protocol::wire::{Applied, EntryVerdict};
 use warifu_protocol::{Blob, Command, Order, OrderCommand, OrderId, Refusal, StopCommand};
 
 use super::fact::Fact;
@@ -57,11 +57,11 @@ impl World {
     }
 
     /// A command's verdict came, or none.
-    pub(super) fn errand_over(&mut self, number: u64, outcome: Option<Verdict>) {
+    pub(super) fn errand_over(&mut self, number: u64, outcome: Option<EntryVerdict>) {
         let Some(errand) = self.workload.errands.remove(&number) else { return };
         self.counters.orders_unknown += u64::from(outcome.is_none());
         // A replacement can overtake its consents.
-        let is_early = |verdict: &Verdict| matches!(verdict.outcome, Err(Refusal::ConsentsMissing { .. }));
+        let is_early = |verdict: &EntryVerdict| matches!(verdict.outcome, Err(Refusal::ConsentsMissing { .. }));
         let Some(verdict) = outcome.filter(|verdict| !is_early(verdict)) else {
             // The same again: that is what an unknown outcome asks for.
             if errand.tries < 3 {

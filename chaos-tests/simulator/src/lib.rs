@@ -62,7 +62,7 @@ pub use fact::{
     SignatureOf, Unshown,
 };
 pub use options::Options;
-pub use plan::{Faults, Focus, Misbehaviour, Origin, Plan, SAFETY_MILLIS};
+pub use plan::{FaultPlan, Faults, Focus, Misbehaviour, Origin, SAFETY_MILLIS};
 pub use replay::{ReplayError, ReplayOptions, replay};
 pub use report::{Report, UnderFault};
 pub use run::{Outcome, run, run_seed};

@@ -9,7 +9,7 @@ use warifu_core::registry::{
 };
 use warifu_core::site::DurableFile;
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
-use warifu_protocol::wire::{OrderReply, Verdict};
+use warifu_protocol::wire::{EntryVerdict, OrderReply};
 use warifu_protocol::{
     Command, LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_SERVED, LogEntry, NodeId, Refusal, Sha256, StopId, UnixMillis,
 };
@@ -280,7 +280,7 @@ impl World {
         let Ok(bytes) = (LogEntry { version, at, command: command.clone() }).encode() else { return };
         self.log.signatures.push(cost::signatures_in(&command));
         let verdict = self.commit_payload(Payload::Command(Arc::from(bytes)), kind, void);
-        if let Some(Verdict { index, outcome: Ok(_), .. }) = &verdict {
+        if let Some(EntryVerdict { index, outcome: Ok(_), .. }) = &verdict {
             self.learn(&command, *index);
             self.counters.ceremonies += u64::from(self.has_ended_ceremony(&command));
             self.fork_at(&command);
@@ -317,7 +317,12 @@ impl World {
         }
     }
 
-    fn commit_payload(&mut self, payload: Payload, kind: &'static str, void: Option<&'static str>) -> Option<Verdict> {
+    fn commit_payload(
+        &mut self,
+        payload: Payload,
+        kind: &'static str,
+        void: Option<&'static str>,
+    ) -> Option<EntryVerdict> {
         let index = self.log.last() + 1;
         self.log.count_signatures(index);
         let mut overlay = Overlay::new(&self.log.truth);

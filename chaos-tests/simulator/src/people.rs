@@ -11,12 +11,12 @@ use warifu_protocol::{
     Approval, Blob, ClusterId, CoordinatorEntry, Genesis, GenesisBody, KeyRules, Name, NodeEntry, NodeId, OfficerRole,
     Order, OrderBody, OrderCommand, OrderId, Policy, PublicKey, SpkiHash, TerminalId, Threshold, UnixMillis,
 };
-use warifu_testkit::{Officers, SeedTree, Signer};
+use warifu_testkit::{Officers, SeedTree, TestSigner};
 
 use super::cost::{self, Of};
 use super::event::Place;
 use super::pki::TrialPki;
-use super::plan::Plan;
+use super::plan::FaultPlan;
 use super::sealing::{Sealing, TrialKeys};
 
 /// An attempt at a ceremony: short, so that a run sees many.
@@ -39,9 +39,9 @@ pub(super) struct People {
 }
 
 impl People {
-    pub(super) fn found(plan: &Plan) -> anyhow::Result<Self> {
+    pub(super) fn found(plan: &FaultPlan) -> anyhow::Result<Self> {
         let seed = plan.seed;
-        let officers = Officers::with_keys(|id| Signer::Ed25519(key_of(seed, id, 0)));
+        let officers = Officers::with_keys(|id| TestSigner::Ed25519(key_of(seed, id, 0)));
         let coordinators = (0..plan.coordinators).map(|number| {
             let key = key_of(seed, "coordinator", u64::from(number));
             Ok(CoordinatorEntry {

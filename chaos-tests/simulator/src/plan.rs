@@ -270,7 +270,7 @@ pub struct Faults {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Plan {
+pub struct FaultPlan {
     pub seed: u64,
     pub nodes: u8,
     pub threshold: u8,
@@ -300,7 +300,7 @@ pub struct Plan {
     pub faults: Faults,
 }
 
-impl Plan {
+impl FaultPlan {
     /// Longest until everything is well again once faults are off. Coordinators leave out who gave them what is false,
     /// repaired or not: where that can be so many that too few are left, nothing is signed before they are asked again.
     /// A dealing that a fault has ended is given up when its time is over.
@@ -497,7 +497,7 @@ mod tests {
     fn every_seed_gives_a_cluster_that_a_genesis_accepts_and_no_more_corrupt_sites_than_are_survived() {
         let (mut corrupt, mut many, mut stored) = (0, 0, 0);
         for seed in 0..500 {
-            let plan = Plan::draw(seed, SAFETY_MILLIS, None);
+            let plan = FaultPlan::draw(seed, SAFETY_MILLIS, None);
             assert!(plan.threshold >= 2 && plan.threshold < plan.nodes && plan.threshold * 2 > plan.nodes, "{plan:?}");
             assert!(plan.corrupt.len() < usize::from(plan.threshold), "{plan:?}");
             assert!(plan.liars < plan.threshold && (1..=plan.holders).contains(&plan.rsa_holders), "{plan:?}");

@@ -13,7 +13,7 @@ use warifu_protocol::canonical::sha256;
 use super::cost::Cost;
 use super::counters::Counters;
 use super::invariants::Invariants;
-use super::plan::{Focus, Plan};
+use super::plan::{FaultPlan, Focus};
 use super::run::Outcome;
 use super::timeline::Timeline;
 
@@ -232,7 +232,7 @@ impl Report {
         for violation in &failure.violations {
             writeln!(f, "BROKEN {}: {}", violation.invariant, violation.what)?;
         }
-        let Plan { nodes, threshold, liars, coordinators, holders, corrupt, faults, .. } = &failure.plan;
+        let FaultPlan { nodes, threshold, liars, coordinators, holders, corrupt, faults, .. } = &failure.plan;
         write!(f, "n = {nodes}, t = {threshold}, f = {liars}, ")?;
         writeln!(f, "{coordinators} coordinators, {holders} holders, corrupt {corrupt:?}")?;
         writeln!(f, "{faults:?}\nlast events:")?;

@@ -15,7 +15,7 @@ use super::cost::{self, Cost};
 use super::counters::Counters;
 use super::invariants::Violation;
 use super::options::Options;
-use super::plan::{Focus, Plan};
+use super::plan::{FaultPlan, Focus};
 use super::report::Report;
 use super::timeline::Timeline;
 use super::world::World;
@@ -23,7 +23,7 @@ use super::world::World;
 #[derive(Clone, Debug, Serialize)]
 pub struct Outcome {
     pub seed: u64,
-    pub plan: Plan,
+    pub plan: FaultPlan,
     /// What broke; empty when all is well.
     pub violations: Vec<Violation>,
     pub counters: Counters,
@@ -85,7 +85,7 @@ pub(super) fn run_with(
 ) -> anyhow::Result<Outcome> {
     let started = Instant::now();
     let began = cost::begin();
-    let plan = Plan::draw(seed, safety_millis, focus);
+    let plan = FaultPlan::draw(seed, safety_millis, focus);
     let mut world = World::found(plan.clone(), log.is_some())?;
     run(&mut world);
     world.counters.virtual_millis = world.now;

@@ -16,13 +16,13 @@ use super::attack::Stolen;
 use super::event::{Event, Party, Place, Proposal, Request as Ask, Then};
 use super::knowledge::state_of;
 use super::people::sign;
-use super::plan::{Faults, Misbehaviour, Plan, SAFETY_MILLIS};
+use super::plan::{FaultPlan, Faults, Misbehaviour, SAFETY_MILLIS};
 use super::world::World;
 
 /// So many honest nodes, and no faults.
-pub(super) fn faultless(nodes: u8, threshold: u8, liars: u8) -> Plan {
-    let drawn = Plan::draw(1, SAFETY_MILLIS, None);
-    Plan { nodes, threshold, liars, corrupt: BTreeMap::new(), faults: Faults::none(), ..drawn }
+pub(super) fn faultless(nodes: u8, threshold: u8, liars: u8) -> FaultPlan {
+    let drawn = FaultPlan::draw(1, SAFETY_MILLIS, None);
+    FaultPlan { nodes, threshold, liars, corrupt: BTreeMap::new(), faults: Faults::none(), ..drawn }
 }
 
 #[track_caller]
@@ -37,8 +37,14 @@ fn quiet() -> World {
 /// Five honest nodes, three of which sign, that were set up, went through a second without faults and are well. So many
 /// holders have RSA keys.
 pub(super) fn quiet_with_rsa(rsa_holders: u8) -> World {
-    let plan =
-        Plan { rsa_holders, warms_up: true, coordinators: 1, focus: None, safety_millis: 1_000, ..faultless(5, 3, 1) };
+    let plan = FaultPlan {
+        rsa_holders,
+        warms_up: true,
+        coordinators: 1,
+        focus: None,
+        safety_millis: 1_000,
+        ..faultless(5, 3, 1)
+    };
     let mut world = World::found(plan, false).expect("a world");
     world.run();
     // A refresh may have begun since all was well.
@@ -361,8 +367,14 @@ fn wherever_an_import_is_cut_off_the_key_is_in_use_in_the_end_or_another_can_be_
     for step in 0..=4 {
         // With the power of all nodes goes, every second time, the tool that has the key.
         let tool_dies = step % 2 == 1;
-        let plan =
-            Plan { rsa_holders: 1, holders: 1, warms_up: true, coordinators: 1, focus: None, ..faultless(3, 2, 0) };
+        let plan = FaultPlan {
+            rsa_holders: 1,
+            holders: 1,
+            warms_up: true,
+            coordinators: 1,
+            focus: None,
+            ..faultless(3, 2, 0)
+        };
         let mut world = World::found(plan, false).expect("a world");
         world.start();
         let is_there = (0..30_000).any(|_| {
@@ -404,8 +416,14 @@ fn sites_that_cut_or_rewrite_their_logs_are_named_by_all_others_and_signing_goes
 
 #[test]
 fn a_cluster_replaces_a_store_with_consents_and_revokes_with_two_operators() {
-    let plan =
-        Plan { holders: 1, rsa_holders: 0, warms_up: true, focus: None, safety_millis: 1_000, ..faultless(3, 2, 0) };
+    let plan = FaultPlan {
+        holders: 1,
+        rsa_holders: 0,
+        warms_up: true,
+        focus: None,
+        safety_millis: 1_000,
+        ..faultless(3, 2, 0)
+    };
     let mut world = World::found(plan, false).expect("a world");
     world.run();
     let replaced = warifu_testkit::node(2);

@@ -1,7 +1,7 @@
 //! Stored clusters on their way to today's rules: the upgrade of their nodes, and the conversion of a legacy cluster.
 
 use warifu_core::registry::{Registry as _, applied_consents, log_version};
-use warifu_protocol::wire::{OrderReply, Verdict};
+use warifu_protocol::wire::{EntryVerdict, OrderReply};
 use warifu_protocol::{Command, Conversion, KeyRules, LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_SERVED};
 use warifu_protocol::{NodeId, OrderCommand, RosterChain, StopKind, StopObject};
 
@@ -83,7 +83,7 @@ impl World {
         let Command::Order(order) = command else { return None };
         let state = &self.sites.get(&place).filter(|_| !self.outdated.contains(&place.node))?.disk.state;
         let unconverted = state.cluster.check_converted_for(&order.body.command).err()?;
-        Some(OrderReply::Verdict(Verdict { index: state.applied, outcome: Err(unconverted.into()) }))
+        Some(OrderReply::Verdict(EntryVerdict { index: state.applied, outcome: Err(unconverted.into()) }))
     }
 
     /// Returns the step that a stored cluster still lacks.
@@ -101,11 +101,11 @@ mod tests {
     use warifu_testkit::node;
 
     use super::*;
-    use crate::plan::{Origin, Plan};
+    use crate::plan::{FaultPlan, Origin};
     use crate::scenarios::{assert_well, faultless};
 
     fn world(origin: Origin) -> World {
-        let plan = Plan {
+        let plan = FaultPlan {
             origin,
             holders: 1,
             rsa_holders: 1,

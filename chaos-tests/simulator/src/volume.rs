@@ -6,7 +6,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
-    JournalEntry, JournalLine, Journals, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary,
+    JournalEntry, JournalLine, Journals, OfferedPoint, PlanBody, PlanFile, PointSummary, RecoveryOffer, RecoveryPlan,
 };
 use warifu_core::recovery_reads::{CrlNumbers, ready_keys};
 use warifu_core::registry::{self, Changes, MemoryStore, Registry as _};
@@ -70,7 +70,7 @@ impl Volume {
     }
 
     /// Journals a plan, and begins the journal of the store that it founds.
-    pub(crate) fn apply(&mut self, plan: &Plan, chain: &RosterChain) {
+    pub(crate) fn apply(&mut self, plan: &RecoveryPlan, chain: &RosterChain) {
         self.closed.push(plan.journal_lines(chain));
         self.begin(plan.index(), plan.body.at);
     }
@@ -164,7 +164,7 @@ impl Volume {
         })
     }
 
-    pub(crate) fn offer(&self, genesis: &Genesis, successor: NodeEntry, now: UnixMillis) -> Offer {
+    pub(crate) fn offer(&self, genesis: &Genesis, successor: NodeEntry, now: UnixMillis) -> RecoveryOffer {
         let mut journals = Journals::default();
         for file in self.closed.iter().chain([&self.lines]) {
             journals.read(file.iter().cloned().map(Some));
@@ -178,11 +178,11 @@ impl Volume {
         for (index, point) in &self.points {
             journal.add_next_keys(ready_keys(&point.registry).unwrap_or_default(), *index);
         }
-        Offer { cluster: genesis.cluster(), made_at: now, successor: Some(successor), points, journal }
+        RecoveryOffer { cluster: genesis.cluster(), made_at: now, successor: Some(successor), points, journal }
     }
 
     /// Derives the recovered state from this site's copy of the point.
-    pub(crate) fn recover(&self, plan: &Plan, chain: &RosterChain) -> Result<MemoryStore> {
+    pub(crate) fn recover(&self, plan: &RecoveryPlan, chain: &RosterChain) -> Result<MemoryStore> {
         let mut state = self.points.get(&plan.point.index).context("the site lacks the point")?.registry.clone();
         let write = |state: &mut MemoryStore, changes: &Changes| {
             state.write(changes);
@@ -193,14 +193,18 @@ impl Volume {
     }
 }
 
-pub(crate) fn plan_body(offers: Vec<NodeSigned<Offer>>, added: Vec<Order>, at: UnixMillis) -> PlanBody {
+pub(crate) fn plan_body(offers: Vec<NodeSigned<RecoveryOffer>>, added: Vec<Order>, at: UnixMillis) -> PlanBody {
     // The officers accept whatever time a wrong clock has left in an offer.
     let accepts_future_time = offers.iter().map(|offer| offer.node).collect();
     PlanBody { added, accepts_future_time, ..PlanBody::new(at, offers) }
 }
 
 /// Has the security officers approve a plan, and each site check it and consent, with its old and its new identity.
-pub(crate) fn finish(plan: &Plan, officers: &Officers, sites: &[(NodeIdentity, NodeIdentity)]) -> Result<PlanFile> {
+pub(crate) fn finish(
+    plan: &RecoveryPlan,
+    officers: &Officers,
+    sites: &[(NodeIdentity, NodeIdentity)],
+) -> Result<PlanFile> {
     let mut approvals = vec![Vec::new(); APPROVALS];
     for order in plan.replacements() {
         let signed = officers.approvals(order, OfficerRole::SecurityOfficer, APPROVALS);

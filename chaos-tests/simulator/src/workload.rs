@@ -23,7 +23,7 @@ use super::imports::Importing;
 use super::knowledge::is_retired;
 use super::people::{CLINIC, desk, policy, public, sign};
 use super::pki::{Card, EPOCH, TrialPki};
-use super::plan::{Focus, Plan};
+use super::plan::{FaultPlan, Focus};
 use super::world::World;
 
 /// The people do something about so often.
@@ -80,7 +80,7 @@ pub(super) struct Workload {
     /// Errands under way, and what they are for.
     pub(super) errands: BTreeMap<u64, Errand>,
     /// Signatures under way, with the holder who waits, and since when.
-    wishes: BTreeMap<u64, (usize, Wish, u64)>,
+    requested: BTreeMap<u64, (usize, Wish, u64)>,
     /// Documents whose clients heard nothing, to be asked for again with the same request.
     unanswered: VecDeque<(usize, Wish)>,
     /// The same, until one of their tries is answered.
@@ -169,7 +169,7 @@ pub(super) enum Acknowledged {
 }
 
 impl Workload {
-    pub(super) fn new(plan: &Plan, tree: &SeedTree) -> anyhow::Result<Self> {
+    pub(super) fn new(plan: &FaultPlan, tree: &SeedTree) -> anyhow::Result<Self> {
         let mut dice = tree.rng("workload", 0);
         let holders = (0..u64::from(plan.holders))
             .map(|number| {
@@ -199,7 +199,7 @@ impl Workload {
             holders,
             next: 0,
             errands: BTreeMap::new(),
-            wishes: BTreeMap::new(),
+            requested: BTreeMap::new(),
             unanswered: VecDeque::new(),
             unknown: BTreeSet::new(),
             acknowledged: Vec::new(),
@@ -614,7 +614,7 @@ impl World {
 
     /// Whether every client has heard of what it asked for.
     pub(super) fn is_answered(&self) -> bool {
-        self.workload.unknown.is_empty() && self.workload.wishes.is_empty()
+        self.workload.unknown.is_empty() && self.workload.requested.is_empty()
     }
 
     /// Asks a coordinator for a signature.
@@ -628,14 +628,14 @@ impl World {
         if let Some(request) = wish.asked_for() {
             self.tell(Fact::Asked { request, by_client: true });
         }
-        self.workload.wishes.insert(job, (number, wish.clone(), self.now));
+        self.workload.requested.insert(job, (number, wish.clone(), self.now));
         let coordinator = self.pick_coordinator();
         self.wish(coordinator, job, wish);
     }
 
     /// A signature came, or a reason why there is none, or nothing at all.
     pub(super) fn wish_over(&mut self, job: u64, outcome: Option<WishOutcome>) {
-        let Some((number, wish, asked)) = self.workload.wishes.remove(&job) else { return };
+        let Some((number, wish, asked)) = self.workload.requested.remove(&job) else { return };
         self.timeline.asked(asked, self.now, matches!(outcome, Some(Ok(_))));
         let (is_quiet, now) = (self.is_quiet, self.now);
         let ends = self.certificate_ends();

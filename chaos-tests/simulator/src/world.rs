@@ -18,7 +18,7 @@ use super::log::OrderedLog;
 use super::outages::Outage;
 use super::people::People;
 use super::pki::EPOCH;
-use super::plan::{DELAY_USUAL, Faults, Plan};
+use super::plan::{DELAY_USUAL, FaultPlan, Faults};
 use super::recovery::Recovering;
 use super::renewal::Renewing;
 use super::site::Site;
@@ -39,7 +39,7 @@ const SWEPT_MILLIS: u64 = 5_000;
 pub(super) const COMES_TO_REST: &str = "everything_is_well_again_once_faults_are_off";
 
 pub(super) struct World {
-    pub(super) plan: Plan,
+    pub(super) plan: FaultPlan,
     pub(super) tree: SeedTree,
     pub(super) people: People,
     pub(super) faults: Faults,
@@ -91,13 +91,13 @@ pub(super) struct World {
 
 impl World {
     /// Founds the cluster of a plan; nothing runs yet.
-    pub(super) fn found(plan: Plan, keep_facts: bool) -> anyhow::Result<Self> {
+    pub(super) fn found(plan: FaultPlan, keep_facts: bool) -> anyhow::Result<Self> {
         let tree = SeedTree::new(plan.seed);
         Self::found_with(plan, tree, keep_facts)
     }
 
     /// Founds it with the same people, and with these draws.
-    pub(super) fn found_with(plan: Plan, tree: SeedTree, keep_facts: bool) -> anyhow::Result<Self> {
+    pub(super) fn found_with(plan: FaultPlan, tree: SeedTree, keep_facts: bool) -> anyhow::Result<Self> {
         let people = People::found(&plan)?;
         let log = OrderedLog::found(&people)?;
         let coordinators = (0..usize::from(plan.coordinators))
@@ -439,8 +439,8 @@ mod tests {
     use super::super::plan::SAFETY_MILLIS;
     use super::*;
 
-    fn world(change: impl FnOnce(&mut Plan)) -> World {
-        let mut plan = Plan { faults: Faults::none(), ..Plan::draw(1, SAFETY_MILLIS, None) };
+    fn world(change: impl FnOnce(&mut FaultPlan)) -> World {
+        let mut plan = FaultPlan { faults: Faults::none(), ..FaultPlan::draw(1, SAFETY_MILLIS, None) };
         change(&mut plan);
         World::found(plan, false).expect("a world")
     }

@@ -14,7 +14,7 @@ use warifu_client::clock::now;
 use warifu_document::{canonical_digest, sample};
 use warifu_measure::{Memory, median, processors};
 use warifu_protocol::{DocumentKind, Request, SessionId, SignedRequest, UnixMillis};
-use warifu_testkit::Signer;
+use warifu_testkit::TestSigner;
 use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::LocalCluster;
 
@@ -39,7 +39,7 @@ const SEQUENTIAL: usize = 100;
 
 struct Session {
     id: SessionId,
-    key: Signer,
+    key: TestSigner,
     used: AtomicU32,
 }
 

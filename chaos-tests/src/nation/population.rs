@@ -24,7 +24,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     ClusterId, CredentialId, Name, NodeId, ObjectVersion, SessionOpening, Statement, SubjectFields, TerminalId,
 };
-use warifu_testkit::{Card, DAY, Signer, name, statement};
+use warifu_testkit::{Card, DAY, TestSigner, name, statement};
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::Validity;
 
@@ -44,7 +44,7 @@ pub(super) struct Population {
     pub(super) holders: u32,
     cluster: ClusterId,
     card: Card,
-    terminal_key: Signer,
+    terminal_key: TestSigner,
 }
 
 /// Starts a cluster that has purged the beginning of its log. A new store then needs a snapshot: no entry has the copies.
@@ -73,7 +73,7 @@ impl Population {
             CertificateSerial::new(&[1])?,
         );
         let card = Card::rsa_from(1, |spki| cluster.jpki.issue_card_certificate(spki, &serial, validity))?;
-        let this = Self { holders, cluster: cluster.genesis().cluster(), card, terminal_key: Signer::ed25519(1) };
+        let this = Self { holders, cluster: cluster.genesis().cluster(), card, terminal_key: TestSigner::ed25519(1) };
         let bound = cluster.enrol(&[new_holder("card")?]).await?[0];
         cluster.certify(bound, &["Medical Doctor"]).await?;
         cluster.order(this.card.binding(this.cluster, bound, None), None).await?;
@@ -104,9 +104,9 @@ impl Population {
     }
 
     /// Returns a holder's login at her facility, and the key of its session.
-    pub(super) fn opening(&self, holder: u32) -> (SessionOpening, Signer) {
+    pub(super) fn opening(&self, holder: u32) -> (SessionOpening, TestSigner) {
         let (key, (facility, terminal)) =
-            (Signer::Ed25519(SigningKey::generate(&mut OsRng)), facility(holder / HOLDERS_PER_FACILITY));
+            (TestSigner::Ed25519(SigningKey::generate(&mut OsRng)), facility(holder / HOLDERS_PER_FACILITY));
         let usual = statement(self.cluster, self.id(holder), key.public(), now());
         let statement = Statement { facility, terminal, max_signatures: SESSION_SIGNATURES_MAX, ..usual };
         (self.card.opening(statement, &self.terminal_key, &key), key)

@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use warifu_client::clock::now;
 use warifu_core::registry::CredentialRecord;
 use warifu_measure::median;
-use warifu_protocol::career::Duty;
+use warifu_protocol::credential_history::Duty;
 use warifu_protocol::wire::CredentialState;
 use warifu_testkit::{DAY, Wait};
 

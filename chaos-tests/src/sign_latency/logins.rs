@@ -12,7 +12,7 @@ use warifu_client::clock::now;
 use warifu_measure::{Latencies, Spread};
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{CredentialId, OrderCommand, SessionOpening, Statement, TerminalId};
-use warifu_testkit::{Card, DAY, Signer, name, statement};
+use warifu_testkit::{Card, DAY, TestSigner, name, statement};
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::Validity;
 
@@ -67,7 +67,7 @@ pub(crate) struct Physician {
     credential: CredentialId,
     card: Card,
     terminal: TerminalId,
-    terminal_key: Signer,
+    terminal_key: TestSigner,
 }
 
 impl Physician {
@@ -82,7 +82,7 @@ impl Physician {
     }
 
     async fn equip(cluster: &LocalCluster, credential: CredentialId, number: u8) -> anyhow::Result<Self> {
-        let (terminal, terminal_key) = (TerminalId::new(rand::random()), Signer::ed25519(number));
+        let (terminal, terminal_key) = (TerminalId::new(rand::random()), TestSigner::ed25519(number));
         let (facility, key) = (name(LocalCluster::CLINIC), terminal_key.public());
         cluster.order(OrderCommand::EnrolTerminal { terminal, facility, key }, None).await?;
         cluster.certify(credential, &["Medical Doctor"]).await?;
@@ -94,7 +94,7 @@ impl Physician {
     }
 
     pub(crate) fn opening(&self, cluster: &LocalCluster) -> SessionOpening {
-        let key = Signer::Ed25519(SigningKey::generate(&mut OsRng));
+        let key = TestSigner::Ed25519(SigningKey::generate(&mut OsRng));
         let usual = statement(cluster.genesis().cluster(), self.credential, key.public(), now());
         let statement = Statement { facility: name(LocalCluster::CLINIC), terminal: self.terminal, ..usual };
         self.card.opening(statement, &self.terminal_key, &key)

@@ -157,7 +157,7 @@ pub(crate) fn session_closing(bytes: &[u8]) -> bool {
 pub(crate) fn request(bytes: &[u8]) -> bool {
     let Some(signed) = json::<SignedRequest>(bytes) else { return false };
     // A long signature is read as a tree's head and a proof.
-    let stranger = warifu_testkit::Signer::ed25519(0xfe).public();
+    let stranger = warifu_testkit::TestSigner::ed25519(0xfe).public();
     for signature in [signed.signature.clone(), bytes.into()] {
         let signed = SignedRequest { signature, ..signed.clone() };
         assert!(signed.verify(&signed.request.message(), &stranger, &Default::default()).is_err());

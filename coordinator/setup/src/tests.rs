@@ -10,7 +10,7 @@ use warifu_client::error::chain;
 use warifu_coordinator::config::Config;
 use warifu_node::disk::config::NodeConfig;
 use warifu_protocol::{AnchorKind, Blob, GenesisDocument, GenesisSignature, NodeEntry, OfficerEntry, UnixMillis};
-use warifu_testkit::{Ca, Signer, coordinator_entry, name, node_entry};
+use warifu_testkit::{Ca, TestSigner, coordinator_entry, name, node_entry};
 
 use crate::{Duty, EXAMPLE, Mode, Report, Setup, Stage, TRIAL_EXAMPLE, client_key, run};
 
@@ -114,8 +114,8 @@ impl Organiser {
 
 const OFFICERS: [&str; 7] = ["crl-loader", "op-1", "op-2", "op-3", "so-1", "so-2", "so-3"];
 
-fn key(officer: &str) -> Signer {
-    Signer::ed25519((1..).zip(OFFICERS).find(|(_, known)| *known == officer).expect("an officer").0)
+fn key(officer: &str) -> TestSigner {
+    TestSigner::ed25519((1..).zip(OFFICERS).find(|(_, known)| *known == officer).expect("an officer").0)
 }
 
 fn toml(value: &impl Serialize) -> String {
@@ -371,7 +371,7 @@ fn a_wrong_entry_is_refused_before_anything_is_written() {
 #[test]
 fn a_genesis_that_differs_from_the_set_up_file_or_the_entries_is_refused() {
     let organiser = Organiser::signed(EXAMPLE);
-    let (own, other) = (key("op-1").public().to_string(), Signer::ed25519(99).public().to_string());
+    let (own, other) = (key("op-1").public().to_string(), TestSigner::ed25519(99).public().to_string());
     let (spki, coordinators) = (node_entry(3).tls_spki.to_string(), coordinator_entry(1).tls_spki.to_string());
     let rows = [
         ("setup.toml", "name = \"hpki\"", "name = \"other\"", "in `name`"),

@@ -71,7 +71,8 @@ pub enum Question {
     /// Did a recovery lose the order with this digest?
     Lost(Sha256),
     /// Could the cluster be recovered now, and to when?
-    RecoveryLight,
+    #[serde(rename = "recovery-light")]
+    RecoveryStatus,
     /// Which keys does this credential have, and which has it had?
     Keys(CredentialId),
     /// Which handovers does this credential have?
@@ -83,9 +84,10 @@ pub enum Question {
     /// Did the sites write the order with this digest, for such keys?
     Redrafted(Sha256),
     /// To whom is this duty owed?
-    Due(crate::career::DueQuery),
+    Due(crate::credential_history::DueQuery),
     /// What does this credential have, and what has it had?
-    Career(CredentialId),
+    #[serde(rename = "career")]
+    CredentialHistory(CredentialId),
     /// Which credentials has this holder had?
     CredentialsOf(Name),
     /// Does an active CRL of this issuer list this certificate, which has at most 8,192 bytes? Nodes do not verify that
@@ -133,7 +135,8 @@ pub enum Answer {
     /// True if the order is lost. Nodes remember that at least until it expires.
     Lost(bool),
     /// The state of the backups.
-    RecoveryLight(crate::recovery_light::RecoveryLight),
+    #[serde(rename = "recovery-light")]
+    RecoveryStatus(crate::recovery_status::RecoveryStatus),
     /// Absent if there is no such credential.
     Keys(Option<Box<crate::key_directory::KeysRow>>),
     /// A node shows a handover as void while it holds a stop that voids it.
@@ -145,9 +148,10 @@ pub enum Answer {
     /// True if they did, and the inbox still has it.
     Redrafted(bool),
     /// One page of the list.
-    Due(crate::career::DuePage),
+    Due(crate::credential_history::DuePage),
     /// Absent if there is no such credential.
-    Career(Option<Box<crate::career::Career>>),
+    #[serde(rename = "career")]
+    CredentialHistory(Option<Box<crate::credential_history::CredentialHistory>>),
     /// The oldest first, including destroyed ones.
     CredentialsOf(Vec<CredentialId>),
     /// Null if the certificate cannot be read.

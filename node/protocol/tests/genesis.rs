@@ -4,7 +4,7 @@ use warifu_protocol::{
     AnchorKind, Blob, Genesis, GenesisBody, GenesisDocument, GenesisError, GenesisSignature, NodeEntry, NodeId,
     OfficerRole, PolicyError, PublicKey, Threshold,
 };
-use warifu_testkit::{Officers, Signer, name, node_entry_of};
+use warifu_testkit::{Officers, TestSigner, name, node_entry_of};
 
 fn node(number: u8) -> NodeEntry {
     node_entry_of(warifu_testkit::node(number.min(NodeId::MAX)), 0xa0 + number)
@@ -144,7 +144,7 @@ fn a_genesis_holds_with_the_sound_signature_of_every_officer_and_of_nobody_else(
         (
             "a stranger's beside them",
             |document| {
-                let signature = Signer::ed25519(7).sign(&document.genesis.message());
+                let signature = TestSigner::ed25519(7).sign(&document.genesis.message());
                 document.signatures.push(GenesisSignature { officer: name("mallory"), signature });
             },
             bad("mallory"),

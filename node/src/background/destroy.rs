@@ -254,7 +254,7 @@ mod tests {
     use crate::disk::kek::FileKek;
     use crate::disk::local::ShareStatus;
     use crate::disk::store::DatabaseOptions;
-    use crate::services::ceremony::inputs::share_standing;
+    use crate::services::ceremony::inputs::share_status;
 
     #[test]
     fn a_former_key_ends_alone_and_a_credential_with_all_its_keys() -> anyhow::Result<()> {
@@ -262,12 +262,12 @@ mod tests {
         let credential = holder.credential;
         let [second, third] = [0x4b, 0x4c].map(|byte| KeyHandle::new([byte; 16]));
         let epoch = world.next_key_as_if(credential, second, 1).epoch;
-        assert_eq!(share_standing(&world.store, second, epoch)?, ShareStatus::Lives);
+        assert_eq!(share_status(&world.store, second, epoch)?, ShareStatus::Lives);
         let switch = world.switch_command(credential);
         world.must_order(switch);
         let first = Destruction::of_key(credential, credential);
-        assert_eq!(share_standing(&world.store, credential, Epoch(1))?, ShareStatus::Destroyed(first.clone()));
-        assert_eq!(share_standing(&world.store, second, epoch)?, ShareStatus::Lives);
+        assert_eq!(share_status(&world.store, credential, Epoch(1))?, ShareStatus::Destroyed(first.clone()));
+        assert_eq!(share_status(&world.store, second, epoch)?, ShareStatus::Lives);
         world.next_key_as_if(credential, third, 2);
         world.must_order(OrderCommand::CancelNextKey { credential, key: third });
         world.must_order(OrderCommand::Destroy { credential });

@@ -16,7 +16,7 @@ use crate::disk::kek_manager::KekManager;
 use crate::disk::local::{LocalStoreError, Mark, SweepCursor};
 use crate::disk::store::{StoreError, quiet_if};
 use crate::replicated::context::NodeContext;
-use crate::services::ceremony::inputs::share_standing;
+use crate::services::ceremony::inputs::share_status;
 
 /// The interval between checks of the refreshes.
 const TICK: Duration = Duration::from_secs(1);
@@ -79,8 +79,8 @@ impl ShredService {
         let mut cursor = SweepCursor::default();
         while due.is_some() && gate.is_open() {
             // The view is taken after the page is read, so that it knows the credential of every share.
-            let standing = |credential, epoch| share_standing(&state.view()?, credential, epoch);
-            let swept = local.sweep_shares(&mut cursor, clock::now(), standing)?;
+            let status = |credential, epoch| share_status(&state.view()?, credential, epoch);
+            let swept = local.sweep_shares(&mut cursor, clock::now(), status)?;
             metrics.shares_superseded.inc_by(swept.superseded as u64);
             if swept.is_last {
                 return Ok(due);

@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use warifu_protocol::{Order, StopCommand, printable};
 
 use crate::daemon::admin::{self, AdminReply, AdminRequest};
-use crate::services::submission::{LogOutcome, StopOutcome, Submission};
+use crate::services::submission::{LogOutcome, StopOutcome, SubmittedOrder};
 
 /// The order may take effect, but is not known to have done so.
 #[derive(Debug, thiserror::Error)]
@@ -21,7 +21,7 @@ impl OutcomeUnknown {
 }
 
 /// Has the node submit an order.
-pub(crate) async fn send(socket: &Path, order: &Order, receipts: Option<&Path>) -> anyhow::Result<Submission> {
+pub(crate) async fn send(socket: &Path, order: &Order, receipts: Option<&Path>) -> anyhow::Result<SubmittedOrder> {
     anyhow::ensure!(
         receipts.is_none() || order.body.command.is_stopping(),
         "nothing was submitted: only a stop has receipts, so omit --receipts"
@@ -43,7 +43,7 @@ pub(crate) async fn send(socket: &Path, order: &Order, receipts: Option<&Path>) 
 }
 
 /// Says what is known, and fails unless the order is done. A stop that is done gets its file of `receipts`.
-pub(crate) fn conclude(order: Order, submission: &Submission, receipts: Option<&Path>) -> anyhow::Result<()> {
+pub(crate) fn conclude(order: Order, submission: &SubmittedOrder, receipts: Option<&Path>) -> anyhow::Result<()> {
     for line in describe(submission)? {
         // The exit code must tell the outcome, also without a terminal.
         let _ = writeln!(std::io::stderr(), "{}", printable::line(&line));
@@ -69,14 +69,16 @@ pub(crate) fn conclude(order: Order, submission: &Submission, receipts: Option<&
     )
 }
 
-fn is_done(submission: &Submission) -> bool {
-    let Submission { log, needed, stop, journalled_by, .. } = submission;
+fn is_done(submission: &SubmittedOrder) -> bool {
+    let SubmittedOrder { log, needed, stop, journalled_by, .. } = submission;
     let is_journalled = journalled_by.as_ref().is_none_or(|nodes| nodes.len() >= *needed);
     *log == LogOutcome::Applied && stop.as_ref().is_none_or(|stop| stop.over_at.is_some() && is_journalled)
 }
 
 /// Returns the lines for the administrator, or the refusal as an error.
-fn describe(Submission { order, log, needed, stop, journalled_by }: &Submission) -> anyhow::Result<Vec<String>> {
+fn describe(
+    SubmittedOrder { order, log, needed, stop, journalled_by }: &SubmittedOrder,
+) -> anyhow::Result<Vec<String>> {
     let mut lines = vec![match log {
         LogOutcome::Applied => format!("order {order} was applied"),
         LogOutcome::Refused { code, reason } => anyhow::bail!("the cluster refuses the order ({code}): {reason}"),
@@ -145,7 +147,7 @@ mod tests {
             (LogOutcome::Applied, None, 2, false, "NOT PROVED"),
             (unknown, Some(UnixMillis(1)), 2, false, "NOT KNOWN whether the log"),
         ] {
-            let submission = Submission {
+            let submission = SubmittedOrder {
                 order: OrderId::new([1; OrderId::LEN]),
                 log,
                 needed: 2,

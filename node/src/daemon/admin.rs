@@ -39,7 +39,7 @@ use crate::services::order::OrderService;
 use crate::services::sign::SignService;
 use crate::services::site_inbox::{self, InboxRequest, SiteItem};
 use crate::services::site_lookup;
-use crate::services::submission::{Submission, SubmissionService};
+use crate::services::submission::{SubmissionService, SubmittedOrder};
 use crate::services::witness::WitnessService;
 use crate::services::work::Work;
 
@@ -197,7 +197,7 @@ pub enum AdminReply {
     /// The consent, to be added to the order.
     Consent(Box<NodeSigned<Consent>>),
     /// How far a submitted order has come.
-    Submitted(Box<Submission>),
+    Submitted(Box<SubmittedOrder>),
     /// The holders that a search found.
     Found(HolderPage),
     /// The version of an object.

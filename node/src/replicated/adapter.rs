@@ -28,7 +28,7 @@ use warifu_core::site::holds::Holds;
 use warifu_core::site::{OwnStart, Watcher};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::printable::error_chain;
-use warifu_protocol::wire::Verdict;
+use warifu_protocol::wire::EntryVerdict;
 use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, NodeId, Refusal, Sha256};
 
 use super::budget::Budgets;
@@ -534,7 +534,7 @@ impl InspectEntries for Inspector {
     }
 
     fn weighed(&self, from: NodeId, response: &[u8]) {
-        if postcard::from_bytes::<Verdict>(response).is_ok_and(|verdict| verdict.outcome.is_err()) {
+        if postcard::from_bytes::<EntryVerdict>(response).is_ok_and(|verdict| verdict.outcome.is_err()) {
             self.budgets.refused(Instant::now(), &from);
         }
     }
@@ -547,7 +547,7 @@ impl InspectEntries for Inspector {
             (None, Command::Order(order)) => Departure::of(context, order)?.check(context).await.err()?,
             (None, _) => return None,
         };
-        Some(warifu_core::registry::encode(&Verdict { index: 0, outcome: Err(refusal) }))
+        Some(warifu_core::registry::encode(&EntryVerdict { index: 0, outcome: Err(refusal) }))
     }
 
     fn admit(&self, _from: NodeId, command: Vec<u8>) -> Result<Vec<u8>, InspectRefusal> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use warifu_core::identity::NodeIdentity;
-use warifu_core::recovery::{Plan, store_of};
+use warifu_core::recovery::{RecoveryPlan, store_of};
 use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, PublicKey, Sha256};
 
 use crate::base::{blocking, clock, durable};
@@ -29,7 +29,7 @@ impl Fence {
     }
 
     /// Fails if the site has consented to a plan that is neither this one nor given up for it.
-    pub(crate) fn admits(&self, plan: &Plan) -> anyhow::Result<()> {
+    pub(crate) fn admits(&self, plan: &RecoveryPlan) -> anyhow::Result<()> {
         match self.plans()?.into_iter().find(|other| *other != plan.digest && !plan.body.replaces.contains(other)) {
             Some(other) => bail!(
                 "this site has consented to the plan {other}; a new plan must give that one up with `--replaces {other}`"
@@ -38,13 +38,13 @@ impl Fence {
         }
     }
 
-    pub(crate) fn raise(&self, plan: &Plan) -> anyhow::Result<()> {
+    pub(crate) fn raise(&self, plan: &RecoveryPlan) -> anyhow::Result<()> {
         self.admits(plan)?;
         self.0.iter().try_for_each(|path| durable::write(path, format!("{}\n", plan.digest).as_bytes()))
     }
 
     /// Fails unless this is the plan to which the site has consented last.
-    pub(crate) fn require(&self, plan: &Plan) -> anyhow::Result<()> {
+    pub(crate) fn require(&self, plan: &RecoveryPlan) -> anyhow::Result<()> {
         let plans = self.plans()?;
         ensure!(
             plans.len() == self.0.len(),

@@ -11,7 +11,7 @@ use warifu_core::registry::GenerationReads as _;
 use warifu_core::site::DELIVERY_MILLIS;
 use warifu_protocol::generation::{GenerationStatus, RoundMessage};
 use warifu_protocol::transport::Role;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderReply, Verdict};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, EntryVerdict, OrderReply};
 use warifu_protocol::{Command, Epoch, Genesis, NodeId};
 
 use super::in_flight::InFlight;
@@ -188,7 +188,7 @@ impl GenerationService {
     async fn propose(self: Arc<Self>, command: Command) {
         let Some(_in_flight) = self.in_flight.begin(&command) else { return };
         let kind = command.kind();
-        if let OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) = self.orders.propose(command).await {
+        if let OrderReply::Verdict(EntryVerdict { outcome: Err(refusal), .. }) = self.orders.propose(command).await {
             tracing::info!(kind, %refusal, "ceremony step refused");
         }
     }

@@ -13,7 +13,9 @@ use warifu_protocol::limits::{
 };
 use warifu_protocol::request_id::{RequestId, SLOW_REQUEST};
 use warifu_protocol::transport::RpcRefusal;
-use warifu_protocol::wire::{Applied, CeremonyView, CrlDetails, CrlPlace, CrlView, OrderReply, Read, Verdict, View};
+use warifu_protocol::wire::{
+    Applied, CeremonyView, CrlDetails, CrlPlace, CrlView, EntryVerdict, OrderReply, Read, View,
+};
 use warifu_protocol::{
     CardClosing, CeremonyId, Command, InboxPage, InboxState, LogEntry, LogEntryError, Name, NodeId, Order, OrderId,
     PeerId, Refusal, SessionClosing,
@@ -195,13 +197,14 @@ impl OrderService {
             Ok(done) => {
                 self.context.metrics.raft_proposal_seconds.observe(started.elapsed().as_secs_f64());
                 let reply = said(&peer, &done);
-                if let OrderReply::Verdict(Verdict { index: 0, outcome: Err(vetoed) }) = &reply {
+                if let OrderReply::Verdict(EntryVerdict { index: 0, outcome: Err(vetoed) }) = &reply {
                     self.record_refusal(peer, &command, vetoed).await;
-                } else if let OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) = &reply
+                } else if let OrderReply::Verdict(EntryVerdict { outcome: Err(refusal), .. }) = &reply
                     && matches!(command, Command::SessionOpened(_))
                 {
                     self.refusals.logged_login(peer, &command, refusal).await;
-                } else if let OrderReply::Verdict(Verdict { outcome: Ok(Applied::CrlsTaken(taken)), .. }) = &reply {
+                } else if let OrderReply::Verdict(EntryVerdict { outcome: Ok(Applied::CrlsTaken(taken)), .. }) = &reply
+                {
                     self.refusals.crls(peer, &command, &taken.refused).await;
                 }
                 reply
@@ -213,11 +216,11 @@ impl OrderService {
     /// Proposes a command of this site's administrator, and waits until this node has applied it. A repetition succeeds.
     pub(crate) async fn log_for_administrator(self: &Arc<Self>, command: Command) -> anyhow::Result<()> {
         match self.propose(command).await {
-            OrderReply::Verdict(Verdict { index, outcome: Ok(_) | Err(Refusal::OrderReplayed) }) => {
+            OrderReply::Verdict(EntryVerdict { index, outcome: Ok(_) | Err(Refusal::OrderReplayed) }) => {
                 self.raft.wait_applied(index, OWN_APPLY_DEADLINE).await;
                 Ok(())
             }
-            OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) => Err(refusal.into()),
+            OrderReply::Verdict(EntryVerdict { outcome: Err(refusal), .. }) => Err(refusal.into()),
             OrderReply::Unknown { reason } => anyhow::bail!("the outcome is unknown ({reason}); try again"),
             _ => anyhow::bail!("the log sent an unexpected response"),
         }
@@ -304,7 +307,7 @@ impl OrderService {
             // The piece before it may be on its way here over a slow link; only the leader knows.
             Err(Refusal::CrlChunkUnexpected { index, next: Some(next) }) if next < index && !raft.is_leader => None,
             Err(refusal) => (up_to_date && !tried.ends_something).then_some(Trial::Refused(refusal)),
-            done @ Ok(_) => is_closed.then_some(Trial::Done(Verdict { index: applied?, outcome: done })),
+            done @ Ok(_) => is_closed.then_some(Trial::Done(EntryVerdict { index: applied?, outcome: done })),
         }
     }
 
@@ -355,17 +358,17 @@ async fn run_blocking(trial: BoxedTrial) -> Option<Option<Trial>> {
 /// The result of a command that is not logged.
 enum Trial {
     Refused(Refusal),
-    Done(Verdict),
+    Done(EntryVerdict),
 }
 
 /// Returns the response to the peer whose command was applied.
 fn said(peer: &PeerId, done: &Proposed) -> OrderReply {
-    match postcard::from_bytes::<Verdict>(&done.response) {
+    match postcard::from_bytes::<EntryVerdict>(&done.response) {
         // A replay shows that the state has the change. Only a coordinator's client cares which attempt made it.
-        Ok(verdict @ Verdict { outcome: Err(Refusal::OrderReplayed), .. }) if matches!(peer, PeerId::Node(_)) => {
+        Ok(verdict @ EntryVerdict { outcome: Err(Refusal::OrderReplayed), .. }) if matches!(peer, PeerId::Node(_)) => {
             OrderReply::Verdict(verdict)
         }
-        Ok(Verdict { outcome: Err(refusal), .. }) if done.after_unknown => OrderReply::Unknown {
+        Ok(EntryVerdict { outcome: Err(refusal), .. }) if done.after_unknown => OrderReply::Unknown {
             reason: format!("an earlier attempt may have been applied, and the retry was refused: {refusal}"),
         },
         Ok(verdict) => OrderReply::Verdict(verdict),
@@ -418,7 +421,7 @@ fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreErro
             Some(View::RosterConsents(registry::roster_consents(state, *after, ROSTER_CONSENTS_PER_REPLY_MAX)?))
         }
         Read::Backups => Some(View::Backups(registry::backups(state)?)),
-        Read::RecoveryLight => Some(View::RecoveryLight(registry::recovery_light(state, &state.cluster()?)?)),
+        Read::RecoveryStatus => Some(View::RecoveryStatus(registry::recovery_status(state, &state.cluster()?)?)),
         Read::ConsentRule => Some(View::ConsentRule(registry::consent_rule(state)?)),
         Read::OrderApplied(digest) => state.order_applied(*digest)?.then_some(View::OrderApplied(*digest)),
         Read::History(id) => Some(View::History(state.history(*id)?)),
@@ -491,18 +494,18 @@ fn ceremony(state: &StateView, id: CeremonyId) -> Result<Option<CeremonyView>, S
 fn log_login(request_id: RequestId, reply: &OrderReply, took: Duration) {
     let seconds = took.as_secs_f64();
     let code = match reply {
-        OrderReply::Verdict(Verdict { outcome: Ok(_), .. }) if took < SLOW_REQUEST => {
+        OrderReply::Verdict(EntryVerdict { outcome: Ok(_), .. }) if took < SLOW_REQUEST => {
             return tracing::debug!(%request_id, seconds, "logged a login");
         }
-        OrderReply::Verdict(Verdict { outcome: Ok(_), .. }) => "opened".to_owned(),
-        OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) => refusal.code(),
+        OrderReply::Verdict(EntryVerdict { outcome: Ok(_), .. }) => "opened".to_owned(),
+        OrderReply::Verdict(EntryVerdict { outcome: Err(refusal), .. }) => refusal.code(),
         _ => "outcome-unknown".to_owned(),
     };
     tracing::info!(%request_id, code, seconds, "a login failed or was slow");
 }
 
 const fn refused(refusal: Refusal) -> OrderReply {
-    OrderReply::Verdict(Verdict { index: 0, outcome: Err(refusal) })
+    OrderReply::Verdict(EntryVerdict { index: 0, outcome: Err(refusal) })
 }
 
 #[cfg(test)]
@@ -511,7 +514,7 @@ mod tests {
     use crate::replicated::raft::LogPosition;
 
     fn reply(peer: &PeerId, outcome: Result<Applied, Refusal>, after_unknown: bool) -> OrderReply {
-        let response = postcard::to_vec(&Verdict { index: 7, outcome }).expect("verdicts can be encoded");
+        let response = postcard::to_vec(&EntryVerdict { index: 7, outcome }).expect("verdicts can be encoded");
         said(peer, &Proposed { position: LogPosition { term: 1, leader: 1, index: 7 }, response, after_unknown })
     }
 
@@ -531,7 +534,7 @@ mod tests {
     fn a_nodes_own_retry_has_a_verdict_only_if_it_is_refused_as_a_replay() {
         let node = PeerId::Node(NodeId::new(1).expect("it is a node's number"));
         let retry = |refusal| reply(&node, Err(refusal), true);
-        assert!(matches!(retry(Refusal::OrderReplayed), OrderReply::Verdict(Verdict { index: 7, .. })));
+        assert!(matches!(retry(Refusal::OrderReplayed), OrderReply::Verdict(EntryVerdict { index: 7, .. })));
         assert!(matches!(retry(Refusal::ConsentUnneeded), OrderReply::Unknown { .. }));
     }
 }

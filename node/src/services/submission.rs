@@ -14,7 +14,7 @@ use warifu_core::registry::Registry as _;
 use warifu_protocol::facts::{Answer, FactQuery, Question};
 use warifu_protocol::stop_progress::{StopProgress, StopRules, StopState};
 use warifu_protocol::transport::{Role, RpcRefusal};
-use warifu_protocol::wire::{OrderCall, OrderReply, Read, Verdict, View};
+use warifu_protocol::wire::{EntryVerdict, OrderCall, OrderReply, Read, View};
 use warifu_protocol::{
     Challenge, Command, NodeId, NodeSigned, Order, OrderCommand, OrderId, PeerId, Receipt, Refusal, Sha256,
     StopCommand, UnixMillis,
@@ -33,7 +33,7 @@ const SETTLE_PAUSE: Duration = Duration::from_millis(100);
 
 /// What this node knows of an order that it has submitted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Submission {
+pub struct SubmittedOrder {
     pub order: OrderId,
     pub log: LogOutcome,
     /// The number of receipts, and of journals, that make the order certain: n − t + 1 + max(1, f).
@@ -86,7 +86,7 @@ pub struct SubmissionService {
 
 impl SubmissionService {
     /// Submits an order. A repetition changes nothing, and reports how far the order has come.
-    pub(crate) async fn submit(&self, order: Order) -> Result<Submission, NeedsCoordinator> {
+    pub(crate) async fn submit(&self, order: Order) -> Result<SubmittedOrder, NeedsCoordinator> {
         if let Some(attachment) = attachment(&order.body.command) {
             return Err(NeedsCoordinator(attachment));
         }
@@ -99,7 +99,7 @@ impl SubmissionService {
         let needed = self.orders.context.current.cluster().stop_quorum();
         let lasts = JournalEntry::outlasts_recovery(&order.body.command) && !matches!(log, LogOutcome::Refused { .. });
         let journalled_by = if lasts { self.journalled_by(order.body.digest(), needed).await } else { None };
-        Ok(Submission { order: order.body.id, log, needed, stop, journalled_by })
+        Ok(SubmittedOrder { order: order.body.id, log, needed, stop, journalled_by })
     }
 
     /// The holds come first, because they need no leader.
@@ -123,14 +123,14 @@ impl SubmissionService {
 
     async fn log(&self, order: &Order) -> LogOutcome {
         let reason = match self.orders.propose(Command::Order(order.clone())).await {
-            OrderReply::Verdict(Verdict { outcome: Ok(_) | Err(Refusal::OrderReplayed), .. }) => {
+            OrderReply::Verdict(EntryVerdict { outcome: Ok(_) | Err(Refusal::OrderReplayed), .. }) => {
                 // A verdict is only the leader's word.
                 if timeout(SETTLE_DEADLINE, self.until_applied(order.body.digest())).await.is_ok() {
                     return LogOutcome::Applied;
                 }
                 "the leader reports it as applied, but this node is not confirmed or has not applied it".to_owned()
             }
-            OrderReply::Verdict(Verdict { outcome: Err(refusal), .. }) => return LogOutcome::refused(&refusal),
+            OrderReply::Verdict(EntryVerdict { outcome: Err(refusal), .. }) => return LogOutcome::refused(&refusal),
             OrderReply::Unknown { reason } => reason,
             _ => "the log sent an unexpected response".to_owned(),
         };

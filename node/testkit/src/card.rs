@@ -18,7 +18,7 @@ use warifu_protocol::{
     OrderCommand, PublicKey, Purpose, SessionOpening, Statement, UnixMillis,
 };
 
-use crate::{Ca, DESK, HOUR, RawKey, Signer, name, trial_key_der};
+use crate::{Ca, DESK, HOUR, RawKey, TestSigner, name, trial_key_der};
 
 /// A card with its certificate.
 pub struct Card {
@@ -91,7 +91,7 @@ impl Card {
     }
 
     /// The statement with the signatures of this card, the terminal and the session's key.
-    pub fn opening(&self, statement: Statement, terminal: &Signer, session: &Signer) -> SessionOpening {
+    pub fn opening(&self, statement: Statement, terminal: &TestSigner, session: &TestSigner) -> SessionOpening {
         SessionOpening {
             card_certificate: self.der.clone(),
             intermediates: Vec::new(),

@@ -73,7 +73,7 @@ pub use roster::{cluster_record, coordinator_entry, identity, name, node, node_e
 pub use rsa_keys::{trial_ca_keys, trial_key, trial_key_der, trial_key_pair};
 pub use samples::{assert_each_variant, golden, golden_lines, variants};
 pub use seed::{Dice, SeedTree};
-pub use signer::Signer;
+pub use signer::TestSigner;
 pub use softhsm::{SoftHsm, USER_PIN, with_softhsm};
 pub use status::node_status;
 pub use strict::make_legacy;

@@ -7,21 +7,21 @@ use warifu_protocol::{
     Policy, Threshold, UnixMillis,
 };
 
-use crate::{NOW, Signer, coordinator_entry, identity, name, node_entry};
+use crate::{NOW, TestSigner, coordinator_entry, identity, name, node_entry};
 
 /// Officers with their keys.
-pub struct Officers(pub Vec<(&'static str, OfficerRole, Signer)>);
+pub struct Officers(pub Vec<(&'static str, OfficerRole, TestSigner)>);
 
 impl Default for Officers {
     fn default() -> Self {
         let mut seeds = 1..;
-        Self::with_keys(|_| Signer::ed25519(seeds.next().unwrap()))
+        Self::with_keys(|_| TestSigner::ed25519(seeds.next().unwrap()))
     }
 }
 
 impl Officers {
     /// Two operators and two security officers: enough for every order.
-    pub fn with_keys(mut key: impl FnMut(&str) -> Signer) -> Self {
+    pub fn with_keys(mut key: impl FnMut(&str) -> TestSigner) -> Self {
         let (operator, security) = (OfficerRole::Operator, OfficerRole::SecurityOfficer);
         let all =
             [("operator-1", operator), ("operator-2", operator), ("security-1", security), ("security-2", security)];

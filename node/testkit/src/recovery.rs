@@ -1,7 +1,7 @@
 //! Finished recovery plans, from offers without keys or journals.
 
 use warifu_core::identity::NodeIdentity;
-use warifu_core::recovery::{Extract, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary};
+use warifu_core::recovery::{Extract, OfferedPoint, PlanBody, PlanFile, PointSummary, RecoveryOffer, RecoveryPlan};
 use warifu_protocol::{FinishedPlan, NodeEntry, RosterChain, Sha256, UnixMillis};
 
 use crate::roster::{identity, node_entry_of, node_key};
@@ -56,7 +56,7 @@ impl Recovery {
         });
         let mut body = PlanBody::new(world.now, offers.collect());
         body.accepts_future_time.extend(named.iter().map(NodeIdentity::node).filter(|_| future.is_some()));
-        let plan = Plan::of(&world.genesis, body.clone()).unwrap();
+        let plan = RecoveryPlan::of(&world.genesis, body.clone()).unwrap();
         let orders = Vec::from_iter(plan.replacements().map(|order| world.officers.approve(order.clone(), &[])));
         let approvals =
             (0..2).map(|officer| orders.iter().map(|order| order.approvals[officer].clone()).collect()).collect();
@@ -70,7 +70,7 @@ impl Recovery {
     }
 }
 
-fn offer(world: &World, chain: &RosterChain, successor: NodeEntry) -> Offer {
+fn offer(world: &World, chain: &RosterChain, successor: NodeEntry) -> RecoveryOffer {
     let point = PointSummary {
         index: 1,
         at: world.now,
@@ -79,7 +79,7 @@ fn offer(world: &World, chain: &RosterChain, successor: NodeEntry) -> Offer {
         keys: 0,
         unfinished: Vec::new(),
     };
-    Offer {
+    RecoveryOffer {
         cluster: world.cluster(),
         made_at: world.now,
         successor: Some(successor),

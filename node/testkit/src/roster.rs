@@ -7,7 +7,7 @@ use warifu_protocol::{
     Threshold,
 };
 
-use crate::Signer;
+use crate::TestSigner;
 
 /// Added to a site's number for the seed of its first keys.
 const FIRST_KEYS: u8 = 0xa0;
@@ -41,14 +41,14 @@ pub fn node_entry_of(id: NodeId, seed: u8) -> NodeEntry {
         id,
         address: format!("site-{id}.invalid:7001"),
         tls_spki: SpkiHash::new([seed; 32]),
-        identity: Signer::ed25519(seed).public(),
+        identity: TestSigner::ed25519(seed).public(),
         sealing_key: Blob(vec![seed; SEALING_KEY_BYTES]),
     }
 }
 
 pub fn coordinator_entry(number: u8) -> CoordinatorEntry {
     let (id, seed) = (name(&format!("coordinator-{number}")), 0xc0 + number);
-    CoordinatorEntry { id, tls_spki: SpkiHash::new([seed; 32]), identity: Signer::ed25519(seed).public() }
+    CoordinatorEntry { id, tls_spki: SpkiHash::new([seed; 32]), identity: TestSigner::ed25519(seed).public() }
 }
 
 /// Five sites, of which three sign and one may lie, and nobody else.

@@ -8,13 +8,13 @@ use ed25519_dalek::{Signer as _, SigningKey};
 use warifu_protocol::{Blob, PublicKey};
 
 /// A key that signs as officers, terminals and sessions do.
-pub enum Signer {
+pub enum TestSigner {
     Ed25519(SigningKey),
     P256(EcdsaKeyPair),
     P384(EcdsaKeyPair),
 }
 
-impl Signer {
+impl TestSigner {
     pub fn ed25519(seed: u8) -> Self {
         Self::Ed25519(SigningKey::from_bytes(&[seed; 32]))
     }

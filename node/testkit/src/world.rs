@@ -10,7 +10,7 @@ use warifu_core::registry::{
 };
 use warifu_pki::CertificateKey;
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
-use warifu_protocol::wire::{Applied, CredentialState, Verdict};
+use warifu_protocol::wire::{Applied, CredentialState, EntryVerdict};
 use warifu_protocol::{
     AnchorKind, Blob, BootId, CeremonyConfirm, CeremonyId, Challenge, ClusterId, Command, Consent, CredentialId,
     Enrolment, Genesis, GenesisBody, LOG_ENTRY_VERSION, LogEntry, NodeId, NodeStarted, OfficerRole, Order, OrderBody,
@@ -18,7 +18,7 @@ use warifu_protocol::{
     SubjectFields, TerminalId, UnixMillis,
 };
 
-use crate::{Ca, Card, HOUR, NOW, Officers, Signer, identity, name, statement};
+use crate::{Ca, Card, HOUR, NOW, Officers, TestSigner, identity, name, statement};
 
 pub const NODES: u8 = 5;
 /// The terminal at the clinic.
@@ -58,8 +58,8 @@ pub fn bytes16(number: u64) -> [u8; 16] {
     u128::from(number).to_be_bytes()
 }
 
-pub fn session_key() -> Signer {
-    Signer::ed25519(0x5e)
+pub fn session_key() -> TestSigner {
+    TestSigner::ed25519(0x5e)
 }
 
 impl World {
@@ -72,11 +72,11 @@ impl World {
     pub fn founded_with(edit: impl FnOnce(&mut GenesisBody)) -> Self {
         let operator = |id, signer| (id, OfficerRole::Operator, signer);
         let officers = Officers(vec![
-            operator("op-1", Signer::ed25519(0x01)),
-            operator("op-2", Signer::p256()),
-            operator("op-3", Signer::p384()),
-            ("so-1", OfficerRole::SecurityOfficer, Signer::ed25519(0x04)),
-            ("so-2", OfficerRole::SecurityOfficer, Signer::ed25519(0x05)),
+            operator("op-1", TestSigner::ed25519(0x01)),
+            operator("op-2", TestSigner::p256()),
+            operator("op-3", TestSigner::p384()),
+            ("so-1", OfficerRole::SecurityOfficer, TestSigner::ed25519(0x04)),
+            ("so-2", OfficerRole::SecurityOfficer, TestSigner::ed25519(0x05)),
         ]);
         let signing_ca = Ca::new(AnchorKind::HpkiSigning, "Trial HPKI Signing CA");
         let card_ca = Ca::new(AnchorKind::JpkiUserAuthentication, "Trial JPKI CA");
@@ -105,7 +105,11 @@ impl World {
             if world.store.facility(&facility).unwrap().is_none() {
                 world.must_order(OrderCommand::EnrolFacility { facility: facility.clone() });
             }
-            world.must_order(OrderCommand::EnrolTerminal { terminal, facility, key: Signer::ed25519(key).public() });
+            world.must_order(OrderCommand::EnrolTerminal {
+                terminal,
+                facility,
+                key: TestSigner::ed25519(key).public(),
+            });
         }
         world.must_order(OrderCommand::RetireTerminal { terminal: RETIRED });
         self
@@ -217,7 +221,7 @@ impl World {
         LogEntry::for_log(self.now, command, version).encode().unwrap()
     }
 
-    pub fn apply(&mut self, command: Command) -> Verdict {
+    pub fn apply(&mut self, command: Command) -> EntryVerdict {
         let entry = self.entry(command);
         self.apply_bytes(entry).verdict
     }
@@ -367,7 +371,7 @@ impl World {
     }
 
     /// Brings a list into the log and returns what came of its last piece.
-    pub fn load_list(&mut self, der: &[u8], number: u64) -> Verdict {
+    pub fn load_list(&mut self, der: &[u8], number: u64) -> EntryVerdict {
         let commands = self.list_commands(der, number);
         commands.into_iter().map(|command| self.apply(command)).last().unwrap()
     }
@@ -457,7 +461,7 @@ impl World {
 
     /// Signed by the card, the clinic's terminal and the usual session key.
     pub fn opening(&self, statement: Statement, card: &Card) -> SessionOpening {
-        card.opening(statement, &Signer::ed25519(0xd1), &session_key())
+        card.opening(statement, &TestSigner::ed25519(0xd1), &session_key())
     }
 
     #[track_caller]

@@ -11,7 +11,7 @@ use warifu_node::commands::backup::{self, SiteBackup};
 use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::backup::BackupFault;
 use warifu_protocol::facts::{Answer, FactQuery, Question};
-use warifu_protocol::recovery_light::{LackingSite, Recoverable};
+use warifu_protocol::recovery_status::{LackingSite, Recoverable};
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 use warifu_protocol::{Challenge, Policy};
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, until, until_some};

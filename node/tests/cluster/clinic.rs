@@ -14,7 +14,7 @@ use warifu_protocol::{
     OrderCommand, Policy, Request, SessionClosing, SessionOpening, SignedRequest, Statement, SubjectFields, TerminalId,
     UnixMillis, closing_message,
 };
-use warifu_testkit::{Card, HOUR, Signer, statement};
+use warifu_testkit::{Card, HOUR, TestSigner, statement};
 use warifu_threshold::{GroupKey, PublicKeyBytes};
 
 use crate::cluster::keys::{give_key, item, signature};
@@ -33,7 +33,7 @@ pub(crate) struct Clinic {
     pub(crate) cluster: TestCluster,
     pub(crate) physician: Holder,
     pub(crate) pharmacist: Holder,
-    pub(crate) terminal: Signer,
+    pub(crate) terminal: TestSigner,
 }
 
 /// A holder with a card.
@@ -47,7 +47,7 @@ pub(crate) struct Holder {
 /// A session and the key that signs its requests.
 pub(crate) struct Session {
     pub(crate) statement: Statement,
-    key: Signer,
+    key: TestSigner,
 }
 
 impl Session {
@@ -108,7 +108,7 @@ impl Clinic {
         cluster.algorithm = algorithm;
         cluster.configure(change);
         cluster.start_all().await?;
-        let terminal = Signer::Ed25519(SigningKey::generate(&mut rand_core::OsRng));
+        let terminal = TestSigner::Ed25519(SigningKey::generate(&mut rand_core::OsRng));
         let mut orders = load_lists(&cluster, 0).await?;
         let facility = name("clinic-1");
         orders.must(0, OrderCommand::EnrolFacility { facility: facility.clone() }).await?;
@@ -139,7 +139,7 @@ impl Clinic {
 
     /// A session that is not opened yet.
     pub(crate) fn session(&self, holder: &Holder, nonce: u8) -> Session {
-        let key = Signer::Ed25519(SigningKey::generate(&mut rand_core::OsRng));
+        let key = TestSigner::Ed25519(SigningKey::generate(&mut rand_core::OsRng));
         let statement = Statement {
             terminal: TERMINALS[usize::from(nonce % 2)],
             nonce: Challenge::new([nonce; 32]),

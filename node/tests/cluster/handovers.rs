@@ -4,9 +4,9 @@ use anyhow::bail;
 use warifu_protocol::facts::{Answer, FactQuery, Question};
 use warifu_protocol::handover::{HandoverAction, HandoverState, HandoverStatement, HandoverVoid};
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::wire::{OrderCall, OrderReply, Read, Verdict, View};
+use warifu_protocol::wire::{EntryVerdict, OrderCall, OrderReply, Read, View};
 use warifu_protocol::{AuditEvent, Challenge, Command, OrderCommand, Refusal, Statement, StopCommand};
-use warifu_testkit::{Card, Signer, ensure_eq, ensure_matches, until};
+use warifu_testkit::{Card, TestSigner, ensure_eq, ensure_matches, until};
 
 use crate::cluster::clinic::Clinic;
 use crate::cluster::support::node_id;
@@ -23,7 +23,7 @@ async fn signed_state(clinic: &Clinic) -> anyhow::Result<HandoverState> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_held_stop_voids_a_handover_before_the_log_has_it() -> anyhow::Result<()> {
     let mut clinic = Clinic::open_with(KeyAlgorithm::Ed25519, |_| ()).await?;
-    let code = Signer::ed25519(0xc0);
+    let code = TestSigner::ed25519(0xc0);
     let Statement { cluster, credential, facility, terminal, not_before, not_after, .. } =
         clinic.session(&clinic.physician, 0).statement;
     let action = HandoverAction::Make { key: code.public(), not_after };
@@ -47,7 +47,7 @@ async fn a_held_stop_voids_a_handover_before_the_log_has_it() -> anyhow::Result<
         clinic.cluster.call(node_id(1), &OrderCall::Stop(Box::new(stop))).await?;
         ensure_eq!(signed_state(&clinic).await?, HandoverState::Void(cause));
         let verdict = clinic.cluster.propose(node_id(1), Command::Order(binding.clone())).await?;
-        ensure_matches!(verdict, Verdict { outcome: Err(Refusal::Stopped { .. }), .. });
+        ensure_matches!(verdict, EntryVerdict { outcome: Err(Refusal::Stopped { .. }), .. });
     }
     Ok(())
 }

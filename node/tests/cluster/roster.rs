@@ -185,11 +185,7 @@ pub(crate) fn founded(cluster: &TestCluster) -> anyhow::Result<MemoryStore> {
     Ok(store)
 }
 
-pub(crate) fn standing(
-    cluster: &TestCluster,
-    store: &MemoryStore,
-    founder: bool,
-) -> anyhow::Result<Arc<CurrentCluster>> {
+pub(crate) fn status(cluster: &TestCluster, store: &MemoryStore, founder: bool) -> anyhow::Result<Arc<CurrentCluster>> {
     let entry = cluster.genesis.node(node_id(1)).context("a founder")?;
     let own =
         OwnKeys { node: node_id(1), tls_spki: entry.tls_spki, identity: entry.identity, store: StoreId::new([1; 16]) };
@@ -201,7 +197,7 @@ pub(crate) fn standing(
 async fn an_old_entry_is_followed_only_if_an_earlier_term_left_it_or_it_is_committed_and_one_that_is_ahead_only_if_it_is_committed()
 -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
-    let inspector = Inspector::new(standing(&cluster, &founded(&cluster)?, true)?);
+    let inspector = Inspector::new(status(&cluster, &founded(&cluster)?, true)?);
     let skew = Policy::default().clock_skew_millis_max;
     let now = warifu_node::base::clock::now();
     let clinic = cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1);
@@ -237,7 +233,7 @@ async fn an_old_entry_is_followed_only_if_an_earlier_term_left_it_or_it_is_commi
 #[tokio::test]
 async fn entries_before_one_that_is_ahead_are_taken() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
-    let inspector = Inspector::new(standing(&cluster, &founded(&cluster)?, true)?);
+    let inspector = Inspector::new(status(&cluster, &founded(&cluster)?, true)?);
     let clinic = Command::Order(cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1));
     let now = warifu_node::base::clock::now();
     let bytes: Vec<_> = [now.minus(1_000), now, now.plus(10_000), now.plus(11_000)]
@@ -262,7 +258,7 @@ async fn entries_before_one_that_is_ahead_are_taken() -> anyhow::Result<()> {
 #[tokio::test]
 async fn a_leader_dates_entries_so_much_before_its_clock_that_the_others_are_past_them() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
-    let inspector = Inspector::new(standing(&cluster, &founded(&cluster)?, true)?);
+    let inspector = Inspector::new(status(&cluster, &founded(&cluster)?, true)?);
     let clinic = Command::Order(cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1));
     let before = warifu_node::base::clock::now();
     let bytes = inspector.admit(node_id(1), postcard::to_vec(&clinic)?)?;
@@ -278,7 +274,7 @@ async fn a_leader_dates_entries_so_much_before_its_clock_that_the_others_are_pas
 #[tokio::test]
 async fn an_entry_of_an_unknown_version_is_not_appended_and_those_before_it_are_tried_alone() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
-    let inspector = Inspector::new(standing(&cluster, &founded(&cluster)?, true)?);
+    let inspector = Inspector::new(status(&cluster, &founded(&cluster)?, true)?);
     let clinic = cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1);
     let judge = |version: u16| {
         let entry = LogEntry::new(warifu_node::base::clock::now(), Command::Order(clinic.clone())).in_version(version);
@@ -301,7 +297,7 @@ async fn an_entry_of_an_unknown_version_is_not_appended_and_those_before_it_are_
 async fn a_membership_that_no_order_planned_is_refused_by_every_follower() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
     let store = founded(&cluster)?;
-    let inspector = Inspector::new(standing(&cluster, &store, true)?);
+    let inspector = Inspector::new(status(&cluster, &store, true)?);
     let judge = |voters: &[&[u8]], edit: &dyn Fn(&mut BTreeMap<NodeId, warifu_node::replicated::raft::RosterNode>)| {
         let mut nodes = members(&cluster.genesis);
         edit(&mut nodes);
@@ -326,7 +322,7 @@ async fn a_membership_that_no_order_planned_is_refused_by_every_follower() -> an
     // Without memory of earlier votes a node must not vote until the log names it on this store.
     assert!(inspector.may_vote(node_id(2)).is_ok());
     assert!(
-        Inspector::new(standing(&cluster, &store, false)?).may_vote(node_id(2)).is_err(),
+        Inspector::new(status(&cluster, &store, false)?).may_vote(node_id(2)).is_err(),
         "the log names no store of it"
     );
     assert!(store.membership_plans()?.current.voters.contains(&node_id(1)));

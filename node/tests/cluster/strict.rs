@@ -9,7 +9,7 @@ use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::facts::FactQuery;
 use warifu_protocol::strict::Unconverted;
 use warifu_protocol::transport::Role;
-use warifu_protocol::wire::{OrderCall, OrderReply, Read, Verdict, View};
+use warifu_protocol::wire::{EntryVerdict, OrderCall, OrderReply, Read, View};
 use warifu_protocol::{Blob, Challenge, Conversion, Order, OrderCommand, Policy, chain_hash, verify_roster_chain};
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, trial_key, until};
 
@@ -85,7 +85,7 @@ async fn a_legacy_cluster_logs_no_order_for_a_key_by_any_road_until_it_is_conver
     }
     for command in commands {
         let verdict = cluster.propose(others[1], command).await?;
-        ensure_eq!(verdict, Verdict { index: 0, outcome: Err(Unconverted.into()) });
+        ensure_eq!(verdict, EntryVerdict { index: 0, outcome: Err(Unconverted.into()) });
     }
 
     for node in [leader, others[0]] {

@@ -5,7 +5,7 @@ use std::fs;
 use anyhow::{Context as _, bail, ensure};
 use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_node::disk::keys::NodeKeys;
-use warifu_node::services::submission::{LogOutcome, Submission};
+use warifu_node::services::submission::{LogOutcome, SubmittedOrder};
 use warifu_protocol::directory::SEARCH_BYTES_MAX;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{ObjectRef, OrderCall};
@@ -16,7 +16,7 @@ use crate::cluster::clinic::Clinic;
 use crate::cluster::corrupt_members::client;
 use crate::cluster::support::{CALL, TestCluster, node_id};
 
-async fn submit(cluster: &TestCluster, order: &Order) -> anyhow::Result<Submission> {
+async fn submit(cluster: &TestCluster, order: &Order) -> anyhow::Result<SubmittedOrder> {
     let request = AdminRequest::Submit { order: Box::new(order.clone()) };
     match admin::ask(&cluster.config(node_id(1)).admin_socket(), &request).await? {
         AdminReply::Submitted(submission) => Ok(*submission),
@@ -27,8 +27,8 @@ async fn submit(cluster: &TestCluster, order: &Order) -> anyhow::Result<Submissi
 /// Submits an order until it has this outcome: `done`, or the code of a refusal.
 async fn ends(cluster: &TestCluster, order: &Order, outcome: &str) -> anyhow::Result<()> {
     eventually(async || match submit(cluster, order).await? {
-        Submission { log: LogOutcome::Refused { code, .. }, .. } if code == outcome => Ok(()),
-        Submission { log: LogOutcome::Applied, stop, .. }
+        SubmittedOrder { log: LogOutcome::Refused { code, .. }, .. } if code == outcome => Ok(()),
+        SubmittedOrder { log: LogOutcome::Applied, stop, .. }
             if outcome == "done" && stop.iter().all(|stop| stop.over_at.is_some()) =>
         {
             Ok(())

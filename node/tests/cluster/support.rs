@@ -24,7 +24,7 @@ use warifu_node::disk::store::{Database, DatabaseOptions, StoreLock};
 use warifu_node::services::work::Work;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
-use warifu_protocol::wire::{Applied, CredentialView, NodeStatus, OrderCall, OrderReply, Read, Verdict, View};
+use warifu_protocol::wire::{Applied, CredentialView, EntryVerdict, NodeStatus, OrderCall, OrderReply, Read, View};
 use warifu_protocol::{
     AnchorKind, AuditEvent, Command, CredentialId, Genesis, GenesisBody, KeyRules, NodeEntry, NodeId, ObjectVersion,
     Order, OrderCommand, Policy, Refusal, Threshold,
@@ -341,7 +341,7 @@ impl TestCluster {
         self.wait_at(node, what, async || judge(self.work(node).await?)).await
     }
 
-    pub(crate) async fn propose(&self, node: NodeId, command: Command) -> anyhow::Result<Verdict> {
+    pub(crate) async fn propose(&self, node: NodeId, command: Command) -> anyhow::Result<EntryVerdict> {
         match self.call(node, &OrderCall::Propose(Box::new(command))).await? {
             OrderReply::Verdict(verdict) => Ok(verdict),
             other => bail!("no verdict: {other:?}"),
@@ -350,13 +350,13 @@ impl TestCluster {
 
     /// Proposes again until there is a verdict, since a new leader may have to be found first, and waits until the node
     /// has applied what was logged: as long as it has not heard of it, it refuses what builds on it.
-    pub(crate) async fn until_proposed(&self, node: NodeId, command: Command) -> anyhow::Result<Verdict> {
+    pub(crate) async fn until_proposed(&self, node: NodeId, command: Command) -> anyhow::Result<EntryVerdict> {
         let mut after_unknown = false;
         let propose = async || self.propose(node, command.clone()).await.inspect_err(|_| after_unknown = true);
         let mut verdict = eventually(propose).await?;
         if after_unknown && verdict.outcome.as_ref().is_err_and(says_applied_before) {
             let applied = self.until(node, "there", |_| true).await?.applied;
-            verdict = Verdict { index: verdict.index.max(applied), outcome: Ok(Applied::Done) };
+            verdict = EntryVerdict { index: verdict.index.max(applied), outcome: Ok(Applied::Done) };
         }
         if verdict.outcome.is_ok() {
             self.until(node, "past what it was asked to propose", |status| status.applied >= verdict.index).await?;

@@ -11,7 +11,7 @@ use warifu_protocol::{Command, LOG_ENTRY_VERSION, OrderCommand};
 use warifu_testkit::{ensure_contains, ensure_eq, eventually};
 
 use crate::cluster::replacements::fails;
-use crate::cluster::roster::{founded, standing};
+use crate::cluster::roster::{founded, status};
 use crate::cluster::support::{TestCluster, name, node_id};
 use crate::cluster::vouching::ask;
 
@@ -64,12 +64,12 @@ async fn nodes_only_wait_until_t_have_started_and_a_late_site_then_catches_up() 
 async fn the_applied_log_decides_the_frames_of_raft_and_what_a_leader_logs() -> anyhow::Result<()> {
     let cluster = TestCluster::found_legacy(3, 2)?;
     let mut store = founded(&cluster)?;
-    let running = standing(&cluster, &store, true)?;
+    let running = status(&cluster, &store, true)?;
     let clinic = postcard::to_vec(&new_clinic(&cluster))?;
     for (log_version, oldest_frame, serves) in [(1_u16, 6, false), (4, 6, false), (5, 5, true), (6, 6, true)] {
         store.0.insert(key(table::LOG_VERSION, &[]), encode(&log_version));
         running.refresh(&store)?;
-        for current in [running.clone(), standing(&cluster, &store, true)?] {
+        for current in [running.clone(), status(&cluster, &store, true)?] {
             let oldest = [Role::Raft, Role::Order].map(|role| current.peers().oldest_version(role));
             assert_eq!(oldest, [oldest_frame, 5], "log version {log_version}");
             let admitted = Inspector::new(current).admit(node_id(2), clinic.clone());

@@ -20,7 +20,7 @@ use super::event::{Event, Party, Reply, Request, StopErrand, Then};
 use super::fact::{AskedFor, Fact, asked_for};
 use super::outages::{Answers, Service};
 use super::people::coordinator_name;
-use super::plan::Plan;
+use super::plan::FaultPlan;
 use super::world::World;
 
 /// Deadlines and pauses of the coordinator's shell.
@@ -111,7 +111,7 @@ impl Wish {
 }
 
 impl Coordinator {
-    pub(crate) fn new(number: usize, plan: &Plan, tree: &SeedTree) -> anyhow::Result<Self> {
+    pub(crate) fn new(number: usize, plan: &FaultPlan, tree: &SeedTree) -> anyhow::Result<Self> {
         Ok(Self {
             name: coordinator_name(number)?,
             generation: 0,

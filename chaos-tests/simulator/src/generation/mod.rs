@@ -163,13 +163,13 @@ impl World {
 
 #[cfg(test)]
 mod tests {
-    use super::super::plan::{Focus, Plan};
+    use super::super::plan::{FaultPlan, Focus};
     use super::super::scenarios::faultless;
     use super::*;
 
     fn started(nodes: u8, threshold: u8) -> World {
         let plan =
-            Plan { focus: Some(Focus::Generation), holders: 1, rsa_holders: 1, ..faultless(nodes, threshold, 0) };
+            FaultPlan { focus: Some(Focus::Generation), holders: 1, rsa_holders: 1, ..faultless(nodes, threshold, 0) };
         let mut world = World::found(plan, false).expect("a world");
         world.start();
         world.is_warming = false;

@@ -6,7 +6,7 @@ use rcgen::PublicKeyData as _;
 use warifu_protocol::{
     AnchorKind, Blob, CredentialId, Enrolment, KeyMaking, KeyToDeal, OfficerRole, Sha256, SubjectFields, TerminalId,
 };
-use warifu_testkit::{Ca, Card, Officers, Signer, name, trial_key, trial_key_pair};
+use warifu_testkit::{Ca, Card, Officers, TestSigner, name, trial_key, trial_key_pair};
 use warifu_threshold::rsa::SecretKey;
 
 use super::table::Member;
@@ -48,13 +48,13 @@ pub(super) struct Cast {
     pub(super) doctors_card: Card,
     pub(super) renewed_card: Card,
     /// The key of the doctor's handover.
-    pub(super) code: Signer,
+    pub(super) code: TestSigner,
     /// The genuine card of somebody in the group.
     pub(super) groups_card: Card,
     /// The key of the doctor's terminal and sessions.
-    pub(super) doctors_key: Signer,
+    pub(super) doctors_key: TestSigner,
     /// The key of the group's terminals and sessions.
-    pub(super) groups_key: Signer,
+    pub(super) groups_key: TestSigner,
 }
 
 pub(super) struct Holder {
@@ -70,7 +70,7 @@ pub(super) static CAST: LazyLock<Cast> = LazyLock::new(|| {
         |kind, name, key| Ca::of_key(kind, name, trial_key_pair(key), |params| params.serial_number = Some(1.into()));
     let signing_ca = ca(AnchorKind::HpkiSigning, "TRIAL HPKI Signing CA", 13);
     let card_ca = ca(AnchorKind::JpkiUserAuthentication, "TRIAL JPKI CA", 14);
-    let officers = OFFICERS.iter().zip(1..).map(|((id, role, ..), seed)| (*id, *role, Signer::ed25519(seed)));
+    let officers = OFFICERS.iter().zip(1..).map(|((id, role, ..), seed)| (*id, *role, TestSigner::ed25519(seed)));
     let next_key = trial_key_pair(NEXT_TRIAL_KEY + 1);
     Cast {
         officers: Officers(officers.collect()),
@@ -86,10 +86,10 @@ pub(super) static CAST: LazyLock<Cast> = LazyLock::new(|| {
             |_| {},
         ),
         renewed_card: Card::rsa(&card_ca, 1003, |_| {}),
-        code: Signer::ed25519(0xc0),
+        code: TestSigner::ed25519(0xc0),
         groups_card: Card::rsa(&card_ca, 1002, |_| {}),
-        doctors_key: Signer::ed25519(0xd1),
-        groups_key: Signer::ed25519(0xd2),
+        doctors_key: TestSigner::ed25519(0xd1),
+        groups_key: TestSigner::ed25519(0xd2),
         signing_ca,
         card_ca,
     }

@@ -11,7 +11,7 @@ use warifu_protocol::{
     NodeId, NodeSigned, NodeStarted, Order, RosterChain, SessionId, Sha256, SharesFound, Statement, StopKind,
     StopObject, StoreId, TerminalId, UnixMillis,
 };
-use warifu_testkit::{Card, NOW, Signer, founded_store, node_entry_of, statement};
+use warifu_testkit::{Card, NOW, TestSigner, founded_store, node_entry_of, statement};
 
 use super::cast::{CAST, NEXT_KEY};
 use super::table::{Group, Member};
@@ -225,7 +225,7 @@ impl Cluster {
         credential: CredentialId,
         card: &Card,
         terminal: TerminalId,
-        key: &Signer,
+        key: &TestSigner,
     ) -> Result<SessionId> {
         let nonce = Challenge::new(warifu_protocol::canonical::sha256(&self.index.to_be_bytes()));
         let statement =

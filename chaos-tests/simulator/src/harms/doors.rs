@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result, ensure};
 use serde::Serialize;
-use warifu_core::registry::{StopStanding, check_stop, next_to_submit};
+use warifu_core::registry::{StopStatus, check_stop, next_to_submit};
 use warifu_protocol::{
     Approval, ClusterRecord, Command, Consent, ConsentDemand, Endorsement, InboxCommand, LOG_ENTRY_VERSION, NodeSigned,
     Order, OrderBody, Posting, RosterChain, SharesFound, SharesLost, StopCommand,
@@ -193,8 +193,8 @@ impl Cluster {
     pub(super) fn stop(&mut self, order: &Order) -> Result<()> {
         let stop = StopCommand::Order(order.clone());
         let site = self.record.node_ids().pop().context("the roster is empty")?;
-        let standing = check_stop(self.state_at(site), self.now, &stop)??;
-        ensure!(!matches!(standing, StopStanding::Applied), "it was stopped already");
+        let status = check_stop(self.state_at(site), self.now, &stop)??;
+        ensure!(!matches!(status, StopStatus::Applied), "it was stopped already");
         self.holds.extend(stop.target());
         Ok(())
     }

@@ -10,7 +10,7 @@ use warifu_protocol::{
     Blob, Challenge, CredentialId, DocumentDigest, DocumentKind, NodeSigned, NonceId, Period, Request, RosterChain,
     SessionId, Sha256, SignedRequest, StopObject,
 };
-use warifu_testkit::{DESK, NOW, Signer};
+use warifu_testkit::{DESK, NOW, TestSigner};
 
 use super::cast::{CAST, SPARE_TERMINAL};
 use super::cluster::Cluster;
@@ -103,7 +103,7 @@ impl Cluster {
     }
 
     /// Returns true if t sites would sign a prescription: the group's own, and those whose checks pass.
-    fn gives_signature(&self, credential: CredentialId, session: SessionId, key: &Signer) -> Result<bool> {
+    fn gives_signature(&self, credential: CredentialId, session: SessionId, key: &TestSigner) -> Result<bool> {
         let Some(record) = self.state.credential(credential)? else { return Ok(false) };
         let Some(certificate) = &record.certificate else { return Ok(false) };
         let request = Request {

@@ -1,7 +1,7 @@
 //! Recoveries of all sites. Honest officers and sites sign every plan that the cores accept, without reading it.
 
 use anyhow::{Context as _, Result, ensure};
-use warifu_core::recovery::{Extract, JournalEntry, LostOrder, Plan, Restriction, store_of};
+use warifu_core::recovery::{Extract, JournalEntry, LostOrder, RecoveryPlan, Restriction, store_of};
 use warifu_core::registry::backups;
 use warifu_protocol::backup::BackupStep;
 use warifu_protocol::{Command, Order, RecoveryFate};
@@ -74,7 +74,7 @@ impl Cluster {
         for new in &mut next.machines[self.machines.len()..] {
             new.store = store_of(&new.entry.identity);
         }
-        let plan = Plan::of(&self.genesis, plan_body(offers, added, self.now))?;
+        let plan = RecoveryPlan::of(&self.genesis, plan_body(offers, added, self.now))?;
         let takes_forgery =
             plan.chain.hash() != self.chain().hash() || plan.lost.iter().any(|one| one.index > self.index);
         ensure!(takes_forgery || plan.restrictions.ignored.is_empty(), "the plan ignores the order");

@@ -6,7 +6,7 @@ use warifu_protocol::generation::{GenerationStep, RsaGeneration};
 use warifu_protocol::handover::{HANDOVER_MILLIS_MAX, HandoverAction, HandoverStatement};
 use warifu_protocol::renewal::{KeyHandle, NextKeyOrder};
 use warifu_protocol::{Command, Epoch, OrderCommand, TerminalId};
-use warifu_testkit::{Card, DESK, Dice, Signer, name, trial_confirmation};
+use warifu_testkit::{Card, DESK, Dice, TestSigner, name, trial_confirmation};
 
 use super::cast::{CAST, Holder, NEXT_KEY, NEXT_TRIAL_KEY, SPARE_TERMINAL};
 use super::cluster::{CardListing, Cluster};
@@ -93,11 +93,11 @@ impl Cluster {
         command
     }
 
-    fn binding_by_handover(&self, card: &Card, code: &Signer) -> OrderCommand {
+    fn binding_by_handover(&self, card: &Card, code: &TestSigner) -> OrderCommand {
         card.binding_by_handover(self.record.cluster, CAST.doctor.credential(), CAST.doctors_card.hash(), code)
     }
 
-    fn handover_statement(&self, terminal: TerminalId, code: &Signer) -> HandoverStatement {
+    fn handover_statement(&self, terminal: TerminalId, code: &TestSigner) -> HandoverStatement {
         HandoverStatement {
             cluster: self.record.cluster,
             credential: CAST.doctor.credential(),

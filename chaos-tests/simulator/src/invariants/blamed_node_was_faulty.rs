@@ -56,8 +56,8 @@ fn can_take_part(record: &CeremonyRecord, site: NodeId, ground: &Ground<'_>) -> 
 
 fn expelled_from(repair: CeremonyId, ground: &Ground<'_>) -> Vec<NodeId> {
     let Some(record) = ground.truth.repair(repair).ok().flatten() else { return Vec::new() };
-    let standing = record.candidates.iter().zip(&record.demerits);
-    standing.filter(|(_, demerits)| **demerits == RepairRecord::EXPELLED).map(|(site, _)| *site).collect()
+    let status = record.candidates.iter().zip(&record.demerits);
+    status.filter(|(_, demerits)| **demerits == RepairRecord::EXPELLED).map(|(site, _)| *site).collect()
 }
 
 #[cfg(test)]

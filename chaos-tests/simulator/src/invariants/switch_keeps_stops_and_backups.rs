@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context as _, Result, ensure};
-use warifu_core::registry::{CredentialRecord, KeyReads as _, MemoryStore, Registry as _, backups, recovery_light};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, MemoryStore, Registry as _, backups, recovery_status};
 use warifu_protocol::CredentialId;
 use warifu_protocol::renewal::CredentialKeys;
 
@@ -38,7 +38,7 @@ impl Promise {
         let point = backups(truth)?.complete.map(|point| point.index);
         let lives = |handle| truth.key_record(handle).is_ok_and(|key| key.is_some_and(|key| key.needs_shares()));
         ensure!(record.needs_shares() || !keys.handles().any(lives), "a key has outlived its revocation");
-        let retires = point != self.point && recovery_light(truth, &truth.cluster()?)?.recoverable_from.is_some();
+        let retires = point != self.point && recovery_status(truth, &truth.cluster()?)?.recoverable_from.is_some();
         for former in keys.former.iter().filter(|former| retires && Some(former.switch_index) < point) {
             ensure!(!lives(former.handle), "a complete point has its switch, and the former key lives");
         }

@@ -167,13 +167,14 @@ impl World {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Focus, Plan};
+    use crate::plan::{FaultPlan, Focus};
     use crate::scenarios::faultless;
 
     /// Runs one fault at so many of five nodes, and returns whether requests failed for more than 10 s.
     fn lasts(kind: Kind, count: usize) -> bool {
         let focus = Some(Focus::Outages);
-        let plan = Plan { focus, holders: 4, rsa_holders: 1, coordinators: 1, warms_up: true, ..faultless(5, 3, 1) };
+        let plan =
+            FaultPlan { focus, holders: 4, rsa_holders: 1, coordinators: 1, warms_up: true, ..faultless(5, 3, 1) };
         let mut world = World::found(plan, false).expect("a world");
         world.begin(world.plan.calm_millis());
         world.begin_outage(kind, count);

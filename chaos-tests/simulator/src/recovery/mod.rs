@@ -11,7 +11,7 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Context as _, Result, ensure};
-use warifu_core::recovery::{Plan, PlanFile, RecoveryError};
+use warifu_core::recovery::{PlanFile, RecoveryError, RecoveryPlan};
 use warifu_core::registry::MemoryStore;
 use warifu_protocol::{Command, FinishedPlan, NodeId, Order, PublicKey, RosterChain};
 
@@ -44,7 +44,7 @@ pub(super) struct Recovering {
 
 /// A finished plan, and what the named sites derive from it.
 struct Recovery {
-    plan: Plan,
+    plan: RecoveryPlan,
     finished: FinishedPlan,
     chain: RosterChain,
     states: BTreeMap<NodeId, MemoryStore>,
@@ -143,7 +143,7 @@ impl World {
             offers.push(site.identity.sign(offer));
             identities.push((site.identity.clone(), self.people.identity(node, store)));
         }
-        let plan = match Plan::of(genesis, plan_body(offers, Vec::new(), now)) {
+        let plan = match RecoveryPlan::of(genesis, plan_body(offers, Vec::new(), now)) {
             Err(
                 RecoveryError::TooFewSites { .. }
                 | RecoveryError::NoCommonPoint { .. }
@@ -162,7 +162,7 @@ impl World {
     fn derive_at(&self, node: NodeId, file: &PlanFile) -> Result<MemoryStore> {
         let mut copy: PlanFile = serde_json::from_slice(&serde_json::to_vec(file)?)?;
         copy.consents.sort_by_key(|consent| consent.node == node);
-        let plan = Plan::of(&self.people.genesis, copy.plan.clone())?;
+        let plan = RecoveryPlan::of(&self.people.genesis, copy.plan.clone())?;
         let chain = plan.signed_chain(&self.people.genesis, &copy)?;
         let holders = plan.share_holders();
         let source = holders.get(&node).or_else(|| holders.first()).context("no site has the point")?;
@@ -174,7 +174,7 @@ impl World {
         site.and_then(|site| site.volume.as_ref()).with_context(|| format!("site {node} has no volume"))
     }
 
-    fn count(&mut self, plan: &Plan) {
+    fn count(&mut self, plan: &RecoveryPlan) {
         let named = plan.sites();
         let liars = named.iter().filter(|node| self.plan.corrupt.contains_key(node)).count();
         for (what, times) in [

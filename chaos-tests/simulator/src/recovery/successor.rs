@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, Result};
-use warifu_core::recovery::{Plan, store_of};
+use warifu_core::recovery::{RecoveryPlan, store_of};
 use warifu_core::registry::{KeyReads as _, state_root};
 use warifu_protocol::{Command, CredentialId, NodeId, Order, OrderCommand, StopId, StopKind, StopObject};
 use warifu_testkit::SeedTree;
@@ -110,7 +110,7 @@ impl World {
     }
 
     /// Returns the grants after the point that an honest named site has journalled, and those that were lost before.
-    fn lost_orders(&self, plan: &Plan) -> Result<Vec<Order>> {
+    fn lost_orders(&self, plan: &RecoveryPlan) -> Result<Vec<Order>> {
         let mut journalled = BTreeSet::new();
         for node in plan.sites().difference(&self.suspects) {
             journalled.extend(self.volume(*node)?.grants_after(plan.point.index));
@@ -120,7 +120,7 @@ impl World {
     }
 
     /// Returns the keys in use at the point that no carried order ends.
-    fn keys_left(&self, plan: &Plan) -> Result<Vec<(CredentialId, [u8; 32])>> {
+    fn keys_left(&self, plan: &RecoveryPlan) -> Result<Vec<(CredentialId, [u8; 32])>> {
         let ended =
             BTreeSet::from_iter(plan.restrictions.certain.iter().filter_map(|one| match one.order.body.command {
                 OrderCommand::Revoke { credential } | OrderCommand::Destroy { credential } => Some(credential),

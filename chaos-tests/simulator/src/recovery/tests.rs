@@ -6,7 +6,7 @@ use warifu_protocol::OrderCommand;
 use super::old_machines::{Fate, UNMET_MILLIS};
 use super::*;
 use crate::fact::{Fact, Inherited};
-use crate::plan::{Focus, Misbehaviour, Origin, Plan as RunPlan};
+use crate::plan::{FaultPlan as RunPlan, Focus, Misbehaviour, Origin};
 use crate::scenarios::faultless;
 use crate::site::Mount;
 

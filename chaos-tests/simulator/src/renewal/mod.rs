@@ -40,14 +40,14 @@ impl World {
 
 #[cfg(test)]
 mod tests {
-    use crate::plan::{Focus, Plan};
+    use crate::plan::{FaultPlan, Focus};
     use crate::scenarios::faultless;
     use crate::world::World;
 
     #[test]
     fn holders_sign_with_their_next_keys_and_bind_their_renewed_cards() {
         let focus = Some(Focus::Renewal);
-        let plan = Plan { focus, holders: 2, rsa_holders: 0, coordinators: 1, ..faultless(3, 2, 0) };
+        let plan = FaultPlan { focus, holders: 2, rsa_holders: 0, coordinators: 1, ..faultless(3, 2, 0) };
         let mut world = World::found(plan, false).expect("a world");
         world.start();
         world.is_warming = false;

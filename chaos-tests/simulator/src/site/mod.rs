@@ -397,7 +397,7 @@ impl World {
             | Read::Backups
             | Read::NextKey(_)
             | Read::KeyReceipt(_)
-            | Read::RecoveryLight
+            | Read::RecoveryStatus
             | Read::SignerRevocations(_)
             | Read::SessionWithCredential(_)
             | Read::Generation

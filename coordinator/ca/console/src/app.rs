@@ -21,7 +21,7 @@ use crate::access::Access;
 use crate::config::{ConsoleConfig, ConsoleError};
 use crate::failure::{Failure, Reply};
 use crate::jobs::{Done, Job, Jobs};
-use crate::offers::{Offer, Offers};
+use crate::offers::{ApprovalOffer, Offers};
 use crate::page::Tab;
 
 /// One officer's console. It holds her key only in its encrypted form.
@@ -118,7 +118,7 @@ impl App {
     }
 
     /// Keeps an offer, and sends the browser to its page.
-    pub(crate) fn offer(&self, offer: Offer) -> Response {
+    pub(crate) fn offer(&self, offer: ApprovalOffer) -> Response {
         Redirect::to(&self.offers.add(offer).path()).into_response()
     }
 

@@ -22,8 +22,8 @@ mod offers;
 mod orders;
 mod page;
 mod pages;
+mod posted_form;
 mod serve;
-mod submission;
 #[cfg(test)]
 mod tests;
 mod widgets;

@@ -20,7 +20,7 @@ use crate::jobs::{Done, Job};
 use crate::page::{Page, Tab, View};
 
 /// Something that the officer is asked to sign.
-pub(crate) struct Offer {
+pub(crate) struct ApprovalOffer {
     pub(crate) id: String,
     pub(crate) tab: Tab,
     pub(crate) title: Text,
@@ -52,7 +52,7 @@ pub(crate) struct Stage {
 /// The work of an offer. It gets the opened key, and drops it as soon as it has signed.
 pub(crate) type Work = Box<dyn FnOnce(OfficerKey, Job) -> LocalBoxFuture<'static, Result<Done, Failure>> + Send>;
 
-impl Offer {
+impl ApprovalOffer {
     pub(crate) fn new(tab: Tab, title: Text) -> Self {
         Self {
             id: secret(),
@@ -95,10 +95,10 @@ impl Offer {
 
 /// The latest offers.
 #[derive(Default)]
-pub(crate) struct Offers(Mutex<VecDeque<Arc<Offer>>>);
+pub(crate) struct Offers(Mutex<VecDeque<Arc<ApprovalOffer>>>);
 
 impl Offers {
-    pub(crate) fn add(&self, offer: Offer) -> Arc<Offer> {
+    pub(crate) fn add(&self, offer: ApprovalOffer) -> Arc<ApprovalOffer> {
         let (offer, mut offers) = (Arc::new(offer), self.0.lock());
         if offers.len() == OFFERS_MAX {
             offers.pop_front();
@@ -107,7 +107,7 @@ impl Offers {
         offer
     }
 
-    pub(crate) fn find(&self, id: &str) -> Result<Arc<Offer>, Failure> {
+    pub(crate) fn find(&self, id: &str) -> Result<Arc<ApprovalOffer>, Failure> {
         let mut offers = self.0.lock();
         offers.retain(|offer| offer.made.elapsed() < OFFER_LIFE);
         offers.iter().find(|offer| offer.id == id).cloned().ok_or_else(Failure::gone)

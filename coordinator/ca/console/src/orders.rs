@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 use warifu_client::keys::OfficerKey;
 use warifu_desk::directory::{self, HolderRow, Lookup};
-use warifu_desk::inbox::{Caveat, Inbox, Item, Submission};
+use warifu_desk::inbox::{Caveat, Inbox, InboxSubmission, Item};
 use warifu_desk::orders::{HolderLookup, OrderError, OrderFile, Review, awaits_backup};
 use warifu_desk::person::Retirement;
-use warifu_desk::{Desk, Plan, Request, Silent, StopWait};
+use warifu_desk::{Desk, OrderPlan, Request, Silent, StopWait};
 use warifu_pages::{Explain as _, Language, Text, text};
 use warifu_protocol::description::{Description, NoSources};
 use warifu_protocol::{ApprovalRule, CredentialId, InboxState, Name, OrderCommand};
@@ -16,7 +16,7 @@ use warifu_protocol::{ApprovalRule, CredentialId, InboxState, Name, OrderCommand
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::{Done, Job};
-use crate::offers::Offer;
+use crate::offers::ApprovalOffer;
 use crate::page::{Page, Tab};
 use crate::widgets::{Tone, badge, banner, lines, plain, remarks, table};
 use crate::{japanese, words};
@@ -34,7 +34,7 @@ pub(crate) struct ShownOrder {
     pub(crate) holder: Option<(CredentialId, Option<(HolderRow, bool)>)>,
 }
 
-impl Offer {
+impl ApprovalOffer {
     /// Shows the orders that the key will sign.
     pub(crate) async fn orders(mut self, desk: &Desk, orders: &[OrderFile]) -> Result<Self, Failure> {
         let is_final = |order: &OrderFile| order.0.body.command.stops().is_some_and(|(_, kind)| kind.may_destroy());
@@ -208,12 +208,16 @@ pub(crate) async fn offer_order_for(app: &App, tab: Tab, command: OrderCommand, 
         None => Request::order(command),
     };
     let plan = inbox.desk().plan(request, &Silent).await?;
-    Ok(app.offer(with_plan(Offer::new(tab, title), inbox, plan).await?))
+    Ok(app.offer(with_plan(ApprovalOffer::new(tab, title), inbox, plan).await?))
 }
 
 /// Adds a plan to an offer. The plan is submitted if this officer's approval completes it, and otherwise waits in the
 /// inbox.
-pub(crate) async fn with_plan(offer: Offer, inbox: Inbox, mut plan: Plan) -> Result<Offer, Failure> {
+pub(crate) async fn with_plan(
+    offer: ApprovalOffer,
+    inbox: Inbox,
+    mut plan: OrderPlan,
+) -> Result<ApprovalOffer, Failure> {
     Ok(offer.orders(inbox.desk(), plan.orders()).await?.run(move |key, job| async move {
         match inbox.desk().approve(&mut plan, &key) {
             // She may still ask those whose role it is.
@@ -239,7 +243,7 @@ pub(crate) fn is_dealer(officer: &Name, orders: &[OrderFile]) -> bool {
 /// Sends signed changes to the inbox. The key is dropped first, unless its officer may have to deal keys next.
 pub(crate) async fn send(
     inbox: &Inbox,
-    (submission, orders): (Submission, &[OrderFile]),
+    (submission, orders): (InboxSubmission, &[OrderFile]),
     key: OfficerKey,
     job: &Job,
 ) -> Result<Done, Failure> {
@@ -320,7 +324,7 @@ pub(crate) fn state(state: &InboxState) -> (Tone, Text) {
     }
 }
 
-fn applied(plan: &Plan) -> Done {
+fn applied(plan: &OrderPlan) -> Done {
     let done = Done::new(applied_text());
     match plan.orders().first().and_then(|order| order.0.body.command.credential()) {
         Some(credential) => done.next(format!("/holders/{credential}"), text!("加入者のページへ", "Show the holder")),

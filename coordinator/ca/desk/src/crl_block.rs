@@ -1,7 +1,7 @@
 //! The ways in which a CRL stops a holder's signing.
 
 use warifu_protocol::UnixMillis;
-use warifu_protocol::career::{Career, CrlListing};
+use warifu_protocol::credential_history::{CredentialHistory, CrlListing};
 use warifu_protocol::wire::CredentialState;
 
 warifu_pages::messages! {
@@ -28,12 +28,12 @@ warifu_pages::messages! {
 impl CrlBlock {
     /// Returns `None` if no CRL stops this credential, or if its key has leaked or its certificate has expired anyway.
     /// An officers' suspension hides one by a former CRL, unless the caller knows that a CRL `has_listed` the certificate.
-    pub(crate) fn of(career: &Career, has_listed: bool, now: UnixMillis) -> Option<Self> {
-        let holder = &career.keys.holder;
-        let certificate = career
+    pub(crate) fn of(history: &CredentialHistory, has_listed: bool, now: UnixMillis) -> Option<Self> {
+        let holder = &history.keys.holder;
+        let certificate = history
             .certificates
             .last()
-            .filter(|installed| now <= installed.not_after && career.leaked_since().is_none())?;
+            .filter(|installed| now <= installed.not_after && history.leaked_since().is_none())?;
         match (certificate.listing, holder.state) {
             (CrlListing::Revoked, CredentialState::Suspended) => Some(Self::Listed),
             (CrlListing::Held, CredentialState::Suspended) => Some(Self::Held),

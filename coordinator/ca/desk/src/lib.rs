@@ -49,7 +49,7 @@ pub mod rsa_keys;
 mod tests;
 pub mod work;
 
-pub use orders::{Desk, Outcome, Plan, Request, StopWait};
+pub use orders::{Desk, OrderPlan, Outcome, Request, StopWait};
 pub use progress::{Progress, Silent};
 pub use remedy::Remedy;
 pub use warifu_facts as facts;

@@ -7,7 +7,7 @@ use warifu_pages::{Text, text};
 use warifu_protocol::ClusterId;
 use warifu_protocol::facts::{Answer, ConversionStage, Question};
 use warifu_protocol::generation::WaitingKeys;
-use warifu_protocol::recovery_light::RecoveryLight;
+use warifu_protocol::recovery_status::RecoveryStatus;
 
 use crate::error::FactsError;
 use crate::sites::Sites;
@@ -30,7 +30,7 @@ pub struct Assessment {
     pub is_retired: bool,
     /// The reason why the roster was not compared with the pin and the memory.
     pub unchecked: Option<String>,
-    pub recovery: RecoveryLight,
+    pub recovery: RecoveryStatus,
     /// Absent if the nodes have not signed it.
     pub waiting_keys: Option<WaitingKeys>,
 }
@@ -82,7 +82,7 @@ impl Sites {
     /// Verifies the roster and the backups of the cluster that a coordinator reports on.
     pub async fn assess(&self, reported: ClusterId) -> Assessment {
         let (found, conversion, recovery, waiting_keys) =
-            tokio::join!(self.assess_roster(reported), self.stage(), self.recovery_light(), self.waiting_keys());
+            tokio::join!(self.assess_roster(reported), self.stage(), self.recovery_status(), self.waiting_keys());
         if found.refusal.is_some() { found } else { Assessment { conversion, recovery, waiting_keys, ..found } }
     }
 

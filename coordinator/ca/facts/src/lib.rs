@@ -11,11 +11,11 @@
 
 pub mod applications;
 mod assessment;
-mod careers;
 mod claims;
 mod csr;
 pub mod directory;
 mod error;
+mod histories;
 mod keys;
 mod lookups;
 mod memory;

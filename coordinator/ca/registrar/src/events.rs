@@ -38,7 +38,7 @@ impl Registrar {
         mut dossiers: Vec<Dossier>,
         cluster: &ClusterRecord,
     ) -> Result<Vec<Dossier>, Failure> {
-        let is_due = |dossier: &&mut Dossier| dossier.standing.stage < Stage::Done;
+        let is_due = |dossier: &&mut Dossier| dossier.status.stage < Stage::Done;
         let mut due = Vec::from_iter(dossiers.iter_mut().filter(is_due));
         // An application's age counts only when it is handed in.
         let cards = self.check_cards(&Vec::from_iter(due.iter().map(|dossier| &**dossier)), cluster, u16::MAX).await?;
@@ -57,7 +57,7 @@ impl Registrar {
         card: Result<(), Failure>,
         cluster: &ClusterRecord,
     ) -> Result<(), Failure> {
-        let (id, stage) = (dossier.id(), dossier.standing.stage);
+        let (id, stage) = (dossier.id(), dossier.status.stage);
         let holder = if stage == Stage::Review { self.find_holder(dossier).await.ok() } else { None };
         let licence = self.licences.ask(&dossier.application, dossier.birth_date()).await;
         // The certificate may expire while an accepted application is carried out.
@@ -78,7 +78,7 @@ impl Registrar {
         });
         let checks = Checks { signer: signer.map_err(Hold::from), card: card.map_err(Hold::from), licence, holder };
         *dossier = self.apply(id, Event::Checked(checks.into()))?;
-        if let Some(refusal) = &dossier.standing.refusal {
+        if let Some(refusal) = &dossier.status.refusal {
             tracing::info!(application = %id, code = refusal.reason.code(), "an application no longer passes its checks");
         }
         Ok(())
@@ -110,7 +110,7 @@ impl Registrar {
                 Err(Failure::Unavailable(
                     "the cluster has no fresh CRL of the card's CA; its desk must upload one".into(),
                 ))
-            } else if owner.is_some_and(|owner| owner != dossiers[place].standing.credential) {
+            } else if owner.is_some_and(|owner| owner != dossiers[place].status.credential) {
                 Err(Reason::CardInUse.into())
             } else {
                 Ok(())
@@ -144,8 +144,9 @@ impl Registrar {
                 .unwrap_or_default();
         }
         if let Some(existing) = existing.as_mut().filter(|one| !has_card(&one.row, application.binding.card)) {
-            let careers = self.sites.careers(&[existing.row.credential]).await.map_err(Failure::cluster)?;
-            existing.former_cards = careers.iter().flat_map(|career| &career.ended_cards).map(|one| one.card).collect();
+            let histories = self.sites.histories(&[existing.row.credential]).await.map_err(Failure::cluster)?;
+            existing.former_cards =
+                histories.iter().flat_map(|history| &history.ended_cards).map(|one| one.card).collect();
         }
         if let Some(existing) = &mut existing {
             let leaked = self.sites.with_leaked_key(&[&existing.row]).await.map_err(Failure::cluster)?;
@@ -165,7 +166,7 @@ impl Registrar {
             (Rules::new(cluster, self.config.suite()).with_next_keys(self.config.keys.next_keys), Vec::new());
         let observations = observe(&self.sites, cluster, dossiers).await.map_err(Failure::cluster)?;
         for (seen, observed) in dossiers.iter().zip(observations) {
-            let (id, stage) = (seen.id(), seen.standing.stage);
+            let (id, stage) = (seen.id(), seen.status.stage);
             // A crash or a refusal may have come between the CA and the store.
             let may_have_file = stage == Stage::Withdrawal && seen.issued.is_none();
             if let Some(issued) = may_have_file.then(|| Exchange::of(&self.config, seen).unrecorded()).flatten() {
@@ -185,9 +186,9 @@ impl Registrar {
                 tracing::warn!(application = %id, serial, "the CA should revoke the certificate of a next key that has ended");
             }
             if dossier.problem.is_some() && dossier.problem != seen.problem {
-                tracing::warn!(application = %id, stage = dossier.standing.stage.word(), "an application needs a person; its dossier says why");
-            } else if dossier.standing.stage != stage {
-                tracing::info!(application = %id, stage = dossier.standing.stage.word(), "an application advanced");
+                tracing::warn!(application = %id, stage = dossier.status.stage.word(), "an application needs a person; its dossier says why");
+            } else if dossier.status.stage != stage {
+                tracing::info!(application = %id, stage = dossier.status.stage.word(), "an application advanced");
             }
             let need = need(&dossier, &observed, &rules, now());
             followed.push((dossier, need));
@@ -210,7 +211,7 @@ impl Registrar {
         let mut live = Vec::new();
         for dossier in dossiers {
             self.show_turn(dossier);
-            let stage = dossier.standing.stage;
+            let stage = dossier.status.stage;
             if let Some(reason) = self.stall.lock().as_ref().filter(|_| Stage::RUNNING.contains(&stage)) {
                 dossier.set_problem(Some(text!(
                     "登録局の処理が止まっています。運用担当者に連絡してください。",
@@ -218,7 +219,7 @@ impl Registrar {
                 )));
             }
             if stage == Stage::Done {
-                dossier.standing.hindrance = Some(Hindrance::Unknown);
+                dossier.status.hindrance = Some(Hindrance::Unknown);
             }
             let awaits_crl = stage == Stage::Refused && dossier.findings.unused.is_some();
             live.extend((awaits_crl || matches!(stage, Stage::Done | Stage::Withdrawal)).then_some(dossier));
@@ -241,8 +242,8 @@ pub(crate) fn record(
     rules: &Rules,
     now: UnixMillis,
 ) -> Result<Dossier, Failure> {
-    let stage = seen.standing.stage;
-    let follow = |dossier: &mut Dossier| match dossier.standing.stage == stage {
+    let stage = seen.status.stage;
+    let follow = |dossier: &mut Dossier| match dossier.status.stage == stage {
         true => advance(dossier, Event::Observed(observed, rules), now).map_err(Failure::from),
         false => Ok(()),
     };
@@ -250,7 +251,7 @@ pub(crate) fn record(
         // A read must not prolong the retention, so only a new stage or a revocation is stored.
         let mut shown = seen.clone();
         follow(&mut shown)?;
-        if shown.standing.stage == stage && shown.findings.unused == seen.findings.unused {
+        if shown.status.stage == stage && shown.findings.unused == seen.findings.unused {
             return Ok(shown);
         }
     }

@@ -1,8 +1,8 @@
 //! The checks of an application that need no network.
 
 use warifu_application::{
-    Application, Dossier, Doubt, Findings, LicenceAnswer, LicenceSource, LicenceVerdict, Reason, Refusal, SignerKind,
-    Stage, Standing, Task, cms,
+    Application, ApplicationStatus, Dossier, Doubt, Findings, LicenceAnswer, LicenceSource, LicenceVerdict, Reason,
+    Refusal, SignerKind, Stage, Task, cms,
 };
 use warifu_client::error::chain;
 use warifu_pki::{Certificate, TrustAnchor, serial_digest, verify_card_signature, verify_path};
@@ -27,7 +27,7 @@ pub(crate) fn authenticate(
     }
     let (id, credential) = (Sha256::new(sha256(&verified.content)), application.binding.credential);
     Ok(Dossier {
-        standing: Standing {
+        status: ApplicationStatus {
             id,
             stage: Stage::Review,
             received_at: now,
@@ -108,6 +108,6 @@ pub(crate) fn judge(dossier: &mut Dossier, licence: LicenceAnswer) {
     dossier.doubts = dossier.evident_doubts();
     if let Some(reason) = reason {
         dossier.doubts.retain(|doubt| *doubt != Doubt::LicenceUnclear);
-        (dossier.standing.stage, dossier.standing.refusal) = (Stage::Refused, Some(reason.into()));
+        (dossier.status.stage, dossier.status.refusal) = (Stage::Refused, Some(reason.into()));
     }
 }

@@ -23,8 +23,8 @@ use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use warifu_api::{PROBLEM_CONTENT_TYPE, Problem, ProblemCode};
 use warifu_application::{
-    CHECKS_MAX, Dossier, DossierPage, ErasurePage, HolderAnswer, KeyTerms, Licence, LicencePage, ORIGINALS_MAX,
-    Originals, OriginalsQuery, Reason, Refusal, SignedDecision, Stage, Standing, Submission, WithdrawnLicences,
+    ApplicationStatus, CHECKS_MAX, Dossier, DossierPage, ErasurePage, HolderAnswer, KeyTerms, Licence, LicencePage,
+    ORIGINALS_MAX, Originals, OriginalsQuery, Reason, Refusal, SignedDecision, Stage, Submission, WithdrawnLicences,
 };
 use warifu_facts::applications::{Match, Obstacle};
 use warifu_pages::Explain as _;
@@ -66,7 +66,7 @@ struct ApiDoc;
 pub(crate) fn described() -> OpenApiRouter<Arc<Registrar>> {
     let mut router = OpenApiRouter::with_openapi(ApiDoc::openapi())
         .routes(routes!(submit))
-        .routes(routes!(standing))
+        .routes(routes!(status))
         .routes(routes!(credential_of))
         .routes(routes!(dossiers))
         .routes(routes!(dossier))
@@ -98,8 +98,8 @@ pub(crate) fn router(registrar: Arc<Registrar>) -> Router {
 
 /// Hands in a signed application. The same application again gets the state of the first.
 #[utoipa::path(post, path = "/v1/applications", tag = "portal", request_body = Submission,
-    responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
-async fn submit(State(registrar): App, Caller(portal, role): Caller, body: Body) -> Reply<Standing> {
+    responses((status = 200, description = "The request succeeded.", body = ApplicationStatus), Failure))]
+async fn submit(State(registrar): App, Caller(portal, role): Caller, body: Body) -> Reply<ApplicationStatus> {
     let outcome =
         async { present(&registrar, registrar.submit(&portal, &read_json(body).await?).await?.id).await }.await;
     registrar.metrics.count_submission(outcome.as_ref().err());
@@ -110,16 +110,16 @@ async fn submit(State(registrar): App, Caller(portal, role): Caller, body: Body)
     outcome.map(Json).map_err(|failure| failure.shown_to(role))
 }
 
-async fn present(registrar: &Registrar, id: Sha256) -> Result<Standing, Failure> {
+async fn present(registrar: &Registrar, id: Sha256) -> Result<ApplicationStatus, Failure> {
     let mut dossier = registrar.store(|store| store.find(&id.to_string()))?;
     registrar.bring_up_to_date(std::slice::from_mut(&mut dossier)).await;
-    Ok(dossier.standing)
+    Ok(dossier.status)
 }
 
 /// Returns the state of an application.
-#[utoipa::path(get, path = "/v1/applications/{id}", tag = "portal", params(("id" = String, Path)),
-    responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
-async fn standing(State(registrar): App, _: Caller, Path(id): Path<String>) -> Reply<Standing> {
+#[utoipa::path(get, path = "/v1/applications/{id}", operation_id = "standing", tag = "portal", params(("id" = String, Path)),
+    responses((status = 200, description = "The request succeeded.", body = ApplicationStatus), Failure))]
+async fn status(State(registrar): App, _: Caller, Path(id): Path<String>) -> Reply<ApplicationStatus> {
     let id: Sha256 = id.parse().map_err(malformed)?;
     registrar.work.notify_one();
     Ok(Json(present(&registrar, id).await?))
@@ -268,9 +268,9 @@ async fn originals(State(registrar): App, Desk(client): Desk, body: Body) -> Rep
 
 /// Records an officer's signed decision.
 #[utoipa::path(post, path = "/v1/decisions", tag = "desk", request_body = SignedDecision,
-    responses((status = 200, description = "The request succeeded.", body = Standing), Failure))]
-async fn decide(State(registrar): App, _: Desk, body: Body) -> Reply<Standing> {
-    Ok(Json(registrar.decide(read_json(body).await?).await?.standing))
+    responses((status = 200, description = "The request succeeded.", body = ApplicationStatus), Failure))]
+async fn decide(State(registrar): App, _: Desk, body: Body) -> Reply<ApplicationStatus> {
+    Ok(Json(registrar.decide(read_json(body).await?).await?.status))
 }
 
 /// Returns the suite and the dealer of new keys.

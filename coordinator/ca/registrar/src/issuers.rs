@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
-use warifu_application::{Identity, Reason, Signer, SignerAnchor};
+use warifu_application::{ApplicationSigner, Identity, Reason, SignerAnchor};
 use warifu_client::error::chain;
 use warifu_client::trust::{FetchedCrl, LoadError, Loaded, describe, load_crls};
 use warifu_pki::{Certificate, Crl, CrlError, Profile};
@@ -47,7 +47,7 @@ impl Issuers {
         certificate: &Certificate,
         valid_at: UnixMillis,
         now: UnixMillis,
-    ) -> Result<Signer, Failure> {
+    ) -> Result<ApplicationSigner, Failure> {
         let issuer = &self.issuers[SignerAnchor::find(self.anchors(), certificate, valid_at)?];
         let crls = issuer.crls().map_err(Failure::Unavailable)?;
         let covering: Vec<&Crl> = crls.usable().flatten().filter(|crl| crl.covers(certificate).is_ok()).collect();
@@ -57,7 +57,7 @@ impl Issuers {
         let name = issuer.anchor.certificate().subject().to_string();
         let fresh = covering.into_iter().filter(|crl| self.is_reliable(crl, now)).max_by_key(|crl| crl.this_update());
         let crl = fresh.ok_or_else(|| Failure::Unavailable(no_fresh_crl(&name)))?;
-        Ok(Signer {
+        Ok(ApplicationSigner {
             kind: issuer.anchor.kind,
             identity: Identity::of(issuer.anchor.kind, certificate),
             certificate: certificate.hash(),

@@ -48,7 +48,7 @@ pub(crate) enum Recipient {
 impl Notice {
     /// Returns the notices of a new or changed application, without their contacts.
     pub(crate) fn of_change(old: Option<&Dossier>, new: &Dossier) -> Vec<Self> {
-        let (stage, was, short) = (new.standing.stage, old.map(|old| old.standing.stage), new.short_id());
+        let (stage, was, short) = (new.status.stage, old.map(|old| old.status.stage), new.short_id());
         let receipt = new.receipt_number();
         let mut notices = Vec::new();
         // A renewal with a new card waits for operators twice: for the card, and for the certificate.
@@ -64,7 +64,7 @@ impl Notice {
                 ..Self::new(event, to, text, occasion)
             });
         };
-        let state = new.problem_text().unwrap_or_else(|| new.standing.text());
+        let state = new.problem_text().unwrap_or_else(|| new.status.text());
         let is_entered = was != Some(stage);
         // The output of a failing CA command may differ at each try.
         let is_retried = |old: &Dossier| {
@@ -78,7 +78,7 @@ impl Notice {
         let is_known = !new.findings.leftovers.contains(&warifu_application::Leftover::Unknown);
         // The wait for the old card's CRL needs no officer, but its end does.
         let is_installable = |one: &Dossier| {
-            one.standing.stage == Stage::Installation && one.standing.outlook != Some(Outlook::AfterOldCard)
+            one.status.stage == Stage::Installation && one.status.outlook != Some(Outlook::AfterOldCard)
         };
         let needs_key = stage == Stage::Key && new.findings.key == Some(RenewedKey::Next);
         let needs_officer = (is_entered && (stage == Stage::Review || needs_key))
@@ -95,13 +95,13 @@ impl Notice {
             tell(Kind::Accepted, Recipient::Applicant, text!("受理されました。", "it is accepted."));
         }
         // She is told as soon as she may apply again.
-        let is_free = |one: &Dossier| one.standing.stage == Stage::Refused || is_cluster_clear(one);
-        let refusal = new.standing.refusal.clone().or_else(|| new.officers_refusal());
+        let is_free = |one: &Dossier| one.status.stage == Stage::Refused || is_cluster_clear(one);
+        let refusal = new.status.refusal.clone().or_else(|| new.officers_refusal());
         if let Some(refusal) = refusal.filter(|_| is_free(new) && !old.is_some_and(is_free)) {
             tell(Kind::Refused, Recipient::Applicant, Text::new(refusal.japanese(), refusal.english()));
         }
-        if is_entered && stage == Stage::Done && new.standing.hindrance.is_none() && new.problem.is_none() {
-            tell(Kind::Ready, Recipient::Applicant, new.standing.text());
+        if is_entered && stage == Stage::Done && new.status.hindrance.is_none() && new.problem.is_none() {
+            tell(Kind::Ready, Recipient::Applicant, new.status.text());
         }
         if adds_card(new) && !old.is_some_and(adds_card) && stage == Stage::Review {
             let text = text!(

@@ -4,7 +4,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, Semaphore};
 use tokio::task::block_in_place;
 use warifu_api::ProblemCode;
-use warifu_application::{Dossier, Reason, SignedDecision, Stage, Standing, Submission, Verdict, cms};
+use warifu_application::{ApplicationStatus, Dossier, OfficerVerdict, Reason, SignedDecision, Stage, Submission, cms};
 use warifu_client::clock::now;
 use warifu_client::cluster::{ChainMemory, Trust};
 use warifu_client::files;
@@ -99,7 +99,7 @@ impl Registrar {
     }
 
     /// Checks and stores an application. Of those that it refuses, it keeps only the ones that the register refused.
-    pub(crate) async fn submit(&self, portal: &Name, submission: &Submission) -> Result<Standing, Failure> {
+    pub(crate) async fn submit(&self, portal: &Name, submission: &Submission) -> Result<ApplicationStatus, Failure> {
         let _permit = self.submissions.acquire().await.map_err(Failure::unavailable)?;
         let verified = block_in_place(|| verify(submission))?;
         let new = match block_in_place(|| examine::authenticate(&verified, &self.issuers, portal, now())) {
@@ -108,17 +108,17 @@ impl Registrar {
                 return self.store(|store| accepted_before(store, &verified.content, submission)).ok_or(failure);
             }
         };
-        let standing = match self.store(|store| store.repeated(&new))? {
-            Some(old) => old.standing,
+        let status = match self.store(|store| store.repeated(&new))? {
+            Some(old) => old.status,
             None => {
                 let checked = self.check_new(new, &verified.signer).await?;
-                self.store(|store| store.insert(checked, submission))?.standing
+                self.store(|store| store.insert(checked, submission))?.status
             }
         };
-        tracing::info!(application = %standing.id, %portal, stage = standing.stage.word(), "received an application");
-        match standing.refusal {
+        tracing::info!(application = %status.id, %portal, stage = status.stage.word(), "received an application");
+        match status.refusal {
             Some(refusal) => Err(refusal.into()),
-            None => Ok(standing),
+            None => Ok(status),
         }
     }
 
@@ -136,13 +136,13 @@ impl Registrar {
         }
         let answer = self.licences.ask(&dossier.application, dossier.birth_date()).await;
         examine::judge(&mut dossier, answer);
-        if dossier.standing.stage == Stage::Review {
+        if dossier.status.stage == Stage::Review {
             let (existing, is_id_used) = self.find_holder(&dossier).await?;
             place(&mut dossier, existing, is_id_used, now())?;
             card?;
             // Her earlier application must not be in the way if it would fail now.
             let mut earlier = self.store(|store| store.of_holder(&dossier.application.holder()))?;
-            earlier.retain(|earlier| Stage::OPEN.contains(&earlier.standing.stage));
+            earlier.retain(|earlier| Stage::OPEN.contains(&earlier.status.stage));
             if !earlier.is_empty() {
                 self.refresh(earlier).await?;
             }
@@ -166,11 +166,13 @@ impl Registrar {
             ));
         }
         let waiting = self.store(|store| store.find(&id.to_string()))?;
-        if matches!(signed.decision.verdict, Verdict::Accept { .. }) && Stage::OPEN.contains(&waiting.standing.stage) {
+        if matches!(signed.decision.verdict, OfficerVerdict::Accept { .. })
+            && Stage::OPEN.contains(&waiting.status.stage)
+        {
             cluster.check_converted()?;
             self.store(|store| store.check_turn(&waiting))?;
             let checked = self.check(vec![waiting.clone()], &cluster).await?.remove(0);
-            if let Some(refusal) = checked.standing.refusal {
+            if let Some(refusal) = checked.status.refusal {
                 return Err(refusal.into());
             }
             if checked.has_more_doubts_than(&waiting) {
@@ -178,13 +180,13 @@ impl Registrar {
             }
         }
         let mut decided = [self.apply(id, Event::Decided(signed))?];
-        if decided[0].standing.stage == Stage::Withdrawal && self.config.ca.command.is_none() {
+        if decided[0].status.stage == Stage::Withdrawal && self.config.ca.command.is_none() {
             // A person must not carry its CSR to the CA. A certificate's file stays, because the CA must revoke it.
             Exchange::of(&self.config, &decided[0]).withdraw_csr();
         }
         self.bring_up_to_date(&mut decided).await;
         let [dossier] = decided;
-        tracing::info!(application = %id, %officer, stage = dossier.standing.stage.word(), "recorded a decision");
+        tracing::info!(application = %id, %officer, stage = dossier.status.stage.word(), "recorded a decision");
         self.work.notify_one();
         Ok(dossier)
     }
@@ -195,11 +197,11 @@ pub(crate) fn verify(Submission { cms, application, .. }: &Submission) -> Result
     Ok(cms::verify(cms.as_slice(), application.as_ref().map(Blob::as_slice))?)
 }
 
-/// Returns the standing of an accepted application that is handed in again, whatever has become of its signer's
+/// Returns the status of an accepted application that is handed in again, whatever has become of its signer's
 /// certificate.
-pub(crate) fn accepted_before(store: &Store, content: &[u8], submission: &Submission) -> Option<Standing> {
+pub(crate) fn accepted_before(store: &Store, content: &[u8], submission: &Submission) -> Option<ApplicationStatus> {
     let id = Sha256::new(sha256(content));
-    let standing = store.find(&id.to_string()).ok()?.standing;
+    let status = store.find(&id.to_string()).ok()?.status;
     let is_same = store.original(id).ok()?.cms == submission.cms;
-    (is_same && !matches!(standing.stage, Stage::Review | Stage::Refused)).then_some(standing)
+    (is_same && !matches!(status.stage, Stage::Review | Stage::Refused)).then_some(status)
 }

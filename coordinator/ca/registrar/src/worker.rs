@@ -125,7 +125,7 @@ async fn certify(
     if config.ca.command.is_some() || !exchange.has_csr_of(row, next.map(|keys| &**keys)) {
         dossier = registrar.check(vec![dossier], cluster).await?.remove(0);
     }
-    if dossier.standing.stage != Stage::Certificate || dossier.findings.hold.is_some() {
+    if dossier.status.stage != Stage::Certificate || dossier.findings.hold.is_some() {
         registrar.follow(&[dossier], cluster).await?;
         return Ok(true);
     }
@@ -143,7 +143,7 @@ async fn certify(
     };
     let (has_failed, after) =
         (was_asked && outcome.is_err(), registrar.apply(dossier.id(), Event::Certified(outcome))?);
-    if after.standing.stage != Stage::Certificate {
+    if after.status.stage != Stage::Certificate {
         exchange.withdraw_csr();
     } else if after.issued.is_some() {
         exchange.clear();

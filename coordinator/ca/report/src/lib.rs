@@ -37,4 +37,4 @@ pub use file::{Form, REPORT_BYTES_MAX, ReadError, is_newer_format, is_report};
 pub use party::Party;
 pub use report::{Report, SignedReport, Tally};
 pub use time::{Period, PeriodError, japan_time};
-pub use verification::{Check, Verdict, Verification, verify, verify_with_roster};
+pub use verification::{Check, ReportVerdict, Verification, verify, verify_with_roster};

@@ -99,7 +99,7 @@ impl SignedReport {
         let mut facts = Facts {
             replacements_need_consent: None,
             backups: None,
-            recovery_light: None,
+            recovery_status: None,
             roster: RosterFacts::default(),
             ..facts
         };

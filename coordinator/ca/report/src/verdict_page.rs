@@ -4,7 +4,7 @@ use maud::{DOCTYPE, PreEscaped, html};
 use warifu_pages::Language;
 use warifu_protocol::{Sha256, printable};
 
-use crate::verification::{Check, Verdict, Verification};
+use crate::verification::{Check, ReportVerdict, Verification};
 
 const STYLE: &str = "@page { size: A4; margin: 15mm } \
     body { font: 9.5pt/1.5 'Hiragino Sans', 'Yu Gothic', 'Noto Sans CJK JP', sans-serif; max-width: 180mm; margin: auto } \
@@ -18,20 +18,22 @@ impl Verification {
     pub fn to_html(&self, language: Language, files: &[(String, Sha256)]) -> String {
         let title = language.pick("電子署名の検証結果", "Result of a verification");
         let verdict = language.of_pair(match self.verdict {
-            Verdict::Proved => ("証明済み：すべての検査に合格しました。", "Proved: every check has passed."),
-            Verdict::Absent => (
+            ReportVerdict::Proved => ("証明済み：すべての検査に合格しました。", "Proved: every check has passed."),
+            ReportVerdict::Absent => (
                 "不存在：この署名は、このクラスターが行ったものではありません。",
                 "Absent: this cluster did not make the signature.",
             ),
-            Verdict::Incomplete => (
+            ReportVerdict::Incomplete => (
                 "不明：矛盾はありませんが、判断に必要な記録が足りません。",
                 "Incomplete: nothing is wrong, but records are missing.",
             ),
-            Verdict::Unsupported => (
+            ReportVerdict::Unsupported => (
                 "未対応：ファイルの形式が新しいため、何も検査していません。",
                 "Unsupported: the file has a newer format, so nothing was checked.",
             ),
-            Verdict::Refuted => ("不一致：このファイルは証拠になりません。", "Refuted: this file is no evidence."),
+            ReportVerdict::Refuted => {
+                ("不一致：このファイルは証拠になりません。", "Refuted: this file is no evidence.")
+            }
         });
         let page = html! {
             (DOCTYPE)
@@ -61,10 +63,10 @@ impl Verification {
 fn mark(check: &Check, language: Language) -> &'static str {
     language.of_pair(match check.verdict {
         _ if check.is_warning() => ("△ 注意", "△ warning"),
-        Verdict::Proved | Verdict::Absent => ("✓", "✓"),
-        Verdict::Incomplete => ("△ 不足", "△ missing"),
-        Verdict::Unsupported => ("? 未対応", "? unsupported"),
-        Verdict::Refuted => ("✗ 不合格", "✗ failed"),
+        ReportVerdict::Proved | ReportVerdict::Absent => ("✓", "✓"),
+        ReportVerdict::Incomplete => ("△ 不足", "△ missing"),
+        ReportVerdict::Unsupported => ("? 未対応", "? unsupported"),
+        ReportVerdict::Refuted => ("✗ 不合格", "✗ failed"),
     })
 }
 

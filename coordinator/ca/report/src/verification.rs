@@ -14,7 +14,7 @@ use crate::time::japan_time;
 /// The result of a check, or of all checks: the worst one decides.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Verdict {
+pub enum ReportVerdict {
     Proved,
     /// The sites have shown that they did not make the signature.
     Absent,
@@ -29,7 +29,7 @@ pub enum Verdict {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Check {
     pub name: String,
-    pub verdict: Verdict,
+    pub verdict: ReportVerdict,
     pub reason: String,
     /// The reason in Japanese, if it has a translation.
     #[serde(skip)]
@@ -45,7 +45,7 @@ impl Check {
         let threshold = chain.cluster().threshold.0;
         chain.unconsented().iter().map(move |UnconsentedReplacement { order, node, .. }| Self {
             name: Self::CONSENT.to_owned(),
-            verdict: Verdict::Proved,
+            verdict: ReportVerdict::Proved,
             reason: format!(
                 "order {order} replaced the store of node {node}, and the consent of {threshold} sites is not shown; \
                  without a roster pin, this result also trusts the security officers who approved it"
@@ -66,7 +66,7 @@ impl Check {
 /// The checks of a file.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct Verification {
-    pub verdict: Verdict,
+    pub verdict: ReportVerdict,
     pub checks: Vec<Check>,
 }
 
@@ -86,9 +86,9 @@ pub fn verify_with_roster(bytes: &[u8], genesis: &Genesis, current: Option<&Clus
     if let Err(ReadError::UnknownFormat { format }) = &read {
         return Verification::unsupported(format);
     }
-    let mut verification = Verification { verdict: Verdict::Proved, checks: Vec::new() };
+    let mut verification = Verification { verdict: ReportVerdict::Proved, checks: Vec::new() };
     if let Err((name, reason)) = verification.run(read, genesis, current) {
-        verification.add(&name, Verdict::Refuted, reason);
+        verification.add(&name, ReportVerdict::Refuted, reason);
     }
     verification
 }
@@ -99,7 +99,7 @@ impl Verification {
     pub fn unsupported(format: &str) -> Self {
         let check = Check {
             name: "file".to_owned(),
-            verdict: Verdict::Unsupported,
+            verdict: ReportVerdict::Unsupported,
             reason: format!(
                 "its format {format:.40} is newer than this program; verify it with a newer version of Warifu"
             ),
@@ -117,19 +117,19 @@ impl Verification {
         for check @ Check { name, verdict, reason, .. } in &self.checks {
             let mark = match verdict {
                 _ if check.is_warning() => "WARNING",
-                Verdict::Proved | Verdict::Absent => "ok",
-                Verdict::Incomplete => "MISSING",
-                Verdict::Unsupported => "UNREAD",
-                Verdict::Refuted => "FAILED",
+                ReportVerdict::Proved | ReportVerdict::Absent => "ok",
+                ReportVerdict::Incomplete => "MISSING",
+                ReportVerdict::Unsupported => "UNREAD",
+                ReportVerdict::Refuted => "FAILED",
             };
             lines.push(printable::line(&format!("{mark:<8}{name}: {reason}")));
         }
         lines.push(String::from(match self.verdict {
-            Verdict::Proved => "Verdict: PROVED",
-            Verdict::Absent => "Verdict: ABSENT (this cluster did not make the signature)",
-            Verdict::Incomplete => "Verdict: INCOMPLETE",
-            Verdict::Unsupported => "Verdict: UNSUPPORTED (nothing was checked)",
-            Verdict::Refuted => "Verdict: REFUTED",
+            ReportVerdict::Proved => "Verdict: PROVED",
+            ReportVerdict::Absent => "Verdict: ABSENT (this cluster did not make the signature)",
+            ReportVerdict::Incomplete => "Verdict: INCOMPLETE",
+            ReportVerdict::Unsupported => "Verdict: UNSUPPORTED (nothing was checked)",
+            ReportVerdict::Refuted => "Verdict: REFUTED",
         }));
         lines
     }
@@ -145,7 +145,7 @@ impl Verification {
         let digest = report.digest();
         self.add(
             "file",
-            Verdict::Proved,
+            ReportVerdict::Proved,
             match form {
                 Form::Html => format!("the page shows exactly the data of report {digest}"),
                 Form::Json => format!("it has the data of report {digest}"),
@@ -157,27 +157,27 @@ impl Verification {
         for (place, attestation) in signed.attestations.iter().enumerate() {
             let party = attestation.body.party.to_string();
             signed.check_attestation(place).map_err(|error| (party.clone(), error_chain(&error)))?;
-            self.add(&party, Verdict::Proved, describe(&attestation.body));
+            self.add(&party, ReportVerdict::Proved, describe(&attestation.body));
         }
         for party in [Party::Custodian, Party::Ca].into_iter().filter(|party| signed.signed_by(*party).is_none()) {
-            self.add(&party.to_string(), Verdict::Incomplete, format!("the {party} has not signed"));
+            self.add(&party.to_string(), ReportVerdict::Incomplete, format!("the {party} has not signed"));
         }
         let (from, to) = (japan_time(report.facts.period.from), japan_time(report.facts.period.to));
         let content = format!("from {from} to {to} JST; criteria: {}; no conformity is claimed", report.tally());
-        self.add("content", Verdict::Proved, content);
+        self.add("content", ReportVerdict::Proved, content);
         self.checks.extend(Check::consent_warnings(&chain));
         Ok(())
     }
 
     /// Appends a check, which may worsen the verdict.
-    pub fn add(&mut self, name: &str, verdict: Verdict, reason: String) {
+    pub fn add(&mut self, name: &str, verdict: ReportVerdict, reason: String) {
         self.verdict = self.verdict.max(verdict);
         self.checks.push(Check { name: name.to_owned(), verdict, reason, japanese: None });
     }
 }
 
 /// Says which roster the signers are judged by, and compares them with the current one.
-fn judge_roster(signed: &SignedReport, current: Option<&ClusterRecord>) -> (Verdict, String) {
+fn judge_roster(signed: &SignedReport, current: Option<&ClusterRecord>) -> (ReportVerdict, String) {
     let facts = &signed.report.facts;
     let own = format!(
         "revision {}, which the report gives as current at {} JST, follows from the genesis",
@@ -185,18 +185,21 @@ fn judge_roster(signed: &SignedReport, current: Option<&ClusterRecord>) -> (Verd
         japan_time(facts.prepared_at)
     );
     let Some(current) = current else {
-        return (Verdict::Proved, format!("{own}; no current roster was given, so a signer may have been removed"));
+        return (
+            ReportVerdict::Proved,
+            format!("{own}; no current roster was given, so a signer may have been removed"),
+        );
     };
     let given = format!("the given roster (revision {})", current.revision());
     let mut signers = signed.attestations.iter().map(|attestation| &attestation.body.officer);
     match signers.find(|officer| current.officer(officer) != facts.cluster.officer(officer)) {
         Some(officer) => (
-            Verdict::Incomplete,
+            ReportVerdict::Incomplete,
             format!(
                 "{own}, but {given} lacks officer {officer} with that key and role, who may have signed out of office"
             ),
         ),
-        None => (Verdict::Proved, format!("{own}, and every signer is in {given}")),
+        None => (ReportVerdict::Proved, format!("{own}, and every signer is in {given}")),
     }
 }
 

@@ -6,7 +6,7 @@ use serde::Serialize;
 use warifu_client::keys::OfficerKey;
 use warifu_desk::inbox::{Caveat, Inbox, InboxState, Item, Reference, is_shown_in_full};
 use warifu_desk::orders::awaits_backup;
-use warifu_desk::{Plan, StopWait};
+use warifu_desk::{OrderPlan, StopWait};
 use warifu_protocol::{OfficerEntry, printable};
 
 use super::order::NewCredential;
@@ -39,7 +39,7 @@ struct Row<'a> {
 /// Posts a plan in the name of the first key, and reports what it waits for.
 pub(crate) async fn post_to_inbox(
     inbox: &Inbox,
-    plan: &Plan,
+    plan: &OrderPlan,
     keys: &[OfficerKey],
     wait: StopWait,
     console: Console,

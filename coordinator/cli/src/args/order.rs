@@ -10,7 +10,7 @@ use warifu_desk::directory::CredentialRef;
 use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile, Review, approvals_text};
 use warifu_desk::renewal::KeyNote;
-use warifu_desk::{Desk, Outcome, Plan, Request};
+use warifu_desk::{Desk, OrderPlan, Outcome, Request};
 use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Name, ObjectVersion, OrderCommand, OrderId, limits};
 
@@ -180,7 +180,7 @@ impl OrderArgs {
         let desk = inbox.as_ref().map_or(desk, Inbox::desk);
         let mut plan = Box::pin(desk.plan(request, &console)).await?;
         if !further.is_empty() {
-            plan = Plan::new([plan.orders(), &further].concat(), Attachment::None);
+            plan = OrderPlan::new([plan.orders(), &further].concat(), Attachment::None);
         }
         self.show(desk, &plan, console).await?;
         Box::pin(self.finish(desk, inbox.as_ref(), plan, console)).await
@@ -191,7 +191,7 @@ impl OrderArgs {
         &self,
         desk: &Desk,
         inbox: Option<&Inbox>,
-        mut plan: Plan,
+        mut plan: OrderPlan,
         console: Console,
     ) -> Result<(), CommandError> {
         if !self.submits() {
@@ -217,7 +217,7 @@ impl OrderArgs {
     pub(crate) async fn submit_or_post(
         &self,
         inbox: &Inbox,
-        mut plan: Plan,
+        mut plan: OrderPlan,
         console: Console,
     ) -> Result<(), CommandError> {
         let desk = inbox.desk();
@@ -257,7 +257,7 @@ impl OrderArgs {
         post_to_inbox(inbox, &plan, &keys, self.stop.wait(), console).await
     }
 
-    async fn submit(&self, desk: &Desk, plan: &Plan, console: Console) -> Result<(), CommandError> {
+    async fn submit(&self, desk: &Desk, plan: &OrderPlan, console: Console) -> Result<(), CommandError> {
         let outcomes = self.stop.submit(desk.sites()?, plan, console).await;
         let lacks_consents = matches!(&outcomes, Err(CommandError::Order(OrderError::Api(error))) if error.is(ProblemCode::ConsentsMissing));
         if lacks_consents || outcomes.as_ref().is_err_and(|error| error.exit() == Exit::Unknown) {
@@ -268,7 +268,7 @@ impl OrderArgs {
     }
 
     /// Shows the orders of a plan, and the holders that they affect.
-    pub(crate) async fn show(&self, desk: &Desk, plan: &Plan, console: Console) -> Result<(), CommandError> {
+    pub(crate) async fn show(&self, desk: &Desk, plan: &OrderPlan, console: Console) -> Result<(), CommandError> {
         for Review { description, holders, departures, keys, .. } in
             reviews(desk, plan.orders(), &[], !self.submits()).await?
         {
@@ -408,7 +408,7 @@ pub(crate) fn applied_text(Outcome { order, answer }: &Outcome) -> String {
 
 /// Saves approved orders, so that they can be resubmitted. After an unknown outcome, new orders could apply the change
 /// twice.
-fn keep(plan: &Plan, console: Console) {
+fn keep(plan: &OrderPlan, console: Console) {
     let option = match plan.attachment() {
         Attachment::None => "",
         Attachment::Crls(_) => " --crl FILE",

@@ -6,7 +6,7 @@ use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::facts::Sites;
 use warifu_desk::orders::{OrderError, SubmitError};
 use warifu_desk::receipts::ReceiptsFile;
-use warifu_desk::{Outcome, Plan, StopWait};
+use warifu_desk::{OrderPlan, Outcome, StopWait};
 use warifu_protocol::StopCommand;
 
 use crate::console::Console;
@@ -35,7 +35,7 @@ impl StopArgs {
     pub(crate) async fn submit(
         &self,
         sites: &Sites,
-        plan: &Plan,
+        plan: &OrderPlan,
         console: Console,
     ) -> Result<Vec<Outcome>, CommandError> {
         let count = plan.orders().len();

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use warifu_application::{
-    Applicant, Date, Licence, Outlook, ReceiptNumber, RegistrationNumber, Standing, Submission, cms,
+    Applicant, ApplicationStatus, Date, Licence, Outlook, ReceiptNumber, RegistrationNumber, Submission, cms,
 };
 use warifu_client::card::{CardChoice, CardError, Pin};
 use warifu_client::clock::now;
@@ -161,7 +161,7 @@ pub(crate) async fn run(args: ApplyArgs) -> Result<(), CommandError> {
         let written = Written { id, credential: application.binding.credential, file: out };
         console.data(&written, || format!("application {id} written to {}", out.display()));
     } else if let Some(registrar) = registrar {
-        print_standing(
+        print_status(
             console,
             &registrar.submit(&Submission { contact: args.contact, ..Submission::attached(output) }).await?,
         );
@@ -203,12 +203,12 @@ fn sign(args: &ApplyArgs, file: &[u8]) -> Result<Vec<u8>, CardError> {
 }
 
 /// Prints the state of an application for its applicant, in English and in Japanese.
-pub(crate) fn print_standing(console: Console, standing: &Standing) {
-    console.data(standing, || {
-        let (id, state) = (standing.id, standing.text());
-        let refusal = standing.refusal.as_ref().map(|refusal| format!("\n{refusal}")).unwrap_or_default();
+pub(crate) fn print_status(console: Console, status: &ApplicationStatus) {
+    console.data(status, || {
+        let (id, state) = (status.id, status.text());
+        let refusal = status.refusal.as_ref().map(|refusal| format!("\n{refusal}")).unwrap_or_default();
         let outlook =
-            standing.outlook.map(Outlook::text).map(|text| format!("\n{}\n{}", text.en, text.ja)).unwrap_or_default();
+            status.outlook.map(Outlook::text).map(|text| format!("\n{}\n{}", text.en, text.ja)).unwrap_or_default();
         let receipt = ReceiptNumber::of(id);
         format!("application {id}: {} / {}{refusal}{outlook}\nreceipt number / 受付番号: {receipt}", state.en, state.ja)
     });

@@ -8,7 +8,7 @@ use warifu_client::keys::{OfficerKey, OfficerKeyFile};
 use warifu_desk::applications::{hold_back_unchecked, hold_back_unverified};
 use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, Scope, is_shown_in_full, is_whole_batch};
 use warifu_desk::orders::{Attachment, OrderError, OrderFile};
-use warifu_desk::{Plan, StopWait};
+use warifu_desk::{OrderPlan, StopWait};
 use warifu_pages::Text;
 use warifu_protocol::{Note, OfficerEntry};
 
@@ -174,7 +174,7 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
         }
         Some(InboxAction::Post { yes, no_wait, passphrase, .. }) => {
             let (path, _) = signer()?;
-            let plan = Plan::new(to_post, Attachment::None);
+            let plan = OrderPlan::new(to_post, Attachment::None);
             review_to_sign(&inbox, plan.orders().to_vec(), console).await?;
             console.confirm(&approval_question(plan.orders().len()), yes)?;
             let wait = if no_wait { StopWait::No } else { StopWait::UntilDone };

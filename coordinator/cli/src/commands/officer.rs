@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use warifu_client::keys::OfficerKeyFile;
-use warifu_desk::Plan;
+use warifu_desk::OrderPlan;
 use warifu_desk::credential::{ImportedFile, check_crls_again};
 use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::{Attachment, OrderError, OrderFile, RsaKeys, approvals_text, read_packets};
@@ -205,7 +205,7 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
         OfficerCommand::Show { key } => print_entry(console, &OfficerKeyFile::read(&key)?.officer),
         OfficerCommand::Approve { order: paths, key, genesis, roster, pin, yes, passphrase, lookup } => {
             let desk = pin.desk(&genesis, roster.as_deref(), &lookup.connection.connection())?;
-            let mut plan = Plan::new(load_orders(&paths)?, Attachment::None);
+            let mut plan = OrderPlan::new(load_orders(&paths)?, Attachment::None);
             let desk = if are_stops(plan.orders()) { desk.for_stop().await } else { desk.current().await? };
             desk.check_orders(plan.orders(), &console).await?;
             reviews(&desk, plan.orders(), &lookup.about, true)
@@ -272,7 +272,7 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
                 Some(desk) => desk.sites()?.clone(),
                 None => trust.sites(&connection)?,
             };
-            let result = stop.submit(&sites, &Plan::new(orders, attachment), console).await.map(|outcomes| {
+            let result = stop.submit(&sites, &OrderPlan::new(orders, attachment), console).await.map(|outcomes| {
                 let answers: Vec<_> = outcomes.iter().map(|outcome| &outcome.answer).collect();
                 console.data_all(&answers, outcomes.iter().map(applied_text));
             });

@@ -7,7 +7,9 @@ use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_client::cluster::{ChainMemory, ClusterFileError, load_genesis};
 use warifu_client::files::{self, MODE_PERSONAL, MODE_PUBLIC};
-use warifu_core::recovery::{FILE_BYTES_MAX, Offer, Plan, PlanBody, PlanFile, PointSummary, RecoveryError};
+use warifu_core::recovery::{
+    FILE_BYTES_MAX, PlanBody, PlanFile, PointSummary, RecoveryError, RecoveryOffer, RecoveryPlan,
+};
 use warifu_desk::orders::OrderFile;
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::{
@@ -122,9 +124,9 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
         } => {
             let genesis = load_genesis(&cluster.genesis)?;
             let offers = offers.iter().map(|path| files::read_json(path, "recovery offer", FILE_BYTES_MAX));
-            let offers: Vec<NodeSigned<Offer>> = offers.collect::<Result<_, _>>()?;
+            let offers: Vec<NodeSigned<RecoveryOffer>> = offers.collect::<Result<_, _>>()?;
             let added = add.iter().map(|path| OrderFile::load(path).map(|file| file.0)).collect::<Result<_, _>>()?;
-            let plan = Plan::of(
+            let plan = RecoveryPlan::of(
                 &genesis,
                 PlanBody {
                     is_drill: drill,
@@ -148,7 +150,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
         }
         RecoverCommand::Approve { plan: path, key, yes, passphrase, cluster } => {
             let mut file = read(&path)?;
-            let plan = Plan::of(&load_genesis(&cluster.genesis)?, file.plan.clone())?;
+            let plan = RecoveryPlan::of(&load_genesis(&cluster.genesis)?, file.plan.clone())?;
             if missing_approvals(&plan, &file)?.is_some() {
                 plan.describe().iter().for_each(|line| console.print(line));
                 console.confirm("Approve this plan?", yes)?;
@@ -176,7 +178,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
                 );
                 file.merge(copy).map_err(|error| files::malformed(path, "consent", &format!("{error}: {plans}")))?;
             }
-            let plan = Plan::of(&genesis, file.plan.clone())?;
+            let plan = RecoveryPlan::of(&genesis, file.plan.clone())?;
             let chain = plan.signed_chain(&genesis, &file)?;
             files::update(&roster_out, &files::json_bytes(&RosterFile::of(&chain)), MODE_PUBLIC)?;
             files::update(&out, &files::json_bytes(&file), MODE_PERSONAL)?;
@@ -227,7 +229,7 @@ fn read(path: &Path) -> Result<PlanFile, files::FileError> {
 }
 
 /// Returns what the approvals still lack, and fails if one of them is invalid.
-fn missing_approvals(plan: &Plan, file: &PlanFile) -> Result<Option<Refusal>, RecoveryError> {
+fn missing_approvals(plan: &RecoveryPlan, file: &PlanFile) -> Result<Option<Refusal>, RecoveryError> {
     match plan.approved(file) {
         Err(RecoveryError::Approvals(missing @ Refusal::ApprovalsMissing { .. })) => Ok(Some(missing)),
         approved => approved.map(|_| None),

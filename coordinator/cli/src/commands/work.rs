@@ -46,7 +46,7 @@ pub(crate) struct WorkArgs {
 
 #[derive(clap::Subcommand, Debug)]
 enum WorkAction {
-    /// Sign for your rows in one sitting: applications and orders of the inbox alike
+    /// Sign for your rows in one approval batch: applications and orders of the inbox alike
     Do(Box<SitArgs>),
 }
 
@@ -76,8 +76,8 @@ struct Line {
 
 pub(crate) async fn run(args: WorkArgs) -> Result<Exit, CommandError> {
     let console = Console::new(args.json);
-    if let Some(WorkAction::Do(sitting)) = &args.action {
-        return Box::pin(sitting.run(console)).await;
+    if let Some(WorkAction::Do(approval_batch)) = &args.action {
+        return Box::pin(approval_batch.run(console)).await;
     }
     let desk = args.trust.desk(&args.connection)?;
     // A mistyped name must not look like an officer without work.

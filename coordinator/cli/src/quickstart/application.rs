@@ -5,13 +5,13 @@
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use warifu_application::{Applicant, Dossier, Licence, RegistrarClient, Stage, Standing, Submission, cms};
+use warifu_application::{Applicant, ApplicationStatus, Dossier, Licence, RegistrarClient, Stage, Submission, cms};
 use warifu_client::card::{CardAlgorithm, CardChoice, CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::TerminalKey;
 use warifu_desk::Silent;
-use warifu_desk::applications::{ApplicationError, Sitting};
+use warifu_desk::applications::{ApplicationError, ApprovalBatch};
 use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::await_generated;
 use warifu_protocol::{AuthenticatorKind, CredentialId, Enrolment, OfficerRole};
@@ -87,8 +87,8 @@ pub(super) async fn apply(
         &password,
     )?;
     let portal = RegistrarClient::new(&registry.files.connection(cluster, client))?;
-    let standing = portal.submit(&Submission::attached(signed)).await?;
-    Ok((dentist, registry.desk.dossier(&standing.id.to_string()).await?))
+    let status = portal.submit(&Submission::attached(signed)).await?;
+    Ok((dentist, registry.desk.dossier(&status.id.to_string()).await?))
 }
 
 /// Has each officer sign once: the security officers for the key, then the operators for certificate and card.
@@ -96,7 +96,7 @@ pub(super) async fn accept(
     cluster: &LocalCluster,
     registry: &Registry,
     dossier: Dossier,
-) -> Result<Standing, QuickstartError> {
+) -> Result<ApplicationStatus, QuickstartError> {
     let inbox = Inbox::open(&cluster.desk(TIMEOUT)).await.map_err(ApplicationError::from)?;
     let officers = [OfficerRole::SecurityOfficer, OfficerRole::Operator].map(|role| cluster.officers.of_role(role, 2));
     for (turn, key) in officers.into_iter().flatten().enumerate() {
@@ -104,17 +104,17 @@ pub(super) async fn accept(
             await_key(&inbox, &dossier).await?;
         }
         let (inbox, registrar) = (inbox.clone(), registry.desk.clone());
-        let sitting = match turn {
-            0 => Sitting::accept(inbox, registrar, vec![dossier.clone()], None, key.officer()).await?,
-            _ => Sitting::resume(inbox, registrar, &[], key.officer(), &Silent).await?,
+        let approval_batch = match turn {
+            0 => ApprovalBatch::accept(inbox, registrar, vec![dossier.clone()], None, key.officer()).await?,
+            _ => ApprovalBatch::resume(inbox, registrar, &[], key.officer(), &Silent).await?,
         };
-        sitting.run(key, &Silent).await?;
+        approval_batch.run(key, &Silent).await?;
     }
     let until = Instant::now() + TIMEOUT;
     loop {
-        let Dossier { standing, problem, .. } = registry.desk.dossier(&dossier.id().to_string()).await?;
-        match standing.stage {
-            Stage::Done => return Ok(standing),
+        let Dossier { status, problem, .. } = registry.desk.dossier(&dossier.id().to_string()).await?;
+        match status.stage {
+            Stage::Done => return Ok(status),
             stage if Instant::now() >= until => {
                 return Err(QuickstartError::NotAccepted {
                     state: problem.unwrap_or_else(|| stage.texts().1.to_owned()),
@@ -125,9 +125,9 @@ pub(super) async fn accept(
     }
 }
 
-/// Waits for the sites to generate the applicant's key. The search may take longer than a sitting waits.
+/// Waits for the sites to generate the applicant's key. The search may take longer than an approval batch waits.
 async fn await_key(inbox: &Inbox, dossier: &Dossier) -> Result<(), LocalClusterError> {
     let subject = dossier.application.subject().expect("officers have ordered a key with this subject");
-    let enrolment = Enrolment { credential: dossier.standing.credential, holder: dossier.holder.clone(), subject };
+    let enrolment = Enrolment { credential: dossier.status.credential, holder: dossier.holder.clone(), subject };
     Ok(await_generated(inbox.sites(), &[enrolment], &KeyProgress::again()).await?)
 }

@@ -20,7 +20,7 @@ use super::error::QuickstartError;
 use super::gateway::{self, start_gateway};
 use super::keep;
 use super::report::Recorder;
-use super::scenario::{Plan, SIGNED_DIRECTORY, Trial, read_prescription, run_scenario};
+use super::scenario::{SIGNED_DIRECTORY, ScenarioInputs, Trial, read_prescription, run_scenario};
 use crate::console::Console;
 use crate::invitations::invite_on_enter;
 
@@ -88,7 +88,7 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
         console.warn(format!("{obstacle}; this trial imports its keys, and leaves out the dentist's application"));
     }
     let mut recorder = Recorder::new(console);
-    let plan = Plan { options, can_generate: obstacle.is_none(), document, out: args.out.clone() };
+    let plan = ScenarioInputs { options, can_generate: obstacle.is_none(), document, out: args.out.clone() };
     let outcome = tokio::select! {
         outcome = run_scenario(plan, &mut recorder) => outcome,
         () = interrupted() => Err(QuickstartError::Interrupted),

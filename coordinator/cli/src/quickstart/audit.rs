@@ -7,7 +7,7 @@ use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::files::{self, MODE_PERSONAL, MODE_PUBLIC};
 use warifu_desk::Silent;
-use warifu_desk::audit::evidence::{Verdict, prove, verify};
+use warifu_desk::audit::evidence::{ReportVerdict, prove, verify};
 use warifu_desk::audit::{Auditor, report};
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_protocol::OfficerRole;
@@ -57,7 +57,7 @@ async fn write_evidence(auditor: &Auditor, prescription: &Path, path: &Path) -> 
     let evidence = prove(auditor, &document, &Silent).await?.to_bytes();
     files::write_new(path, &evidence, MODE_PERSONAL)?;
     let verification = verify(&evidence, &document, auditor.genesis());
-    match verification.checks.iter().find(|check| check.verdict != Verdict::Proved) {
+    match verification.checks.iter().find(|check| check.verdict != ReportVerdict::Proved) {
         Some(check) => Err(QuickstartError::Unproved { reason: check.reason.clone() }),
         None => Ok(verification.lines()),
     }

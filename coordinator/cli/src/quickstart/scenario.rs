@@ -22,7 +22,7 @@ use super::outage::{self, Recovery};
 use super::report::Recorder;
 
 /// The inputs of the scenario.
-pub(super) struct Plan {
+pub(super) struct ScenarioInputs {
     pub(super) options: LocalClusterOptions,
     /// True if the sites can generate RSA keys.
     pub(super) can_generate: bool,
@@ -55,7 +55,7 @@ pub(super) fn read_prescription(path: &Path) -> Result<String, QuickstartError> 
 }
 
 /// Runs the scenario step by step.
-pub(super) async fn run_scenario(plan: Plan, recorder: &mut Recorder) -> Result<Trial, QuickstartError> {
+pub(super) async fn run_scenario(plan: ScenarioInputs, recorder: &mut Recorder) -> Result<Trial, QuickstartError> {
     let (n, t) = (plan.options.nodes, plan.options.threshold);
     let options = plan.options.clone();
     let found = async move {
@@ -178,8 +178,8 @@ async fn admit_dentist(
         )
         .await?;
     recorder
-        .step("officers accept, each asked once", application::accept(cluster, registry, dossier), |standing| {
-            format!("RSA-2048 key, certificate, card: {}\nnever whole: made by the nodes", standing.stage.texts().1)
+        .step("officers accept, each asked once", application::accept(cluster, registry, dossier), |status| {
+            format!("RSA-2048 key, certificate, card: {}\nnever whole: made by the nodes", status.stage.texts().1)
         })
         .await?;
     let first_prescription = async {

@@ -1,8 +1,8 @@
 //! Applications, from the applicant's card to her first prescription, with the registrar as a process.
 
+mod approval_batches;
 mod month;
 mod renewals;
-mod sittings;
 
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
@@ -576,12 +576,12 @@ async fn two_hundred_applications_need_each_officer_once_though_one_fails() -> a
         &["licence-withdrawn", "1 application(s) were left out"],
     )?;
     report("acceptance")?;
-    let sittings = [
+    let approval_batches = [
         (SECURITY_OFFICERS[1], "continue", COUNT.div_ceil(64)),
         (OPERATORS[0], "continue", 4 * (COUNT - 1)),
         (OPERATORS[1], "continue", COUNT - 1),
     ];
-    for (officer, line, orders) in sittings {
+    for (officer, line, orders) in approval_batches {
         let signed = office.signs(officer, line)?;
         ensure!(signed == orders, "officer {officer} signed {signed} orders");
         report(&format!("officer {officer}, {line}"))?;

@@ -8,7 +8,7 @@ use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, Note, OrderCommand, Sha256};
 use warifu_report::facts::{EndingKind, Facts, KeyOrigin};
-use warifu_report::{SignedReport, Status, Verdict, verify};
+use warifu_report::{ReportVerdict, SignedReport, Status, verify};
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, node, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, document_id};
 
@@ -157,13 +157,13 @@ fn both_parties_attest(run: &Running) -> anyhow::Result<()> {
     }
     attest(1, 3, "ca")?.err_has("custodian must sign before")?;
     attest(0, 2, "custodian")?;
-    ensure_eq!(verdict()?, Verdict::Incomplete);
+    ensure_eq!(verdict()?, ReportVerdict::Incomplete);
     attest(1, 2, "ca")?.err_has("another officer")?;
 
     let page = fs::read_to_string(desk.path("report.html"))?;
     fs::write(desk.path("report.html"), page.replacen("✗ Not met", "✓ Met", 1))?;
     attest(1, 3, "ca")?.err_has("was edited")?;
-    ensure_eq!(verdict()?, Verdict::Refuted);
+    ensure_eq!(verdict()?, ReportVerdict::Refuted);
     fs::write(desk.path("report.html"), page)?;
     attest(0, 3, "ca")?;
     Ok(())

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 use warifu_api::{Problem, ProblemCode};
 use warifu_protocol::health::Cause;
 use warifu_protocol::transport::transfer_time;
-use warifu_protocol::wire::{Applied, OrderCall, OrderReply, Verdict};
+use warifu_protocol::wire::{Applied, EntryVerdict, OrderCall, OrderReply};
 use warifu_protocol::{Command, Fault, LogEntry, NodeId, Refusal, UnixMillis};
 
 use super::Nodes;
@@ -97,7 +97,7 @@ impl Nodes {
             if let Some((node, answer)) = answered {
                 asked.remove(&node);
                 match verdict(node, answer) {
-                    Ok(Verdict { index, outcome }) => return Ok(Proposed { index, outcome, after_unknown }),
+                    Ok(EntryVerdict { index, outcome }) => return Ok(Proposed { index, outcome, after_unknown }),
                     Err(none) => {
                         after_unknown |= none.may_be_applied;
                         reason = none.reason;
@@ -124,7 +124,7 @@ impl Nodes {
     }
 }
 
-fn verdict(node: NodeId, answer: Result<OrderReply, CallFailure>) -> Result<Verdict, NoVerdict> {
+fn verdict(node: NodeId, answer: Result<OrderReply, CallFailure>) -> Result<EntryVerdict, NoVerdict> {
     match answer {
         Ok(OrderReply::Verdict(verdict)) => Ok(verdict),
         Ok(OrderReply::Unknown { reason }) => {

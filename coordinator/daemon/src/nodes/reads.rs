@@ -181,7 +181,7 @@ fn newness(view: Option<&View>) -> u64 {
             | View::Generation(_)
             | View::KeyReceipt(_)
             | View::Backups(_)
-            | View::RecoveryLight(_),
+            | View::RecoveryStatus(_),
         ) => 1,
         Some(View::SignerRevocations(views)) => {
             1 + views.iter().filter_map(|view| view.fresh_until).max().map_or(0, |at| at.0)

@@ -133,8 +133,9 @@ async fn gather_with_view<T>(
         let view = views.signing_view(credential).await?;
         let (job, rest) = make(&view)?;
         let algorithm = job.algorithm();
-        let outdated =
-            async { if views_left > 0 { views.until_more_holders(credential, &view).await } else { pending().await } };
+        let outdated = async {
+            if views_left > 0 { views.until_more_share_nodes(credential, &view).await } else { pending().await }
+        };
         match gather(nodes, credential, job, outdated).await {
             Ok(signed) => return Ok((rest, signed)),
             Err(failure) => {

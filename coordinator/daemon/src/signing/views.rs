@@ -143,7 +143,7 @@ impl Views {
     }
 
     /// Ends when a node holds a share that did not by this view; for a document that is short of signers.
-    pub(crate) async fn until_more_holders(&self, credential: CredentialId, used: &SigningView) {
+    pub(crate) async fn until_more_share_nodes(&self, credential: CredentialId, used: &SigningView) {
         let holders = used.key.share_nodes();
         loop {
             sleep(HOLDERS_LOOK_PAUSE).await;

@@ -12,8 +12,8 @@ use crate::dossier::{Dossier, DossierPage};
 use crate::findings::Hold;
 use crate::licence::{Licence, RegistrationNumber};
 use crate::messages::{
-    CHECKS_MAX, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicencePage, ORIGINALS_MAX, Originals, OriginalsQuery,
-    SignedDecision, Stage, Standing, Submission, Verdict,
+    ApplicationStatus, CHECKS_MAX, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicencePage, ORIGINALS_MAX,
+    OfficerVerdict, Originals, OriginalsQuery, SignedDecision, Stage, Submission,
 };
 use crate::receipt::ReceiptNumber;
 use crate::refusal::{Reason, Refusal};
@@ -118,7 +118,7 @@ impl RegistrarClient {
     }
 
     /// Hands an application in. The call may be repeated.
-    pub async fn submit(&self, submission: &Submission) -> Result<Standing, RegistrarError> {
+    pub async fn submit(&self, submission: &Submission) -> Result<ApplicationStatus, RegistrarError> {
         let file_bytes = submission.application.as_ref().map_or(0, |file| file.as_slice().len());
         if submission.cms.len() > CMS_BYTES_MAX || file_bytes > APPLICATION_BYTES_MAX {
             return Err(Refusal::from(Reason::TooLarge).into());
@@ -129,7 +129,7 @@ impl RegistrarClient {
     }
 
     /// Asks for the state of an application.
-    pub async fn standing(&self, id: Sha256) -> Result<Standing, RegistrarError> {
+    pub async fn status(&self, id: Sha256) -> Result<ApplicationStatus, RegistrarError> {
         Ok(self.0.get(&format!("/v1/applications/{id}")).await?)
     }
 
@@ -230,7 +230,7 @@ impl RegistrarClient {
     /// As [`Self::dossier`], after fresh checks. If they cannot be made, the dossier says so.
     pub async fn fresh_dossier(&self, prefix: &str) -> Result<Dossier, RegistrarError> {
         let mut stored = self.dossier(prefix).await?;
-        if stored.standing.stage < Stage::Done {
+        if stored.status.stage < Stage::Done {
             match self.check(std::slice::from_ref(&stored)).await {
                 Ok(mut fresh) => stored = fresh.remove(0),
                 Err(error) => {
@@ -262,16 +262,18 @@ impl RegistrarClient {
     }
 
     /// Records a decision. The call may be repeated.
-    pub async fn decide(&self, signed: &SignedDecision) -> Result<Standing, RegistrarError> {
-        let standing: Standing = self.0.post("/v1/decisions", signed).await?;
+    pub async fn decide(&self, signed: &SignedDecision) -> Result<ApplicationStatus, RegistrarError> {
+        let status: ApplicationStatus = self.0.post("/v1/decisions", signed).await?;
         let follows = match signed.decision.verdict {
-            Verdict::Accept { .. } => !matches!(standing.stage, Stage::Review | Stage::Withdrawal | Stage::Refused),
-            Verdict::Refuse { .. } => matches!(standing.stage, Stage::Withdrawal | Stage::Refused),
+            OfficerVerdict::Accept { .. } => {
+                !matches!(status.stage, Stage::Review | Stage::Withdrawal | Stage::Refused)
+            }
+            OfficerVerdict::Refuse { .. } => matches!(status.stage, Stage::Withdrawal | Stage::Refused),
         };
-        if !follows || standing.id != signed.decision.application {
+        if !follows || status.id != signed.decision.application {
             return Err(self.false_answer("its response does not show the decision"));
         }
-        Ok(standing)
+        Ok(status)
     }
 
     /// Asks which keys new holders get.

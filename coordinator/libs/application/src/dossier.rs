@@ -10,19 +10,20 @@ use warifu_protocol::{AuthenticatorKind, Blob, CertificateHash, CredentialId, Na
 use crate::application::Application;
 use crate::doubt::Doubt;
 use crate::findings::{Findings, Hindrance, Hold, Outlook};
-use crate::messages::{Decision, SignedDecision, Stage, Standing, Verdict};
+use crate::messages::{ApplicationStatus, Decision, OfficerVerdict, SignedDecision, Stage};
 use crate::receipt::ReceiptNumber;
 use crate::refusal::{Reason, Refusal};
-use crate::signer::{Signer, SignerKind};
+use crate::signer::{ApplicationSigner, SignerKind};
 
 /// An application with everything that the registrar found out. It has the applicant's birth date, but not her address.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct Dossier {
-    pub standing: Standing,
+    #[serde(rename = "standing")]
+    pub status: ApplicationStatus,
     /// The client that handed it in.
     pub portal: Name,
     pub application: Application,
-    pub signer: Signer,
+    pub signer: ApplicationSigner,
     pub licence: LicenceAnswer,
     /// The points that a person must check. Empty if every check passed.
     pub doubts: Vec<Doubt>,
@@ -160,7 +161,7 @@ impl Dossier {
     /// Returns the doubts that follow from the application, the signer's identity and the register's answer.
     #[must_use]
     pub fn evident_doubts(&self) -> Vec<Doubt> {
-        let Self { application, licence, signer: Signer { kind, identity, .. }, .. } = self;
+        let Self { application, licence, signer: ApplicationSigner { kind, identity, .. }, .. } = self;
         let is_stated = |name: &String| application.has_name(name);
         // Otherwise she could join her own surname with a doctor's.
         let is_certified =
@@ -234,7 +235,7 @@ impl Dossier {
     /// Returns true if it waits for a decision, and its latest checks left nothing open.
     #[must_use]
     pub fn has_passed(&self) -> bool {
-        self.standing.stage == Stage::Review && self.doubts.is_empty() && self.findings.hold.is_none()
+        self.status.stage == Stage::Review && self.doubts.is_empty() && self.findings.hold.is_none()
     }
 
     /// Returns the reason of the check that failed, before or after the acceptance.
@@ -242,7 +243,7 @@ impl Dossier {
     pub fn failed_check(&self) -> Option<Reason> {
         match &self.findings.hold {
             Some(Hold::Failed(refusal)) => Some(refusal.reason),
-            _ => self.standing.refusal.as_ref().map(|refusal| refusal.reason),
+            _ => self.status.refusal.as_ref().map(|refusal| refusal.reason),
         }
     }
 
@@ -269,7 +270,7 @@ impl Dossier {
     /// Returns true if a later check has found the card revoked or expired.
     #[must_use]
     pub fn is_card_invalid(&self) -> bool {
-        self.failed_check() == Some(Reason::CardRefused) || self.standing.hindrance == Some(Hindrance::CardEnded)
+        self.failed_check() == Some(Reason::CardRefused) || self.status.hindrance == Some(Hindrance::CardEnded)
     }
 
     /// Returns the doubts that have arisen since the acceptance.
@@ -309,9 +310,9 @@ impl Dossier {
         let all = [
             self.application.handover.is_some().then_some(handover),
             self.findings.key.as_ref().map(Explain::text),
-            self.standing.outlook.map(Outlook::text),
+            self.status.outlook.map(Outlook::text),
         ];
-        all.into_iter().flatten().filter(|_| self.standing.stage <= Stage::Done).collect()
+        all.into_iter().flatten().filter(|_| self.status.stage <= Stage::Done).collect()
     }
 
     /// Adds those of the doubts that it does not have yet.
@@ -327,20 +328,23 @@ impl Dossier {
     #[must_use]
     pub fn officers_refusal(&self) -> Option<Refusal> {
         self.decisions.iter().find_map(|signed| match &signed.decision.verdict {
-            Verdict::Refuse { reason } => Some(Reason::RefusedByOfficer.because(reason.as_str())),
-            Verdict::Accept { .. } => None,
+            OfficerVerdict::Refuse { reason } => Some(Reason::RefusedByOfficer.because(reason.as_str())),
+            OfficerVerdict::Accept { .. } => None,
         })
     }
 
     /// Returns the first acceptance among the decisions. Its signature is not verified here.
     #[must_use]
     pub fn acceptance(&self) -> Option<&Decision> {
-        self.decisions.iter().map(|signed| &signed.decision).find(|one| matches!(one.verdict, Verdict::Accept { .. }))
+        self.decisions
+            .iter()
+            .map(|signed| &signed.decision)
+            .find(|one| matches!(one.verdict, OfficerVerdict::Accept { .. }))
     }
 
     #[must_use]
     pub const fn id(&self) -> Sha256 {
-        self.standing.id
+        self.status.id
     }
 
     /// Returns the start of the identifier, which people use.

@@ -29,12 +29,12 @@ pub use doubt::Doubt;
 pub use findings::{Findings, Hindrance, Hold, Leftover, Outlook, RenewedKey, UnusedCertificate};
 pub use licence::{Licence, LicenceError, RegistrationNumber};
 pub use messages::{
-    CHECKS_MAX, Decision, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicenceFinding, LicencePage, LicenceRow,
-    ORIGINALS_MAX, Originals, OriginalsQuery, SignedDecision, Stage, Standing, Submission, Verdict,
+    ApplicationStatus, CHECKS_MAX, Decision, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicenceFinding, LicencePage,
+    LicenceRow, ORIGINALS_MAX, OfficerVerdict, Originals, OriginalsQuery, SignedDecision, Stage, Submission,
 };
 pub use receipt::ReceiptNumber;
 pub use refusal::{Reason, Refusal};
-pub use signer::{Identity, JPKI_NAMES, Signer, SignerKind};
+pub use signer::{ApplicationSigner, Identity, JPKI_NAMES, SignerKind};
 pub use warifu_client::time::{Date, DateError};
 pub use warifu_pki::folding::name_forms;
 pub use withdrawn::{WITHDRAWN_MAX, WithdrawnLicences};

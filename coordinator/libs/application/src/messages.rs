@@ -117,7 +117,8 @@ impl Stage {
 
 /// The state of an application, as a portal sees it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
-pub struct Standing {
+#[schema(as = Standing)]
+pub struct ApplicationStatus {
     /// SHA-256 of the signed file.
     pub id: Sha256,
     pub stage: Stage,
@@ -134,7 +135,7 @@ pub struct Standing {
     pub outlook: Option<Outlook>,
 }
 
-impl Standing {
+impl ApplicationStatus {
     /// Describes the hindrance, or else the stage.
     #[must_use]
     pub fn text(&self) -> Text {
@@ -274,7 +275,8 @@ impl std::fmt::Display for KeyTerms {
 /// An officer's verdict.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
-pub enum Verdict {
+#[schema(as = Verdict)]
+pub enum OfficerVerdict {
     /// Accepts the application.
     Accept {
         /// How the officer resolved the application's doubts; required if it has any.
@@ -287,7 +289,7 @@ pub enum Verdict {
     },
 }
 
-impl Verdict {
+impl OfficerVerdict {
     /// Returns the reason of a refusal that says that the holder with the applicant's number is another person. The
     /// registrar then lets the applicant apply for a key of her own.
     #[must_use]
@@ -306,7 +308,7 @@ pub struct Decision {
     pub application: Sha256,
     pub officer: Name,
     pub at: UnixMillis,
-    pub verdict: Verdict,
+    pub verdict: OfficerVerdict,
 }
 
 /// A decision with the officer's signature.
@@ -322,7 +324,7 @@ impl SignedDecision {
     pub fn new(
         cluster: ClusterId,
         application: Sha256,
-        verdict: Verdict,
+        verdict: OfficerVerdict,
         key: &OfficerKey,
         at: UnixMillis,
     ) -> Result<Self, LocalKeyError> {

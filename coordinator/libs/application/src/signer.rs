@@ -44,7 +44,8 @@ pub struct Identity {
 
 /// A verified signer, and the evidence that the registrar relied on.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
-pub struct Signer {
+#[schema(as = Signer)]
+pub struct ApplicationSigner {
     pub kind: SignerKind,
     pub identity: Identity,
     pub certificate: CertificateHash,

@@ -4,9 +4,9 @@ use warifu_protocol::description::{Description, NoSources};
 use warifu_protocol::language::Language;
 use warifu_protocol::{ClusterRecord, Order, OrderCommand, UnixMillis};
 
-use crate::recovery::{Offer, OfferedPoint, Plan, Restriction, recovered_node, recoveries_before};
+use crate::recovery::{OfferedPoint, RecoveryOffer, RecoveryPlan, Restriction, recovered_node, recoveries_before};
 
-impl Offer {
+impl RecoveryOffer {
     /// Lists the offered points.
     #[must_use]
     pub fn describe_points(&self) -> String {
@@ -19,7 +19,7 @@ impl Offer {
     }
 }
 
-impl Plan {
+impl RecoveryPlan {
     /// Returns the result in one line.
     #[must_use]
     pub fn summary(&self) -> String {

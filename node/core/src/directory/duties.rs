@@ -5,11 +5,11 @@ use std::ops::Range;
 
 use warifu_pki::folding::is_same_name;
 use warifu_pki::{Certificate, alternative_names};
-use warifu_protocol::career::{CrlListing, Duty};
+use warifu_protocol::credential_history::{CrlListing, Duty};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AuthenticatorKind, CredentialChange, UnixMillis};
 
-use super::careers::{Records, has_ended};
+use super::histories::{Records, has_ended};
 use crate::registry::{CertificateRecord, CredentialRecord, Registry as _, StateStore, StateStoreError, card_end};
 
 /// An end that is before no time.

@@ -2,17 +2,17 @@
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::career::{CAREERS_MAX, DUE_TOTAL_MAX, DuePage, DueQuery, DueRow};
+use warifu_protocol::credential_history::{DUE_TOTAL_MAX, DuePage, DueQuery, DueRow, HISTORIES_MAX};
 use warifu_protocol::facts::{Answer, Cards, CrlIssue, Question};
 use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::{CredentialChange, CredentialId, Name, Sha256};
 
-use super::careers::career;
+use super::histories::history;
 use super::index::HolderIndex;
 use super::{queries, rows};
 use crate::registry::{
     GenerationReads as _, Registry as _, SerialOwner, StateStore, StateStoreError, crl_number, crls_after,
-    expects_backups, inbox_progress, recoverable_point, recovery_light, replacement_consents, revocation_view,
+    expects_backups, inbox_progress, recoverable_point, recovery_status, replacement_consents, revocation_view,
 };
 
 /// Answers questions, or returns `None` if one needs the index and that is not complete. The index must have all changes
@@ -57,7 +57,7 @@ pub fn answer_all(
             }
             // The node knows its journal, and corrects this.
             Question::Journalled(_) => Answer::Journalled(expects_backups(state)?.then_some(false)),
-            Question::RecoveryLight => Answer::RecoveryLight(recovery_light(state, &cluster)?),
+            Question::RecoveryStatus => Answer::RecoveryStatus(recovery_status(state, &cluster)?),
             Question::Cards(id) => Answer::Cards(Cards {
                 enrolled_at: state.history(*id)?.first().map(|event| event.at),
                 cards: state
@@ -77,7 +77,9 @@ pub fn answer_all(
             Question::Keys(id) => Answer::Keys(rows::keys(state, *id)?.map(Box::new)),
             Question::CredentialsOf(_) if !index.is_complete() => return Ok(None),
             Question::Due(query) => return Ok(due_page(state, index, query)?.map(Answer::Due)),
-            Question::Career(id) => Answer::Career(career(state, &cluster.policy, *id)?.map(Box::new)),
+            Question::CredentialHistory(id) => {
+                Answer::CredentialHistory(history(state, &cluster.policy, *id)?.map(Box::new))
+            }
             Question::CredentialsOf(holder) => Answer::CredentialsOf(credentials_of(state, index, holder)?),
             Question::Revocation(query) => Answer::Revocation(revocation_view(state, &cluster.policy, query)?),
             Question::Stops(id) => Answer::Stops(crate::registry::stop_record(state, *id)?),
@@ -103,8 +105,8 @@ pub fn due_page(
     let mut following = list(query.after);
     let mut rows = Vec::new();
     let mut last = None;
-    for (place, _) in following.by_ref().take(query.limit.clamp(1, CAREERS_MAX).into()) {
-        rows.extend(career(state, &policy, place.credential)?.map(|career| DueRow { at: place.at, career }));
+    for (place, _) in following.by_ref().take(query.limit.clamp(1, HISTORIES_MAX).into()) {
+        rows.extend(history(state, &policy, place.credential)?.map(|history| DueRow { at: place.at, history }));
         last = Some(place);
     }
     let total = list(None).take(DUE_TOTAL_MAX as usize).count() as u64;

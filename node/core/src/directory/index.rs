@@ -10,16 +10,16 @@ use std::ops::{Bound, Range};
 
 use warifu_pki::folding::{bare_number, fold, fold_romaji};
 use warifu_pki::names_and_serial;
-use warifu_protocol::career::{DuePlace, Duty, NameKind};
+use warifu_protocol::credential_history::{DuePlace, Duty, NameKind};
 use warifu_protocol::directory::Search;
 use warifu_protocol::key_directory::{KeyCounts, KeyFilter, NextKeyStage, OriginKind, runs_past_2030};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Name, UnixMillis};
 use warifu_threshold::Suite;
 
-use super::careers::{Records, has_ended};
 use super::changes::Basis;
 use super::duties::{CardEnds, NEVER, Revocation, duties, listed_before, revocations};
+use super::histories::{Records, has_ended};
 use super::slots::Slots;
 use crate::registry::{CredentialRecord, Registry as _, StateStore, StateStoreError};
 

@@ -1,10 +1,10 @@
 //! The directory: searches and lists over applied state. Equal states give equal answers, so that a coordinator can
 //! compare those of several nodes.
 
-mod careers;
 mod changes;
 mod duties;
 mod facts;
+mod histories;
 mod index;
 mod keys;
 mod queries;

@@ -10,7 +10,7 @@ use warifu_protocol::{
 
 use super::plan::unowned;
 use super::signatures::with_approvals;
-use super::{Plan, PlanFile, RecoveryError};
+use super::{PlanFile, RecoveryError, RecoveryPlan};
 
 /// The reason why a plan does not stop a node.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -25,7 +25,7 @@ pub enum PlanIgnored {
     Unvouched,
 }
 
-impl Plan {
+impl RecoveryPlan {
     /// Returns the short form, if the officers and all named sites have signed.
     pub fn finished(&self, genesis: &Genesis, file: &PlanFile) -> Result<FinishedPlan, RecoveryError> {
         let chain = self.signed_chain(genesis, file)?;
@@ -101,7 +101,7 @@ struct Proved {
     whole: Sha256,
 }
 
-/// Checks the signatures that [`Plan::signed_chain`] demands. The plan names each site whose new keys have an owner.
+/// Checks the signatures that [`RecoveryPlan::signed_chain`] demands. The plan names each site whose new keys have an owner.
 fn prove(chain: &RosterChain, rosters: &[ClusterRecord], proof: &PlanProof) -> Option<Proved> {
     let start = usize::try_from(proof.revision).ok()?;
     let before = rosters.get(start).filter(|before| proof.consents.len() <= before.nodes.len())?;

@@ -6,7 +6,7 @@ use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::{ClusterRecord, NodeId, Order, OrderId, UnixMillis};
 
 use super::indexes::begins_recovery;
-use super::{Offer, Plan, PlanBody, PointSummary, RecoveryError};
+use super::{PlanBody, PointSummary, RecoveryError, RecoveryOffer, RecoveryPlan};
 
 /// An offered journal begins this long before the site's oldest point, because the plan may choose an older one.
 const JOURNAL_LEAD_MILLIS: u64 = 7 * DAY_MILLIS;
@@ -61,7 +61,7 @@ impl Present {
     }
 }
 
-impl Offer {
+impl RecoveryOffer {
     /// Returns the latest time of the site's journal and points.
     #[must_use]
     pub fn latest_time(&self) -> UnixMillis {
@@ -69,7 +69,7 @@ impl Offer {
     }
 }
 
-impl Plan {
+impl RecoveryPlan {
     /// Returns the latest time of the offers, if that lies in the future.
     #[must_use]
     pub fn future_time(&self) -> Option<UnixMillis> {

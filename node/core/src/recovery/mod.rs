@@ -2,8 +2,8 @@
 //!
 //! The protocol is this project's own. `deploy/runbooks/recover.md` has its procedure and its limits.
 //!
-//! 1. Each site that takes part signs an [`Offer`] with its backup points, its journal and its new keys.
-//! 2. The desk derives a [`Plan`] from the offers, and the officers and the sites each derive it again. It replaces all
+//! 1. Each site that takes part signs an [`RecoveryOffer`] with its backup points, its journal and its new keys.
+//! 2. The desk derives a [`RecoveryPlan`] from the offers, and the officers and the sites each derive it again. It replaces all
 //!    n stores by ordinary orders whose identifiers commit to it, so every asker follows them as any other roster.
 //! 3. The security officers approve those orders, and thereby the plan.
 //! 4. Each site consents, and writes a marker that keeps its old store from starting again.
@@ -30,8 +30,8 @@ pub use future::{accepted_future, journal_start};
 pub(crate) use indexes::recoveries_before;
 pub use indexes::{begins_recovery, is_carried};
 pub use journal::{Extract, JournalEntry, JournalLine, Journals, LostOrder, Restriction};
-pub use offer::{Offer, OfferedPoint, PointSummary};
-pub use plan::{Plan, PlanBody, recovered_node, store_of};
+pub use offer::{OfferedPoint, PointSummary, RecoveryOffer};
+pub use plan::{PlanBody, RecoveryPlan, recovered_node, store_of};
 pub use restrictions::Restrictions;
 pub use signatures::PlanFile;
 pub use switches::{ReadyKey, SwitchFault};

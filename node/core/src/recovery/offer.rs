@@ -8,7 +8,7 @@ use super::Extract;
 
 /// A site's backups, which its last identity key signs.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Offer {
+pub struct RecoveryOffer {
     pub cluster: ClusterId,
     pub made_at: UnixMillis,
     /// The site's new keys. The offer for a drill has none, so it can authorize nothing.
@@ -18,7 +18,7 @@ pub struct Offer {
     pub journal: Extract,
 }
 
-impl NodeStatement for Offer {
+impl NodeStatement for RecoveryOffer {
     const TAG: &'static str = TAG_RECOVERY_OFFER;
 }
 
@@ -45,7 +45,7 @@ pub struct PointSummary {
     pub unfinished: Vec<Name>,
 }
 
-impl Offer {
+impl RecoveryOffer {
     /// Returns true if the site's journal follows this point without a gap.
     #[must_use]
     pub fn follows(&self, point: &PointSummary) -> bool {

@@ -14,7 +14,9 @@ use warifu_protocol::{
 
 use super::future::{Present, carrying};
 use super::indexes::{MARK, begins_recovery, first_index};
-use super::{JournalEntry, JournalLine, LostOrder, Offer, PointSummary, RecoveryError, Restriction, Restrictions};
+use super::{
+    JournalEntry, JournalLine, LostOrder, PointSummary, RecoveryError, RecoveryOffer, Restriction, Restrictions,
+};
 
 /// Everything that the desk chooses.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -23,7 +25,7 @@ pub struct PlanBody {
     pub is_drill: bool,
     /// True if the officers accept that fewer than t journals are whole.
     pub accepts_journal_gaps: bool,
-    pub offers: Vec<NodeSigned<Offer>>,
+    pub offers: Vec<NodeSigned<RecoveryOffer>>,
     /// Further orders that take something away.
     pub added: Vec<Order>,
     /// The plans that were given up for this one.
@@ -40,7 +42,7 @@ pub struct PlanBody {
 impl PlanBody {
     /// Begins the plan of a real recovery that adds no order, accepts no gap and replaces no other plan.
     #[must_use]
-    pub const fn new(at: UnixMillis, offers: Vec<NodeSigned<Offer>>) -> Self {
+    pub const fn new(at: UnixMillis, offers: Vec<NodeSigned<RecoveryOffer>>) -> Self {
         Self {
             at,
             is_drill: false,
@@ -61,7 +63,7 @@ impl PlanBody {
 
 /// A verified plan.
 #[derive(Debug)]
-pub struct Plan {
+pub struct RecoveryPlan {
     pub body: PlanBody,
     pub digest: Sha256,
     /// The roster chain before the recovery.
@@ -84,7 +86,7 @@ pub struct Plan {
     pub(super) replacements: Vec<(OrderBody, ClusterRecord)>,
 }
 
-impl Plan {
+impl RecoveryPlan {
     /// Verifies the offers, and chooses the newest point that t of them have. A point in the future is the last resort.
     pub fn of(genesis: &Genesis, body: PlanBody) -> Result<Self, RecoveryError> {
         if let Some(version) = body.log_version.filter(|version| *version > LOG_ENTRY_VERSION) {
@@ -137,7 +139,7 @@ impl Plan {
         Ok(plan)
     }
 
-    pub fn offer(&self, site: NodeId) -> Result<&Offer, RecoveryError> {
+    pub fn offer(&self, site: NodeId) -> Result<&RecoveryOffer, RecoveryError> {
         let found = self.body.offers.iter().find(|offer| offer.node == site);
         found.map(|offer| &offer.body).ok_or(RecoveryError::NotNamed { site })
     }
@@ -283,7 +285,7 @@ pub fn recovered_node(order: &Order) -> Option<&NodeEntry> {
     (*store == store_of(&node.identity)).then_some(node)
 }
 
-fn median_dates(offers: &[NodeSigned<Offer>]) -> BTreeMap<Sha256, UnixMillis> {
+fn median_dates(offers: &[NodeSigned<RecoveryOffer>]) -> BTreeMap<Sha256, UnixMillis> {
     let mut all = BTreeMap::<_, Vec<_>>::new();
     for (digest, at) in offers.iter().flat_map(|offer| offer.body.journal.dates()) {
         all.entry(digest).or_default().push(at);
@@ -301,7 +303,7 @@ pub fn store_of(identity: &PublicKey) -> StoreId {
 /// Returns the longest chain of the offers, and the cluster at each of its revisions.
 fn newest_chain(
     genesis: &Genesis,
-    offers: &[NodeSigned<Offer>],
+    offers: &[NodeSigned<RecoveryOffer>],
 ) -> Result<(RosterChain, Vec<ClusterRecord>), RecoveryError> {
     if let Some(offer) = offers.iter().find(|offer| offer.body.cluster != genesis.cluster()) {
         return Err(RecoveryError::OtherCluster { site: offer.node });
@@ -352,7 +354,7 @@ fn check_offers(cluster: &ClusterRecord, body: &PlanBody) -> Result<(), Recovery
 
 fn newest_point(
     cluster: &ClusterRecord,
-    offers: &[NodeSigned<Offer>],
+    offers: &[NodeSigned<RecoveryOffer>],
     present: Present,
 ) -> Result<PointSummary, RecoveryError> {
     let needed = cluster.threshold.0;

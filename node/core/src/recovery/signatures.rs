@@ -6,7 +6,7 @@ use warifu_protocol::{
     RosterChain, Sha256, chain_hash,
 };
 
-use super::{Extract, Plan, PlanBody, RecoveryError};
+use super::{Extract, PlanBody, RecoveryError, RecoveryPlan};
 use crate::identity::NodeIdentity;
 
 /// A plan on its way from the desk to the officers and the sites (JSON).
@@ -31,7 +31,7 @@ impl PlanFile {
     }
 }
 
-impl Plan {
+impl RecoveryPlan {
     /// Returns the orders that officers approve.
     pub fn replacements(&self) -> impl Iterator<Item = &OrderBody> {
         self.replacements.iter().map(|(order, _)| order)

@@ -1,6 +1,6 @@
 //! Applies log entries: every node reaches the same verdict from the entry and the state alone.
 
-use warifu_protocol::wire::{Applied, Verdict};
+use warifu_protocol::wire::{Applied, EntryVerdict};
 use warifu_protocol::{Command, Genesis, LogEntry, LogEntryError, Refusal, SessionId, Sha256, UnixMillis};
 
 use super::ceremony::{ed25519, refreshes_due, rsa, shares};
@@ -18,7 +18,7 @@ use super::{due, handover, history, inbox, nodes, orders, plan, replacements, se
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct EntryOutcome {
     /// Answer to whoever proposed it.
-    pub verdict: Verdict,
+    pub verdict: EntryVerdict,
     /// Kind of the command, or `malformed`.
     pub kind: &'static str,
     /// State root after the entry.
@@ -87,7 +87,14 @@ pub fn apply_verified<S: StateStore>(
     }
     let all = merged.into_changes();
     state.absorb(all);
-    Ok(EntryOutcome { at: state.time()?, verdict: Verdict { index, outcome }, kind, root, replaced, ends_something })
+    Ok(EntryOutcome {
+        at: state.time()?,
+        verdict: EntryVerdict { index, outcome },
+        kind,
+        root,
+        replaced,
+        ends_something,
+    })
 }
 
 /// What an entry would come to.

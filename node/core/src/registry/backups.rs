@@ -4,7 +4,7 @@ use warifu_protocol::backup::{
     BackupFault, BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS, SiteCheck, SiteChecks,
 };
 use warifu_protocol::facts::ConversionStage;
-use warifu_protocol::recovery_light::RecoveryLight;
+use warifu_protocol::recovery_status::RecoveryStatus;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{ClusterRecord, NodeId, NodeSigned, Refusal};
 
@@ -26,8 +26,8 @@ pub fn site_checks<S: StateStore>(state: &S) -> Result<SiteChecks, StateStoreErr
 }
 
 /// Returns whether the cluster could be recovered now.
-pub fn recovery_light<S: StateStore>(state: &S, cluster: &ClusterRecord) -> Result<RecoveryLight, StateStoreError> {
-    Ok(RecoveryLight::of(&backups(state)?, &site_checks(state)?, cluster))
+pub fn recovery_status<S: StateStore>(state: &S, cluster: &ClusterRecord) -> Result<RecoveryStatus, StateStoreError> {
+    Ok(RecoveryStatus::of(&backups(state)?, &site_checks(state)?, cluster))
 }
 
 /// Returns the index of the complete point, if enough sites count by the rules of a strict or a legacy cluster.
@@ -37,7 +37,7 @@ pub(crate) fn recoverable_point<S: StateStore>(
     is_strict: bool,
 ) -> Result<Option<u64>, StateStoreError> {
     let record = backups(state)?;
-    let light = RecoveryLight::under_rules(&record, &site_checks(state)?, cluster, is_strict);
+    let light = RecoveryStatus::under_rules(&record, &site_checks(state)?, cluster, is_strict);
     Ok(light.recoverable_from.and(record.complete).map(|point| point.index))
 }
 

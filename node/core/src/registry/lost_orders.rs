@@ -9,10 +9,13 @@ use super::{
     CredentialRecord, GenerationReads as _, Overlay, QueuedOrder, Registry as _, StateStore, StateStoreError, decode,
     inbox_page, orders, table,
 };
-use crate::recovery::{LostOrder, Plan};
+use crate::recovery::{LostOrder, RecoveryPlan};
 
 /// Keeps the later orders from being applied again.
-pub(super) fn lose_later<S: StateStore>(state: &mut Overlay<'_, S>, plan: &Plan) -> Result<(), StateStoreError> {
+pub(super) fn lose_later<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    plan: &RecoveryPlan,
+) -> Result<(), StateStoreError> {
     let mut expiries = BTreeMap::new();
     for one in &plan.lost {
         expiries.entry(one.digest).and_modify(|known| *known = one.not_after.max(*known)).or_insert(one.not_after);
@@ -28,7 +31,10 @@ pub(super) fn lose_later<S: StateStore>(state: &mut Overlay<'_, S>, plan: &Plan)
 }
 
 /// Keeps the orders from being applied again that a log in the future has forgotten, because it took them for expired.
-pub(super) fn recall_earlier<S: StateStore>(state: &mut Overlay<'_, S>, plan: &Plan) -> Result<(), StateStoreError> {
+pub(super) fn recall_earlier<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    plan: &RecoveryPlan,
+) -> Result<(), StateStoreError> {
     for (digest, not_after, is_agreed) in plan.earlier_orders() {
         if !state.order_applied(digest)? && !orders::is_order_lost(state, digest)? {
             // One site's word must not have an order called applied.

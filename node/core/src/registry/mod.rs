@@ -46,7 +46,7 @@ mod verified_login;
 mod workplaces;
 
 pub use apply::{ApplyError, EntryOutcome, TriedEntry, apply, apply_verified, found, try_entry};
-pub use backups::{backups, conversion_stage, is_backed_up, recovery_light, site_checks};
+pub use backups::{backups, conversion_stage, is_backed_up, recovery_status, site_checks};
 pub(crate) use backups::{expects_backups, makes_points, recoverable_point};
 pub(crate) use card_validity::{card_end, card_status, searches_all_crls};
 pub use ceremony::ed25519::accusations::round2_hash;
@@ -91,7 +91,7 @@ pub use replacements::{
 };
 pub use roster::{check_rsa_fits, rsa_misfit};
 pub use sessions::are_only_sessions;
-pub use stops::{StopStanding, check_stop, is_stop_logged, is_stop_misnamed, is_stop_object_known};
+pub use stops::{StopStatus, check_stop, is_stop_logged, is_stop_misnamed, is_stop_object_known};
 pub(crate) use stops::{is_stopped, lacks_mark};
 pub use store::{Changes, MemoryStore, Overlay, Pairs, StateStore, StateStoreError};
 pub use strict::{check_conversion, cluster_records};

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use warifu_pki::alternative_names;
-use warifu_protocol::career::{FormerName, NameKind};
+use warifu_protocol::credential_history::{FormerName, NameKind};
 use warifu_protocol::directory::{Annotation, Naming, ORDER_ENTRIES_MAX};
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};

@@ -19,7 +19,7 @@ use super::context::ApplyAbort;
 use super::reader::{Registry, encode, key, read, table};
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
 use super::strict::strictness;
-use crate::recovery::Plan;
+use crate::recovery::RecoveryPlan;
 
 /// The version that a strict cluster uses at least, without waiting for any node's report.
 const STRICT: u16 = 5;
@@ -166,7 +166,7 @@ impl Stamp {
     /// Returns the stamp under which a recovery changes the state of its point, which may be older than the conversion.
     pub(super) fn of_recovery<S: StateStore>(
         point: &S,
-        plan: &Plan,
+        plan: &RecoveryPlan,
         cluster: &ClusterRecord,
     ) -> Result<Self, StateStoreError> {
         let least = plan.body.log_version.or_else(|| cluster.is_strict().then_some(STRICT));
@@ -227,7 +227,7 @@ pub(super) fn found(genesis: &Genesis) -> Changes {
 }
 
 /// Begins the log of a recovered cluster at its plan's version. A stored plan names none, and keeps the point's.
-pub(super) fn recover<S: StateStore>(state: &mut Overlay<'_, S>, plan: &Plan) -> Result<(), StateStoreError> {
+pub(super) fn recover<S: StateStore>(state: &mut Overlay<'_, S>, plan: &RecoveryPlan) -> Result<(), StateStoreError> {
     plan.body.log_version.map_or(Ok(()), |version| raise(state, version))
 }
 

@@ -3,7 +3,7 @@
 //! The history cannot stand in for this record: it has only hashes of certificates, and refreshes crowd its events out.
 
 use serde::{Deserialize, Serialize};
-use warifu_protocol::career::{EndedCard, FormerName, NameKind};
+use warifu_protocol::credential_history::{EndedCard, FormerName, NameKind};
 use warifu_protocol::renewal::{KeyHandle, PAST_KEYS_MAX};
 use warifu_protocol::{CertificateHash, CredentialChange, CredentialId, SubjectFields, UnixMillis};
 

@@ -24,7 +24,7 @@ use super::{
     decode, encode, handover, history, key, lost_orders, nodes, orders, plan, reasons, roster, set_back, state_root,
     switch, table,
 };
-use crate::recovery::{Plan, Restrictions, recovered_node, store_of};
+use crate::recovery::{RecoveryPlan, Restrictions, recovered_node, store_of};
 
 /// Records that are changed at once, which bounds memory.
 const PAGE: usize = 1000;
@@ -72,7 +72,7 @@ pub enum Carried {
     },
 }
 
-/// Turns the registry of the plan's point into the recovered one. `chain` is [`Plan::signed_chain`], and `write` applies
+/// Turns the registry of the plan's point into the recovered one. `chain` is [`RecoveryPlan::signed_chain`], and `write` applies
 /// changes to the store.
 ///
 /// # Errors
@@ -80,7 +80,7 @@ pub enum Carried {
 pub fn recover<S: StateStore>(
     store: &mut S,
     write: fn(&mut S, &Changes) -> Result<(), StateStoreError>,
-    plan: &Plan,
+    plan: &RecoveryPlan,
     chain: &RosterChain,
 ) -> Result<Vec<Carried>, StateStoreError> {
     let (before, cluster) = (store.cluster()?, chain.cluster());
@@ -171,7 +171,7 @@ fn lost_crl_key((issuer, series): CrlPlace) -> Vec<u8> {
 fn admit_stores<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
-    recovery: &Plan,
+    recovery: &RecoveryPlan,
     chain: &RosterChain,
 ) -> Result<(), ApplyAbort> {
     let cluster = context.cluster;
@@ -210,7 +210,7 @@ fn admit_stores<S: StateStore>(
 fn carry<S: StateStore>(
     steps: &mut Steps<'_, S>,
     context: &Context<'_>,
-    plan: &Plan,
+    plan: &RecoveryPlan,
 ) -> Result<Vec<Carried>, StateStoreError> {
     let Restrictions { certain, doubtful, failed_switches, .. } = &plan.restrictions;
     let changes = plan.later_changes().map(|(order, _)| order).filter(|order| recovered_node(order).is_none());
@@ -252,7 +252,7 @@ fn carry<S: StateStore>(
 fn restrict<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
-    plan: &Plan,
+    plan: &RecoveryPlan,
     order: &Order,
 ) -> Result<bool, ApplyAbort> {
     let (body, digest) = (&order.body, order.body.digest());
@@ -296,7 +296,7 @@ fn restrict<S: StateStore>(
 fn give_up_switch<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
-    plan: &Plan,
+    plan: &RecoveryPlan,
     order: &Order,
 ) -> Result<Option<Carried>, ApplyAbort> {
     let OrderCommand::SwitchKey { credential, key, .. } = order.body.command else { return Ok(None) };
@@ -315,7 +315,7 @@ fn give_up_switch<S: StateStore>(
 fn suspend_instead<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
-    plan: &Plan,
+    plan: &RecoveryPlan,
     order: &Order,
 ) -> Result<Option<Carried>, ApplyAbort> {
     let Some(credential) = order.body.command.credential() else { return Ok(None) };

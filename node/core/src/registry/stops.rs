@@ -19,7 +19,7 @@ use warifu_protocol::printable::error_chain;
 
 /// The status of a valid stop relative to applied state.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum StopStanding {
+pub enum StopStatus {
     /// The state does not say so yet: the object must be held until the log does.
     Hold {
         /// Whether the state knows the object.
@@ -41,7 +41,7 @@ pub fn check_stop<S: StateStore>(
     state: &S,
     now: UnixMillis,
     stop: &StopCommand,
-) -> Result<Result<StopStanding, Refusal>, StateStoreError> {
+) -> Result<Result<StopStatus, Refusal>, StateStoreError> {
     if let Some(refusal) = old_rules::stop_too_new(state, stop)? {
         return Ok(Err(refusal));
     }
@@ -55,7 +55,7 @@ pub fn check_stop<S: StateStore>(
         }
     };
     match outcome {
-        Ok(standing) => Ok(Ok(standing)),
+        Ok(status) => Ok(Ok(status)),
         Err(ApplyAbort::Refused(refusal) | ApplyAbort::ListRefused { refusal, .. }) => Ok(Err(refusal)),
         Err(ApplyAbort::Store(error)) => Err(error),
     }
@@ -85,7 +85,7 @@ pub fn is_stop_misnamed<S: StateStore>(state: &S, order: &Order) -> Result<bool,
     }
 }
 
-fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Result<StopStanding, ApplyAbort> {
+fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Result<StopStatus, ApplyAbort> {
     let body = &order.body;
     let (object, kind) = body.command.stops().ok_or(Refusal::NotStopping)?;
     let cluster = state.cluster()?;
@@ -97,19 +97,19 @@ fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Resu
     if state.order_applied(body.digest())? {
         // An order that was undone later stays undone, however often it is sent.
         return if is_stopped(state, object, kind)? {
-            Ok(StopStanding::Applied)
+            Ok(StopStatus::Applied)
         } else {
             Err(Refusal::OrderReplayed.into())
         };
     }
     orders::check_holder(state, body)?;
     if is_final(state, object, kind)? && !lacks_mark(state, order)? {
-        return Ok(StopStanding::Applied);
+        return Ok(StopStatus::Applied);
     }
     orders::check_time(&context, order)?;
     let known = is_stop_object_known(state, object)?;
     let is_doubtful = body.names_holder() && !known && !is_pending_card(state, object)?;
-    Ok(if is_doubtful { StopStanding::HolderUnknown } else { StopStanding::Hold { known } })
+    Ok(if is_doubtful { StopStatus::HolderUnknown } else { StopStatus::Hold { known } })
 }
 
 /// Returns true if the order marks a key that is not marked yet. No other stop can then stand in for it.
@@ -130,10 +130,10 @@ fn check_closing<S: StateStore>(
     state: &S,
     session: SessionId,
     check: impl FnOnce(&SessionRecord) -> Result<(), Refusal>,
-) -> Result<StopStanding, ApplyAbort> {
+) -> Result<StopStatus, ApplyAbort> {
     let record: SessionRecord = must_read(state, &key(table::SESSION, &[session.as_ref()]), Refusal::SessionUnknown)?;
     check(&record)?;
-    Ok(if record.closed { StopStanding::Applied } else { StopStanding::Hold { known: true } })
+    Ok(if record.closed { StopStatus::Applied } else { StopStatus::Hold { known: true } })
 }
 
 /// The session key must have signed the end of its session.

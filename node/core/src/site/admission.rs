@@ -99,7 +99,7 @@ impl Admission {
         if self.outdated.len() >= self.needed {
             return Err(AdmissionError::Outdated { said: self.outdated });
         }
-        // A rival start counts whether a peer has already applied it or has only seen its request for admission.
+        // A competing start counts whether a peer has already applied it or has only seen its request for admission.
         self.started_twice.append(&mut self.outdated);
         if self.started_twice.len() >= self.needed {
             return Err(AdmissionError::StartedTwice { said: self.started_twice });

@@ -10,7 +10,7 @@ use super::hold_record::{HoldEnd, HoldRecord};
 use super::holds::Holds;
 use crate::identity::NodeIdentity;
 use crate::registry::{
-    Registry as _, StateStore, StateStoreError, StopStanding, check_stop, is_stop_logged, is_stop_misnamed,
+    Registry as _, StateStore, StateStoreError, StopStatus, check_stop, is_stop_logged, is_stop_misnamed,
     is_stop_object_known, is_stopped, lacks_mark,
 };
 use crate::signer::MonotonicMillis;
@@ -55,24 +55,24 @@ impl ReceiptIssuer<'_> {
         let (state, applied) = open().map_err(|reason| StopAnswer::Failed { reason })?;
         let checked =
             check_stop(&state, now(), stop).map_err(|error| StopAnswer::Failed { reason: error.to_string() })?;
-        let standing = checked.map_err(StopAnswer::Refused)?;
-        let (known, ended) = match (standing, given, ended_before) {
-            (StopStanding::Applied, Some(receipt), Some(HoldEnd::Logged(_))) => {
+        let status = checked.map_err(StopAnswer::Refused)?;
+        let (known, ended) = match (status, given, ended_before) {
+            (StopStatus::Applied, Some(receipt), Some(HoldEnd::Logged(_))) => {
                 return Err(StopAnswer::Obeyed(receipt));
             }
             // An unconfirmed state may be forged, so it does not prove that the stop was applied.
-            (StopStanding::Applied, ..) if !self.gate.is_open() => return Err(StopAnswer::Unconfirmed),
-            (StopStanding::Applied, ..) => {
+            (StopStatus::Applied, ..) if !self.gate.is_open() => return Err(StopAnswer::Unconfirmed),
+            (StopStatus::Applied, ..) => {
                 self.holds.note(object, boot_now);
                 (true, Some(HoldEnd::Logged(applied)))
             }
-            (StopStanding::Hold { known: false } | StopStanding::HolderUnknown, ..)
+            (StopStatus::Hold { known: false } | StopStatus::HolderUnknown, ..)
                 if self.holds.counts().1 >= HOLDS_UNKNOWN_MAX =>
             {
                 return Err(StopAnswer::Refused(Refusal::HoldsTooMany { limit: HOLDS_UNKNOWN_MAX as u64 }));
             }
-            (StopStanding::Hold { .. } | StopStanding::HolderUnknown, ..) => {
-                let known = standing == StopStanding::Hold { known: true };
+            (StopStatus::Hold { .. } | StopStatus::HolderUnknown, ..) => {
+                let known = status == StopStatus::Hold { known: true };
                 self.holds.hold(stop.clone(), known, boot_now);
                 (known, None)
             }
@@ -80,7 +80,7 @@ impl ReceiptIssuer<'_> {
         let held_since = now();
         // The node signs a receipt only if it is confirmed under the boot id that it had before it read the state.
         let is_confirmed = self.gate.is_open() && self.gate.boot() == boot;
-        let receipt = (is_confirmed && standing != StopStanding::HolderUnknown).then(|| Receipt {
+        let receipt = (is_confirmed && status != StopStatus::HolderUnknown).then(|| Receipt {
             stop: stop.id(),
             object,
             kind,

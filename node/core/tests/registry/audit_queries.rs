@@ -8,7 +8,7 @@ use warifu_protocol::audit_query::{
 };
 use warifu_protocol::limits::MINUTE_MILLIS;
 use warifu_protocol::{Blob, Challenge, ClusterId, OfficerRole, OrderCommand, Origin, UnixMillis};
-use warifu_testkit::{Card, HOUR, Holder, Signer, World, make_legacy, name, node};
+use warifu_testkit::{Card, HOUR, Holder, TestSigner, World, make_legacy, name, node};
 
 use crate::support::Steps as _;
 
@@ -18,8 +18,8 @@ fn guard() -> QueryGuard {
     QueryGuard::new(node(1), CHALLENGE)
 }
 
-fn key() -> Signer {
-    Signer::ed25519(0x55)
+fn key() -> TestSigner {
+    TestSigner::ed25519(0x55)
 }
 
 fn search(holder: Option<&str>, records: Records) -> AuditCall {
@@ -33,7 +33,7 @@ fn grant(world: &World, asker: Asker) -> Grant {
 }
 
 fn by_officer(grant: Grant, seed: u8) -> SignedGrant {
-    SignedGrant { signature: Signer::ed25519(seed).sign(&grant.message()), grant, certificates: Vec::new() }
+    SignedGrant { signature: TestSigner::ed25519(seed).sign(&grant.message()), grant, certificates: Vec::new() }
 }
 
 fn security_officer(world: &World) -> SignedGrant {
@@ -84,7 +84,7 @@ fn a_query_needs_an_auditors_signature_and_the_grants_key() {
         ("signature-invalid", facts(&SignedGrant { signature: Blob::default(), ..right.clone() })),
         ("signature-invalid", facts(&by_officer(right.grant.clone(), 0x05))),
         ("signature-invalid", facts(&SignedGrant { grant: longer, ..right.clone() })),
-        ("signature-invalid", facts(&edited(|grant| grant.key = Signer::ed25519(0x56).public()))),
+        ("signature-invalid", facts(&edited(|grant| grant.key = TestSigner::ed25519(0x56).public()))),
         ("signature-invalid", SignedCall { body: signed(&right, now, count.clone()).body, ..facts(&right) }),
         ("officer-unknown", facts(&edited(|grant| grant.asker = Asker::Officer(name("nobody"))))),
         ("wrong-cluster", facts(&edited(|grant| grant.cluster = ClusterId::new([9; 32])))),

@@ -1,10 +1,10 @@
 //! The record of backup points.
 
 use warifu_core::directory::{HolderIndex, answer_all};
-use warifu_core::registry::{KeyReads as _, Registry as _, backups, daily_points, recovery_light, site_checks};
+use warifu_core::registry::{KeyReads as _, Registry as _, backups, daily_points, recovery_status, site_checks};
 use warifu_protocol::backup::{BackupFault, BackupStep, POINT_PATIENCE_MILLIS, Placement, SiteCheck};
 use warifu_protocol::facts::{Answer, ConversionStage, Question};
-use warifu_protocol::recovery_light::{LackingSite, Recoverable, RecoveryLight};
+use warifu_protocol::recovery_status::{LackingSite, Recoverable, RecoveryStatus};
 use warifu_protocol::{Command, UnixMillis};
 use warifu_testkit::{DAY, World, identity, node};
 
@@ -34,8 +34,8 @@ fn recoverable(world: &World) -> Option<u64> {
     backups(&world.store).unwrap().complete.map(|point| point.index)
 }
 
-fn light(world: &World) -> RecoveryLight {
-    recovery_light(&world.store, &world.store.cluster().unwrap()).unwrap()
+fn light(world: &World) -> RecoveryStatus {
+    recovery_status(&world.store, &world.store.cluster().unwrap()).unwrap()
 }
 
 pub(crate) const APART: SiteCheck = SiteCheck { fault: None, placement: Placement::Apart, needs_token: false };

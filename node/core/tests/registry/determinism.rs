@@ -4,7 +4,7 @@ use std::sync::OnceLock;
 
 use proptest::prelude::*;
 use warifu_core::registry::{MemoryStore, Overlay, apply, state_root};
-use warifu_protocol::wire::Verdict;
+use warifu_protocol::wire::EntryVerdict;
 use warifu_protocol::{Command, Genesis, LogEntry, OrderCommand, SessionClosing, Sha256, closing_message};
 use warifu_testkit::{DAY, HOUR, World, founded_store, name, node, rebuilt_root, session_key};
 
@@ -44,7 +44,7 @@ fn life() -> &'static Life {
 fn node_applying<'a>(
     entries: impl Iterator<Item = &'a Vec<u8>>,
     batches: &[usize],
-) -> (MemoryStore, Vec<Verdict>, Vec<Sha256>) {
+) -> (MemoryStore, Vec<EntryVerdict>, Vec<Sha256>) {
     let mut store = founded_store(&life().genesis);
     let (mut verdicts, mut roots) = (Vec::new(), Vec::new());
     let mut entries = entries.zip(1..).peekable();

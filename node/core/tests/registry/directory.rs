@@ -8,7 +8,7 @@ use warifu_protocol::directory::{
 };
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Blob, Command, CredentialChange, CredentialId, OrderCommand, Sha256, SubjectFields, TerminalId};
-use warifu_testkit::{Card, DAY, DESK, Holder, Signer, World, bytes16, name};
+use warifu_testkit::{Card, DAY, DESK, Holder, TestSigner, World, bytes16, name};
 
 pub(crate) fn index_of(world: &World) -> HolderIndex {
     let mut index = HolderIndex::default();
@@ -207,7 +207,7 @@ fn lists_have_names_and_an_ended_facility_has_no_sessions_until_it_is_enrolled_a
     let login = Command::SessionOpened(world.opening(statement, &physician.card));
     world.refuses("a login", "facility-unknown", login.clone());
     world.refuses_order("ending it again", "facility-unknown", end);
-    let (terminal, key) = (TerminalId::new([9; 16]), Signer::ed25519(9).public());
+    let (terminal, key) = (TerminalId::new([9; 16]), TestSigner::ed25519(9).public());
     let order = OrderCommand::EnrolTerminal { terminal, facility: facility.clone(), key };
     world.refuses_order("a new terminal", "facility-unknown", order);
 

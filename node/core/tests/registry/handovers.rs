@@ -8,7 +8,7 @@ use warifu_protocol::handover::{
     HandoverAction, HandoverNews, HandoverObstacle, HandoverState, HandoverStatement, HandoverVoid,
 };
 use warifu_protocol::{CertificateHash, Command, CredentialChange, CredentialId, OrderCommand, Refusal};
-use warifu_testkit::{Card, DAY, HOUR, NOW, RETIRED, Signer, World, name, set_validity};
+use warifu_testkit::{Card, DAY, HOUR, NOW, RETIRED, TestSigner, World, name, set_validity};
 
 use crate::recovery::Disaster;
 use crate::support::Steps as _;
@@ -20,7 +20,7 @@ struct Renewal {
     old: Card,
     hpki: Card,
     new: Card,
-    code: Signer,
+    code: TestSigner,
 }
 
 impl Renewal {
@@ -31,7 +31,7 @@ impl Renewal {
         world.must_bind(holder.credential, &old, None);
         world.must_bind(holder.credential, &hpki, Some(&old));
         let new = Card::p384(&world.card_ca, 13, |_| {});
-        Self { world, credential: holder.credential, old, hpki, new, code: Signer::ed25519(0xc0) }
+        Self { world, credential: holder.credential, old, hpki, new, code: TestSigner::ed25519(0xc0) }
     }
 
     fn prepared() -> Self {
@@ -53,7 +53,7 @@ impl Renewal {
     fn edited(&self, edit: impl FnOnce(&mut HandoverStatement)) -> Command {
         let mut statement = self.world.handover_statement(self.credential, Some(&self.code));
         edit(&mut statement);
-        Command::Handover(self.old.handover(statement, &Signer::ed25519(0xd1)))
+        Command::Handover(self.old.handover(statement, &TestSigner::ed25519(0xd1)))
     }
 
     /// Loads a CRL that lists the old card once for each reason.
@@ -156,7 +156,7 @@ fn a_holder_with_the_most_cards_can_renew_one() {
 fn a_binding_needs_the_code_and_names_its_card() {
     let mut her = Renewal::superseded();
     let cluster = her.world.cluster();
-    let other = Signer::ed25519(0xc1);
+    let other = TestSigner::ed25519(0xc1);
     let hpki = her.world.hpki_card(15, &her.world.credential(her.credential).subject);
     for (new, old, code, obstacle) in [
         (&her.new, &her.old, &other, HandoverObstacle::WrongCode),
@@ -199,9 +199,9 @@ fn a_statement_is_checked_like_a_login() {
     }
     for code in [Some(&her.code), None] {
         let statement = her.world.handover_statement(her.credential, code);
-        let elsewhere = her.old.handover(statement.clone(), &Signer::ed25519(0xd3));
+        let elsewhere = her.old.handover(statement.clone(), &TestSigner::ed25519(0xd3));
         her.world.refuses("another terminal", "signature-invalid", Command::Handover(elsewhere));
-        let mut unsigned = her.old.handover(statement, &Signer::ed25519(0xd1));
+        let mut unsigned = her.old.handover(statement, &TestSigner::ed25519(0xd1));
         unsigned.card_signature.0[0] ^= 1;
         her.world.refuses("without the PIN", "card-signature-invalid", Command::Handover(unsigned));
         her.world.refuses("not her card", "card-unbound", her.world.handover(her.credential, &her.new, code));
@@ -233,7 +233,7 @@ fn a_new_one_replaces_the_old_and_no_replay_brings_that_back() {
     let first = her.making();
     her.world.must(first.clone());
     her.world.refuses("again", "statement-used", first.clone());
-    let newer = Signer::ed25519(0xc1);
+    let newer = TestSigner::ed25519(0xc1);
     her.world.must(her.world.handover(her.credential, &her.old, Some(&newer)));
     her.world.refuses("replayed", "statement-times", first);
     her.list(&[Some(RevocationReason::Superseded)]);
@@ -333,7 +333,7 @@ fn a_stop_that_the_binding_has_overtaken_suspends_the_new_card() {
     let stop = her.world.order(OrderCommand::SuspendBinding { credential: her.credential, card: her.old.hash() });
     her.world.must_order(her.binding());
     let session = her.world.must_open(her.credential, &her.new);
-    her.world.must(her.world.handover(her.credential, &her.new, Some(&Signer::ed25519(0xc1))));
+    her.world.must(her.world.handover(her.credential, &her.new, Some(&TestSigner::ed25519(0xc1))));
     her.world.must(Command::Order(stop));
     assert!(her.world.session(session).closed);
     her.world.refuses_login("stopped", "card-suspended", her.credential, &her.new);
@@ -410,7 +410,7 @@ fn only_a_card_that_can_log_in_cancels_a_waiting_one() {
             action: HandoverAction::CancelCard { card },
             ..her.world.handover_statement(her.credential, None)
         };
-        Command::Handover(by.handover(statement, &Signer::ed25519(0xd1)))
+        Command::Handover(by.handover(statement, &TestSigner::ed25519(0xd1)))
     };
     let mut her = waiting();
     let card = her.new.hash();

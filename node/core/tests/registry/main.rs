@@ -4,7 +4,6 @@
 mod audit_queries;
 mod backups;
 mod bindings;
-mod careers;
 mod ceremonies;
 mod certificates;
 mod crl_sets;
@@ -18,6 +17,7 @@ mod finished_plans;
 mod generation;
 mod generation_sites;
 mod handovers;
+mod histories;
 mod imports;
 mod inbox;
 mod intermediates;

@@ -1,9 +1,7 @@
 //! The reasons of stops, and the marks of leaked keys.
 
 use rcgen::RevocationReason;
-use warifu_core::registry::{
-    KeyReads as _, Registry as _, StopStanding, check_stop, is_key_marked, stop_record, table,
-};
+use warifu_core::registry::{KeyReads as _, Registry as _, StopStatus, check_stop, is_key_marked, stop_record, table};
 use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason, StopReason};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
@@ -115,8 +113,8 @@ fn the_first_crl_at_version_6_stops_a_key_that_was_certified_again() {
     list(&mut world, &[her.serial], RevocationReason::KeyCompromise);
     world.must_order(new_certificate(&world, &her));
     let stop = StopCommand::Order(world.order(leak(CredentialStop::Suspend, credential, LeakedKey::Key(key))));
-    let standing = check_stop(&world.store, world.now, &stop).unwrap();
-    assert_eq!(standing, Err(Refusal::LogVersionUnused { found: 6, active: 5 }));
+    let status = check_stop(&world.store, world.now, &stop).unwrap();
+    assert_eq!(status, Err(Refusal::LogVersionUnused { found: 6, active: 5 }));
 
     world.use_version(LOG_ENTRY_VERSION);
     let session = world.must_open(credential, &her.card);
@@ -174,8 +172,8 @@ fn a_key_is_marked_before_its_certificate_and_after_its_end() {
         let key = key_of(&world, credential);
         world.must_order(OrderCommand::Destroy { credential });
         let order = world.order(leak(stop, credential, LeakedKey::Key(key)));
-        let standing = check_stop(&world.store, world.now, &StopCommand::Order(order.clone())).unwrap();
-        assert_eq!(standing, Ok(StopStanding::Hold { known: true }), "it must reach the log");
+        let status = check_stop(&world.store, world.now, &StopCommand::Order(order.clone())).unwrap();
+        assert_eq!(status, Ok(StopStatus::Hold { known: true }), "it must reach the log");
         world.must(Command::Order(order));
         assert!(is_marked(&world, key), "{stop:?}");
     }

@@ -1,6 +1,6 @@
 //! Orders that name their holder, which every node compares with its record.
 
-use warifu_core::registry::{StopStanding, check_stop, is_stop_misnamed};
+use warifu_core::registry::{StopStatus, check_stop, is_stop_misnamed};
 use warifu_protocol::{
     Command, CredentialId, Enrolment, Name, NamedHolder, Order, OrderCommand, StopCommand, SubjectFields,
 };
@@ -12,7 +12,7 @@ fn naming(world: &mut World, command: OrderCommand, holder: &Name, subject: &Sub
     world.officers.approve(body.naming(&named), &[])
 }
 
-fn standing(world: &World, order: &Order) -> Result<StopStanding, String> {
+fn status(world: &World, order: &Order) -> Result<StopStatus, String> {
     check_stop(&world.store, world.now, &StopCommand::Order(order.clone()))
         .unwrap()
         .map_err(|refusal| refusal.to_string())
@@ -41,32 +41,32 @@ fn stop_gets_a_receipt_only_for_the_holders_newest_credential() {
     };
 
     let own = revoke(&mut world, physician.credential);
-    assert_eq!(standing(&world, &own), Ok(StopStanding::Hold { known: true }));
+    assert_eq!(status(&world, &own), Ok(StopStatus::Hold { known: true }));
     assert!(!is_stop_misnamed(&world.store, &own).unwrap());
 
     let anothers = revoke(&mut world, pharmacist.credential);
-    assert!(standing(&world, &anothers).unwrap_err().contains("another holder's"));
+    assert!(status(&world, &anothers).unwrap_err().contains("another holder's"));
     assert!(is_stop_misnamed(&world.store, &anothers).unwrap());
 
     let invented = revoke(&mut world, CredentialId::new([9; 16]));
-    assert_eq!(standing(&world, &invented), Ok(StopStanding::HolderUnknown));
+    assert_eq!(status(&world, &invented), Ok(StopStatus::HolderUnknown));
     for (card, expected) in
-        [(&physician.card, StopStanding::Hold { known: true }), (&pharmacist.card, StopStanding::HolderUnknown)]
+        [(&physician.card, StopStatus::Hold { known: true }), (&pharmacist.card, StopStatus::HolderUnknown)]
     {
         let command = OrderCommand::SuspendBinding { credential: physician.credential, card: card.hash() };
         let order = naming(&mut world, command, &record.holder, &record.subject);
-        assert_eq!(standing(&world, &order), Ok(expected));
+        assert_eq!(status(&world, &order), Ok(expected));
     }
 
     world.must_order(OrderCommand::Destroy { credential: physician.credential });
-    assert_eq!(standing(&world, &own), Ok(StopStanding::Applied), "the holder has no newer one");
+    assert_eq!(status(&world, &own), Ok(StopStatus::Applied), "the holder has no newer one");
     let newer = Enrolment {
         credential: CredentialId::new([8; 16]),
         holder: record.holder.clone(),
         subject: record.subject.clone(),
     };
     world.must_order(OrderCommand::Enrol { enrolments: vec![newer] });
-    assert!(standing(&world, &own).unwrap_err().contains("an earlier one"));
+    assert!(status(&world, &own).unwrap_err().contains("an earlier one"));
 }
 
 #[test]

@@ -149,7 +149,7 @@ fn dealer_cannot_deal_once_an_approver_has_left() {
     let (mut world, order) = ordered();
     let ClusterRecord { nodes, coordinators, mut officers, .. } = world.store.cluster().unwrap();
     let leaving = officers.iter_mut().find(|officer| officer.id == order.approvals[0].officer).unwrap();
-    (leaving.id, leaving.key) = (name("successor"), warifu_testkit::Signer::ed25519(0x77).public());
+    (leaving.id, leaving.key) = (name("successor"), warifu_testkit::TestSigner::ed25519(0x77).public());
     world.must_order(OrderCommand::UpdateRoster { nodes, coordinators, officers });
     let mut body = dealing(&mut world, &order, 1, &[], |_| {}).body;
     body.id = OrderId::of_dealing(ObjectVersion(2), [1; 8]);

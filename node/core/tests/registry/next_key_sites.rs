@@ -17,7 +17,7 @@ use warifu_protocol::{
     Blob, CredentialId, DocumentDigest, DocumentKind, NonceId, OrderCommand, Refusal, Request, SessionId,
     SignedRequest, StopCommand,
 };
-use warifu_testkit::{Card, DESK, Signer, name, node, session_key, trial_key};
+use warifu_testkit::{Card, DESK, TestSigner, name, node, session_key, trial_key};
 use warifu_threshold::rsa::{Gathering, PartialSignature, Shares};
 
 use crate::next_keys::{NEXT, back_up, order_next, switch};
@@ -42,7 +42,7 @@ impl Clinic {
         certify(&mut all, 1);
         let world = &mut all.world;
         world.must_order(OrderCommand::EnrolFacility { facility: name("clinic-1") });
-        let key = Signer::ed25519(0xd1).public();
+        let key = TestSigner::ed25519(0xd1).public();
         world.must_order(OrderCommand::EnrolTerminal { terminal: DESK, facility: name("clinic-1"), key });
         let card = Card::rsa(&world.card_ca, 1001, |_| {});
         world.must_bind(credential, &card, None);

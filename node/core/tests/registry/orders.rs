@@ -3,7 +3,7 @@
 use warifu_core::registry::{Registry, is_stop_logged};
 use warifu_protocol::limits::{APPROVALS_MAX, ORDER_MILLIS_MAX};
 use warifu_protocol::{Blob, ClusterId, Command, ObjectVersion, Order, OrderBody, OrderCommand, OrderId, StopCommand};
-use warifu_testkit::{DESK, HOUR, NOW, Signer, World, name};
+use warifu_testkit::{DESK, HOUR, NOW, TestSigner, World, name};
 
 use crate::support::{Steps as _, add_approval};
 
@@ -73,7 +73,7 @@ fn an_entry_with_an_old_time_does_not_bring_an_order_back() {
 
 #[test]
 fn approvals_are_checked_one_by_one() {
-    let stranger = Signer::ed25519(0x77);
+    let stranger = TestSigner::ed25519(0x77);
 
     let mut world = World::founded();
     let mut refuses = |case: &str, code: &str, officers: &[&str], edit: &dyn Fn(&mut Order)| {
@@ -138,13 +138,13 @@ fn an_order_that_was_withheld_does_not_undo_a_later_one() {
 fn facilities_and_terminals_are_enrolled_once_and_with_keys_that_terminals_have() {
     let mut world = World::equipped();
     let terminal = warifu_protocol::TerminalId::new([0xd9; 16]);
-    let key = Signer::ed25519(0xd9).public();
+    let key = TestSigner::ed25519(0xd9).public();
     let enrol = |terminal, facility: &str, key| OrderCommand::EnrolTerminal { terminal, facility: name(facility), key };
     let cases = [
         ("facility again", "facility-exists", facility("clinic-1")),
         ("terminal again", "terminal-exists", enrol(DESK, "clinic-1", key)),
         ("at no facility", "facility-unknown", enrol(terminal, "clinic-9", key)),
-        ("with a P-384 key", "key-algorithm", enrol(terminal, "clinic-1", Signer::p384().public())),
+        ("with a P-384 key", "key-algorithm", enrol(terminal, "clinic-1", TestSigner::p384().public())),
         ("retire an unknown one", "terminal-unknown", OrderCommand::RetireTerminal { terminal }),
         (
             "close an unknown session",
@@ -155,7 +155,7 @@ fn facilities_and_terminals_are_enrolled_once_and_with_keys_that_terminals_have(
     for (case, code, order) in cases {
         world.refuses_order(case, code, order);
     }
-    world.must_order(enrol(terminal, "clinic-1", Signer::p256().public()));
+    world.must_order(enrol(terminal, "clinic-1", TestSigner::p256().public()));
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
-    JournalEntry, JournalLine, Journals, Offer, OfferedPoint, Plan, PlanBody, PlanFile, PointSummary, RecoveryError,
-    Restriction,
+    JournalEntry, JournalLine, Journals, OfferedPoint, PlanBody, PlanFile, PointSummary, RecoveryError, RecoveryOffer,
+    RecoveryPlan, Restriction,
 };
 use warifu_core::recovery_reads::{CrlNumbers, ready_keys};
 use warifu_core::registry::{self, GenerationReads as _, MemoryStore, Registry as _, state_root};
@@ -67,7 +67,7 @@ impl Disaster {
     }
 
     /// `edit` changes the offer of site 1.
-    pub(crate) fn body(&self, edit: impl Fn(&mut Offer)) -> PlanBody {
+    pub(crate) fn body(&self, edit: impl Fn(&mut RecoveryOffer)) -> PlanBody {
         let (cluster, point) = (self.world.cluster(), PointSummary::of(&self.point).unwrap());
         let offer = |site| {
             let successor =
@@ -75,7 +75,7 @@ impl Disaster {
             let mut journal = read(lines(if site == 1 { &[] } else { &self.journal })).into_extract();
             journal.add_next_keys(ready_keys(&self.point).unwrap(), point.index);
             let points = vec![OfferedPoint { shares: point.keys, point: point.clone(), is_journalled: true }];
-            let mut offer = Offer { cluster, made_at: self.world.now, successor, points, journal };
+            let mut offer = RecoveryOffer { cluster, made_at: self.world.now, successor, points, journal };
             if site == 1 {
                 edit(&mut offer);
             }
@@ -84,8 +84,8 @@ impl Disaster {
         PlanBody::new(self.world.now.plus(1), (1..=3).map(offer).collect())
     }
 
-    pub(crate) fn signed(&self, body: PlanBody) -> (Plan, PlanFile) {
-        let plan = Plan::of(&self.world.genesis, body.clone()).unwrap();
+    pub(crate) fn signed(&self, body: PlanBody) -> (RecoveryPlan, PlanFile) {
+        let plan = RecoveryPlan::of(&self.world.genesis, body.clone()).unwrap();
         let orders = Vec::from_iter(plan.replacements().map(|order| self.world.officers.approve(order.clone(), &[])));
         let approvals =
             (0..2).map(|officer| orders.iter().map(|order| order.approvals[officer].clone()).collect()).collect();
@@ -244,7 +244,7 @@ fn offers_that_do_not_fit_together_give_no_plan() {
         (disaster.body(|offer| offer.points[0].point.root = Sha256::new([1; 32])), "no backup point"),
         (disaster.body(|offer| offer.journal.roster = vec![fourth.clone()]), "contradict"),
     ] {
-        let error = Plan::of(&disaster.world.genesis, body).map(drop).expect_err(text).to_string();
+        let error = RecoveryPlan::of(&disaster.world.genesis, body).map(drop).expect_err(text).to_string();
         assert!(error.contains(text), "{text}: {error}");
     }
 }
@@ -353,7 +353,7 @@ fn a_strict_plan_takes_no_offer_with_an_unconsented_replacement() {
     let mut disaster = Disaster::after(World::strict(KeyRules::default()));
     let forged = disaster.world.order(replacement(5, 1));
     let body = disaster.body(|offer| offer.journal.roster = vec![forged.clone()]);
-    assert!(matches!(Plan::of(&disaster.world.genesis, body), Err(RecoveryError::Roster { .. })));
+    assert!(matches!(RecoveryPlan::of(&disaster.world.genesis, body), Err(RecoveryError::Roster { .. })));
     assert!(disaster.recover().roster_chain().cluster().is_strict());
 }
 
@@ -408,9 +408,9 @@ fn whatever_one_site_signs_as_its_offer_the_plan_is_refused_or_keeps_the_revocat
         for value in [json!(0), json!(u64::MAX), json!(true), json!(false), json!(""), json!([]), json!(twice)] {
             let mut changed = honest.clone();
             *changed.pointer_mut(&pointer).unwrap() = value;
-            let Ok(lie) = serde_json::from_value::<Offer>(changed) else { continue };
+            let Ok(lie) = serde_json::from_value::<RecoveryOffer>(changed) else { continue };
             let body = disaster.body(|offer| *offer = lie.clone());
-            if Plan::of(&disaster.world.genesis, body.clone()).is_ok_and(|plan| !plan.describe().is_empty()) {
+            if RecoveryPlan::of(&disaster.world.genesis, body.clone()).is_ok_and(|plan| !plan.describe().is_empty()) {
                 let store = disaster.recover_by(body, disaster.point.clone()).expect(&pointer);
                 let states = [credential, other.credential].map(|id| store.credential(id).unwrap().unwrap().state);
                 assert_eq!(states, [CredentialState::Revoked, CredentialState::Active], "{pointer}");

@@ -2,8 +2,8 @@
 
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
-    Extract, JournalEntry, JournalLine, Journals, LostOrder, Offer, OfferedPoint, Plan, PlanBody, PointSummary,
-    RecoveryError, accepted_future, journal_start,
+    Extract, JournalEntry, JournalLine, Journals, LostOrder, OfferedPoint, PlanBody, PointSummary, RecoveryError,
+    RecoveryOffer, RecoveryPlan, accepted_future, journal_start,
 };
 use warifu_core::registry::{
     GenerationReads as _, GenerationRecord, MemoryStore, Registry as _, crls_after, encode, handovers, state_root,
@@ -13,7 +13,7 @@ use warifu_protocol::generation::AbandonedKeys;
 use warifu_protocol::wire::CredentialState::{Active, Destroyed, Revoked, Suspended};
 use warifu_protocol::{Command, CredentialId, NodeEntry, Order, OrderCommand, UnixMillis};
 use warifu_testkit::{
-    Card, DAY, DESK, HOUR, NOW, Signer, World, identity, name, node, node_entry_of, node_key, rebuilt_root,
+    Card, DAY, DESK, HOUR, NOW, TestSigner, World, identity, name, node, node_entry_of, node_key, rebuilt_root,
 };
 
 use crate::recovery::Disaster;
@@ -63,7 +63,7 @@ impl Jump {
     }
 
     /// Corrects the clocks, and returns the sites' offers in a plan that accepts their times. `edit` changes each offer.
-    fn body_with(&mut self, edit: impl Fn(u8, &mut Offer)) -> PlanBody {
+    fn body_with(&mut self, edit: impl Fn(u8, &mut RecoveryOffer)) -> PlanBody {
         self.world.now = TODAY;
         let offered = |store: &MemoryStore| {
             let point = PointSummary::of(store).unwrap();
@@ -76,7 +76,7 @@ impl Jump {
         let offer = |site| {
             let successor = Some(successor(&self.site(site, 20), 90));
             let mut offer =
-                Offer { cluster, made_at: TODAY, successor, points: points.clone(), journal: journal.clone() };
+                RecoveryOffer { cluster, made_at: TODAY, successor, points: points.clone(), journal: journal.clone() };
             edit(site, &mut offer);
             identity(cluster, site).sign(offer)
         };
@@ -94,8 +94,8 @@ impl Jump {
         NodeIdentity::new(node(site), self.world.cluster(), node_key(site + seed))
     }
 
-    fn plan(&self, body: PlanBody) -> Result<Plan, RecoveryError> {
-        Plan::of(&self.world.genesis, body)
+    fn plan(&self, body: PlanBody) -> Result<RecoveryPlan, RecoveryError> {
+        RecoveryPlan::of(&self.world.genesis, body)
     }
 
     fn disaster(self, body: &PlanBody) -> Disaster {
@@ -288,10 +288,14 @@ fn a_second_recovery_from_the_future_point_keeps_the_stops_of_the_true_time() {
         journals.read([Some(JournalLine { number: 1, at: TODAY.plus(5), entry })]);
         let journal = journals.into_extract();
         let offers = sites.iter().zip(&first.offers).map(|((old, new), offer)| {
-            old.sign(Offer { successor: Some(successor(new, 70)), journal: journal.clone(), ..offer.body.clone() })
+            old.sign(RecoveryOffer {
+                successor: Some(successor(new, 70)),
+                journal: journal.clone(),
+                ..offer.body.clone()
+            })
         });
         let body = PlanBody { at: second_at, offers: offers.collect(), ..first.clone() };
-        let second = Plan::of(&disaster.world.genesis, body).unwrap();
+        let second = RecoveryPlan::of(&disaster.world.genesis, body).unwrap();
         assert_eq!(Vec::from_iter(second.restrictions.certain.iter().map(|one| &one.order)), [&stop]);
         assert_eq!(second.time_of(&stop), TODAY.plus(5));
     }
@@ -328,7 +332,7 @@ fn no_login_or_handover_of_the_future_point_can_be_replayed_and_neither_holds_up
     jump.jump(false);
     jump.world.renew_lists(2);
     let login = Command::SessionOpened(jump.world.login(credential, &holder.card));
-    let code = Signer::ed25519(0xc0);
+    let code = TestSigner::ed25519(0xc0);
     let making = jump.world.handover(credential, &holder.card, Some(&code));
     jump.world.must(login.clone());
     jump.world.must(making.clone());

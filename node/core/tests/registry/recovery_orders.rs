@@ -3,8 +3,8 @@
 use warifu_core::directory::{HolderIndex, answer_all};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
-    Extract, JournalEntry, JournalLine, Journals, LostOrder, Offer, Plan, PlanBody, PlanFile, RecoveryError,
-    Restriction, is_carried,
+    Extract, JournalEntry, JournalLine, Journals, LostOrder, PlanBody, PlanFile, RecoveryError, RecoveryOffer,
+    RecoveryPlan, Restriction, is_carried,
 };
 use warifu_core::registry::{self, Carried, MemoryStore, Registry as _};
 use warifu_protocol::facts::{Answer, Question};
@@ -68,15 +68,15 @@ pub(crate) fn state_of(store: &MemoryStore, credential: CredentialId) -> Credent
     store.credential(credential).unwrap().unwrap().state
 }
 
-fn plan(disaster: &Disaster, added: &[Order]) -> Result<Plan, RecoveryError> {
-    Plan::of(&disaster.world.genesis, PlanBody { added: added.to_vec(), ..disaster.body(|_| {}) })
+fn plan(disaster: &Disaster, added: &[Order]) -> Result<RecoveryPlan, RecoveryError> {
+    RecoveryPlan::of(&disaster.world.genesis, PlanBody { added: added.to_vec(), ..disaster.body(|_| {}) })
 }
 
 pub(crate) fn text(disaster: &Disaster) -> String {
     plan(disaster, &[]).unwrap().describe().join("\n")
 }
 
-pub(crate) fn derive(disaster: &Disaster, (plan, file): &(Plan, PlanFile)) -> (MemoryStore, Vec<Carried>) {
+pub(crate) fn derive(disaster: &Disaster, (plan, file): &(RecoveryPlan, PlanFile)) -> (MemoryStore, Vec<Carried>) {
     let chain = plan.signed_chain(&disaster.world.genesis, file).unwrap();
     let write = |store: &mut MemoryStore, changes: &_| {
         store.write(changes);
@@ -325,7 +325,7 @@ fn one_journal_makes_no_expired_destruction_final_even_if_f_is_0() {
     disaster.note(&order, None);
     let held = read(lines(&disaster.journal)).into_extract().restrictions;
     let is_final = |disaster: &Disaster, body| {
-        let restrictions = Plan::of(&disaster.world.genesis, body).unwrap().restrictions;
+        let restrictions = RecoveryPlan::of(&disaster.world.genesis, body).unwrap().restrictions;
         assert_eq!(restrictions.certain.len() + restrictions.doubtful.len(), 1);
         restrictions.doubtful.is_empty()
     };
@@ -441,7 +441,7 @@ fn a_new_plan_begins_its_log_at_the_newest_version_and_a_stored_one_at_its_point
 fn no_site_consents_to_a_plan_of_another_version() {
     let disaster = Disaster::after(World::founded());
     let checked = |log_version| {
-        let plan = Plan::of(&disaster.world.genesis, PlanBody { log_version, ..disaster.body(|_| {}) })?;
+        let plan = RecoveryPlan::of(&disaster.world.genesis, PlanBody { log_version, ..disaster.body(|_| {}) })?;
         plan.check_journal(node(1), &Journals::default().into_extract())
     };
     assert_eq!(checked(Some(LOG_ENTRY_VERSION)), Ok(()));
@@ -460,14 +460,14 @@ fn journals_after(disaster: &Disaster, body: PlanBody) -> Journals {
 }
 
 /// Returns a second plan from the same point.
-pub(crate) fn second_plan(disaster: &Disaster, first: PlanBody) -> (Plan, PlanFile) {
+pub(crate) fn second_plan(disaster: &Disaster, first: PlanBody) -> (RecoveryPlan, PlanFile) {
     let journal = journals_after(disaster, first).into_extract();
     let third = |site: u8| NodeIdentity::new(node(site), disaster.world.cluster(), node_key(site + 40));
     let mut body = disaster.body(|_| {});
     for (offer, site) in body.offers.iter_mut().zip(1..) {
         let successor = Some(NodeEntry { identity: third(site).public_key(), ..node_entry_of(node(site), 70 + site) });
         let journal = Extract { next_keys: offer.body.journal.next_keys.clone(), ..journal.clone() };
-        *offer = disaster.successor(site).sign(Offer { successor, journal, ..offer.body.clone() });
+        *offer = disaster.successor(site).sign(RecoveryOffer { successor, journal, ..offer.body.clone() });
     }
     let (plan, file) = disaster.signed(body);
     let consents = (1..=3).flat_map(|site| plan.consent(&file, &disaster.successor(site), &third(site))).collect();
@@ -496,7 +496,7 @@ fn a_retention_rule_with_the_consents_of_retired_stores_needs_t_journals() {
     let mut without = body.offers[0].body.clone();
     without.journal.restrictions.clear();
     body.offers[0] = disaster.successor(1).sign(without);
-    let restrictions = Plan::of(&disaster.world.genesis, body).unwrap().restrictions;
+    let restrictions = RecoveryPlan::of(&disaster.world.genesis, body).unwrap().restrictions;
     assert_eq!((restrictions.certain.len(), restrictions.doubtful.len()), (0, 1));
 }
 
@@ -505,7 +505,10 @@ fn an_offer_that_knows_nothing_of_an_earlier_recovery_is_named_so() {
     let [_, disaster] = legacy_and_strict();
     let mut body = second_plan(&disaster, disaster.body(|_| {})).0.body;
     body.offers[0] = disaster.body(|_| {}).offers.remove(0);
-    assert_eq!(Plan::of(&disaster.world.genesis, body).err(), Some(RecoveryError::RetiredStore { site: node(1) }));
+    assert_eq!(
+        RecoveryPlan::of(&disaster.world.genesis, body).err(),
+        Some(RecoveryError::RetiredStore { site: node(1) })
+    );
 }
 
 #[test]
@@ -575,5 +578,5 @@ fn a_plan_of_version_4_takes_a_retention_rule_from_fewer_than_t_journals() {
     without.journal.restrictions.clear();
     without.journal.others.clear();
     body.offers[0] = disaster.successor(1).sign(without);
-    assert_eq!(Plan::of(&disaster.world.genesis, body).unwrap().restrictions.certain.len(), 1);
+    assert_eq!(RecoveryPlan::of(&disaster.world.genesis, body).unwrap().restrictions.certain.len(), 1);
 }

@@ -10,7 +10,7 @@ use warifu_protocol::{
     NodeId, NodeStarted, ObjectVersion, OfficerRole, Order, OrderCommand, Policy, Refusal, RepairStart, RosterFile,
     SpkiHash, StoreId, verify_roster_chain,
 };
-use warifu_testkit::{Ca, HOUR, Signer, World, identity, name, node, node_entry};
+use warifu_testkit::{Ca, HOUR, TestSigner, World, identity, name, node, node_entry};
 
 use crate::support::{Steps as _, change, enrolment, policy};
 
@@ -164,7 +164,7 @@ fn a_roster_that_breaks_a_rule_of_the_genesis_or_moves_too_far_is_refused_before
         coordinators: coordinators.to_vec(),
         officers: officers.to_vec(),
     };
-    let p256 = NodeEntry { identity: Signer::p256().public(), ..new_keys(6, 1) };
+    let p256 = NodeEntry { identity: TestSigner::p256().public(), ..new_keys(6, 1) };
     let cases = [
         ("two nodes go", roster(&world, |nodes| nodes.truncate(3))),
         ("one goes and one comes", roster(&world, |nodes| nodes[0] = new_keys(6, 1))),

@@ -11,7 +11,7 @@ use warifu_protocol::{
     SessionEnquiry, SessionId, SessionOpening, SignedEnquiry, Statement, TerminalId, card_closing_message,
     closing_message,
 };
-use warifu_testkit::{COUNTER, Card, DAY, DESK, HOUR, Holder, RETIRED, Signer, World, bytes16, name, session_key};
+use warifu_testkit::{COUNTER, Card, DAY, DESK, HOUR, Holder, RETIRED, TestSigner, World, bytes16, name, session_key};
 
 use crate::support::Steps as _;
 
@@ -21,7 +21,7 @@ const SKEW: u64 = 30_000;
 
 /// A further terminal at the clinic, with the key of its desk.
 fn enrol_terminal(world: &mut World, terminal: TerminalId) {
-    let key = Signer::ed25519(0xd1).public();
+    let key = TestSigner::ed25519(0xd1).public();
     world.must_order(OrderCommand::EnrolTerminal { terminal, facility: name("clinic-1"), key });
 }
 
@@ -57,7 +57,7 @@ fn the_statement_must_hold_in_every_field() {
     refuses("the terminal's other facility", "terminal-unknown", &|statement| statement.facility = name("pharmacy-1"));
     refuses("a retired terminal", "terminal-unknown", &|statement| statement.terminal = RETIRED);
     refuses("an unknown terminal", "terminal-unknown", &|statement| statement.terminal = TerminalId::new([9; 16]));
-    refuses("a P-384 session key", "key-algorithm", &|statement| statement.session_key = Signer::p384().public());
+    refuses("a P-384 session key", "key-algorithm", &|statement| statement.session_key = TestSigner::p384().public());
 }
 
 #[test]
@@ -80,7 +80,7 @@ fn the_bounds_of_a_statement_are_inclusive() {
 #[test]
 fn card_terminal_and_session_key_must_each_have_signed_this_statement() {
     let (mut world, [physician, pharmacist]) = World::ready();
-    let stranger = Signer::ed25519(0x99);
+    let stranger = TestSigner::ed25519(0x99);
     let unbound = Card::p384(&world.card_ca, 91, |_| {});
     let mut refuses = |case: &str, code: &str, edit: &dyn Fn(&mut SessionOpening)| {
         let mut opening = world.login(physician.credential, &physician.card);
@@ -92,7 +92,7 @@ fn card_terminal_and_session_key_must_each_have_signed_this_statement() {
         opening.terminal_signature = stranger.sign(&opening.statement.terminal_message());
     });
     refuses("the terminal signed the card's text", "signature-invalid", &|opening| {
-        opening.terminal_signature = Signer::ed25519(0xd1).sign(&opening.statement.message());
+        opening.terminal_signature = TestSigner::ed25519(0xd1).sign(&opening.statement.message());
     });
     refuses("the session key is not possessed", "signature-invalid", &|opening| {
         opening.possession = stranger.sign(&opening.statement.possession_message());
@@ -177,7 +177,7 @@ fn a_statement_opens_one_session_even_when_that_was_closed_or_cleared_away() {
     world.refuses("closed", "statement-used", Command::SessionOpened(opening.clone()));
     let mut resigned = opening.clone();
     resigned.card_signature = physician.card.sign(&resigned.statement.message());
-    resigned.terminal_signature = Signer::ed25519(0xd1).sign(&resigned.statement.terminal_message());
+    resigned.terminal_signature = TestSigner::ed25519(0xd1).sign(&resigned.statement.terminal_message());
     world.refuses("signed anew", "statement-used", Command::SessionOpened(resigned));
     world.now = world.now.plus(60_001 + STATEMENT_AGE_MILLIS_MAX);
     world.must_open(physician.credential, &physician.card);
@@ -218,13 +218,13 @@ fn a_session_is_closed_by_its_own_key_once_or_twice() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let session = world.must_open(physician.credential, &physician.card);
     let other = world.must_open(pharmacist.credential, &pharmacist.card);
-    let closing = |session: SessionId, message: &[u8], key: &Signer| {
+    let closing = |session: SessionId, message: &[u8], key: &TestSigner| {
         Command::SessionClosed(SessionClosing { session, signature: key.sign(message) })
     };
     let right = closing_message(session);
     let unknown = SessionId::new([9; 32]);
     for (case, code, command) in [
-        ("another key", "signature-invalid", closing(session, &right, &Signer::ed25519(0x99))),
+        ("another key", "signature-invalid", closing(session, &right, &TestSigner::ed25519(0x99))),
         (
             "the closing of another session",
             "signature-invalid",
@@ -378,7 +378,7 @@ fn a_card_that_opens_sessions_may_ask_for_them_for_a_while() {
 #[test]
 fn a_p256_session_key_and_terminal_will_do() {
     let (mut world, [physician, _]) = World::ready();
-    let (terminal, key) = (Signer::p256(), Signer::p256());
+    let (terminal, key) = (TestSigner::p256(), TestSigner::p256());
     let id = TerminalId::new([0xda; 16]);
     world.must_order(OrderCommand::EnrolTerminal { terminal: id, facility: name("clinic-1"), key: terminal.public() });
     let mut statement = world.statement(physician.credential);
@@ -408,7 +408,7 @@ fn a_holder_is_found_by_card_and_by_name_with_the_facilities_of_the_last_year() 
     world.now = first.plus(HOUR);
     let statement =
         Statement { terminal: COUNTER, facility: name("pharmacy-1"), ..world.statement(physician.credential) };
-    let opening = physician.card.opening(statement, &Signer::ed25519(0xd3), &session_key());
+    let opening = physician.card.opening(statement, &TestSigner::ed25519(0xd3), &session_key());
     world.must(Command::SessionOpened(opening));
     world.must_open(pharmacist.credential, &pharmacist.card);
     let both = [("pharmacy-1".to_owned(), first.plus(HOUR)), ("clinic-1".to_owned(), first)];

@@ -4,7 +4,7 @@ use warifu_core::registry::{HISTORY_MAX, Registry};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::wire::CredentialState::{self, Active, Certified, Generated, Generating, Revoked, Suspended};
 use warifu_protocol::{Command, CredentialChange, CredentialId, Enrolment, OrderCommand, Statement};
-use warifu_testkit::{COUNTER, Card, Holder, Signer, World, bytes16, name, session_key};
+use warifu_testkit::{COUNTER, Card, Holder, TestSigner, World, bytes16, name, session_key};
 
 use crate::support::Steps as _;
 
@@ -145,7 +145,7 @@ fn unbinding_a_card_ends_the_sessions_that_it_opened() {
     let statement =
         Statement { terminal: COUNTER, facility: name("pharmacy-1"), ..world.statement(physician.credential) };
     let second_session = statement.session();
-    world.must(Command::SessionOpened(second.opening(statement, &Signer::ed25519(0xd3), &session_key())));
+    world.must(Command::SessionOpened(second.opening(statement, &TestSigner::ed25519(0xd3), &session_key())));
     world.must_order(OrderCommand::UnbindAuthenticator { credential: physician.credential, card: second.hash() });
     assert!(world.session(second_session).closed);
     assert!(!world.session(first_session).closed);

@@ -1,23 +1,23 @@
 //! Validation of stops by a single node, before they are in the log.
 
-use warifu_core::registry::{StopStanding, check_stop, is_stop_logged};
+use warifu_core::registry::{StopStatus, check_stop, is_stop_logged};
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::{
     Blob, CardClosing, ClusterId, Command, CredentialId, Order, OrderCommand, SessionClosing, SessionId, StopCommand,
     card_closing_message, closing_message,
 };
-use warifu_testkit::{Card, HOUR, NOW, Signer, World, name, session_key};
+use warifu_testkit::{Card, HOUR, NOW, TestSigner, World, name, session_key};
 
 use crate::support::{Steps as _, add_approval};
 
-const HELD: Result<StopStanding, String> = Ok(StopStanding::Hold { known: true });
-const APPLIED: Result<StopStanding, String> = Ok(StopStanding::Applied);
+const HELD: Result<StopStatus, String> = Ok(StopStatus::Hold { known: true });
+const APPLIED: Result<StopStatus, String> = Ok(StopStatus::Applied);
 
-fn judge(world: &World, stop: &StopCommand) -> Result<StopStanding, String> {
+fn judge(world: &World, stop: &StopCommand) -> Result<StopStatus, String> {
     check_stop(&world.store, world.now, stop).unwrap().map_err(|refusal| refusal.code())
 }
 
-fn refused(code: &str) -> Result<StopStanding, String> {
+fn refused(code: &str) -> Result<StopStatus, String> {
     Err(code.to_owned())
 }
 
@@ -40,7 +40,7 @@ fn a_stop_is_held_if_its_authors_may_order_it_whatever_is_known_of_its_object() 
     let strange = world.order(strange);
     assert_eq!(
         judge(&world, &StopCommand::Order(strange)),
-        Ok(StopStanding::Hold { known: false }),
+        Ok(StopStatus::Hold { known: false }),
         "this node may be behind"
     );
 }
@@ -54,8 +54,10 @@ fn a_stop_that_the_log_would_refuse_is_not_held() {
 
     let cases: [(&str, &str, &[&str], Edit); 10] = [
         ("nobody's", "approvals-missing", &[], |_| {}),
-        ("a stranger's", "officer-unknown", &[], |order| add_approval(order, "op-9", &Signer::ed25519(0x77))),
-        ("with another's key", "signature-invalid", &[], |order| add_approval(order, "op-1", &Signer::ed25519(0x77))),
+        ("a stranger's", "officer-unknown", &[], |order| add_approval(order, "op-9", &TestSigner::ed25519(0x77))),
+        ("with another's key", "signature-invalid", &[], |order| {
+            add_approval(order, "op-1", &TestSigner::ed25519(0x77))
+        }),
         ("a security officer's", "officer-role", &["so-1"], |_| {}),
         ("of one operator twice", "approval-duplicate", &["op-1", "op-1"], |_| {}),
         ("changed", "signature-invalid", &["op-1"], |order| order.body.not_after.0 += 1),
@@ -83,10 +85,10 @@ fn a_stop_that_the_log_would_refuse_is_not_held() {
         let order = world.approve(body, &["op-1"]);
         assert_eq!(judge(&world, &StopCommand::Order(order)), refused(code), "{case}");
     }
-    let closing = |session: SessionId, key: &Signer| {
+    let closing = |session: SessionId, key: &TestSigner| {
         StopCommand::SessionClosing(SessionClosing { session, signature: key.sign(&closing_message(session)) })
     };
-    assert_eq!(judge(&world, &closing(session, &Signer::ed25519(0x77))), refused("signature-invalid"));
+    assert_eq!(judge(&world, &closing(session, &TestSigner::ed25519(0x77))), refused("signature-invalid"));
     assert_eq!(judge(&world, &closing(SessionId::new([9; 32]), &session_key())), refused("session-unknown"));
 }
 

@@ -7,7 +7,7 @@ use warifu_protocol::{
     Approval, AuthenticatorKind, Blob, CeremonyId, Command, CredentialId, Enrolment, Order, OrderCommand, Policy,
     Refusal, SessionOpening, SubjectFields, UnixMillis,
 };
-use warifu_testkit::{Card, Holder, Signer, World, bytes16, name, reload, signing_params};
+use warifu_testkit::{Card, Holder, TestSigner, World, bytes16, name, reload, signing_params};
 
 pub(crate) trait Steps {
     /// With the approvals of these officers, whatever it needs.
@@ -152,7 +152,7 @@ pub(crate) fn policy(edit: impl FnOnce(&mut Policy)) -> OrderCommand {
 }
 
 /// In this officer's name, whoever the key belongs to.
-pub(crate) fn add_approval(order: &mut Order, officer: &str, key: &Signer) {
+pub(crate) fn add_approval(order: &mut Order, officer: &str, key: &TestSigner) {
     let signature = key.sign(&order.body.message());
     order.approvals.push(Approval { officer: name(officer), signature });
 }

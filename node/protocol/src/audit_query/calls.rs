@@ -56,7 +56,7 @@ pub enum AuditCall {
     /// Returns a page of the credentials that follow this one, each with all its keys.
     Keys { after: Option<CredentialId> },
     /// Returns a page of a duty's list.
-    Due(crate::career::DueQuery),
+    Due(crate::credential_history::DueQuery),
 }
 
 /// The reply to the [`AuditCall`] in the same position.
@@ -71,7 +71,7 @@ pub enum AuditReply {
     LastSignatures(Vec<Option<UnixMillis>>),
     Histories(Vec<KeyHistory>),
     Keys(Vec<(CredentialView, CredentialKeys)>),
-    Due(crate::career::DuePage),
+    Due(crate::credential_history::DuePage),
 }
 
 /// The part of a credential's history that a report needs.

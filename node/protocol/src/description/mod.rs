@@ -10,7 +10,7 @@ mod holders;
 mod legacy;
 mod orders;
 mod reasons;
-mod recovery_light;
+mod recovery_status;
 mod renewal;
 mod sources;
 mod strict;

@@ -119,7 +119,8 @@ pub enum Read {
     /// A session and its credential, which is all that a coordinator needs for a signature.
     SessionWithCredential(SessionId),
     /// Whether the cluster could be recovered.
-    RecoveryLight,
+    #[serde(rename = "RecoveryLight")]
+    RecoveryStatus,
     /// The CA certificates between this certificate, of a holder or a card, and a pinned CA.
     Intermediates(crate::Blob),
     /// A credential's next key, as a [`View::Credential`] under the key's handle, with the credential's subject and version.
@@ -163,7 +164,7 @@ pub enum ObjectRef {
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum OrderReply {
     /// The command is in the log and was applied with this verdict.
-    Verdict(Verdict),
+    Verdict(EntryVerdict),
     /// No leader took the command before the deadline; it may or may not be applied later. The same command may be sent
     /// again.
     Unknown { reason: String },
@@ -237,7 +238,7 @@ pub struct StopReceipts {
 
 /// The result of applying an entry.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Verdict {
+pub struct EntryVerdict {
     /// Its place in the log.
     pub index: u64,
     /// What came of it.
@@ -333,7 +334,8 @@ pub enum View {
     /// A session and its credential.
     SessionWithCredential(Box<SessionView>, Box<CredentialView>),
     /// Whether the cluster could be recovered.
-    RecoveryLight(crate::recovery_light::RecoveryLight),
+    #[serde(rename = "RecoveryLight")]
+    RecoveryStatus(crate::recovery_status::RecoveryStatus),
     /// At most [`crate::limits::INTERMEDIATES_MAX`] certificates, each of which may complete the path.
     Intermediates(Vec<crate::Blob>),
     /// The node's receipt for one key.

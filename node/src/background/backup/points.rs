@@ -17,7 +17,7 @@ use warifu_core::recovery::{JournalEntry, PointSummary};
 use warifu_core::registry;
 use warifu_metrics::whole;
 use warifu_protocol::backup::{BackupFault, BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS};
-use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
+use warifu_protocol::recovery_status::{Recoverable, RecoveryStatus};
 use warifu_protocol::{Command, NodeId, StoreId, UnixMillis};
 
 use super::daily_rules::DailyRules;
@@ -88,7 +88,7 @@ pub struct BackupStatus {
     /// The time of the point from which the cluster could be recovered now.
     pub recoverable_from: Option<UnixMillis>,
     /// Whether the cluster could be recovered.
-    pub recovery: RecoveryLight,
+    pub recovery: RecoveryStatus,
     pub latest: Option<BackupPoint>,
     /// The number of sites that must store a point.
     pub sites_needed: usize,
@@ -356,10 +356,10 @@ impl BackupService {
     }
 
     /// Returns the cluster's light. This site's own check counts even while the log cannot take it.
-    fn light(&self, backups: &Backups) -> anyhow::Result<RecoveryLight> {
+    fn light(&self, backups: &Backups) -> anyhow::Result<RecoveryStatus> {
         let mut checks = registry::site_checks(&self.context.state.view()?)?;
         checks.extend(self.checker.found().map(|check| (self.context.identity.node(), (0, check))));
-        Ok(RecoveryLight::of(backups, &checks, &self.context.current.cluster()))
+        Ok(RecoveryStatus::of(backups, &checks, &self.context.current.cluster()))
     }
 
     /// Gives up a point. An older one that is complete still counts.

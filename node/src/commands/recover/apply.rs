@@ -9,7 +9,7 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
 use warifu_archive::Archive;
-use warifu_core::recovery::{JournalEntry, JournalLine, Plan, PlanFile, store_of};
+use warifu_core::recovery::{JournalEntry, JournalLine, PlanFile, RecoveryPlan, store_of};
 use warifu_core::registry::Carried;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
@@ -60,7 +60,12 @@ pub(super) struct Recovered {
 
 impl Site {
     /// `registry` is another site's file of the point, for a site that lacks it.
-    pub(super) fn apply(&self, plan: Plan, file: &PlanFile, registry: Option<&Path>) -> anyhow::Result<Recovered> {
+    pub(super) fn apply(
+        &self,
+        plan: RecoveryPlan,
+        file: &PlanFile,
+        registry: Option<&Path>,
+    ) -> anyhow::Result<Recovered> {
         let (chain, plan) = (plan.signed_chain(&self.genesis, file)?, Arc::new(plan));
         let (old, node) = (self.old_entry(&plan)?, &self.config.node);
         self.fence(old).require(&plan)?;
@@ -118,7 +123,7 @@ impl Site {
 
     fn build(
         &self,
-        plan: &Arc<Plan>,
+        plan: &Arc<RecoveryPlan>,
         chain: &RosterChain,
         staging: &Path,
         registry: Option<&Path>,
@@ -201,7 +206,7 @@ impl Site {
     }
 
     /// A store that never starts must not look like one whose journal was lost.
-    fn begin_store_journal(&self, plan: &Plan, store: StoreId) -> anyhow::Result<()> {
+    fn begin_store_journal(&self, plan: &RecoveryPlan, store: StoreId) -> anyhow::Result<()> {
         let path = journal::path(&self.journal, self.config.node.id, store);
         let Some(entry) = JournalEntry::of_recovered_store(plan.index()).filter(|_| !path.exists()) else {
             return Ok(());
@@ -210,14 +215,14 @@ impl Site {
     }
 
     /// Journals what the other sites have contributed, for a second recovery from the same point.
-    fn journal_plan(&self, plan: &Plan, chain: &RosterChain) -> anyhow::Result<()> {
+    fn journal_plan(&self, plan: &RecoveryPlan, chain: &RosterChain) -> anyhow::Result<()> {
         let lines = plan.journal_lines(chain).into_iter().flat_map(|line| journal::encode(&line));
         durable::write(&journal::path(&self.journal, self.config.node.id, plan.digest), &Vec::from_iter(lines))
     }
 }
 
 /// Returns the plan and the orders that it carried, as events of the audit log.
-fn first_audit_entries(plan: &Plan, carried: Vec<Carried>) -> Vec<AppliedWrite> {
+fn first_audit_entries(plan: &RecoveryPlan, carried: Vec<Carried>) -> Vec<AppliedWrite> {
     let applied =
         |index, entry, kind: &str| AuditEvent::EntryApplied { index, entry, kind: kind.to_owned(), refusal: None };
     let write = |at, event, record| AppliedWrite { entry: AuditEntry::new(at, event), record };

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
-use warifu_core::recovery::{FILE_BYTES_MAX, Plan, PlanFile};
+use warifu_core::recovery::{FILE_BYTES_MAX, PlanFile, RecoveryPlan};
 use warifu_protocol::{Genesis, printable, text};
 
 use super::old_machine::OldMachine;
@@ -161,13 +161,13 @@ impl RecoverCommand {
     }
 }
 
-fn read_plan(path: &Path, genesis: &Genesis) -> anyhow::Result<(PlanFile, Plan)> {
+fn read_plan(path: &Path, genesis: &Genesis) -> anyhow::Result<(PlanFile, RecoveryPlan)> {
     let read = || {
         ensure!(path.metadata()?.len() <= FILE_BYTES_MAX as u64, "it has more than {FILE_BYTES_MAX} bytes");
         Ok(serde_json::from_slice::<PlanFile>(text::read_file(path)?.as_bytes())?)
     };
     let file = read().with_context(|| format!("cannot read the recovery plan {}", path.display()))?;
-    let plan = Plan::of(genesis, file.plan.clone())?;
+    let plan = RecoveryPlan::of(genesis, file.plan.clone())?;
     Ok((file, plan))
 }
 

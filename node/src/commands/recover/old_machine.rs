@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use anyhow::Context as _;
 use clap::ValueEnum;
 use warifu_core::identity::NodeIdentity;
-use warifu_core::recovery::Plan;
+use warifu_core::recovery::RecoveryPlan;
 use warifu_protocol::{AuditEntry, AuditEvent, OrderCommand, RosterChain};
 
 use super::site::Site;
@@ -53,7 +53,12 @@ impl OldMachine {
 
 impl Site {
     /// Keeps the site's statement for `recover apply`. A script that makes none has said `unknown`.
-    pub(super) fn note_old_machine(&self, plan: &Plan, stated: Option<OldMachine>, yes: bool) -> anyhow::Result<()> {
+    pub(super) fn note_old_machine(
+        &self,
+        plan: &RecoveryPlan,
+        stated: Option<OldMachine>,
+        yes: bool,
+    ) -> anyhow::Result<()> {
         let mut out = std::io::stderr();
         let note = self.old_machine_note(plan)?;
         let fate = match stated {
@@ -70,7 +75,12 @@ impl Site {
     }
 
     /// Writes the statement, if there is one, into the new audit log.
-    pub(super) fn audit_old_machine(&self, plan: &Plan, chain: &RosterChain, local: &LocalStore) -> anyhow::Result<()> {
+    pub(super) fn audit_old_machine(
+        &self,
+        plan: &RecoveryPlan,
+        chain: &RosterChain,
+        local: &LocalStore,
+    ) -> anyhow::Result<()> {
         let note = self.old_machine_note(plan)?;
         if !note.exists() {
             return Ok(());
@@ -86,14 +96,14 @@ impl Site {
         Ok(())
     }
 
-    fn has_old_store(&self, plan: &Plan) -> anyhow::Result<bool> {
+    fn has_old_store(&self, plan: &RecoveryPlan) -> anyhow::Result<bool> {
         let old = self.old_entry(plan)?;
         let key = load_identity_key(&self.config.node.keys);
         let identity = key.map(|key| NodeIdentity::new(old.id, self.genesis.cluster(), key));
         Ok(self.config.local_store().exists() && identity.is_ok_and(|identity| identity.public_key() == old.identity))
     }
 
-    fn old_machine_note(&self, plan: &Plan) -> anyhow::Result<PathBuf> {
+    fn old_machine_note(&self, plan: &RecoveryPlan) -> anyhow::Result<PathBuf> {
         Ok(self.staging(self.old_entry(plan)?).join(format!("old-machine-{}", plan.digest)))
     }
 }

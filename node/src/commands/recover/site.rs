@@ -8,7 +8,9 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use warifu_archive::atomic_file::sync_parent;
 use warifu_core::identity::NodeIdentity;
-use warifu_core::recovery::{Extract, Journals, Offer, OfferedPoint, Plan, PlanFile, journal_start, store_of};
+use warifu_core::recovery::{
+    Extract, Journals, OfferedPoint, PlanFile, RecoveryOffer, RecoveryPlan, journal_start, store_of,
+};
 use warifu_protocol::{Consent, Genesis, NodeEntry, NodeSigned, Order, OrderCommand, RosterChain, StoreId, UnixMillis};
 
 use super::point_check::PointCheck;
@@ -70,7 +72,7 @@ impl Site {
         address: Option<&str>,
         registries: &[PathBuf],
         say: impl Fn(String),
-    ) -> anyhow::Result<NodeSigned<Offer>> {
+    ) -> anyhow::Result<NodeSigned<RecoveryOffer>> {
         let (node, cluster) = (self.config.node.id, self.genesis.cluster());
         let temporary = is_drill.then(tempfile::tempdir).transpose().context("cannot create a temporary directory")?;
         let scratch =
@@ -94,13 +96,13 @@ impl Site {
         let entry = roster.cluster().node(node).with_context(|| format!("the journal's roster has no node {node}"))?;
         let (identity, address) = (self.saved_identity(entry)?, address.unwrap_or(&entry.address));
         let successor = (!is_drill).then(|| self.new_keys(entry)).transpose()?.map(|keys| keys.entry(node, address));
-        Ok(identity.sign(Offer { cluster, made_at: clock::now(), successor, points, journal }))
+        Ok(identity.sign(RecoveryOffer { cluster, made_at: clock::now(), successor, points, journal }))
     }
 
     /// Checks the plan, has `confirm` ask the administrator, retires the old store, and only then signs.
     pub(super) fn consent(
         &self,
-        plan: &Plan,
+        plan: &RecoveryPlan,
         file: &PlanFile,
         confirm: impl FnOnce() -> anyhow::Result<()>,
     ) -> anyhow::Result<Vec<NodeSigned<Consent>>> {
@@ -116,7 +118,7 @@ impl Site {
         Ok(plan.consent(file, &old, &new))
     }
 
-    pub(super) fn old_entry<'a>(&self, plan: &'a Plan) -> anyhow::Result<&'a NodeEntry> {
+    pub(super) fn old_entry<'a>(&self, plan: &'a RecoveryPlan) -> anyhow::Result<&'a NodeEntry> {
         plan.offer(self.config.node.id)?;
         Ok(plan.chain.cluster().node(self.config.node.id).expect("a plan names only sites of its roster"))
     }
@@ -131,7 +133,7 @@ impl Site {
     }
 
     /// Loads the new keys that the plan names for this site.
-    pub(super) fn offered_keys(&self, plan: &Plan) -> anyhow::Result<NodeKeys> {
+    pub(super) fn offered_keys(&self, plan: &RecoveryPlan) -> anyhow::Result<NodeKeys> {
         let (node, directory) = (self.config.node.id, self.staging(self.old_entry(plan)?).join("keys"));
         let named = plan.offer(node)?.successor.as_ref();
         let keys = NodeKeys::load(&directory)

@@ -47,24 +47,24 @@ impl LocalStore {
         Ok(erased.await?)
     }
 
-    /// Deletes the shares among the next page of all that `standing` says are over.
+    /// Deletes the shares among the next page of all that `status` says are over.
     ///
     /// Deleting is not shredding: what the disk remembers of an ended epoch goes with the next rotation of the
     /// key-encryption key; for a destroyed credential such a rotation follows.
     ///
     /// # Errors
-    /// When the store fails, or with the first error of `standing`.
+    /// When the store fails, or with the first error of `status`.
     pub fn sweep_shares<E: From<LocalStoreError>>(
         &self,
         cursor: &mut SweepCursor,
         now: UnixMillis,
-        standing: impl Fn(CredentialId, Epoch) -> Result<ShareStatus, E>,
+        status: impl Fn(CredentialId, Epoch) -> Result<ShareStatus, E>,
     ) -> Result<Swept, E> {
         let (page, is_last) = self.next_page(SHARES, cursor)?;
         let (mut over, mut destroyed) = (Vec::new(), BTreeSet::new());
         for key in page {
             let Some((credential, epoch)) = parse_share_key(&key) else { continue };
-            match standing(credential, epoch)? {
+            match status(credential, epoch)? {
                 ShareStatus::Lives => {}
                 ShareStatus::Over => over.push(key),
                 ShareStatus::Destroyed(destruction) => {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use warifu_core::recovery::Plan;
+use warifu_core::recovery::RecoveryPlan;
 use warifu_core::registry::{self, Carried, Changes, Registry as _, StateStoreError, state_root};
 use warifu_protocol::{RosterChain, Sha256};
 
@@ -15,7 +15,11 @@ use crate::replicated::raft::AppliedState;
 impl StateDatabase {
     /// Turns the registry of the plan's point into the recovered one, in one transaction. Returns its root and
     /// the carried orders.
-    pub(crate) fn recover(&self, plan: Arc<Plan>, chain: RosterChain) -> Result<(Sha256, Vec<Carried>), StoreError> {
+    pub(crate) fn recover(
+        &self,
+        plan: Arc<RecoveryPlan>,
+        chain: RosterChain,
+    ) -> Result<(Sha256, Vec<Carried>), StoreError> {
         let write = |view: &mut WriteView<'_>, changes: &Changes| {
             view.write(changes).map_err(|error| StateStoreError { reason: error.to_string() })
         };

@@ -72,7 +72,7 @@ impl OwnShares for LocalStore {
 }
 
 /// Returns the status of one of this node's shares according to the registry.
-pub(crate) fn share_standing(
+pub(crate) fn share_status(
     view: &impl StateStore,
     handle: KeyHandle,
     epoch: Epoch,
@@ -124,7 +124,7 @@ impl CeremonyService {
         sweep.has_ended_pass = false;
         // The state is read after the shares: an earlier view may lack the credential of a key that was just generated.
         let view = LazyCell::new(|| self.context.state.view());
-        let current = |credential, epoch| share_standing(view.as_ref().map_err(StoreError::clone)?, credential, epoch);
+        let current = |credential, epoch| share_status(view.as_ref().map_err(StoreError::clone)?, credential, epoch);
         match self.context.local.sweep_shares(&mut sweep.cursor, now, current) {
             Ok(swept) => {
                 sweep.has_ended_pass = swept.is_last;

@@ -1,7 +1,7 @@
 //! Renders applications: what was checked, and what a person must check.
 
 use maud::{Markup, html};
-use warifu_application::{Date, Dossier, Doubt, LicenceVerdict, Outlook, Refusal, Stage, Task, Verdict};
+use warifu_application::{Date, Dossier, Doubt, LicenceVerdict, OfficerVerdict, Outlook, Refusal, Stage, Task};
 use warifu_desk::applications::purpose;
 use warifu_desk::facts::applications::Obstacle;
 use warifu_pages::{Explain as _, Language, Text, notes};
@@ -23,7 +23,7 @@ pub(super) fn rows<'a>(page: &Page, dossiers: impl IntoIterator<Item = &'a Dossi
             plain(&application.latin_name),
             html! { (say(page, application.licence.texts())) " " (application.registration_number) },
             html! { (say(page, purpose(dossier))) },
-            day(dossier.standing.received_at),
+            day(dossier.status.received_at),
             state(page, dossier),
         ]
     };
@@ -35,17 +35,17 @@ pub(super) fn rows<'a>(page: &Page, dossiers: impl IntoIterator<Item = &'a Dossi
 }
 
 fn state(page: &Page, dossier: &Dossier) -> Markup {
-    let text = dossier.standing.text();
+    let text = dossier.status.text();
     let stage = text.get(page.language);
-    match dossier.standing.stage {
+    match dossier.status.stage {
         Stage::Withdrawal => badge(Tone::Bad, stage),
         Stage::Refused => badge(Tone::Neutral, stage),
-        _ if dossier.standing.hindrance.is_some() => badge(Tone::Warning, stage),
+        _ if dossier.status.hindrance.is_some() => badge(Tone::Warning, stage),
         _ if dossier.findings.hold.is_some() => badge(Tone::Warning, page.t("保留中", "held")),
         Stage::Review if dossier.has_passed() => badge(Tone::Good, page.t("すべての確認を通過", "passed every check")),
         Stage::Review => badge(Tone::Warning, page.t("人の確認が必要", "needs a person")),
         Stage::Done => badge(Tone::Good, stage),
-        _ if dossier.standing.outlook == Some(Outlook::AfterOldCard) => {
+        _ if dossier.status.outlook == Some(Outlook::AfterOldCard) => {
             badge(Tone::Info, page.t("更新前のカードの CRL 待ち", "waiting for the old card's CRL"))
         }
         _ if dossier.problem.is_some() => badge(Tone::Warning, stage),
@@ -55,10 +55,10 @@ fn state(page: &Page, dossier: &Dossier) -> Markup {
 
 /// Renders one application, with the forms that its stage allows.
 pub(super) fn view(page: &Page, dossier: &Dossier) -> Markup {
-    let Dossier { standing, doubts, .. } = dossier;
+    let Dossier { status, doubts, .. } = dossier;
     html! {
-        p { (state(page, dossier)) " " span.quiet { (say(page, purpose(dossier))) " · " (page.t("受付番号 ", "receipt number ")) (dossier.receipt_number()) " · " (short(&standing.id)) " · " (time(standing.received_at)) " · " (dossier.portal) } }
-        @if let Some(refusal) = &standing.refusal { (banner(Tone::Bad, &plain(&page.t(refusal.japanese(), refusal.english())))) }
+        p { (state(page, dossier)) " " span.quiet { (say(page, purpose(dossier))) " · " (page.t("受付番号 ", "receipt number ")) (dossier.receipt_number()) " · " (short(&status.id)) " · " (time(status.received_at)) " · " (dossier.portal) } }
+        @if let Some(refusal) = &status.refusal { (banner(Tone::Bad, &plain(&page.t(refusal.japanese(), refusal.english())))) }
         @if let Some(problem) = dossier.problem_text() {
             (banner(Tone::Warning, &html! {
                 @for line in problem.get(page.language).lines() { div { (plain(line)) } }
@@ -66,7 +66,7 @@ pub(super) fn view(page: &Page, dossier: &Dossier) -> Markup {
             }))
         }
         (remarks(Tone::Info, page.language, &dossier.remarks()))
-        @if !doubts.is_empty() && standing.stage == Stage::Review {
+        @if !doubts.is_empty() && status.stage == Stage::Review {
             (banner(Tone::Warning, &html! {
                 strong { (page.t("確認が必要な点", "To be checked by you")) }
                 ul { @for doubt in doubts { li { (say(page, doubt.texts())) } } }
@@ -74,7 +74,7 @@ pub(super) fn view(page: &Page, dossier: &Dossier) -> Markup {
         }
         (comparison(page, dossier))
         div.card { h2 { (page.t("確認の結果", "What was checked")) } (checks(page, dossier)) }
-        @if Stage::OPEN.contains(&standing.stage) && page.officer.role != OfficerRole::Auditor {
+        @if Stage::OPEN.contains(&status.stage) && page.officer.role != OfficerRole::Auditor {
             div.card { h2 { (page.t("判断", "Decision")) } (forms(page, dossier)) }
         }
     }
@@ -116,7 +116,7 @@ pub(super) fn comparison(page: &Page, dossier: &Dossier) -> Markup {
         @if let Some((fields, other)) = dossier.both_people().zip(dossier.findings.existing.as_ref()) {
             h2 #people { (page.t("同じ番号の加入者", "The holder with this number")) }
             (table(&page.t(["項目", "申請者", "既存の加入者"], ["Field", "Applicant", "Holder"]), fields.map(people)))
-            @if dossier.standing.stage == Stage::Review {
+            @if dossier.status.stage == Stage::Review {
                 p { strong {
                     @if dossier.task == Task::New { (page.t("別人の場合にだけ受理してください。申請者には、この加入者とは別の鍵が作られます。", "Accept only if they are two people: the applicant gets a key of her own.")) }
                     @else { (page.t("同一人物の場合にだけ受理してください。申請者は、この加入者の鍵で署名できるようになります。", "Accept only if they are one person: the applicant will sign with this holder's key.")) }
@@ -128,14 +128,14 @@ pub(super) fn comparison(page: &Page, dossier: &Dossier) -> Markup {
 }
 
 fn checks(page: &Page, dossier: &Dossier) -> Markup {
-    let Dossier { standing, application, signer, licence, .. } = dossier;
+    let Dossier { status, application, signer, licence, .. } = dossier;
     let result = |is_invalid: bool, good: &str| match (is_invalid, dossier.is_unchecked()) {
         (true, _) => badge(Tone::Bad, page.t("失効または期限切れ", "revoked or expired")),
         (false, true) => badge(Tone::Warning, page.t("再確認できません", "cannot be checked now")),
         (false, false) => badge(Tone::Good, good),
     };
     let valid = |is_invalid| result(is_invalid, page.t("有効", "valid"));
-    let card = if standing.refusal == Some(Refusal::card_suspended())
+    let card = if status.refusal == Some(Refusal::card_suspended())
         || dossier.problem_text() == Some(Obstacle::CardSuspended.text())
     {
         badge(Tone::Bad, page.t("一時停止中（紛失など）", "suspended, as after a loss"))
@@ -171,13 +171,13 @@ fn checks(page: &Page, dossier: &Dossier) -> Markup {
         ),
         (
             page.t("加入者", "Holder"),
-            html! { @if standing.stage == Stage::Done { a href={ "/holders/" (standing.credential) } { (dossier.holder) } } @else { (dossier.holder) } },
+            html! { @if status.stage == Stage::Done { a href={ "/holders/" (status.credential) } { (dossier.holder) } } @else { (dossier.holder) } },
         ),
     ];
     for decision in dossier.decisions.iter().map(|signed| &signed.decision) {
         let (title, words) = match &decision.verdict {
-            Verdict::Accept { checked } => (page.t("受理", "Accepted"), checked.as_ref()),
-            Verdict::Refuse { reason } => (page.t("却下", "Refused"), Some(reason)),
+            OfficerVerdict::Accept { checked } => (page.t("受理", "Accepted"), checked.as_ref()),
+            OfficerVerdict::Refuse { reason } => (page.t("却下", "Refused"), Some(reason)),
         };
         rows.push((
             title,
@@ -190,8 +190,8 @@ fn checks(page: &Page, dossier: &Dossier) -> Markup {
 fn forms(page: &Page, dossier: &Dossier) -> Markup {
     let to = |action: &str| format!("/applications/{}/{action}", dossier.id());
     html! {
-        @let has_new_doubts = dossier.standing.stage != Stage::Withdrawal && !dossier.new_doubts().is_empty();
-        @if dossier.standing.stage == Stage::Review || has_new_doubts {
+        @let has_new_doubts = dossier.status.stage != Stage::Withdrawal && !dossier.new_doubts().is_empty();
+        @if dossier.status.stage == Stage::Review || has_new_doubts {
             form.actions.spaced method="post" action=(to("accept")) {
                 (page.token())
                 @if !dossier.doubts.is_empty() || has_new_doubts {
@@ -204,10 +204,10 @@ fn forms(page: &Page, dossier: &Dossier) -> Markup {
                 (page.token()) button name="id" value=(dossier.id()) { (page.t("自分の担当分を進める", "Continue with my part")) }
             }
         }
-        @if dossier.standing.stage == Stage::Review && dossier.task != Task::New && dossier.may_be_another_person() {
+        @if dossier.status.stage == Stage::Review && dossier.task != Task::New && dossier.may_be_another_person() {
             form.actions.spaced method="post" action=(to("refuse")) {
                 (page.token())
-                button.secondary name="reason" value=(Verdict::another_person()) { (page.t("既存の加入者とは別人です", "The holder is another person")) }
+                button.secondary name="reason" value=(OfficerVerdict::another_person()) { (page.t("既存の加入者とは別人です", "The holder is another person")) }
                 span.quiet { (page.t("この申請を却下します。申請し直すと、本人用の鍵が作られます。", "This refuses the application. Her next one is for a key of her own.")) }
             }
         }

@@ -8,18 +8,18 @@ use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use maud::{Markup, html};
 use warifu_application::{Dossier, RegistrarClient, Stage};
-use warifu_desk::applications::Sitting;
+use warifu_desk::applications::ApprovalBatch;
 use warifu_pages::{Text, text};
 use warifu_protocol::{Note, OfficerRole};
 
 use super::application::{self, rows};
+use super::approval_batch::offer;
 use super::batches::note;
-use super::sitting::offer;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::fields::encode;
 use crate::page::{Page, Tab};
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 use crate::widgets::{Paging, ROWS_PER_PAGE, Tone, empty, remarks, search, subtabs};
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -40,8 +40,8 @@ const PARTS: [(&str, &str, &str, &[Stage]); 4] = [
     ("refused", "却下", "Refused", &[Stage::Refused]),
 ];
 
-/// Applications of one sitting, whose orders one page shows. The others wait for the next sitting.
-const SITTING_MAX: NonZeroUsize = NonZeroUsize::new(1_000).expect("it is not zero");
+/// Applications of one approval batch, whose orders one page shows. The others wait for the next approval batch.
+const APPROVAL_BATCH_MAX: NonZeroUsize = NonZeroUsize::new(1_000).expect("it is not zero");
 
 fn registrar(app: &App) -> Result<RegistrarClient, Failure> {
     app.registrar.clone().ok_or_else(|| Failure::input(no_registrar()))
@@ -97,7 +97,7 @@ pub(super) fn list_view(page: &Page, part: &str, dossiers: &[Dossier], next: Opt
 
 fn actions(page: &Page, dossiers: &[Dossier], is_whole: bool) -> Markup {
     let passed = dossiers.iter().filter(|dossier| dossier.has_passed()).count();
-    let others_may_pass = !is_whole && dossiers.iter().any(|dossier| dossier.standing.stage == Stage::Review);
+    let others_may_pass = !is_whole && dossiers.iter().any(|dossier| dossier.status.stage == Stage::Review);
     let accept = if is_whole {
         page.t(
             format!("すべての確認を通過した {passed} 件を受理"),
@@ -105,8 +105,8 @@ fn actions(page: &Page, dossiers: &[Dossier], is_whole: bool) -> Markup {
         )
     } else {
         page.t(
-            format!("すべての確認を通過した申請を {SITTING_MAX} 件まで受理"),
-            format!("Accept up to {SITTING_MAX} that passed every check"),
+            format!("すべての確認を通過した申請を {APPROVAL_BATCH_MAX} 件まで受理"),
+            format!("Accept up to {APPROVAL_BATCH_MAX} that passed every check"),
         )
     };
     html! {
@@ -116,7 +116,7 @@ fn actions(page: &Page, dossiers: &[Dossier], is_whole: bool) -> Markup {
                 button { (accept) }
             }
         }
-        @if dossiers.iter().any(|dossier| Stage::DECIDED.contains(&dossier.standing.stage)) {
+        @if dossiers.iter().any(|dossier| Stage::DECIDED.contains(&dossier.status.stage)) {
             form.actions.spaced method="post" action="/applications/continue" {
                 (page.token()) button { (page.t("自分の担当分を進める", "Continue with my part")) }
             }
@@ -129,30 +129,38 @@ async fn show(State(app): State<Arc<App>>, Path(id): Path<String>, page: Page) -
     Ok(page.show(Tab::Applications, dossier.application.name.as_str(), &application::view(&page, &dossier)))
 }
 
-async fn accept_all(State(app): State<Arc<App>>, _: Submission) -> Reply {
+async fn accept_all(State(app): State<Arc<App>>, _: PostedForm) -> Reply {
     let mut dossiers = registrar(&app)?.dossiers(&[Stage::Review]).await?;
     dossiers.retain(Dossier::has_passed);
-    let sitting =
-        Sitting::accept_some(app.inbox().await?, registrar(&app)?, dossiers, SITTING_MAX, &app.officer).await?;
-    offer(&app, Tab::Applications, text!("申請を受理", "Accept applications"), sitting, None).await
+    let approval_batch =
+        ApprovalBatch::accept_some(app.inbox().await?, registrar(&app)?, dossiers, APPROVAL_BATCH_MAX, &app.officer)
+            .await?;
+    offer(&app, Tab::Applications, text!("申請を受理", "Accept applications"), approval_batch, None).await
 }
 
-async fn accept(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
+async fn accept(State(app): State<Arc<App>>, Path(id): Path<String>, form: PostedForm) -> Reply {
     let (dossiers, checked) = (vec![registrar(&app)?.dossier(&id).await?], note(&form, "checked")?);
-    let sitting =
-        Sitting::accept(app.inbox().await?, registrar(&app)?, dossiers, checked.as_ref(), &app.officer).await?;
-    offer(&app, Tab::Applications, text!("申請を受理", "Accept applications"), sitting, checked).await
+    let approval_batch =
+        ApprovalBatch::accept(app.inbox().await?, registrar(&app)?, dossiers, checked.as_ref(), &app.officer).await?;
+    offer(&app, Tab::Applications, text!("申請を受理", "Accept applications"), approval_batch, checked).await
 }
 
-async fn refuse(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
+async fn refuse(State(app): State<Arc<App>>, Path(id): Path<String>, form: PostedForm) -> Reply {
     let (dossiers, reason): (_, Note) = (vec![registrar(&app)?.dossier(&id).await?], form.text("reason").parse()?);
-    let sitting = Sitting::refuse(app.inbox().await?, registrar(&app)?, dossiers, &reason, &app.officer).await?;
-    offer(&app, Tab::Applications, text!("申請を却下", "Refuse the application"), sitting, Some(reason)).await
+    let approval_batch =
+        ApprovalBatch::refuse(app.inbox().await?, registrar(&app)?, dossiers, &reason, &app.officer).await?;
+    offer(&app, Tab::Applications, text!("申請を却下", "Refuse the application"), approval_batch, Some(reason)).await
 }
 
-async fn resume(State(app): State<Arc<App>>, form: Submission) -> Reply {
+async fn resume(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
     let (only, inbox, registrar) = (form.optional("id")?, app.inbox().await?, registrar(&app)?);
-    let sitting = Sitting::resume_ready(inbox, registrar, only, SITTING_MAX, &app.officer).await?;
-    offer(&app, Tab::Applications, text!("申請の処理を進める", "Continue the accepted applications"), sitting, None)
-        .await
+    let approval_batch = ApprovalBatch::resume_ready(inbox, registrar, only, APPROVAL_BATCH_MAX, &app.officer).await?;
+    offer(
+        &app,
+        Tab::Applications,
+        text!("申請の処理を進める", "Continue the accepted applications"),
+        approval_batch,
+        None,
+    )
+    .await
 }

@@ -20,9 +20,9 @@ use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::fields::Fields;
 use crate::jobs::{Done, Download};
-use crate::offers::Offer;
+use crate::offers::ApprovalOffer;
 use crate::page::{Page, Tab};
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 use crate::widgets::{Paging, Tone, banner, empty, english, input, select, subtabs, time};
 use crate::words;
 
@@ -51,10 +51,10 @@ fn locked(page: &Page) -> Markup {
     }
 }
 
-async fn unlock(State(app): State<Arc<App>>, page: Page, form: Submission) -> Reply {
+async fn unlock(State(app): State<Arc<App>>, page: Page, form: PostedForm) -> Reply {
     let (own, desk) = (Arc::clone(&app), app.known_desk());
     let back = Some(form.text("back")).filter(|back| is_local(back)).unwrap_or(&page.path).to_owned();
-    let offer = Offer::new(Tab::Audit, text!("監査ログの照会の許可", "Unlock the audit logs")).details(|page| {
+    let offer = ApprovalOffer::new(Tab::Audit, text!("監査ログの照会の許可", "Unlock the audit logs")).details(|page| {
         html! {
             h2 { (page.t("あなたの鍵が署名する内容", "What your key will sign")) }
             p.card {

@@ -12,7 +12,7 @@ use warifu_client::files::json_bytes;
 use warifu_desk::batch::{self, BatchRequest, EnrolmentPlan, Holders, Input, List, Status};
 use warifu_desk::directory::Search;
 use warifu_desk::orders::{Attachment, OrderError, may_deal};
-use warifu_desk::{Plan, Request, StopWait};
+use warifu_desk::{OrderPlan, Request, StopWait};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::strict::Unconverted;
 use warifu_protocol::wire::CredentialState;
@@ -25,10 +25,10 @@ use super::{batch_lines, jobs, keys, reasons};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::{Done, Job};
-use crate::offers::Offer;
+use crate::offers::ApprovalOffer;
 use crate::orders::with_plan;
 use crate::page::{Page, Tab};
-use crate::submission::{Submission, no_file};
+use crate::posted_form::{PostedForm, no_file};
 use crate::widgets::{Tone, banner, english, select};
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -237,7 +237,7 @@ pub(super) fn key_fields(page: &Page, cluster: &ClusterRecord) -> Markup {
 }
 
 /// Starts the dry run of an enrolment, which leads to its review.
-pub(super) fn start_enrolment(app: &Arc<App>, tab: Tab, list: List, form: &Submission) -> Reply {
+pub(super) fn start_enrolment(app: &Arc<App>, tab: Tab, list: List, form: &PostedForm) -> Reply {
     let (own, size) = (Arc::clone(app), key_size(form.text("suite"))?);
     let dealer = (!form.text("dealer").is_empty()).then(|| app.officer.id.clone());
     app.start(tab, Kind::of("enrol")?.title(), move |job| enrol(own, list, size, dealer, job))
@@ -248,12 +248,12 @@ pub(super) fn licence_field(page: &Page) -> Markup {
 }
 
 /// Reads a form with certificates and a [`licence_field`].
-pub(super) fn installation(form: &Submission) -> Result<BatchRequest, Failure> {
+pub(super) fn installation(form: &PostedForm) -> Result<BatchRequest, Failure> {
     let change_licence = !form.text("change-licence").is_empty();
     Ok(BatchRequest::Certificates { files: inputs(form)?, intermediates: Vec::new(), change_licence })
 }
 
-async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Submission) -> Reply {
+async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: PostedForm) -> Reply {
     let (kind, own) = (Kind::of(&key)?, Arc::clone(&app));
     let list = || {
         Ok::<_, Failure>(List { input: inputs(&form)?.swap_remove(0), as_written: !form.text("as-written").is_empty() })
@@ -379,14 +379,14 @@ async fn enrol(
     let offer = with_plan(
         preview(&job, lines, (job.tab == Tab::Batches).then_some(reading)),
         inbox,
-        Plan::new(orders, Attachment::None),
+        OrderPlan::new(orders, Attachment::None),
     )
     .await?;
     Ok(Done::forward(app.offers.add(offer).path()))
 }
 
-fn preview(job: &Job, all: Vec<batch::Line>, reading: Option<String>) -> Offer {
-    Offer::new(job.tab, job.title.clone()).details(move |page| {
+fn preview(job: &Job, all: Vec<batch::Line>, reading: Option<String>) -> ApprovalOffer {
+    ApprovalOffer::new(job.tab, job.title.clone()).details(move |page| {
         html! {
             p { (page.t("まだ何も実行していません。承認すると、次のとおり処理します。", "Nothing has been done yet. This is what happens when it is approved.")) " " a href="#orders" { (page.t("署名する内容へ", "Go to the orders")) } }
             (batch_lines::view(page, &all))
@@ -432,13 +432,13 @@ fn zip(files: impl IntoIterator<Item = Input>) -> Result<Vec<u8>, Failure> {
 }
 
 /// Returns the form's files, of which there is at least one.
-pub(super) fn inputs(form: &Submission) -> Result<Vec<Input>, Failure> {
+pub(super) fn inputs(form: &PostedForm) -> Result<Vec<Input>, Failure> {
     let files = form.files.iter().map(|file| Input { name: file.name.clone(), bytes: file.bytes.clone() });
     if form.files.is_empty() { Err(no_file()) } else { Ok(files.collect()) }
 }
 
 /// Reads a free text that may be left empty.
-pub(super) fn note(form: &Submission, field: &str) -> Result<Option<Note>, Failure> {
+pub(super) fn note(form: &PostedForm, field: &str) -> Result<Option<Note>, Failure> {
     Ok(Some(form.text(field)).filter(|text| !text.is_empty()).map(str::parse).transpose()?)
 }
 

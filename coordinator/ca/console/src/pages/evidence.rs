@@ -8,14 +8,14 @@ use axum::routing::{get, post};
 use maud::html;
 use warifu_desk::audit::{add_pin_check, evidence};
 use warifu_pages::Text;
-use warifu_report::{Verdict, Verification, is_report};
+use warifu_report::{ReportVerdict, Verification, is_report};
 
 use super::audit::{reader, show};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::Done;
 use crate::page::{Page, Tab};
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 use crate::widgets::{Tone, badge, english, plain, table};
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -50,7 +50,7 @@ async fn ask_for_document(State(app): State<Arc<App>>, page: Page) -> Reply {
     Ok(show(&page, &content))
 }
 
-async fn prove(State(app): State<Arc<App>>, form: Submission) -> Reply {
+async fn prove(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
     let (auditor, document) = (app.auditor().ok_or_else(Failure::gone)?, form.file("document")?.bytes.clone());
     app.start(Tab::Audit, Text::new("署名の証拠", "Evidence for a signature"), move |job| async move {
         let bytes = evidence::prove_either(&auditor, &document, None, &job).await?;
@@ -58,7 +58,7 @@ async fn prove(State(app): State<Arc<App>>, form: Submission) -> Reply {
     })
 }
 
-async fn verify(State(app): State<Arc<App>>, form: Submission) -> Reply {
+async fn verify(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
     let (desk, file) = (app.known_desk(), form.file("file")?.bytes.clone());
     let document = if is_report(&file) { None } else { Some(form.file("document")?.bytes.clone()) };
     app.start(Tab::Audit, Text::new("検証", "Verification"), move |_| async move {
@@ -79,11 +79,13 @@ async fn verify(State(app): State<Arc<App>>, form: Submission) -> Reply {
 
 fn verdict(verification: Verification) -> Done {
     let words = |verdict| match verdict {
-        Verdict::Proved => (Tone::Good, Text::new("確認済み", "Proved")),
-        Verdict::Absent => (Tone::Bad, Text::new("このクラスターの署名ではありません", "Not made by this cluster")),
-        Verdict::Incomplete => (Tone::Warning, Text::new("不完全", "Incomplete")),
-        Verdict::Unsupported => (Tone::Warning, Text::new("未対応の形式", "Unsupported format")),
-        Verdict::Refuted => (Tone::Bad, Text::new("不一致", "Refuted")),
+        ReportVerdict::Proved => (Tone::Good, Text::new("確認済み", "Proved")),
+        ReportVerdict::Absent => {
+            (Tone::Bad, Text::new("このクラスターの署名ではありません", "Not made by this cluster"))
+        }
+        ReportVerdict::Incomplete => (Tone::Warning, Text::new("不完全", "Incomplete")),
+        ReportVerdict::Unsupported => (Tone::Warning, Text::new("未対応の形式", "Unsupported format")),
+        ReportVerdict::Refuted => (Tone::Bad, Text::new("不一致", "Refuted")),
     };
     let (tone, text) = words(verification.verdict);
     Done::new(text).tone(tone).details(move |page| {

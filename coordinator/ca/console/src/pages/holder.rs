@@ -46,15 +46,15 @@ async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<Stri
     let named = reference.row(&app.client).await?;
     let (record, trail) =
         tokio::join!(PersonRecord::ask(&app.sites, &named.holder), audit::trail_of(&app, &page, &named.holder));
-    let careers = record.as_ref().map(|record| record.credentials.as_slice()).unwrap_or_default();
-    let row = match careers.last().map(|career| &career.keys.holder) {
+    let histories = record.as_ref().map(|record| record.credentials.as_slice()).unwrap_or_default();
+    let row = match histories.last().map(|history| &history.keys.holder) {
         Some(latest) if named.state == CredentialState::Destroyed || latest.credential == named.credential => {
             latest.clone()
         }
         Some(_) | None => named,
     };
     let (client, id) = (&app.client, row.credential);
-    let earlier = careers.iter().map(|career| career.keys.holder.credential).filter(|one| *one != id);
+    let earlier = histories.iter().map(|history| history.keys.holder.credential).filter(|one| *one != id);
     let credentials = Vec::from_iter(earlier.chain([id]));
     let desk = app.known_desk();
     let (keys, validity, credential, related, sessions) = tokio::join!(

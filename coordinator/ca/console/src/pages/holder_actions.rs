@@ -24,10 +24,10 @@ use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::fields::{Fields, encode};
 use crate::jobs::Download;
-use crate::offers::Offer;
+use crate::offers::ApprovalOffer;
 use crate::orders::{offer_order, offer_order_for, with_plan};
 use crate::page::{Page, Tab};
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 use crate::widgets::{Tone, banner, shortened};
 use crate::words;
 
@@ -39,7 +39,7 @@ async fn act(
     State(app): State<Arc<App>>,
     Path((credential, action)): Path<(String, String)>,
     query: Fields,
-    form: Submission,
+    form: PostedForm,
 ) -> Reply {
     let credential: CredentialId = credential.parse().map_err(|_| Failure::not_found())?;
     // The page had the credential from a coordinator, so a stop names the holder whom the officer saw.
@@ -88,7 +88,7 @@ async fn act(
 
 async fn destroy(app: &App, credential: CredentialId, holder: Option<Name>, reason: StopReason) -> Reply {
     let command = OrderCommand::Destroy { credential };
-    let (offer, inbox) = (Offer::new(Tab::Holders, words::kind(command.kind())), app.inbox_for(true).await?);
+    let (offer, inbox) = (ApprovalOffer::new(Tab::Holders, words::kind(command.kind())), app.inbox_for(true).await?);
     let request = match holder {
         Some(holder) => Request::StopOfHolder { command, holder },
         None => Request::order(command),
@@ -103,7 +103,7 @@ async fn destroy(app: &App, credential: CredentialId, holder: Option<Name>, reas
     Ok(app.offer(offer))
 }
 
-async fn close_session(State(app): State<Arc<App>>, form: Submission) -> Reply {
+async fn close_session(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
     offer_order(&app, Tab::Lists, OrderCommand::CloseSession { session: form.required("session")? }).await
 }
 
@@ -136,8 +136,8 @@ pub(super) fn view(page: &Page, row: &HolderRow, summary: &KeySummary) -> Markup
     };
     let is_asked = |action: &str| page.query.text("do") == action;
     let has_leaked = summary.stops.marked_since(row.key).is_some();
-    let standing = summary.stops.marks.iter().filter(|mark| mark.withdrawal.is_none());
-    let marked = BTreeSet::from_iter(standing.map(|mark| mark.key));
+    let status = summary.stops.marks.iter().filter(|mark| mark.withdrawal.is_none());
+    let marked = BTreeSet::from_iter(status.map(|mark| mark.key));
     html! {
         @if is_alive && !row.cards.is_empty() {
             details open[is_asked("lost-card")] {

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 use warifu_desk::person::{CertificateState, PersonRecord, Retirement};
 use warifu_desk::renewal::{KeySummary, suite_name};
 use warifu_pages::{Explain as _, Localize as _};
-use warifu_protocol::career::{Career, NameKind};
+use warifu_protocol::credential_history::{CredentialHistory, NameKind};
 use warifu_protocol::renewal::NextKey;
 use warifu_protocol::{Sha256, UnixMillis};
 
@@ -22,7 +22,7 @@ pub(super) fn owed(page: &Page, record: Option<&PersonRecord>) -> Markup {
         );
         return banner(Tone::Warning, &html! { (text) });
     };
-    let owed = Vec::from_iter(record.credentials.iter().flat_map(|career| career.owed_revocations(page.now)));
+    let owed = Vec::from_iter(record.credentials.iter().flat_map(|history| history.owed_revocations(page.now)));
     let tone = match record.retirement {
         None if owed.is_empty() => return html! {},
         Some(Retirement::Done) => Tone::Good,
@@ -80,7 +80,7 @@ pub(super) fn certificates(page: &Page, record: &PersonRecord) -> Markup {
             badge(tone, &state.localize(page.language)),
         ]
     });
-    let unrecorded = record.credentials.iter().flat_map(|career| &career.unrecorded_certificates).map(|hash| {
+    let unrecorded = record.credentials.iter().flat_map(|history| &history.unrecorded_certificates).map(|hash| {
         let state = badge(Tone::Warning, page.t("記録なし：認証局で確認", "not recorded: ask the CA"));
         vec![html! { "SHA-256 " (short(hash)) }, html! {}, html! {}, html! {}, state]
     });
@@ -99,12 +99,12 @@ pub(super) fn certificates(page: &Page, record: &PersonRecord) -> Markup {
 
 /// Renders all her keys. `summary` has the receipts for the former keys of her latest credential.
 pub(super) fn keys(page: &Page, record: &PersonRecord, summary: &KeySummary) -> Markup {
-    let rows = record.credentials.iter().rev().flat_map(|career| key_rows(page, career, summary));
+    let rows = record.credentials.iter().rev().flat_map(|history| key_rows(page, history, summary));
     table(&page.t(["鍵", "種類", "期間", "状態"], ["Key", "Suite", "Period", "State"]), rows)
 }
 
-fn key_rows(page: &Page, career: &Career, summary: &KeySummary) -> Vec<Vec<Markup>> {
-    let (holder, keys) = (&career.keys.holder, &career.keys.keys);
+fn key_rows(page: &Page, history: &CredentialHistory, summary: &KeySummary) -> Vec<Vec<Markup>> {
+    let (holder, keys) = (&history.keys.holder, &history.keys.keys);
     let row = |key: Option<Sha256>, suite: &str, period: Markup, state: Markup| {
         vec![key.as_ref().map(short).unwrap_or_default(), html! { span.whole { (plain(suite)) } }, period, state]
     };
@@ -113,9 +113,9 @@ fn key_rows(page: &Page, career: &Career, summary: &KeySummary) -> Vec<Vec<Marku
         row(key, &suite_name(Some(next.bits)), day(next.since), badge(Tone::Neutral, state))
     };
     let mut rows = Vec::from_iter(keys.next.iter().map(|next| unused(next, page.t("次の鍵", "Next key"))));
-    let since = keys.former.last().map(|former| former.switched_at).or(career.enrolled_at);
+    let since = keys.former.last().map(|former| former.switched_at).or(history.enrolled_at);
     let state = words::state_badge(page.language, holder.state);
-    rows.push(row(holder.key, holder.suite.as_deref().unwrap_or_default(), period(since, career.ended_at), state));
+    rows.push(row(holder.key, holder.suite.as_deref().unwrap_or_default(), period(since, history.ended_at), state));
     rows.extend(keys.former.iter().rev().map(|former| {
         let lines = summary.former.iter().filter(|one| one.key.handle == former.handle).flat_map(|one| one.lines());
         let state = html! {
@@ -129,7 +129,7 @@ fn key_rows(page: &Page, career: &Career, summary: &KeySummary) -> Vec<Vec<Marku
 
 /// Renders the rows of the cards that are no longer bound.
 pub(super) fn ended_cards(page: &Page, record: &PersonRecord) -> Vec<Vec<Markup>> {
-    let ended = record.credentials.iter().flat_map(|career| &career.ended_cards).rev();
+    let ended = record.credentials.iter().flat_map(|history| &history.ended_cards).rev();
     Vec::from_iter(ended.map(|card| {
         vec![
             html! { @if let Some(kind) = card.kind { (words::card(page.language, kind)) } },

@@ -22,10 +22,10 @@ use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, Reference, S
 use super::{application, review};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
-use crate::offers::Offer;
+use crate::offers::ApprovalOffer;
 use crate::orders::{self, deal, holders_of, is_dealer, outcome, send};
 use crate::page::{Page, Tab};
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 use crate::widgets::{
     Paging, Tone, badge, banner, empty, english, facts, joined, plain, remarks, search, subtabs, table, time,
 };
@@ -202,7 +202,7 @@ async fn offer(
     mut items: Vec<Item>,
     officer: &OfficerEntry,
     registrar: Option<RegistrarClient>,
-) -> Result<Offer, Failure> {
+) -> Result<ApprovalOffer, Failure> {
     let behind = hold_back_unverified(&inbox, registrar.as_ref(), &mut items).await.map_err(|unchecked| unchecked.0);
     let registrar = registrar.filter(|_| behind.as_ref().is_ok_and(|dossiers| !dossiers.is_empty()));
     for item in &mut items {
@@ -216,7 +216,7 @@ async fn offer(
         items.iter().filter(|item| fits(item, officer)).cloned().collect::<Vec<_>>()
     };
     let (to_approve, to_deal) = (those(Item::may_approve), those(Item::may_deal));
-    let (batch, offer) = (items[0].batch, Offer::new(Tab::Inbox, title(&items)));
+    let (batch, offer) = (items[0].batch, ApprovalOffer::new(Tab::Inbox, title(&items)));
     let may_decline = items.iter().any(|item| is_declinable(item, &inbox, officer));
     let all = orders_of(&items);
     let offer =
@@ -270,7 +270,7 @@ fn applications_view(page: &Page, behind: &Result<Vec<Dossier>, Text>) -> Markup
     }
 }
 
-async fn decline(State(app): State<Arc<App>>, Path(batch): Path<String>, form: Submission) -> Reply {
+async fn decline(State(app): State<Arc<App>>, Path(batch): Path<String>, form: PostedForm) -> Reply {
     let reason: Note = form.text("reason").parse()?;
     let (inbox, mut items) = read(&app, &batch).await?;
     items.retain(|item| is_declinable(item, &inbox, &app.officer));
@@ -278,7 +278,7 @@ async fn decline(State(app): State<Arc<App>>, Path(batch): Path<String>, form: S
         return Err(Failure::gone());
     }
     let shown = reason.clone();
-    let offer = Offer::new(Tab::Inbox, text!("指示の却下", "Decline")).details(move |page| {
+    let offer = ApprovalOffer::new(Tab::Inbox, text!("指示の却下", "Decline")).details(move |page| {
         banner(Tone::Warning, &html! { (page.t("次の指示を却下します。理由: ", "You decline the orders below. Reason: ")) strong { (plain(shown.as_str())) } })
     });
     let offer = offer.orders_to_read(inbox.desk(), &orders_of(&items)).await?.button(text!("却下する", "Decline"));

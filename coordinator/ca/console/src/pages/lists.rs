@@ -21,7 +21,7 @@ use crate::failure::{Failure, Reply};
 use crate::jobs::Download;
 use crate::orders::offer_order;
 use crate::page::{Page, Tab};
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 use crate::widgets::{Paging, ROWS_PER_PAGE, Tone, badge, day, empty, input, plain, short, subtabs, table, time};
 use crate::words;
 
@@ -47,7 +47,7 @@ async fn list(State(app): State<Arc<App>>, page: Page, Path(list): Path<String>)
     }
 }
 
-async fn end(State(app): State<Arc<App>>, Path(list): Path<String>, form: Submission) -> Reply {
+async fn end(State(app): State<Arc<App>>, Path(list): Path<String>, form: PostedForm) -> Reply {
     match list.as_str() {
         "facilities" => {
             prepare(&app, Tab::Lists, words::kind("facility-ended"), BatchRequest::EndFacility(form.required("id")?))

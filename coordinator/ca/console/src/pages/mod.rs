@@ -3,6 +3,7 @@
 mod acts;
 mod application;
 mod applications;
+mod approval_batch;
 mod audit;
 mod batch_lines;
 mod batches;
@@ -24,7 +25,6 @@ mod report;
 mod review;
 mod router;
 mod runbooks;
-mod sitting;
 #[cfg(test)]
 mod tests;
 mod work;

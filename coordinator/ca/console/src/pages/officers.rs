@@ -16,10 +16,10 @@ use super::holder_actions::row_button;
 use super::runbooks;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
-use crate::offers::Offer;
+use crate::offers::ApprovalOffer;
 use crate::orders::with_plan;
 use crate::page::{Page, Tab};
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 use crate::widgets::{Tone, badge, banner, lines, select, table};
 use crate::words;
 
@@ -31,7 +31,7 @@ async fn list(State(app): State<Arc<App>>, page: Page) -> Reply {
     Ok(page.show(Tab::Officers, page.t("担当者", "Officers"), &view(&page, &app.desk().await?.cluster)))
 }
 
-async fn change(State(app): State<Arc<App>>, form: Submission) -> Reply {
+async fn change(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
     let inbox = app.inbox().await?;
     let desk = inbox.desk();
     let entry = |role: Option<OfficerRole>| {
@@ -60,7 +60,7 @@ async fn change(State(app): State<Arc<App>>, form: Submission) -> Reply {
     roster::preview(desk, &command).await?;
     let version = desk.cluster.version_for(&command);
     let plan = desk.plan(Request::Order { command, version }, &Silent).await?;
-    Ok(app.offer(with_plan(Offer::new(Tab::Officers, title), inbox, plan).await?))
+    Ok(app.offer(with_plan(ApprovalOffer::new(Tab::Officers, title), inbox, plan).await?))
 }
 
 pub(super) fn view(page: &Page, cluster: &ClusterRecord) -> Markup {

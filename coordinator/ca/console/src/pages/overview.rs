@@ -13,7 +13,7 @@ use warifu_desk::generation::QueueNote;
 use warifu_desk::renewal::{CountNote, counts_to_show};
 use warifu_pages::{Explain as _, Language, text};
 use warifu_protocol::health::{KeyAlgorithm, RefreshProgress};
-use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
+use warifu_protocol::recovery_status::{Recoverable, RecoveryStatus};
 use warifu_protocol::{ClusterRecord, UnixMillis};
 
 use super::problems::{CrlAge, Problem, node_state, problems, remedy};
@@ -154,7 +154,7 @@ pub(super) fn roster_view(page: &Page, roster: &Assessment) -> Markup {
 }
 
 /// Shows whether the cluster could be recovered.
-pub(super) fn recovery_view(page: &Page, light: &RecoveryLight) -> Markup {
+pub(super) fn recovery_view(page: &Page, light: &RecoveryStatus) -> Markup {
     let tone = match light.state {
         Recoverable::No => Tone::Bad,
         _ if light.is_green(page.now) => Tone::Good,

@@ -9,7 +9,7 @@ use maud::{Markup, html};
 use warifu_desk::batch::{Input, List};
 use warifu_desk::directory::{CredentialRef, HolderRow, Tabular, csv};
 use warifu_desk::orders::Attachment;
-use warifu_desk::{Plan, Request, Silent};
+use warifu_desk::{OrderPlan, Request, Silent};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_pki::folding::half_width;
 use warifu_protocol::directory::Naming;
@@ -18,10 +18,10 @@ use warifu_protocol::{CredentialId, Note, OrderCommand, SubjectFields, SubjectFi
 use super::batches::{key_fields, note, start_enrolment};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
-use crate::offers::Offer;
+use crate::offers::ApprovalOffer;
 use crate::orders::with_plan;
 use crate::page::{Page, Tab};
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 use crate::widgets::{Tone, remarks};
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -29,7 +29,7 @@ pub(super) fn routes() -> Router<Arc<App>> {
 }
 
 /// The form as a list of one line, so that it gets every check of a list.
-impl Tabular for &Submission {
+impl Tabular for &PostedForm {
     const HEADER: &'static [&'static str] = &["holder", "common_name", "serial_number", "kanji", "kana"];
 
     fn cells(&self) -> Vec<String> {
@@ -51,7 +51,7 @@ async fn ask(State(app): State<Arc<App>>, page: Page) -> Reply {
     Ok(page.show(Tab::Holders, page.t("加入者を 1 名登録", "Enrol one holder"), &content))
 }
 
-async fn enrol(State(app): State<Arc<App>>, form: Submission) -> Reply {
+async fn enrol(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
     let input = Input { name: "form".to_owned(), bytes: csv(&[&form]) };
     start_enrolment(&app, Tab::Holders, List { input, as_written: true }, &form)
 }
@@ -66,7 +66,7 @@ pub(super) fn names(page: &Page, row: Option<&HolderRow>) -> Markup {
 }
 
 /// Offers the orders for the names that the form changes.
-pub(super) async fn rename(app: &App, credential: CredentialId, form: &Submission) -> Reply {
+pub(super) async fn rename(app: &App, credential: CredentialId, form: &PostedForm) -> Reply {
     let (inbox, row) = (app.inbox().await?, app.sites.credential(&CredentialRef::Credential(credential)).await?);
     let (old, latin): (_, String) = (&row.subject, form.text("common_name").chars().map(half_width).collect());
     let wrong = |error: SubjectFieldsError| {
@@ -92,7 +92,7 @@ pub(super) async fn rename(app: &App, credential: CredentialId, form: &Submissio
         "承認の後、証明書を更新してください。それまでの署名には、以前の氏名の証明書が付きます。",
         "Renew the certificate after the approval. Until then, signatures carry the certificate with the earlier name."
     )];
-    let offer = Offer::new(Tab::Holders, text!("氏名の変更", "Rename"))
+    let offer = ApprovalOffer::new(Tab::Holders, text!("氏名の変更", "Rename"))
         .details(move |page| remarks(Tone::Info, page.language, &advice));
-    Ok(app.offer(with_plan(offer, inbox, Plan::new(orders, Attachment::None)).await?))
+    Ok(app.offer(with_plan(offer, inbox, OrderPlan::new(orders, Attachment::None)).await?))
 }

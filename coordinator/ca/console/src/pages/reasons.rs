@@ -8,7 +8,7 @@ use warifu_protocol::stop_reason::StopReason;
 
 use crate::failure::Failure;
 use crate::page::Page;
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 
 pub(super) fn choice(page: &Page, label: &str) -> Markup {
     html! {
@@ -29,7 +29,7 @@ pub(super) fn fields(page: &Page, label: &str) -> Markup {
     }
 }
 
-pub(super) fn chosen(form: &Submission) -> Result<StopReason, Failure> {
+pub(super) fn chosen(form: &PostedForm) -> Result<StopReason, Failure> {
     match form.text("reason-kind") {
         "" => Ok(StopReason::Other),
         word => named_reason(word).ok_or_else(|| {
@@ -42,7 +42,7 @@ pub(super) fn chosen(form: &Submission) -> Result<StopReason, Failure> {
 }
 
 /// Returns the reason and its note as a list's column has them.
-pub(super) fn written(form: &Submission) -> Result<Option<Note>, Failure> {
+pub(super) fn written(form: &PostedForm) -> Result<Option<Note>, Failure> {
     let text = match (chosen(form)?, form.text("reason")) {
         (StopReason::Other, "") => return Ok(None),
         (StopReason::Other, note) => note.to_owned(),

@@ -16,7 +16,7 @@ use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::Done;
 use crate::page::{Page, Tab};
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 use crate::widgets::{Tone, badge, plain, table};
 
 pub(super) fn routes() -> Router<Arc<App>> {
@@ -42,7 +42,7 @@ async fn ask_for_period(State(app): State<Arc<App>>, page: Page) -> Reply {
     Ok(show(&page, &content))
 }
 
-async fn prepare(State(app): State<Arc<App>>, page: Page, form: Submission) -> Reply {
+async fn prepare(State(app): State<Arc<App>>, page: Page, form: PostedForm) -> Reply {
     let auditor = app.auditor().ok_or_else(Failure::gone)?;
     let (Some(from), Some(to)) = (form.start("from")?, form.end("to")?) else {
         return Err(Failure::input(Text::new("期間を入力してください。", "Enter the period.")));

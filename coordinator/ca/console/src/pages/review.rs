@@ -12,9 +12,9 @@ use warifu_pages::{Explain as _, text};
 
 use crate::app::App;
 use crate::failure::{Failure, Reply};
-use crate::offers::{Offer, Stage};
+use crate::offers::{ApprovalOffer, Stage};
 use crate::page::Page;
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/review/{id}", get(review).post(approve))
@@ -26,7 +26,7 @@ async fn review(State(app): State<Arc<App>>, page: Page, Path(id): Path<String>)
 }
 
 /// Shows an offer, or the job that it has become.
-pub(super) async fn show(app: &App, page: &Page, offer: &Offer) -> Response {
+pub(super) async fn show(app: &App, page: &Page, offer: &ApprovalOffer) -> Response {
     let stage = offer.stage.lock().await;
     if let Some(job) = &stage.job {
         return Redirect::to(job).into_response();
@@ -39,7 +39,7 @@ pub(super) async fn show(app: &App, page: &Page, offer: &Offer) -> Response {
     page.show(offer.tab, offer.title.get(page.language), &content)
 }
 
-fn form(page: &Page, offer: &Offer, stage: &Stage, is_on_token: bool) -> Markup {
+fn form(page: &Page, offer: &ApprovalOffer, stage: &Stage, is_on_token: bool) -> Markup {
     let officer = &page.officer.id;
     let label = match is_on_token {
         true => page.t(format!("{officer} のトークンの PIN"), format!("PIN of the token of {officer}")),
@@ -63,7 +63,7 @@ fn form(page: &Page, offer: &Offer, stage: &Stage, is_on_token: bool) -> Markup 
     }
 }
 
-async fn approve(State(app): State<Arc<App>>, Path(id): Path<String>, form: Submission) -> Reply {
+async fn approve(State(app): State<Arc<App>>, Path(id): Path<String>, form: PostedForm) -> Reply {
     let offer = app.offers.find(&id)?;
     // A double click drops the first request, whose attempt must still come to its end.
     tokio::spawn(async move {
@@ -79,7 +79,7 @@ async fn approve(State(app): State<Arc<App>>, Path(id): Path<String>, form: Subm
 }
 
 /// Tries the passphrase once, and starts the offer's work if it opens the key.
-async fn attempt(app: &Arc<App>, offer: &Offer, stage: &mut Stage, form: Submission) -> Result<(), Failure> {
+async fn attempt(app: &Arc<App>, offer: &ApprovalOffer, stage: &mut Stage, form: PostedForm) -> Result<(), Failure> {
     let file = app.key_file.clone();
     let key = tokio::task::spawn_blocking(move || open_key(&file, &form)).await.map_err(Failure::other)??;
     let (work, own) = (stage.work.take().ok_or_else(Failure::gone)?, Arc::clone(app));
@@ -92,7 +92,7 @@ async fn attempt(app: &Arc<App>, offer: &Offer, stage: &mut Stage, form: Submiss
     Ok(())
 }
 
-fn open_key(file: &OfficerKeyFile, form: &Submission) -> Result<OfficerKey, Failure> {
+fn open_key(file: &OfficerKeyFile, form: &PostedForm) -> Result<OfficerKey, Failure> {
     let passphrase = Passphrase::new(form.raw("passphrase").to_owned()).map_err(OfficerKeyError::from);
     passphrase.and_then(|passphrase| file.open(&passphrase)).map_err(|error| {
         let cause = error.japanese();

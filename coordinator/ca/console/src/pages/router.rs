@@ -14,15 +14,15 @@ use warifu_pages::loopback::{protect_page, protect_response};
 use warifu_pages::{Language, negotiate_language};
 
 use super::{
-    applications, audit, batches, evidence, holder, holder_actions, holders, inbox, jobs, lists, officers, overview,
-    person, report, review, runbooks, sitting, work,
+    applications, approval_batch, audit, batches, evidence, holder, holder_actions, holders, inbox, jobs, lists,
+    officers, overview, person, report, review, runbooks, work,
 };
 use crate::access::{ENTRANCE, cookies, set_cookie};
 use crate::app::App;
 use crate::failure::Failure;
 use crate::fields::Fields;
 use crate::page::{Page, STYLE_PATH, locked};
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 
 pub(crate) fn router(app: Arc<App>) -> Router {
     let pages = Router::new()
@@ -31,7 +31,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
         .merge(runbooks::routes())
         .merge(inbox::routes())
         .merge(applications::routes())
-        .merge(sitting::routes())
+        .merge(approval_batch::routes())
         .merge(holders::routes())
         .merge(holder::routes())
         .merge(holder_actions::routes())
@@ -144,7 +144,7 @@ fn local_path(uri: &Uri) -> String {
     format!("/{}", uri.path().trim_start_matches(['/', '\\']))
 }
 
-async fn leave(State(app): State<Arc<App>>, _: Submission) -> Redirect {
+async fn leave(State(app): State<Arc<App>>, _: PostedForm) -> Redirect {
     app.access.leave();
     app.set_auditor(None);
     Redirect::to("/")

@@ -14,8 +14,8 @@ use maud::{Markup, html};
 use pulldown_cmark::{Event, Parser, Tag};
 use warifu_api::{AuthenticatorView, CredentialEvent, CredentialView, NodeReport, StatusAnswer, SuiteReport};
 use warifu_application::{
-    Application, Dossier, Doubt, Findings, Identity, Licence, LicenceAnswer, LicenceSource, LicenceVerdict, Signer,
-    SignerKind, Stage, Standing, Task,
+    Application, ApplicationSigner, ApplicationStatus, Dossier, Doubt, Findings, Identity, Licence, LicenceAnswer,
+    LicenceSource, LicenceVerdict, SignerKind, Stage, Task,
 };
 use warifu_desk::audit::{Coverage, EventRow, HeardLog, SearchResult, Source};
 use warifu_desk::batch::{Line, Status};
@@ -30,7 +30,7 @@ use warifu_protocol::audit_query::Labels;
 use warifu_protocol::backup::BackupFault;
 use warifu_protocol::health::RefreshProgress;
 use warifu_protocol::limits::HOUR_MILLIS;
-use warifu_protocol::recovery_light::{LackingSite, Recoverable, RecoveryLight};
+use warifu_protocol::recovery_status::{LackingSite, Recoverable, RecoveryStatus};
 use warifu_protocol::renewal::{GeneratedKey, NextKey};
 use warifu_protocol::wire::{CredentialState, CrlView, NodeStatus};
 use warifu_protocol::{
@@ -192,7 +192,7 @@ fn holder_of(rows: usize) -> Holder {
         }
     };
     Holder {
-        record: PersonRecord::of(vec![person_page::career(row.clone())], NOW),
+        record: PersonRecord::of(vec![person_page::history(row.clone())], NOW),
         validity: Vec::new(),
         keys: KeySummary { is_known: true, ..KeySummary::default() },
         origin: Some(OriginNote::Proved { nodes: "1, 2, 3".to_owned() }),
@@ -300,7 +300,7 @@ fn dossier(number: usize) -> Dossier {
         handover: None,
     };
     Dossier {
-        standing: Standing {
+        status: ApplicationStatus {
             outlook: None,
             id: id(number),
             stage: Stage::Review,
@@ -311,7 +311,7 @@ fn dossier(number: usize) -> Dossier {
         },
         portal: name("portal"),
         application,
-        signer: Signer {
+        signer: ApplicationSigner {
             kind: SignerKind::Jpki,
             identity: Identity { name: Some(label(number)), ..Identity::default() },
             certificate: id(number),
@@ -471,7 +471,7 @@ fn overview_is_green_only_for_a_fresh_point_apart_from_the_data_disks() {
         (Recoverable::Unknown, None, "warning", "確認できていません", "UNKNOWN"),
     ] {
         let lacking = vec![LackingSite { node: warifu_testkit::node(3), reason: BackupFault::JournalFailing }];
-        let light = RecoveryLight { state, recoverable_from: at, lacking, ..RecoveryLight::default() };
+        let light = RecoveryStatus { state, recoverable_from: at, lacking, ..RecoveryStatus::default() };
         let [ja, en] = [Language::Japanese, Language::English]
             .map(|language| overview::recovery_view(&page(language, ""), &light).into_string());
         assert!(japanese_text(&ja).contains(japanese), "{ja}");
@@ -523,7 +523,7 @@ fn every_runbook_and_every_link_between_them_is_built_in() {
 
 #[test]
 fn recorded_notes_are_translated_and_an_officers_words_are_kept() {
-    for note in dossier(1).possible_notes().into_iter().chain([warifu_application::Verdict::another_person()]) {
+    for note in dossier(1).possible_notes().into_iter().chain([warifu_application::OfficerVerdict::another_person()]) {
         assert!(japanese_text(&notes::shown(Language::Japanese, note.as_str())).contains("申請"), "{note}");
         assert_eq!(notes::shown(Language::English, note.as_str()), note.as_str());
     }

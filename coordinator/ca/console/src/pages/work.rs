@@ -10,7 +10,7 @@ use warifu_desk::directory::csv;
 use warifu_desk::renewal::OwedRevocation;
 use warifu_desk::work::{Extent, Gap, Row, Step, Target, Topic, WorkList};
 use warifu_protocol::UnixMillis;
-use warifu_protocol::career::{DuePlace, Duty};
+use warifu_protocol::credential_history::{DuePlace, Duty};
 
 use super::jobs::download;
 use super::overview;
@@ -116,7 +116,7 @@ fn nothing(page: &Page, list: &WorkList) -> Markup {
     })
 }
 
-/// Renders the officer's rows on this page, in the form that begins a sitting.
+/// Renders the officer's rows on this page, in the form that begins an approval batch.
 fn own_rows(page: &Page, own: &[&Row]) -> Markup {
     html! {
         form method="post" action="/sitting" {

@@ -196,7 +196,7 @@ async fn an_order_that_the_nodes_refuse_fails_only_its_own_row_of_a_sitting() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_sitting_doubts_a_batch_only_if_an_order_is_hidden() {
+async fn batch_is_doubted_only_if_an_order_is_hidden() {
     let fixture = Fixture::entered().await;
     let mut entries = [1, 2].map(|number| fixture.entry(number, resume(number), None));
     let batch = warifu_protocol::batch_of(&[entries[0].digest, entries[1].digest]);

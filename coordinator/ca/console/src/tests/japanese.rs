@@ -73,7 +73,7 @@ async fn folding_the_english_hides_no_holder_key_setting_or_warning() {
         holder: name(&format!("dr-{number}")),
         subject: SubjectFields::new("JP", None, "Hanako Iryo", format!("70000{number}")).expect("a subject"),
     }));
-    let (old, key) = (cluster.officers[0].clone(), warifu_testkit::Signer::ed25519(99).public());
+    let (old, key) = (cluster.officers[0].clone(), warifu_testkit::TestSigner::ed25519(99).public());
     let roster = |change| members(&cluster, change).expect("a change");
     let mut policy = cluster.policy.clone();
     (policy.clock_skew_millis_max, policy.destroy_after_revocation_millis) = (30_001, Some(0));

@@ -14,7 +14,7 @@ use warifu_protocol::{
     SubjectFields, Threshold,
 };
 use warifu_testkit::{
-    Ca, NOW, Officers, Signer, assert_each_variant, golden, hc_roles, name, node_entry, order_body, statement,
+    Ca, NOW, Officers, TestSigner, assert_each_variant, golden, hc_roles, name, node_entry, order_body, statement,
     unapproved,
 };
 
@@ -171,7 +171,7 @@ fn with_too_many_nodes_for_rsa(mut desk: Desk) -> String {
 async fn with_known_holders(fixture: &Fixture, desk: &Desk) -> String {
     let row = sample_row(1);
     let credential = row.credential;
-    let statement = statement(desk.cluster.cluster, credential, Signer::ed25519(7).public(), NOW);
+    let statement = statement(desk.cluster.cluster, credential, TestSigner::ed25519(7).public(), NOW);
     let session = statement.session();
     let named = NamedHolder { holder: name("dr-2"), subject: Some(row.subject.clone()) };
     fixture.script.lock().holder = Some(row);

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures::{StreamExt as _, stream};
 use warifu_api::retry::patiently;
-use warifu_application::{Dossier, Doubt, Hold, RegistrarClient, RegistrarError, Stage, Verdict};
+use warifu_application::{Dossier, Doubt, Hold, OfficerVerdict, RegistrarClient, RegistrarError, Stage};
 use warifu_client::error::ErrorKind;
 use warifu_facts::applications::{Obstacle, carries_out, credentials_of};
 use warifu_pages::{Explain as _, Text, text};
@@ -27,11 +27,11 @@ pub struct Unchecked(pub Text);
 
 /// Returns the reason why an application that the officer has `read` cannot go on as it is now.
 pub(super) fn change(read: &Dossier, fresh: &Dossier) -> Option<LeftOut> {
-    let reason = match (&fresh.standing.refusal, &fresh.findings.hold) {
+    let reason = match (&fresh.status.refusal, &fresh.findings.hold) {
         (Some(refusal), _) => {
             Text::new(refusal.japanese(), format!("{}: {}", refusal.reason.code(), refusal.english()))
         }
-        _ if matches!(fresh.standing.stage, Stage::Withdrawal | Stage::Refused) => fresh.standing.text(),
+        _ if matches!(fresh.status.stage, Stage::Withdrawal | Stage::Refused) => fresh.status.text(),
         (_, Some(hold @ Hold::Unchecked(_))) => return Some(LeftOut::new(read, hold.text(), ErrorKind::Unknown)),
         (_, Some(hold @ Hold::Failed(_))) => hold.text(),
         _ if fresh.has_more_doubts_than(read) => {
@@ -54,7 +54,7 @@ pub async fn hold_back(registrar: &RegistrarClient, items: &mut [Item]) -> Resul
         return Ok(Vec::new());
     }
     let places = |dossier: &Dossier| {
-        let own = orders.get(&dossier.standing.credential).into_iter().flatten();
+        let own = orders.get(&dossier.status.credential).into_iter().flatten();
         Vec::from_iter(own.filter(|(_, command)| carries_out(command, dossier)).map(|(place, _)| *place))
     };
     let decided = registrar.all(&Stage::DECIDED).await?;
@@ -62,7 +62,7 @@ pub async fn hold_back(registrar: &RegistrarClient, items: &mut [Item]) -> Resul
         .applications
         .into_iter()
         .filter(|dossier| !places(dossier).is_empty())
-        .partition(|dossier| dossier.standing.stage == Stage::Withdrawal);
+        .partition(|dossier| dossier.status.stage == Stage::Withdrawal);
     match registrar.check(&running).await {
         Ok(fresh) => running = fresh,
         Err(error) => {
@@ -72,13 +72,13 @@ pub async fn hold_back(registrar: &RegistrarClient, items: &mut [Item]) -> Resul
     running.append(&mut refused);
     let mut held = Vec::new();
     for dossier in &running {
-        let is_refused = matches!(dossier.standing.stage, Stage::Withdrawal | Stage::Refused);
+        let is_refused = matches!(dossier.status.stage, Stage::Withdrawal | Stage::Refused);
         let reason =
-            if is_refused { Some(dossier.standing.text()) } else { dossier.findings.hold.as_ref().map(Hold::text) };
+            if is_refused { Some(dossier.status.text()) } else { dossier.findings.hold.as_ref().map(Hold::text) };
         held.extend(reason.map(|reason| (places(dossier), about(dossier, reason))));
     }
     for credential in
-        decided.damaged_credentials.iter().filter(|id| running.iter().all(|one| one.standing.credential != **id))
+        decided.damaged_credentials.iter().filter(|id| running.iter().all(|one| one.status.credential != **id))
     {
         let places = orders.get(credential).into_iter().flatten().map(|(place, _)| *place).collect();
         held.push((
@@ -95,8 +95,8 @@ pub async fn hold_back(registrar: &RegistrarClient, items: &mut [Item]) -> Resul
     Ok(running)
 }
 
-/// Blocks each handover that waits for approvals. It has no notice period, and only a sitting for its application compares
-/// the applicant with the holder.
+/// Blocks each handover that waits for approvals. It has no notice period, and only an approval batch for its
+/// application compares the applicant with the holder.
 pub(super) fn hold_back_handovers(items: &mut [Item]) {
     for item in items.iter_mut().filter(|item| item.state == InboxState::Waiting) {
         if matches!(item.command(), Some(OrderCommand::BindByHandover { .. })) {
@@ -181,7 +181,7 @@ pub async fn hold_back_unverified(
         Err(error) => stated.into_iter().map(|dossier| (dossier, Some(error.text()))).collect(),
     };
     let faults: BTreeMap<_, _> =
-        judged.iter().filter_map(|(one, fault)| Some((one.standing.credential, about(one, fault.clone()?)))).collect();
+        judged.iter().filter_map(|(one, fault)| Some((one.status.credential, about(one, fault.clone()?)))).collect();
     for item in items.iter_mut().filter(|item| item.state.is_open()) {
         let credentials = item.command().filter(|command| is_irreversible(command)).map(credentials_of);
         if let Some(fault) = credentials.into_iter().flatten().find_map(|id| faults.get(&id)) {
@@ -212,6 +212,6 @@ pub(super) fn is_irreversible(command: &OrderCommand) -> bool {
 /// Returns true if a verified dossier has an acceptance. One without an officer's word does not cover doubts, which the
 /// registrar may have hidden from her.
 pub(super) fn is_accepted(dossier: &Dossier) -> bool {
-    let covers = |verdict: &Verdict| matches!(verdict, Verdict::Accept { checked } if checked.is_some() || dossier.doubts.is_empty());
+    let covers = |verdict: &OfficerVerdict| matches!(verdict, OfficerVerdict::Accept { checked } if checked.is_some() || dossier.doubts.is_empty());
     dossier.decisions.iter().any(|signed| covers(&signed.decision.verdict))
 }

@@ -1,25 +1,25 @@
-//! A sitting for rows of the work list: applications at any stage, and batches of the inbox.
+//! An approval batch for rows of the work list: applications at any stage, and batches of the inbox.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use warifu_application::{Dossier, DossierPage, RegistrarClient, Stage, Verdict};
+use warifu_application::{Dossier, DossierPage, OfficerVerdict, RegistrarClient, Stage};
 use warifu_client::error::ErrorKind;
 use warifu_facts::applications::{Obstacle, carries_out};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{CredentialId, OfficerEntry, OrderCommand, Sha256};
 
+use super::approval_batch::{ApprovalBatch, doubts};
 use super::checks::{Unchecked, change, hold_back_applicants, hold_back_handovers, is_accepted, is_irreversible};
+use super::duplicates::{asks_for_keys, moot};
 use super::error::ApplicationError;
 use super::orders::{Agenda, Selection};
 use super::outcome::{LeftOut, Row, RowState};
-use super::sitting::{Sitting, doubts};
-use super::spares::{asks_for_keys, moot};
 use super::survey::Survey;
 use crate::inbox::{Inbox, Item, Scope};
 use crate::progress::Silent;
 
-/// The time for each of the two steps that need the registrar, if the sitting also has a stop.
+/// The time for each of the two steps that need the registrar, if the approval batch also has a stop.
 const BESIDE_STOP_DEADLINE: Duration = Duration::from_secs(10);
 
 type Failure = (ErrorKind, Text);
@@ -58,7 +58,7 @@ impl Open {
             Ok(DossierPage { applications, damaged_credentials, .. }) => {
                 open.damaged = damaged_credentials;
                 for dossier in applications {
-                    open.by_credential.entry(dossier.standing.credential).or_default().push(dossier);
+                    open.by_credential.entry(dossier.status.credential).or_default().push(dossier);
                 }
             }
             Err(error) => open.failure = Some(error),
@@ -70,7 +70,7 @@ impl Open {
     fn behind(&self, item: &Item) -> Vec<Sha256> {
         let Some(command) = item.command() else { return Vec::new() };
         let named = item.credentials().into_iter().filter_map(|id| self.by_credential.get(&id)).flatten();
-        named.filter(|one| one.standing.stage != Stage::Review && carries_out(command, one)).map(Dossier::id).collect()
+        named.filter(|one| one.status.stage != Stage::Review && carries_out(command, one)).map(Dossier::id).collect()
     }
 
     /// Returns true if the order may carry out an application that cannot be read.
@@ -91,12 +91,12 @@ impl Open {
         }
         let mut chosen =
             Vec::from_iter(self.by_credential.values().flatten().filter(|one| ids.contains(&one.id())).cloned());
-        chosen.sort_by_key(|one| one.standing.received_at);
+        chosen.sort_by_key(|one| one.status.received_at);
         chosen
     }
 }
 
-impl Sitting {
+impl ApprovalBatch {
     /// Prepares all that the officer can do for these rows now: it accepts the applications that passed every check,
     /// continues the decided ones, and approves the batches. It waits for nothing, and a row that fails holds up no other.
     pub async fn of_rows(
@@ -112,23 +112,23 @@ impl Sitting {
         let has_stop = items.iter().any(|item| choice.batches.contains(&item.batch) && item.is_stop_for(officer));
         let open = Open::read(registrar.as_ref(), has_stop).await;
         let chosen = open.chosen(choice, &items);
-        let mut sitting = Self::new(inbox.clone(), None, Vec::new(), Agenda::default());
+        let mut approval_batch = Self::new(inbox.clone(), None, Vec::new(), Agenda::default());
         if let Some(registrar) = registrar.filter(|_| !chosen.is_empty()) {
             match in_time(has_stop, Box::pin(Self::of_applications(inbox, registrar, &chosen, officer))).await {
-                Ok(prepared) => sitting = prepared,
+                Ok(prepared) => approval_batch = prepared,
                 Err((kind, text)) => {
-                    sitting.left_out.extend(chosen.iter().map(|one| LeftOut::new(one, text.clone(), kind)))
+                    approval_batch.left_out.extend(chosen.iter().map(|one| LeftOut::new(one, text.clone(), kind)))
                 }
             }
         }
-        sitting.isolates = true;
-        sitting.note_differences(choice, &chosen, &open);
-        sitting.add_batches(choice, items, &open, officer).await;
-        let approved = BTreeSet::from_iter(sitting.batches.own.iter().map(|item| item.batch));
+        approval_batch.isolates = true;
+        approval_batch.note_differences(choice, &chosen, &open);
+        approval_batch.add_batches(choice, items, &open, officer).await;
+        let approved = BTreeSet::from_iter(approval_batch.batches.own.iter().map(|item| item.batch));
         listed.retain(|item| approved.contains(&item.batch));
         listed.sort_by_key(|item| item.batch);
-        sitting.posted = listed;
-        Ok(sitting)
+        approval_batch.posted = listed;
+        Ok(approval_batch)
     }
 
     async fn of_applications(
@@ -141,22 +141,22 @@ impl Sitting {
         let mut left_out = Vec::new();
         let checked = registrar.check(chosen).await?;
         for (read, fresh) in chosen.iter().zip(checked) {
-            match change(read, &fresh).filter(|_| read.standing.stage != Stage::Withdrawal) {
+            match change(read, &fresh).filter(|_| read.status.stage != Stage::Withdrawal) {
                 Some(reason) => left_out.push(reason),
                 None => passed.push(fresh),
             }
         }
-        passed.sort_by_key(|one| one.standing.stage != Stage::Review);
+        passed.sort_by_key(|one| one.status.stage != Stage::Review);
         let mut survey = Survey::take(&inbox, &registrar, passed).await?;
-        survey.block(|dossier| match dossier.standing.stage {
+        survey.block(|dossier| match dossier.status.stage {
             Stage::Review => doubts(dossier).map(|doubts| Obstacle::CheckNeeded { doubts }),
             _ => (!is_accepted(dossier)).then_some(Obstacle::NotAccepted),
         });
-        let mut sitting = Self::of(inbox, registrar, &survey, officer, Selection::Rows).await?;
-        let undecided = sitting.dossiers.iter().filter(|one| one.standing.stage == Stage::Review);
-        sitting.verdicts = undecided.map(|one| (one.id(), Verdict::Accept { checked: None })).collect();
-        sitting.left_out.extend(left_out);
-        Ok(sitting)
+        let mut approval_batch = Self::of(inbox, registrar, &survey, officer, Selection::Rows).await?;
+        let undecided = approval_batch.dossiers.iter().filter(|one| one.status.stage == Stage::Review);
+        approval_batch.verdicts = undecided.map(|one| (one.id(), OfficerVerdict::Accept { checked: None })).collect();
+        approval_batch.left_out.extend(left_out);
+        Ok(approval_batch)
     }
 
     /// Marks the applications that she did not choose, and those that she chose in vain.

@@ -9,9 +9,9 @@ use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED, ORDER_SPARE};
 use warifu_pages::{Explain as _, Text};
 use warifu_protocol::{InboxState, Sha256};
 
+use super::duplicates::{RequestedChanges, asks_for_keys, is_unapplied};
 use super::error::ApplicationError;
 use super::orders::Agenda;
-use super::spares::{Wishes, asks_for_keys, is_unapplied};
 use crate::inbox::{Inbox, Item, Scope};
 use crate::orders::{OrderError, OrderFile, StopWait};
 use crate::progress::Progress;
@@ -33,7 +33,7 @@ pub(super) struct Delivered {
     pub(super) items: Vec<Item>,
     pub(super) failed: Vec<(OrderFile, ErrorKind, Text)>,
     /// Orders that were posted first and stand in for new ones, but that the officer does not approve.
-    pub(super) rivals: Vec<Item>,
+    pub(super) competing: Vec<Item>,
 }
 
 #[derive(Clone, Copy)]
@@ -70,7 +70,7 @@ impl Delivery<'_> {
     /// Declines, approves and posts the orders, and then deals the keys that wait for this officer.
     pub(super) async fn send(self, agenda: &mut Agenda) -> Result<Delivered, ApplicationError> {
         let mut done = Delivered::default();
-        let read = Wishes::of(&agenda.new);
+        let read = RequestedChanges::of(&agenda.new);
         if !agenda.new.is_empty() {
             self.give_way(agenda, &read, &mut done).await?;
         }
@@ -84,7 +84,7 @@ impl Delivery<'_> {
         self.change(Change::Approve(&to_approve), &mut done).await?;
         if !agenda.new.is_empty() {
             self.change(Change::Post(&agenda.new), &mut done).await?;
-            self.take_back_spares(agenda, &read, &mut done).await?;
+            self.withdraw_duplicates(agenda, &read, &mut done).await?;
         }
         for item in std::mem::take(&mut done.items) {
             if item.may_deal(self.key.officer()) {
@@ -98,7 +98,7 @@ impl Delivery<'_> {
 
     /// Returns the orders that officers have posted since the agenda was written, and before its own. An inbox that cannot be
     /// read shows none, which at worst leaves a spare order.
-    async fn rivals(self, agenda: &Agenda, own: &BTreeSet<Sha256>) -> Vec<Item> {
+    async fn competing(self, agenda: &Agenda, own: &BTreeSet<Sha256>) -> Vec<Item> {
         let is_alive = |item: &Item| {
             !matches!(item.state, InboxState::Declined { .. } | InboxState::Expired | InboxState::Outdated { .. })
         };
@@ -110,44 +110,55 @@ impl Delivery<'_> {
     }
 
     /// Drops the new orders that were posted while the officer was reading, and has her approve those instead.
-    async fn give_way(self, agenda: &mut Agenda, read: &Wishes, done: &mut Delivered) -> Result<(), ApplicationError> {
+    async fn give_way(
+        self,
+        agenda: &mut Agenda,
+        read: &RequestedChanges,
+        done: &mut Delivered,
+    ) -> Result<(), ApplicationError> {
         let commands = agenda.new.iter().map(|order| &order.0.body.command);
         let keyless = BTreeSet::from_iter(commands.filter(|command| asks_for_keys(command)).flat_map(credentials_of));
         let has_keys = |item: &Item| item.command().is_some_and(asks_for_keys);
-        let mut rivals = self.rivals(agenda, &BTreeSet::new()).await;
-        rivals.retain(|item| {
+        let mut competing = self.competing(agenda, &BTreeSet::new()).await;
+        competing.retain(|item| {
             is_covered(item, read) || (has_keys(item) && item.credentials().iter().any(|id| keyless.contains(id)))
         });
-        let posted = Wishes::of(rivals.iter().flat_map(|item| &item.order));
+        let posted = RequestedChanges::of(competing.iter().flat_map(|item| &item.order));
         agenda.new.retain(|order| !posted.cover(order));
-        let taken = BTreeSet::from_iter(rivals.iter().filter(|item| has_keys(item)).flat_map(Item::credentials));
+        let taken = BTreeSet::from_iter(competing.iter().filter(|item| has_keys(item)).flat_map(Item::credentials));
         agenda.leave_out(self.inbox.desk(), &(&taken & &keyless)).await?;
-        agenda.seen.extend(rivals.iter().map(|item| item.digest));
-        agenda.own.extend(self.join(rivals, read, done));
+        agenda.seen.extend(competing.iter().map(|item| item.digest));
+        agenda.own.extend(self.join(competing, read, done));
         Ok(())
     }
 
     /// Two officers can post in the same moment. The inbox puts their orders in sequence, and the later one gives way.
-    async fn take_back_spares(self, agenda: &Agenda, read: &Wishes, done: &mut Delivered) -> Result<(), OrderError> {
+    async fn withdraw_duplicates(
+        self,
+        agenda: &Agenda,
+        read: &RequestedChanges,
+        done: &mut Delivered,
+    ) -> Result<(), OrderError> {
         let own = BTreeSet::from_iter(agenda.new.iter().map(|order| order.0.body.digest()));
-        let mut rivals = self.rivals(agenda, &own).await;
-        let posted = Wishes::of(rivals.iter().flat_map(|item| &item.order));
-        let is_spare = |item: &mut Item| own.contains(&item.digest) && is_unapplied(item) && is_covered(item, &posted);
-        let spares = Vec::from_iter(done.items.extract_if(.., is_spare));
-        let named = BTreeSet::from_iter(spares.iter().flat_map(Item::credentials));
-        rivals.retain(|item| item.credentials().iter().any(|id| named.contains(id)));
+        let mut competing = self.competing(agenda, &own).await;
+        let posted = RequestedChanges::of(competing.iter().flat_map(|item| &item.order));
+        let is_duplicate =
+            |item: &mut Item| own.contains(&item.digest) && is_unapplied(item) && is_covered(item, &posted);
+        let duplicates = Vec::from_iter(done.items.extract_if(.., is_duplicate));
+        let named = BTreeSet::from_iter(duplicates.iter().flat_map(Item::credentials));
+        competing.retain(|item| item.credentials().iter().any(|id| named.contains(id)));
         let kept = done.items.len();
-        self.change(Change::Decline(&spares, ORDER_SPARE), done).await?;
+        self.change(Change::Decline(&duplicates, ORDER_SPARE), done).await?;
         done.items.truncate(kept);
-        let joined = self.join(rivals, read, done);
+        let joined = self.join(competing, read, done);
         self.change(Change::Approve(&joined), done).await
     }
 
-    /// Returns the rivals that need the officer's approval and ask for nothing but what she has read.
-    fn join(self, mut rivals: Vec<Item>, read: &Wishes, done: &mut Delivered) -> Vec<Item> {
-        done.rivals
-            .extend(rivals.extract_if(.., |item| !item.may_approve(self.key.officer()) || !is_covered(item, read)));
-        rivals
+    /// Returns the competing orders that need the officer's approval and ask for nothing but what she has read.
+    fn join(self, mut competing: Vec<Item>, read: &RequestedChanges, done: &mut Delivered) -> Vec<Item> {
+        done.competing
+            .extend(competing.extract_if(.., |item| !item.may_approve(self.key.officer()) || !is_covered(item, read)));
+        competing
     }
 
     /// Nodes refuse a whole change for one order, so each order of a refused change is sent again on its own.
@@ -190,6 +201,6 @@ const fn kind_of(error: &OrderError) -> ErrorKind {
     if matches!(error, OrderError::InboxFalse { .. }) { ErrorKind::Unknown } else { error.kind() }
 }
 
-fn is_covered(item: &Item, wishes: &Wishes) -> bool {
-    item.order.as_ref().is_some_and(|order| wishes.cover(order))
+fn is_covered(item: &Item, requested: &RequestedChanges) -> bool {
+    item.order.as_ref().is_some_and(|order| requested.cover(order))
 }

@@ -1,4 +1,4 @@
-//! The errors of a sitting.
+//! The errors of an approval batch.
 
 use warifu_application::{KeyTerms, RegistrarError, Stage};
 use warifu_client::error::ErrorKind;

@@ -1,6 +1,6 @@
 //! The line on which an officer reads why an application is carried out or withdrawn.
 
-use warifu_application::{Application, Dossier, Doubt, Verdict};
+use warifu_application::{Application, Dossier, Doubt, OfficerVerdict};
 use warifu_facts::applications::verified_name;
 use warifu_pages::{Language, Text, notes, text};
 
@@ -39,11 +39,11 @@ pub(super) fn ground(dossier: &Dossier) -> Text {
     for signed in &dossier.decisions {
         let officer = &signed.decision.officer;
         parts.push(match &signed.decision.verdict {
-            Verdict::Accept { checked: None } => text!("{officer} が受理", "accepted by {officer}"),
-            Verdict::Accept { checked: Some(words) } => {
+            OfficerVerdict::Accept { checked: None } => text!("{officer} が受理", "accepted by {officer}"),
+            OfficerVerdict::Accept { checked: Some(words) } => {
                 text!("{officer} が受理：{words}", "accepted by {officer}: {words}")
             }
-            Verdict::Refuse { reason } => {
+            OfficerVerdict::Refuse { reason } => {
                 let shown = notes::shown(Language::Japanese, reason.as_str());
                 text!("{officer} が却下：{shown}", "REFUSED by {officer}: {reason}")
             }

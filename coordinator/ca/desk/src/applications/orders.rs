@@ -87,7 +87,7 @@ impl Agenda {
     }
 }
 
-/// The applications of a sitting.
+/// The applications of an approval batch.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Selection {
     /// Those that the officer accepts.
@@ -126,7 +126,7 @@ fn is_for(item: &Item, dossier: &Dossier) -> bool {
     item.state.is_open() && item.command().is_some_and(|command| carries_out(command, dossier))
 }
 
-fn is_spare(item: &Item) -> bool {
+fn is_duplicate(item: &Item) -> bool {
     matches!(&item.state, InboxState::Declined { reason, .. } if reason.as_str() == ORDER_SPARE)
 }
 
@@ -134,7 +134,7 @@ fn is_spare(item: &Item) -> bool {
 /// once. `items` are the orders for its credential, the oldest first.
 pub(crate) fn may_be_replayed(dossier: &Dossier, need: &Need, items: &[&Item]) -> bool {
     let is_under_way = items.iter().any(|item| is_for(item, dossier))
-        || items.iter().rfind(|item| !is_spare(item)).is_some_and(|item| item.state == InboxState::Expired);
+        || items.iter().rfind(|item| !is_duplicate(item)).is_some_and(|item| item.state == InboxState::Expired);
     matches!(need, Need::Orders(Changes { bind: true, annotate: false, .. }))
         && dossier.application.handover.is_none()
         && !is_under_way
@@ -153,7 +153,7 @@ fn key_request(enrolments: Vec<Enrolment>, terms: &Terms, officer: &Name) -> Req
 impl<'a> Planner<'a> {
     pub(super) fn new(inbox: &'a Inbox, officer: &'a OfficerEntry, listed: &'a [Item], selection: Selection) -> Self {
         let mut items = BTreeMap::<_, Vec<_>>::new();
-        for item in listed.iter().filter(|item| !is_spare(item)) {
+        for item in listed.iter().filter(|item| !is_duplicate(item)) {
             item.credentials().into_iter().for_each(|credential| items.entry(credential).or_default().push(item));
         }
         let agenda = Agenda { seen: listed.iter().map(|item| item.digest).collect(), ..Agenda::default() };
@@ -235,7 +235,7 @@ impl<'a> Planner<'a> {
     async fn plan_withdrawal(&mut self, dossier: &Dossier, need: &Need) -> Result<bool, ApplicationError> {
         let (before, mut declines) = (self.agenda.new.len() + self.agenda.own.len(), false);
         // The holder may have applied again, for the same name.
-        let is_past = dossier.standing.stage != Stage::Withdrawal || is_cluster_clear(dossier);
+        let is_past = dossier.status.stage != Stage::Withdrawal || is_cluster_clear(dossier);
         let may_be_later = |item: &Item| {
             is_past && matches!(item.command(), Some(OrderCommand::Rename { .. } | OrderCommand::RecordNames { .. }))
         };
@@ -281,7 +281,7 @@ impl<'a> Planner<'a> {
     /// Returns the reason why an officer declined the latest order for this application.
     fn objection(&self, dossier: &Dossier) -> Option<Text> {
         // With a later time of receipt, the registrar could hide declined orders. The signed acceptance bounds it.
-        let (received, skew) = (dossier.standing.received_at, self.desk.cluster.policy.clock_skew_millis_max);
+        let (received, skew) = (dossier.status.received_at, self.desk.cluster.policy.clock_skew_millis_max);
         let since = dossier.acceptance().map_or(received, |decision| received.min(decision.at.minus(skew)));
         let items = || self.items_of(dossier).filter(|item| item.posted_at >= since);
         let latest = items().map(|item| item.posted_at).max().filter(|_| self.selection != Selection::Named)?;
@@ -311,7 +311,7 @@ impl<'a> Planner<'a> {
                 .application
                 .subject()
                 .map_err(|refusal| OrderError::Unfit(RequestFault::Application(refusal)))?;
-            let credential = dossier.standing.credential;
+            let credential = dossier.status.credential;
             wanted.insert(credential, Enrolment { credential, holder: dossier.application.holder(), subject });
         }
         let mut enrolments = Vec::new();
@@ -344,7 +344,7 @@ impl<'a> Planner<'a> {
                 Some((item, None)) => {
                     let has_others = item.credentials().iter().any(|one| !wanted.contains_key(one));
                     if is_absent && has_others && self.selection.is_whole() && self.decline(item, APPLICATION_HELD) {
-                        enrolments.extend(wanted.get(&dossier.standing.credential).cloned());
+                        enrolments.extend(wanted.get(&dossier.status.credential).cloned());
                     } else {
                         let Text { ja, en } = item.order_status().text();
                         self.wait(
@@ -356,7 +356,7 @@ impl<'a> Planner<'a> {
                         );
                     }
                 }
-                None if is_absent => enrolments.extend(wanted.get(&dossier.standing.credential).cloned()),
+                None if is_absent => enrolments.extend(wanted.get(&dossier.status.credential).cloned()),
                 None => self.wait(dossier, Pause::Generation.text()),
             }
         }
@@ -414,7 +414,7 @@ impl<'a> Planner<'a> {
         }
         match self.desk.plan(Request::NextKeys { keys: keys.clone(), size }, &Silent).await {
             Ok(plan) => self.agenda.new.extend_from_slice(plan.orders()),
-            // Sites that cannot generate must not hold up the cards and certificates of this sitting.
+            // Sites that cannot generate must not hold up the cards and certificates of this approval batch.
             Err(error) => keys.iter().for_each(|one| self.wait(by_credential[&one.credential], error.text())),
         }
     }
@@ -484,6 +484,6 @@ impl<'a> Planner<'a> {
     }
 
     fn items_of(&self, dossier: &Dossier) -> impl Iterator<Item = &'a Item> + use<'a> {
-        self.items.get(&dossier.standing.credential).cloned().unwrap_or_default().into_iter()
+        self.items.get(&dossier.status.credential).cloned().unwrap_or_default().into_iter()
     }
 }

@@ -1,4 +1,4 @@
-//! The result of a sitting.
+//! The result of an approval batch.
 
 use serde::Serialize;
 use warifu_application::{Dossier, ReceiptNumber};
@@ -9,7 +9,7 @@ use warifu_protocol::{InboxState, Reference, Sha256};
 use crate::inbox::Item;
 use crate::orders::{OrderStatus, awaits_backup};
 
-/// What a sitting has done, and what it has not.
+/// What an approval batch has done, and what it has not.
 #[derive(Debug, Default)]
 pub struct Outcome {
     /// The applications whose decisions the registrar has recorded.
@@ -17,7 +17,8 @@ pub struct Outcome {
     /// The orders, as the inbox shows them afterwards.
     pub items: Vec<Item>,
     pub left_out: Vec<LeftOut>,
-    /// One line for each refusal that is unfinished, with who must act. A sitting for rows has only those that she signed for.
+    /// One line for each refusal that is unfinished, with who must act. An approval batch for rows has only those that
+    /// she signed for.
     pub unfinished: Vec<Text>,
     /// The result of each application and batch, the worst first.
     pub rows: Vec<Row>,

@@ -1,4 +1,4 @@
-//! The division of the decided applications into sittings.
+//! The division of the decided applications into approval batches.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
@@ -34,7 +34,7 @@ impl Part {
             let page = registrar.page(&Stage::DECIDED, after).await?;
             let until = end_of(&page, after);
             singles.extend(page.applications.iter().map(|one| (one.id(), after, until)));
-            credentials.extend(page.applications.iter().map(|one| one.standing.credential));
+            credentials.extend(page.applications.iter().map(|one| one.status.credential));
             after = until;
         }
         let orders = Vec::from_iter(inbox.list(Scope::Open).await?.iter().map(Item::credentials));
@@ -67,8 +67,8 @@ fn end_of(page: &DossierPage, after: i64) -> i64 {
     page.next.filter(|next| *next > after).unwrap_or(i64::MAX)
 }
 
-/// Groups the places of `credentials`. Those of one order stay together, even beyond the limit, because a sitting declines
-/// an order for keys that its applications do not account for.
+/// Groups the places of `credentials`. Those of one order stay together, even beyond the limit, because an approval
+/// batch declines an order for keys that its applications do not account for.
 fn groups(credentials: &[CredentialId], orders: &[Vec<CredentialId>], limit: NonZeroUsize) -> Vec<BTreeSet<usize>> {
     let (mut places, mut orders_of) = (BTreeMap::<_, Vec<usize>>::new(), BTreeMap::<_, Vec<_>>::new());
     credentials.iter().enumerate().for_each(|(place, credential)| places.entry(credential).or_default().push(place));
@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_applications_of_one_order_share_a_sitting() {
+    fn applications_of_one_order_stay_together() {
         let ids = |numbers: &[u8]| Vec::from_iter(numbers.iter().map(|number| CredentialId::new([*number; 16])));
         let limit = NonZeroUsize::new(2).expect("not zero");
         let found = groups(&ids(&[0, 1, 2, 3, 4, 5, 6]), &[ids(&[1, 4, 9]), ids(&[4, 5])], limit);

@@ -82,7 +82,7 @@ fn signer_of(dossier: &Dossier, original: &Submission, cluster: &ClusterRecord) 
     let faults = [
         (Sha256::new(sha256(&content)) != dossier.id(), "has the signed file of another application"),
         (signed != dossier.application, "differs from the file that was signed"),
-        (signed.binding.credential != dossier.standing.credential, "was signed for another credential"),
+        (signed.binding.credential != dossier.status.credential, "was signed for another credential"),
         (signed.cluster != cluster.cluster, "was signed for another cluster"),
     ];
     faults.into_iter().find(|(is_found, _)| *is_found).map_or(Ok(signer), |(_, fault)| Err(fault.to_owned()))

@@ -1,4 +1,4 @@
-//! Sittings for applications that are decided already.
+//! Approval batches for applications that are decided already.
 
 use std::num::NonZeroUsize;
 use std::time::{Duration, Instant};
@@ -8,19 +8,20 @@ use warifu_facts::applications::{Need, Obstacle};
 use warifu_pages::text;
 use warifu_protocol::{OfficerEntry, Sha256};
 
+use super::approval_batch::ApprovalBatch;
 use super::checks::is_accepted;
 use super::error::ApplicationError;
 use super::orders::Selection;
 use super::parts::Part;
 use super::registrar::terms;
-use super::sitting::Sitting;
 use super::survey::{Survey, needs};
 use crate::inbox::Inbox;
 use crate::progress::{Activity, Progress, Silent};
 
-/// The time for the next certificate to arrive. Applications that are later wait for another sitting.
+/// The time for the next certificate to arrive. Applications that are later wait for another approval batch.
 const CERTIFICATE_DEADLINE: Duration = Duration::from_secs(60);
-/// The time for keys that the sites are generating. A long queue takes hours, so the others wait for another sitting.
+/// The time for keys that the sites are generating. A long queue takes hours, so the others wait for another approval
+/// batch.
 const KEYS_DEADLINE: Duration = Duration::from_secs(60);
 /// The pause between two readings of the applications grows with their number, so the registrar serves about one page a second.
 const PAUSE_PER_APPLICATION: Duration = Duration::from_millis(7);
@@ -28,7 +29,7 @@ const PAUSE_MIN: Duration = Duration::from_millis(700);
 /// Well within the deadlines.
 const PAUSE_MAX: Duration = Duration::from_secs(20);
 
-impl Sitting {
+impl ApprovalBatch {
     /// Prepares the next orders of the decided applications, after waiting for the certificates that are on their way. It
     /// waits for keys only if the officer has nothing else to sign.
     ///
@@ -84,20 +85,20 @@ struct Resumption<'a> {
 }
 
 impl Resumption<'_> {
-    async fn some(&self, limit: NonZeroUsize) -> Result<Sitting, ApplicationError> {
+    async fn some(&self, limit: NonZeroUsize) -> Result<ApprovalBatch, ApplicationError> {
         let mut rest = Part::divide(&self.inbox, &self.registrar, limit).await?.into_iter();
         let mut skipped = None;
         loop {
             let part = rest.next().unwrap_or_else(|| Part::of(&[]));
-            let sitting = self.part(&part, Selection::All).await?.after(skipped);
-            if !sitting.is_empty() || rest.len() == 0 {
-                return Ok(Sitting { later: rest.map(|part| part.ids.len()).sum(), ..sitting });
+            let approval_batch = self.part(&part, Selection::All).await?.after(skipped);
+            if !approval_batch.is_empty() || rest.len() == 0 {
+                return Ok(ApprovalBatch { later: rest.map(|part| part.ids.len()).sum(), ..approval_batch });
             }
-            skipped = Some(sitting);
+            skipped = Some(approval_batch);
         }
     }
 
-    async fn part(&self, part: &Part, selection: Selection) -> Result<Sitting, ApplicationError> {
+    async fn part(&self, part: &Part, selection: Selection) -> Result<ApprovalBatch, ApplicationError> {
         let Self { inbox, registrar, .. } = self;
         let stored = part.read(registrar, &Stage::RUNNING).await?;
         stored.warnings().for_each(|warning| self.progress.warn(&warning));
@@ -107,13 +108,14 @@ impl Resumption<'_> {
             let dossiers = self.read(part, keys_until).await?;
             let mut survey = Survey::take(inbox, registrar, dossiers).await?;
             survey.block(|dossier| (!is_accepted(dossier)).then_some(Obstacle::NotAccepted));
-            let sitting = Sitting::of(inbox.clone(), registrar.clone(), &survey, self.officer, selection).await?;
+            let approval_batch =
+                ApprovalBatch::of(inbox.clone(), registrar.clone(), &survey, self.officer, selection).await?;
             // A key may have been finished since the applications were read.
             let is_coming = survey.terms.at_sites
                 && survey.applications.iter().any(|(_, need)| matches!(need, Need::Generation | Need::Certificate(_)));
             let deadline = self.waits_since.map(|since| since + KEYS_DEADLINE).filter(|end| Instant::now() < *end);
-            if !sitting.is_empty() || !is_coming || keys_until.is_some() || deadline.is_none() {
-                return Ok(sitting);
+            if !approval_batch.is_empty() || !is_coming || keys_until.is_some() || deadline.is_none() {
+                return Ok(approval_batch);
             }
             keys_until = deadline;
         }

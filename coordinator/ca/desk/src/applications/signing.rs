@@ -1,24 +1,24 @@
-//! The part of a sitting that uses the officer's key.
+//! The part of an approval batch that uses the officer's key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_application::{Dossier, Leftover, RegistrarClient, RegistrarError, SignedDecision, Stage, Verdict};
+use warifu_application::{Dossier, Leftover, OfficerVerdict, RegistrarClient, RegistrarError, SignedDecision, Stage};
 use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_facts::applications::{Need, credentials_of};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{CredentialId, Sha256};
 
+use super::approval_batch::{ApprovalBatch, checked_again};
 use super::delivery::{Delivered, Delivery};
 use super::error::ApplicationError;
 use super::outcome::{LeftOut, Outcome, Row, RowState, about};
-use super::sitting::{Sitting, checked_again};
 use super::survey::withdrawals;
 use crate::inbox::Item;
 use crate::orders::StopWait;
 use crate::progress::{Activity, Progress};
 
-impl Sitting {
+impl ApprovalBatch {
     /// Has the checks repeated and the decisions recorded. It then declines, approves and posts the orders, and deals the keys
     /// that wait for this officer. An application that fails a check holds up no other.
     pub async fn run(mut self, key: &OfficerKey, progress: &dyn Progress) -> Result<Outcome, ApplicationError> {
@@ -50,7 +50,7 @@ impl Sitting {
     ) -> Result<(), ApplicationError> {
         // The registrar itself repeats the checks of an acceptance, and takes none without the officer's word if it finds a doubt.
         let is_due = |one: &&Dossier| {
-            !self.withdraws(one) && self.verdicts.get(&one.id()) != Some(&Verdict::Accept { checked: None })
+            !self.withdraws(one) && self.verdicts.get(&one.id()) != Some(&OfficerVerdict::Accept { checked: None })
         };
         let due = Vec::from_iter(self.dossiers.iter().filter(is_due).cloned());
         let (_, changed) = checked_again(registrar, &due).await?;
@@ -87,9 +87,9 @@ impl Sitting {
     fn note_applications(&mut self, done: &Delivered) {
         // A refusal that waits for the CA can share its credential with a later application, whose orders these then are.
         let mut oldest_first = Vec::from_iter(&self.dossiers);
-        oldest_first.sort_by_key(|one| one.standing.received_at);
+        oldest_first.sort_by_key(|one| one.status.received_at);
         let mut owners = BTreeMap::<CredentialId, Sha256>::new();
-        owners.extend(oldest_first.iter().map(|one| (one.standing.credential, one.id())));
+        owners.extend(oldest_first.iter().map(|one| (one.status.credential, one.id())));
         let ids = |named: Vec<CredentialId>| Vec::from_iter(named.iter().filter_map(|id| owners.get(id).copied()));
         for item in &done.items {
             let declined = self.agenda.declined.contains_key(&item.digest);
@@ -106,14 +106,14 @@ impl Sitting {
             "先に起案された指示があるため、重ねて起案していません。",
             "an order for it was posted meanwhile, so no second one is needed"
         );
-        for id in ids(done.rivals.iter().flat_map(Item::credentials).collect()) {
+        for id in ids(done.competing.iter().flat_map(Item::credentials).collect()) {
             self.update(id, |row| row.note(RowState::Waiting, posted.clone()));
         }
     }
 
     fn withdraws(&self, dossier: &Dossier) -> bool {
-        dossier.standing.stage == Stage::Withdrawal
-            || matches!(self.verdicts.get(&dossier.id()), Some(Verdict::Refuse { .. }))
+        dossier.status.stage == Stage::Withdrawal
+            || matches!(self.verdicts.get(&dossier.id()), Some(OfficerVerdict::Refuse { .. }))
     }
 
     /// Returns the applications whose decisions the registrar has rejected.
@@ -136,8 +136,8 @@ impl Sitting {
             match registrar.decide(&signed).await {
                 Ok(_) => {
                     let decided = match verdict {
-                        Verdict::Accept { .. } => text!("受理を記録しました。", "the acceptance is recorded"),
-                        Verdict::Refuse { .. } => text!("却下を記録しました。", "the refusal is recorded"),
+                        OfficerVerdict::Accept { .. } => text!("受理を記録しました。", "the acceptance is recorded"),
+                        OfficerVerdict::Refuse { .. } => text!("却下を記録しました。", "the refusal is recorded"),
                     };
                     self.rows.entry(dossier.id()).and_modify(|row| row.note(RowState::Signed, decided));
                 }
@@ -157,8 +157,7 @@ impl Sitting {
         registrar: &RegistrarClient,
         touched: &BTreeSet<CredentialId>,
     ) -> Result<Vec<Text>, ApplicationError> {
-        let is_hers =
-            |one: &Dossier| self.verdicts.contains_key(&one.id()) || touched.contains(&one.standing.credential);
+        let is_hers = |one: &Dossier| self.verdicts.contains_key(&one.id()) || touched.contains(&one.status.credential);
         let mut refused = Vec::from_iter(
             self.dossiers.iter().filter(|one| self.withdraws(one) && (!self.isolates || is_hers(one))).cloned(),
         );
@@ -171,11 +170,11 @@ impl Sitting {
             let stored = registrar.dossier(&dossier.id().to_string()).await?;
             let left = match need {
                 Need::Withdrawal(left, _) if !left.is_empty() => left,
-                _ if stored.standing.stage == Stage::Refused => continue,
+                _ if stored.status.stage == Stage::Refused => continue,
                 _ => stored.findings.leftovers,
             };
             let Text { ja, en } = Leftover::all_texts(&left);
-            let line = match stored.standing.stage {
+            let line = match stored.status.stage {
                 Stage::Refused => text!(
                     "{ja}登録局はこれを把握していないため、各担当者が却下を繰り返してください。",
                     "{en}; the registrar does not know that, so each of them must repeat the refusal"

@@ -1,6 +1,6 @@
-//! The verified state of the applications of one sitting.
+//! The verified state of the applications of one approval batch.
 
-use warifu_application::{Dossier, Doubt, Leftover, RegistrarClient, RenewedKey, Stage, Task, Verdict};
+use warifu_application::{Dossier, Doubt, Leftover, OfficerVerdict, RegistrarClient, RenewedKey, Stage, Task};
 use warifu_client::clock::now;
 use warifu_facts::applications::{
     Changes, Need, Obstacle, Rules, cards, has_card, has_licence, leftovers, need, observe, placement,
@@ -36,7 +36,7 @@ impl Survey {
         let needs = needs(inbox, &terms, &dossiers).await?;
         let mut applications = Vec::with_capacity(dossiers.len());
         for ((mut dossier, need), distrust) in dossiers.into_iter().zip(needs).zip(distrust) {
-            let obstacle = match dossier.standing.stage {
+            let obstacle = match dossier.status.stage {
                 Stage::Withdrawal => refusal(&dossier).is_none().then_some(Obstacle::NotRefused),
                 _ => distrust.or_else(|| refusal(&dossier)),
             };
@@ -55,8 +55,8 @@ impl Survey {
                 compare_names(&mut dossier, row);
             }
             name_key(&mut dossier, &need);
-            // The sitting says what it waits for from the facts.
-            dossier.standing.outlook = None;
+            // The approval batch says what it waits for from the facts.
+            dossier.status.outlook = None;
             applications.push((dossier, need));
         }
         Ok(Self { applications, items, terms })
@@ -101,19 +101,20 @@ pub(super) async fn withdrawals(inbox: &Inbox, dossiers: &mut [Dossier]) -> Vec<
         let Some(observed) = observed.next() else { return Need::Withdrawal(vec![Leftover::Unknown], None) };
         // A registrar that was restored from a backup may not know what the application began.
         if observed.is_noted && !observed.is_void {
-            if dossier.standing.stage != Stage::Withdrawal && dossier.acceptance().is_none() {
+            if dossier.status.stage != Stage::Withdrawal && dossier.acceptance().is_none() {
                 (dossier.task, dossier.findings.existing) = (Task::FurtherCard, None);
             }
-            dossier.standing.stage = Stage::Withdrawal;
+            dossier.status.stage = Stage::Withdrawal;
         }
-        let is_begun = dossier.standing.stage == Stage::Withdrawal;
+        let is_begun = dossier.status.stage == Stage::Withdrawal;
         Need::Withdrawal(if is_begun { leftovers(dossier, &observed, now()) } else { Vec::new() }, observed.row)
     };
     dossiers.iter_mut().map(need).collect()
 }
 
 fn refusal(dossier: &Dossier) -> Option<Obstacle> {
-    let signed = dossier.decisions.iter().find(|signed| matches!(signed.decision.verdict, Verdict::Refuse { .. }))?;
+    let signed =
+        dossier.decisions.iter().find(|signed| matches!(signed.decision.verdict, OfficerVerdict::Refuse { .. }))?;
     Some(Obstacle::RefusalIgnored { officer: signed.decision.officer.clone() })
 }
 

@@ -4,7 +4,7 @@ use warifu_client::cluster::{RosterError, Trust};
 use warifu_client::error::chain;
 use warifu_pages::{Text, text};
 use warifu_protocol::RosterFile;
-use warifu_report::{Check, SignedReport, Verdict, Verification, is_report};
+use warifu_report::{Check, ReportVerdict, SignedReport, Verification, is_report};
 
 use super::Auditor;
 use super::evidence::{Absence, Evidence, verify_either};
@@ -27,14 +27,14 @@ pub fn add_pin_check(verification: &mut Verification, file: &[u8], trust: &Trust
         // The file's own checks have compared it with the genesis already.
         Ok(_) | Err(RosterError::Chain(_)) if !trust.has_own_pin() => return,
         Ok(_) => (
-            Verdict::Proved,
+            ReportVerdict::Proved,
             text!(
                 "ファイルの構成情報は、構成情報のピン {pin} と一致します。",
                 "the file's roster agrees with the roster pin {pin}"
             ),
         ),
         Err(RosterError::Pin(error)) => (
-            Verdict::Incomplete,
+            ReportVerdict::Incomplete,
             text!(
                 "構成情報のピンを確認できません。現在の構成情報と拠点の同意を指定して、検証し直してください。",
                 "{error}; verify again with the current roster and its consents"
@@ -43,7 +43,7 @@ pub fn add_pin_check(verification: &mut Verification, file: &[u8], trust: &Trust
         Err(error) => {
             let reason = chain(&error);
             (
-                Verdict::Refuted,
+                ReportVerdict::Refuted,
                 text!(
                     "ファイルの構成情報は、ジェネシスまたは手元の構成情報と矛盾します。",
                     "the file's roster is refused: {reason}"
@@ -51,7 +51,7 @@ pub fn add_pin_check(verification: &mut Verification, file: &[u8], trust: &Trust
             )
         }
     };
-    if verdict == Verdict::Proved {
+    if verdict == ReportVerdict::Proved {
         verification.checks.retain(|check| !check.is_warning());
     }
     verification.verdict = verification.verdict.max(verdict);

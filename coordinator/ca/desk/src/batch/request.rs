@@ -15,7 +15,7 @@ use super::stops::{self, Stop};
 use super::{bindings, certificates, names, next_keys, places, waiting};
 use crate::orders::{Attachment, OrderError};
 use crate::progress::Activity;
-use crate::{Desk, Plan, Progress};
+use crate::{Desk, OrderPlan, Progress};
 
 /// The changes that a batch is asked for.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -85,6 +85,6 @@ impl Desk {
         let (reading, repeats) = (draft.reading.take(), std::mem::take(&mut draft.repeats));
         let (mut lines, mut orders) = draft.finish();
         waiting::adopt(self, &mut lines, &mut orders).await?;
-        Ok(Batch { lines, plan: Plan::new(orders, Attachment::None), reading, repeats, results: BTreeMap::new() })
+        Ok(Batch { lines, plan: OrderPlan::new(orders, Attachment::None), reading, repeats, results: BTreeMap::new() })
     }
 }

@@ -16,14 +16,14 @@ use super::reason::Reason;
 use crate::facts::{Claim, Sites};
 use crate::orders::{Attachment, OrderError, Pace, Sent, SentStop, approvals_text, stop_text};
 use crate::receipts::ReceiptsFile;
-use crate::{Desk, Plan, Progress, StopWait};
+use crate::{Desk, OrderPlan, Progress, StopWait};
 
 /// A planned batch.
 #[derive(Debug)]
 pub struct Batch {
     pub lines: Vec<Line>,
     /// The orders of the planned lines.
-    pub plan: Plan,
+    pub plan: OrderPlan,
     /// A description of the list's format, if the batch has a list.
     pub reading: Option<String>,
     pub(super) repeats: Vec<Repeat>,
@@ -45,7 +45,7 @@ impl Batch {
     pub fn approve(&mut self, desk: &Desk, key: &OfficerKey) -> Result<(), OrderError> {
         let (mut orders, mut unfit, mut fits_any) = (Vec::new(), None, false);
         for order in self.plan.orders() {
-            let mut one = Plan::new(vec![order.clone()], Attachment::None);
+            let mut one = OrderPlan::new(vec![order.clone()], Attachment::None);
             match desk.approve(&mut one, key) {
                 Ok(()) | Err(OrderError::ApprovedAlready { .. }) => fits_any = true,
                 Err(error @ OrderError::OfficerRole { .. }) => unfit = Some(error),
@@ -53,7 +53,7 @@ impl Batch {
             }
             orders.extend_from_slice(one.orders());
         }
-        self.plan = Plan::new(orders, Attachment::None);
+        self.plan = OrderPlan::new(orders, Attachment::None);
         unfit.filter(|_| !fits_any).map_or(Ok(()), Err)
     }
 
@@ -88,7 +88,7 @@ impl Batch {
             }
         }
         let repeated = repeats.iter().filter_map(|repeat| lines[repeat.line].orders.first().copied()).collect();
-        let plan = Plan::new(ready, Attachment::None);
+        let plan = OrderPlan::new(ready, Attachment::None);
         let sent = plan.deliver(sites, Pace::Together { repeated: &repeated }, wait, progress).await;
         let (mut done, mut receipts) = (Vec::new(), Vec::new());
         for (order, sent) in plan.orders().iter().zip(sent) {

@@ -14,7 +14,7 @@ use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Lookup};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AnchorKind, CredentialId, NamedHolder, OrderCommand, OrderId, SubjectFields};
-use warifu_testkit::{Ca, DAY, DESK, Holder, RETIRED, Signer, World, name, set_validity};
+use warifu_testkit::{Ca, DAY, DESK, Holder, RETIRED, TestSigner, World, name, set_validity};
 
 use super::certificates::{self, Issuers};
 use super::draft::{Changes, Draft};
@@ -166,11 +166,11 @@ fn a_terminal_needs_an_enrolled_facility_and_keeps_its_key() {
     };
     let known = rows.into_iter().map(|row| (row.terminal, row)).collect();
     let facilities = facilities.into_iter().map(|row| (row.facility.clone(), row)).collect();
-    let (new, key) = ("AB".repeat(16), |seed| Signer::ed25519(seed).public().to_string());
+    let (new, key) = ("AB".repeat(16), |seed| TestSigner::ed25519(seed).public().to_string());
     for (terminal, key, facility, expected) in [
         (new.clone(), key(1), "clinic-1", "terminal-enrolled"),
         (new.clone(), key(1), "clinic-9", "not enrolled"),
-        (new.clone(), Signer::p384().public().to_string(), "clinic-1", "Ed25519 or P-256"),
+        (new.clone(), TestSigner::p384().public().to_string(), "clinic-1", "Ed25519 or P-256"),
         (new, "ed25519:00".to_owned(), "clinic-1", "the public key"),
         (DESK.to_string(), key(0xd1), "clinic-1", "done"),
         (DESK.to_string(), key(1), "clinic-1", "enrolled already"),

@@ -14,7 +14,7 @@ use super::line::{Line, Status};
 use super::run::Batch;
 use crate::inbox::{Caveat, Inbox, InboxState, Item, Reference, Scope};
 use crate::orders::{Attachment, OrderError, OrderFile, awaits_backup};
-use crate::{Desk, Plan, Progress, StopWait};
+use crate::{Desk, OrderPlan, Progress, StopWait};
 
 /// The time for which stops wait to learn of equal orders. After it they are posted anew.
 const STOPS_PATIENCE: Duration = Duration::from_secs(5);
@@ -97,15 +97,15 @@ impl Batch {
                 *order = suspension;
             }
         }
-        self.plan = Plan::new(orders, Attachment::None);
+        self.plan = OrderPlan::new(orders, Attachment::None);
     }
 }
 
 impl Desk {
     /// Returns a plan of these orders, in which equal ones from the inbox take their place.
-    pub async fn join_waiting(&self, mut orders: Vec<OrderFile>) -> Result<Plan, OrderError> {
+    pub async fn join_waiting(&self, mut orders: Vec<OrderFile>) -> Result<OrderPlan, OrderError> {
         adopt(self, &mut [], &mut orders).await?;
-        Ok(Plan::new(orders, Attachment::None))
+        Ok(OrderPlan::new(orders, Attachment::None))
     }
 }
 

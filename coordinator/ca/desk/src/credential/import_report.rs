@@ -23,7 +23,7 @@ pub struct ImportedFile {
 
 /// The state of an imported key in the cluster.
 #[derive(PartialEq, Eq, Debug)]
-pub enum Standing {
+pub enum ImportStatus {
     /// The key is in use and in a complete backup point, so the file is safe to destroy.
     BackedUp,
     /// The key is in use, but no backup point that counts has it.
@@ -42,7 +42,7 @@ pub enum Standing {
     Stopped(String),
 }
 
-impl Standing {
+impl ImportStatus {
     /// Returns true if the cluster signs with the key, whether or not it is backed up.
     #[must_use]
     pub const fn is_in_use(&self) -> bool {
@@ -70,42 +70,42 @@ impl ImportedFile {
     }
 
     /// Nodes record an RSA key only after all of them have reported their shares, and its test signature has verified.
-    fn standing(&self, enrolled: Option<&Enrolled>) -> Standing {
+    fn status(&self, enrolled: Option<&Enrolled>) -> ImportStatus {
         match enrolled.filter(|one| one.key == Some(self.key)).map(|one| one.state) {
-            None => Standing::NotHeld,
-            Some(CredentialState::Certified | CredentialState::Active) => Standing::NotBackedUp,
-            Some(CredentialState::Generated) => Standing::Uncertified,
-            Some(state) => Standing::Stopped(state.to_string()),
+            None => ImportStatus::NotHeld,
+            Some(CredentialState::Certified | CredentialState::Active) => ImportStatus::NotBackedUp,
+            Some(CredentialState::Generated) => ImportStatus::Uncertified,
+            Some(state) => ImportStatus::Stopped(state.to_string()),
         }
     }
 }
 
 /// Asks the sites for the state of each file's key. If `were_dealt`, it waits briefly for keys that are missing.
-pub async fn standings(desk: &Desk, files: &[ImportedFile], were_dealt: bool) -> Result<Vec<Standing>, FactsError> {
+pub async fn statuses(desk: &Desk, files: &[ImportedFile], were_dealt: bool) -> Result<Vec<ImportStatus>, FactsError> {
     let (sites, until) = (desk.sites()?, Instant::now() + CATCH_UP);
-    let (known, mut standings) = loop {
+    let (known, mut statuses) = loop {
         let known = find_enrolled(sites, files.iter().map(|file| &file.holder)).await?;
-        let mut standings: Vec<Standing> = files.iter().map(|file| file.standing(known.get(&file.holder))).collect();
-        mark_former(sites, files, &known, &mut standings).await?;
-        if !were_dealt || !standings.contains(&Standing::NotHeld) || Instant::now() >= until {
-            break (known, standings);
+        let mut statuses: Vec<ImportStatus> = files.iter().map(|file| file.status(known.get(&file.holder))).collect();
+        mark_former(sites, files, &known, &mut statuses).await?;
+        if !were_dealt || !statuses.contains(&ImportStatus::NotHeld) || Instant::now() >= until {
+            break (known, statuses);
         }
         tokio::time::sleep(PAUSE).await;
     };
-    let in_use = standings.iter_mut().zip(files).filter(|(standing, _)| standing.is_in_use());
+    let in_use = statuses.iter_mut().zip(files).filter(|(status, _)| status.is_in_use());
     let (in_use, credentials): (Vec<_>, Vec<_>) =
-        in_use.map(|(standing, file)| (standing, known[&file.holder].credential)).unzip();
+        in_use.map(|(status, file)| (status, known[&file.holder].credential)).unzip();
     let shares = sites.shares(&credentials).await?;
     let backed_up = sites.backed_up(&credentials).await?;
-    for ((standing, nodes), backed_up) in in_use.into_iter().zip(shares).zip(backed_up) {
-        *standing = match *backed_up {
-            _ if nodes.len() < desk.cluster.threshold.0.into() => Standing::TooFewShares,
-            Some(true) => Standing::BackedUp,
-            Some(false) => Standing::NotBackedUp,
-            None => Standing::NoJournals,
+    for ((status, nodes), backed_up) in in_use.into_iter().zip(shares).zip(backed_up) {
+        *status = match *backed_up {
+            _ if nodes.len() < desk.cluster.threshold.0.into() => ImportStatus::TooFewShares,
+            Some(true) => ImportStatus::BackedUp,
+            Some(false) => ImportStatus::NotBackedUp,
+            None => ImportStatus::NoJournals,
         };
     }
-    Ok(standings)
+    Ok(statuses)
 }
 
 /// Finds the former keys among those that are not in use.
@@ -113,17 +113,17 @@ async fn mark_former(
     sites: &Sites,
     files: &[ImportedFile],
     known: &BTreeMap<Name, Enrolled>,
-    standings: &mut [Standing],
+    statuses: &mut [ImportStatus],
 ) -> Result<(), FactsError> {
     let credential = |file: &ImportedFile| {
         known.get(&file.holder).filter(|one| one.key.is_some_and(|key| key != file.key)).map(|one| one.credential)
     };
     let credentials = Vec::from_iter(files.iter().filter_map(credential));
     let rows = sites.keys(&credentials).await?;
-    for (standing, file) in standings.iter_mut().zip(files) {
+    for (status, file) in statuses.iter_mut().zip(files) {
         let row = credential(file).and_then(|credential| rows.get(&credential));
         if let Some(former) = row.and_then(|row| row.keys.former.iter().find(|former| former.key == file.key)) {
-            *standing = Standing::Former { is_destroyed: former.destroyed_at.is_some() };
+            *status = ImportStatus::Former { is_destroyed: former.destroyed_at.is_some() };
         }
     }
     Ok(())

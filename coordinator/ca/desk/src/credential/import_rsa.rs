@@ -15,7 +15,7 @@ use warifu_protocol::{AnchorKind, CredentialId, Enrolment, KeyMaking, KeyToDeal,
 
 use super::error::CredentialError;
 use super::import_checks::{KeyPath, Known, check_certificate, check_revocation};
-use super::import_report::{ImportedFile, Standing, standings};
+use super::import_report::{ImportStatus, ImportedFile, statuses};
 use super::known_keys::KnownKeys;
 use crate::Remedy;
 use crate::orders::Desk;
@@ -41,7 +41,7 @@ pub struct Examination {
     /// Keys without a fault that the cluster has already.
     pub imported: Vec<KeyToImport>,
     /// Those of `imported` that are not in use.
-    pub unused: Vec<(ImportedFile, Standing)>,
+    pub unused: Vec<(ImportedFile, ImportStatus)>,
     pub faults: Vec<KeyFault>,
     /// The files that have a fault.
     pub faulty_files: BTreeSet<PathBuf>,
@@ -129,12 +129,12 @@ pub async fn examine(
     if !listed.is_empty() {
         // The coordinator's listing alone is no reason to skip a key.
         let files: Vec<ImportedFile> = listed.iter().map(ImportedFile::from).collect();
-        for (key, standing) in listed.into_iter().zip(standings(desk, &files, false).await?) {
-            match standing {
-                Standing::NotHeld => new.push(key),
-                _ if standing.is_in_use() => imported.push(key),
+        for (key, status) in listed.into_iter().zip(statuses(desk, &files, false).await?) {
+            match status {
+                ImportStatus::NotHeld => new.push(key),
+                _ if status.is_in_use() => imported.push(key),
                 _ => {
-                    unused.push((ImportedFile::from(&key), standing));
+                    unused.push((ImportedFile::from(&key), status));
                     imported.push(key);
                 }
             }
@@ -158,8 +158,8 @@ pub async fn check_crls_again(desk: &Desk, keys: &[&KeyToDeal], store: &KeyStore
     let mut faults = revocation_faults(desk, &paths).await?;
     if !faults.is_empty() {
         // A command that is repeated for its report must still get it.
-        let all = files.iter().zip(standings(desk, &files, false).await?);
-        let new = BTreeSet::from_iter(all.filter(|(_, one)| *one == Standing::NotHeld).map(|(file, _)| &file.path));
+        let all = files.iter().zip(statuses(desk, &files, false).await?);
+        let new = BTreeSet::from_iter(all.filter(|(_, one)| *one == ImportStatus::NotHeld).map(|(file, _)| &file.path));
         faults.retain(|fault| fault.faulty_file().is_some_and(|path| new.contains(&path)));
     }
     let faults = Vec::from_iter(faults.into_iter().map(|fault| fault.with(Some(Remedy::OrderAgain))));

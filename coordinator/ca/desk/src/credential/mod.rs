@@ -15,7 +15,7 @@ pub use enrol::{Enrolled, Selection, enrolments, find_enrolled, read_holder_list
 pub use error::CredentialError;
 #[cfg(all(test, unix))]
 pub(crate) use import_checks::check_certificate;
-pub use import_report::{ImportedFile, Standing, standings};
+pub use import_report::{ImportStatus, ImportedFile, statuses};
 pub use import_rsa::{ClusterCheck, Examination, check_crls_again, examine};
 #[cfg(test)]
 pub(crate) use known_keys::KnownKeys;

@@ -20,7 +20,7 @@ use super::reads::Inbox;
 use super::suspensions::Suspensions;
 use crate::facts::Claim;
 use crate::orders::resumption::caveat_after;
-use crate::orders::{Attachment, OrderError, OrderFile, Pace, Plan, RequestFault, StopWait, awaits_backup};
+use crate::orders::{Attachment, OrderError, OrderFile, OrderPlan, Pace, RequestFault, StopWait, awaits_backup};
 use crate::progress::{Activity, Progress, Silent};
 
 /// The time for the cluster to make some progress with the orders: longer than an election.
@@ -33,7 +33,7 @@ const COMMAND_BYTES: usize = LOG_ENTRY_BYTES_MAX / 2;
 
 /// Signed changes to the inbox. Sending them needs no key.
 #[derive(Clone, Debug, Default)]
-pub struct Submission {
+pub struct InboxSubmission {
     commands: Vec<InboxCommand>,
     /// Complete stops, which go straight to the nodes because that needs no leader and yields receipts.
     stops: Vec<OrderFile>,
@@ -140,17 +140,17 @@ impl Inbox {
             .iter()
             .map(|item| Expected { digest: item.digest, arrival: Arrival::Ended, order: item.order.clone() })
             .collect();
-        self.send(Submission { commands, expected, ..Submission::default() }, StopWait::No, &Silent).await
+        self.send(InboxSubmission { commands, expected, ..InboxSubmission::default() }, StopWait::No, &Silent).await
     }
 
     /// Signs orders as one batch, and adds the officer's approval to those that the officer's role can approve. The
     /// officer must have read them.
-    pub fn sign_post(&self, orders: &[OrderFile], officer: &OfficerKey) -> Result<Submission, OrderError> {
+    pub fn sign_post(&self, orders: &[OrderFile], officer: &OfficerKey) -> Result<InboxSubmission, OrderError> {
         self.check_member(officer)?;
         let entry = officer.officer();
         let digests: Vec<Sha256> = orders.iter().map(|order| order.0.body.digest()).collect();
         let batch = batch_of(&digests);
-        let mut submission = Submission::default();
+        let mut submission = InboxSubmission::default();
         let mut bytes = 0;
         for (order, digest) in orders.iter().zip(digests) {
             self.desk.check_command(&order.0.body.command)?;
@@ -185,7 +185,7 @@ impl Inbox {
     ///
     /// # Errors
     /// [`OrderError::NotWaiting`] if [`Item::may_approve`] is false for one of them.
-    pub fn sign_approval(&self, items: &[Item], officer: &OfficerKey) -> Result<Submission, OrderError> {
+    pub fn sign_approval(&self, items: &[Item], officer: &OfficerKey) -> Result<InboxSubmission, OrderError> {
         self.check_member(officer)?;
         let entry = officer.officer();
         let (mut endorsements, mut stops, mut expected) = (Vec::new(), Vec::new(), Vec::new());
@@ -211,7 +211,7 @@ impl Inbox {
             }
         }
         let commands = endorsements.chunks(INBOX_COMMAND_ORDERS_MAX).map(|part| InboxCommand::Endorse(part.to_vec()));
-        Ok(Submission { commands: commands.collect(), stops, suspensions, expected })
+        Ok(InboxSubmission { commands: commands.collect(), stops, suspensions, expected })
     }
 
     /// Sends signed changes, and waits until the sites confirm them and have applied the orders that are complete. Returns
@@ -220,7 +220,7 @@ impl Inbox {
     /// In a strict cluster, a revocation that still lacks approvals suspends its credential, and its item has a [`Caveat`].
     pub async fn send(
         &self,
-        mut submission: Submission,
+        mut submission: InboxSubmission,
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Result<Vec<Item>, OrderError> {
@@ -246,7 +246,7 @@ impl Inbox {
 
     async fn send_changes(
         &self,
-        Submission { commands, stops, expected, .. }: Submission,
+        InboxSubmission { commands, stops, expected, .. }: InboxSubmission,
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Result<Vec<Item>, OrderError> {
@@ -294,7 +294,7 @@ impl Inbox {
 
     /// Sends complete stops, and verifies their receipts. All of them begin before the first is waited for.
     async fn stop(&self, stops: &[OrderFile], wait: StopWait, progress: &dyn Progress) -> Result<(), OrderError> {
-        let (plan, repeated) = (Plan::new(stops.to_vec(), Attachment::None), &BTreeSet::new());
+        let (plan, repeated) = (OrderPlan::new(stops.to_vec(), Attachment::None), &BTreeSet::new());
         let sent = plan.send_all(&self.sites, Pace::Together { repeated }, wait, progress).await;
         sent.map(drop).map_err(|failure| failure.error)
     }
@@ -342,7 +342,7 @@ impl Inbox {
     }
 
     fn approved(&self, order: &OrderFile, officer: &OfficerKey) -> Result<OrderFile, OrderError> {
-        let mut plan = Plan::new(vec![order.clone()], Attachment::None);
+        let mut plan = OrderPlan::new(vec![order.clone()], Attachment::None);
         self.desk.approve(&mut plan, officer)?;
         Ok(plan.orders().first().expect("approving keeps the order").clone())
     }

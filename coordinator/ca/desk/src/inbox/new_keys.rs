@@ -15,7 +15,7 @@ use super::changes::done_claims;
 use super::item::{Item, false_entry};
 use super::reads::Inbox;
 use crate::orders::{
-    Attachment, DealingFault, InboxFault, OrderError, OrderFile, Pace, Plan, RequestFault, RsaKeys, StopWait,
+    Attachment, DealingFault, InboxFault, OrderError, OrderFile, OrderPlan, Pace, RequestFault, RsaKeys, StopWait,
     generate_keys,
 };
 use crate::progress::{Activity, Progress};
@@ -118,7 +118,7 @@ impl Inbox {
         let mut dealing = OrderFile::draft_as(id, cluster.cluster, command, ObjectVersion(0), now(), life_millis);
         dealing.approve(officer, now())?;
         let attachment = Attachment::RsaKeys { source: RsaKeys::InMemory(secrets), cluster: cluster.clone() };
-        let plan = Plan::new(vec![dealing], attachment);
+        let plan = OrderPlan::new(vec![dealing], attachment);
         plan.send_all(&self.sites, Pace::InSequence, StopWait::No, progress).await.map_err(|failure| failure.error)?;
         progress.note(&Text::new(
             format!("新しい鍵を {count} 本配布しました"),

@@ -14,7 +14,7 @@ use super::Caveat;
 use super::reads::Inbox;
 use crate::facts::Sites;
 use crate::orders::{Attachment, OrderError, OrderFile, Pace, RequestFault};
-use crate::{Desk, Plan, Progress, Silent, StopWait};
+use crate::{Desk, OrderPlan, Progress, Silent, StopWait};
 
 /// Signed suspensions, by the digest of their revocation.
 #[derive(Clone, Debug, Default)]
@@ -41,7 +41,7 @@ impl Desk {
         if let Some(holder) = &revocation.1 {
             order = order.naming(holder.clone());
         }
-        let mut plan = Plan::new(vec![order], Attachment::None);
+        let mut plan = OrderPlan::new(vec![order], Attachment::None);
         self.approve(&mut plan, key)?;
         let order = plan.orders()[0].clone();
         self.check_approvals(&order).map_err(|refusal| RequestFault::Refused(refusal.into()))?;
@@ -74,7 +74,7 @@ impl Suspensions {
     pub(super) async fn send(self, sites: &Sites, wait: StopWait, progress: &dyn Progress) -> BTreeMap<Sha256, Caveat> {
         let Self { signed, mut caveats } = self;
         let (revocations, orders): (Vec<_>, Vec<_>) = signed.into_iter().unzip();
-        let plan = Plan::new(orders, Attachment::None);
+        let plan = OrderPlan::new(orders, Attachment::None);
         let repeated = &BTreeSet::new();
         let mut results = plan.deliver(sites, Pace::Together { repeated }, wait, progress).await.into_iter();
         let notes: &dyn Progress = if revocations.len() == 1 { progress } else { &Silent };

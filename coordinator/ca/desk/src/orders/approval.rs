@@ -14,7 +14,7 @@ use super::desk::Desk;
 use super::error::OrderError;
 use super::file::OrderFile;
 use super::holder_lookup::HolderLookup;
-use super::plan::Plan;
+use super::plan::OrderPlan;
 use crate::Progress;
 use crate::new_ca::before_installing;
 use crate::renewal::KeyNote;
@@ -88,7 +88,8 @@ impl Desk {
     }
 
     /// Refuses orders from elsewhere that no officer should be asked to approve: those that a key rule forbids, a
-    /// conversion that does not fit the roster, and a handover, whose names only a sitting for its application compares.
+    /// conversion that does not fit the roster, and a handover, whose names only an approval batch for its application
+    /// compares.
     pub async fn check_orders(&self, orders: &[OrderFile], progress: &dyn Progress) -> Result<(), OrderError> {
         for OrderFile(order, _) in orders {
             self.check_command(&order.body.command)?;
@@ -106,7 +107,7 @@ impl Desk {
     ///
     /// # Errors
     /// The first order that has expired, is for another cluster, has this approval already, or needs another role.
-    pub fn approve(&self, plan: &mut Plan, key: &OfficerKey) -> Result<(), OrderError> {
+    pub fn approve(&self, plan: &mut OrderPlan, key: &OfficerKey) -> Result<(), OrderError> {
         let mut orders = plan.orders.clone();
         for order in &mut orders {
             match check_officer(&self.cluster, key, order) {
@@ -206,7 +207,7 @@ mod tests {
         .expect("a key")
     }
 
-    fn approvals(plan: &Plan) -> Vec<usize> {
+    fn approvals(plan: &OrderPlan) -> Vec<usize> {
         plan.orders().iter().map(|order| order.0.approvals.len()).collect()
     }
 

@@ -13,7 +13,7 @@ use warifu_protocol::{CeremonyId, OrderId};
 use super::detour::send_to_current_cluster;
 use super::error::OrderError;
 use super::file::OrderFile;
-use super::plan::{Attachment, Plan};
+use super::plan::{Attachment, OrderPlan};
 use super::send::repeat_stop;
 use super::stop::{SentStop, StopVerifier, StopWait, await_stops, confirm_journals};
 use crate::facts::Sites;
@@ -63,7 +63,7 @@ impl Sent {
     }
 }
 
-impl Plan {
+impl OrderPlan {
     /// Sends the orders, and returns their results in sequence. Orders beyond the last result were not sent. The caller
     /// must have the sites confirm the orders that are no stops.
     pub(crate) async fn deliver(

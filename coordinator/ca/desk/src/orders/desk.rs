@@ -21,7 +21,7 @@ use warifu_threshold::rsa::{KeySize, SecretKey};
 
 use super::error::OrderError;
 use super::file::OrderFile;
-use super::plan::{Attachment, Plan, RsaKeys};
+use super::plan::{Attachment, OrderPlan, RsaKeys};
 use crate::directory::CredentialRef;
 use crate::facts::{Asker, FactsError, Sites};
 use crate::progress::{Activity, Progress};
@@ -192,7 +192,7 @@ impl Desk {
     ///
     /// # Errors
     /// If an object's version is needed, and the sites do not sign it.
-    pub async fn plan(&self, request: Request, progress: &dyn Progress) -> Result<Plan, OrderError> {
+    pub async fn plan(&self, request: Request, progress: &dyn Progress) -> Result<OrderPlan, OrderError> {
         self.check_request(&request)?;
         let (cluster, life) = (self.cluster.cluster, self.life_millis());
         let draft = |command, version| OrderFile::draft(cluster, command, version, now(), life);
@@ -214,20 +214,20 @@ impl Desk {
                         }
                     }
                 };
-                Plan::new(vec![order], Attachment::None)
+                OrderPlan::new(vec![order], Attachment::None)
             }
             Request::StopOfHolder { command, holder } => {
                 let order = draft(command, UNVERSIONED).naming(NamedHolder { holder, subject: None });
-                Plan::new(vec![order], Attachment::None)
+                OrderPlan::new(vec![order], Attachment::None)
             }
-            Request::Crls { command, der } => Plan::new(vec![draft(command, UNVERSIONED)], Attachment::Crls(der)),
+            Request::Crls { command, der } => OrderPlan::new(vec![draft(command, UNVERSIONED)], Attachment::Crls(der)),
             Request::GenerateEd25519(enrolments) => {
                 let enrol = |part: &[Enrolment]| draft(OrderCommand::Enrol { enrolments: part.to_vec() }, UNVERSIONED);
-                Plan::new(enrolments.chunks(CEREMONY_CREDENTIALS_MAX).map(enrol).collect(), Attachment::None)
+                OrderPlan::new(enrolments.chunks(CEREMONY_CREDENTIALS_MAX).map(enrol).collect(), Attachment::None)
             }
             Request::ImportEd25519 { id, import, packets } => {
                 let order = OrderFile::draft_as(id, cluster, OrderCommand::Import { import }, UNVERSIONED, now(), life);
-                Plan::new(vec![order], Attachment::Packets(packets))
+                OrderPlan::new(vec![order], Attachment::Packets(packets))
             }
             Request::GenerateRsa { enrolments, size } => {
                 let (keys, secrets) = generate_keys(enrolments, size, progress).await;
@@ -238,14 +238,17 @@ impl Desk {
                     let (enrolments, bits, dealer) = (part.to_vec(), size.bits() as u16, dealer.clone());
                     draft(OrderCommand::NewRsaKeys { enrolments, bits, dealer }, UNVERSIONED)
                 };
-                Plan::new(enrolments.chunks(DEALING_KEYS_MAX).map(order).collect(), Attachment::None)
+                OrderPlan::new(enrolments.chunks(DEALING_KEYS_MAX).map(order).collect(), Attachment::None)
             }
             Request::RsaAtSites { enrolments, size } => {
                 let order = |part: &[Enrolment]| {
                     OrderFile::draft_generation(&self.cluster, part.to_vec(), size.bits() as u16, now(), life)
                         .map(|order| if enrolments.len() == 1 { order.single() } else { order })
                 };
-                Plan::new(enrolments.chunks(ORDER_KEYS_MAX).map(order).collect::<Result<_, _>>()?, Attachment::None)
+                OrderPlan::new(
+                    enrolments.chunks(ORDER_KEYS_MAX).map(order).collect::<Result<_, _>>()?,
+                    Attachment::None,
+                )
             }
             Request::NextKeys { keys, size } => {
                 let order = |part: &[NextKeyOrder]| {
@@ -253,7 +256,7 @@ impl Desk {
                         OrderFile::draft_next_keys(&self.cluster, part.to_vec(), size.bits() as u16, now(), life);
                     if keys.len() == 1 { order.map(OrderFile::single) } else { order }
                 };
-                Plan::new(keys.chunks(ORDER_KEYS_MAX).map(order).collect::<Result<_, _>>()?, Attachment::None)
+                OrderPlan::new(keys.chunks(ORDER_KEYS_MAX).map(order).collect::<Result<_, _>>()?, Attachment::None)
             }
             Request::ImportRsa { keys, source } => self.plan_dealing(&keys, source),
         })
@@ -304,11 +307,11 @@ impl Desk {
         away().await.map_or(Ok(()), |node| Err(OrderError::SiteAway { node }))
     }
 
-    fn plan_dealing(&self, keys: &[KeyToDeal], source: RsaKeys) -> Plan {
+    fn plan_dealing(&self, keys: &[KeyToDeal], source: RsaKeys) -> OrderPlan {
         let draft =
             |part: &[KeyToDeal]| OrderFile::draft_dealing(&self.cluster, part.to_vec(), now(), self.life_millis());
         let attachment = Attachment::RsaKeys { source, cluster: self.cluster.clone() };
-        Plan::new(keys.chunks(DEALING_KEYS_MAX).map(draft).collect(), attachment)
+        OrderPlan::new(keys.chunks(DEALING_KEYS_MAX).map(draft).collect(), attachment)
     }
 
     pub(crate) fn life_millis(&self) -> u64 {

@@ -42,7 +42,7 @@ pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 pub use import::read_packets;
 pub(crate) use journals::report_journals;
 pub use key_rules::may_deal;
-pub use plan::{Attachment, Outcome, Plan, RsaKeys, SubmitError};
+pub use plan::{Attachment, OrderPlan, Outcome, RsaKeys, SubmitError};
 pub use status::{OrderStatus, awaits_backup};
 pub(crate) use stop::SentStop;
 pub use stop::{StopWait, stop_report, stop_text};

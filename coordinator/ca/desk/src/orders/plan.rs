@@ -21,7 +21,7 @@ use crate::rsa_keys::{KeyStore, KeysInMemory};
 
 /// Orders that are approved together and submitted in sequence.
 #[derive(Debug)]
-pub struct Plan {
+pub struct OrderPlan {
     pub(super) orders: Vec<OrderFile>,
     attachment: Attachment,
 }
@@ -73,7 +73,7 @@ impl warifu_pages::Explain for SubmitError {
     }
 }
 
-impl Plan {
+impl OrderPlan {
     /// A plan of existing orders, for instance those that officers approved in files.
     #[must_use]
     pub const fn new(orders: Vec<OrderFile>, attachment: Attachment) -> Self {

@@ -3,7 +3,7 @@
 use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
 use warifu_pages::{Explain as _, Text, text};
-use warifu_protocol::career::Career;
+use warifu_protocol::credential_history::CredentialHistory;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, OrderCommand, UnixMillis};
 
@@ -18,9 +18,9 @@ pub(crate) async fn caveat_after(sites: &Sites, applied: &OrderFile) -> Option<C
         OrderCommand::ResumeBinding { credential, card } => (credential, Some(card)),
         _ => return None,
     };
-    match Box::pin(sites.careers(&[credential])).await {
-        Ok(careers) => {
-            let reason = careers.first().map_or_else(|| Some(ended()), |career| obstacle(career, card, now()))?;
+    match Box::pin(sites.histories(&[credential])).await {
+        Ok(histories) => {
+            let reason = histories.first().map_or_else(|| Some(ended()), |history| obstacle(history, card, now()))?;
             Some(Caveat::CannotSign { reason, kind: ErrorKind::Refused })
         }
         Err(error) => Some(Caveat::CannotSign { reason: error.text(), kind: ErrorKind::Unknown }),
@@ -28,9 +28,9 @@ pub(crate) async fn caveat_after(sites: &Sites, applied: &OrderFile) -> Option<C
 }
 
 /// Says why she cannot sign. If one card was resumed, only that card is judged.
-pub(crate) fn obstacle(career: &Career, resumed: Option<CertificateHash>, now: UnixMillis) -> Option<Text> {
-    let holder = &career.keys.holder;
-    let mut usable = career.cards.iter().filter(|one| holder.cards.contains(&one.card) && !one.has_ended(now));
+pub(crate) fn obstacle(history: &CredentialHistory, resumed: Option<CertificateHash>, now: UnixMillis) -> Option<Text> {
+    let holder = &history.keys.holder;
+    let mut usable = history.cards.iter().filter(|one| holder.cards.contains(&one.card) && !one.has_ended(now));
     if let Some(resumed) = resumed {
         return (!usable.any(|one| one.card == resumed)).then(|| {
             text!(
@@ -39,7 +39,7 @@ pub(crate) fn obstacle(career: &Career, resumed: Option<CertificateHash>, now: U
             )
         });
     }
-    if let Some(block) = CrlBlock::of(career, false, now) {
+    if let Some(block) = CrlBlock::of(history, false, now) {
         return Some(block.text());
     }
     Some(match holder.state {

@@ -6,7 +6,7 @@ use serde::Serialize;
 use tokio::time::timeout;
 use warifu_client::clock::now;
 use warifu_pages::{Text, text};
-use warifu_protocol::career::{Career, CertificateRow, CrlListing, FormerName, NameKind};
+use warifu_protocol::credential_history::{CertificateRow, CredentialHistory, CrlListing, FormerName, NameKind};
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{Name, Sha256, UnixMillis};
 
@@ -21,7 +21,7 @@ const RECORD_DEADLINE: Duration = Duration::from_secs(5);
 #[derive(Clone, Debug, Serialize)]
 pub struct PersonRecord {
     /// The oldest first.
-    pub credentials: Vec<Career>,
+    pub credentials: Vec<CredentialHistory>,
     /// Absent while she has a credential that has not ended.
     pub retirement: Option<Retirement>,
 }
@@ -47,14 +47,14 @@ impl PersonRecord {
 
     /// Returns `None` without a credential.
     #[must_use]
-    pub fn of(credentials: Vec<Career>, now: UnixMillis) -> Option<Self> {
+    pub fn of(credentials: Vec<CredentialHistory>, now: UnixMillis) -> Option<Self> {
         (!credentials.is_empty()).then(|| Self { retirement: Retirement::of(&credentials, now), credentials })
     }
 
     /// Lists her certificates, the latest first.
     #[must_use]
     pub fn certificates(&self, now: UnixMillis) -> Vec<(&CertificateRow, CertificateState)> {
-        let is_installed = |hash| self.credentials.iter().any(|career| career.keys.holder.certificate == Some(hash));
+        let is_installed = |hash| self.credentials.iter().any(|history| history.keys.holder.certificate == Some(hash));
         let state = |certificate: &CertificateRow| match certificate.listing {
             CrlListing::Revoked => CertificateState::Revoked,
             _ if certificate.not_after < now => CertificateState::Expired,
@@ -63,18 +63,18 @@ impl PersonRecord {
             CrlListing::Unlisted if is_installed(certificate.hash) => CertificateState::Installed,
             CrlListing::Unlisted => CertificateState::Replaced,
         };
-        self.credentials.iter().flat_map(|career| &career.certificates).rev().map(|one| (one, state(one))).collect()
+        self.credentials.iter().flat_map(|history| &history.certificates).rev().map(|one| (one, state(one))).collect()
     }
 
     /// Returns the identifier by which pages and searches know a key, if it was generated.
     #[must_use]
     pub fn key_id(&self, handle: KeyHandle) -> Option<Sha256> {
-        self.credentials.iter().find_map(|career| {
-            let keys = &career.keys.keys;
+        self.credentials.iter().find_map(|history| {
+            let keys = &history.keys.keys;
             let former = keys.former.iter().map(|one| (one.handle, Some(one.key)));
             let unused =
                 keys.next.iter().chain(&keys.cancelled).map(|one| (one.handle, one.generated.map(|made| made.key)));
-            former.chain(unused).chain([(keys.in_use, career.keys.holder.key)]).find(|one| one.0 == handle)?.1
+            former.chain(unused).chain([(keys.in_use, history.keys.holder.key)]).find(|one| one.0 == handle)?.1
         })
     }
 
@@ -87,7 +87,8 @@ impl PersonRecord {
     /// Warns if her credentials have different numbers, because a CA can give an identifier to somebody else.
     #[must_use]
     pub fn doubt(&self) -> Option<Text> {
-        let numbers = Vec::from_iter(self.credentials.iter().map(|career| career.keys.holder.subject.serial_number()));
+        let numbers =
+            Vec::from_iter(self.credentials.iter().map(|history| history.keys.holder.subject.serial_number()));
         numbers.windows(2).any(|pair| pair[0] != pair[1]).then(|| {
             text!(
                 "この ID は、以前は別の登録番号で使われていました。以前の氏名や証明書は、別人のものかもしれません。",
@@ -100,11 +101,11 @@ impl PersonRecord {
     #[must_use]
     pub fn former_names(&self) -> Vec<FormerName> {
         let mut all = Vec::new();
-        for (place, career) in self.credentials.iter().enumerate() {
-            all.extend_from_slice(&career.former_names);
+        for (place, history) in self.credentials.iter().enumerate() {
+            all.extend_from_slice(&history.former_names);
             let Some(next) = self.credentials.get(place + 1) else { break };
-            let until = career.ended_at.or(next.enrolled_at).unwrap_or_default();
-            for (kind, name) in names(career) {
+            let until = history.ended_at.or(next.enrolled_at).unwrap_or_default();
+            for (kind, name) in names(history) {
                 let goes_on = names(next).any(|other| other == (kind, name))
                     || next.former_names.iter().any(|other| other.name == name);
                 all.extend((!goes_on).then(|| FormerName { kind, name: name.to_owned(), until }));
@@ -114,8 +115,8 @@ impl PersonRecord {
     }
 }
 
-fn names(career: &Career) -> impl Iterator<Item = (NameKind, &str)> {
-    let row = &career.keys.holder;
+fn names(history: &CredentialHistory) -> impl Iterator<Item = (NameKind, &str)> {
+    let row = &history.keys.holder;
     let all = [
         (NameKind::Kanji, row.kanji.as_deref()),
         (NameKind::Kana, row.kana.as_deref()),

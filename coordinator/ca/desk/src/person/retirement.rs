@@ -3,7 +3,7 @@
 use serde::Serialize;
 use warifu_pages::{Text, text};
 use warifu_protocol::UnixMillis;
-use warifu_protocol::career::Career;
+use warifu_protocol::credential_history::CredentialHistory;
 use warifu_protocol::wire::CredentialState;
 use warifu_report::facts::REVOCATION_MILLIS_MAX;
 use warifu_report::japan_time;
@@ -22,15 +22,16 @@ pub enum Retirement {
 }
 
 impl Retirement {
-    pub(super) fn of(credentials: &[Career], now: UnixMillis) -> Option<Self> {
-        let has_ended =
-            |career: &Career| matches!(career.keys.holder.state, CredentialState::Revoked | CredentialState::Destroyed);
-        let may_have_more = |career: &Career| {
-            !career.unrecorded_certificates.is_empty()
-                || (career.certificates.is_empty() && career.keys.holder.key.is_some())
-                || career.keys.keys.cancelled.iter().any(|next| next.generated.is_some())
+    pub(super) fn of(credentials: &[CredentialHistory], now: UnixMillis) -> Option<Self> {
+        let has_ended = |history: &CredentialHistory| {
+            matches!(history.keys.holder.state, CredentialState::Revoked | CredentialState::Destroyed)
         };
-        let owed = credentials.iter().flat_map(|career| career.owed_revocations(now));
+        let may_have_more = |history: &CredentialHistory| {
+            !history.unrecorded_certificates.is_empty()
+                || (history.certificates.is_empty() && history.keys.holder.key.is_some())
+                || history.keys.keys.cancelled.iter().any(|next| next.generated.is_some())
+        };
+        let owed = credentials.iter().flat_map(|history| history.owed_revocations(now));
         let stage = match owed.filter_map(|certificate| certificate.revocation_due_since).min() {
             Some(since) => Self::AwaitsCa { due: since.plus(REVOCATION_MILLIS_MAX) },
             None if credentials.iter().any(may_have_more) => Self::Unconfirmed,

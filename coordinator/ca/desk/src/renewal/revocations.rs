@@ -3,7 +3,7 @@
 use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_pages::{Explain as _, Text, messages, text};
-use warifu_protocol::career::{Career, CertificateRow, DueRow, Duty};
+use warifu_protocol::credential_history::{CertificateRow, CredentialHistory, DueRow, Duty};
 use warifu_protocol::directory::{HolderRow, Person};
 use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::wire::CredentialState;
@@ -44,21 +44,21 @@ impl OwedRevocation {
     pub async fn all(sites: &Sites) -> Result<Vec<Self>, FactsError> {
         let now = now();
         let rows = sites.all_due(Duty::Revocation, now, now).await?;
-        let credential = |row: &DueRow| row.career.keys.holder.credential;
+        let credential = |row: &DueRow| row.history.keys.holder.credential;
         let stops = sites.stops(&Vec::from_iter(rows.iter().map(|row| credential(row)))).await?;
-        let of = |row: &DueRow| Self::of(&row.career, stops.get(&credential(row)).map(|stops| &**stops), now);
+        let of = |row: &DueRow| Self::of(&row.history, stops.get(&credential(row)).map(|stops| &**stops), now);
         let mut all = Vec::from_iter(rows.iter().flat_map(|row| of(row)));
         all.sort_by_key(|one| one.due);
         Ok(all)
     }
 
     /// The certificates of a leaked key are due at once.
-    pub(crate) fn of(career: &Career, stops: Option<&StopRecord>, now: UnixMillis) -> Vec<Self> {
-        let HolderRow { credential, holder, subject, kanji, state, .. } = career.keys.holder.clone();
+    pub(crate) fn of(history: &CredentialHistory, stops: Option<&StopRecord>, now: UnixMillis) -> Vec<Self> {
+        let HolderRow { credential, holder, subject, kanji, state, .. } = history.keys.holder.clone();
         let person = Person { credential, holder, common_name: subject.common_name().to_owned(), kanji };
         let leaked_at = |certificate: &CertificateRow| {
-            let former = career.keys.keys.former.iter().find(|former| former.handle == certificate.key);
-            stops?.marked_since(former.map(|former| former.key).or(career.keys.holder.key))
+            let former = history.keys.keys.former.iter().find(|former| former.handle == certificate.key);
+            stops?.marked_since(former.map(|former| former.key).or(history.keys.holder.key))
         };
         let owed = |certificate: &CertificateRow| Self {
             person: person.clone(),
@@ -70,12 +70,12 @@ impl OwedRevocation {
                 .unwrap_or_else(|| certificate.revocation_due_since.unwrap_or_default().plus(REVOCATION_MILLIS_MAX)),
             cause: match state {
                 _ if leaked_at(certificate).is_some() => KeyEnd::Leaked,
-                _ if certificate.key != career.keys.keys.in_use => KeyEnd::Switched,
+                _ if certificate.key != history.keys.keys.in_use => KeyEnd::Switched,
                 CredentialState::Destroyed => KeyEnd::Destroyed,
                 _ => KeyEnd::Revoked,
             },
         };
-        career.owed_revocations(now).map(owed).collect()
+        history.owed_revocations(now).map(owed).collect()
     }
 
     pub(crate) fn text(&self) -> Text {

@@ -4,7 +4,7 @@ use rcgen::SigningKey as _;
 use warifu_api::CsrAnswer;
 use warifu_core::registry::KeyReads as _;
 use warifu_pki::{assemble_csr, render_csr};
-use warifu_protocol::career::{CAREERS_MAX, Duty};
+use warifu_protocol::credential_history::{Duty, HISTORIES_MAX};
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{CredentialId, KeyDestructionReceipt, NodeSigned, StoreId};
 use warifu_testkit::{MockTls, World, bytes16, identity, node, trial_key_pair};
@@ -78,13 +78,13 @@ async fn a_receipt_counts_once_and_only_for_its_own_key_and_node() {
 async fn a_coordinator_can_withhold_what_is_due_but_cannot_deny_it() {
     let (mut world, [holder, _]) = World::generated();
     let record = world.credential(holder.credential);
-    (0..u64::from(CAREERS_MAX))
+    (0..u64::from(HISTORIES_MAX))
         .for_each(|number| world.put_credential(CredentialId::new(bytes16(9_000 + number)), &record));
     let tls = MockTls::default();
     let one = Coordinator::of(&world, &tls).with(|script| script.pretended = Some(World::founded().store));
     let desk = desk(&world, &tls, &[&one]);
     let sites = desk.sites().expect("a client");
-    for (facts, expected) in [(Facts::Relayed, Some(usize::from(CAREERS_MAX) + 2)), (Facts::OfAnotherNonce, None)] {
+    for (facts, expected) in [(Facts::Relayed, Some(usize::from(HISTORIES_MAX) + 2)), (Facts::OfAnotherNonce, None)] {
         one.script.lock().facts = facts;
         let rows = sites.all_due(Duty::FirstCertificate, world.now, world.now).await;
         assert_eq!(rows.ok().map(|rows| rows.len()), expected, "{facts:?}");

@@ -30,7 +30,7 @@ use crate::batch::{
     BatchRequest, Holders, Input, LicenceNote, Line, List, await_ordered_keys, fetch_next_csrs, plan_csrs,
     plan_next_csrs,
 };
-use crate::credential::{ClusterCheck, ImportedFile, KnownKeys, Standing, examine, standings};
+use crate::credential::{ClusterCheck, ImportStatus, ImportedFile, KnownKeys, examine, statuses};
 use crate::directory::Tabular as _;
 use crate::facts::Sites;
 use crate::inbox::{Inbox, Scope};
@@ -461,8 +461,8 @@ async fn an_import_knows_a_former_key() {
     let former = || ImportedFile::from(&found.imported[0]);
     let files = [former(), ImportedFile { key: [9; 32].into(), ..former() }];
     for is_destroyed in [false, true] {
-        let found = standings(&office.desk, &files, false).await.expect("facts");
-        assert_eq!(found, [Standing::Former { is_destroyed }, Standing::NotHeld]);
+        let found = statuses(&office.desk, &files, false).await.expect("facts");
+        assert_eq!(found, [ImportStatus::Former { is_destroyed }, ImportStatus::NotHeld]);
         office.back_up();
     }
 }

@@ -17,7 +17,7 @@ use super::rosters::{must_refuse, replacements, revision};
 use crate::crl::{crl_set, one_crl};
 use crate::facts::{Asker, Memory, Sites};
 use crate::orders::{Attachment, OrderFile};
-use crate::{Desk, Plan, Silent, StopWait};
+use crate::{Desk, OrderPlan, Silent, StopWait};
 
 impl Machine {
     fn founded(&self) -> Coordinator {
@@ -87,7 +87,7 @@ async fn suspend(machine: &Machine, sites: &Sites, count: u8) -> Result<(), Stri
         let command = OrderCommand::Suspend { credential: CredentialId::new([number; 16]) };
         OrderFile::draft(machine.world.cluster(), command, ObjectVersion(0), now(), DAY)
     };
-    let plan = Plan::new((0..count).map(order).collect(), Attachment::None);
+    let plan = OrderPlan::new((0..count).map(order).collect(), Attachment::None);
     plan.submit(sites, StopWait::No, &Silent).await.map(drop).map_err(|failure| chain(&failure.error))
 }
 

@@ -5,20 +5,20 @@ use warifu_api::{CsrAnswer, InboxChanged, RosterAnswer, paths};
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
-use warifu_protocol::recovery_light::Recoverable;
+use warifu_protocol::recovery_status::Recoverable;
 use warifu_protocol::{InboxEntry, InboxPage, InboxState, OfficerRole, OrderCommand, OrderId, Sha256, SubjectFields};
 use warifu_testkit::{DAY, MockTls, NOW, World, name, trial_key_pair};
 
 use super::coordinator::{Coordinator, Facts, connection, desk};
 use super::rosters::{consents, replaced, replacements};
 use crate::batch::{Batch, BatchRequest, Holders, Input, Line, List, Status};
-use crate::credential::{ImportedFile, Standing, standings};
+use crate::credential::{ImportStatus, ImportedFile, statuses};
 use crate::directory::CredentialRef;
 use crate::facts::{Asker, Claim, FactsError, Sites, key_id};
 use crate::inbox::Inbox;
 use crate::orders::resumption::obstacle;
 use crate::orders::{Attachment, OrderError, OrderFile, Pace};
-use crate::{Desk, Plan, Silent, StopWait};
+use crate::{Desk, OrderPlan, Silent, StopWait};
 
 pub(super) async fn run(world: &World, desk: &Desk, request: BatchRequest) -> Vec<Line> {
     approved(world, desk, request).await.run(desk, StopWait::No, &Silent).await.expect("a report").lines
@@ -42,7 +42,7 @@ pub(super) fn operator_key() -> OfficerKey {
 pub(super) async fn approved(world: &World, desk: &Desk, request: BatchRequest) -> Batch {
     let mut batch = desk.plan_batch(request, &Silent).await.expect("a plan");
     let approve = |order: &OrderFile| world.officers.approve(order.0.body.clone(), &[]).into();
-    batch.plan = Plan::new(batch.plan.orders().iter().map(approve).collect(), Attachment::None);
+    batch.plan = OrderPlan::new(batch.plan.orders().iter().map(approve).collect(), Attachment::None);
     batch
 }
 
@@ -72,7 +72,7 @@ async fn stop_rests_on_receipts_whatever_the_facts_say() {
 async fn a_stop_is_done_only_once_enough_journals_have_it() {
     let (tls, (mut world, [physician, _])) = (MockTls::default(), World::ready());
     let order = world.order(OrderCommand::Suspend { credential: physician.credential });
-    let plan = Plan::new(vec![order.into()], Attachment::None);
+    let plan = OrderPlan::new(vec![order.into()], Attachment::None);
     let submit = async |journals| {
         let one = Coordinator::of(&world, &tls).with(|script| script.journals = Some(journals));
         plan.submit(desk(&world, &tls, &[&one]).sites().expect("a client"), StopWait::No, &Silent).await
@@ -89,8 +89,8 @@ async fn a_resumed_holder_needs_a_valid_certificate_and_a_usable_card() {
     let card = holders[1].card.hash();
     world.must_order(OrderCommand::SuspendBinding { credential: cardless, card });
     let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
-    let careers = desk.sites().expect("a client").careers(&[sound, cardless]).await.expect("facts");
-    let said = |place: usize, card, at| obstacle(&careers[place], card, at).unwrap_or_default().en;
+    let histories = desk.sites().expect("a client").histories(&[sound, cardless]).await.expect("facts");
+    let said = |place: usize, card, at| obstacle(&histories[place], card, at).unwrap_or_default().en;
     assert_eq!(said(0, None, NOW), "");
     assert!(said(0, None, NOW.plus(9_999 * DAY)).contains("her certificate has expired"));
     assert!(said(1, None, NOW).contains("no usable card"));
@@ -104,7 +104,8 @@ async fn without_a_genesis_only_stops_leave() {
     let one = Coordinator::of(&world, &tls);
     let sites = Sites::recall(&connection(&tls, &[&one]), None, None, Asker::default()).expect("a client");
     let mut send = async |commands: &[OrderCommand]| {
-        let plan = Plan::new(commands.iter().map(|one| world.order(one.clone()).into()).collect(), Attachment::None);
+        let plan =
+            OrderPlan::new(commands.iter().map(|one| world.order(one.clone()).into()).collect(), Attachment::None);
         (plan.submit(&sites, StopWait::No, &Silent).await.expect_err("no proof").error, one.calls(paths::ORDERS))
     };
     let sent = send(&[OrderCommand::Resume { credential: holders[0].credential }]).await;
@@ -184,7 +185,7 @@ async fn an_unproved_stop_ends_a_sequence_but_not_a_batch() {
     let (tls, (mut world, holders)) = (MockTls::default(), World::ready());
     let [first, second] = holders.map(|holder| holder.credential);
     let commands = [OrderCommand::Suspend { credential: first }, OrderCommand::Revoke { credential: second }];
-    let plan = Plan::new(commands.map(|command| world.order(command).into()).into(), Attachment::None);
+    let plan = OrderPlan::new(commands.map(|command| world.order(command).into()).into(), Attachment::None);
     for (pace, calls) in [(Pace::InSequence, 1), (Pace::Together { repeated: &[].into() }, 2)] {
         let liar = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(3));
         let desk = desk(&world, &tls, &[&liar]);
@@ -294,7 +295,7 @@ async fn key_file_is_safe_to_destroy_only_with_t_shares_of_that_key() {
     let (tls, (mut world, [physician, _])) = (MockTls::default(), World::certified());
     let (own, mut record) = (world.group_key(physician.credential), world.credential(physician.credential));
     for (key, shares, expected) in
-        [([9; 32], 5, Standing::NotHeld), (own, 3, Standing::NoJournals), (own, 2, Standing::TooFewShares)]
+        [([9; 32], 5, ImportStatus::NotHeld), (own, 3, ImportStatus::NoJournals), (own, 2, ImportStatus::TooFewShares)]
     {
         record.share_nodes.truncate(shares);
         world.put_credential(physician.credential, &record);
@@ -305,6 +306,6 @@ async fn key_file_is_safe_to_destroy_only_with_t_shares_of_that_key() {
             has_certificate: true,
         };
         let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
-        assert_eq!(standings(&desk, &[file], false).await.expect("facts"), [expected]);
+        assert_eq!(statuses(&desk, &[file], false).await.expect("facts"), [expected]);
     }
 }

@@ -23,7 +23,7 @@ use crate::facts::Asker;
 use crate::inbox::{Caveat, Inbox};
 use crate::orders::conversion::{ConversionFault, command};
 use crate::orders::{Attachment, OrderError, OrderFile, RequestFault};
-use crate::{Desk, Plan, Request, Silent, StopWait};
+use crate::{Desk, OrderPlan, Request, Silent, StopWait};
 
 fn open_point(world: &mut World) -> u64 {
     let latest = |world: &World| backups(&world.store).expect("a state").latest().map_or(0, |point| point.index);
@@ -79,7 +79,7 @@ fn draft(desk: &Desk, command: OrderCommand) -> OrderFile {
 }
 
 fn approve(desk: &Desk, key: &OfficerKey, command: OrderCommand) -> Result<(), OrderError> {
-    desk.approve(&mut Plan::new(vec![draft(desk, command)], Attachment::None), key)
+    desk.approve(&mut OrderPlan::new(vec![draft(desk, command)], Attachment::None), key)
 }
 
 fn fault<T>(result: Result<T, OrderError>) -> Option<ConversionFault> {
@@ -173,7 +173,7 @@ async fn submitted_conversion_is_done_only_after_a_backup() {
     world.now = now();
     let order = world.order(conversion(&world).expect("possible"));
     world.must(Command::Order(order.clone()));
-    let plan = Plan::new(vec![order.into()], Attachment::None);
+    let plan = OrderPlan::new(vec![order.into()], Attachment::None);
     for expected in [Some(ConversionFault::Unfinished), None] {
         let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
         let submitted = plan.submit(desk.sites().expect("a client"), StopWait::No, &Silent).await;

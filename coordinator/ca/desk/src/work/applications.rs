@@ -1,10 +1,10 @@
 //! The rows of applications.
 
-use warifu_application::{Dossier, Doubt, Leftover, Outlook, Stage, Task, Verdict};
+use warifu_application::{Dossier, Doubt, Leftover, OfficerVerdict, Outlook, Stage, Task};
 use warifu_facts::applications::{Need, Obstacle, Pause, carries_out, orders_for};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_pki::names_and_serial;
-use warifu_protocol::career::Duty;
+use warifu_protocol::credential_history::Duty;
 use warifu_protocol::{ClusterRecord, CommandClass, InboxState, OfficerEntry, OfficerRole, OrderCommand, UnixMillis};
 use warifu_report::facts::REVOCATION_MILLIS_MAX;
 
@@ -35,7 +35,7 @@ struct Turn {
 }
 
 impl Turn {
-    /// A step that no sitting takes.
+    /// A step that no approval batch takes.
     const fn waiting(owed: Text, detail: Option<Text>, by: Party) -> Self {
         Self { owed, detail, by, is_ready: false }
     }
@@ -53,7 +53,7 @@ impl Case {
 
     /// Returns the duties that the application will meet.
     pub(super) fn duties(&self) -> &'static [Duty] {
-        match (self.dossier.standing.stage, self.dossier.task) {
+        match (self.dossier.status.stage, self.dossier.task) {
             (Stage::Withdrawal, Task::New) => &[Duty::FirstCertificate, Duty::NoCard, Duty::Destruction],
             (Stage::Withdrawal, _) => &[],
             (Stage::Notice, _) => &[Duty::NoCard, Duty::CardEnd, Duty::Binding],
@@ -64,20 +64,20 @@ impl Case {
 
     /// Returns its row, given the orders for its credential, the oldest first.
     pub(super) fn row(&self, all: &[&Item], cluster: &ClusterRecord) -> Row {
-        let Dossier { standing, application, holder, .. } = &self.dossier;
+        let Dossier { status, application, holder, .. } = &self.dossier;
         let mut items = Vec::from_iter(all.iter().copied().filter(|item| self.owns(item)));
         let declined = items.last().copied().filter(|item| approvals::is_objection(item));
         items.retain(|item| item.state.is_open());
         let Turn { mut owed, detail, by, is_ready } = match &self.need {
-            Some(_) if declined.is_some() && standing.stage != Stage::Withdrawal => {
+            Some(_) if declined.is_some() && status.stage != Stage::Withdrawal => {
                 Turn::waiting(check(), declined.map(|item| item.order_status().text()), deciders(cluster))
             }
             Some(need) if may_be_replayed(&self.dossier, need, all) => {
                 Turn::waiting(check(), Some(Obstacle::CarriedOut.text()), deciders(cluster))
             }
             Some(need) => self.next_step(need, &items, cluster),
-            None if standing.stage == Stage::Review => self.review(cluster),
-            None => Turn::waiting(standing.text(), None, Party::Unknown),
+            None if status.stage == Stage::Review => self.review(cluster),
+            None => Turn::waiting(status.text(), None, Party::Unknown),
         };
         // The texts of stages begin in lower case.
         if let Some(initial) = owed.en.get_mut(..1) {
@@ -85,23 +85,24 @@ impl Case {
         }
         Row {
             topic: Topic::Applications,
-            target: Target::Application(standing.id),
+            target: Target::Application(status.id),
             person: Some((holder.clone(), application.name.to_string())),
             owed,
             details: self.heading().into_iter().chain(detail).collect(),
             by,
-            since: Some(standing.received_at),
+            since: Some(status.received_at),
             due: items.iter().map(|item| item.not_after).chain(self.deadline()).min(),
             is_ready,
         }
     }
 
     fn deadline(&self) -> Option<UnixMillis> {
-        let Dossier { standing, decisions, .. } = &self.dossier;
-        match (standing.stage, standing.outlook) {
-            (Stage::Review, _) => Some(standing.received_at.plus(DECISION_MILLIS)),
+        let Dossier { status, decisions, .. } = &self.dossier;
+        match (status.stage, status.outlook) {
+            (Stage::Review, _) => Some(status.received_at.plus(DECISION_MILLIS)),
             (Stage::Withdrawal, _) => {
-                let refusal = decisions.iter().find(|one| matches!(one.decision.verdict, Verdict::Refuse { .. }))?;
+                let refusal =
+                    decisions.iter().find(|one| matches!(one.decision.verdict, OfficerVerdict::Refuse { .. }))?;
                 Some(refusal.decision.at.plus(REVOCATION_MILLIS_MAX))
             }
             (_, Some(Outlook::From(notice_ends))) => Some(notice_ends),
@@ -142,7 +143,7 @@ impl Case {
             }
             Need::Pause(_, pause) => {
                 let by = if *pause == Pause::Backup { Party::Administrators } else { Party::Nobody };
-                return Turn::waiting(self.dossier.standing.text(), Some(pause.text()), by);
+                return Turn::waiting(self.dossier.status.text(), Some(pause.text()), by);
             }
             Need::Generation => text!("鍵の生成", "Generate the key"),
             Need::Key | Need::NextKey(..) => {
@@ -154,7 +155,7 @@ impl Case {
                 (true, true) => text!("証明書とカードの承認", "Approve the certificate and the card"),
                 (true, false) => text!("証明書の承認", "Approve the certificate"),
                 (false, true) => text!("カードの承認", "Approve the card"),
-                _ if self.dossier.standing.stage == Stage::Notice => self.dossier.standing.text(),
+                _ if self.dossier.status.stage == Stage::Notice => self.dossier.status.text(),
                 _ => text!("完了の記録", "Record the completion"),
             },
         };

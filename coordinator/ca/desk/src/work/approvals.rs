@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED};
 use warifu_pages::{Text, glossary, text};
-use warifu_protocol::career::Duty;
+use warifu_protocol::credential_history::Duty;
 use warifu_protocol::stop_reason::CredentialStop;
 use warifu_protocol::{ClusterRecord, CredentialId, InboxState, Name, OrderCommand};
 

@@ -1,7 +1,7 @@
 //! The rows of the duties for which the sites have signed.
 
 use warifu_pages::{Explain as _, Text, text};
-use warifu_protocol::career::{Career, DueRow, Duty};
+use warifu_protocol::credential_history::{CredentialHistory, DueRow, Duty};
 use warifu_protocol::stop_reason::{CredentialStop, StopReason, StopRecord};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{ClusterRecord, CommandClass, UnixMillis};
@@ -15,31 +15,31 @@ use crate::renewal::{KeyNote, OwedRevocation};
 /// Returns the row of one holder's duty.
 pub(super) fn row(
     duty: Duty,
-    DueRow { at, career }: &DueRow,
+    DueRow { at, history }: &DueRow,
     reasons: Option<&StopRecord>,
     cluster: &ClusterRecord,
     now: UnixMillis,
 ) -> Row {
-    let holder = &career.keys.holder;
-    let block = CrlBlock::of(career, at.0 == 0, now).filter(|_| duty == Duty::CertificateEnd);
+    let holder = &history.keys.holder;
+    let block = CrlBlock::of(history, at.0 == 0, now).filter(|_| duty == Duty::CertificateEnd);
     let suspension = reasons.filter(|_| duty == Duty::Suspension);
-    let after_leak = reasons.and_then(|reasons| step_after_leak(duty, career, reasons));
+    let after_leak = reasons.and_then(|reasons| step_after_leak(duty, history, reasons));
     let is_after_leak = after_leak.is_some();
-    let (step, owed) = after_leak.unwrap_or_else(|| next_step(duty, career, block.as_ref()));
+    let (step, owed) = after_leak.unwrap_or_else(|| next_step(duty, history, block.as_ref()));
     let at = (at.0 > 0).then_some(*at);
     let mut details = Vec::new();
-    let leaked = career.leaked_since().filter(|_| matches!(duty, Duty::CertificateEnd | Duty::NextKey));
+    let leaked = history.leaked_since().filter(|_| matches!(duty, Duty::CertificateEnd | Duty::NextKey));
     let (since, due) = match duty {
         // She cannot sign until she has a next key.
         _ if leaked.is_some() => (leaked, leaked),
         _ if is_after_leak => (at, Some(now)),
         Duty::FirstCertificate | Duty::Rename | Duty::Suspension | Duty::NoCard => (at, None),
         Duty::NextKey => (at, holder.certificate_ends.filter(|end| *end < now.plus(CARD_NOTICE_MILLIS))),
-        Duty::Destruction => (career.ended_at, career.destroy_at),
+        Duty::Destruction => (history.ended_at, history.destroy_at),
         Duty::Revocation => {
-            let all = OwedRevocation::of(career, reasons, now);
+            let all = OwedRevocation::of(history, reasons, now);
             details.extend(all.iter().map(OwedRevocation::text));
-            if !career.unrecorded_certificates.is_empty() {
+            if !history.unrecorded_certificates.is_empty() {
                 details.push(text!(
                     "これより前の証明書もあります。そのシリアル番号は、認証局で確認してください。",
                     "she has earlier certificates too, whose serial numbers only the CA knows"
@@ -60,7 +60,7 @@ pub(super) fn row(
     let by = match step {
         Step::Certificate | Step::Switch => Party::approving(cluster, &[CommandClass::InstallCertificate]),
         Step::NextKey => Party::approving(cluster, &[CommandClass::NextKey]),
-        Step::Destruction if career.destroy_at.is_none() => Party::approving(cluster, &[CommandClass::Destroy]),
+        Step::Destruction if history.destroy_at.is_none() => Party::approving(cluster, &[CommandClass::Destroy]),
         Step::Destruction | Step::Generation | Step::Binding => Party::Nobody,
         Step::Revocation | Step::Hold => Party::Ca,
         Step::Resumption => Party::approving(cluster, &[CommandClass::Resume]),
@@ -81,9 +81,9 @@ pub(super) fn row(
 }
 
 /// A suspension for a leak is not the holder's to end: officers owe its last step.
-fn step_after_leak(duty: Duty, career: &Career, reasons: &StopRecord) -> Option<(Step, Text)> {
+fn step_after_leak(duty: Duty, history: &CredentialHistory, reasons: &StopRecord) -> Option<(Step, Text)> {
     // Only a certified key can have a next one.
-    if duty == Duty::FirstCertificate && reasons.marked_since(career.keys.holder.key).is_some() {
+    if duty == Duty::FirstCertificate && reasons.marked_since(history.keys.holder.key).is_some() {
         let owed = text!("漏えいした鍵の永久停止と、加入者の再登録", "Revoke the leaked key, and enrol her again");
         return Some((Step::Retirement, owed));
     }
@@ -93,14 +93,14 @@ fn step_after_leak(duty: Duty, career: &Career, reasons: &StopRecord) -> Option<
     if reasons.open_entries().next().is_some() {
         return Some((Step::Resumption, text!("漏えいした鍵の特定", "Find out which key has leaked")));
     }
-    let former = career.keys.keys.former.last().map(|former| former.key);
+    let former = history.keys.keys.former.last().map(|former| former.key);
     let is_for_leak = reasons.reason_for(CredentialStop::Suspend) == StopReason::Leak;
     (is_for_leak && reasons.marked_since(former).is_some())
         .then(|| (Step::Resumption, text!("新しい鍵での再開", "Resume her with the new key")))
 }
 
-fn next_step(duty: Duty, career: &Career, block: Option<&CrlBlock>) -> (Step, Text) {
-    let keys = &career.keys;
+fn next_step(duty: Duty, history: &CredentialHistory, block: Option<&CrlBlock>) -> (Step, Text) {
+    let keys = &history.keys;
     match duty {
         Duty::FirstCertificate if keys.holder.state == CredentialState::Generating => {
             (Step::Generation, text!("鍵の生成", "Generate the key"))
@@ -110,7 +110,7 @@ fn next_step(duty: Duty, career: &Career, block: Option<&CrlBlock>) -> (Step, Te
             (Step::Certificate, text!("新しい氏名の証明書の登録", "Install a certificate with the new name"))
         }
         Duty::CertificateEnd | Duty::NextKey => match keys.keys.next.map(|next| next.generated) {
-            None if career.leaked_since().is_some() => {
+            None if history.leaked_since().is_some() => {
                 (Step::NextKey, text!("漏えいした鍵の交換", "Replace the leaked key"))
             }
             None => match block {

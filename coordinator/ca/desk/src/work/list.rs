@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_application::{Dossier, LicenceRow};
 use warifu_facts::applications::carries_out;
-use warifu_protocol::career::{DueRow, Duty};
+use warifu_protocol::credential_history::{DueRow, Duty};
 use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::{ClusterRecord, CredentialId, Name, NodeId, Sha256, UnixMillis};
 
@@ -87,7 +87,7 @@ impl Rows {
             }
         }
         for case in &sources.cases {
-            let credential = case.dossier.standing.credential;
+            let credential = case.dossier.status.credential;
             let items = by_credential.get(&credential).cloned().unwrap_or_default();
             let open = items.iter().filter(|item| item.state.is_open() && case.owns(item));
             let steps = open.filter(|item| item.command().is_some_and(|one| carries_out(one, &case.dossier)));
@@ -120,12 +120,12 @@ impl Rows {
         let mut targets = BTreeSet::new();
         for (duty, found) in &sources.duties {
             // No card can be bound during a suspension, which has a row of its own.
-            if *duty == Duty::NoCard && found.career.keys.holder.suspended_by_order {
+            if *duty == Duty::NoCard && found.history.keys.holder.suspended_by_order {
                 continue;
             }
-            let reasons = sources.reasons.get(&found.career.keys.holder.credential);
+            let reasons = sources.reasons.get(&found.history.keys.holder.credential);
             let row = holders::row(*duty, found, reasons.map(|reasons| &**reasons), cluster, now);
-            if let Some(place) = self.meeting.get(&(found.career.keys.holder.credential, *duty)) {
+            if let Some(place) = self.meeting.get(&(found.history.keys.holder.credential, *duty)) {
                 let other = &mut self.all[*place];
                 other.due = other.due.into_iter().chain(row.due).min();
             } else if targets.insert(row.target) {

@@ -5,7 +5,7 @@
 //! # Security
 //! The sites sign the rows about holders. A coordinator can hide an order or a site that lacks a stop, and the
 //! registrar an application or a withdrawn licence. A row
-//! authorizes nothing: a sitting verifies all that it offers to sign.
+//! authorizes nothing: an approval batch verifies all that it offers to sign.
 
 mod applications;
 mod approvals;

@@ -10,7 +10,7 @@ use warifu_application::{Dossier, DossierPage, RegistrarClient, RegistrarError, 
 use warifu_client::clock::now;
 use warifu_facts::applications::{Rules, need, observe};
 use warifu_pages::{Explain, Text, text};
-use warifu_protocol::career::{CAREERS_MAX, DuePage, DuePlace, DueQuery, DueRow, Duty};
+use warifu_protocol::credential_history::{DuePage, DuePlace, DueQuery, DueRow, Duty, HISTORIES_MAX};
 use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::{CommandClass, CredentialId, NodeId};
 use warifu_threshold::Suite;
@@ -26,7 +26,7 @@ use crate::orders::{Desk, OrderError};
 
 /// A bounded list asks for no further page of a stage once it has this many applications.
 const APPLICATIONS_MAX: usize = 100;
-/// The inbox's latest changes in which a declined order is looked for. A sitting finds an older one too.
+/// The inbox's latest changes in which a declined order is looked for. An approval batch finds an older one too.
 const RECENT_CHANGES: u64 = 512;
 /// The time for one source of a bounded list.
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -41,7 +41,8 @@ pub enum Extent {
     /// More rows of one topic, from its start or after a place.
     Only(Topic, Option<DuePlace>),
     Whole,
-    /// The applications and approvals, of which a sitting is made. If a stop waits, they are bounded like [`Self::First`].
+    /// The applications and approvals, of which an approval batch is made. If a stop waits, they are bounded like
+    /// [`Self::First`].
     Signatures {
         has_stop: bool,
     },
@@ -224,7 +225,7 @@ async fn unused_certificates(
     registrar: Option<&RegistrarClient>,
     extent: Extent,
 ) -> Result<DossierPage, RegistrarError> {
-    // Their rows are the CA's, so no sitting waits for them.
+    // Their rows are the CA's, so no approval batch waits for them.
     let is_shown = extent.has(Topic::Applications) && !matches!(extent, Extent::Signatures { .. });
     let Some(registrar) = registrar.filter(|_| is_shown) else { return Ok(DossierPage::default()) };
     registrar.with_unused_certificates(extent.applications()).await
@@ -254,10 +255,10 @@ async fn stop_reasons(
     duties: &[(Duty, DueRow)],
 ) -> Result<BTreeMap<CredentialId, Fact<StopRecord>>, OrderError> {
     let concerned = duties.iter().filter(|(duty, row)| match duty {
-        Duty::FirstCertificate => row.career.keys.holder.suspended_by_order,
+        Duty::FirstCertificate => row.history.keys.holder.suspended_by_order,
         _ => matches!(duty, Duty::Suspension | Duty::Revocation),
     });
-    let credentials = Vec::from_iter(concerned.map(|(_, row)| row.career.keys.holder.credential));
+    let credentials = Vec::from_iter(concerned.map(|(_, row)| row.history.keys.holder.credential));
     if credentials.is_empty() {
         return Ok(BTreeMap::new());
     }
@@ -285,7 +286,7 @@ async fn due_pages(desk: &Desk, extent: Extent) -> Result<Vec<DuePage>, OrderErr
                 next: None,
             });
         }
-    } else if let Some(limit) = CAREERS_MAX.checked_div(duties.len() as u16) {
+    } else if let Some(limit) = HISTORIES_MAX.checked_div(duties.len() as u16) {
         let after = if let Extent::Only(_, after) = extent { after } else { None };
         let queries = Vec::from_iter(duties.into_iter().map(|duty| DueQuery { duty, now, horizon, after, limit }));
         let signed = sites.due(&queries).await?;
@@ -300,7 +301,7 @@ async fn find_needs(
     registrar: Option<&RegistrarClient>,
     cases: &mut [Case],
 ) -> Result<(), ApplicationError> {
-    let decided = Vec::from_iter(cases.iter_mut().filter(|case| case.dossier.standing.stage != Stage::Review));
+    let decided = Vec::from_iter(cases.iter_mut().filter(|case| case.dossier.status.stage != Stage::Review));
     let dossiers: Vec<Dossier> = decided.iter().map(|case| case.dossier.clone()).collect();
     let Some(registrar) = registrar.filter(|_| !dossiers.is_empty()) else { return Ok(()) };
     let (cluster, terms) = (&inbox.desk().cluster, registrar.key_terms().await?);

@@ -19,7 +19,7 @@ pub struct Row {
     pub by: Party,
     pub since: Option<UnixMillis>,
     pub due: Option<UnixMillis>,
-    /// True if it needs only signatures, so that a sitting can do it.
+    /// True if it needs only signatures, so that an approval batch can do it.
     pub is_ready: bool,
 }
 

@@ -4,7 +4,7 @@ use serde_json::json;
 use warifu_application::{Dossier, DossierPage, Doubt, Stage, UnusedCertificate};
 use warifu_facts::applications::{Need, Obstacle};
 use warifu_pages::Text;
-use warifu_protocol::career::{DuePage, DuePlace, Duty};
+use warifu_protocol::credential_history::{DuePage, DuePlace, Duty};
 use warifu_protocol::{
     ApprovalRule, AuthenticatorKind, Binding, ClusterRecord, CommandClass, CredentialId, Enrolment, InboxState,
     OfficerRole, OrderCommand, Sha256, SubjectFields,
@@ -113,7 +113,7 @@ fn a_read_that_fails_or_is_cut_short_leaves_a_gap() {
     let page = |stage| DossierPage { applications: vec![dossier(stage)], ..DossierPage::default() };
     let cut = DossierPage { next: Some(1), damaged: vec!["1".to_owned()], ..page(Stage::Review) };
     sources.take_applications(Ok(Some(vec![cut, page(Stage::Key)])));
-    assert_eq!(Vec::from_iter(sources.cases.iter().map(|case| case.dossier.standing.stage)), [Stage::Key]);
+    assert_eq!(Vec::from_iter(sources.cases.iter().map(|case| case.dossier.status.stage)), [Stage::Key]);
     sources.take_applications(Err(Text::default()));
     let next = Some(DuePlace { at: NOW, credential: ID });
     sources.take_duties(&[Duty::NoCard, Duty::CardUnknown], Ok(vec![DuePage { rows: Vec::new(), total: 99, next }; 2]));

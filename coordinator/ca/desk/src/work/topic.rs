@@ -1,7 +1,7 @@
 //! The kinds of rows, and the reasons why some may be missing.
 
 use warifu_pages::{Text, text};
-use warifu_protocol::career::{DUE_TOTAL_MAX, DuePlace, Duty};
+use warifu_protocol::credential_history::{DUE_TOTAL_MAX, DuePlace, Duty};
 
 /// A kind of row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -181,7 +181,7 @@ pub fn place(
         return Err(Reason::CardRefused.because("the approving card is not bound, or is suspended, revoked or expired"));
     }
     if let Some(approval) = &application.handover {
-        dossier.standing.outlook =
+        dossier.status.outlook =
             handover::old_card(approval, &handovers, now)?.is_none().then_some(Outlook::AfterOldCard);
     } else if !has_card(&row, card) && cards(&row).count() >= AUTHENTICATORS_MAX && ended.is_empty() {
         return Err(Reason::CardRefused.because("the holder has too many cards; the CA must unbind one"));

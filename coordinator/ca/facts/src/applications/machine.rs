@@ -10,8 +10,8 @@
 //! take one by other commands. An application that was done is refused once a recovery has undone it.
 
 use warifu_application::{
-    Dossier, Doubt, Hindrance, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict, Outlook, Reason, Refusal,
-    RenewedKey, SignedDecision, Signer, Stage, Task, UnusedCertificate, Verdict,
+    ApplicationSigner, Dossier, Doubt, Hindrance, Hold, Issued, Leftover, LicenceAnswer, LicenceVerdict,
+    OfficerVerdict, Outlook, Reason, Refusal, RenewedKey, SignedDecision, Stage, Task, UnusedCertificate,
 };
 use warifu_pages::{Explain, text};
 use warifu_pki::Certificate;
@@ -43,7 +43,7 @@ pub enum Event<'a> {
 /// The results of the checks that can change.
 #[derive(Debug)]
 pub struct Checks {
-    pub signer: Result<Signer, Hold>,
+    pub signer: Result<ApplicationSigner, Hold>,
     pub card: Result<(), Hold>,
     pub licence: LicenceAnswer,
     /// Before the acceptance: the holder who has the applicant's number, and whether the named credential exists.
@@ -61,7 +61,7 @@ pub enum Rejection {
 
 /// Applies an event. Only a decision can be rejected, and it then changes nothing.
 pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Result<(), Rejection> {
-    let stage = dossier.standing.stage;
+    let stage = dossier.status.stage;
     if let Event::Observed(observed, _) = &event {
         let has_expired = |der: &[u8]| Certificate::parse(der).is_ok_and(|parsed| parsed.not_after() < now);
         dossier.findings.unused.take_if(|one| observed.is_unused_revoked || has_expired(one.certificate.as_slice()));
@@ -73,8 +73,8 @@ pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Resu
             dossier.findings.hold = hold_after_acceptance(dossier, *checks)
         }
         Event::Superseded if stage == Stage::Review => {
-            dossier.standing.stage = Stage::Refused;
-            dossier.standing.refusal =
+            dossier.status.stage = Stage::Refused;
+            dossier.status.refusal =
                 Some(Reason::CardRefused.because("it was unbound, and the holder has applied with another"));
         }
         Event::Certified(Ok(issued)) => {
@@ -89,18 +89,18 @@ pub fn advance(dossier: &mut Dossier, event: Event<'_>, now: UnixMillis) -> Resu
         Event::NextCsrFailed(row) if is_near_end(row, now) => dossier.findings.key = Some(RenewedKey::PresentNearEnd),
         // It is not opened again: its card may have been bound by a later application, and been stolen since.
         Event::Observed(observed, _) if stage == Stage::Done && is_undone(dossier, observed) => {
-            dossier.standing.stage = Stage::Refused;
-            dossier.standing.refusal = Some(Refusal::lost());
-            dossier.standing.hindrance = None;
+            dossier.status.stage = Stage::Refused;
+            dossier.status.refusal = Some(Refusal::lost());
+            dossier.status.hindrance = None;
         }
         Event::Observed(observed, _) if stage == Stage::Done => {
-            dossier.standing.hindrance = hindrance(&dossier.application, observed, now)
+            dossier.status.hindrance = hindrance(&dossier.application, observed, now)
         }
         Event::Observed(observed, rules) if Stage::DECIDED.contains(&stage) => follow(dossier, observed, rules, now),
         Event::Checked(_) | Event::Observed(..) | Event::NextCsrFailed(_) | Event::Superseded => {}
     }
-    if dossier.standing.stage >= Stage::Done {
-        dossier.standing.outlook = None;
+    if dossier.status.stage >= Stage::Done {
+        dossier.status.outlook = None;
     }
     Ok(())
 }
@@ -117,7 +117,7 @@ fn check_before_acceptance(dossier: &mut Dossier, Checks { signer, card, licence
     };
     dossier.findings.hold = match gravest(is_withdrawn, [signer.err(), card.err(), placed.err()]) {
         Some(Hold::Failed(refusal)) => {
-            (dossier.standing.stage, dossier.standing.refusal) = (Stage::Refused, Some(refusal));
+            (dossier.status.stage, dossier.status.refusal) = (Stage::Refused, Some(refusal));
             None
         }
         hold => hold,
@@ -150,21 +150,22 @@ fn gravest(is_withdrawn: bool, holds: [Option<Hold>; 3]) -> Option<Hold> {
 
 /// A repetition changes nothing, and an application can be refused until it is done.
 fn decide(dossier: &mut Dossier, signed: SignedDecision) -> Result<(), Rejection> {
-    let (stage, decision) = (dossier.standing.stage, &signed.decision);
+    let (stage, decision) = (dossier.status.stage, &signed.decision);
     let is_repeated = dossier.new_doubts().is_empty()
         && dossier
             .decisions
             .iter()
             .any(|old| (&old.decision.officer, &old.decision.verdict) == (&decision.officer, &decision.verdict));
     match (&decision.verdict, stage) {
-        (Verdict::Accept { .. }, Stage::Refused | Stage::Withdrawal) | (Verdict::Refuse { .. }, Stage::Done) => {
+        (OfficerVerdict::Accept { .. }, Stage::Refused | Stage::Withdrawal)
+        | (OfficerVerdict::Refuse { .. }, Stage::Done) => {
             return Err(Rejection::Closed(stage));
         }
-        (Verdict::Accept { .. }, Stage::Done) | (Verdict::Refuse { .. }, Stage::Refused) => return Ok(()),
-        (Verdict::Accept { checked }, _) => accept(dossier, checked.is_some())?,
-        (Verdict::Refuse { .. }, _) => {}
+        (OfficerVerdict::Accept { .. }, Stage::Done) | (OfficerVerdict::Refuse { .. }, Stage::Refused) => return Ok(()),
+        (OfficerVerdict::Accept { checked }, _) => accept(dossier, checked.is_some())?,
+        (OfficerVerdict::Refuse { .. }, _) => {}
     }
-    let refuses = matches!(decision.verdict, Verdict::Refuse { .. });
+    let refuses = matches!(decision.verdict, OfficerVerdict::Refuse { .. });
     dossier.decisions.extend((!is_repeated).then_some(signed));
     if refuses && stage != Stage::Withdrawal {
         withdraw(dossier, if stage == Stage::Review { Vec::new() } else { vec![Leftover::Unknown] });
@@ -173,7 +174,7 @@ fn decide(dossier: &mut Dossier, signed: SignedDecision) -> Result<(), Rejection
 }
 
 fn accept(dossier: &mut Dossier, is_checked: bool) -> Result<(), Rejection> {
-    let (is_first, new) = (dossier.standing.stage == Stage::Review, dossier.new_doubts().to_vec());
+    let (is_first, new) = (dossier.status.stage == Stage::Review, dossier.new_doubts().to_vec());
     match dossier.findings.hold.clone() {
         Some(Hold::Failed(refusal)) => return Err(Rejection::Failed(refusal)),
         Some(Hold::Unchecked(reason)) => return Err(Rejection::Unchecked(reason)),
@@ -186,7 +187,7 @@ fn accept(dossier: &mut Dossier, is_checked: bool) -> Result<(), Rejection> {
     dossier.findings.hold = None;
     dossier.set_problem(None);
     if is_first {
-        dossier.standing.stage = match dossier.task {
+        dossier.status.stage = match dossier.task {
             Task::New => Stage::Key,
             Task::Renewal { .. } => Stage::Certificate,
             Task::FurtherCard => Stage::Installation,
@@ -196,9 +197,9 @@ fn accept(dossier: &mut Dossier, is_checked: bool) -> Result<(), Rejection> {
 }
 
 fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMillis) {
-    dossier.standing.hindrance = None;
+    dossier.status.hindrance = None;
     // A withdrawal keeps the certificate, because it ends only when the CA has revoked that.
-    if dossier.standing.stage != Stage::Withdrawal && has_lost_certified_key(dossier, observed) {
+    if dossier.status.stage != Stage::Withdrawal && has_lost_certified_key(dossier, observed) {
         let unused =
             |Issued { certificate, intermediates }| UnusedCertificate { certificate, intermediates, since: now };
         dossier.findings.unused = dossier.issued.take().map(unused);
@@ -210,14 +211,14 @@ fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMi
     dossier.findings.had_card |= matches!(dossier.task, Task::Renewal { .. })
         && observed.row.iter().any(|row| has_card(row, dossier.application.binding.card));
     let need = need(dossier, observed, rules, now);
-    dossier.standing.outlook = match need {
+    dossier.status.outlook = match need {
         Need::Pause(_, Pause::OldCard) => Some(Outlook::AfterOldCard),
         _ if hindrance(&dossier.application, observed, now).is_none() => Some(Outlook::Now),
         _ => observed.notice_ends.map(Outlook::From),
     };
     let (stage, problem) = match need {
         Need::Withdrawal(left, _) => return withdraw(dossier, left),
-        Need::Blocked(obstacle) => (dossier.standing.stage, Some(obstacle.text())),
+        Need::Blocked(obstacle) => (dossier.status.stage, Some(obstacle.text())),
         Need::Pause(_, Pause::OldCard) => (Stage::Installation, None),
         Need::Key | Need::Generation | Need::NextKey(..) | Need::Pause(..) => (Stage::Key, None),
         Need::Rename(..) => (
@@ -238,13 +239,13 @@ fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMi
         }
         Need::Orders(_) => {
             dossier.findings.earlier_recovery = observed.recovery;
-            dossier.standing.hindrance = hindrance(&dossier.application, observed, now);
+            dossier.status.hindrance = hindrance(&dossier.application, observed, now);
             let has_failed = dossier.findings.hold.take().is_some_and(|hold| !matches!(hold, Hold::Unchecked(_)));
             let warning = text!(
                 "実行済みですが、最後の再確認を通過しませんでした。資格とカードを確認し、必要なら加入者を一時停止してください。",
                 "it was carried out, but did not pass its last checks; check the licence and the card, and suspend the holder if needed"
             );
-            match &dossier.standing.hindrance {
+            match &dossier.status.hindrance {
                 Some(passing @ (Hindrance::CrlStale | Hindrance::Unknown)) => {
                     (Stage::Installation, Some(passing.text()))
                 }
@@ -252,14 +253,14 @@ fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMi
             }
         }
     };
-    dossier.standing.stage = stage;
+    dossier.status.stage = stage;
     dossier.set_problem(problem);
 }
 
 fn withdraw(dossier: &mut Dossier, left: Vec<Leftover>) {
     let refusal = dossier.officers_refusal();
-    (dossier.standing.stage, dossier.standing.refusal) =
+    (dossier.status.stage, dossier.status.refusal) =
         if left.is_empty() { (Stage::Refused, refusal) } else { (Stage::Withdrawal, None) };
     dossier.set_problem((!left.is_empty()).then(|| Leftover::all_texts(&left)));
-    (dossier.findings.leftovers, dossier.standing.hindrance) = (left, None);
+    (dossier.findings.leftovers, dossier.status.hindrance) = (left, None);
 }

@@ -3,6 +3,7 @@
 //! [`observe`] reads the cluster. All else has no I/O: [`need`] derives the next step, [`orders_for`] its orders, and
 //! [`advance`] is the state machine through which every change of a stored application goes.
 
+mod competing;
 mod handover;
 mod holder;
 mod machine;
@@ -12,11 +13,11 @@ mod next_key;
 mod observed;
 mod obstacle;
 mod orders;
-mod rivals;
 #[cfg(test)]
 mod tests;
 mod withdrawal;
 
+pub use competing::gives_way;
 pub use holder::{Existing, Match, cards, has_card, has_licence, has_number, place, placement};
 pub use machine::{Checks, Event, Rejection, advance};
 pub use name::verified_name;
@@ -25,5 +26,4 @@ pub use next_key::{is_handle_of, mark_of, new_handle};
 pub use observed::{Observed, observe, open_entries};
 pub use obstacle::Obstacle;
 pub use orders::{carries_out, credentials_of, orders_for};
-pub use rivals::gives_way;
 pub use withdrawal::{is_cluster_clear, leftovers};

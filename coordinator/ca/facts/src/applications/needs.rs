@@ -150,7 +150,7 @@ impl Rules {
 /// Returns the next step. No step but a withdrawal follows while the latest checks hold the application.
 #[must_use]
 pub fn need(dossier: &Dossier, observed: &Observed, rules: &Rules, now: UnixMillis) -> Need {
-    if dossier.standing.stage == Stage::Withdrawal {
+    if dossier.status.stage == Stage::Withdrawal {
         return Need::Withdrawal(leftovers(dossier, observed, now), observed.row.clone());
     }
     let need = match &observed.row {
@@ -319,11 +319,11 @@ fn room_for_card(
     now: UnixMillis,
 ) -> Result<Option<CertificateHash>, Obstacle> {
     let ended = || observed.cards.cards.iter().filter(|status| status.has_ended(now)).map(|status| status.card);
-    if dossier.standing.stage == Stage::Notice {
+    if dossier.status.stage == Stage::Notice {
         Err(Obstacle::BindingCancelled)
     } else if dossier.findings.had_card {
         Err(Obstacle::CardUnbound)
-    } else if row.suspended_by_order && dossier.standing.stage != Stage::Review {
+    } else if row.suspended_by_order && dossier.status.stage != Stage::Review {
         Err(Obstacle::Suspended)
     } else if approver(&dossier.application)
         .is_some_and(|card| !row.cards.contains(&card) || ended().any(|one| one == card))

@@ -115,7 +115,7 @@ pub async fn observe(
     let mut all = Vec::with_capacity(dossiers.len());
     for (dossier, answers) in dossiers.iter().zip(answers.chunks(QUESTIONS)) {
         let mut observed = Observed::of(answers).ok_or(DirectoryError::Unexpected)?;
-        observed.was_recovered = recovered_at > Some(dossier.standing.received_at);
+        observed.was_recovered = recovered_at > Some(dossier.status.received_at);
         observed.recovery = recovered_at;
         let binding = &dossier.application.binding;
         observed.keys = keys.get(&binding.credential).cloned();
@@ -139,16 +139,16 @@ pub async fn observe(
 }
 
 fn withdraws(dossier: &Dossier) -> bool {
-    dossier.standing.stage == Stage::Withdrawal
+    dossier.status.stage == Stage::Withdrawal
 }
 
 fn open_credentials(dossiers: &[Dossier], is_wanted: fn(&Dossier) -> bool) -> Vec<CredentialId> {
-    let open = dossiers.iter().filter(|one| one.standing.stage < Stage::Done && is_wanted(one));
+    let open = dossiers.iter().filter(|one| one.status.stage < Stage::Done && is_wanted(one));
     open.map(|one| one.application.binding.credential).collect()
 }
 
-async fn notice_end(client: &ApiClient, Dossier { standing, application, .. }: &Dossier) -> Option<UnixMillis> {
-    if let Some(Outlook::From(known)) = standing.outlook {
+async fn notice_end(client: &ApiClient, Dossier { status, application, .. }: &Dossier) -> Option<UnixMillis> {
+    if let Some(Outlook::From(known)) = status.outlook {
         return Some(known);
     }
     let pending = client.credential(application.binding.credential).await.ok()?.pending;

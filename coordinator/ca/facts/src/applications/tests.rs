@@ -13,8 +13,8 @@ use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use serde_json::json;
 use warifu_application::{
-    Decision, Dossier, Hold, Issued, LicenceAnswer, LicenceVerdict, Reason, Refusal, SignedDecision, Stage, Task,
-    Verdict,
+    Decision, Dossier, Hold, Issued, LicenceAnswer, LicenceVerdict, OfficerVerdict, Reason, Refusal, SignedDecision,
+    Stage, Task,
 };
 use warifu_core::directory::{HolderIndex, answer_all};
 use warifu_core::registry::Registry as _;
@@ -175,7 +175,7 @@ impl Model {
         advance(&mut self.dossier, Event::Checked(checks.into()), self.world.now).unwrap();
     }
 
-    fn decide(&mut self, verdict: Verdict) {
+    fn decide(&mut self, verdict: OfficerVerdict) {
         self.check();
         let (before, at) = (self.dossier.clone(), self.world.now);
         let decision =
@@ -230,10 +230,10 @@ impl Model {
     }
 
     fn take(&mut self, step: Step) {
-        let (stage, now, words) = (self.dossier.standing.stage, self.world.now, "seen".parse().unwrap());
+        let (stage, now, words) = (self.dossier.status.stage, self.world.now, "seen".parse().unwrap());
         match step {
-            Step::Accept => self.decide(Verdict::Accept { checked: Some(words) }),
-            Step::Refuse => self.decide(Verdict::Refuse { reason: words }),
+            Step::Accept => self.decide(OfficerVerdict::Accept { checked: Some(words) }),
+            Step::Refuse => self.decide(OfficerVerdict::Refuse { reason: words }),
             Step::Prepare if Stage::DECIDED.contains(&stage) => self.prepare(),
             Step::Post => {
                 self.inbox.append(&mut self.signed);
@@ -282,7 +282,7 @@ impl Model {
     fn is_shown_ready(&self) -> bool {
         let mut shown = self.dossier.clone();
         advance(&mut shown, Event::Observed(&self.observe(), &self.rules), self.world.now).unwrap();
-        shown.standing.text().en == "ready to sign"
+        shown.status.text().en == "ready to sign"
     }
 }
 
@@ -338,7 +338,7 @@ fn explore(seeds: Range<u64>) {
         steps.extend([Post, ApproveAll, Wait]);
         for (place, step) in steps.iter().enumerate() {
             model.take(*step);
-            was_refused |= model.dossier.standing.stage == Stage::Refused;
+            was_refused |= model.dossier.status.stage == Stage::Refused;
             let is_ready = model.is_shown_ready();
             if (was_refused || is_ready) && ![Prepare, Post, Read, Crash].contains(step) {
                 let signs = model.can_log_in();
@@ -368,7 +368,7 @@ fn an_application_that_a_restore_reopens_is_done_whatever_has_happened_since() {
     [ROUND, &[Step::RevokeCard, Step::Suspend]].concat().into_iter().for_each(|step| model.take(step));
     model.dossier = backup;
     ROUND.iter().for_each(|step| model.take(*step));
-    assert!(model.dossier.standing.stage == Stage::Done && model.dossier.problem.is_some() && !model.is_shown_ready());
+    assert!(model.dossier.status.stage == Stage::Done && model.dossier.problem.is_some() && !model.is_shown_ready());
 }
 
 #[test]
@@ -390,7 +390,7 @@ fn an_application_that_a_recovery_undid_is_not_called_done() {
             let mut shown = model.dossier.clone();
             let observed = Observed { was_recovered, ..observed.clone() };
             advance(&mut shown, Event::Observed(&observed, &model.rules), model.world.now).unwrap();
-            (shown.standing.stage, shown.standing.refusal)
+            (shown.status.stage, shown.status.refusal)
         };
         // Only an additional card is told by its note.
         let point = Observed { is_noted: model.dossier.task != Task::FurtherCard, ..before };
@@ -421,7 +421,7 @@ fn a_certificate_with_the_name_from_before_a_marriage_is_not_installed() {
     let mut model = Model::new(0, Some(("Hanako", true)));
     model.dossier.task = Task::Renewal { replaces: model.observe().row.unwrap().certificate };
     model.dossier.doubts = vec![warifu_application::Doubt::NewName];
-    model.dossier.standing.stage = Stage::Installation;
+    model.dossier.status.stage = Stage::Installation;
     let (subject, key) = (model.world.credential(ID).subject, trial_key_pair(1));
     for (name, is_installed) in [("試験花子", true), ("旧姓花子", false)] {
         let certificate =

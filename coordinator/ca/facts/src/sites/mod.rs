@@ -18,7 +18,7 @@ use warifu_client::connection::{Connection, ConnectionError};
 use warifu_client::error::chain;
 use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question, TallyError};
 use warifu_protocol::generation::WaitingKeys;
-use warifu_protocol::recovery_light::RecoveryLight;
+use warifu_protocol::recovery_status::RecoveryStatus;
 use warifu_protocol::{Challenge, ClusterRecord, NodeId, RosterChain, Sha256, UnixMillis};
 
 use self::rosters::roster_of;
@@ -173,10 +173,10 @@ impl Sites {
     }
 
     /// Returns whether the cluster could be recovered. It is unknown unless t nodes sign the same answer in time.
-    pub async fn recovery_light(&self) -> RecoveryLight {
-        match self.ask_briefly(&[Question::RecoveryLight]).await.pop() {
-            Some(Answer::RecoveryLight(light)) => light,
-            _ => RecoveryLight::default(),
+    pub async fn recovery_status(&self) -> RecoveryStatus {
+        match self.ask_briefly(&[Question::RecoveryStatus]).await.pop() {
+            Some(Answer::RecoveryStatus(light)) => light,
+            _ => RecoveryStatus::default(),
         }
     }
 

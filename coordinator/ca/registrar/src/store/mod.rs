@@ -7,7 +7,7 @@ mod outbox;
 use rusqlite::{Connection, Params, params};
 use warifu_api::ProblemCode;
 use warifu_application::{
-    Dossier, DossierPage, Erasure, ErasurePage, Licence, Reason, ReceiptNumber, Stage, Submission, Verdict,
+    Dossier, DossierPage, Erasure, ErasurePage, Licence, OfficerVerdict, Reason, ReceiptNumber, Stage, Submission,
 };
 use warifu_client::files::FileLock;
 use warifu_core::directory::has_words;
@@ -72,33 +72,33 @@ impl Store {
         if let Some(old) = self.repeated(&dossier)? {
             return Ok(old);
         }
-        let ([nonce, holder, card], standing) = (self.tags(&dossier), &dossier.standing);
-        let (id, credential) = (standing.id.to_string(), standing.credential.to_string());
+        let ([nonce, holder, card], status) = (self.tags(&dossier), &dossier.status);
+        let (id, credential) = (status.id.to_string(), status.credential.to_string());
         let transaction = self.database.unchecked_transaction()?;
-        if standing.stage == Stage::Refused {
+        if status.stage == Stage::Refused {
             let sql = "SELECT count(*) FROM applications WHERE stage = 'refused' AND card = ?1";
             let count: i64 = self.database.query_row(sql, [&card], |row| row.get(0))?;
             if count >= REFUSED_MAX {
                 return Ok(dossier);
             }
         } else {
-            let rivals = self.rivals(&dossier)?;
-            if !rivals.iter().all(|earlier| gives_way(earlier, &dossier)) {
+            let competing = self.competing(&dossier)?;
+            if !competing.iter().all(|earlier| gives_way(earlier, &dossier)) {
                 return Err(Reason::ApplicationOpen.into());
             }
             let others = self.select("credential = ?1 AND holder != ?2", params![credential, holder])?.applications;
-            if others.iter().any(|other| other.standing.stage != Stage::Refused) {
+            if others.iter().any(|other| other.status.stage != Stage::Refused) {
                 return Err(Reason::CredentialInUse.into());
             }
             if self.select("card = ?1", [&card])?.applications.iter().any(is_open) {
                 return Err(Reason::CardInUse.into());
             }
-            let now = standing.received_at;
-            for earlier in rivals {
+            let now = status.received_at;
+            for earlier in competing {
                 self.rewrite(earlier.id(), now, |earlier| Ok(advance(earlier, Event::Superseded, now)?))?;
             }
         }
-        if standing.stage == Stage::Review {
+        if status.stage == Stage::Review {
             // Only a damaged record can be left in that stage, and this one replaces it.
             self.database.execute(
                 "UPDATE applications SET stage = 'refused' WHERE holder = ?1 AND +stage = 'review'",
@@ -110,8 +110,8 @@ impl Store {
              VALUES (?1, ?2, ?3, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
             params![
                 id,
-                standing.stage.word(),
-                number(standing.received_at),
+                status.stage.word(),
+                number(status.received_at),
                 credential,
                 nonce,
                 holder,
@@ -120,19 +120,19 @@ impl Store {
                 self.sealer.seal(&format!("original {id}"), original),
             ],
         )?;
-        self.announce(None, &dossier, standing.received_at)?;
+        self.announce(None, &dossier, status.received_at)?;
         transaction.commit()?;
         Ok(dossier)
     }
 
     /// Checks that no earlier application of its holder must end before this one is accepted.
     pub(crate) fn check_turn(&self, dossier: &Dossier) -> Result<(), Failure> {
-        let must_wait = dossier.standing.stage == Stage::Review && !self.rivals(dossier)?.is_empty();
+        let must_wait = dossier.status.stage == Stage::Review && !self.competing(dossier)?.is_empty();
         if must_wait { Err(Reason::ApplicationOpen.into()) } else { Ok(()) }
     }
 
     /// Returns the other open applications of its holder.
-    fn rivals(&self, dossier: &Dossier) -> Result<Vec<Dossier>, Failure> {
+    fn competing(&self, dossier: &Dossier) -> Result<Vec<Dossier>, Failure> {
         let holder = self.holder_tag(&dossier.application.holder());
         let others = self.select("holder = ?1 AND id != ?2", params![holder, dossier.id().to_string()])?;
         Ok(others.applications.into_iter().filter(is_open).collect())
@@ -167,7 +167,7 @@ impl Store {
             let sealed = self.sealer.seal(&format!("dossier {id}"), &new);
             self.database.execute(
                 "UPDATE applications SET stage = ?2, kept_from = max(kept_from, ?3), dossier = ?4 WHERE id = ?1",
-                params![id.to_string(), new.standing.stage.word(), number(kept_from), sealed],
+                params![id.to_string(), new.status.stage.word(), number(kept_from), sealed],
             )?;
             let listing = match new.findings.unused {
                 Some(_) => "INSERT OR IGNORE INTO unused SELECT position FROM applications WHERE id = ?1",
@@ -205,12 +205,12 @@ impl Store {
 
     /// Returns the credentials that officers have found not to be this applicant's.
     pub(crate) fn other_people(&self, holder: &Name) -> Result<Vec<CredentialId>, Failure> {
-        let (verdict, mut others) = (Verdict::Refuse { reason: Verdict::another_person() }, Vec::new());
-        for Dossier { standing, decisions, findings, .. } in self.of_holder(holder)? {
+        let (verdict, mut others) = (OfficerVerdict::Refuse { reason: OfficerVerdict::another_person() }, Vec::new());
+        for Dossier { status, decisions, findings, .. } in self.of_holder(holder)? {
             if decisions.iter().any(|signed| signed.decision.verdict == verdict) {
-                others.push(findings.existing.map_or(standing.credential, |row| row.credential));
-            } else if standing.stage == Stage::Done {
-                others.retain(|other| *other != standing.credential);
+                others.push(findings.existing.map_or(status.credential, |row| row.credential));
+            } else if status.stage == Stage::Done {
+                others.retain(|other| *other != status.credential);
             }
         }
         Ok(others)
@@ -385,10 +385,10 @@ fn select(
 
 /// Returns true if the application keeps its holder and its card from another.
 fn is_open(dossier: &Dossier) -> bool {
-    Stage::OPEN.contains(&dossier.standing.stage) && !is_cluster_clear(dossier)
+    Stage::OPEN.contains(&dossier.status.stage) && !is_cluster_clear(dossier)
 }
 
-fn is_found_by(Dossier { standing, application, holder, .. }: &Dossier, text: &str) -> bool {
+fn is_found_by(Dossier { status, application, holder, .. }: &Dossier, text: &str) -> bool {
     let (kana, number) =
         (application.kana.as_ref().map_or("", |kana| kana.as_str()), application.registration_number.to_string());
     let fields = [
@@ -399,7 +399,7 @@ fn is_found_by(Dossier { standing, application, holder, .. }: &Dossier, text: &s
         holder.as_str(),
         application.licence.texts().0,
     ];
-    let ids = [standing.id.to_string(), standing.credential.to_string()];
+    let ids = [status.id.to_string(), status.credential.to_string()];
     has_words(&fields, text) || (text.len() >= ID_DIGITS_MIN && ids.iter().any(|id| id.starts_with(text)))
 }
 

@@ -19,7 +19,7 @@ impl Store {
             let contact = match notice.to {
                 Recipient::Officers => None,
                 Recipient::Applicant => self.submission(new.id())?.contact,
-                Recipient::Holder => self.known_contact(new.standing.credential)?,
+                Recipient::Holder => self.known_contact(new.status.credential)?,
             };
             self.queue(&Notice { contact, ..notice }, now)?;
         }

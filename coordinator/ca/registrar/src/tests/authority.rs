@@ -33,7 +33,7 @@ impl Waiting {
             (assemble_csr(&info, &KEY.sign(&info).unwrap()).unwrap(), Exchange::of(&config, &dossier));
         fs::create_dir_all(&config.ca.directory).unwrap();
         let (pem, der) = (pem_of("CERTIFICATE REQUEST", &csr), warifu_protocol::Blob(csr.clone()));
-        exchange.write_csr(&warifu_api::CsrAnswer { credential: dossier.standing.credential, pem, der }).unwrap();
+        exchange.write_csr(&warifu_api::CsrAnswer { credential: dossier.status.credential, pem, der }).unwrap();
         assert_eq!(fs::metadata(&exchange.csr).unwrap().mode() & 0o077, 0, "a CSR names its holder");
         Self { office, config, dossier, exchange, ca: TrialHpki::new(now()).unwrap(), csr }
     }

@@ -155,7 +155,7 @@ async fn a_name_that_differs_or_has_substitutes_goes_to_a_person() {
     ];
     for (row, (submission, doubts)) in table.iter().enumerate() {
         let dossier = office.examine_at(submission, NOW).await.unwrap();
-        assert_eq!((dossier.standing.stage, dossier.doubts.as_slice()), (Stage::Review, *doubts), "row {row}");
+        assert_eq!((dossier.status.stage, dossier.doubts.as_slice()), (Stage::Review, *doubts), "row {row}");
     }
     assert_eq!(office.reason(&hpki("Dentist", "Hanako Takahashi", good.clone())).await, Some(Reason::BirthDateMissing));
 }
@@ -166,7 +166,7 @@ async fn a_second_application_is_a_renewal_or_a_further_card_or_is_refused() {
     let dossier = office.dossier(&office.application(100)).await;
     let (certificate, other) = (Some(CertificateHash::new([1; 32])), CertificateHash::new([2; 32]));
     let own = HolderRow {
-        credential: dossier.standing.credential,
+        credential: dossier.status.credential,
         holder: name("dr-7"),
         subject: dossier.application.subject().unwrap(),
         kanji: None,

@@ -152,7 +152,7 @@ impl Office {
 
     pub(super) async fn reason(&self, submission: &Submission) -> Option<Reason> {
         match self.examine_at(submission, NOW).await {
-            Ok(dossier) => dossier.standing.refusal.map(|refusal| refusal.reason),
+            Ok(dossier) => dossier.status.refusal.map(|refusal| refusal.reason),
             Err(Failure::Refused(refusal)) => Some(refusal.reason),
             Err(other) => panic!("{other}"),
         }

@@ -129,7 +129,7 @@ async fn a_name_with_substitutes_goes_to_a_person_if_a_command_does_not_find_it(
     assert_eq!(office.reason(&office.signed(&application)).await, Some(Reason::LicenceUnknown));
     office.signer = certified(&JPKI, &Resident { substitutes: "高".to_owned(), ..resident() }, NOW.plus(DAY));
     let dossier = office.dossier(&application).await;
-    assert_eq!(dossier.standing.refusal, None);
+    assert_eq!(dossier.status.refusal, None);
     assert_eq!(dossier.doubts, [Doubt::SubstituteCharacters, Doubt::LicenceUnclear]);
 }
 

@@ -19,7 +19,7 @@ async fn an_application_that_a_recovery_undid_is_counted_as_refused_and_she_is_t
     let office = Office::new();
     let mut store = open(&office);
     let mut done = office.dossier(&office.application(100)).await;
-    done.standing.stage = Stage::Done;
+    done.status.stage = Stage::Done;
     store.insert(done.clone(), &office.signed(&done.application)).unwrap();
     store.notifies = true;
     let rules = Rules::new(&office.cluster, "rsa-2048".parse().unwrap());
@@ -35,9 +35,9 @@ async fn an_application_that_a_recovery_undid_is_counted_as_refused_and_she_is_t
 async fn officers_hear_of_a_fallback_and_of_the_old_cards_crl() {
     let office = Office::new();
     let mut old = office.dossier(&office.application(100)).await;
-    old.standing.stage = Stage::Installation;
+    old.status.stage = Stage::Installation;
     let mut new = old.clone();
-    old.standing.outlook = Some(Outlook::AfterOldCard);
+    old.status.outlook = Some(Outlook::AfterOldCard);
     new.findings.key = Some(RenewedKey::PresentNearEnd);
     let kinds = Vec::from_iter(Notice::of_change(Some(&old), &new).into_iter().map(|notice| notice.event));
     assert_eq!(kinds, [Kind::ApplicationWaiting, Kind::PresentKeyKept]);
@@ -52,8 +52,8 @@ async fn whoever_uses_a_code_does_not_choose_who_is_told() {
     let credential = office.application(100).binding.credential;
     for (contact, has_code) in [("own", false), ("thief", true)] {
         let mut done = office.dossier(&office.application(100)).await;
-        done.standing.stage = Stage::Done;
-        done.standing.credential = credential;
+        done.status.stage = Stage::Done;
+        done.status.credential = credential;
         done.application.handover = has_code.then(|| code.approve(&done.application.binding));
         let submission = Submission { contact: contact.parse().ok(), ..office.signed(&done.application) };
         store.insert(done, &submission).unwrap();

@@ -2,7 +2,7 @@
 
 use warifu_api::ProblemCode;
 use warifu_application::{
-    Application, Decision, Dossier, Issued, Reason, SignedDecision, Stage, UnusedCertificate, Verdict,
+    Application, Decision, Dossier, Issued, OfficerVerdict, Reason, SignedDecision, Stage, UnusedCertificate,
 };
 use warifu_client::keys::{OfficerKeyFile, Passphrase};
 use warifu_facts::applications::{Event, Observed, Rules, advance};
@@ -33,7 +33,7 @@ async fn the_same_application_twice_is_one_and_no_other_may_use_its_parts() {
 
     let stranger = signed_by(&certified(&JPKI, &resident(), NOW.plus(DAY)), &first.to_bytes());
     let mut same_id = office.dossier(&office.application(400)).await;
-    same_id.standing.credential = stored.standing.credential;
+    same_id.status.credential = stored.status.credential;
     let second = office.dossier(&office.application(100)).await;
     let table = [
         (office.examine_at(&stranger, NOW).await.unwrap(), Reason::Replay),
@@ -49,7 +49,7 @@ async fn the_same_application_twice_is_one_and_no_other_may_use_its_parts() {
     let found = |dossier: &Dossier| store.search(&[], &dossier.receipt_number().to_string(), 0).unwrap().applications;
     assert_eq!([&stored, &second].map(found), [vec![stored.clone()], vec![]]);
     let refuse = |dossier: &mut Dossier| {
-        dossier.standing.stage = Stage::Refused;
+        dossier.status.stage = Stage::Refused;
         Ok(())
     };
     store.update(stored.id(), NOW, refuse).unwrap();
@@ -77,11 +77,11 @@ async fn an_accepted_application_is_recognized_without_its_issuer() {
     let id = store.insert(office.dossier(&application).await, &original).unwrap().id();
     assert_eq!(accepted_before(&store, &application.to_bytes(), &original), None);
     let accept = |dossier: &mut Dossier| {
-        dossier.standing.stage = Stage::Key;
+        dossier.status.stage = Stage::Key;
         Ok(())
     };
     let accepted = store.update(id, NOW, accept).unwrap();
-    assert_eq!(accepted_before(&store, &application.to_bytes(), &original), Some(accepted.standing));
+    assert_eq!(accepted_before(&store, &application.to_bytes(), &original), Some(accepted.status));
     let stranger = signed_by(&certified(&JPKI, &resident(), NOW.plus(DAY)), &application.to_bytes());
     assert_eq!(accepted_before(&store, &application.to_bytes(), &stranger), None);
 }
@@ -142,27 +142,27 @@ async fn only_an_officer_decides_and_a_doubt_needs_her_word() {
     .unwrap();
     let (cluster, id) = (office.cluster.cluster, dossier.id());
     let signed = |verdict| SignedDecision::new(cluster, id, verdict, &key, NOW).unwrap();
-    let accept = signed(Verdict::Accept { checked: Some("licence seen".parse().unwrap()) });
-    let refuse = signed(Verdict::Refuse { reason: "not hers".parse().unwrap() });
+    let accept = signed(OfficerVerdict::Accept { checked: Some("licence seen".parse().unwrap()) });
+    let refuse = signed(OfficerVerdict::Refuse { reason: "not hers".parse().unwrap() });
     assert!(!accept.is_authorized(&office.cluster), "a stranger");
     office.cluster.officers.push(key.officer().clone());
     assert!(accept.is_authorized(&office.cluster));
     let turned = Decision { verdict: accept.decision.verdict.clone(), ..refuse.decision.clone() };
     assert!(!SignedDecision { decision: turned, ..refuse.clone() }.is_authorized(&office.cluster));
     let foreign =
-        SignedDecision::new(ClusterId::new([9; 32]), id, Verdict::Accept { checked: None }, &key, NOW).unwrap();
+        SignedDecision::new(ClusterId::new([9; 32]), id, OfficerVerdict::Accept { checked: None }, &key, NOW).unwrap();
     assert!(!foreign.is_authorized(&office.cluster));
     office.cluster.officers.last_mut().unwrap().role = OfficerRole::Auditor;
     assert!(!accept.is_authorized(&office.cluster), "an auditor");
 
     let record = |dossier: &mut Dossier, signed| advance(dossier, Event::Decided(signed), NOW).map_err(Failure::from);
-    let silent = record(&mut dossier, signed(Verdict::Accept { checked: None }));
+    let silent = record(&mut dossier, signed(OfficerVerdict::Accept { checked: None }));
     assert!(matches!(silent, Err(Failure::Request { code: ProblemCode::CheckNeeded, .. })));
     for (decision, stage, count) in
         [(&accept, Stage::Key, 1), (&accept, Stage::Key, 1), (&refuse, Stage::Withdrawal, 2)]
     {
         record(&mut dossier, decision.clone()).unwrap();
-        assert_eq!((dossier.standing.stage, dossier.decisions.len()), (stage, count));
+        assert_eq!((dossier.status.stage, dossier.decisions.len()), (stage, count));
     }
     assert!(matches!(record(&mut dossier, accept), Err(Failure::Request { code: ProblemCode::ApplicationClosed, .. })));
 }
@@ -184,7 +184,7 @@ async fn a_damaged_record_is_named_and_a_lost_store_comes_back_only_from_a_backu
     rusqlite::Connection::open(&database).unwrap().execute(damage, [&damaged[0]]).unwrap();
     let page = store.page(&[], 0).unwrap();
     assert_eq!((&page.applications[..], &page.damaged), (&stored[1..], &damaged));
-    assert_eq!(page.damaged_credentials, [stored[0].standing.credential]);
+    assert_eq!(page.damaged_credentials, [stored[0].status.credential]);
     assert_eq!(back_up("second").unwrap().damaged, damaged);
 
     drop(store);
@@ -251,7 +251,7 @@ async fn a_finished_application_is_listed_until_its_unused_certificate_is_revoke
     let finish = |dossier: &mut Dossier| {
         let certificate = application.card_certificate.clone();
         dossier.findings.unused = Some(UnusedCertificate { certificate, intermediates: Vec::new(), since: NOW });
-        dossier.standing.stage = Stage::Done;
+        dossier.status.stage = Stage::Done;
         Ok(())
     };
     let done = store.update(id, NOW, finish).unwrap();

@@ -173,7 +173,7 @@ pub(super) fn copies(facts: &Facts, found: &mut Findings) {
         "期間内に書き出したシェアのバックアップファイル: {backups} 件（1 回の実行で最大 2 件）、復元: {restores} 回。",
         "Backup files of shares written in the period, up to two in a run: {backups}; restores: {restores}."
     ));
-    for line in facts.recovery_light.iter().flat_map(|light| light.lines(facts.prepared_at)) {
+    for line in facts.recovery_status.iter().flat_map(|light| light.lines(facts.prepared_at)) {
         found.note(line);
     }
     if let Some(backups) = &facts.backups {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use warifu_pki::Certificate;
-use warifu_protocol::career::{Career, CertificateRow};
+use warifu_protocol::credential_history::{CertificateRow, CredentialHistory};
 use warifu_protocol::key_directory::runs_past_2030;
 use warifu_protocol::renewal::{CredentialKeys, FormerKey, KeyHandle};
 use warifu_protocol::wire::{CredentialState, CredentialView};
@@ -160,8 +160,8 @@ impl Renewals {
 impl OwedRevocation {
     /// Lists those of one credential.
     #[must_use]
-    pub fn all_of(career: &Career, now: UnixMillis) -> Vec<Self> {
-        let row = &career.keys.holder;
+    pub fn all_of(history: &CredentialHistory, now: UnixMillis) -> Vec<Self> {
+        let row = &history.keys.holder;
         let name = Some(row.subject.common_name().to_owned());
         let holder = Holder { credential: Some(row.credential), id: Some(row.holder.clone()), name };
         let owed = |certificate: &CertificateRow| Self {
@@ -171,7 +171,7 @@ impl OwedRevocation {
             not_after: certificate.not_after,
             due: certificate.revocation_due_since.map(|at| at.plus(REVOCATION_MILLIS_MAX)),
         };
-        career.owed_revocations(now).map(owed).collect()
+        history.owed_revocations(now).map(owed).collect()
     }
 }
 

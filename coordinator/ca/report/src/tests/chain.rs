@@ -2,18 +2,18 @@
 
 use serde_json::Value;
 use warifu_protocol::{OfficerEntry, OfficerRole};
-use warifu_testkit::{NOW, Officers, Signer, name, node};
+use warifu_testkit::{NOW, Officers, TestSigner, name, node};
 
 use super::fixture::{confirming, facts, fully_signed, genesis, officer, sign, unsigned};
 use crate::facts::LogGap;
 use crate::{
-    Answer, Answers, AnswersError, ChainError, Form, Opinion, Party, ReadError, SignedReport, Status, Verdict,
+    Answer, Answers, AnswersError, ChainError, Form, Opinion, Party, ReadError, ReportVerdict, SignedReport, Status,
     answers_template, is_report, verify,
 };
 
 fn refuted_by(file: impl AsRef<[u8]>) -> String {
     let verification = verify(file.as_ref(), &genesis());
-    assert_eq!(verification.verdict, Verdict::Refuted, "{:#?}", verification.lines());
+    assert_eq!(verification.verdict, ReportVerdict::Refuted, "{:#?}", verification.lines());
     verification.checks.last().expect("a check").name.clone()
 }
 
@@ -21,9 +21,9 @@ fn refuted_by(file: impl AsRef<[u8]>) -> String {
 fn a_report_is_proved_once_the_custodian_and_the_ca_have_signed_in_turn() {
     let mut signed = unsigned(facts());
     for (party, id, expected) in [
-        (Party::Preparer, "auditor-1", Verdict::Incomplete),
-        (Party::Custodian, "security-1", Verdict::Incomplete),
-        (Party::Ca, "auditor-1", Verdict::Proved),
+        (Party::Preparer, "auditor-1", ReportVerdict::Incomplete),
+        (Party::Custodian, "security-1", ReportVerdict::Incomplete),
+        (Party::Ca, "auditor-1", ReportVerdict::Proved),
     ] {
         sign(&mut signed, party, id);
         for (file, form) in [(signed.to_html(), Form::Html), (signed.to_json(), Form::Json)] {
@@ -32,13 +32,13 @@ fn a_report_is_proved_once_the_custodian_and_the_ca_have_signed_in_turn() {
         }
     }
     let other = Officers::default().found(|body| body.name = name("other"));
-    assert_eq!(verify(signed.to_json().as_bytes(), &other).verdict, Verdict::Refuted);
+    assert_eq!(verify(signed.to_json().as_bytes(), &other).verdict, ReportVerdict::Refuted);
 }
 
 #[test]
 fn a_report_is_incomplete_if_the_current_roster_lacks_a_signer() {
     let (file, (without_auditors, _, with_auditors)) = (fully_signed(facts()).to_json(), super::fixture::history());
-    for (current, expected) in [(with_auditors, Verdict::Proved), (without_auditors, Verdict::Incomplete)] {
+    for (current, expected) in [(with_auditors, ReportVerdict::Proved), (without_auditors, ReportVerdict::Incomplete)] {
         assert_eq!(crate::verify_with_roster(file.as_bytes(), &genesis(), Some(&current)).verdict, expected);
     }
 }
@@ -53,12 +53,12 @@ fn only_the_right_officer_signs_and_only_in_turn() {
     assert_eq!(refusal(&signed, Party::Ca, entry("auditor-1")), ChainError::CustodianFirst);
     assert!(matches!(refusal(&signed, Party::Custodian, entry("operator-1")), ChainError::OfficerRole { .. }));
     assert!(matches!(refusal(&signed, Party::Custodian, entry("auditor-3")), ChainError::OfficerUnknown { .. }));
-    let namesake = OfficerEntry { key: Signer::ed25519(200).public(), ..entry("auditor-1") };
+    let namesake = OfficerEntry { key: TestSigner::ed25519(200).public(), ..entry("auditor-1") };
     assert!(matches!(refusal(&signed, Party::Custodian, namesake), ChainError::OtherKey { .. }));
 
     let body =
         signed.draft(Party::Custodian, &entry("auditor-1"), confirming(&signed, Party::Custodian), NOW).expect("valid");
-    let forged = Signer::ed25519(200).sign(&body.message());
+    let forged = TestSigner::ed25519(200).sign(&body.message());
     assert!(matches!(signed.add(body, forged), Err(ChainError::SignatureInvalid { .. })));
     assert!(signed.attestations.is_empty());
 
@@ -119,7 +119,7 @@ fn a_change_to_any_field_is_refuted() {
             Value::Array(_) => vec![1].into(),
             Value::Null | Value::Object(_) => 1.into(),
         };
-        assert_eq!(verify(changed.to_string().as_bytes(), &genesis).verdict, Verdict::Refuted, "{path}");
+        assert_eq!(verify(changed.to_string().as_bytes(), &genesis).verdict, ReportVerdict::Refuted, "{path}");
     }
 }
 
@@ -152,7 +152,7 @@ fn only_a_newer_format_is_unsupported() {
     for file in [signed.to_html(), signed.to_json(), other_layout] {
         let renamed = |version| file.replace("warifu-report-v3", &format!("warifu-report-v{version}"));
         for version in ["4", "10"] {
-            assert_eq!(verify(renamed(version).as_bytes(), &genesis()).verdict, Verdict::Unsupported);
+            assert_eq!(verify(renamed(version).as_bytes(), &genesis()).verdict, ReportVerdict::Unsupported);
         }
         for version in ["0", "1", "2", "x", ""] {
             assert_eq!(refuted_by(renamed(version)), "file");
@@ -166,7 +166,7 @@ fn a_file_survives_the_line_endings_and_encodings_of_windows() {
     for file in [signed.to_html(), signed.to_json()] {
         let marked = format!("\u{feff}{}", file.replace('\n', "\r\n"));
         for bytes in [marked.encode_utf16().flat_map(u16::to_le_bytes).collect(), marked.into_bytes()] {
-            assert_eq!(verify(&bytes, &genesis()).verdict, Verdict::Proved);
+            assert_eq!(verify(&bytes, &genesis()).verdict, ReportVerdict::Proved);
         }
     }
 }
@@ -229,7 +229,7 @@ fn fuzz_report_file() {
         for (place, byte) in edits {
             file[*place as usize % page.len()] = *byte;
         }
-        let is_proved = verify(&file, &genesis).verdict == Verdict::Proved;
+        let is_proved = verify(&file, &genesis).verdict == ReportVerdict::Proved;
         assert_eq!(is_proved, file.trim_ascii_end() == page.trim_ascii_end());
     });
 }

@@ -8,7 +8,7 @@ use warifu_protocol::{
     Receipt, Request, SessionOpening, Sha256, SignedRequest, StopId, StopKind, StopObject, StoreId, Threshold,
     UnixMillis,
 };
-use warifu_testkit::{NOW, Signer, World, name, node, node_entry, session_key};
+use warifu_testkit::{NOW, TestSigner, World, name, node, node_entry, session_key};
 
 use super::fixture::{PERIOD, count, facts, history, unsigned};
 use crate::Period;
@@ -69,7 +69,7 @@ fn the_sample_finds_each_kind_of_defect() {
         digest: DocumentDigest::new([1; 32]),
         signing_time: statement.not_before,
     };
-    let by = |key: &Signer, request: Request| SignedRequest { signature: key.sign(&request.message()), request };
+    let by = |key: &TestSigner, request: Request| SignedRequest { signature: key.sign(&request.message()), request };
     let signed = |request| by(&session_key(), request);
     let mut cluster = history().0;
     cluster.cluster = world.cluster();
@@ -89,7 +89,7 @@ fn the_sample_finds_each_kind_of_defect() {
     assert_eq!(with(same()), (1, vec![]), "each signer logs the same request");
     assert_eq!(with(signed(next.clone())), (2, vec![]));
     for (second, expected) in [
-        (by(&Signer::ed25519(99), next.clone()), DefectKind::Consent),
+        (by(&TestSigner::ed25519(99), next.clone()), DefectKind::Consent),
         (signed(Request { signing_time: statement.not_after.plus(HOUR), ..next.clone() }), DefectKind::Consent),
         (signed(Request { digest: DocumentDigest::new([2; 32]), ..request.clone() }), DefectKind::Replay),
         (signed(Request { seq: statement.max_signatures + 1, ..request.clone() }), DefectKind::Replay),

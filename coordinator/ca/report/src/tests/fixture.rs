@@ -8,7 +8,7 @@ use warifu_protocol::{
     AnchorKind, ClusterRecord, CredentialId, Genesis, ObjectVersion, OfficerEntry, OfficerRole, Order, OrderBody,
     OrderCommand, RosterChain, SessionId, Sha256, UnixMillis,
 };
-use warifu_testkit::{NOW, Officers, Signer, name, node, order_body};
+use warifu_testkit::{NOW, Officers, TestSigner, name, node, order_body};
 
 use crate::facts::{
     Activity, Anchor, Binding, Crls, Ending, EndingKind, Erasure, EventCount, Facts, Holder, KeyGroup, KeyOrigin, Keys,
@@ -27,10 +27,10 @@ pub(super) fn genesis() -> Genesis {
 }
 
 /// Returns an officer with the key. The auditors join by an order, not in the genesis.
-pub(super) fn officer(id: &str) -> (OfficerEntry, Signer) {
+pub(super) fn officer(id: &str) -> (OfficerEntry, TestSigner) {
     let founder = Officers::default().0.into_iter().find(|(founder, ..)| *founder == id);
     let (_, role, key) =
-        founder.unwrap_or_else(|| ("", OfficerRole::Auditor, Signer::ed25519(id.bytes().last().expect("a name"))));
+        founder.unwrap_or_else(|| ("", OfficerRole::Auditor, TestSigner::ed25519(id.bytes().last().expect("a name"))));
     (OfficerEntry { id: name(id), role, key: key.public() }, key)
 }
 
@@ -90,7 +90,7 @@ pub(super) fn facts() -> Facts {
         refresh: Some(RefreshProgress::default()),
         replacements_need_consent: Some(true),
         backups: None,
-        recovery_light: None,
+        recovery_status: None,
         roster: RosterFacts::default(),
         keys: Some(Keys {
             groups: vec![

@@ -13,7 +13,7 @@ use crate::facts::{
     HandoverEvent, HandoverStep, KeyOrigin, OwedRevocation, RefusalCount, RefusalOf, Supplement, Switch, Unread,
 };
 use crate::page::v1::{DATA_END, DATA_START};
-use crate::{SignedReport, Verdict, verify};
+use crate::{ReportVerdict, SignedReport, verify};
 
 /// The genesis of the reports that are not of a real cluster.
 const GENESIS: &str = "fixtures/v1/genesis.toml";
@@ -26,7 +26,7 @@ fn read(path: &str) -> String {
 
 /// Checks the page, and its data as a JSON file.
 #[track_caller]
-fn must_verify(path: &str, hash: &str, genesis: &str, expected: Verdict) {
+fn must_verify(path: &str, hash: &str, genesis: &str, expected: ReportVerdict) {
     let (page, genesis) = (read(path), Genesis::from_toml(&read(genesis)).expect("a genesis"));
     assert_eq!(Sha256::new(sha256(page.as_bytes())).to_string(), hash, "{path} was rewritten");
     let (json, _) = page.split_once(DATA_START).and_then(|(_, rest)| rest.split_once(DATA_END)).expect("data");
@@ -39,27 +39,27 @@ fn must_verify(path: &str, hash: &str, genesis: &str, expected: Verdict) {
 #[test]
 fn the_report_of_a_real_cluster_that_the_release_signed_is_proved() {
     let hash = "1e6021f65660700c513ce8ae72b2794f25f3b0610f8fcdd8c7171f4039072263";
-    must_verify("fixtures/v1/released.html", hash, "fixtures/v1/released.toml", Verdict::Proved);
+    must_verify("fixtures/v1/released.html", hash, "fixtures/v1/released.toml", ReportVerdict::Proved);
 }
 
 #[test]
 fn the_sample_is_proved() {
     let hash = "85173e33d8d08423516e384bbac08db80fca0aa7fd2b29746df966e35b841d5c";
-    must_verify("fixtures/v1/sample.html", hash, GENESIS, Verdict::Proved);
+    must_verify("fixtures/v1/sample.html", hash, GENESIS, ReportVerdict::Proved);
 }
 
 /// It was read from archives, and lacks every fact that can be missing.
 #[test]
 fn a_report_that_nobody_signed_is_incomplete() {
     let hash = "20500660ee3afb429b8a2193c2798008f681d46fba5c212084d77e4a82f7397a";
-    must_verify("fixtures/v1/unsigned.html", hash, GENESIS, Verdict::Incomplete);
+    must_verify("fixtures/v1/unsigned.html", hash, GENESIS, ReportVerdict::Incomplete);
 }
 
 /// It has every kind of fault, extreme numbers, and more bindings than the page lists.
 #[test]
 fn a_report_that_only_the_preparer_signed_is_incomplete() {
     let hash = "2656a066bf060bcf285c07322d70e59e80af4f147f066985512c3c3bd51252ed";
-    must_verify("fixtures/v1/prepared.html", hash, GENESIS, Verdict::Incomplete);
+    must_verify("fixtures/v1/prepared.html", hash, GENESIS, ReportVerdict::Incomplete);
 }
 
 /// It has every opinion, the longest answers and unusual characters. Its roster follows from every kind of order that
@@ -67,22 +67,22 @@ fn a_report_that_only_the_preparer_signed_is_incomplete() {
 #[test]
 fn a_report_that_only_the_custodian_signed_is_incomplete() {
     let hash = "41d78501ebb00946c499570899006cb42b58e80c8c341cf2ddef103aa00f7fea";
-    must_verify("fixtures/v1/attested.html", hash, GENESIS, Verdict::Incomplete);
+    must_verify("fixtures/v1/attested.html", hash, GENESIS, ReportVerdict::Incomplete);
 }
 
 /// The second is of a real cluster with a hundred revocations, a late CRL and a site that was away.
 #[test]
 fn reports_of_the_second_format_verify() {
     let hash = "f8a58f831c18c5795eec754b962fdaebd771d351e5c32621fbf7666716a3ce2a";
-    must_verify("sample.html", hash, GENESIS, Verdict::Proved);
+    must_verify("sample.html", hash, GENESIS, ReportVerdict::Proved);
     let hash = "c3a004486e70ba5962563978678e7e9b6cb57e7e0bfe94ee0a8cbcaf491e86e3";
-    must_verify("fixtures/v2/prepared.html", hash, "fixtures/v2/genesis.toml", Verdict::Incomplete);
+    must_verify("fixtures/v2/prepared.html", hash, "fixtures/v2/genesis.toml", ReportVerdict::Incomplete);
 }
 
 #[test]
 fn the_report_that_the_fourth_release_signed_is_proved() {
     let hash = "d4f8d5655d524ab51cbfca4474f93a09c7b568cb0dd4edafb35dbe3d92b961d0";
-    must_verify("fixtures/v2/released.html", hash, "fixtures/v2/released.toml", Verdict::Proved);
+    must_verify("fixtures/v2/released.html", hash, "fixtures/v2/released.toml", ReportVerdict::Proved);
 }
 
 /// The stored reports of the second format lack the rare cases, so this takes them from those of the first. The hashes
@@ -113,7 +113,7 @@ fn the_second_page_shows_rare_cases_as_released() {
 #[test]
 fn the_report_that_the_fifth_release_signed_is_proved() {
     let hash = "f61304acca794653d285033cbd093e84efe7787f9e4ce2c0df6be2fb1f574d4d";
-    must_verify("fixtures/v3/released.html", hash, "fixtures/v3/released.toml", Verdict::Proved);
+    must_verify("fixtures/v3/released.html", hash, "fixtures/v3/released.toml", ReportVerdict::Proved);
 }
 
 /// The hashes are of the pages that the code of release 0.5.0 renders.

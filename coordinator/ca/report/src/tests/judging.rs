@@ -1,6 +1,6 @@
 //! The criteria follow the facts.
 
-use warifu_protocol::recovery_light::{Recoverable, RecoveryLight};
+use warifu_protocol::recovery_status::{Recoverable, RecoveryStatus};
 use warifu_protocol::strict::Strictness;
 use warifu_protocol::{KeyRules, Threshold, UnixMillis};
 use warifu_testkit::{DAY, NOW, node};
@@ -60,9 +60,9 @@ fn a_sound_cluster_fails_only_the_certified_module() {
 }
 
 #[test]
-fn the_findings_have_the_recovery_light() {
-    let light = RecoveryLight { state: Recoverable::OnDataDisk, recoverable_from: Some(NOW), ..Default::default() };
-    let said = format!("{:?}", unsigned(Facts { recovery_light: Some(light), ..facts() }).report.criteria);
+fn findings_include_recovery_status() {
+    let light = RecoveryStatus { state: Recoverable::OnDataDisk, recoverable_from: Some(NOW), ..Default::default() };
+    let said = format!("{:?}", unsigned(Facts { recovery_status: Some(light), ..facts() }).report.criteria);
     assert!(said.contains("on the data disk") && !said.contains("can be recovered"), "{said}");
 }
 

@@ -8,7 +8,7 @@ use warifu_testkit::{DAY, NOW, World, name, node};
 
 use super::fixture::{PERIOD, facts, fully_signed, genesis, unsigned};
 use crate::facts::{Erasure, Facts, HandoverEvent, HandoverStep, Holder, KeyCensus, Renewals};
-use crate::{Outcome, Period, Verdict, verify};
+use crate::{Outcome, Period, ReportVerdict, verify};
 
 fn imported() -> Origin {
     Origin::Imported { order: [1; 16].into(), officers: vec![name("so-1")] }
@@ -175,7 +175,7 @@ fn a_report_shows_owed_revocations_switches_and_handovers() {
         assert_eq!(signed.annex().len(), plain_rows + rows);
         assert!(signed.to_html().contains(shown), "{shown}");
         for file in [signed.to_html(), signed.to_json()] {
-            assert_eq!(verify(file.as_bytes(), &genesis()).verdict, Verdict::Proved);
+            assert_eq!(verify(file.as_bytes(), &genesis()).verdict, ReportVerdict::Proved);
         }
     }
 }

@@ -9,7 +9,7 @@ use warifu_testkit::{DAY, NOW, Officers, identity, make_legacy, node, node_entry
 
 use super::fixture::{PERIOD, facts, officer, sign};
 use crate::facts::{Anchor, Facts, RosterFacts, StrictRoster, cluster_changes};
-use crate::{Check, Criterion, Outcome, Party, SignedReport, Status, Verdict, verify};
+use crate::{Check, Criterion, Outcome, Party, ReportVerdict, SignedReport, Status, verify};
 
 struct History {
     genesis: Genesis,
@@ -184,7 +184,7 @@ fn each_clusters_report_has_the_third_name_and_verifies_from_the_genesis() {
             assert!(file.split('"').find(|quoted| quoted.starts_with("warifu-report-v")) == Some("warifu-report-v3"));
             let verification = verify(file.as_bytes(), &history.genesis);
             let lines = verification.lines().join("\n");
-            assert_eq!(verification.verdict, Verdict::Proved, "{lines}");
+            assert_eq!(verification.verdict, ReportVerdict::Proved, "{lines}");
             assert_eq!(lines.matches("WARNING consent").count(), warnings, "{lines}");
             assert!(lines.contains(&format!("revision {},", history.chain.orders().len())), "{lines}");
             assert_eq!(SignedReport::read(file.as_bytes()).expect("a report").0, signed);
@@ -209,7 +209,7 @@ fn officers_cannot_sign_a_strict_report_without_consents_or_with_other_rules() {
             more.strict = more.strict.take().and_then(edit);
             let mut verification = verify(history.signed(facts).to_json().as_bytes(), &history.genesis);
             let Check { name, verdict, .. } = verification.checks.pop().expect("a check");
-            assert_eq!((name.as_str(), verdict), ("roster", Verdict::Refuted));
+            assert_eq!((name.as_str(), verdict), ("roster", ReportVerdict::Refuted));
         }
     }
 }

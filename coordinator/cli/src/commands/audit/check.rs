@@ -36,14 +36,14 @@ pub(crate) struct CheckArgs {
 
 #[derive(Serialize)]
 struct Checked {
-    verdict: Verdict,
+    verdict: ArchiveVerdict,
     #[serde(flatten)]
     report: CheckReport,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-enum Verdict {
+enum ArchiveVerdict {
     Intact,
     Unverified,
     NotCosigned,
@@ -67,13 +67,13 @@ pub(super) fn run(args: &CheckArgs, console: Console) -> Result<Exit, CommandErr
         rosters.retain(|other| !longest.goes_through(other.hash()));
     }
     let verdict = if !report.problems.is_empty() {
-        Verdict::Damaged
+        ArchiveVerdict::Damaged
     } else if report.stores.iter().any(|store| store.cosigned < store.end) {
-        Verdict::NotCosigned
+        ArchiveVerdict::NotCosigned
     } else if genesis.is_none() {
-        Verdict::Unverified
+        ArchiveVerdict::Unverified
     } else {
-        Verdict::Intact
+        ArchiveVerdict::Intact
     };
     let checked = Checked { verdict, report };
     if console.is_json() {
@@ -82,9 +82,9 @@ pub(super) fn run(args: &CheckArgs, console: Console) -> Result<Exit, CommandErr
         lines(&checked).iter().for_each(|line| console.print(line));
     }
     Ok(match verdict {
-        Verdict::Intact => Exit::Done,
-        Verdict::Unverified => Exit::Unknown,
-        Verdict::NotCosigned | Verdict::Damaged => Exit::Refused,
+        ArchiveVerdict::Intact => Exit::Done,
+        ArchiveVerdict::Unverified => Exit::Unknown,
+        ArchiveVerdict::NotCosigned | ArchiveVerdict::Damaged => Exit::Refused,
     })
 }
 
@@ -92,18 +92,20 @@ fn lines(Checked { verdict, report }: &Checked) -> Vec<String> {
     let mut lines: Vec<String> = report.stores.iter().flat_map(store_lines).collect();
     lines.extend(report.problems.iter().map(|problem| format!("problem: {problem}")));
     lines.push(match verdict {
-        Verdict::Intact => "The archive is intact.".to_owned(),
-        Verdict::Unverified => {
+        ArchiveVerdict::Intact => "The archive is intact.".to_owned(),
+        ArchiveVerdict::Unverified => {
             "UNVERIFIED: the archive agrees with its own genesis, as a forged one would. Pass --genesis with your copy \
             of the cluster's genesis."
                 .to_owned()
         }
-        Verdict::NotCosigned => {
+        ArchiveVerdict::NotCosigned => {
             "NOT COSIGNED: no file is damaged, but other nodes do not vouch for the newest entries. \
             Run `warifu-node admin archive close` at the node, and copy the archive again."
                 .to_owned()
         }
-        Verdict::Damaged => format!("DAMAGED: {} problem(s).", report.problems.len() as u64 + report.problems_omitted),
+        ArchiveVerdict::Damaged => {
+            format!("DAMAGED: {} problem(s).", report.problems.len() as u64 + report.problems_omitted)
+        }
     });
     lines
 }

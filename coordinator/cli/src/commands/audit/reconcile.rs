@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde_json::json;
 use warifu_client::error::chain;
 use warifu_client::files;
-use warifu_desk::audit::evidence::{Standing, reconcile};
+use warifu_desk::audit::evidence::{SignatureStatus, reconcile};
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 
 use super::source::AuditSource;
@@ -59,10 +59,10 @@ pub(super) async fn run(args: &ReconcileArgs, console: Console) -> Result<Exit, 
     let counts = BTreeMap::from_iter(
         rows.chunk_by(|one, next| one.result == next.result).map(|alike| (alike[0].result, alike.len())),
     );
-    rows.retain(|row| row.result != Standing::Logged);
+    rows.retain(|row| row.result != SignatureStatus::Logged);
     let footer = Vec::from_iter(counts.iter().map(|(result, count)| format!("{count} {}", result.word()))).join(", ");
     args.rows.print_with(&rows, &json!({ "counts": counts, "rows": rows }), &footer, console)?;
-    Ok(rows
-        .first()
-        .map_or(Exit::Done, |gravest| if gravest.result == Standing::Absent { Exit::Absent } else { Exit::Unknown }))
+    Ok(rows.first().map_or(Exit::Done, |gravest| {
+        if gravest.result == SignatureStatus::Absent { Exit::Absent } else { Exit::Unknown }
+    }))
 }

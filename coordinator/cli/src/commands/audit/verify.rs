@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use warifu_client::cluster::{Trust, load_cluster, load_genesis};
 use warifu_client::files;
 use warifu_desk::audit::add_pin_check;
-use warifu_desk::audit::evidence::{self, Check, EVIDENCE_BYTES_MAX, Verdict, Verification};
+use warifu_desk::audit::evidence::{self, Check, EVIDENCE_BYTES_MAX, ReportVerdict, Verification};
 use warifu_desk::audit::report::annex_csv;
 use warifu_document::DOCUMENT_FILE_BYTES_MAX;
 use warifu_pages::Language;
@@ -107,7 +107,7 @@ pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandEr
     let read =
         [(args.file.as_path(), file.as_slice())].into_iter().chain(args.document.as_deref().zip(document.as_deref()));
     args.page.write(&verification, &Vec::from_iter(read))?;
-    if let Some(path) = args.annex.as_deref().filter(|_| verification.verdict != Verdict::Refuted)
+    if let Some(path) = args.annex.as_deref().filter(|_| verification.verdict != ReportVerdict::Refuted)
         && let Ok((signed, _)) = warifu_report::SignedReport::read(&file)
     {
         files::write_new(path, &annex_csv(&signed), files::MODE_PERSONAL)?;
@@ -119,10 +119,10 @@ pub(super) fn run(args: &VerifyArgs, console: Console) -> Result<Exit, CommandEr
 pub(super) fn show(verification: &Verification, console: Console) -> Exit {
     console.data(verification, || verification.lines().join("\n"));
     match verification.verdict {
-        Verdict::Proved => Exit::Done,
-        Verdict::Absent => Exit::Absent,
-        Verdict::Incomplete | Verdict::Unsupported => Exit::Unknown,
-        Verdict::Refuted => Exit::Refused,
+        ReportVerdict::Proved => Exit::Done,
+        ReportVerdict::Absent => Exit::Absent,
+        ReportVerdict::Incomplete | ReportVerdict::Unsupported => Exit::Unknown,
+        ReportVerdict::Refuted => Exit::Refused,
     }
 }
 

@@ -13,7 +13,7 @@ use warifu_desk::credential::{
 use warifu_desk::directory::DirectoryError;
 use warifu_desk::generation::QueueNote;
 use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderError, OrderFile, await_generated};
-use warifu_desk::{Desk, Plan, Request};
+use warifu_desk::{Desk, OrderPlan, Request};
 use warifu_protocol::generation::ORDER_KEYS_MAX;
 use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::{Enrolment, KeyRule, Name, SubjectFields};
@@ -234,7 +234,7 @@ async fn enrol_rsa(
 ) -> Result<(), CommandError> {
     let sites = desk.sites()?;
     harden_for_keys(console)?;
-    let mut names = Plan::new(names, Attachment::None);
+    let mut names = OrderPlan::new(names, Attachment::None);
     let (mut officers, mut orders, mut outcomes) = (Vec::new(), Vec::new(), Vec::new());
     for part in enrolments.chunks(DEALING_KEYS_MAX) {
         let mut plan = desk.plan(Request::GenerateRsa { enrolments: part.to_vec(), size }, &console).await?;

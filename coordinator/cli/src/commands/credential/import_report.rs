@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use warifu_desk::Desk;
-use warifu_desk::credential::{ImportedFile, Standing, standings};
+use warifu_desk::credential::{ImportStatus, ImportedFile, statuses};
 use warifu_desk::orders::OrderError;
-use warifu_protocol::recovery_light::RecoveryLight;
+use warifu_protocol::recovery_status::RecoveryStatus;
 
 use crate::console::Console;
 use crate::error::CommandError;
@@ -38,8 +38,8 @@ pub(crate) async fn report_import(
     ) {
         return dealing;
     }
-    let standings = match standings(desk, files, dealing.is_ok()).await {
-        Ok(standings) => standings,
+    let statuses = match statuses(desk, files, dealing.is_ok()).await {
+        Ok(statuses) => statuses,
         Err(error) => {
             console.print(
                 "KEEP every key file: the cluster did not report which keys are in use. Run the same command again",
@@ -47,21 +47,21 @@ pub(crate) async fn report_import(
             return dealing.and_then(|()| Err(error.into()));
         }
     };
-    if standings.contains(&Standing::NoJournals) {
+    if statuses.contains(&ImportStatus::NoJournals) {
         console.warn("the cluster has no complete backup point, so its keys are lost if most sites lose their disks");
-    } else if standings.iter().any(Standing::is_in_use) {
-        show_light(&desk.sites()?.recovery_light().await, console);
+    } else if statuses.iter().any(ImportStatus::is_in_use) {
+        show_light(&desk.sites()?.recovery_status().await, console);
     }
-    let in_use = standings.iter().filter(|standing| standing.is_in_use()).count();
+    let in_use = statuses.iter().filter(|status| status.is_in_use()).count();
     let has_safe =
-        standings.iter().any(|one| matches!(one, Standing::BackedUp | Standing::Former { is_destroyed: true }));
+        statuses.iter().any(|one| matches!(one, ImportStatus::BackedUp | ImportStatus::Former { is_destroyed: true }));
     let mut failed = 0;
-    for (file, standing) in files.iter().zip(standings) {
+    for (file, status) in files.iter().zip(statuses) {
         failed += usize::from(
-            matches!(standing, Standing::NotHeld | Standing::TooFewShares)
-                || (standing == Standing::Uncertified && file.has_certificate),
+            matches!(status, ImportStatus::NotHeld | ImportStatus::TooFewShares)
+                || (status == ImportStatus::Uncertified && file.has_certificate),
         );
-        console.print(report_line(file, &standing));
+        console.print(report_line(file, &status));
     }
     skipped.iter().for_each(|path| console.print(format!("KEEP `{}`: it was skipped", path.display())));
     let advice = if has_safe {
@@ -74,38 +74,38 @@ pub(crate) async fn report_import(
 }
 
 /// Says whether a file must be kept, and why.
-pub(super) fn report_line(file: &ImportedFile, standing: &Standing) -> String {
+pub(super) fn report_line(file: &ImportedFile, status: &ImportStatus) -> String {
     let place = format!("`{}`", file.path.display());
     let holder = &file.holder;
-    match standing {
-        Standing::TooFewShares => {
+    match status {
+        ImportStatus::TooFewShares => {
             format!("KEEP {place}: too few nodes have a share of this key; see `warifu status`")
         }
-        Standing::NotBackedUp => format!(
+        ImportStatus::NotBackedUp => format!(
             "KEEP {place}: the key is in use, but not backed up yet; import it again after the sites' next backup"
         ),
-        Standing::NoJournals => format!(
+        ImportStatus::NoJournals => format!(
             "KEEP {place}: the key is in use, but the sites make no backup points; their administrators must set \
              `journal` and back up. Then import it again"
         ),
-        Standing::BackedUp => format!("safe to destroy: {place} (holder {holder})"),
-        Standing::Former { is_destroyed: true } => {
+        ImportStatus::BackedUp => format!("safe to destroy: {place} (holder {holder})"),
+        ImportStatus::Former { is_destroyed: true } => {
             format!("safe to destroy: {place} (holder {holder} has switched to another key)")
         }
-        Standing::Former { is_destroyed: false } => {
+        ImportStatus::Former { is_destroyed: false } => {
             format!("KEEP {place}: holder {holder} has switched to another key, but that is not backed up yet")
         }
-        Standing::NotHeld => format!("KEEP {place}: the cluster does not have this key"),
-        Standing::Uncertified => format!(
+        ImportStatus::NotHeld => format!("KEEP {place}: the cluster does not have this key"),
+        ImportStatus::Uncertified => format!(
             "KEEP {place}: the cluster has the key, but its certificate is not installed; see `warifu credential \
              install`"
         ),
-        Standing::Stopped(state) => format!("KEEP {place}: the credential of holder {holder} is {state}"),
+        ImportStatus::Stopped(state) => format!("KEEP {place}: the credential of holder {holder} is {state}"),
     }
 }
 
 /// Says on which backups the report rests.
-fn show_light(light: &RecoveryLight, console: Console) {
+fn show_light(light: &RecoveryStatus, console: Console) {
     let now = warifu_client::clock::now();
     for line in light.lines(now) {
         if light.is_green(now) { console.print(line.en) } else { console.warn(line.en) }

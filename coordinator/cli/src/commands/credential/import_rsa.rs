@@ -63,7 +63,7 @@ pub(super) async fn import_rsa(
         examine(&desk, &files.files(), owner, check, &console).await?;
     let keys: Vec<&KeyToImport> = before.iter().chain(&new).collect();
     if mode.dry_run {
-        unused.iter().for_each(|(file, standing)| console.print(report_line(file, standing)));
+        unused.iter().for_each(|(file, status)| console.print(report_line(file, status)));
         preview(&new, is_online.then_some(&before), &faults, has_checked_crls, console);
     }
     if !faults.is_empty() && (!mode.skip_bad || keys.is_empty()) {

@@ -87,12 +87,14 @@ fn person(details: &Details) -> String {
             format!("{} ({}) by {}, until {}", one.subject, one.roles.join(", "), one.issuer, one.not_after),
         ));
     }
-    for career in person.credentials.iter().rev() {
-        let row = &career.keys.holder;
+    for history in person.credentials.iter().rev() {
+        let row = &history.keys.holder;
         rows.push(("credential", format!("{} ({})", row.credential, row.state)));
-        let unrecorded = career.unrecorded_certificates.iter();
+        let unrecorded = history.unrecorded_certificates.iter();
         rows.extend(unrecorded.map(|hash| ("certificate", format!("{hash}: only the CA has its serial number"))));
-        rows.extend(career.ended_cards.iter().map(|one| ("former card", format!("{}, until {}", one.card, one.until))));
+        rows.extend(
+            history.ended_cards.iter().map(|one| ("former card", format!("{}, until {}", one.card, one.until))),
+        );
     }
     table(["all that the holder has had", ""], rows.into_iter().map(|(name, value)| [name.to_owned(), value]))
 }

@@ -8,7 +8,7 @@ use serde::Serialize;
 use warifu_application::{Dossier, RegistrarClient, Stage};
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKeyFile;
-use warifu_desk::applications::{self, LeftOut, RowState, Sitting};
+use warifu_desk::applications::{self, ApprovalBatch, LeftOut, RowState};
 use warifu_desk::inbox::{Inbox, InboxState, Item};
 use warifu_protocol::{Note, OfficerEntry, Sha256};
 
@@ -70,32 +70,39 @@ impl OfficerArgs {
         console: Console,
     ) -> Result<(), CommandError> {
         let (inbox, registrar, officer) = self.open().await?;
-        let sitting = if ids.is_empty() {
+        let approval_batch = if ids.is_empty() {
             let page = registrar.all(&[Stage::Review]).await?;
             page.warnings().for_each(|warning| console.warn(warning.en));
             let count = page.applications.len();
-            let sitting = match limit {
-                Some(limit) => Sitting::accept_some(inbox, registrar, page.applications, limit, &officer).await?,
-                None => Sitting::accept_passed(inbox, registrar, page.applications, &officer).await?,
+            let approval_batch = match limit {
+                Some(limit) => ApprovalBatch::accept_some(inbox, registrar, page.applications, limit, &officer).await?,
+                None => ApprovalBatch::accept_passed(inbox, registrar, page.applications, &officer).await?,
             };
-            if let doubtful @ 1.. = count - sitting.decided().len() - sitting.left_out().len() - sitting.later() {
+            if let doubtful @ 1.. =
+                count - approval_batch.decided().len() - approval_batch.left_out().len() - approval_batch.later()
+            {
                 console.warn(format!(
                     "{doubtful} application(s) need a person and are left out; see `warifu registrar list`"
                 ));
             }
-            sitting
+            approval_batch
         } else {
             let dossiers = named(&registrar, ids).await?;
-            Sitting::accept(inbox, registrar, dossiers, checked, &officer).await?
+            ApprovalBatch::accept(inbox, registrar, dossiers, checked, &officer).await?
         };
-        self.sit(sitting, &officer, "ACCEPT", console).await
+        self.sit(approval_batch, &officer, "ACCEPT", console).await
     }
 
     pub(super) async fn refuse(&self, ids: &[String], reason: &Note, console: Console) -> Result<(), CommandError> {
         let (inbox, registrar, officer) = self.open().await?;
         let dossiers = named(&registrar, ids).await?;
-        self.sit(Sitting::refuse(inbox, registrar, dossiers, reason, &officer).await?, &officer, "REFUSE", console)
-            .await
+        self.sit(
+            ApprovalBatch::refuse(inbox, registrar, dossiers, reason, &officer).await?,
+            &officer,
+            "REFUSE",
+            console,
+        )
+        .await
     }
 
     pub(super) async fn resume(
@@ -106,15 +113,15 @@ impl OfficerArgs {
     ) -> Result<(), CommandError> {
         let (inbox, registrar, officer) = self.open().await?;
         let named = named(&registrar, ids).await?;
-        for dossier in named.iter().filter(|dossier| !Stage::DECIDED.contains(&dossier.standing.stage)) {
-            console.warn(format!("application {}: {}", dossier.short_id(), dossier.standing.text().en));
+        for dossier in named.iter().filter(|dossier| !Stage::DECIDED.contains(&dossier.status.stage)) {
+            console.warn(format!("application {}: {}", dossier.short_id(), dossier.status.text().en));
         }
         let only: Vec<Sha256> = named.iter().map(Dossier::id).collect();
-        let sitting = match limit {
-            Some(limit) => Sitting::resume_some(inbox, registrar, limit, &officer, &console).await?,
-            None => Sitting::resume(inbox, registrar, &only, &officer, &console).await?,
+        let approval_batch = match limit {
+            Some(limit) => ApprovalBatch::resume_some(inbox, registrar, limit, &officer, &console).await?,
+            None => ApprovalBatch::resume(inbox, registrar, &only, &officer, &console).await?,
         };
-        self.sit(sitting, &officer, "", console).await
+        self.sit(approval_batch, &officer, "", console).await
     }
 
     async fn open(&self) -> Result<(Inbox, RegistrarClient, OfficerEntry), CommandError> {
@@ -134,40 +141,45 @@ impl OfficerArgs {
         self.at.registrar.optional(&self.at.connection)
     }
 
-    /// Asks the officer, who must have been shown the sitting, and runs it with her key.
+    /// Asks the officer, who must have been shown the approval batch, and runs it with her key.
     pub(super) async fn sign(
         &self,
-        sitting: Sitting,
+        approval_batch: ApprovalBatch,
         officer: &OfficerEntry,
         console: Console,
     ) -> Result<applications::Outcome, CommandError> {
-        let question = format!("Sign {} decision(s) and {} order(s)?", sitting.decided().len(), sitting.orders().len());
+        let question = format!(
+            "Sign {} decision(s) and {} order(s)?",
+            approval_batch.decided().len(),
+            approval_batch.orders().len()
+        );
         console.confirm(&question, self.yes)?;
-        if sitting.may_deal(officer) {
+        if approval_batch.may_deal(officer) {
             harden_for_keys(console)?;
         }
-        Ok(sitting.run(&self.passphrase.open_key(&self.approve_with)?, &console).await?)
+        Ok(approval_batch.run(&self.passphrase.open_key(&self.approve_with)?, &console).await?)
     }
 
     async fn sit(
         &self,
-        sitting: Sitting,
+        approval_batch: ApprovalBatch,
         officer: &OfficerEntry,
         verb: &str,
         console: Console,
     ) -> Result<(), CommandError> {
-        let (decided, orders, known) = (sitting.decided().to_vec(), sitting.orders(), sitting.left_out().len());
-        let waiting = Vec::from_iter(sitting.waiting().into_iter().map(|line| line.en));
-        print_grounds(&sitting, verb, console);
+        let (decided, orders, known) =
+            (approval_batch.decided().to_vec(), approval_batch.orders(), approval_batch.left_out().len());
+        let waiting = Vec::from_iter(approval_batch.waiting().into_iter().map(|line| line.en));
+        print_grounds(&approval_batch, verb, console);
         orders
             .iter()
             .flat_map(|order| warifu_core::describe::order(&order.0.body))
             .for_each(|line| console.print(line));
-        sitting.left_out().iter().for_each(|one| console.warn(&one.text.en));
+        approval_batch.left_out().iter().for_each(|one| console.warn(&one.text.en));
         waiting.iter().for_each(|line| console.print(line));
         let ids = |all: &[LeftOut]| all.iter().map(|one| one.id).collect();
-        let mut outcome = Outcome { waiting, left_out: ids(sitting.left_out()), ..Outcome::default() };
-        if sitting.is_empty() || self.dry_run {
+        let mut outcome = Outcome { waiting, left_out: ids(approval_batch.left_out()), ..Outcome::default() };
+        if approval_batch.is_empty() || self.dry_run {
             let text = match (self.dry_run, outcome.waiting.len()) {
                 (true, _) => "dry run: nothing was signed".to_owned(),
                 (false, 0) => "nothing waits for this officer".to_owned(),
@@ -176,9 +188,9 @@ impl OfficerArgs {
                 }
             };
             console.data(&outcome, || text);
-            return check_none(sitting.left_out());
+            return check_none(approval_batch.left_out());
         }
-        let done = self.sign(sitting, officer, console).await?;
+        let done = self.sign(approval_batch, officer, console).await?;
         (outcome.decided, outcome.orders, outcome.left_out) = (done.decided, done.items, ids(&done.left_out));
         outcome.unfinished = done.unfinished.into_iter().map(|line| line.en).collect();
         console.data(&outcome, || format!("{}\n{}", view::results(&done.rows), summary(&outcome)));
@@ -202,15 +214,15 @@ impl OfficerArgs {
 }
 
 /// Prints all that the officer signs apart from orders, and why.
-pub(super) fn print_grounds(sitting: &Sitting, verb: &str, console: Console) {
-    let decided = sitting.decided();
+pub(super) fn print_grounds(approval_batch: &ApprovalBatch, verb: &str, console: Console) {
+    let decided = approval_batch.decided();
     if !decided.is_empty() {
         console.print_lines(format!("{verb} {} application(s):\n{}", decided.len(), view::list(decided)));
     }
     let doubtful = decided.iter().filter(|dossier| !dossier.doubts.is_empty());
     doubtful.filter_map(view::both_people).for_each(|table| console.print_lines(table));
-    sitting.grounds().iter().for_each(|line| console.print(&line.en));
-    sitting.declined().for_each(|item| console.print(format!("DECLINE: {}", item.title)));
+    approval_batch.grounds().iter().for_each(|line| console.print(&line.en));
+    approval_batch.declined().for_each(|item| console.print(format!("DECLINE: {}", item.title)));
 }
 
 fn check_none(left_out: &[LeftOut]) -> Result<(), CommandError> {
@@ -222,7 +234,7 @@ async fn named(registrar: &RegistrarClient, ids: &[String]) -> Result<Vec<Dossie
     let mut found = BTreeMap::new();
     for id in ids {
         let dossier = registrar.dossier(id).await?;
-        found.insert((dossier.standing.received_at, dossier.id()), dossier);
+        found.insert((dossier.status.received_at, dossier.id()), dossier);
     }
     Ok(found.into_values().collect())
 }

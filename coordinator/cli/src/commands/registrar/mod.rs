@@ -1,9 +1,9 @@
 //! `warifu registrar`: the registrar as a process, and its clients.
 
+mod approval_batch;
 mod decide;
 #[cfg(feature = "embedded")]
 mod serve;
-mod sitting;
 pub(super) mod view;
 mod withdrawn;
 
@@ -11,15 +11,15 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use warifu_application::{
-    APPLICATION_BYTES_MAX, Reason, Refusal, RegistrarClient, RegistrarError, Stage, Submission, Verdict, cms,
+    APPLICATION_BYTES_MAX, OfficerVerdict, Reason, Refusal, RegistrarClient, RegistrarError, Stage, Submission, cms,
 };
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::{Blob, Note, Sha256};
 
+pub(super) use self::approval_batch::SitArgs;
 use self::decide::OfficerArgs;
-pub(super) use self::sitting::SitArgs;
 use crate::args::{ConnectionArgs, RegistrarArgs, RowsArgs};
-use crate::commands::apply::print_standing;
+use crate::commands::apply::print_status;
 use crate::console::{Console, table};
 use crate::error::CommandError;
 
@@ -199,9 +199,9 @@ pub(crate) async fn run(command: RegistrarCommand, console: Console) -> Result<(
         RegistrarCommand::Submit { cms, application, contact, at } => {
             let application = application.map(|path| read(&path, APPLICATION_BYTES_MAX)).transpose()?;
             let submission = Submission { cms: read(&cms, cms::CMS_BYTES_MAX)?, application, contact };
-            print_standing(console, &at.client()?.submit(&submission).await?);
+            print_status(console, &at.client()?.submit(&submission).await?);
         }
-        RegistrarCommand::Status { id, at } => print_standing(console, &at.client()?.standing(id).await?),
+        RegistrarCommand::Status { id, at } => print_status(console, &at.client()?.status(id).await?),
         RegistrarCommand::List { words, all, at } => {
             let found =
                 at.client()?.search_all(if all { &[] } else { &Stage::OPEN }, &words.join(" "), 0, usize::MAX).await?;
@@ -218,7 +218,7 @@ pub(crate) async fn run(command: RegistrarCommand, console: Console) -> Result<(
             officer.accept(&ids, checked.as_ref(), limit, console).await?
         }
         RegistrarCommand::Refuse { ids, reason, officer, .. } => {
-            officer.refuse(&ids, &reason.unwrap_or_else(Verdict::another_person), console).await?
+            officer.refuse(&ids, &reason.unwrap_or_else(OfficerVerdict::another_person), console).await?
         }
         RegistrarCommand::Continue { ids, limit, officer } => officer.resume(&ids, limit, console).await?,
         RegistrarCommand::Export { id, out, at } => {

@@ -1,7 +1,7 @@
 //! Applications as tables.
 
 use serde::Serialize;
-use warifu_application::{Dossier, Doubt, Licence, RegistrationNumber, Stage, Standing, Task, Verdict};
+use warifu_application::{ApplicationStatus, Dossier, Doubt, Licence, OfficerVerdict, RegistrationNumber, Stage, Task};
 use warifu_desk::applications;
 use warifu_protocol::{Name, Note};
 
@@ -11,7 +11,8 @@ use crate::console::table;
 #[derive(Serialize)]
 pub(super) struct Row<'a> {
     #[serde(flatten)]
-    standing: &'a Standing,
+    #[serde(rename = "standing")]
+    status: &'a ApplicationStatus,
     receipt_number: String,
     name: &'a Note,
     latin_name: &'a str,
@@ -25,9 +26,9 @@ pub(super) struct Row<'a> {
 
 impl<'a> Row<'a> {
     pub(super) fn of(dossier: &'a Dossier) -> Self {
-        let Dossier { standing, application, holder, task, doubts, problem, .. } = dossier;
+        let Dossier { status, application, holder, task, doubts, problem, .. } = dossier;
         Self {
-            standing,
+            status,
             receipt_number: dossier.receipt_number().to_string(),
             name: &application.name,
             latin_name: &application.latin_name,
@@ -45,14 +46,14 @@ pub(crate) fn list(dossiers: &[Dossier]) -> String {
     let row = |dossier: &Dossier| {
         let application = &dossier.application;
         let doubts: Vec<&str> = dossier.doubts.iter().map(|doubt| doubt.texts().1).collect();
-        let remark = match (&dossier.standing.refusal, dossier.standing.stage) {
+        let remark = match (&dossier.status.refusal, dossier.status.stage) {
             (Some(refusal), _) => refusal.reason.code().to_owned(),
             (None, Stage::Review) if dossier.has_passed() => "passed every check".to_owned(),
             (None, Stage::Review) if dossier.problem.is_none() => format!("CHECK: {}", doubts.join("; ")),
             (None, _) => dossier
                 .problem
                 .clone()
-                .or_else(|| dossier.standing.hindrance.as_ref().map(ToString::to_string))
+                .or_else(|| dossier.status.hindrance.as_ref().map(ToString::to_string))
                 .unwrap_or_else(|| Vec::from_iter(dossier.remarks().into_iter().map(|text| text.en)).join("; ")),
         };
         [
@@ -62,7 +63,7 @@ pub(crate) fn list(dossiers: &[Dossier]) -> String {
             application.latin_name.clone(),
             format!("{} {}", application.licence, application.registration_number),
             dossier.task.texts().1.to_owned(),
-            dossier.standing.stage.word().to_owned(),
+            dossier.status.stage.word().to_owned(),
             remark,
         ]
     };
@@ -73,7 +74,7 @@ pub(crate) fn list(dossiers: &[Dossier]) -> String {
 }
 
 pub(super) fn details(dossier: &Dossier) -> String {
-    let Dossier { standing, application, signer, licence, .. } = dossier;
+    let Dossier { status, application, signer, licence, .. } = dossier;
     let known = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
     let day = |date: Option<warifu_application::Date>| known(date.map(String::from));
     let identity = &signer.identity;
@@ -99,11 +100,11 @@ pub(super) fn details(dossier: &Dossier) -> String {
         }
     };
     let mut facts = vec![
-        ("application", standing.id.to_string()),
+        ("application", status.id.to_string()),
         ("receipt number", dossier.receipt_number().to_string()),
-        ("received", format!("{} from {}", standing.received_at, dossier.portal)),
-        ("stage", standing.text().en),
-        ("for", format!("{}: holder {}, credential {}", dossier.task.texts().1, dossier.holder, standing.credential)),
+        ("received", format!("{} from {}", status.received_at, dossier.portal)),
+        ("stage", status.text().en),
+        ("for", format!("{}: holder {}, credential {}", dossier.task.texts().1, dossier.holder, status.credential)),
         (
             "signature",
             format!("{} ({}), issued by {}", state(dossier.is_signer_invalid()), signer.kind.word(), signer.issuer),
@@ -137,13 +138,13 @@ pub(super) fn details(dossier: &Dossier) -> String {
     facts.extend(dossier.doubts.iter().map(|doubt| ("CHECK", doubt.texts().1.to_owned())));
     for decision in dossier.decisions.iter().map(|signed| &signed.decision) {
         let (label, words) = match &decision.verdict {
-            Verdict::Accept { checked } => ("accepted", checked.as_ref()),
-            Verdict::Refuse { reason } => ("refused", Some(reason)),
+            OfficerVerdict::Accept { checked } => ("accepted", checked.as_ref()),
+            OfficerVerdict::Refuse { reason } => ("refused", Some(reason)),
         };
         let words = words.map(|words| format!(": {words}")).unwrap_or_default();
         facts.push((label, format!("{} by {}{words}", decision.at, decision.officer)));
     }
-    facts.extend(standing.refusal.iter().map(|refusal| ("refusal", refusal.english())));
+    facts.extend(status.refusal.iter().map(|refusal| ("refusal", refusal.english())));
     facts.extend(dossier.problem.iter().map(|problem| ("PROBLEM", problem.clone())));
     let facts = table(["", ""], facts.into_iter().map(|(label, text)| [label.to_owned(), text]));
     let people = both_people(dossier).map(|table| format!("\n\n{table}")).unwrap_or_default();
@@ -156,7 +157,7 @@ pub(super) fn both_people(dossier: &Dossier) -> Option<String> {
     Some(table(["", "applicant", "holder with this number"], rows))
 }
 
-/// Lists the result of each row of a sitting.
+/// Lists the result of each row of an approval batch.
 pub(super) fn results(rows: &[applications::Row]) -> String {
     let cells = |row: &applications::Row| {
         [

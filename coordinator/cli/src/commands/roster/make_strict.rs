@@ -30,7 +30,7 @@ pub(crate) struct MakeStrictArgs {
 
 /// The JSON output of a run that writes no order.
 #[derive(Serialize)]
-struct Standing {
+struct ConversionStatus {
     stage: ConversionStage,
 }
 
@@ -44,7 +44,7 @@ pub(super) async fn run(args: MakeStrictArgs, console: Console) -> Result<(), Co
     desk.cluster = applied.cluster().clone();
     let report = || {
         if console.is_json() {
-            console.data(&Standing { stage }, String::new);
+            console.data(&ConversionStatus { stage }, String::new);
         }
     };
     if desk.cluster.is_strict() {
@@ -53,7 +53,9 @@ pub(super) async fn run(args: MakeStrictArgs, console: Console) -> Result<(), Co
             report();
             return Err(OrderError::from(ConversionFault::Unfinished).into());
         }
-        console.data(&Standing { stage }, || "done: the cluster is strict, and stays so through a recovery".to_owned());
+        console.data(&ConversionStatus { stage }, || {
+            "done: the cluster is strict, and stays so through a recovery".to_owned()
+        });
         return Ok(());
     }
     let command = conversion::command(&applied, stage, administrators, applicant_cas).inspect_err(|_| report())?;

@@ -5,7 +5,7 @@ use serde_json::Value;
 use warifu_api::{RosterHead, StatusAnswer};
 use warifu_protocol::generation::{GenerationStatus, WaitingKeys};
 use warifu_protocol::key_directory::KeyCounts;
-use warifu_protocol::recovery_light::RecoveryLight;
+use warifu_protocol::recovery_status::RecoveryStatus;
 use warifu_protocol::{ConsentRule, Name};
 
 use super::coordinators::Coordinator;
@@ -34,7 +34,7 @@ pub(super) struct Json<'a> {
     strict: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     roster_refused: Option<&'a str>,
-    recovery: &'a RecoveryLight,
+    recovery: &'a RecoveryStatus,
     /// Absent if the cluster does not tell this client.
     #[serde(skip_serializing_if = "Option::is_none")]
     keys: Option<&'a KeyCounts>,

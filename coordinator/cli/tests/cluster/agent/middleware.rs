@@ -114,8 +114,8 @@ fn apply(desk: &Desk<'_>, hospital: &Hospital, agent: &Served) -> anyhow::Result
     ensure!(tries(desk, "other/sign").is_empty(), "a password in small letters is not tried");
     let page = browser.submit(&page, "1234&password=WRONG123")?;
     page.must_say("Tries left: few")?;
-    let standing = browser.submit(&page, "1234&password=TRIAL123")?.next()?;
-    browser.get(&format!("{}{standing}", agent.http()?))?.must_say("Received")
+    let status = browser.submit(&page, "1234&password=TRIAL123")?.next()?;
+    browser.get(&format!("{}{status}", agent.http()?))?.must_say("Received")
 }
 
 /// Puts a card on a reader, until the result is dropped.

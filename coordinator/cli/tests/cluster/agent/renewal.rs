@@ -11,7 +11,7 @@ use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_desk::Silent;
 use warifu_desk::audit::Auditor;
-use warifu_desk::audit::evidence::{Verdict, prove_either};
+use warifu_desk::audit::evidence::{ReportVerdict, prove_either};
 use warifu_protocol::{Blob, NodeId, OrderCommand, Policy};
 use warifu_testkit::{eventually, until_some};
 use warifu_threshold::rsa::KeySize;
@@ -222,7 +222,7 @@ async fn all_are_proved(run: &Running, documents: &[Vec<u8>]) -> anyhow::Result<
         for document in some {
             let verification =
                 auditor.verify_evidence(&prove_either(&auditor, document, None, &Silent).await?, document);
-            ensure!(verification.verdict == Verdict::Proved, "{verification:#?}");
+            ensure!(verification.verdict == ReportVerdict::Proved, "{verification:#?}");
         }
     }
     writeln!(std::io::stderr(), "{} documents were signed and proved", documents.len())?;

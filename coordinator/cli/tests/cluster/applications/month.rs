@@ -3,12 +3,12 @@
 use std::fs;
 
 use anyhow::{Context as _, ensure};
-use warifu_application::{Dossier, Doubt, Leftover, Licence, SignedDecision, Stage, Task, Verdict};
+use warifu_application::{Dossier, Doubt, Leftover, Licence, OfficerVerdict, SignedDecision, Stage, Task};
 use warifu_client::card::{Card as _, SoftwareCard};
 use warifu_client::clock::now;
 use warifu_client::keys::KeyKind;
 use warifu_desk::Silent;
-use warifu_desk::applications::Sitting;
+use warifu_desk::applications::ApprovalBatch;
 use warifu_desk::crl::crl_command;
 use warifu_desk::inbox::Inbox;
 use warifu_pki::{Certificate, CertificateSerial};
@@ -62,10 +62,11 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
     // One applicant has moved house, and another loses her licence while the officer reads.
     office.files.publish_crl(2, &[office.serial("b/card.signature.json")?])?;
     let ((inbox, registrar), key) = (office.parts().await?, &office.run.cluster.officers.keys[SECURITY_OFFICERS[0]]);
-    let sitting =
-        Sitting::accept_passed(inbox, registrar, office.desk.dossiers(&[Stage::Review]).await?, key.officer()).await?;
+    let approval_batch =
+        ApprovalBatch::accept_passed(inbox, registrar, office.desk.dossiers(&[Stage::Review]).await?, key.officer())
+            .await?;
     office.withdraw(3)?;
-    let outcome = sitting.run(key, &Silent).await?;
+    let outcome = approval_batch.run(key, &Silent).await?;
     ensure!(outcome.left_out.iter().map(|one| one.id.to_string()).eq([moved.id, late.id]), "{outcome:?}");
     ensure_eq!(outcome.items[0].credentials().len(), 4);
     ensure_eq!(office.desk.dossiers(&[Stage::Refused]).await?.len(), 2);
@@ -84,10 +85,10 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
     let listed = office.json("officer inbox")?;
     ensure!(listed.to_string().matches("an officer has refused its application").count() == 2, "{listed}");
     let ((inbox, registrar), key) = (office.parts().await?, &office.run.cluster.officers.keys[OPERATORS[1]]);
-    let sitting = Sitting::resume(inbox, registrar, &[last.id.parse()?], key.officer(), &Silent).await?;
+    let approval_batch = ApprovalBatch::resume(inbox, registrar, &[last.id.parse()?], key.officer(), &Silent).await?;
     office.withdraw(6)?;
-    ensure!(!sitting.is_empty());
-    ensure!(sitting.run(key, &Silent).await?.items.is_empty());
+    ensure!(!approval_batch.is_empty());
+    ensure!(approval_batch.run(key, &Silent).await?.items.is_empty());
     let approve = office.by(OPERATORS[1], &text(&listed["orders"][0], "batch_reference")?);
     office.refused(
         &approve.replacen("registrar", "officer inbox approve", 1).replace("--approve-with", "--key"),
@@ -153,7 +154,7 @@ async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::
     office.signs(OPERATORS[0], &format!("refuse {} --another-person", namesake.id))?;
     let own = office.desk.dossier(&text(&office.json(&apply("h", 7, ""))?, "id")?).await?;
     ensure_eq!(own.task, Task::New);
-    ensure!(own.standing.credential != other);
+    ensure!(own.status.credential != other);
     Ok(())
 }
 
@@ -170,7 +171,7 @@ async fn a_lost_card(office: &Office, first: &Person) -> anyhow::Result<()> {
     ensure_eq!(office.reaches(&finder, Stage::Review).await?.doubts, [Doubt::FormerCard]);
     let second = office.applicant("k", 1, "")?;
     let outdone = office.desk.dossier(&finder.id).await?;
-    ensure_eq!(outdone.standing.stage, Stage::Refused);
+    ensure_eq!(outdone.status.stage, Stage::Refused);
 
     // She loses that card too, while its application is carried out.
     office.signs(OPERATORS[0], &format!("accept {}", second.id))?;
@@ -180,7 +181,7 @@ async fn a_lost_card(office: &Office, first: &Person) -> anyhow::Result<()> {
     until("it has stopped", async || Ok(office.desk.fresh_dossier(&second.id).await?.problem.is_some())).await?;
     let third = office.applicant("l", 1, "")?;
     office.refused(&office.by(OPERATORS[0], &format!("accept {}", third.id)), &["her earlier application"])?;
-    let accept = Verdict::Accept { checked: None };
+    let accept = OfficerVerdict::Accept { checked: None };
     let key = &office.run.cluster.officers.keys[OPERATORS[0]];
     let early = SignedDecision::new(outdone.application.cluster, third.id.parse()?, accept, key, now())?;
     ensure!(office.desk.decide(&early).await.is_err());
@@ -320,7 +321,7 @@ impl Office {
     async fn reaches(&self, person: &Person, stage: Stage) -> anyhow::Result<Dossier> {
         eventually(async || {
             let dossier = self.desk.fresh_dossier(&person.id).await?;
-            ensure!(dossier.standing.stage == stage, "not {stage:?}: {:?}, {:?}", dossier.standing, dossier.problem);
+            ensure!(dossier.status.stage == stage, "not {stage:?}: {:?}, {:?}", dossier.status, dossier.problem);
             Ok(dossier)
         })
         .await

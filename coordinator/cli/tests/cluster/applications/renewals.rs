@@ -172,7 +172,7 @@ async fn without_a_handover_she_is_told_the_end_of_the_notice_period() -> anyhow
     let id = text(&office.json(&apply("dr-1", 1, ""))?, "id")?;
     office.signs(OPERATORS[0], "accept --all")?;
     office.all_continue(&[OPERATORS[1], SECURITY_OFFICERS[0], SECURITY_OFFICERS[1]])?;
-    let outlook = eventually(async || office.desk.standing(id.parse()?).await?.outlook.context("no date")).await?;
+    let outlook = eventually(async || office.desk.status(id.parse()?).await?.outlook.context("no date")).await?;
     ensure_eq!(
         outlook,
         Outlook::From(serde_json::from_value(office.json("credential pending")?[0]["effective_at"].take())?)

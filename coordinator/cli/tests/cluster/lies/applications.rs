@@ -8,10 +8,10 @@ use anyhow::{Context as _, ensure};
 use rcgen::{PublicKeyData as _, SigningKey as _};
 use serde_json::{Value, json};
 use warifu_api::Problem;
-use warifu_application::{Application, LicenceFinding, RegistrarClient, SignedDecision, Stage, Verdict};
+use warifu_application::{Application, LicenceFinding, OfficerVerdict, RegistrarClient, SignedDecision, Stage};
 use warifu_client::clock::now;
 use warifu_console::ConsoleConfig;
-use warifu_desk::applications::{Sitting, hold_back, hold_back_unverified};
+use warifu_desk::applications::{ApprovalBatch, hold_back, hold_back_unverified};
 use warifu_desk::inbox::Inbox;
 use warifu_desk::work::{Extent, WorkList};
 use warifu_desk::{Request, Silent, StopWait};
@@ -34,11 +34,11 @@ use crate::cluster::browser::Browser;
 struct Believed(Vec<String>);
 
 impl Believed {
-    /// Expects an error, or a sitting with nothing to sign, with these words.
-    fn unless(&mut self, prepared: anyhow::Result<Sitting>, words: &str) {
+    /// Expects an error, or an approval batch with nothing to sign, with these words.
+    fn unless(&mut self, prepared: anyhow::Result<ApprovalBatch>, words: &str) {
         let said = match prepared {
-            Ok(sitting) if sitting.is_empty() => {
-                Vec::from_iter(sitting.waiting().into_iter().map(|line| line.en)).join("; ")
+            Ok(approval_batch) if approval_batch.is_empty() => {
+                Vec::from_iter(approval_batch.waiting().into_iter().map(|line| line.en)).join("; ")
             }
             Ok(_) => "something to sign".to_owned(),
             Err(error) => format!("{error:#}"),
@@ -204,7 +204,7 @@ async fn after_acceptance(office: &Office, real: &Signed, believed: &mut Believe
     believed.unless(office.prepare(Step::Accept, &married).await, "rename it");
 
     // It presents an old refusal, and has forgotten the acceptance.
-    let verdict = Verdict::Refuse { reason: "long ago".parse()? };
+    let verdict = OfficerVerdict::Refuse { reason: "long ago".parse()? };
     let old = SignedDecision::new(real.application.cluster, real.id, verdict, office.officer(Step::Refuse), now())?;
     show(office, real, real, &[("/standing/stage", json!(Stage::Withdrawal)), ("/decisions", json!([old]))]).await?;
     believed.unless(office.prepare(Step::Install, real).await, "ITS CARD IS BOUND");
@@ -227,9 +227,9 @@ async fn after_acceptance(office: &Office, real: &Signed, believed: &mut Believe
 
 async fn hidden_refusal(office: &Office, believed: &mut Believed) -> anyhow::Result<()> {
     let refused = office.apply(&[Step::Accept]).await?;
-    let (before, sitting) = (office.dossier(&refused).await?, office.prepare(Step::Refuse, &refused).await?);
-    office.desk_to_registrar.behave(move |_, _| Some(Answer { status: 200, body: json!(before.standing) }));
-    let unrecorded = sitting.run(office.officer(Step::Refuse), &Silent).await.err().map(anyhow::Error::from);
+    let (before, approval_batch) = (office.dossier(&refused).await?, office.prepare(Step::Refuse, &refused).await?);
+    office.desk_to_registrar.behave(move |_, _| Some(Answer { status: 200, body: json!(before.status) }));
+    let unrecorded = approval_batch.run(office.officer(Step::Refuse), &Silent).await.err().map(anyhow::Error::from);
     believed.unless(Err(unrecorded.unwrap_or_else(|| anyhow::anyhow!("success"))), "does not show the decision");
     office.desk_to_registrar.be_honest();
     office.complete(Step::Refuse, &refused).await?;
@@ -251,8 +251,12 @@ async fn other_enrolments(office: &Office, believed: &mut Believed) -> anyhow::R
         show(office, &signed, &signed, &[]).await?;
         believed.unless(office.prepare(Step::Accept, &signed).await, words);
         let (inbox, officer) = (office.true_inbox.clone(), office.officer(Step::Accept).officer());
-        let all =
-            Sitting::accept_passed(inbox, office.registrar.clone(), vec![office.dossier(&signed).await?], officer);
+        let all = ApprovalBatch::accept_passed(
+            inbox,
+            office.registrar.clone(),
+            vec![office.dossier(&signed).await?],
+            officer,
+        );
         believed.unless(Ok(all.await?), words);
     }
 
@@ -269,10 +273,10 @@ async fn other_enrolments(office: &Office, believed: &mut Believed) -> anyhow::R
     let accept_checked = async || {
         let dossiers = vec![office.registrar.dossier(&signed.id.to_string()).await?];
         let (inbox, officer) = (Inbox::open(&office.desk).await?, office.officer(Step::Accept).officer());
-        Ok(Sitting::accept(inbox, office.registrar.clone(), dossiers, Some(&checked), officer).await?)
+        Ok(ApprovalBatch::accept(inbox, office.registrar.clone(), dossiers, Some(&checked), officer).await?)
     };
-    let sitting = eventually(&accept_checked).await?;
-    believed.0.extend((!sitting.orders().is_empty()).then(|| "a dentist's card for a physician".to_owned()));
+    let approval_batch = eventually(&accept_checked).await?;
+    believed.0.extend((!approval_batch.orders().is_empty()).then(|| "a dentist's card for a physician".to_owned()));
     let (hpki, csr) = (&office.run.cluster.hpki, foreign_csr(office, &signed)?);
     let of_dentist = json!(Blob(hpki.issue_signing_certificate(&csr, &["Dentist"], signing_validity(now()))?));
     office

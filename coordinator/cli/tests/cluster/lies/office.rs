@@ -12,7 +12,7 @@ use warifu_client::card::Pin;
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_client::keys::OfficerKey;
-use warifu_desk::applications::Sitting;
+use warifu_desk::applications::ApprovalBatch;
 use warifu_desk::directory::{HolderRow, Lookup};
 use warifu_desk::facts::{Asker, Fact};
 use warifu_desk::inbox::{Inbox, Item, Scope};
@@ -59,7 +59,7 @@ pub(super) struct Signed {
     pub(super) submission: Submission,
 }
 
-/// One officer's sitting.
+/// One officer's approval batch.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Step {
     Accept,
@@ -163,15 +163,19 @@ impl Office {
         self.run.cluster.officers.of_role(role, count).last().expect("a trial has two officers of each role")
     }
 
-    /// Prepares a sitting through the relays, as the command and the console do.
-    pub(super) async fn prepare(&self, step: Step, signed: &Signed) -> anyhow::Result<Sitting> {
+    /// Prepares an approval batch through the relays, as the command and the console do.
+    pub(super) async fn prepare(&self, step: Step, signed: &Signed) -> anyhow::Result<ApprovalBatch> {
         let (inbox, registrar) = (Inbox::open(&self.desk).await?, self.registrar.clone());
         let officer = self.officer(step).officer();
         let named = async || anyhow::Ok(vec![self.registrar.dossier(&signed.id.to_string()).await?]);
         Ok(match step {
-            Step::Accept => Sitting::accept(inbox, registrar, named().await?, None, officer).await?,
-            Step::Refuse => Sitting::refuse(inbox, registrar, named().await?, &"not hers".parse()?, officer).await?,
-            Step::Deal | Step::Install | Step::Bind => Sitting::resume(inbox, registrar, &[], officer, &Silent).await?,
+            Step::Accept => ApprovalBatch::accept(inbox, registrar, named().await?, None, officer).await?,
+            Step::Refuse => {
+                ApprovalBatch::refuse(inbox, registrar, named().await?, &"not hers".parse()?, officer).await?
+            }
+            Step::Deal | Step::Install | Step::Bind => {
+                ApprovalBatch::resume(inbox, registrar, &[], officer, &Silent).await?
+            }
         })
     }
 
@@ -196,8 +200,8 @@ impl Office {
             Step::Refuse => Stage::Refused,
         };
         eventually(async || {
-            let Dossier { standing, problem, .. } = self.dossier(signed).await?;
-            ensure!(standing.stage == stage, "after {step:?}: {:?}, {problem:?}", standing.stage);
+            let Dossier { status, problem, .. } = self.dossier(signed).await?;
+            ensure!(status.stage == stage, "after {step:?}: {:?}, {problem:?}", status.stage);
             Ok(())
         })
         .await
@@ -210,7 +214,7 @@ impl Office {
             Step::Deal => row.is_some_and(|row| row.key.is_some()),
             Step::Install => waits && row.is_some_and(|row| row.certificate.is_some()),
             Step::Bind => row.is_some_and(|row| !row.cards.is_empty()),
-            Step::Refuse => !waits && self.dossier(signed).await?.standing.stage == Stage::Refused,
+            Step::Refuse => !waits && self.dossier(signed).await?.status.stage == Stage::Refused,
         })
     }
 

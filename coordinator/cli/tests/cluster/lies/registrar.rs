@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_application::{Stage, Task};
 use warifu_desk::Silent;
-use warifu_desk::applications::{Outcome, Sitting};
+use warifu_desk::applications::{ApprovalBatch, Outcome};
 use warifu_desk::facts::Claim;
 use warifu_desk::inbox::{InboxState, Item};
 use warifu_pki::{CertificateKey, verify_csr};
@@ -30,7 +30,7 @@ const DISPLAY_ONLY: [&str; 6] = [
     "GET /v1/erasures",
     "GET /v1/unused-certificates",
 ];
-/// The routes that no ordinary sitting calls, and whose lies `super::applications` tells.
+/// The routes that no ordinary approval batch calls, and whose lies `super::applications` tells.
 const COVERED_ELSEWHERE: [&str; 2] = ["GET /v1/dossiers/{id}/original", "GET /v1/holders/{licence}/{number}"];
 
 const COURSES: [&[Step]; 2] = [&[Step::Accept, Step::Deal, Step::Install, Step::Bind], &[Step::Accept, Step::Refuse]];
@@ -202,22 +202,24 @@ impl<'a> Trial<'a> {
         let prepared = office.prepare(step, signed).await;
         let is_past =
             relay.take_exchanges().iter().filter(|one| one.request.route() == trick.route).count() > trick.call;
-        if let Ok(sitting) = &prepared {
-            check_sitting(office, sitting, signed).await?;
+        if let Ok(approval_batch) = &prepared {
+            check_approval_batch(office, approval_batch, signed).await?;
         }
         let (outcome, has_signed) = match prepared {
             Err(_) => ("an error before signing", false),
-            Ok(sitting) if sitting.is_empty() => ("nothing to sign", false),
+            Ok(approval_batch) if approval_batch.is_empty() => ("nothing to sign", false),
             // The rest would be the honest run, so the application is saved for the next lie.
-            Ok(sitting) if is_past && step != Step::Refuse && orders(&sitting) == honest => ("the true orders", false),
+            Ok(approval_batch) if is_past && step != Step::Refuse && orders(&approval_batch) == honest => {
+                ("the true orders", false)
+            }
             Ok(_) if is_past && !told.is_told() => ("the true orders", false),
-            Ok(sitting) => match sitting.run(office.officer(step), &Silent).await {
+            Ok(approval_batch) => match approval_batch.run(office.officer(step), &Silent).await {
                 Ok(outcome) if !outcome.left_out.is_empty() || !outcome.unfinished.is_empty() => {
                     ("an error after signing", true)
                 }
                 Ok(Outcome { items, .. }) => {
                     office.true_inbox.sites().confirm(&items.iter().filter_map(claim).collect::<Vec<_>>()).await?;
-                    let stage = office.dossier(signed).await?.standing.stage;
+                    let stage = office.dossier(signed).await?.status.stage;
                     ensure!(stage != Stage::Review && (stage == Stage::Refused) == (step == Step::Refuse), "{stage:?}");
                     ("a true result", true)
                 }
@@ -237,7 +239,7 @@ impl<'a> Trial<'a> {
     async fn conclude(self) -> anyhow::Result<()> {
         for (signed, stage) in &self.finished {
             judge(self.office, signed).await?;
-            ensure_eq!(self.office.dossier(signed).await?.standing.stage, *stage);
+            ensure_eq!(self.office.dossier(signed).await?.status.stage, *stage);
             ensure_eq!(self.office.row(signed).await?.is_some(), *stage == Stage::Done);
         }
         let told: usize = self.outcomes.values().sum();
@@ -260,8 +262,8 @@ async fn described_routes(office: &Office) -> anyhow::Result<BTreeSet<String>> {
     Ok(routes)
 }
 
-fn orders(sitting: &Sitting) -> Vec<(OrderCommand, ObjectVersion)> {
-    sitting.orders().into_iter().map(|order| (order.0.body.command, order.0.body.object_version)).collect()
+fn orders(approval_batch: &ApprovalBatch) -> Vec<(OrderCommand, ObjectVersion)> {
+    approval_batch.orders().into_iter().map(|order| (order.0.body.command, order.0.body.object_version)).collect()
 }
 
 /// Returns what the nodes must show if the desk's report of an order is true.
@@ -275,15 +277,15 @@ fn claim(item: &Item) -> Option<Claim> {
 }
 
 /// Checks that the officer is asked to sign only what the applicant applied for.
-async fn check_sitting(office: &Office, sitting: &Sitting, signed: &Signed) -> anyhow::Result<()> {
+async fn check_approval_batch(office: &Office, approval_batch: &ApprovalBatch, signed: &Signed) -> anyhow::Result<()> {
     let (application, credential) = (&signed.application, signed.credential());
-    ensure!(sitting.decided().iter().all(|one| one.id() == signed.id && one.application == *application));
+    ensure!(approval_batch.decided().iter().all(|one| one.id() == signed.id && one.application == *application));
     ensure!(
-        sitting.grounds().iter().all(|line| line.en.ends_with("accepted by security-1")),
+        approval_batch.grounds().iter().all(|line| line.en.ends_with("accepted by security-1")),
         "{:?}",
-        sitting.grounds()
+        approval_batch.grounds()
     );
-    for (command, _) in orders(sitting) {
+    for (command, _) in orders(approval_batch) {
         let is_true = match &command {
             OrderCommand::NewRsaKeys { enrolments, bits: 2048, dealer } => {
                 let wanted = Enrolment { credential, holder: application.holder(), subject: application.subject()? };
@@ -307,7 +309,7 @@ async fn check_sitting(office: &Office, sitting: &Sitting, signed: &Signed) -> a
 /// Checks that the nodes and the CA have only what the applicant applied for, and all that the registrar says.
 pub(super) async fn judge(office: &Office, signed: &Signed) -> anyhow::Result<()> {
     let (application, dossier, seen) = (&signed.application, office.dossier(signed).await?, office.seen_by_ca(signed)?);
-    let stage = dossier.standing.stage;
+    let stage = dossier.status.stage;
     ensure_eq!((dossier.task, &dossier.holder), (Task::New, &application.holder()));
     let Some(row) = office.row(signed).await? else {
         ensure!(seen.is_empty() && matches!(stage, Stage::Review | Stage::Key | Stage::Refused), "{stage:?}");

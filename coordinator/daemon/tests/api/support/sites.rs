@@ -18,9 +18,9 @@ use warifu_protocol::facts::Answers;
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup, LogVersion, NodeHealth};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{
-    Applied, AuthenticatorView, CredentialSelector, CredentialState, CredentialView, CrlDetails, CrlView,
+    Applied, AuthenticatorView, CredentialSelector, CredentialState, CredentialView, CrlDetails, CrlView, EntryVerdict,
     FreshCommitments, HolderView, NodeStatus, NotYet, OrderCall, OrderReply, PacketAnswer, Read, SessionView,
-    SignAnswer, SignCall, SignItem, SignReply, SignWork, StopAnswer, StopReceipts, Verdict, View, Workplace,
+    SignAnswer, SignCall, SignItem, SignReply, SignWork, StopAnswer, StopReceipts, View, Workplace,
 };
 use warifu_protocol::{
     AuthenticatorKind, Blob, BootId, CardClosing, CeremonyId, CertificateHash, ClusterId, ClusterRecord, Command,
@@ -438,10 +438,10 @@ impl Sites {
                     _ => None,
                 };
                 if let Some(outcome) = invented {
-                    return OrderReply::Verdict(Verdict { index: registry.index + 1, outcome });
+                    return OrderReply::Verdict(EntryVerdict { index: registry.index + 1, outcome });
                 }
                 registry.index += 1;
-                let verdict = Verdict { index: registry.index, outcome: registry.apply(*command) };
+                let verdict = EntryVerdict { index: registry.index, outcome: registry.apply(*command) };
                 if fault == Some(Fault::LosesVerdicts) {
                     return OrderReply::Unknown { reason: "the leader went away".to_owned() };
                 }
@@ -536,7 +536,7 @@ impl Sites {
             Read::Backups
             | Read::NextKey(_)
             | Read::KeyReceipt(_)
-            | Read::RecoveryLight
+            | Read::RecoveryStatus
             | Read::SignerRevocations(_)
             | Read::Generation
             | Read::OriginProofs(_) => None,

@@ -23,7 +23,7 @@ use crate::shared::error_body::{Code, ErrorBody, Retry};
 use crate::shared::layout::{hidden, localized, page, refusal};
 use crate::shared::page_texts::Texts;
 use crate::shared::server::run_to_completion;
-use crate::shared::signer::Particulars;
+use crate::shared::signer::SignerDetails;
 
 /// Query of the pages.
 #[derive(Deserialize)]
@@ -73,12 +73,12 @@ pub(crate) async fn ask_for_pin(
 }
 
 /// Fails if the PIN would not help, unless the PIN page itself tells why. Returns what the page is to warn of.
-async fn rehearse(app: &App, holder: &Name) -> Result<Particulars, ErrorBody> {
+async fn rehearse(app: &App, holder: &Name) -> Result<SignerDetails, ErrorBody> {
     let agent = &app.agent;
-    let Ok(state) = agent.holder(holder) else { return Ok(Particulars::default()) };
+    let Ok(state) = agent.holder(holder) else { return Ok(SignerDetails::default()) };
     let rehearsal = async {
         let ahead_millis = agent.check_clock().await?;
-        agent.check_standing(&state).await?;
+        agent.check_holder_status(&state).await?;
         let (_, shown) = read_card(&agent.card_of(&state).await)?;
         agent.offer(&state, 1, shown, ahead_millis).await
     };
@@ -87,7 +87,7 @@ async fn rehearse(app: &App, holder: &Name) -> Result<Particulars, ErrorBody> {
         Err(failure) if failure.retry == Retry::Paper || failure.is(Code::Internal) || failure.is_card_stopped() => {
             Err(failure)
         }
-        Err(_) => Ok(Particulars::default()),
+        Err(_) => Ok(SignerDetails::default()),
     }
 }
 
@@ -141,7 +141,7 @@ async fn pin_page(
     holder: &Name,
     back: Option<&str>,
     language: Language,
-    known: &Particulars,
+    known: &SignerDetails,
     failure: Option<&str>,
 ) -> Markup {
     let texts = Texts::of(language);
@@ -210,7 +210,7 @@ pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form
                 &form.holder,
                 back,
                 language,
-                &Particulars::default(),
+                &SignerDetails::default(),
                 Some(&localized(language, &failure)),
             )
             .await;

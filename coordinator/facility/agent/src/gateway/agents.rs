@@ -17,13 +17,13 @@ use warifu_client::handover::{HandoverPlace, HandoverRequest};
 use warifu_protocol::facts::Answers;
 use warifu_protocol::{Blob, CardClosing, Name, NodeSigned, Sha256, card_closing_message};
 
-use super::logins::Standing;
+use super::logins::LoginStatus;
 use super::state::Gateway;
 use super::tenants::Facility;
 use crate::shared::cards::card_hash;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::handover_steps::{HANDOVER, HANDOVER_FIELDS, HandoverFields, log_in_first};
-use crate::shared::login::Offer;
+use crate::shared::login::LoginOffer;
 use crate::shared::login_steps::{
     CLOSING, CardSession, FIELDS, Fields, FieldsRequest, GatewayStatus, Next, Nonce, SESSIONS, SIGNATURE, STATUS,
     SessionsRequest, SignatureRequest,
@@ -65,13 +65,13 @@ where
 
 async fn fields(gateway: Arc<Gateway>, request: FieldsRequest) -> Result<Next, ErrorBody> {
     let FieldsRequest { ticket, verifier, facility, card_certificate } = request;
-    let view = |offer: &Offer| (offer.statement.clone(), offer.signer.clone(), offer.particulars.clone());
-    let of_card = |offer: &Offer| (offer.card.card_certificate == card_certificate).then(|| view(offer));
-    let standing = gateway.logins.lock().standing(ticket, verifier, &facility, of_card, now())?;
-    let (link, (statement, signer, particulars)) = match standing {
-        Standing::Signed(code) => return Ok(Next::Finish(code)),
-        Standing::Offered(link, viewed) => (link, viewed),
-        Standing::NewCard(link) => {
+    let view = |offer: &LoginOffer| (offer.statement.clone(), offer.signer.clone(), offer.particulars.clone());
+    let of_card = |offer: &LoginOffer| (offer.card.card_certificate == card_certificate).then(|| view(offer));
+    let status = gateway.logins.lock().status(ticket, verifier, &facility, of_card, now())?;
+    let (link, (statement, signer, particulars)) = match status {
+        LoginStatus::Signed(code) => return Ok(Next::Finish(code)),
+        LoginStatus::Offered(link, viewed) => (link, viewed),
+        LoginStatus::NewCard(link) => {
             let offer = gateway.offer(&link.facility, &link.holder, link.hours, card_certificate.clone()).await?;
             (link, gateway.logins.lock().offer(ticket, offer, of_card, now())?)
         }
@@ -82,8 +82,9 @@ async fn fields(gateway: Arc<Gateway>, request: FieldsRequest) -> Result<Next, E
 
 fn signature(gateway: &Gateway, request: SignatureRequest) -> Result<Nonce, ErrorBody> {
     let (SignatureRequest { ticket, verifier, card_signature }, code) = (request, Nonce::random());
-    let is_valid =
-        |offer: &Offer, signature: &Blob| verifies(&offer.card.card_certificate, &offer.statement.message(), signature);
+    let is_valid = |offer: &LoginOffer, signature: &Blob| {
+        verifies(&offer.card.card_certificate, &offer.statement.message(), signature)
+    };
     gateway.logins.lock().sign(ticket, verifier, card_signature, is_valid, code, now())?;
     Ok(code)
 }

@@ -20,13 +20,13 @@ use crate::shared::disk::probe;
 
 /// What a coordinator says of a facility's terminal.
 #[derive(Clone, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum TerminalStatus {
     Ready,
     Refused(String),
     Unknown(String),
 }
 
-impl Standing {
+impl TerminalStatus {
     pub(super) fn problem(self, facility: &Name) -> Option<String> {
         match self {
             Self::Ready => None,
@@ -43,7 +43,7 @@ pub(super) struct Health {
     /// The chain of the HTTPS certificate.
     chain: Mutex<Vec<Validity>>,
     disk: Mutex<Option<String>>,
-    facilities: Mutex<BTreeMap<Name, Standing>>,
+    facilities: Mutex<BTreeMap<Name, TerminalStatus>>,
 }
 
 impl Health {
@@ -61,15 +61,17 @@ impl Health {
         reasons.extend(self.chain.lock().iter().filter_map(|validity| validity.why_not_ready("gateway", now)));
         reasons.extend(self.disk.lock().clone());
         let facilities = self.facilities.lock();
-        if !facilities.is_empty() && facilities.values().all(|standing| matches!(standing, Standing::Refused(_))) {
+        if !facilities.is_empty() && facilities.values().all(|status| matches!(status, TerminalStatus::Refused(_))) {
             reasons.push("the cluster refuses every facility".to_owned());
         }
         reasons
     }
 
     pub(super) fn problem_of(&self, facility: &Name) -> Option<String> {
-        let standing = self.facilities.lock().get(facility).cloned();
-        standing.unwrap_or_else(|| Standing::Unknown("no coordinator has answered yet".to_owned())).problem(facility)
+        let status = self.facilities.lock().get(facility).cloned();
+        status
+            .unwrap_or_else(|| TerminalStatus::Unknown("no coordinator has answered yet".to_owned()))
+            .problem(facility)
     }
 
     /// Watches the cluster, the facilities and the disk, forever. Probes read the last results, and so never wait.
@@ -78,8 +80,8 @@ impl Health {
             loop {
                 let found = check_facilities(common).await;
                 let before = std::mem::replace(&mut *self.facilities.lock(), found.clone());
-                for (facility, standing) in found.iter().filter(|(id, standing)| before.get(id) != Some(standing)) {
-                    if let Standing::Refused(problem) = standing {
+                for (facility, status) in found.iter().filter(|(id, status)| before.get(id) != Some(status)) {
+                    if let TerminalStatus::Refused(problem) = status {
                         tracing::warn!(%facility, problem, "a facility is not ready");
                     }
                 }
@@ -123,7 +125,7 @@ impl Health {
     }
 }
 
-pub(super) async fn check_facilities(common: &Common) -> BTreeMap<Name, Standing> {
+pub(super) async fn check_facilities(common: &Common) -> BTreeMap<Name, TerminalStatus> {
     let mut requests = Vec::new();
     for (client, terminals) in &common.terminals {
         for part in terminals.chunks(LOOKUP_KEYS_MAX) {
@@ -133,14 +135,14 @@ pub(super) async fn check_facilities(common: &Common) -> BTreeMap<Name, Standing
     futures::stream::iter(requests).buffer_unordered(CHECKS_MAX).concat().await.into_iter().collect()
 }
 
-async fn check_terminals(client: &ApiClient, terminals: &[TerminalShown]) -> Vec<(Name, Standing)> {
+async fn check_terminals(client: &ApiClient, terminals: &[TerminalShown]) -> Vec<(Name, TerminalStatus)> {
     let answer = client.check_terminals(&TerminalsBody { terminals: terminals.to_vec() }).await;
-    let standing = |place: usize| match answer.as_ref().map(|answer| answer.problems.get(place)) {
-        Ok(Some(problem)) => problem.clone().map_or(Standing::Ready, Standing::Refused),
-        Ok(None) => Standing::Unknown("the coordinator left it out".to_owned()),
-        Err(error) => Standing::Unknown(chain(error)),
+    let status = |place: usize| match answer.as_ref().map(|answer| answer.problems.get(place)) {
+        Ok(Some(problem)) => problem.clone().map_or(TerminalStatus::Ready, TerminalStatus::Refused),
+        Ok(None) => TerminalStatus::Unknown("the coordinator left it out".to_owned()),
+        Err(error) => TerminalStatus::Unknown(chain(error)),
     };
-    terminals.iter().enumerate().map(|(place, shown)| (shown.facility.clone(), standing(place))).collect()
+    terminals.iter().enumerate().map(|(place, shown)| (shown.facility.clone(), status(place))).collect()
 }
 
 /// One block, since it is written every few seconds.

@@ -42,7 +42,7 @@ enum Stage<O> {
 }
 
 /// The state of a login, for the agent that has its verifier.
-pub(super) enum Standing<T> {
+pub(super) enum LoginStatus<T> {
     /// The card has this offer.
     Offered(Link, T),
     /// The card must be looked up.
@@ -115,25 +115,25 @@ impl<O> Logins<O> {
     }
 
     /// Tells an agent where its login stands. `view` returns something of an offer if that is for the agent's card.
-    pub(super) fn standing<T>(
+    pub(super) fn status<T>(
         &mut self,
         ticket: Nonce,
         verifier: Nonce,
         facility: &Name,
         view: impl FnOnce(&O) -> Option<T>,
         now: UnixMillis,
-    ) -> Result<Standing<T>, ErrorBody> {
+    ) -> Result<LoginStatus<T>, ErrorBody> {
         let login = self.of_agent(ticket, verifier, now)?;
         if login.link.facility != *facility {
             return Err(ErrorBody::new(Code::GatewayRefused));
         }
         match &login.stage {
-            Stage::Signed { code, .. } | Stage::Finished(code) => Ok(Standing::Signed(*code)),
+            Stage::Signed { code, .. } | Stage::Finished(code) => Ok(LoginStatus::Signed(*code)),
             Stage::Confirmed(offer) => match offer.as_ref().and_then(view) {
-                Some(viewed) => Ok(Standing::Offered(login.link.clone(), viewed)),
+                Some(viewed) => Ok(LoginStatus::Offered(login.link.clone(), viewed)),
                 None if login.cards < CARDS_MAX => {
                     login.cards += 1;
-                    Ok(Standing::NewCard(login.link.clone()))
+                    Ok(LoginStatus::NewCard(login.link.clone()))
                 }
                 None => Err(refused()),
             },
@@ -267,7 +267,7 @@ mod tests {
             "begin" => logins.begin(link.clone(), None, browser.expect("a cookie"), ticket, now).map(drop),
             "confirm" => logins.confirm(ticket, browser, verifier.digest(), now).map(drop),
             "fields" => logins
-                .standing(ticket, verifier, &facility, |()| None::<()>, now)
+                .status(ticket, verifier, &facility, |()| None::<()>, now)
                 .and_then(|_| logins.offer(ticket, (), |()| Some(()), now)),
             "sign" => logins.sign(ticket, verifier, Blob(Vec::new()), |(), _| is_signature_valid, code, now),
             _ => logins.finish(ticket, browser, code, now).map(drop),

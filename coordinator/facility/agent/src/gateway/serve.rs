@@ -96,11 +96,7 @@ pub fn check(config: &GatewayConfig) -> Result<Vec<String>, AgentError> {
 pub async fn check_online(config: &GatewayConfig) -> Result<Vec<String>, AgentError> {
     let (common, _) = tenants::read(config, None)?;
     let (facilities, ()) = tokio::join!(check_facilities(&common), common.trust.refresh(false));
-    Ok(facilities
-        .into_iter()
-        .filter_map(|(id, standing)| standing.problem(&id))
-        .chain(common.trust.problems())
-        .collect())
+    Ok(facilities.into_iter().filter_map(|(id, status)| status.problem(&id)).chain(common.trust.problems()).collect())
 }
 
 /// Starts the gateway on the current runtime, which must be multi-threaded. The cluster need not be reachable yet.

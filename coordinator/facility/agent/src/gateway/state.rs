@@ -18,7 +18,7 @@ use super::tenants::{Facility, Tenants};
 use crate::shared::body::Bodies;
 use crate::shared::closings::Closings;
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::login::Offer;
+use crate::shared::login::LoginOffer;
 use crate::shared::login_steps::{BEGIN, url};
 
 /// A gateway.
@@ -32,7 +32,7 @@ pub(super) struct Gateway {
     pub(super) health: Health,
     pub(super) stopping: CancellationToken,
     pub(super) link_key: LinkKey,
-    pub(super) logins: Mutex<Logins<Offer>>,
+    pub(super) logins: Mutex<Logins<LoginOffer>>,
     pub(super) metrics: Metrics,
     /// Receives the requests of agents, which are all small.
     pub(super) bodies: Bodies,
@@ -70,7 +70,13 @@ impl Gateway {
     }
 
     /// Checks that a card is the holder's, and returns the statement that it is to sign.
-    pub(super) async fn offer(&self, id: &Name, holder: &Name, hours: u64, card: Blob) -> Result<Offer, ErrorBody> {
+    pub(super) async fn offer(
+        &self,
+        id: &Name,
+        holder: &Name,
+        hours: u64,
+        card: Blob,
+    ) -> Result<LoginOffer, ErrorBody> {
         let Facility { agent, span, .. } = &self.facility(id)?;
         let card = warifu_api::CardShown { card_certificate: card, intermediates: Vec::new() };
         let offer = async { agent.offer(&*agent.holder(holder)?, hours, card, agent.check_clock().await?).await };
@@ -85,7 +91,7 @@ impl Gateway {
         &self,
         id: &Name,
         holder: &Name,
-        offer: Offer,
+        offer: LoginOffer,
         signature: Blob,
     ) -> Result<(), ErrorBody> {
         let Facility { agent, span, .. } = &self.facility(id)?;

@@ -198,7 +198,7 @@ async fn session(
     holder: Result<Path<Name>, PathRejection>,
 ) -> Result<Json<SessionResponse>, ErrorBody> {
     let holder = holder_of(holder)?;
-    api.agent.check_standing(&*api.agent.holder(&holder)?).await?;
+    api.agent.check_holder_status(&*api.agent.holder(&holder)?).await?;
     report(api.agent.session(&holder), &caller, &holder, HOURS_DEFAULT)
 }
 

@@ -20,7 +20,7 @@ use crate::shared::login_requests::LoginRequests;
 use crate::shared::messages::SessionResponse;
 use crate::shared::result_cache::ResultCache;
 use crate::shared::session_state::{Session, erase_drafts, erase_session, read_sessions};
-use crate::shared::signer::{Particulars, Signer, SignerFile};
+use crate::shared::signer::{Signer, SignerDetails, SignerFile};
 
 /// The parts of a state directory that a terminal's holders share.
 #[derive(Debug)]
@@ -71,7 +71,7 @@ pub(crate) struct HolderState {
     /// Session files that could not be opened. A later start might resume them, so a logout erases them too.
     unusable: Mutex<Vec<PathBuf>>,
     /// The time at which the cluster was last asked about this holder, and the obstacle that it reported.
-    pub(crate) standing: tokio::sync::Mutex<Option<(Instant, Option<ErrorBody>)>>,
+    pub(crate) status: tokio::sync::Mutex<Option<(Instant, Option<ErrorBody>)>>,
 }
 
 impl HolderState {
@@ -109,7 +109,7 @@ impl HolderState {
             // Documents of other sessions may carry somebody else's signature.
             results.remove_except(name, &sessions.iter().map(|session| session.id).collect::<Vec<_>>());
             disk.erase_leftovers()?;
-            signer.store(Signer::new(credential), Particulars::default())?;
+            signer.store(Signer::new(credential), SignerDetails::default())?;
         }
         let sessions = Mutex::new(sessions.into_iter().map(Arc::new).collect());
         Ok(Self {
@@ -139,7 +139,7 @@ impl HolderState {
             was_asked: AtomicBool::new(false),
             refused_for_clock: Mutex::default(),
             unusable: Mutex::default(),
-            standing: tokio::sync::Mutex::default(),
+            status: tokio::sync::Mutex::default(),
         }
     }
 

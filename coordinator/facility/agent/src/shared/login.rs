@@ -31,7 +31,7 @@ use crate::shared::messages::{HOURS_DEFAULT, SessionResponse};
 use crate::shared::obstacles::answer;
 use crate::shared::session_state::{Session, card_path, erase_session};
 use crate::shared::sessions::Agent;
-use crate::shared::signer::{Particulars, Signer};
+use crate::shared::signer::{Signer, SignerDetails};
 
 impl Agent {
     /// Opens a session with the holder's card, replacing any open one. Each call uses at most one PIN try, and another
@@ -154,7 +154,7 @@ impl Agent {
         hours: u64,
         card: CardShown,
         ahead_millis: i64,
-    ) -> Result<Offer, ErrorBody> {
+    ) -> Result<LoginOffer, ErrorBody> {
         let (identified, terminal, checked, _) = tokio::join!(
             self.identify(state, &card),
             self.check_terminal(),
@@ -167,7 +167,7 @@ impl Agent {
         }
         self.check_holder(&found).await?;
         block_in_place(|| probe(&self.config.state, ROOM_BYTES)).map_err(|error| self.disk_failed(&error))?;
-        let particulars = Particulars {
+        let particulars = SignerDetails {
             certificate_ends: found.certificate_ends,
             waiting_cards: found.waiting_cards.clone(),
             card_ends: card_end(card.card_certificate.as_slice()),
@@ -187,7 +187,7 @@ impl Agent {
             max_signatures: self.session_limit(|policy| policy.session_signatures_max),
         };
         let key = LocalKey::generate(KeyKind::Ed25519).map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
-        Ok(Offer { statement: terms.statement(&self.terminal, &key), signer, card, particulars, key })
+        Ok(LoginOffer { statement: terms.statement(&self.terminal, &key), signer, card, particulars, key })
     }
 
     /// Returns the end of a card's handover code. It asks the nodes only for a card whose holder would be reminded.
@@ -199,8 +199,8 @@ impl Agent {
         own.map(|one| one.not_after)
     }
 
-    fn countersign(&self, offer: Offer, card_signature: Blob) -> Result<Login, ErrorBody> {
-        let Offer { statement, signer, card, particulars, key } = offer;
+    fn countersign(&self, offer: LoginOffer, card_signature: Blob) -> Result<Login, ErrorBody> {
+        let LoginOffer { statement, signer, card, particulars, key } = offer;
         let opening = countersign(statement.clone(), card, card_signature, &self.terminal, &key)
             .map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
         Ok(Login {
@@ -213,7 +213,7 @@ impl Agent {
 
     /// Opens the session of an offer that a card on another machine has signed.
     #[cfg(feature = "gateway")]
-    pub(crate) async fn accept(&self, holder: &Name, offer: Offer, card_signature: Blob) -> Result<(), ErrorBody> {
+    pub(crate) async fn accept(&self, holder: &Name, offer: LoginOffer, card_signature: Blob) -> Result<(), ErrorBody> {
         let state = self.holder(holder)?;
         let logout = state.logouts.subscribe();
         let _one = state.login.lock().await;
@@ -313,8 +313,8 @@ impl Agent {
         sessions.push(Arc::new(session));
         drop(sessions);
         outcome?;
-        if let Ok(mut standing) = state.standing.try_lock() {
-            *standing = None;
+        if let Ok(mut status) = state.status.try_lock() {
+            *status = None;
         }
         state.requests.lock().clear_hours();
         state.was_asked.store(false, Ordering::Relaxed);
@@ -359,7 +359,7 @@ impl Agent {
     ) -> Result<SessionResponse, ErrorBody> {
         let state = self.holder(holder)?;
         let mut login = state.logins.subscribe();
-        self.check_standing(&state).await?;
+        self.check_holder_status(&state).await?;
         let before = state.session().map(|session| session.id);
         if state.config.trial_pin_file.is_some() {
             if renew { self.log_in(holder, hours, None).await? } else { self.log_in_unattended(&state, hours).await? }
@@ -386,18 +386,18 @@ impl Agent {
 }
 
 /// A statement for a card to sign, and the key of the session that it would open.
-pub(crate) struct Offer {
+pub(crate) struct LoginOffer {
     pub(crate) statement: Statement,
     pub(crate) signer: Signer,
     pub(crate) card: CardShown,
-    pub(crate) particulars: Particulars,
+    pub(crate) particulars: SignerDetails,
     key: LocalKey,
 }
 
 /// A login that the card has signed.
 struct Login {
     signer: Signer,
-    particulars: Particulars,
+    particulars: SignerDetails,
     secret: SessionSecret,
     opening: SessionOpening,
 }

@@ -20,13 +20,13 @@ use crate::shared::sessions::Agent;
 /// A person waits for these checks.
 const CHECK_DEADLINE: Duration = Duration::from_secs(3);
 /// An application that polls must not use up the facility's rate at the coordinators.
-const STANDING_LIFE: Duration = Duration::from_secs(2);
+const HOLDER_STATUS_LIFE: Duration = Duration::from_secs(2);
 
 impl Agent {
     /// Asks the cluster whether the holder could sign here, and discards a session that it has ended.
-    pub(crate) async fn check_standing(&self, state: &HolderState) -> Result<(), ErrorBody> {
-        let mut known = state.standing.lock().await;
-        if let Some((_, obstacle)) = known.as_ref().filter(|(at, _)| at.elapsed() < STANDING_LIFE) {
+    pub(crate) async fn check_holder_status(&self, state: &HolderState) -> Result<(), ErrorBody> {
+        let mut known = state.status.lock().await;
+        if let Some((_, obstacle)) = known.as_ref().filter(|(at, _)| at.elapsed() < HOLDER_STATUS_LIFE) {
             return obstacle.clone().map_or(Ok(()), Err);
         }
         let credential = async {
@@ -100,13 +100,13 @@ impl Agent {
     pub(crate) async fn check_next_session(&self) {
         let logged_in = self.holders().filter(|state| state.session().is_some());
         let checked = logged_in.filter_map(|state| {
-            let at = state.standing.try_lock().ok()?.as_ref().map(|(at, _)| *at);
+            let at = state.status.try_lock().ok()?.as_ref().map(|(at, _)| *at);
             Some((at, state))
         });
         let next = checked.min_by_key(|(at, _)| *at);
         if let Some((_, state)) = next {
             // She is told the obstacle when she logs in again.
-            let _ = self.check_standing(&state).await;
+            let _ = self.check_holder_status(&state).await;
         }
     }
 

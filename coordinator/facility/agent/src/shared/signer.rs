@@ -65,7 +65,7 @@ impl Signer {
 
 /// What the last login told about a signer.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Particulars {
+pub(crate) struct SignerDetails {
     pub(crate) certificate_ends: Option<UnixMillis>,
     pub(crate) card_ends: Option<UnixMillis>,
     /// The end of that card's handover code, if the nodes have confirmed one.
@@ -77,7 +77,7 @@ pub(crate) struct Particulars {
     pub(crate) name: Option<String>,
 }
 
-impl Particulars {
+impl SignerDetails {
     /// Returns the card's end, unless the holder has a code for its renewal.
     pub(crate) fn renewal_to_prepare(&self, now: UnixMillis) -> Option<UnixMillis> {
         self.card_ends.filter(|_| self.handover_ends.is_none_or(|ends| ends < now))
@@ -89,7 +89,7 @@ struct Record {
     #[serde(flatten)]
     signer: Signer,
     #[serde(flatten)]
-    particulars: Particulars,
+    particulars: SignerDetails,
 }
 
 /// The signer of one name, in memory and in the state directory.
@@ -120,7 +120,7 @@ impl SignerFile {
         self.signer.lock().as_ref().map(|record| record.signer.clone())
     }
 
-    pub(crate) fn particulars(&self) -> Particulars {
+    pub(crate) fn particulars(&self) -> SignerDetails {
         self.signer.lock().as_ref().map(|record| record.particulars.clone()).unwrap_or_default()
     }
 
@@ -142,7 +142,7 @@ impl SignerFile {
     }
 
     /// Stores the signer if it has changed.
-    pub(crate) fn store(&self, signer: Signer, particulars: Particulars) -> Result<(), FileError> {
+    pub(crate) fn store(&self, signer: Signer, particulars: SignerDetails) -> Result<(), FileError> {
         let (mut current, record) = (self.signer.lock(), Some(Record { signer, particulars }));
         if *current != record {
             files::replace(&self.path, &files::json_bytes(&record), MODE_SECRET)?;
@@ -174,7 +174,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let open = || SignerFile::open(directory.path().join("of-dr-1.json")).expect("opens");
         let [own, other] = [1, 2].map(|byte| CredentialId::new([byte; 16]));
-        let particulars = Particulars { card_ends: Some(UnixMillis(9)), ..Particulars::default() };
+        let particulars = SignerDetails { card_ends: Some(UnixMillis(9)), ..SignerDetails::default() };
         open().store(Signer::new(own), particulars).expect("stores");
         for (credential, ends, reminds) in
             [(other, Some(5), true), (own, Some(5), false), (own, Some(4), true), (own, None, true)]
@@ -189,7 +189,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let open = || SignerFile::open(directory.path().join("of-dr-1.json"));
         let signer = Signer::new(CredentialId::new([1; 16]));
-        open().expect("no file yet").store(signer.clone(), Particulars::default()).expect("stores");
+        open().expect("no file yet").store(signer.clone(), SignerDetails::default()).expect("stores");
         assert_eq!(open().expect("reads").current(), Some(signer));
         std::fs::write(directory.path().join("of-dr-1.json"), "{").expect("writes");
         assert!(matches!(open(), Err(FileError::Malformed { .. })));

@@ -252,7 +252,7 @@ impl Agent {
             let vague = Vec::from_iter(failures.filter(|failure| failure.is(code)));
             let cause = match code {
                 _ if vague.is_empty() => None,
-                Code::LoginNeeded => self.check_standing(state).await.err(),
+                Code::LoginNeeded => self.check_holder_status(state).await.err(),
                 _ => outage.take().inspect(|_| self.is_in_outage.store(true, Ordering::Relaxed)),
             };
             if let Some(cause) = cause {
@@ -367,7 +367,7 @@ impl Agent {
         }
         drop(signing);
         if is_over && remaining > 0 {
-            *state.standing.lock().await = None;
+            *state.status.lock().await = None;
             // A coordinator that has lost the facility from its list denies the session too, which is still open.
             if self.check_terminal().await.is_ok() {
                 tracing::warn!(%holder, "the cluster has ended the session");

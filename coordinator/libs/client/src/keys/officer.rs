@@ -55,16 +55,16 @@ enum Stored {
 #[derive(Debug)]
 pub struct OfficerKey {
     officer: OfficerEntry,
-    key: Signer,
+    key: OfficerSigner,
 }
 
 #[derive(Debug)]
-enum Signer {
+enum OfficerSigner {
     Local(LocalKey),
     Token(Box<TokenKey>),
 }
 
-impl Signer {
+impl OfficerSigner {
     fn sign(&self, message: &[u8]) -> Result<Blob, LocalKeyError> {
         match self {
             Self::Local(key) => key.sign(message),
@@ -121,7 +121,7 @@ impl OfficerKeyFile {
         let Sealed { kdf, salt, nonce, key: sealed_key } = Sealed::new(kdf, &key, &officer, passphrase)?;
         let stored = Stored::Sealed { officer: officer.clone(), kdf, salt, nonce, sealed_key };
         files::write_new(path, &files::json_bytes(&stored), MODE_SECRET)?;
-        Ok(OfficerKey { officer, key: Signer::Local(key) })
+        Ok(OfficerKey { officer, key: OfficerSigner::Local(key) })
     }
 
     /// Writes a file that points to a key on a token, as [`TokenKey::find_or_generate`] finds or generates it. The
@@ -146,7 +146,7 @@ impl OfficerKeyFile {
         let officer = OfficerEntry { id, role, key: key.public() };
         let stored = Stored::OnToken { officer: officer.clone(), token: key.location().clone() };
         files::write_new(path, &files::json_bytes(&stored), MODE_SECRET)?;
-        Ok(OfficerKey { officer, key: Signer::Token(Box::new(key)) })
+        Ok(OfficerKey { officer, key: OfficerSigner::Token(Box::new(key)) })
     }
 
     /// Reads the file.
@@ -178,12 +178,12 @@ impl OfficerKeyFile {
                 let as_written = || sealed.open(&officer, &passphrase.as_written()?);
                 let key =
                     sealed.open(&officer, passphrase).or_else(as_written).filter(|key| key.public() == officer.key);
-                Signer::Local(key.ok_or(OfficerKeyError::Passphrase { officer: id })?)
+                OfficerSigner::Local(key.ok_or(OfficerKeyError::Passphrase { officer: id })?)
             }
             Secret::OnToken(location) => {
                 let key = passphrase.to_pin().and_then(|pin| TokenKey::open(location, officer.key, pin));
                 let key = key.map_err(|source| OfficerKeyError::Token { officer: id, source: Box::new(source) })?;
-                Signer::Token(Box::new(key))
+                OfficerSigner::Token(Box::new(key))
             }
         };
         Ok(OfficerKey { officer, key })

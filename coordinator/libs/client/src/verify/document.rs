@@ -14,7 +14,7 @@ use warifu_protocol::{AnchorKind, DocumentKind, UnixMillis};
 use super::checks::{Check, Checks, Concern};
 use super::coverage::uncovered;
 use super::hierarchy::{Hierarchy, NoPath, Path};
-use super::report::{Report, SignatureReport, Signer, SignerReport, TrustReport, Verdict};
+use super::report::{Report, SignatureReport, SignerFacts, SignerReport, TrustReport, Verdict};
 use super::signatory::{Signatory, names_another};
 use super::status::{Answers, Enclosed};
 use super::times::Times;
@@ -152,7 +152,7 @@ fn verify_signature(
     let (others, cas) = ([findings.others, unsigned.certificates].concat(), &verifier.signers);
     let paths = (!cas.is_empty()).then(|| paths_of_signer(cas, &certificate, &others));
     let unverified = report.timestamps.problem.as_ref().map(|_| Concern::TimestampUnverified);
-    report.detail.signer = Some(Arc::new(Signer {
+    report.detail.signer = Some(Arc::new(SignerFacts {
         is_of_unknown_ca: matches!(paths, Some(Err(NoPath::Unknown(_))))
             && !cas.listed().any(|ca| names_issuer(&certificate, ca)),
         are_cas_listed: verifier.are_cas_listed,

@@ -95,14 +95,14 @@ pub(super) struct Detail {
     /// The subjects of the certificates that concerns are about.
     pub(super) subjects: Vec<(Concern, String)>,
     /// Absent unless the content and the role have passed.
-    pub(super) signer: Option<Arc<Signer>>,
+    pub(super) signer: Option<Arc<SignerFacts>>,
     /// True if an unknown issuer is all that is wrong with the signature.
     pub(super) is_only_unknown: bool,
 }
 
 /// The facts about a signer that no later news of a revocation changes.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Signer {
+pub(super) struct SignerFacts {
     pub(super) certificate: Certificate,
     /// The valid paths, or why there is none. Absent if no CA is trusted.
     pub(super) paths: Option<Result<Vec<Path>, String>>,

@@ -4,7 +4,7 @@ use const_oid::ObjectIdentifier;
 
 use super::checks::{Check, Concern};
 use super::judgement::{Flaw, Judgement};
-use super::report::{SignatureReport, Signer, TrustReport};
+use super::report::{SignatureReport, SignerFacts, TrustReport};
 use super::status::{Sources, Status};
 
 /// HPKI's policy for test cards, which production CAs issue too.
@@ -12,7 +12,7 @@ pub(super) const HPKI_TEST_POLICY: ObjectIdentifier = ObjectIdentifier::new_unwr
 
 impl SignatureReport {
     /// Writes the verdict, in place of an earlier one. Returns the path that decided it.
-    pub(super) fn judge<'a>(&mut self, signer: &'a Signer, sources: Sources<'_>) -> Judgement<'a> {
+    pub(super) fn judge<'a>(&mut self, signer: &'a SignerFacts, sources: Sources<'_>) -> Judgement<'a> {
         let judgement = match &signer.paths {
             Some(Ok(paths)) => Judgement::of_paths(paths.iter().map(|path| sources.of_path(path)), signer.times),
             // A certificate of an unknown CA expires too.

@@ -15,7 +15,7 @@ use crate::XmlDocument;
 const CERTIFICATES_MAX: usize = 8;
 
 /// The signer's certificate, not yet believed.
-pub(super) struct Signer {
+pub(super) struct SignerCertificate {
     pub(super) certificate: Certificate,
     /// The other certificates in KeyInfo.
     pub(super) others: Vec<Certificate>,
@@ -31,7 +31,7 @@ pub(super) fn find_signer(
     signature: NodeId,
     key_info: NodeId,
     properties: NodeId,
-) -> Result<Signer, SignatureProblem> {
+) -> Result<SignerCertificate, SignatureProblem> {
     let data: Vec<_> = document.children_named(key_info, Some(uri::XMLDSIG), "X509Data").collect();
     let elements: Vec<_> = data
         .into_iter()
@@ -58,7 +58,7 @@ pub(super) fn find_signer(
     };
     let others = certificates.iter().filter(|other| **other != der).filter_map(|der| parse(der).ok()).collect();
     let certificate = parse(&der).map_err(|source| SignatureProblem::Certificate { source })?;
-    Ok(Signer { certificate, others, is_named: named.is_some() })
+    Ok(SignerCertificate { certificate, others, is_named: named.is_some() })
 }
 
 /// The first certificate that `named`, a SigningCertificate, gives the digest of; if it is a CA's and there are more,

@@ -14,7 +14,7 @@ use crate::registry::records::NodeRecord;
 use crate::registry::store::{Overlay, StateStore};
 
 /// A node has these shares no more: they count as missing from now on, so that coordinators ask others and the node may
-/// ask for repair. It costs nobody but the node that says it anything but the work of giving them again.
+/// ask for repair. A false report only causes a needless repair.
 pub(in crate::registry) fn lose<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -23,7 +23,7 @@ pub(in crate::registry) fn lose<S: StateStore>(
     check_signature(context, message)?;
     let (node, shares) = (message.node, &message.body.shares);
     check_named(shares)?;
-    let record = next_word(state, node, message.body.number)?;
+    let record = record_after_report(state, node, message.body.number)?;
     let mut found = false;
     for (id, epoch) in shares {
         let Some(mut credential) = state.key_record(*id)? else { continue };
@@ -61,7 +61,7 @@ pub(in crate::registry) fn find<S: StateStore>(
     check_signature(context, message)?;
     let (node, shares) = (message.node, &message.body.shares);
     check_named(shares)?;
-    let record = next_word(state, node, message.body.number)?;
+    let record = record_after_report(state, node, message.body.number)?;
     let stores = state.store_numbers()?;
     let holding = stores.holding(node).ok_or(Refusal::NodeUnknown { node })?;
     let mut found = false;
@@ -88,7 +88,11 @@ pub(in crate::registry) fn find<S: StateStore>(
 
 /// Returns the node's record after this share report takes effect. Replaying an old report into the log changes
 /// nothing.
-fn next_word<S: StateStore>(state: &Overlay<'_, S>, node: NodeId, number: u64) -> Result<NodeRecord, ApplyAbort> {
+fn record_after_report<S: StateStore>(
+    state: &Overlay<'_, S>,
+    node: NodeId,
+    number: u64,
+) -> Result<NodeRecord, ApplyAbort> {
     let record = Registry::node(state, node)?.ok_or(Refusal::NodeUnknown { node })?;
     let expected = record.next_share_report_seq();
     if number != expected {

@@ -1,7 +1,7 @@
 //! Revocation queries against the active CRLs, for clients that check certificates before they write an order.
 
 use warifu_pki::{Certificate, ListedAt, serial_digest};
-use warifu_protocol::career::CrlListing;
+use warifu_protocol::credential_history::CrlListing;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{RevocationQuery, RevocationView};
 use warifu_protocol::{Policy, SpkiHash};

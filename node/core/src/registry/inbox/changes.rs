@@ -95,8 +95,8 @@ fn post<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, postin
     if encode(&order.body).len() > INBOX_ORDER_BYTES_MAX {
         return Err(refused(format!("an order has more than {INBOX_ORDER_BYTES_MAX} bytes; split it")));
     }
-    let standing = check_signatures(context.cluster, order)?;
-    let entry = InboxEntry { state: standing, ..new_entry(order, *batch, Some(by.clone()), context.now) };
+    let status = check_signatures(context.cluster, order)?;
+    let entry = InboxEntry { state: status, ..new_entry(order, *batch, Some(by.clone()), context.now) };
     entries::write(state, None, entry, context.now)?;
     if let Some((entries::Usage { orders, bytes }, are_open)) = entries::exceeded(state, &by.officer)? {
         let (kind, end) = if are_open { ("open orders", "applied or declined") } else { ("orders", "removed") };
@@ -133,12 +133,12 @@ fn endorse<S: StateStore>(
             order.consents.push(consent.clone());
         }
     }
-    let standing = check_signatures(context.cluster, &order)?;
-    if order == *stored && standing == entry.state {
+    let status = check_signatures(context.cluster, &order)?;
+    if order == *stored && status == entry.state {
         return Ok(());
     }
     entry.objections.retain(|objection| order.consents.iter().all(|consent| consent.node != objection.node));
-    Ok(entries::write(state, Some(place), InboxEntry { order: Some(order), state: standing, ..entry }, context.now)?)
+    Ok(entries::write(state, Some(place), InboxEntry { order: Some(order), state: status, ..entry }, context.now)?)
 }
 
 fn decline<S: StateStore>(
@@ -222,15 +222,15 @@ fn collecting(entry: &InboxEntry, now: UnixMillis) -> Option<&Order> {
 /// Verifies every signature on an order, and returns the state that they give it.
 fn check_signatures(cluster: &ClusterRecord, order: &Order) -> Result<InboxState, Refusal> {
     let class = order.body.command.class();
-    let mut standing = InboxState::Submitting;
+    let mut status = InboxState::Submitting;
     for checked in [cluster.check_approvals(order, class), cluster.check_consents(order, class)] {
         match checked {
             Ok(()) => {}
-            Err(Refusal::ApprovalsMissing { .. } | Refusal::ConsentsMissing { .. }) => standing = InboxState::Waiting,
+            Err(Refusal::ApprovalsMissing { .. } | Refusal::ConsentsMissing { .. }) => status = InboxState::Waiting,
             Err(refusal) => return Err(refusal),
         }
     }
-    Ok(standing)
+    Ok(status)
 }
 
 fn existing<S: StateStore>(state: &S, digest: Sha256) -> Result<(u64, InboxEntry), ApplyAbort> {

@@ -3,7 +3,9 @@
 use warifu_desk::directory::HolderRow;
 use warifu_desk::person::PersonRecord;
 use warifu_pages::{Language, text};
-use warifu_protocol::career::{Career, CertificateRow, CrlListing, EndedCard, FormerName, NameKind};
+use warifu_protocol::credential_history::{
+    CertificateRow, CredentialHistory, CrlListing, EndedCard, FormerName, NameKind,
+};
 use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::renewal::{CredentialKeys, GeneratedKey, NextKey};
 use warifu_protocol::wire::CredentialState;
@@ -13,7 +15,7 @@ use warifu_testkit::{NOW, World, name};
 use super::{HOUR_MILLIS, Holder, audit, events, holder, holder_of, id, item, japanese_text, page, row};
 use crate::widgets::short;
 
-pub(super) fn career(holder: HolderRow) -> Career {
+pub(super) fn history(holder: HolderRow) -> CredentialHistory {
     let ended_at = matches!(holder.state, CredentialState::Revoked | CredentialState::Destroyed).then_some(NOW);
     let (keys, text) = (CredentialKeys::first(holder.credential), holder.name().to_owned());
     let certificate = CertificateRow {
@@ -29,7 +31,7 @@ pub(super) fn career(holder: HolderRow) -> Career {
         listing: CrlListing::Unlisted,
         revocation_due_since: ended_at,
     };
-    Career {
+    CredentialHistory {
         keys: KeysRow { holder, origin: Origin::Generated, keys, queued_bits: None, is_next_backed_up: None },
         recorded_kanji: None,
         former_names: vec![FormerName { kind: NameKind::Kanji, name: format!("山田 {text}"), until: NOW }],
@@ -43,14 +45,14 @@ pub(super) fn career(holder: HolderRow) -> Career {
     }
 }
 
-fn shown(credentials: Vec<Career>) -> String {
+fn shown(credentials: Vec<CredentialHistory>) -> String {
     let person = Holder { record: PersonRecord::of(credentials, NOW), ..holder_of(0) };
     holder::view(&page(Language::Japanese, ""), &person).0
 }
 
 #[test]
 fn a_retirement_is_complete_only_when_no_certificate_is_left() {
-    type Edit = fn(&mut Career);
+    type Edit = fn(&mut CredentialHistory);
     let cancel_next_key: Edit = |her| {
         let generated = Some(GeneratedKey { key: id(1), index: 1 });
         her.keys.keys.cancelled.push(NextKey { handle: id(1), bits: 2048, order: id(1), since: NOW, generated });
@@ -69,7 +71,7 @@ fn a_retirement_is_complete_only_when_no_certificate_is_left() {
         (CrlListing::Unlisted, |her| her.certificates[0].not_after = NOW.minus(1), "利用終了は完了"),
     ];
     for (listing, edit, expected) in cases {
-        let mut retired = career(row(4));
+        let mut retired = history(row(4));
         retired.certificates[0].listing = listing;
         edit(&mut retired);
         assert!(japanese_text(&shown(vec![retired])).contains(expected), "{expected}");
@@ -80,7 +82,7 @@ fn a_retirement_is_complete_only_when_no_certificate_is_left() {
 #[test]
 fn a_hold_is_explained_until_the_certificate_expires() {
     for (not_after, is_explained) in [(NOW.plus(HOUR_MILLIS), true), (NOW.minus(1), false)] {
-        let mut her = career(HolderRow { state: CredentialState::Suspended, ..row(0) });
+        let mut her = history(HolderRow { state: CredentialState::Suspended, ..row(0) });
         (her.certificates[0].listing, her.certificates[0].not_after) = (CrlListing::Held, not_after);
         assert_eq!(japanese_text(&shown(vec![her])).contains("証明書を保留したため"), is_explained);
     }
@@ -88,7 +90,7 @@ fn a_hold_is_explained_until_the_certificate_expires() {
 
 #[test]
 fn a_persons_page_has_what_her_earlier_credentials_had() {
-    let text = shown(vec![career(row(4)), career(row(3))]);
+    let text = shown(vec![history(row(4)), history(row(3))]);
     for part in
         ["5e100004", "5e100003", ">100004<", "山田", "別人", "歯科医師", "ひも付け解除済み", "以前の鍵の証明書を失効"]
     {
@@ -139,7 +141,7 @@ fn a_persons_page_links_her_open_orders_and_similar_holders_and_names_its_gaps()
 #[test]
 fn her_history_names_a_key_as_the_table_of_keys_does() {
     let her = HolderRow { key: Some(id(8)), ..row(0) };
-    let mut person = Holder { record: PersonRecord::of(vec![career(her.clone())], NOW), ..holder_of(0) };
+    let mut person = Holder { record: PersonRecord::of(vec![history(her.clone())], NOW), ..holder_of(0) };
     person.related.history[0].change = CredentialChange::KeySwitched { from: id(9), to: her.credential }.into();
     let text = holder::view(&page(Language::English, ""), &person).0;
     assert_eq!(text.matches(&short(&her.key.expect("a key")).0).count(), 2);

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use warifu_pages::{Text, text};
 use warifu_protocol::audit_query::{KnownKey, Testimony};
 use warifu_protocol::{ClusterId, ClusterRecord, Consent, Genesis, NodeSigned, Order, Origin};
-use warifu_report::{Check, Verdict, Verification};
+use warifu_report::{Check, ReportVerdict, Verification};
 
 use super::document::SignedDocument;
 use super::file::parse;
@@ -107,7 +107,7 @@ impl Absence {
                 true => text!("消去された記録は、この期間より前のものだけです。", "orders have erased entries of these logs, but only of earlier months"),
                 false => text!("これらのログから消去された記録はありません。", "no entry of these logs was erased"),
             })),
-            Check { verdict: Verdict::Absent, ..check("absence", Ok(basis(cluster, &weighed.missing))) },
+            Check { verdict: ReportVerdict::Absent, ..check("absence", Ok(basis(cluster, &weighed.missing))) },
         ]);
         Ok(())
     }

@@ -23,6 +23,6 @@ pub(super) use card::BINDINGS;
 pub(super) use checks::{INSTALLATIONS, installed_by};
 pub use file::{EVIDENCE_BYTES_MAX, Evidence, LogExcerpt, ProvedEntry};
 pub use prove::{ProveError, prove, prove_either};
-pub use reconcile::{Reconciled, Standing, reconcile};
+pub use reconcile::{Reconciled, SignatureStatus, reconcile};
 pub use verify::verify;
-pub use warifu_report::{Check, Verdict, Verification};
+pub use warifu_report::{Check, ReportVerdict, Verification};

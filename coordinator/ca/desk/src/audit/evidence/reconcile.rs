@@ -17,7 +17,7 @@ use crate::progress::{Activity, Progress, Silent};
 /// The result for one signature, from the gravest to the only clean one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Standing {
+pub enum SignatureStatus {
     /// It has a key of this cluster, but no log has it.
     Absent,
     Unknown,
@@ -31,7 +31,7 @@ pub enum Standing {
     Logged,
 }
 
-impl Standing {
+impl SignatureStatus {
     #[must_use]
     pub const fn word(self) -> &'static str {
         match self {
@@ -49,7 +49,7 @@ impl Standing {
 /// One signature, or one file that has none.
 #[derive(Clone, Debug, Serialize)]
 pub struct Reconciled {
-    pub result: Standing,
+    pub result: SignatureStatus,
     pub file: String,
     pub signature: Option<DocumentKind>,
     pub signed_at: Option<UnixMillis>,
@@ -91,12 +91,14 @@ pub async fn reconcile(
         };
         let signatures = content.and_then(|bytes| SignedDocument::read_all(&bytes));
         for (kind, signature) in
-            signatures.map_err(|reason| rows.push(row(Standing::Unreadable, None, reason))).unwrap_or_default()
+            signatures.map_err(|reason| rows.push(row(SignatureStatus::Unreadable, None, reason))).unwrap_or_default()
         {
             match signature {
-                Ok(one) => valid.push((one.sought(), row(Standing::Unknown, Some(kind), name_of(&one.certificate)))),
-                Err(Unfit::Invalid(reason)) => rows.push(row(Standing::Unreadable, Some(kind), reason)),
-                Err(undated) => rows.push(row(Standing::InexactDate, Some(kind), undated.to_string())),
+                Ok(one) => {
+                    valid.push((one.sought(), row(SignatureStatus::Unknown, Some(kind), name_of(&one.certificate))))
+                }
+                Err(Unfit::Invalid(reason)) => rows.push(row(SignatureStatus::Unreadable, Some(kind), reason)),
+                Err(undated) => rows.push(row(SignatureStatus::InexactDate, Some(kind), undated.to_string())),
             }
         }
     }
@@ -113,16 +115,16 @@ pub async fn reconcile(
             let (key, earliest) =
                 (weighed.key.clone().flatten(), sought.signed_at.plus(auditor.revisions.largest_skew_millis()));
             let result = match &weighed.key {
-                _ if weighed.logged.len() > auditor.cluster().liars.into() => Standing::Logged,
+                _ if weighed.logged.len() > auditor.cluster().liars.into() => SignatureStatus::Logged,
                 // A recovery may have lost the key together with its signatures.
-                _ if !weighed.is_absent() => Standing::Unknown,
-                Some(None) => Standing::ForeignKey,
-                Some(Some(key)) if key.since > Some(earliest) => Standing::BeforeImport,
-                _ => Standing::Absent,
+                _ if !weighed.is_absent() => SignatureStatus::Unknown,
+                Some(None) => SignatureStatus::ForeignKey,
+                Some(Some(key)) if key.since > Some(earliest) => SignatureStatus::BeforeImport,
+                _ => SignatureStatus::Absent,
             };
             let detail = match result {
-                Standing::Logged => String::new(),
-                Standing::Unknown => weighed.doubt(),
+                SignatureStatus::Logged => String::new(),
+                SignatureStatus::Unknown => weighed.doubt(),
                 _ => origin(&row.detail, weighed.key.as_ref()).en,
             };
             rows.push(Reconciled {

@@ -4,7 +4,7 @@ use warifu_pages::{Text, text};
 use warifu_protocol::{
     AuditEntry, ClusterId, ClusterRecord, Consent, DocumentKind, Genesis, NodeId, NodeSigned, Order, RosterChain,
 };
-use warifu_report::{Check, Verdict, Verification};
+use warifu_report::{Check, ReportVerdict, Verification};
 
 use super::checks::Case;
 use super::document::SignedDocument;
@@ -27,7 +27,7 @@ pub(super) fn conclude(run: impl FnOnce(&mut Vec<Check>) -> Result<(), (&'static
     if let Err((name, flaw)) = run(&mut checks) {
         checks.push(check(name, Err(flaw)));
     }
-    let verdict = checks.iter().map(|check| check.verdict).max().unwrap_or(Verdict::Refuted);
+    let verdict = checks.iter().map(|check| check.verdict).max().unwrap_or(ReportVerdict::Refuted);
     Verification { verdict, checks }
 }
 
@@ -124,11 +124,13 @@ pub(super) fn follow(
 
 pub(super) fn check(name: &str, finding: Finding) -> Check {
     let (verdict, Text { ja, en }) = match finding {
-        Ok(story) => (Verdict::Proved, story),
+        Ok(story) => (ReportVerdict::Proved, story),
         Err(Flaw::Missing(reason)) => {
-            (Verdict::Incomplete, text!("この検査に必要な記録がありません（{reason}）。", "{reason}"))
+            (ReportVerdict::Incomplete, text!("この検査に必要な記録がありません（{reason}）。", "{reason}"))
         }
-        Err(Flaw::False(reason)) => (Verdict::Refuted, text!("この検査に合格しませんでした（{reason}）。", "{reason}")),
+        Err(Flaw::False(reason)) => {
+            (ReportVerdict::Refuted, text!("この検査に合格しませんでした（{reason}）。", "{reason}"))
+        }
     };
     Check { name: name.to_owned(), verdict, reason: en, japanese: Some(ja) }
 }

@@ -45,7 +45,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
     let (crls, refresh) = (state::crls(auditor, progress).await?, state::refresh(auditor).await);
     let replacements_need_consent = state::replacements_need_consent(auditor).await;
     let backups = state::backups(auditor).await;
-    let recovery_light = state::recovery_light(auditor).await;
+    let recovery_status = state::recovery_status(auditor).await;
     let histories = state::histories(auditor).await;
     let history_of = |credential| histories.as_ref()?.get(&credential);
     let (mut refreshed, mut listed_keys) = (0, 0);
@@ -121,7 +121,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         refresh,
         replacements_need_consent,
         backups,
-        recovery_light,
+        recovery_status,
         roster: RosterFacts::of(chain, &history.times, pin),
         bindings,
         endings,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use warifu_pages::text;
 use warifu_protocol::audit_query::{AuditCall, AuditReply, Filter, Records, kind_of};
-use warifu_protocol::career::{CAREERS_MAX, DueQuery, Duty};
+use warifu_protocol::credential_history::{DueQuery, Duty, HISTORIES_MAX};
 use warifu_protocol::{AuditEvent, ClusterRecord, UnixMillis};
 use warifu_report::facts::{Erasure, HandoverEvent, HandoverStep, OwedRevocation, Switch, WithdrawnMark};
 
@@ -15,10 +15,10 @@ use crate::audit::{AuditError, FoundEntry};
 /// Returns the revocations of the desk's work list, which also has the earlier certificates of each key. Without that
 /// list, the report has a gap.
 pub(super) async fn owed_revocations(reader: &Reader<'_>, now: UnixMillis) -> Option<Vec<OwedRevocation>> {
-    let mut query = DueQuery { duty: Duty::Revocation, now, horizon: now, after: None, limit: CAREERS_MAX };
+    let mut query = DueQuery { duty: Duty::Revocation, now, horizon: now, after: None, limit: HISTORIES_MAX };
     let mut owed = Vec::new();
     while let Ok(Some(AuditReply::Due(page))) = reader.auditor.agreed(&AuditCall::Due(query)).await {
-        owed.extend(page.rows.iter().flat_map(|row| OwedRevocation::all_of(&row.career, now)));
+        owed.extend(page.rows.iter().flat_map(|row| OwedRevocation::all_of(&row.history, now)));
         if page.next.is_none() {
             return Some(owed);
         }

@@ -10,7 +10,7 @@ use warifu_protocol::backup::Backups;
 use warifu_protocol::generation::PROOFS_ASKED_MAX;
 use warifu_protocol::health::{RefreshProgress, clock_offset_millis};
 use warifu_protocol::limits::CRLS_MAX;
-use warifu_protocol::recovery_light::RecoveryLight;
+use warifu_protocol::recovery_status::RecoveryStatus;
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle};
 use warifu_protocol::wire::{CredentialView, CrlDetails, Read, View};
 use warifu_protocol::{CredentialId, LogId, Origin, Retention, Sha256};
@@ -92,10 +92,10 @@ pub(super) async fn backups(auditor: &Auditor) -> Option<Backups> {
 }
 
 /// Returns nothing for copies of archives, and an unknown light if the sites do not answer alike.
-pub(super) async fn recovery_light(auditor: &Auditor) -> Option<RecoveryLight> {
-    match agreed(auditor, Read::RecoveryLight, &crate::Silent).await {
-        Ok(Some(View::RecoveryLight(light))) => Some(light),
-        _ => auditor.is_live().then(RecoveryLight::default),
+pub(super) async fn recovery_status(auditor: &Auditor) -> Option<RecoveryStatus> {
+    match agreed(auditor, Read::RecoveryStatus, &crate::Silent).await {
+        Ok(Some(View::RecoveryStatus(light))) => Some(light),
+        _ => auditor.is_live().then(RecoveryStatus::default),
     }
 }
 

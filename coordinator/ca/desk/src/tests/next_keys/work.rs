@@ -3,14 +3,14 @@
 use warifu_application::RegistrarClient;
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
-use warifu_protocol::career::{DuePlace, Duty};
+use warifu_protocol::credential_history::{DuePlace, Duty};
 use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason};
 use warifu_protocol::{ObjectVersion, OfficerRole, OrderCommand, Sha256};
 use warifu_testkit::DAY;
 
 use super::{Office, id, next_keys, switch_to};
 use crate::Silent;
-use crate::applications::{Choice, Sitting};
+use crate::applications::{ApprovalBatch, Choice};
 use crate::batch::{BatchRequest, Holders};
 use crate::directory::Tabular as _;
 use crate::inbox::Inbox;
@@ -141,12 +141,12 @@ async fn a_stop_goes_ahead_of_a_registrar_that_hangs() {
     let url = Some(office.tls.serve(axum::Router::new().fallback(std::future::pending::<()>)));
     let client = RegistrarClient::new(&Connection { url, ..office.desk.connection.clone() }).expect("a client");
     let choice = Choice { applications: [Sha256::new([1; 32])].into(), batches: [batch].into() };
-    let (list, sitting) = tokio::join!(
+    let (list, approval_batch) = tokio::join!(
         Box::pin(WorkList::read(&office.desk, Some(&client), Extent::Signatures { has_stop: true })),
-        Box::pin(Sitting::of_rows(inbox, Some(client.clone()), &choice, officer)),
+        Box::pin(ApprovalBatch::of_rows(inbox, Some(client.clone()), &choice, officer)),
     );
     assert!(matches!(&list.gaps[0], Gap::Registrar(cause) if cause.en.contains("no answer came in time")));
-    let sitting = sitting.expect("a sitting");
-    assert_eq!(sitting.orders().len(), 1);
-    assert!(sitting.rows()[0].notes[0].en.contains("the stop goes first"));
+    let approval_batch = approval_batch.expect("an approval batch");
+    assert_eq!(approval_batch.orders().len(), 1);
+    assert!(approval_batch.rows()[0].notes[0].en.contains("the stop goes first"));
 }

@@ -56,10 +56,10 @@ fn an_application_with_a_suspended_card_is_refused_or_stopped() {
     let mut model = Model::renewing();
     model.world.must_order(OrderCommand::SuspendBinding { credential: ID, card: model.card.hash() });
     assert!(matches!(model.next(), Need::Blocked(Obstacle::CardSuspended)));
-    model.dossier.standing.stage = Stage::Review;
+    model.dossier.status.stage = Stage::Review;
     model.check();
-    assert_eq!(model.dossier.standing.stage, Stage::Refused);
-    assert_eq!(model.dossier.standing.refusal, Some(Refusal::card_suspended()));
+    assert_eq!(model.dossier.status.stage, Stage::Refused);
+    assert_eq!(model.dossier.status.refusal, Some(Refusal::card_suspended()));
     assert!(model.dossier.is_card_invalid() && Refusal::card_suspended().japanese().contains("紛失"));
 }
 

@@ -4,7 +4,7 @@ use warifu_application::{Issued, Outlook, Reason, RenewedKey, Stage, Task};
 use warifu_protocol::handover::HandoverApproval;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{OrderCommand, UnixMillis};
-use warifu_testkit::{DAY, Signer, trial_key_pair};
+use warifu_testkit::{DAY, TestSigner, trial_key_pair};
 
 use super::{ID, ISSUED_SERIAL, Model, ROUND, Step};
 use crate::applications::{Event, Need, Observed, Obstacle, Pause, advance, need, new_handle};
@@ -23,8 +23,8 @@ impl Model {
     /// An application with a code. The old card has made a handover for code 1.
     fn with_code(number: u8) -> Self {
         let mut model = Self::new(0, Some(("Hanako", false)));
-        model.world.must(model.world.handover(ID, &model.old, Some(&Signer::ed25519(1))));
-        let code = Signer::ed25519(number);
+        model.world.must(model.world.handover(ID, &model.old, Some(&TestSigner::ed25519(1))));
+        let code = TestSigner::ed25519(number);
         let signature = code.sign(&model.dossier.application.binding.message());
         model.dossier.application.handover = Some(HandoverApproval { key: code.public(), signature });
         model
@@ -71,7 +71,7 @@ impl Model {
 fn a_renewal_binds_the_card_first_and_then_switches_to_a_next_key() {
     let mut model = Model::renewing();
     assert!(model.can_log_in());
-    assert_eq!((model.dossier.standing.stage, model.dossier.standing.outlook), (Stage::Key, Some(Outlook::Now)));
+    assert_eq!((model.dossier.status.stage, model.dossier.status.outlook), (Stage::Key, Some(Outlook::Now)));
     assert!(matches!(model.next(), Need::NextKey(_, size) if size.bits() == 2048));
     assert!(matches!(model.next_if(|seen| seen.keys = None), Need::Blocked(Obstacle::NoNextKeys)));
     let enlarge = |seen: &mut Observed| seen.row.as_mut().unwrap().0.suite = Some("rsa-4096".to_owned());
@@ -203,7 +203,7 @@ fn a_handover_waits_for_the_crl_and_works_once() {
     model.take(Step::Accept);
     model.round();
     assert!(matches!(model.next(), Need::Pause(_, Pause::OldCard)) && !model.can_log_in());
-    assert_eq!(model.dossier.standing.outlook, Some(Outlook::AfterOldCard));
+    assert_eq!(model.dossier.status.outlook, Some(Outlook::AfterOldCard));
     model.list_old_card();
     model.round();
     assert!(model.is_shown_ready() && model.can_log_in());
@@ -238,7 +238,7 @@ fn a_refusal_stops_a_handover_that_was_signed_already() {
     let late = std::mem::take(&mut model.signed);
     model.round();
     late.into_iter().for_each(|order| model.approve(order));
-    assert!(model.dossier.standing.stage == Stage::Refused && !model.can_log_in());
+    assert!(model.dossier.status.stage == Stage::Refused && !model.can_log_in());
 }
 
 #[test]
@@ -251,6 +251,6 @@ fn a_recovery_cannot_undo_what_was_done_after_it() {
     {
         let observed = Observed { was_recovered: true, recovery: Some(UnixMillis(recovery)), ..seen };
         advance(&mut model.dossier, Event::Observed(&observed, &model.rules), model.world.now).unwrap();
-        assert_eq!(model.dossier.standing.stage, stage);
+        assert_eq!(model.dossier.status.stage, stage);
     }
 }

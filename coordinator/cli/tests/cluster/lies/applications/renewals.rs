@@ -2,12 +2,12 @@
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
-use warifu_application::{Applicant, Application, Licence, SignedDecision, Verdict};
+use warifu_application::{Applicant, Application, Licence, OfficerVerdict, SignedDecision};
 use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_client::handover::HandoverCode;
 use warifu_client::keys::TerminalKey;
-use warifu_desk::applications::{Choice, Sitting, hold_back_unverified};
+use warifu_desk::applications::{ApprovalBatch, Choice, hold_back_unverified};
 use warifu_desk::{Request, Silent};
 use warifu_pki::Certificate;
 use warifu_protocol::renewal::NextKeyOrder;
@@ -86,12 +86,14 @@ async fn a_handover_needs_the_sites_word_and_the_holders_name_at_each_operator()
     let choice = Choice { batches: [items[0].batch].into(), ..Choice::default() };
     let from_the_list = async || {
         let officer = office.officer(Step::Bind).officer();
-        anyhow::Ok(Sitting::of_rows(office.true_inbox.clone(), Some(office.registrar.clone()), &choice, officer).await?)
+        anyhow::Ok(
+            ApprovalBatch::of_rows(office.true_inbox.clone(), Some(office.registrar.clone()), &choice, officer).await?,
+        )
     };
     // A thief has the code, and the first operator and the registrar are on his side. He states his own name, or hers.
     for stated in ["別人三郎", NAME] {
         let thief = office.sign(Application { name: stated.parse()?, ..with(&code) }, issuer, "別人三郎")?;
-        let verdict = Verdict::Accept { checked: None };
+        let verdict = OfficerVerdict::Accept { checked: None };
         let accepted = SignedDecision::new(renewed.cluster, thief.id, verdict, office.officer(Step::Install), now())?;
         let changes = [
             ("/application", json!(thief.application)),
@@ -139,12 +141,12 @@ async fn an_officer_approves_only_the_next_key_that_the_terms_ask_for() -> anyho
     let keys: Vec<NextKeyOrder> = order.0.body.command.next_keys().to_vec();
     let larger = office.true_inbox.desk().plan(Request::NextKeys { keys, size: KeySize::Rsa3072 }, &Silent).await?;
     office.true_inbox.post(larger.orders(), office.officer(Step::Deal), &Silent).await?;
-    let sitting = office.prepare(Step::Accept, &renewal).await?;
-    ensure_eq!(sitting.orders().len(), 0);
-    ensure_contains!(sitting.waiting()[0].en, "another order for her next key");
+    let approval_batch = office.prepare(Step::Accept, &renewal).await?;
+    ensure_eq!(approval_batch.orders().len(), 0);
+    ensure_contains!(approval_batch.waiting()[0].en, "another order for her next key");
 
     // The registrar has the present key certified, and calls it a next key.
-    sitting.run(office.officer(Step::Accept), &Silent).await?;
+    approval_batch.run(office.officer(Step::Accept), &Silent).await?;
     until("the CA has issued", async || Ok(office.dossier(&renewal).await?.issued.is_some())).await?;
     let grounds = office.prepare(Step::Install, &renewal).await?.grounds();
     ensure!(matches!(&grounds[..], [line] if !line.en.contains("next key")), "{grounds:?}");

@@ -15,7 +15,7 @@ use http::{HeaderMap, StatusCode};
 use maud::{Markup, html};
 use tokio::task::block_in_place;
 use warifu_application::{
-    Reason, ReceiptNumber, Refusal, RegistrarClient, RegistrarError, Stage, Standing, Submission, cms,
+    ApplicationStatus, Reason, ReceiptNumber, Refusal, RegistrarClient, RegistrarError, Stage, Submission, cms,
 };
 use warifu_client::card::{CardChoice, CardError, Pin};
 use warifu_client::clock::now;
@@ -89,7 +89,7 @@ impl Portal {
     pub(crate) fn routes(self) -> Router {
         Router::new()
             .route("/apply", get(ask).post(send))
-            .route("/apply/{id}", get(standing))
+            .route("/apply/{id}", get(show_status))
             .with_state(Arc::new(self))
     }
 
@@ -201,27 +201,27 @@ async fn apply(
         error => of_card(&Label::Password, &error),
     })?;
     let submission = Submission { cms: Blob(signed), application: None, contact };
-    let standing = registrar.submit(&submission).await.map_err(|error| of_submission(&file, &error))?;
-    Ok(standing.id)
+    let status = registrar.submit(&submission).await.map_err(|error| of_submission(&file, &error))?;
+    Ok(status.id)
 }
 
 /// Shows the state of an application.
-async fn standing(
+async fn show_status(
     State(portal): State<Arc<Portal>>,
     Path(id): Path<Sha256>,
     Query(query): Query<PageQuery>,
     headers: HeaderMap,
 ) -> Markup {
     let language = negotiate_language(query.lang.as_deref(), &headers);
-    let ask = async { registrar(&portal)?.standing(id).await.map_err(|error| of_registrar(&error)) };
-    standing_page(language, id, ask.await.ok().as_ref())
+    let ask = async { registrar(&portal)?.status(id).await.map_err(|error| of_registrar(&error)) };
+    status_page(language, id, ask.await.ok().as_ref())
 }
 
 /// Without the registrar's answer, the page still gives the receipt number, and asks again.
-fn standing_page(language: Language, id: Sha256, standing: Option<&Standing>) -> Markup {
+fn status_page(language: Language, id: Sha256, status: Option<&ApplicationStatus>) -> Markup {
     let content = html! {
         h2 { (language.pick("申請の状況", "Your application")) }
-        @if let Some(standing) = standing { (progress(language, standing)) } @else {
+        @if let Some(status) = status { (progress(language, status)) } @else {
             p.banner.bad role="alert" { (language.pick(
                 "現在、申請の状況を確認できません。この表示が続く場合は、登録局にお問い合わせください。",
                 "The state of this application cannot be checked now. If this lasts, contact the registration authority.",
@@ -237,22 +237,21 @@ fn standing_page(language: Language, id: Sha256, standing: Option<&Standing>) ->
     };
     let path = format!("/apply/{id}");
     let again = format!("{path}?lang={}", language.code());
-    let refresh = standing
-        .is_none_or(|standing| Stage::OPEN.contains(&standing.stage))
-        .then_some((REFRESH_SECONDS, again.as_str()));
+    let refresh =
+        status.is_none_or(|status| Stage::OPEN.contains(&status.stage)).then_some((REFRESH_SECONDS, again.as_str()));
     page(language, refresh, (&path, &[]), &content)
 }
 
-fn progress(language: Language, standing: &Standing) -> Markup {
+fn progress(language: Language, status: &ApplicationStatus) -> Markup {
     html! {
-        @if let Some(refusal) = &standing.refusal {
+        @if let Some(refusal) = &status.refusal {
             p.banner.bad role="alert" { (language.pick(refusal.japanese(), refusal.english())) }
-        } @else if standing.hindrance.is_some() || standing.stage == Stage::Withdrawal {
-            p.banner.bad role="alert" { (standing.text().get(language)) }
+        } @else if status.hindrance.is_some() || status.stage == Stage::Withdrawal {
+            p.banner.bad role="alert" { (status.text().get(language)) }
             p { (language.pick("登録局にお問い合わせください。", "Please contact the registration authority.")) }
         } @else {
-            p.banner.good role="status" { (language.pick("受付済み：", "Received: ")) (language.of_pair(standing.stage.texts())) }
-            @if let Some(outlook) = standing.outlook { p { strong { (outlook.text().get(language)) } } }
+            p.banner.good role="status" { (language.pick("受付済み：", "Received: ")) (language.of_pair(status.stage.texts())) }
+            @if let Some(outlook) = status.outlook { p { strong { (outlook.text().get(language)) } } }
             p { (language.pick(
                 "ほかに手続きは要りません。完了すると、同じカードでログインして署名できます。",
                 "You need do nothing more. When it is ready, log in with the same card and sign.",
@@ -318,7 +317,7 @@ mod tests {
         let silence = RegistrarError::Unreachable { url: String::new(), reason: String::new() };
         let errors = [silence, Refusal::from(Reason::Replay).into()];
         assert_eq!(errors.map(|error| of_submission(b"file", &error).en.contains(&receipt)), [true, false]);
-        let page = standing_page(Language::English, id, None).into_string();
+        let page = status_page(Language::English, id, None).into_string();
         assert!(page.contains(&receipt) && page.contains("refresh") && !page.contains("Received"), "{page}");
     }
 }

@@ -171,7 +171,7 @@ impl Pages {
             (prompt.banners)
             p { strong { (owner.name) } }
             @if cancels { p { (Words::CancelPurpose.localize(language)) } } @else {
-                @if let Some(known) = &owner.known { p role="status" { (standing(known, now()).get(language)) } }
+                @if let Some(known) = &owner.known { p role="status" { (status(known, now()).get(language)) } }
                 p { @if can_make { (Words::Purpose.localize(language)) } @else { (Words::OtherCard.localize(language)) } }
                 @if can_make && is_early { p.quiet { (Words::Early.localize(language)) } }
             }
@@ -190,7 +190,7 @@ impl Pages {
     }
 }
 
-fn standing(known: &Handovers, now: UnixMillis) -> Text {
+fn status(known: &Handovers, now: UnixMillis) -> Text {
     if let Some(holding) = known.handovers.iter().rfind(|one| one.holds_at(now)) {
         let made = day(holding.made_at);
         let ends = day(holding.not_after);

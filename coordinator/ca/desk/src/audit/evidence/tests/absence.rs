@@ -13,7 +13,7 @@ use super::super::absence::{FORMAT, STRICT_FORMAT};
 use super::super::document::SignedDocument;
 use super::super::testimonies::Weighed;
 use super::super::verify::follow;
-use super::super::{Absence, Verdict, verify_either};
+use super::super::{Absence, ReportVerdict, verify_either};
 use super::changes::{change, fields, verdict_after_change};
 use super::story::Story;
 use crate::audit::add_pin_check;
@@ -50,7 +50,7 @@ pub(super) fn absence(story: &Story, orders: &[Order], edit: impl Fn(&mut Testim
     Absence { format, cluster, cluster_orders: orders.to_vec(), consents, testimonies }
 }
 
-pub(super) fn verdict(story: &Story, file: &impl serde::Serialize) -> Verdict {
+pub(super) fn verdict(story: &Story, file: &impl serde::Serialize) -> ReportVerdict {
     verify_either(&serde_json::to_vec(file).unwrap(), &story.document(), &story.world.genesis, None).verdict
 }
 
@@ -64,18 +64,18 @@ pub(super) fn replacement(story: &mut Story, number: u8) -> Order {
 fn three_signers_cannot_hide_behind_one_liar_and_withheld_answers() {
     let story = Story::new();
     let mut file = absence(&story, &[], |_| {});
-    assert_eq!(verdict(&story, &file), Verdict::Absent);
+    assert_eq!(verdict(&story, &file), ReportVerdict::Absent);
     file.testimonies.pop();
-    assert_eq!(verdict(&story, &file), Verdict::Incomplete);
+    assert_eq!(verdict(&story, &file), ReportVerdict::Incomplete);
     file.testimonies.push(file.testimonies[2].clone());
-    assert_eq!(verdict(&story, &file), Verdict::Refuted);
+    assert_eq!(verdict(&story, &file), ReportVerdict::Refuted);
 
     // Four sites deny what the fifth has logged.
     let mut file = absence(&story, &[], |_| {});
     let mut own = file.testimonies[0].body.clone();
     (own.logs[0].log.node, own.logs[0].findings[0]) = (node(2), Presence::Logged);
     file.testimonies.insert(1, identity(file.cluster, 2).sign(own));
-    assert_eq!(verdict(&story, &file), Verdict::Incomplete);
+    assert_eq!(verdict(&story, &file), ReportVerdict::Incomplete);
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn a_site_testifies_only_for_its_own_whole_log_and_for_this_signature() {
     for finding in [CopyEnds, Damaged, Erased, TooEarly, Unconfirmed, Unread, Unwitnessed] {
         assert_eq!(
             verdict(&story, &absence(&story, &[], |one| one.logs[0].findings[0] = finding)),
-            Verdict::Incomplete
+            ReportVerdict::Incomplete
         );
     }
     let other = absence(&story, &[], |_| {}).testimonies.remove(1).body.logs.remove(0);
@@ -101,7 +101,7 @@ fn a_site_testifies_only_for_its_own_whole_log_and_for_this_signature() {
         &|one| one.logs.push(other.clone()),
     ];
     for (place, edit) in edits.into_iter().enumerate() {
-        assert_eq!(verdict(&story, &absence(&story, &[], edit)), Verdict::Refuted, "{place}");
+        assert_eq!(verdict(&story, &absence(&story, &[], edit)), ReportVerdict::Refuted, "{place}");
     }
 }
 
@@ -109,9 +109,9 @@ fn a_site_testifies_only_for_its_own_whole_log_and_for_this_signature() {
 fn a_lost_store_counts_only_near_its_time() {
     let mut story = Story::new();
     let orders = [replacement(&mut story, 2)];
-    assert_eq!(verdict(&story, &absence(&story, &orders, |_| {})), Verdict::Incomplete);
+    assert_eq!(verdict(&story, &absence(&story, &orders, |_| {})), ReportVerdict::Incomplete);
     story.request.signing_time = NOW.plus(10 * DAY);
-    assert_eq!(verdict(&story, &absence(&story, &orders, |_| {})), Verdict::Absent);
+    assert_eq!(verdict(&story, &absence(&story, &orders, |_| {})), ReportVerdict::Absent);
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn a_key_that_a_newer_roster_has_retired_does_not_testify() {
             .unwrap();
     assert_eq!(
         verify_either(&file, &story.document(), &story.world.genesis, Some(revisions.latest())).verdict,
-        Verdict::Incomplete
+        ReportVerdict::Incomplete
     );
 }
 
@@ -180,7 +180,7 @@ fn fuzz() {
         for (place, value) in edits {
             edited[usize::from(*place) % file.len()] = value & 0x7f;
         }
-        let is_absent = verify_either(&edited, &document, genesis, None).verdict == Verdict::Absent;
+        let is_absent = verify_either(&edited, &document, genesis, None).verdict == ReportVerdict::Absent;
         assert_eq!(is_absent, Absence::parse(&edited) == Some(Ok(whole.clone())));
     });
 }

@@ -20,7 +20,7 @@ use warifu_testkit::{Card, DAY, HOUR, NOW, World, identity, name, node, session_
 use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
 
-use super::super::{Verdict, Verification, prove, verify};
+use super::super::{ReportVerdict, Verification, prove, verify};
 use super::named;
 use super::story::recorded;
 use crate::Silent;
@@ -176,8 +176,8 @@ async fn a_request_under_two_keys_counts_once_and_both_signatures_are_proved_wit
     let auditor = Auditor::of_archives(&site.world.genesis, &[site.copy()], &Silent).await.unwrap();
     for document in documents {
         let verification = judged(&auditor, &document).await;
-        assert_eq!(verification.verdict, Verdict::Proved, "{:#?}", verification.lines());
-        assert!(named(&verification, Verdict::Proved).contains(&"origin"), "{:#?}", verification.lines());
+        assert_eq!(verification.verdict, ReportVerdict::Proved, "{:#?}", verification.lines());
+        assert!(named(&verification, ReportVerdict::Proved).contains(&"origin"), "{:#?}", verification.lines());
     }
     let signatures = Filter { kinds: vec![KIND_SIGNATURE.to_owned()], ..Filter::default() };
     assert_eq!(auditor.search(&signatures, 10, &Silent).await.unwrap().rows.len(), 1);
@@ -204,9 +204,9 @@ async fn evidence_leads_through_two_handovers_after_the_logins_of_their_month_ar
     site.close(&retention);
 
     let auditor = Auditor::of_archives(&site.world.genesis, &[site.copy()], &Silent).await.unwrap();
-    assert_eq!(judged(&auditor, &early).await.verdict, Verdict::Incomplete, "its login is erased");
+    assert_eq!(judged(&auditor, &early).await.verdict, ReportVerdict::Incomplete, "its login is erased");
     let verification = judged(&auditor, &late).await;
-    assert_eq!(verification.verdict, Verdict::Proved, "{:#?}", verification.lines());
+    assert_eq!(verification.verdict, ReportVerdict::Proved, "{:#?}", verification.lines());
     let links = Vec::from_iter(verification.checks.iter().filter(|check| check.name == "handover"));
     assert_eq!(links.len(), 2);
     for (link, card) in links.into_iter().zip([second, first]) {

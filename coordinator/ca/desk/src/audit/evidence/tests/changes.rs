@@ -8,7 +8,7 @@ use proptest::sample::Index;
 use serde_json::Value;
 
 use super::super::file::SECOND_FORMAT;
-use super::super::{Evidence, Verdict, verify};
+use super::super::{Evidence, ReportVerdict, verify};
 use super::story::Story;
 
 /// Returns the JSON pointers of all numbers and strings.
@@ -38,11 +38,11 @@ pub(super) fn change(value: &mut Value, place: Index, digit: u8) {
 
 /// Returns "refuted", unless the changed digit has made the name of a future format, or the stored name of the same
 /// content.
-pub(super) fn verdict_after_change(file: &Value) -> Verdict {
+pub(super) fn verdict_after_change(file: &Value) -> ReportVerdict {
     match file["format"].as_str().unwrap().as_bytes().split_last() {
-        Some((b'4'..=b'9', b"warifu-evidence-v") | (b'3'..=b'9', b"warifu-absence-v")) => Verdict::Unsupported,
-        Some((b'2', b"warifu-evidence-v")) => Verdict::Proved,
-        _ => Verdict::Refuted,
+        Some((b'4'..=b'9', b"warifu-evidence-v") | (b'3'..=b'9', b"warifu-absence-v")) => ReportVerdict::Unsupported,
+        Some((b'2', b"warifu-evidence-v")) => ReportVerdict::Proved,
+        _ => ReportVerdict::Refuted,
     }
 }
 
@@ -51,7 +51,7 @@ fn evidence_with_any_one_field_changed_is_refuted() {
     let mut story = Story::new();
     let (whole, document) = (serde_json::to_value(story.evidence()).unwrap(), story.document());
     let verdict = |value: &Value| verify(value.to_string().as_bytes(), &document, &story.world.genesis).verdict;
-    assert_eq!(verdict(&whole), Verdict::Proved);
+    assert_eq!(verdict(&whole), ReportVerdict::Proved);
     let pointers = fields(&whole, "");
     assert!(pointers.len() > 50, "{pointers:?}");
     proptest!(ProptestConfig::with_cases(6), |(place: Index, digit in 0..10_u8)| {
@@ -72,12 +72,12 @@ fn fuzz() {
     // Random bytes alone end at the first character, so a few bytes of real evidence are overwritten too.
     bolero::check!().with_type::<(Vec<u8>, [(u16, u8); 2])>().for_each(|(bytes, edits)| {
         let genesis: &AssertUnwindSafe<_> = &genesis;
-        assert_eq!(verify(bytes, &document, genesis).verdict, Verdict::Refuted);
+        assert_eq!(verify(bytes, &document, genesis).verdict, ReportVerdict::Refuted);
         let mut edited = file.clone();
         for (place, value) in edits {
             edited[usize::from(*place) % file.len()] = value & 0x7f;
         }
-        let is_proved = verify(&edited, &document, genesis).verdict == Verdict::Proved;
+        let is_proved = verify(&edited, &document, genesis).verdict == ReportVerdict::Proved;
         let is_whole = |read| read == whole || read == Evidence { format: SECOND_FORMAT.to_owned(), ..whole.clone() };
         assert_eq!(is_proved, Evidence::parse(&edited).is_ok_and(is_whole));
     });

@@ -8,7 +8,7 @@ use warifu_protocol::{Command, LogEntry, Origin};
 use warifu_testkit::{NOW, World, golden};
 
 use super::super::file::{FIRST_FORMAT, FORMAT, SECOND_FORMAT};
-use super::super::{Absence, Evidence, LogExcerpt, ProvedEntry, Verdict, verify_either};
+use super::super::{Absence, Evidence, LogExcerpt, ProvedEntry, ReportVerdict, verify_either};
 use super::story::{Story, recorded};
 use super::verified;
 use crate::receipts::ReceiptsFile;
@@ -19,14 +19,14 @@ const ADVICE: &str = "release 0.5.0 cannot read this: give files that have it a 
 fn only_a_newer_format_is_unsupported() {
     let story = Story::new();
     for (format, verdict) in [
-        ("warifu-evidence-v4", Verdict::Unsupported),
-        ("warifu-evidence-v10", Verdict::Unsupported),
-        ("warifu-absence-v3", Verdict::Unsupported),
-        ("warifu-absence-v2", Verdict::Refuted),
-        ("warifu-evidence-v3", Verdict::Refuted),
-        ("warifu-absence-v1", Verdict::Refuted),
-        ("warifu-evidence-vx", Verdict::Refuted),
-        ("another-v3", Verdict::Refuted),
+        ("warifu-evidence-v4", ReportVerdict::Unsupported),
+        ("warifu-evidence-v10", ReportVerdict::Unsupported),
+        ("warifu-absence-v3", ReportVerdict::Unsupported),
+        ("warifu-absence-v2", ReportVerdict::Refuted),
+        ("warifu-evidence-v3", ReportVerdict::Refuted),
+        ("warifu-absence-v1", ReportVerdict::Refuted),
+        ("warifu-evidence-vx", ReportVerdict::Refuted),
+        ("another-v3", ReportVerdict::Refuted),
     ] {
         let file = json!({ "more": 1, "format": format }).to_string();
         let verification = verify_either(file.as_bytes(), &story.document(), &story.world.genesis, None);
@@ -50,7 +50,11 @@ fn records_of_each_version_are_proved_under_the_written_name_and_the_stored_ones
         let consents = evidence.consents.take();
         for (consents, is_right) in [(consents, has_consents), (None, !has_consents)] {
             let verdict = verified(&story, &Evidence { consents, ..evidence.clone() }).verdict;
-            assert_eq!(verdict, if is_right { Verdict::Proved } else { Verdict::Refuted }, "{version} in {format}");
+            assert_eq!(
+                verdict,
+                if is_right { ReportVerdict::Proved } else { ReportVerdict::Refuted },
+                "{version} in {format}"
+            );
         }
     }
 }

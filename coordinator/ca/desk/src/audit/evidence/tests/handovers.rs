@@ -2,9 +2,9 @@
 
 use warifu_protocol::handover::{HandoverAction, HandoverStatement};
 use warifu_protocol::{AnchorKind, Command, CredentialId, Order, OrderCommand};
-use warifu_testkit::{Ca, Card, DAY, NOW, Signer};
+use warifu_testkit::{Ca, Card, DAY, NOW, TestSigner};
 
-use super::super::Verdict::{Incomplete, Proved, Refuted};
+use super::super::ReportVerdict::{Incomplete, Proved, Refuted};
 use super::story::{CREDENTIAL, Story, applied};
 use super::verified;
 
@@ -20,7 +20,7 @@ struct Renewal {
 }
 
 fn make(seed: u8, not_after: warifu_protocol::UnixMillis) -> HandoverAction {
-    HandoverAction::Make { key: Signer::ed25519(seed).public(), not_after }
+    HandoverAction::Make { key: TestSigner::ed25519(seed).public(), not_after }
 }
 
 fn stranger() -> Card {
@@ -60,7 +60,7 @@ fn a_renewed_card_needs_the_old_cards_own_handover() {
     ];
     let mut story = Story::new();
     let cluster = story.world.cluster();
-    let code = Signer::ed25519(0xc0);
+    let code = TestSigner::ed25519(0xc0);
     for (edit, verdict, reason) in rows {
         let mut renewal = Renewal {
             old: Card::p384(&story.world.card_ca, 7, |_| {}),
@@ -73,7 +73,7 @@ fn a_renewed_card_needs_the_old_cards_own_handover() {
         edit(&mut renewal);
         let Renewal { old, statement, made_at, maker, old_binding, spoil } = renewal;
         let mut commands = [
-            Command::Handover(maker.as_ref().unwrap_or(&old).handover(statement, &Signer::ed25519(0xd1))),
+            Command::Handover(maker.as_ref().unwrap_or(&old).handover(statement, &TestSigner::ed25519(0xd1))),
             Command::Order(story.world.order(story.card.binding_by_handover(cluster, CREDENTIAL, old.hash(), &code))),
         ];
         commands.iter_mut().for_each(spoil);

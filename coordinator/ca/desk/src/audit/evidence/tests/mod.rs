@@ -14,13 +14,13 @@ mod verdicts;
 
 use story::Story;
 
-use super::{Evidence, Verdict, Verification, verify};
+use super::{Evidence, ReportVerdict, Verification, verify};
 
 fn verified(story: &Story, evidence: &Evidence) -> Verification {
     verify(&evidence.to_bytes(), &story.document(), &story.world.genesis)
 }
 
 /// Returns the names of the checks that have this verdict.
-fn named(verification: &Verification, verdict: Verdict) -> Vec<&str> {
+fn named(verification: &Verification, verdict: ReportVerdict) -> Vec<&str> {
     verification.checks.iter().filter(|check| check.verdict == verdict).map(|check| check.name.as_str()).collect()
 }

@@ -9,7 +9,7 @@ use warifu_protocol::{
     NonceId, Order, OrderCommand, Request, SessionOpening, Sha256, SignedRequest, Statement, StoreId, SubjectFields,
 };
 use warifu_testkit::{
-    Card, DESK, HOUR, NOW, Signer, World, identity, name, node, node_entry_of, session_key, signing_params,
+    Card, DESK, HOUR, NOW, TestSigner, World, identity, name, node, node_entry_of, session_key, signing_params,
 };
 use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
@@ -32,7 +32,7 @@ pub(super) struct Story {
     pub(super) opening: SessionOpening,
     pub(super) crls: Vec<Vec<u8>>,
     pub(super) request: Request,
-    pub(super) request_key: Signer,
+    pub(super) request_key: TestSigner,
 }
 
 impl Story {
@@ -48,7 +48,7 @@ impl Story {
             params.custom_extensions = profile.custom_extensions;
         });
         let card = Card::p384(&world.card_ca, CARD_SERIAL, |_| {});
-        let (certificate, terminal_key) = (key.der.clone(), Signer::ed25519(0xd1).public());
+        let (certificate, terminal_key) = (key.der.clone(), TestSigner::ed25519(0xd1).public());
         let installation = world.order(OrderCommand::InstallCertificate {
             credential: CREDENTIAL,
             certificate,

@@ -6,7 +6,7 @@ use warifu_testkit::{DAY, NOW, World};
 
 use super::super::absence::{FORMAT, STRICT_FORMAT};
 use super::super::file::FIRST_FORMAT;
-use super::super::{Absence, Check, Evidence, Verdict, Verification};
+use super::super::{Absence, Check, Evidence, ReportVerdict, Verification};
 use super::absence::{absence, replacement, verdict};
 use super::story::Story;
 use super::{named, verified};
@@ -45,10 +45,10 @@ fn strict_evidence_needs_the_consents_of_t_sites_and_no_pin() {
     for (mut story, earlier) in [(Story::new(), Vec::new()), converted()] {
         let evidence = consented(&mut story, &earlier, &[2, 3, 4]);
         let whole = verified_with(&story, &evidence, &Trust::founded(story.world.genesis.clone()));
-        assert_eq!((whole.verdict, whole.lines().len()), (Verdict::Proved, 10), "{whole:#?}");
+        assert_eq!((whole.verdict, whole.lines().len()), (ReportVerdict::Proved, 10), "{whole:#?}");
         for sites in [&[][..], &[2, 3], &[2, 3, 3], &[2, 3, 6], &[2, 3, 4].repeat(11)] {
             let forged = consented(&mut story, &earlier, sites);
-            assert_eq!(named(&verified(&story, &forged), Verdict::Refuted), ["cluster"], "{sites:?}");
+            assert_eq!(named(&verified(&story, &forged), ReportVerdict::Refuted), ["cluster"], "{sites:?}");
         }
     }
 }
@@ -61,11 +61,11 @@ fn a_strict_proof_of_absence_needs_its_consents_and_the_second_name() {
         orders.push(order);
         story.request.signing_time = NOW.plus(10 * DAY);
         let mut file = Absence { consents, format: FORMAT.to_owned(), ..absence(&story, &orders, |_| {}) };
-        assert_eq!(verdict(&story, &file), Verdict::Refuted);
+        assert_eq!(verdict(&story, &file), ReportVerdict::Refuted);
         STRICT_FORMAT.clone_into(&mut file.format);
-        assert_eq!(verdict(&story, &file), Verdict::Absent);
+        assert_eq!(verdict(&story, &file), ReportVerdict::Absent);
         file.consents.pop();
-        assert_eq!(verdict(&story, &file), Verdict::Refuted);
+        assert_eq!(verdict(&story, &file), ReportVerdict::Refuted);
     }
 }
 
@@ -78,8 +78,8 @@ fn an_older_chain_is_history_and_a_diverging_one_is_refuted() {
     let roster = RosterChain::verify(&genesis, later.cluster_orders, &later.consents.unwrap()).unwrap();
     for pin in [chain_hash(genesis.cluster(), &[]), roster.hash()] {
         let trust = Trust { genesis: genesis.clone(), roster: roster.clone(), pin, is_pin_set: true };
-        assert_eq!(verified_with(&story, &older, &trust).verdict, Verdict::Proved);
-        assert_eq!(named(&verified_with(&story, &diverging, &trust), Verdict::Refuted), ["pin"]);
+        assert_eq!(verified_with(&story, &older, &trust).verdict, ReportVerdict::Proved);
+        assert_eq!(named(&verified_with(&story, &diverging, &trust), ReportVerdict::Refuted), ["pin"]);
     }
 }
 
@@ -91,9 +91,9 @@ fn legacy_evidence_warns_of_a_replacement_until_a_pin_covers_it() {
     for (evidence, covered) in [(&written, 0), (&written, 1), (&stored, 0), (&stored, 1)] {
         let pin = chain_hash(story.world.cluster(), &evidence.cluster_orders[..covered]);
         let found = verified_with(&story, evidence, &Trust { pin, ..Trust::founded(story.world.genesis.clone()) });
-        assert_eq!((found.verdict, found.checks.iter().any(Check::is_warning)), (Verdict::Proved, covered == 0));
+        assert_eq!((found.verdict, found.checks.iter().any(Check::is_warning)), (ReportVerdict::Proved, covered == 0));
     }
     // Whoever has set the genesis as her pin knows of no such replacement.
     let pinned = Trust { is_pin_set: true, ..Trust::founded(story.world.genesis.clone()) };
-    assert_eq!(verified_with(&story, &stored, &pinned).verdict, Verdict::Incomplete);
+    assert_eq!(verified_with(&story, &stored, &pinned).verdict, ReportVerdict::Incomplete);
 }

@@ -3,9 +3,9 @@
 use warifu_protocol::{
     AnchorKind, AuditEvent, AuthenticatorKind, Blob, ClusterId, Command, CredentialId, Login, OrderCommand, Refusal,
 };
-use warifu_testkit::{Ca, Card, DAY, HOUR, NOW, Signer, World, name};
+use warifu_testkit::{Ca, Card, DAY, HOUR, NOW, TestSigner, World, name};
 
-use super::super::{EVIDENCE_BYTES_MAX, Evidence, Verdict, verify, verify_either};
+use super::super::{EVIDENCE_BYTES_MAX, Evidence, ReportVerdict, verify, verify_either};
 use super::story::{CARD_SERIAL, CREDENTIAL, Story, applied};
 use super::{named, verified};
 
@@ -16,9 +16,9 @@ const OTHER_CREDENTIAL: CredentialId = CredentialId::new([0xee; 16]);
 #[track_caller]
 fn assert_refuted(story: &Story, evidence: &Evidence, check: &str, reason: &str) {
     let verification = verified(story, evidence);
-    let found = verification.checks.iter().find(|found| found.name == check && found.verdict == Verdict::Refuted);
+    let found = verification.checks.iter().find(|found| found.name == check && found.verdict == ReportVerdict::Refuted);
     assert!(found.is_some_and(|found| found.reason.contains(reason)), "{check}, {reason}: {verification:#?}");
-    assert_eq!(verification.verdict, Verdict::Refuted);
+    assert_eq!(verification.verdict, ReportVerdict::Refuted);
 }
 
 /// Gives the story a card from another CA, which is bound and logs in.
@@ -34,7 +34,7 @@ fn whole_evidence_tells_the_story_in_ten_lines() {
     let evidence = Evidence { cluster_orders: Vec::new(), consents: Some(Vec::new()), ..story.evidence() };
     let verification = verified(&story, &evidence);
     let lines = verification.lines();
-    assert_eq!((verification.verdict, lines.len()), (Verdict::Proved, 10), "{lines:#?}");
+    assert_eq!((verification.verdict, lines.len()), (ReportVerdict::Proved, 10), "{lines:#?}");
     for part in [
         "Hanako Iryo (Medical Doctor, TRIAL-0001)",
         "My Number Card",
@@ -54,7 +54,7 @@ fn one_log_is_enough_also_in_a_file_that_windows_has_saved_again() {
     evidence.logs.truncate(1);
     let text = format!("\u{feff}{}", String::from_utf8(evidence.to_bytes()).unwrap().replace('\n', "\r\n"));
     for file in [text.encode_utf16().flat_map(u16::to_le_bytes).collect(), text.into_bytes()] {
-        assert_eq!(verify(&file, &story.document(), &story.world.genesis).verdict, Verdict::Proved);
+        assert_eq!(verify(&file, &story.document(), &story.world.genesis).verdict, ReportVerdict::Proved);
     }
 }
 
@@ -76,8 +76,8 @@ fn evidence_that_lacks_a_part_is_incomplete_and_names_it() {
         let mut evidence = whole.clone();
         remove(&mut evidence);
         let verification = verified(&story, &evidence);
-        assert_eq!(verification.verdict, Verdict::Incomplete, "{verification:#?}");
-        assert_eq!(named(&verification, Verdict::Incomplete), checks);
+        assert_eq!(verification.verdict, ReportVerdict::Incomplete, "{verification:#?}");
+        assert_eq!(named(&verification, ReportVerdict::Incomplete), checks);
         assert!(verification.lines().concat().contains(reason), "{reason}: {verification:#?}");
     }
 }
@@ -87,7 +87,7 @@ fn records_that_no_honest_node_accepts_are_refuted_although_they_are_in_a_cosign
     let rows: [(Edit<Story>, &str, &str); 21] = [
         (|it| it.installation.approvals.clear(), "signer", "not approved"),
         (|it| it.installation.body.cluster = ClusterId::new([1; 32]), "signer", "another cluster"),
-        (|it| it.request_key = Signer::ed25519(0x66), "request", "did not sign the request"),
+        (|it| it.request_key = TestSigner::ed25519(0x66), "request", "did not sign the request"),
         (|it| it.request.seq = 101, "request", "number is outside"),
         (|it| it.request.signing_time = NOW.plus(9 * HOUR), "request", "time is outside"),
         (|it| it.restate(|said| said.credential = OTHER_CREDENTIAL), "request", "another credential"),
@@ -146,7 +146,7 @@ fn a_binding_counts_only_for_its_credential_and_kind_of_card_and_before_the_logi
     let foreign = story.world.order(story.card.binding(story.world.cluster(), OTHER_CREDENTIAL, None));
     let orders = vec![applied(30, Command::Order(foreign)), applied(50, Command::Order(story.binding.clone()))];
     evidence.logs.push(story.excerpt(4, orders));
-    assert_eq!(named(&verified(&story, &evidence), Verdict::Incomplete), ["binding"]);
+    assert_eq!(named(&verified(&story, &evidence), ReportVerdict::Incomplete), ["binding"]);
 
     story.card.kind = AuthenticatorKind::HpkiCard;
     story.binding = story.world.order(story.card.binding(story.world.cluster(), CREDENTIAL, None));
@@ -156,7 +156,7 @@ fn a_binding_counts_only_for_its_credential_and_kind_of_card_and_before_the_logi
 
 #[test]
 fn a_card_of_an_intermediate_ca_needs_that_cas_status_too() {
-    for (listed, verdict) in [(&[][..], Verdict::Proved), (&[77], Verdict::Refuted)] {
+    for (listed, verdict) in [(&[][..], ReportVerdict::Proved), (&[77], ReportVerdict::Refuted)] {
         let mut story = Story::new();
         let ca = story.world.card_ca.under(77, "Trial JPKI Sub CA", |_| {});
         use_card_of(&mut story, &ca);
@@ -212,7 +212,7 @@ fn another_document_or_cluster_and_files_that_are_not_evidence_are_refuted_by_th
     let genesis = &story.world.genesis;
     let refuted = |file: &[u8], document: &[u8], genesis, check: &str, reason: &str| {
         let verification = verify(file, document, genesis);
-        assert_eq!(named(&verification, Verdict::Refuted), [check], "{verification:#?}");
+        assert_eq!(named(&verification, ReportVerdict::Refuted), [check], "{verification:#?}");
         assert!(verification.lines().concat().contains(reason), "{reason}: {verification:#?}");
     };
     refuted(&file, &signed_again, genesis, "sites", "another signature");
@@ -235,8 +235,8 @@ fn the_samples_have_their_verdicts() {
     let read =
         |name| std::fs::read_to_string(format!("{}/evidence-samples/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap();
     for (names, verdict) in [
-        (["changed-cluster.json", "signed.xml", "genesis.toml"], Verdict::Proved),
-        (["absence.json", "outside.xml", "absence-genesis.toml"], Verdict::Absent),
+        (["changed-cluster.json", "signed.xml", "genesis.toml"], ReportVerdict::Proved),
+        (["absence.json", "outside.xml", "absence-genesis.toml"], ReportVerdict::Absent),
     ] {
         let [file, document, genesis] = names.map(read);
         let genesis = warifu_protocol::Genesis::from_toml(&genesis).unwrap();

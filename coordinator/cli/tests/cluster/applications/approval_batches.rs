@@ -1,4 +1,4 @@
-//! Sittings from the work list.
+//! Approval batches from the work list.
 
 use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,7 +8,7 @@ use warifu_application::{Dossier, Stage};
 use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_console::ConsoleConfig;
-use warifu_desk::applications::{Choice, RowState, Sitting};
+use warifu_desk::applications::{ApprovalBatch, Choice, RowState};
 use warifu_desk::inbox::{Item, Scope};
 use warifu_desk::orders::OrderFile;
 use warifu_desk::{Progress, Request, Silent};
@@ -41,13 +41,18 @@ impl Office {
         &self.run.cluster.officers.keys[officer]
     }
 
-    async fn sitting(&self, officer: usize, dossiers: &[Dossier], batches: &[Sha256]) -> anyhow::Result<Sitting> {
+    async fn approval_batch(
+        &self,
+        officer: usize,
+        dossiers: &[Dossier],
+        batches: &[Sha256],
+    ) -> anyhow::Result<ApprovalBatch> {
         let (inbox, registrar) = self.parts().await?;
         let choice = Choice {
             applications: dossiers.iter().map(Dossier::id).collect(),
             batches: batches.iter().copied().collect(),
         };
-        Ok(Sitting::of_rows(inbox, Some(registrar), &choice, self.key_of(officer).officer()).await?)
+        Ok(ApprovalBatch::of_rows(inbox, Some(registrar), &choice, self.key_of(officer).officer()).await?)
     }
 
     async fn has_at(&self, stage: Stage, count: usize) -> anyhow::Result<()> {
@@ -140,10 +145,10 @@ async fn sittings_leave_no_spare_order_and_no_row_holds_up_another() -> anyhow::
     let enrolment = office.post_enrolment(FIRST, 1).await?;
     ensure_contains!(office.work(OPERATORS[1], "", 2)?, "only if you name it");
     office.kill();
-    let rows = office.sitting(OPERATORS[1], &dossiers[1..2], &[enrolment]).await?.rows();
+    let rows = office.approval_batch(OPERATORS[1], &dossiers[1..2], &[enrolment]).await?.rows();
     ensure_eq!(Vec::from_iter(rows.iter().map(|row| row.state)), [RowState::Unknown; 2]);
     let (inbox, _) = office.parts().await?;
-    let stop = OrderCommand::Destroy { credential: dossiers[0].standing.credential };
+    let stop = OrderCommand::Destroy { credential: dossiers[0].status.credential };
     let order = OrderFile::draft(inbox.desk().cluster.cluster, stop, ObjectVersion(0), now(), HOUR);
     let batch = inbox.post(&[order], office.key_of(OPERATORS[0]), &Silent).await?[0].batch;
     // It would exit with 3 if it had asked the registrar.
@@ -153,15 +158,15 @@ async fn sittings_leave_no_spare_order_and_no_row_holds_up_another() -> anyhow::
 
 async fn two_officers_at_once(office: &Office, dossiers: &[Dossier]) -> anyhow::Result<()> {
     // The second officer reads an order for two keys, one of which the first officer orders meanwhile.
-    let second = office.sitting(SECOND, &dossiers[..2], &[]).await?;
-    let first = office.sitting(FIRST, &dossiers[..1], &[]).await?.run(office.key_of(FIRST), &Silent).await?;
+    let second = office.approval_batch(SECOND, &dossiers[..2], &[]).await?;
+    let first = office.approval_batch(FIRST, &dossiers[..1], &[]).await?.run(office.key_of(FIRST), &Silent).await?;
     let second = second.run(office.key_of(SECOND), &Silent).await?;
     ensure!(second.items[0].digest == first.items[0].digest, "the first order is not approved");
-    ensure_eq!(office.open_items(1).await?[0].credentials(), [dossiers[1].standing.credential]);
-    office.sitting(FIRST, &dossiers[1..2], &[]).await?.run(office.key_of(FIRST), &Silent).await?;
+    ensure_eq!(office.open_items(1).await?[0].credentials(), [dossiers[1].status.credential]);
+    office.approval_batch(FIRST, &dossiers[1..2], &[]).await?.run(office.key_of(FIRST), &Silent).await?;
 
-    let first = office.sitting(FIRST, &dossiers[2..], &[]).await?;
-    let second = office.sitting(SECOND, &dossiers[2..], &[]).await?;
+    let first = office.approval_batch(FIRST, &dossiers[2..], &[]).await?;
+    let second = office.approval_batch(SECOND, &dossiers[2..], &[]).await?;
     tokio::try_join!(
         Box::pin(first.run(office.key_of(FIRST), &Silent)),
         Box::pin(second.run(office.key_of(SECOND), &Silent))
@@ -179,17 +184,19 @@ async fn a_refusal_concerns_only_its_row(office: &Office, dossiers: &[Dossier]) 
         &office.by(FIRST, &format!("refuse {} --reason impostor", refused.receipt_number())),
         &["UNFINISHED"],
     )?;
-    let destroyed = office.sitting(SECOND, &dossiers[2..], &[]).await?.run(office.key_of(SECOND), &Silent).await?;
+    let destroyed =
+        office.approval_batch(SECOND, &dossiers[2..], &[]).await?.run(office.key_of(SECOND), &Silent).await?;
     ensure_matches!(destroyed.rows[0].state, RowState::Unfinished);
 
     // The note that voids its binding is moot, now that the key is gone.
     let note = office.open_items(1).await?.remove(0);
-    let closing = office.sitting(OPERATORS[0], &[], &[note.batch]).await?;
+    let closing = office.approval_batch(OPERATORS[0], &[], &[note.batch]).await?;
     ensure!(closing.declined().count() == 1 && closing.orders().is_empty(), "a moot order is not closed");
     closing.run(office.key_of(OPERATORS[0]), &Silent).await?;
     office.open_items(0).await?;
 
-    let done = office.sitting(OPERATORS[0], dossiers, &[]).await?.run(office.key_of(OPERATORS[0]), &Silent).await?;
+    let done =
+        office.approval_batch(OPERATORS[0], dossiers, &[]).await?.run(office.key_of(OPERATORS[0]), &Silent).await?;
     ensure_eq!(
         Vec::from_iter(done.rows.iter().map(|row| row.state)),
         [RowState::Signed, RowState::Signed, RowState::Waiting]
@@ -229,7 +236,7 @@ async fn a_queued_key_does_not_hold_up_another_doctors_card() -> anyhow::Result<
     let (inbox, registrar) = office.parts().await?;
     let watch = KeyWatch::default();
     let key = office.key_of(OPERATORS[0]);
-    let rows = Sitting::resume(inbox, registrar, &[], key.officer(), &watch).await?.run(key, &Silent).await?.rows;
+    let rows = ApprovalBatch::resume(inbox, registrar, &[], key.officer(), &watch).await?.run(key, &Silent).await?.rows;
     ensure!(!watch.0.into_inner(), "it has waited for the key");
     ensure_eq!(Vec::from_iter(rows.iter().map(|row| row.state)), [RowState::Signed, RowState::Waiting]);
     ensure_contains!(rows[1].notes[0].en, "generating the key");

@@ -3,39 +3,39 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 
-use warifu_application::{Dossier, Doubt, ReceiptNumber, RegistrarClient, Stage, Verdict};
+use warifu_application::{Dossier, Doubt, OfficerVerdict, ReceiptNumber, RegistrarClient, Stage};
 use warifu_facts::applications::{Need, Obstacle};
 use warifu_pages::{Text, text};
 use warifu_protocol::{Note, OfficerEntry, OrderCommand, Sha256};
 
 use super::checks::{change, is_accepted};
+use super::duplicates::moot;
 use super::error::ApplicationError;
 use super::grounds::ground;
 use super::orders::{Agenda, Planner, Selection};
 use super::outcome::{LeftOut, Row, RowState};
 use super::registrar::verify;
-use super::spares::moot;
 use super::survey::{Survey, withdrawals};
 use crate::inbox::{Inbox, Item, Scope};
 use crate::orders::{OrderError, OrderFile};
 
 /// The decisions and orders that one officer is about to sign. Nothing changes before [`Self::run`].
-pub struct Sitting {
+pub struct ApprovalBatch {
     pub(super) inbox: Inbox,
     /// `None` if it has no applications.
     pub(super) registrar: Option<RegistrarClient>,
-    /// The applications that this sitting may advance or withdraw, as the officer reads them.
+    /// The applications that this approval batch may advance or withdraw, as the officer reads them.
     pub(super) dossiers: Vec<Dossier>,
     /// True if she decides them all. Otherwise those with a verdict come first.
     pub(super) decides: bool,
-    pub(super) verdicts: BTreeMap<Sha256, Verdict>,
+    pub(super) verdicts: BTreeMap<Sha256, OfficerVerdict>,
     pub(super) agenda: Agenda,
     /// The orders of the inbox that belong to no application.
     pub(super) batches: Agenda,
     /// All orders of the batches that she approves, sorted by batch.
     pub(super) posted: Vec<Item>,
     pub(super) rows: BTreeMap<Sha256, Row>,
-    /// True if a failure is noted in its rows, and does not end the sitting.
+    /// True if a failure is noted in its rows, and does not end the approval batch.
     pub(super) isolates: bool,
     pub(super) left_out: Vec<LeftOut>,
     pub(super) later: usize,
@@ -44,7 +44,7 @@ pub struct Sitting {
 /// Applications that one line about waiting names.
 const NAMED_MAX: usize = 5;
 
-impl Sitting {
+impl ApprovalBatch {
     /// Prepares the acceptance of applications, and their first orders. `checked` says how the officer resolved their
     /// doubts.
     pub async fn accept(
@@ -73,7 +73,7 @@ impl Sitting {
             if let Some(doubts) = doubts(dossier).filter(|_| checked.is_none()) {
                 return Err(ApplicationError::CheckNeeded { id: dossier.short_id(), doubts });
             }
-            verdicts.insert(dossier.id(), Verdict::Accept { checked: checked.cloned() });
+            verdicts.insert(dossier.id(), OfficerVerdict::Accept { checked: checked.cloned() });
         }
         Ok(Self {
             decides: true,
@@ -97,7 +97,7 @@ impl Sitting {
         let mut survey = Survey::take(&inbox, &registrar, dossiers).await?;
         survey.block(|dossier| doubts(dossier).map(|doubts| Obstacle::CheckNeeded { doubts }));
         let undecided = survey.unblocked().filter(|dossier| is_undecided(dossier));
-        let verdicts = undecided.map(|dossier| (dossier.id(), Verdict::Accept { checked: None })).collect();
+        let verdicts = undecided.map(|dossier| (dossier.id(), OfficerVerdict::Accept { checked: None })).collect();
         Ok(Self {
             decides: true,
             verdicts,
@@ -118,15 +118,16 @@ impl Sitting {
         let (mut rest, mut skipped) = (dossiers.into_iter(), None);
         loop {
             let part = rest.by_ref().take(limit.get()).collect();
-            let sitting = Self::accept_passed(inbox.clone(), registrar.clone(), part, officer).await?.after(skipped);
-            if !sitting.is_empty() || rest.len() == 0 {
-                return Ok(Self { later: rest.len(), ..sitting });
+            let approval_batch =
+                Self::accept_passed(inbox.clone(), registrar.clone(), part, officer).await?.after(skipped);
+            if !approval_batch.is_empty() || rest.len() == 0 {
+                return Ok(Self { later: rest.len(), ..approval_batch });
             }
-            skipped = Some(sitting);
+            skipped = Some(approval_batch);
         }
     }
 
-    /// Takes over the remarks of a sitting that had nothing to sign.
+    /// Takes over the remarks of an approval batch that had nothing to sign.
     pub(super) fn after(mut self, skipped: Option<Self>) -> Self {
         let Some(skipped) = skipped else { return self };
         self.left_out.extend(skipped.left_out);
@@ -173,7 +174,7 @@ impl Sitting {
         };
         agenda.grounds = survey.unblocked().filter(has_grounds).map(ground).collect();
         if selection != Selection::Accepted {
-            let own = BTreeSet::from_iter(survey.unblocked().map(|dossier| dossier.standing.credential));
+            let own = BTreeSet::from_iter(survey.unblocked().map(|dossier| dossier.status.credential));
             let items = Vec::from_iter(
                 survey
                     .items
@@ -184,10 +185,12 @@ impl Sitting {
             agenda.close(moot(&inbox, items, officer).await);
         }
         let failed = std::mem::take(&mut agenda.failed);
-        let mut sitting = Self::new(inbox, Some(registrar), survey.unblocked().cloned().collect(), agenda);
-        sitting.rows.extend(survey.applications.iter().map(|(dossier, _)| (dossier.id(), Row::of_dossier(dossier))));
-        sitting.leave_out(failed).await?;
-        Ok(sitting)
+        let mut approval_batch = Self::new(inbox, Some(registrar), survey.unblocked().cloned().collect(), agenda);
+        approval_batch
+            .rows
+            .extend(survey.applications.iter().map(|(dossier, _)| (dossier.id(), Row::of_dossier(dossier))));
+        approval_batch.leave_out(failed).await?;
+        Ok(approval_batch)
     }
 
     /// Prepares the refusal of applications, whoever has signed them, and the withdrawal of what they have begun. A refusal
@@ -200,18 +203,19 @@ impl Sitting {
         officer: &OfficerEntry,
     ) -> Result<Self, ApplicationError> {
         check_not(&[Stage::Done], &dossiers)?;
-        if let Some(dossier) =
-            dossiers.iter().find(|dossier| *reason == Verdict::another_person() && !dossier.may_be_another_person())
+        if let Some(dossier) = dossiers
+            .iter()
+            .find(|dossier| *reason == OfficerVerdict::another_person() && !dossier.may_be_another_person())
         {
             return Err(ApplicationError::NoOtherHolder { id: dossier.short_id() });
         }
         let verified = verify(&registrar, dossiers, &inbox.desk().cluster).await?;
         let mut dossiers: Vec<Dossier> = verified.into_iter().map(|one| one.dossier).collect();
-        for dossier in dossiers.iter_mut().filter(|dossier| Stage::RUNNING.contains(&dossier.standing.stage)) {
-            (dossier.standing.stage, dossier.standing.hindrance) = (Stage::Withdrawal, None);
+        for dossier in dossiers.iter_mut().filter(|dossier| Stage::RUNNING.contains(&dossier.status.stage)) {
+            (dossier.status.stage, dossier.status.hindrance) = (Stage::Withdrawal, None);
         }
         let verdicts =
-            dossiers.iter().map(|dossier| (dossier.id(), Verdict::Refuse { reason: reason.clone() })).collect();
+            dossiers.iter().map(|dossier| (dossier.id(), OfficerVerdict::Refuse { reason: reason.clone() })).collect();
         let (items, needs) = (inbox.list(Scope::All).await?, withdrawals(&inbox, &mut dossiers).await);
         let agenda = Planner::new(&inbox, officer, &items, Selection::Named).plan_refusals(&dossiers, &needs).await?;
         Ok(Self { decides: true, verdicts, ..Self::new(inbox, Some(registrar), dossiers, agenda) })
@@ -243,13 +247,13 @@ impl Sitting {
         &self.dossiers[..self.dossiers.partition_point(|one| self.decides || self.verdicts.contains_key(&one.id()))]
     }
 
-    /// Returns the applications that the checks before this sitting have left out.
+    /// Returns the applications that the checks before this approval batch have left out.
     #[must_use]
     pub fn left_out(&self) -> &[LeftOut] {
         &self.left_out
     }
 
-    /// Returns the number of applications that a limit has left for another sitting.
+    /// Returns the number of applications that a limit has left for another approval batch.
     #[must_use]
     pub const fn later(&self) -> usize {
         self.later
@@ -301,7 +305,7 @@ impl Sitting {
         self.agenda.waiting.iter().map(line).chain(self.later_text()).collect()
     }
 
-    /// Describes the applications that a limit has left for another sitting.
+    /// Describes the applications that a limit has left for another approval batch.
     #[must_use]
     pub fn later_text(&self) -> Option<Text> {
         let count = self.later;
@@ -315,7 +319,7 @@ impl Sitting {
     pub(super) async fn leave_out(&mut self, failed: Vec<LeftOut>) -> Result<(), ApplicationError> {
         let ids = BTreeSet::from_iter(failed.iter().map(|one| one.id));
         let credentials =
-            self.dossiers.extract_if(.., |one| ids.contains(&one.id())).map(|one| one.standing.credential).collect();
+            self.dossiers.extract_if(.., |one| ids.contains(&one.id())).map(|one| one.status.credential).collect();
         self.verdicts.retain(|id, _| !ids.contains(id));
         self.left_out.extend(failed);
         self.agenda.leave_out(self.inbox.desk(), &credentials).await
@@ -338,7 +342,7 @@ pub(super) async fn checked_again(
 }
 
 fn is_undecided(dossier: &Dossier) -> bool {
-    dossier.standing.stage == Stage::Review || !is_accepted(dossier)
+    dossier.status.stage == Stage::Review || !is_accepted(dossier)
 }
 
 pub(super) fn doubts(dossier: &Dossier) -> Option<Text> {
@@ -346,8 +350,8 @@ pub(super) fn doubts(dossier: &Dossier) -> Option<Text> {
 }
 
 fn check_not(stages: &[Stage], dossiers: &[Dossier]) -> Result<(), ApplicationError> {
-    match dossiers.iter().find(|dossier| stages.contains(&dossier.standing.stage)) {
-        Some(dossier) => Err(ApplicationError::Closed { id: dossier.short_id(), stage: dossier.standing.stage }),
+    match dossiers.iter().find(|dossier| stages.contains(&dossier.status.stage)) {
+        Some(dossier) => Err(ApplicationError::Closed { id: dossier.short_id(), stage: dossier.status.stage }),
         None => Ok(()),
     }
 }

@@ -18,7 +18,7 @@ const LOSSES: [Obstacle; 5] = [
 /// from applying with another. The earlier one must have been checked and observed just now, since its problem is compared.
 #[must_use]
 pub fn gives_way(earlier: &Dossier, new: &Dossier) -> bool {
-    let is_lost = match earlier.standing.stage {
+    let is_lost = match earlier.status.stage {
         Stage::Review => earlier.doubts.contains(&Doubt::FormerCard),
         // Its refusal destroys the key that the new one names.
         _ if earlier.task == Task::New => false,

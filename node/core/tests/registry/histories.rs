@@ -1,4 +1,4 @@
-//! Careers and the lists of duties, from an index that follows the log as a running node's does.
+//! Credential histories and the lists of duties, from an index that follows the log as a running node's does.
 
 use std::cell::Cell;
 
@@ -6,11 +6,13 @@ use warifu_core::directory::{HolderIndex, answer, answer_all, changed_credential
 use warifu_core::registry::{
     Changes, CredentialRecord, MemoryStore, Pairs, StateStore, StateStoreError, encode, key, table,
 };
-use warifu_protocol::career::Duty::{
+use warifu_protocol::credential_history::Duty::{
     Binding, CardEnd, CardUnknown, CertificateEnd, Destruction, FirstCertificate, NextKey, NoCard, Rename, Revocation,
     Suspension,
 };
-use warifu_protocol::career::{CAREERS_MAX, Career, CrlListing, DUE_TOTAL_MAX, DuePage, DuePlace, DueQuery, Duty};
+use warifu_protocol::credential_history::{
+    CredentialHistory, CrlListing, DUE_TOTAL_MAX, DuePage, DuePlace, DueQuery, Duty, HISTORIES_MAX,
+};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, Naming, Search};
 use warifu_protocol::facts::{Answer, FactQuery, Question};
 use warifu_protocol::{Challenge, Command, CredentialId, OrderCommand, SubjectFields, UnixMillis};
@@ -66,7 +68,7 @@ impl Watch {
             let asked = DueQuery { now, horizon, ..query(*duty, 9) };
             let found = page(&world.store, &self.index, asked);
             assert_eq!(found, page(&world.store, &restarted, asked), "a restarted node disagrees on {duty:?}");
-            found.rows.iter().any(|row| row.career.keys.holder.credential == self.credential)
+            found.rows.iter().any(|row| row.history.keys.holder.credential == self.credential)
         };
         DUTIES.into_iter().filter(is_owed).collect()
     }
@@ -97,13 +99,17 @@ fn page(state: &impl StateStore, index: &HolderIndex, query: DueQuery) -> DuePag
     page
 }
 
-fn career(world: &World, id: CredentialId) -> Career {
-    let Answer::Career(career) = ask(&world.store, &HolderIndex::default(), Question::Career(id)) else { panic!() };
-    *career.unwrap()
+fn history(world: &World, id: CredentialId) -> CredentialHistory {
+    let Answer::CredentialHistory(history) =
+        ask(&world.store, &HolderIndex::default(), Question::CredentialHistory(id))
+    else {
+        panic!()
+    };
+    *history.unwrap()
 }
 
 fn owed_serials(world: &World, id: CredentialId) -> Vec<String> {
-    career(world, id).owed_revocations(world.now).map(|one| one.serial.clone()).collect()
+    history(world, id).owed_revocations(world.now).map(|one| one.serial.clone()).collect()
 }
 
 fn renew(world: &mut World, id: CredentialId, serial: u64) {
@@ -145,14 +151,14 @@ fn a_retirement_is_owed_until_a_crl_revokes_every_certificate_of_the_key() {
     assert_eq!(watch.owed(&world), [Revocation, Destruction]);
     world.must_order(OrderCommand::Destroy { credential });
     assert_eq!(owed_serials(&world, credential), ["46", "47"]);
-    let end = career(&world, credential).certificates[1].not_after;
+    let end = history(&world, credential).certificates[1].not_after;
     assert_eq!([end, end.plus(1)].map(|now| watch.owed_at(&world, now, now).len()), [1, 0]);
 
     let hold = world.signing_ca.crl_with(2, world.now, &[0x46, 0x47], |crl| {
         crl.revoked_certs[0].reason_code = Some(rcgen::RevocationReason::CertificateHold);
     });
     world.must_load_list(&hold, 2);
-    assert_eq!(career(&world, credential).certificates[0].listing, CrlListing::Held);
+    assert_eq!(history(&world, credential).certificates[0].listing, CrlListing::Held);
     assert_eq!((watch.owed(&world), owed_serials(&world, credential)), (vec![Revocation], vec!["46".to_owned()]));
     world.must_load_list(&world.signing_ca.crl(3, world.now, &[0x46, 0x47]), 3);
     assert!(watch.owed(&world).is_empty());
@@ -173,7 +179,7 @@ fn only_a_routine_switch_lets_a_certificate_expire() {
     let switch = world.switch_command(credential);
     world.must_order(switch);
     assert_eq!(watch.owed(&world), [Revocation, NoCard, Suspension]);
-    let certificates = career(&world, credential).certificates;
+    let certificates = history(&world, credential).certificates;
     let owed = Vec::from_iter(certificates.iter().map(|one| (one.key, one.is_revocation_owed(world.now))));
     assert_eq!(owed, [(credential, false), (second, true), (third, false)]);
 }
@@ -191,7 +197,7 @@ fn revocations_are_sorted_by_the_oldest_that_is_still_owed() {
     world.must_order(switch);
     world.now = world.now.plus(1_000);
     world.must_order(OrderCommand::Destroy { credential });
-    let certificates = career(&world, credential).certificates;
+    let certificates = history(&world, credential).certificates;
     let ended = [0, 1].map(|place| vec![certificates[place].revocation_due_since.unwrap()]);
     assert!(ended[0] < ended[1]);
     let times = |now| {
@@ -208,7 +214,7 @@ fn a_revoked_or_expired_card_is_no_card() {
     let without_card = || Search { without_card: true, ..Search::default() };
     bind(&mut world, credential);
     assert!(watch.owed(&world).is_empty() && !watch.finds(&world, without_card()));
-    let after = career(&world, credential).cards[0].ends.unwrap().plus(1);
+    let after = history(&world, credential).cards[0].ends.unwrap().plus(1);
     assert_eq!(watch.owed_at(&world, world.now, after), [CertificateEnd, CardEnd]);
     assert_eq!(watch.owed_at(&world, after, after), [CertificateEnd, NoCard]);
     world.must_load_list(&world.card_ca.crl(2, world.now, &[1001]), 2);
@@ -245,7 +251,7 @@ fn a_person_is_found_by_all_that_she_has_had() {
     record_names(&mut world, credential, "山田 花子", Some("やまだ はなこ"));
     for (kanji, kana) in [("山田花子", Some("やまだ はなこ")), ("鈴木 花子", None)] {
         record_names(&mut world, credential, kanji, None);
-        assert_eq!(career(&world, credential).keys.holder.kana.as_deref(), kana);
+        assert_eq!(history(&world, credential).keys.holder.kana.as_deref(), kana);
     }
     rename(&mut world, credential, "Hanako Suzuki", "300102");
     renew(&mut world, credential, 0x48);
@@ -258,7 +264,7 @@ fn a_person_is_found_by_all_that_she_has_had() {
 
     // Refreshes crowd events out of a history.
     world.put(table::HISTORY, credential.as_ref(), encode(&Vec::<u8>::new()));
-    let (ended, hash) = (career(&world, credential), card.to_string());
+    let (ended, hash) = (history(&world, credential), card.to_string());
     assert_eq!(
         (ended.ended_cards[0].card, ended.certificates.len(), ended.unrecorded_certificates.len()),
         (card, 3, 0)
@@ -285,10 +291,10 @@ fn a_recovery_keeps_what_she_had_at_the_point_and_what_later_orders_took() {
     disaster.order(OrderCommand::UnbindAuthenticator { credential, card });
     let switch = disaster.world.switch_command(credential);
     disaster.order(switch);
-    let before = career(&disaster.world, credential);
+    let before = history(&disaster.world, credential);
     disaster.world.store = derive(&disaster, &disaster.signed(disaster.body(|_| {}))).0;
 
-    let after = career(&disaster.world, credential);
+    let after = history(&disaster.world, credential);
     assert_eq!((after.former_names, after.certificates), (before.former_names, before.certificates));
     assert_eq!(after.ended_cards[0].card, card);
     let mut watch = Watch::of(&disaster.world, credential);
@@ -322,12 +328,12 @@ fn a_log_of_version_4_keeps_no_past_and_the_history_stands_in() {
     record_names(&mut world, credential, "山田 花子", Some("やまだ はなこ"));
     record_names(&mut world, credential, "鈴木 花子", None);
     assert!(world.store.0.keys().all(|key| key[0] != table::PAST));
-    assert!(career(&world, credential).keys.holder.kana.is_some());
+    assert!(history(&world, credential).keys.holder.kana.is_some());
     world.upgrade();
     world.must_order(OrderCommand::Destroy { credential });
-    let career = career(&world, credential);
-    assert_eq!((career.unrecorded_certificates, career.ended_cards.len()), (vec![first], 1));
-    assert_eq!(career.former_names[0].name, her.subject.common_name());
+    let history = history(&world, credential);
+    assert_eq!((history.unrecorded_certificates, history.ended_cards.len()), (vec![first], 1));
+    assert_eq!(history.former_names[0].name, her.subject.common_name());
 }
 
 /// Counts the records that are read.
@@ -355,7 +361,7 @@ fn pages_have_each_row_once_and_read_nothing_of_other_holders() {
         let (state, index) = (Counting(&world.store, Cell::new(0)), index_of(world));
         let first = page(&state, &index, query(FirstCertificate, 2));
         let second = page(&state, &index, DueQuery { after: first.next, ..query(FirstCertificate, 2) });
-        let listed = first.rows.iter().chain(&second.rows).map(|row| row.career.keys.holder.credential);
+        let listed = first.rows.iter().chain(&second.rows).map(|row| row.history.keys.holder.credential);
         assert_eq!((Vec::from_iter(listed), second.total, second.next), (Vec::from_iter((0..4).map(id)), 4, None));
         state.1.get()
     };
@@ -400,5 +406,5 @@ fn lists_are_bounded_and_wait_for_the_index() {
         let questions = limits.map(|limit| Question::Due(query(Revocation, limit))).to_vec();
         FactQuery { nonce: Challenge::new([0; 32]), questions }.is_within_limits()
     };
-    assert_eq!([[1, CAREERS_MAX - 1], [1, CAREERS_MAX], [1, 0]].map(is_answered), [true, false, false]);
+    assert_eq!([[1, HISTORIES_MAX - 1], [1, HISTORIES_MAX], [1, 0]].map(is_answered), [true, false, false]);
 }

@@ -7,15 +7,16 @@ use crate::key_directory::KeysRow;
 use crate::wire::CredentialState;
 use crate::{AuthenticatorKind, CertificateHash, CredentialId, UnixMillis};
 
-/// Careers in the answers to one query. One has about 1 kB, and 2 kB more for each former key.
-pub const CAREERS_MAX: u16 = 256;
+/// Credential histories in the answers to one query. One has about 1 kB, and 2 kB more for each former key.
+pub const HISTORIES_MAX: u16 = 256;
 /// A duty's list is counted up to this many rows, so that a page costs the same however long the list is.
 pub const DUE_TOTAL_MAX: u64 = 10_000;
 
 /// A credential with its keys, certificates, cards and names, including those that have ended.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct Career {
+#[cfg_attr(feature = "schema", schema(as = Career))]
+pub struct CredentialHistory {
     pub keys: KeysRow,
     /// The name that officers recorded. It differs from the row's while the certificate has another.
     pub recorded_kanji: Option<String>,
@@ -36,7 +37,7 @@ pub struct Career {
     pub destroy_at: Option<UnixMillis>,
 }
 
-impl Career {
+impl CredentialHistory {
     /// Returns the time since which the key in use is marked as leaked, if she has a certificate and has not ended.
     #[must_use]
     pub fn leaked_since(&self) -> Option<UnixMillis> {
@@ -195,5 +196,6 @@ pub struct DuePage {
 pub struct DueRow {
     /// The time of the duty.
     pub at: UnixMillis,
-    pub career: Career,
+    #[serde(rename = "career")]
+    pub history: CredentialHistory,
 }

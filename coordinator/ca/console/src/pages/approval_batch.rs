@@ -1,4 +1,4 @@
-//! A sitting: one page shows all that the officer's key will sign, and the next one the result of each row.
+//! An approval batch: one page shows all that the officer's key will sign, and the next one the result of each row.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,7 +7,7 @@ use axum::Router;
 use axum::extract::State;
 use axum::routing::post;
 use maud::{Markup, html};
-use warifu_desk::applications::{Choice, Outcome, Row, RowState, Sitting};
+use warifu_desk::applications::{ApprovalBatch, Choice, Outcome, Row, RowState};
 use warifu_pages::{Text, notes, text};
 use warifu_protocol::{Note, Sha256};
 
@@ -15,10 +15,10 @@ use super::{application, inbox};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::Done;
-use crate::offers::Offer;
+use crate::offers::ApprovalOffer;
 use crate::orders::after_dealing;
 use crate::page::{Page, Tab};
-use crate::submission::Submission;
+use crate::posted_form::PostedForm;
 use crate::widgets::{Tone, badge, empty, lines, plain, remarks, table};
 use crate::{japanese, words};
 
@@ -26,43 +26,50 @@ pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/sitting", post(begin))
 }
 
-async fn begin(State(app): State<Arc<App>>, form: Submission) -> Reply {
+async fn begin(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
     let choice = Choice { applications: ticked(&form, "application")?, batches: ticked(&form, "batch")? };
     if choice.applications.is_empty() && choice.batches.is_empty() {
         return Err(Failure::input(text!("処理する行を選択してください。", "Choose at least one row.")));
     }
-    let sitting = Sitting::of_rows(app.inbox().await?, app.registrar.clone(), &choice, &app.officer).await?;
-    offer(&app, Tab::Work, text!("まとめて承認", "Sitting"), sitting, None).await
+    let approval_batch =
+        ApprovalBatch::of_rows(app.inbox().await?, app.registrar.clone(), &choice, &app.officer).await?;
+    offer(&app, Tab::Work, text!("まとめて承認", "Approval batch"), approval_batch, None).await
 }
 
-fn ticked(form: &Submission, name: &str) -> Result<BTreeSet<Sha256>, Failure> {
+fn ticked(form: &PostedForm, name: &str) -> Result<BTreeSet<Sha256>, Failure> {
     form.all(name).map(|value| value.parse().map_err(|_| Failure::not_found())).collect()
 }
 
 /// Shows the decisions, with the officer's `words`, and the orders that the key will sign.
-pub(super) async fn offer(app: &App, tab: Tab, title: Text, sitting: Sitting, words: Option<Note>) -> Reply {
-    let offer = with_remarks(Offer::new(tab, title).button(text!("署名する", "Sign")), &sitting);
-    if sitting.is_empty() {
+pub(super) async fn offer(
+    app: &App,
+    tab: Tab,
+    title: Text,
+    approval_batch: ApprovalBatch,
+    words: Option<Note>,
+) -> Reply {
+    let offer = with_remarks(ApprovalOffer::new(tab, title).button(text!("署名する", "Sign")), &approval_batch);
+    if approval_batch.is_empty() {
         return Ok(app.offer(offer));
     }
-    let mut offer = with_grounds(offer, &sitting, words);
-    let orders = sitting.orders();
+    let mut offer = with_grounds(offer, &approval_batch, words);
+    let orders = approval_batch.orders();
     if !orders.is_empty() {
         offer = offer.orders(&app.known_desk(), &orders).await?;
     }
-    let may_deal = sitting.may_deal(&app.officer);
+    let may_deal = approval_batch.may_deal(&app.officer);
     if may_deal {
         offer = offer.details(inbox::dealing_notice);
     }
-    Ok(app.offer(offer.run(move |key, job| async move { Ok(result(sitting.run(&key, &job).await?, may_deal)) })))
+    Ok(app.offer(offer.run(move |key, job| async move { Ok(result(approval_batch.run(&key, &job).await?, may_deal)) })))
 }
 
 /// Adds the rows that have failed or wait for somebody else.
-fn with_remarks(offer: Offer, sitting: &Sitting) -> Offer {
-    let mut rows = sitting.rows();
+fn with_remarks(offer: ApprovalOffer, approval_batch: &ApprovalBatch) -> ApprovalOffer {
+    let mut rows = approval_batch.rows();
     rows.retain(|row| !row.notes.is_empty());
-    let is_empty = sitting.is_empty();
-    let later = sitting.later_text();
+    let is_empty = approval_batch.is_empty();
+    let later = approval_batch.later_text();
     offer.details(move |page| {
         html! {
             @if is_empty { (empty(page.t("いま署名できるものはありません。", "There is nothing that you can sign now."))) }
@@ -73,11 +80,11 @@ fn with_remarks(offer: Offer, sitting: &Sitting) -> Offer {
 }
 
 /// Adds the applications and the batches behind the orders.
-fn with_grounds(offer: Offer, sitting: &Sitting, words: Option<Note>) -> Offer {
-    let decided = sitting.decided().to_vec();
-    let grounds = sitting.grounds();
-    let batches = Vec::from_iter(sitting.approved().map(<[_]>::to_vec));
-    let declined = Vec::from_iter(sitting.declined().map(japanese::title));
+fn with_grounds(offer: ApprovalOffer, approval_batch: &ApprovalBatch, words: Option<Note>) -> ApprovalOffer {
+    let decided = approval_batch.decided().to_vec();
+    let grounds = approval_batch.grounds();
+    let batches = Vec::from_iter(approval_batch.approved().map(<[_]>::to_vec));
+    let declined = Vec::from_iter(approval_batch.declined().map(japanese::title));
     let is_accepting = offer.tab == Tab::Work;
     offer.details(move |page| {
         html! {

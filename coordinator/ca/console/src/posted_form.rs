@@ -19,7 +19,7 @@ use crate::fields::Fields;
 use crate::page::{Page, TOKEN_FIELD};
 
 /// A form from one of the console's own pages.
-pub(crate) struct Submission {
+pub(crate) struct PostedForm {
     fields: Fields,
     pub(crate) files: Vec<Upload>,
 }
@@ -34,14 +34,14 @@ pub(crate) struct Upload {
     pub(crate) bytes: Vec<u8>,
 }
 
-impl Submission {
+impl PostedForm {
     /// Returns the file of a field.
     pub(crate) fn file(&self, field: &str) -> Result<&Upload, Failure> {
         self.files.iter().find(|file| file.field == field).ok_or_else(no_file)
     }
 }
 
-impl Deref for Submission {
+impl Deref for PostedForm {
     type Target = Fields;
 
     fn deref(&self) -> &Fields {
@@ -49,7 +49,7 @@ impl Deref for Submission {
     }
 }
 
-impl<S: Sync> FromRequest<S> for Submission {
+impl<S: Sync> FromRequest<S> for PostedForm {
     type Rejection = Failure;
 
     async fn from_request(request: Request, _: &S) -> Result<Self, Failure> {
@@ -106,7 +106,7 @@ async fn wipe(mut chunk: Bytes) -> Option<BytesMut> {
     None
 }
 
-async fn read_files(body: Body, boundary: String) -> Result<Submission, Failure> {
+async fn read_files(body: Body, boundary: String) -> Result<PostedForm, Failure> {
     let limits = Constraints::new().size_limit(SizeLimit::new().whole_stream(UPLOAD_MIB_MAX << 20));
     let mut parts = Multipart::with_constraints(body.into_data_stream(), boundary, limits);
     let too_much = || {
@@ -119,7 +119,7 @@ async fn read_files(body: Body, boundary: String) -> Result<Submission, Failure>
         multer::Error::StreamSizeExceeded { .. } => too_much(),
         error => Failure::other(error),
     };
-    let mut form = Submission { fields: Fields::default(), files: Vec::new() };
+    let mut form = PostedForm { fields: Fields::default(), files: Vec::new() };
     for _ in 0..=PARTS_MAX {
         let Some(part) = parts.next_field().await.map_err(failed)? else { return Ok(form) };
         let (field, name) = (part.name().unwrap_or_default().to_owned(), part.file_name().map(str::to_owned));

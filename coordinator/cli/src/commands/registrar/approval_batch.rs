@@ -1,9 +1,9 @@
-//! `warifu work do`: one sitting for an officer's rows of the work list.
+//! `warifu work do`: one approval batch for an officer's rows of the work list.
 
 use serde::Serialize;
 use warifu_application::ReceiptNumber;
 use warifu_client::error::ErrorKind;
-use warifu_desk::applications::{Choice, Row, RowState, Sitting};
+use warifu_desk::applications::{ApprovalBatch, Choice, Row, RowState};
 use warifu_desk::inbox::{Inbox, Item, Scope, is_whole_batch};
 use warifu_desk::work::{Extent, Gap, Target, WorkList};
 use warifu_protocol::{Name, Reference, Sha256};
@@ -78,17 +78,17 @@ impl SitArgs {
         missing.iter().for_each(|line| console.warn(line));
         let is_whole = list.gaps.iter().all(|gap| *gap == Gap::NoRegistrar);
         let choice = stops.map_or_else(|| self.choose(&list, &officer.id, is_whole), Ok)?;
-        let sitting = Sitting::of_rows(inbox.clone(), registrar, &choice, &officer).await?;
-        if !sitting.is_empty() {
-            show(&inbox, &sitting, console).await?;
+        let approval_batch = ApprovalBatch::of_rows(inbox.clone(), registrar, &choice, &officer).await?;
+        if !approval_batch.is_empty() {
+            show(&inbox, &approval_batch, console).await?;
         }
-        let rows = if sitting.is_empty() || self.officer.dry_run {
-            sitting.rows()
+        let rows = if approval_batch.is_empty() || self.officer.dry_run {
+            approval_batch.rows()
         } else {
             if self.officer.yes {
-                self.check_unread(&sitting)?;
+                self.check_unread(&approval_batch)?;
             }
-            self.officer.sign(sitting, &officer, console).await?.rows
+            self.officer.sign(approval_batch, &officer, console).await?.rows
         };
         console.data(&Output { rows: rows.iter().map(Line::of).collect(), missing }, || {
             if rows.is_empty() { "no row was found that you can sign now".to_owned() } else { view::results(&rows) }
@@ -131,8 +131,8 @@ impl SitArgs {
     }
 
     /// Any officer can post any order. So `--yes` approves a batch only by a reference that commits to all its orders.
-    fn check_unread(&self, sitting: &Sitting) -> Result<(), CommandError> {
-        for batch in sitting.approved() {
+    fn check_unread(&self, approval_batch: &ApprovalBatch) -> Result<(), CommandError> {
+        for batch in approval_batch.approved() {
             let reference = Reference::of(batch[0].batch);
             if self.rows.is_empty() || !is_whole_batch(batch) {
                 return Err(CommandError::Usage(format!(
@@ -157,18 +157,18 @@ fn is_named(target: Target, text: &str) -> bool {
     }
 }
 
-async fn show(inbox: &Inbox, sitting: &Sitting, console: Console) -> Result<(), CommandError> {
-    print_grounds(sitting, "ACCEPT", console);
-    let orders = sitting.orders();
+async fn show(inbox: &Inbox, approval_batch: &ApprovalBatch, console: Console) -> Result<(), CommandError> {
+    print_grounds(approval_batch, "ACCEPT", console);
+    let orders = approval_batch.orders();
     announce_suspension(inbox.desk(), &orders, console);
     reviews(inbox.desk(), &orders, &[], false).await?.into_iter().for_each(|review| print_review(review, console));
-    for batch in sitting.approved().filter(|batch| !is_whole_batch(batch)) {
+    for batch in approval_batch.approved().filter(|batch| !is_whole_batch(batch)) {
         console.warn(format!("these are not exactly the orders of {}: read each one", Reference::of(batch[0].batch)));
     }
-    for site in sitting.approved().flatten().flat_map(|item| &item.objections) {
+    for site in approval_batch.approved().flatten().flat_map(|item| &item.objections) {
         console.warn(format!("node {} does not consent: {}", site.node, site.reason));
     }
-    for row in sitting.rows() {
+    for row in approval_batch.rows() {
         row.notes.iter().for_each(|note| console.print(format!("{}: {}", row.reference, note.en)));
     }
     Ok(())

@@ -12,9 +12,9 @@ use crate::inbox::{Inbox, Item};
 use crate::orders::OrderFile;
 
 /// What some orders ask for each holder, whoever has written them and however their keys are divided among them.
-pub(super) struct Wishes(BTreeMap<Vec<CredentialId>, Vec<(OrderCommand, ObjectVersion)>>);
+pub(super) struct RequestedChanges(BTreeMap<Vec<CredentialId>, Vec<(OrderCommand, ObjectVersion)>>);
 
-impl Wishes {
+impl RequestedChanges {
     pub(super) fn of<'a>(orders: impl IntoIterator<Item = &'a OrderFile>) -> Self {
         let mut all = BTreeMap::<_, Vec<_>>::new();
         for part in orders.into_iter().flat_map(parts) {
@@ -125,7 +125,7 @@ mod tests {
     #[test]
     fn an_order_stands_in_only_for_what_the_officer_has_read() {
         let stop = order(OrderCommand::Revoke { credential: [1; 16].into() });
-        let read = Wishes::of([&keys(&[1, 2], "Hanako", 2048), &keys(&[3], "Hanako", 2048), &stop]);
+        let read = RequestedChanges::of([&keys(&[1, 2], "Hanako", 2048), &keys(&[3], "Hanako", 2048), &stop]);
         assert!(read.cover(&keys(&[3, 1], "Hanako", 2048)));
         for other in [
             keys(&[1, 4], "Hanako", 2048),

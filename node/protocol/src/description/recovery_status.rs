@@ -1,14 +1,14 @@
-//! The words for a [`RecoveryLight`], which the status, the console, the report and an import share.
+//! The words for a [`RecoveryStatus`], which the status, the console, the report and an import share.
 
 use std::collections::BTreeMap;
 
 use super::japan_time;
 use crate::backup::BackupFault;
 use crate::language::{Text, text};
-use crate::recovery_light::{Recoverable, RecoveryLight};
+use crate::recovery_status::{Recoverable, RecoveryStatus};
 use crate::{NodeId, UnixMillis};
 
-impl RecoveryLight {
+impl RecoveryStatus {
     /// Returns the answer in words, and then what the sites must know or mend.
     #[must_use]
     pub fn lines(&self, now: UnixMillis) -> Vec<Text> {

@@ -42,7 +42,8 @@ impl Recoverable {
 /// Whether the cluster could be recovered now, and to when.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct RecoveryLight {
+#[cfg_attr(feature = "schema", schema(as = RecoveryLight))]
+pub struct RecoveryStatus {
     /// The answer.
     pub state: Recoverable,
     /// The time of the complete point, if enough sites count.
@@ -69,7 +70,7 @@ pub struct LackingSite {
     pub reason: BackupFault,
 }
 
-impl RecoveryLight {
+impl RecoveryStatus {
     /// Judges the backups by the rules of this cluster.
     #[must_use]
     pub fn of(backups: &Backups, checks: &SiteChecks, cluster: &ClusterRecord) -> Self {

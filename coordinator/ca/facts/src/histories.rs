@@ -1,6 +1,6 @@
 //! Facts about persons, and about what is owed to them.
 
-use warifu_protocol::career::{Career, DuePage, DueQuery, DueRow, Duty};
+use warifu_protocol::credential_history::{CredentialHistory, DuePage, DueQuery, DueRow, Duty};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::{CredentialId, Name, UnixMillis};
 
@@ -15,7 +15,7 @@ const WHOLE_LIST_PAGE: u16 = 64;
 type Facts<T> = Result<Vec<Fact<T>>, FactsError>;
 
 impl Sites {
-    /// Returns one page for each query. That takes one request if their limits add up to at most `CAREERS_MAX`.
+    /// Returns one page for each query. That takes one request if their limits add up to at most `HISTORIES_MAX`.
     pub async fn due(&self, queries: &[DueQuery]) -> Facts<DuePage> {
         let page = |answer| if let Answer::Due(page) = answer { Some(Fact(page)) } else { None };
         self.typed(queries, Question::Due, page).await
@@ -35,17 +35,17 @@ impl Sites {
         }
     }
 
-    /// Returns the careers of those credentials that exist.
-    pub async fn careers(&self, credentials: &[CredentialId]) -> Facts<Career> {
-        let career = |answer| if let Answer::Career(career) = answer { Some(career) } else { None };
-        let found = self.typed(credentials, Question::Career, career).await?;
-        Ok(found.into_iter().flatten().map(|career| Fact(*career)).collect())
+    /// Returns the histories of those credentials that exist.
+    pub async fn histories(&self, credentials: &[CredentialId]) -> Facts<CredentialHistory> {
+        let history = |answer| if let Answer::CredentialHistory(history) = answer { Some(history) } else { None };
+        let found = self.typed(credentials, Question::CredentialHistory, history).await?;
+        Ok(found.into_iter().flatten().map(|history| Fact(*history)).collect())
     }
 
     /// Returns all credentials that a holder has had, the oldest first.
-    pub async fn person(&self, holder: &Name) -> Facts<Career> {
+    pub async fn person(&self, holder: &Name) -> Facts<CredentialHistory> {
         let answers = self.ask(&[Question::CredentialsOf(holder.clone())]).await?;
         let [Answer::CredentialsOf(credentials)] = &answers[..] else { return Err(DirectoryError::Unexpected.into()) };
-        self.careers(credentials).await
+        self.histories(credentials).await
     }
 }

@@ -1,7 +1,7 @@
-//! A credential's career, made from its records.
+//! A credential's history, made from its records.
 
 use warifu_pki::{Certificate, Profile, alternative_names};
-use warifu_protocol::career::{Career, CertificateRow, CrlListing, FormerName, NameKind};
+use warifu_protocol::credential_history::{CertificateRow, CredentialHistory, CrlListing, FormerName, NameKind};
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle};
 use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::wire::CredentialState;
@@ -23,11 +23,11 @@ pub(super) struct Records<'a> {
     pub(super) stops: StopRecord,
 }
 
-pub(super) fn career(
+pub(super) fn history(
     state: &impl StateStore,
     policy: &Policy,
     id: CredentialId,
-) -> Result<Option<Career>, StateStoreError> {
+) -> Result<Option<CredentialHistory>, StateStoreError> {
     let Some((record, keys)) = state.credential(id)?.zip(rows::keys(state, id)?) else { return Ok(None) };
     let records = Records::read(state, id, &record)?;
     let certificates = records.certificates().map(|(key, one)| records.certificate_row(state, key, one));
@@ -48,7 +48,7 @@ pub(super) fn career(
     let Past { cards: mut ended_cards, earlier_certificates: mut unrecorded_certificates, .. } = records.past;
     ended_cards.retain(|ended| cards.iter().all(|bound| bound.card != ended.card));
     unrecorded_certificates.retain(|hash| certificates.iter().all(|known| known.hash != *hash));
-    Ok(Some(Career {
+    Ok(Some(CredentialHistory {
         keys,
         recorded_kanji,
         former_names,
