@@ -238,7 +238,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_gets_no_answer_does_not_know_and_whoever_gets_a_no_does() {
+    fn unanswered_request_differs_from_refused() {
         let deadline = ApiError::Deadline { url: String::new(), deadline: Duration::ZERO };
         let unanswered = NotSigned::from(&anyhow::Error::from(TerminalError::Api(deadline)));
         assert!(matches!(unanswered, NotSigned::Unanswered(_)));

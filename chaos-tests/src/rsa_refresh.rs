@@ -60,7 +60,7 @@ mod tests {
     use warifu_measure::{Latencies, Spread};
 
     #[test]
-    fn goals_compare_the_last_refresh_with_its_quiet_step_and_with_the_first_refresh() {
+    fn goals_compare_last_refresh_with_baselines() {
         let step = |step: String, seconds, p99_us| {
             let call = Spread { p99_us, ..Latencies::default().spread() };
             let signing = Some(Phase { attempted: 1, failed: 0, retried: 0, call, first_failure: None });

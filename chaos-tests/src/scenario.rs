@@ -262,7 +262,7 @@ mod tests {
     use warifu_measure::Latencies;
 
     #[test]
-    fn a_run_passes_only_if_documents_came_all_were_signed_and_every_step_held() {
+    fn run_passes_only_without_failed_document_or_step() {
         let phase = |attempted, failed| Phase {
             attempted,
             failed,

@@ -119,7 +119,7 @@ fn once(nth: u64) -> Occasion<'static> {
 }
 
 #[test]
-fn a_power_cut_takes_what_was_not_synced_and_nothing_else() {
+fn power_cut_loses_only_unsynced_writes() {
     let place = Place::new();
     place.must_run("printf one >kept; sync kept; printf two >>kept; printf new >unsynced; printf words >printed");
     assert_eq!(place.read("kept").as_deref(), Some("onetwo"));
@@ -170,7 +170,7 @@ fn a_disk_fails_where_it_is_told_to() {
 }
 
 #[test]
-fn a_store_that_is_killed_anywhere_and_loses_whatever_was_not_synced_has_all_that_it_acknowledged() {
+fn killed_store_keeps_acknowledged_writes() {
     let place = Place::new();
     let mut most = 0;
     for seed in 0..12 {
@@ -201,7 +201,7 @@ fn a_store_that_waits_for_no_fsync_loses_what_it_acknowledged() {
 const SYNCS: u64 = 12;
 
 #[test]
-fn a_store_whose_disk_fails_at_any_fsync_says_so_and_has_what_it_acknowledged_before() {
+fn failed_fsync_is_reported_without_losing_acknowledged_writes() {
     // Each on a disk of its own, so that they wait side by side.
     std::thread::scope(|scope| {
         for fault in [Fault::SyncFails, Fault::SyncFailsKept, Fault::WriteFull, Fault::WriteFails, Fault::WriteTorn] {
@@ -235,7 +235,7 @@ fn must_survive_at_any_fsync(fault: Fault) {
 }
 
 #[test]
-fn a_store_whose_fsync_is_slow_anywhere_acknowledges_nothing_before_it_is_over() {
+fn store_acknowledges_only_after_slow_fsync() {
     let place = Place::new();
     for nth in 1..=SYNCS {
         place.forget_store();
@@ -253,7 +253,7 @@ fn a_store_whose_fsync_is_slow_anywhere_acknowledges_nothing_before_it_is_over()
 }
 
 #[test]
-fn a_nodes_stores_have_what_consensus_acknowledged_at_whichever_fsync_their_disk_fails() {
+fn node_stores_keep_acknowledged_entries_on_fsync_failure() {
     let genesis = warifu_testkit::Officers::default()
         .found(|body| body.created = warifu_node::base::clock::now())
         .document()

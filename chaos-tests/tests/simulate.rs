@@ -22,7 +22,7 @@ fn two_processes_get_the_same_facts_from_the_same_seeds() {
 }
 
 #[test]
-fn replay_steps_through_the_log_of_a_run_and_says_by_its_exit_code_whether_anything_was_meant() {
+fn replay_exit_code_tells_whether_facts_matched() {
     let directory = tempfile::tempdir().expect("a directory");
     let log = directory.path().join("facts.jsonl");
     let mut file = std::fs::File::create(&log).expect("a file");

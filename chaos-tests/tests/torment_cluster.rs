@@ -7,7 +7,7 @@ use serde_json::Value;
 
 #[test]
 #[ignore = "needs a release run"]
-fn lost_sites_lines_disks_and_power_cost_no_document_and_nothing_that_was_acknowledged() {
+fn infrastructure_faults_lose_nothing_acknowledged() {
     let kinds = ["site-loss", "too-many-lost", "leader-nearly-alone", "disk-wiped", "power-cut"];
     let mut command = Command::new(env!("CARGO_BIN_EXE_chaos"));
     let directory = warifu_testkit::cluster_directory().expect("a directory");

@@ -107,7 +107,7 @@ fn replay(path: &Path) -> anyhow::Result<()> {
 
 #[test]
 #[ignore = "needs xz"]
-fn every_frozen_verdict_and_state_root_is_reproduced() -> anyhow::Result<()> {
+fn frozen_logs_replay_identically() -> anyhow::Result<()> {
     let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/frozen_logs/6e432e56.tar.xz");
     assert_eq!(Sha256::new(sha256(&fs::read(archive)?)).to_string(), ARCHIVE_HASH, "the logs were rewritten");
     let directory = tempfile::tempdir()?;

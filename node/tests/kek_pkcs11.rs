@@ -49,7 +49,7 @@ fn must_log_in(hsm: &SoftHsm, slot: Slot) -> Session {
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn a_generation_is_made_in_the_token_cannot_leave_it_and_opens_nothing_once_destroyed() {
+fn generation_is_confined_to_token_until_destroyed() {
     with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         let slot = hsm.must_make_token("warifu");
@@ -138,7 +138,7 @@ fn a_key_that_the_token_did_not_make_is_not_used() {
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn what_keeps_a_token_from_being_used_is_named_and_a_refused_pin_is_not_tried_again() {
+fn token_faults_are_reported_without_retrying_pin() {
     with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         hsm.must_make_token("warifu");
@@ -181,7 +181,7 @@ fn what_keeps_a_token_from_being_used_is_named_and_a_refused_pin_is_not_tried_ag
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn a_store_is_sealed_under_a_token_and_its_copies_die_with_the_generation() {
+fn store_copies_are_unreadable_after_generation_is_destroyed() {
     with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         hsm.must_make_token("warifu");

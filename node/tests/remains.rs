@@ -128,7 +128,7 @@ fn story(kek: &Arc<dyn KekProvider>, directory: &Path, every_place: bool) {
 }
 
 #[test]
-fn nothing_opens_a_destroyed_share_in_raw_stores_and_backups_with_a_kek_in_files() {
+fn destroyed_share_is_unrecoverable_with_file_kek() {
     let (site, keys) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let kek: Arc<dyn KekProvider> = Arc::new(FileKek::init(&keys.path().join("kek")).unwrap());
     story(&kek, site.path(), true);
@@ -136,7 +136,7 @@ fn nothing_opens_a_destroyed_share_in_raw_stores_and_backups_with_a_kek_in_files
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn nothing_opens_a_destroyed_share_in_raw_stores_and_backups_with_a_kek_in_a_token() {
+fn destroyed_share_is_unrecoverable_with_token_kek() {
     with_softhsm(|hsm| {
         let site = tempfile::tempdir().unwrap();
         hsm.must_make_token("warifu");

@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[test]
-    fn work_of_this_process_is_seen_and_shared_out() {
+    fn own_cpu_time_is_divided_per_document() {
         let before = Spent::read(&[], &[], Path::new("/"));
         let mut sum = 0_u64;
         while processor_seconds(std::process::id()).expect("a Linux machine") < before.load + 0.05 {

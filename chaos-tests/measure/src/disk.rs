@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_write_is_measured_and_nothing_is_left_behind() {
+    fn disk_probe_measures_every_write_leaving_no_files() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         assert_eq!(durable_writes(directory.path(), 3).expect("a disk").count, 3);
         assert_eq!(std::fs::read_dir(directory.path()).expect("lists").count(), 0);

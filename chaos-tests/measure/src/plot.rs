@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_slice_with_documents_is_a_point_of_the_lines_and_what_went_on_is_named() {
+    fn plot_shows_each_nonempty_slice_with_event_labels() {
         let slice = |count| Spread { count, p50_us: 5_000.0, p99_us: 20_000.0, max_us: 30_000.0 };
         let slices = [slice(100), slice(0), slice(90)];
         let marks = [("refresh", Duration::from_secs(2), Duration::from_secs(4))];

@@ -179,7 +179,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_timed_and_what_is_counted_add_up() {
+    fn timed_plus_counted_costs_add_up() {
         let busy = |until: Duration| while thread_time() < until {};
         let began = begin();
         of(Of::Threshold, || busy(thread_time() + Duration::from_millis(5)));

@@ -312,7 +312,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_under_way_at_a_crash_is_there_in_order_or_not_at_all_and_shows_after_the_next_start() {
+    fn crash_keeps_prefix_of_pending_writes() {
         for survive in 0..=2 {
             let mut disk = must_disk();
             let writes = VecDeque::from([LocalWrite::Audit(vec![entry(1)]), LocalWrite::Audit(vec![entry(2)])]);
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_leaves_the_writes_to_one_store_on_the_disk_or_not_whatever_it_leaves_of_the_other() {
+    fn crash_affects_each_store_independently() {
         for (local, state) in [(0, 1), (1, 0), (1, 1), (0, 0)] {
             let mut disk = must_disk();
             let write = StateWrite { changes: Changes::new(), applied: 7, roots: Vec::new() };
@@ -336,7 +336,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_that_lacks_the_start_entries_or_log_that_the_cluster_remembers_has_less() {
+    fn store_behind_cluster_record_is_detected() {
         let mut disk = must_disk();
         disk.open(BootId::new([3; 16]));
         let record = NodeRecord {

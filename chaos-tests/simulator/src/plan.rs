@@ -494,7 +494,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_seed_gives_a_cluster_that_a_genesis_accepts_and_no_more_corrupt_sites_than_are_survived() {
+    fn every_seed_plans_valid_survivable_cluster() {
         let (mut corrupt, mut many, mut stored) = (0, 0, 0);
         for seed in 0..500 {
             let plan = FaultPlan::draw(seed, SAFETY_MILLIS, None);

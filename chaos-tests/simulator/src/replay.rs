@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn facts_are_chosen_by_site_id_kind_and_time() {
+    fn facts_filter_by_site_id_kind_or_time() {
         let options = ReplayOptions::default;
         assert_eq!(shown(options()), [5, 7, 9, 11]);
         assert_eq!(shown(ReplayOptions { site: Some(1), ..options() }), [5, 7]);
@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn a_step_waits_for_each_line_and_ends_with_q_or_the_input() {
+    fn stepping_waits_per_line_until_quit() {
         let options = ReplayOptions { step: true, ..ReplayOptions::default() };
         let steps = |input: &str| replay(&options, LOG.as_bytes(), input.as_bytes(), std::io::sink()).expect("a log");
         assert_eq!((steps(""), steps("\nq\n"), steps("\n\n\n\n")), (1, 2, 4));

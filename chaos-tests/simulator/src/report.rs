@@ -283,7 +283,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_page_draws_the_first_seed_that_failed_or_else_the_first_over_virtual_time_and_names_the_commit() {
+    fn page_draws_first_failed_seed_or_else_first() {
         let add = |report: &mut Report, seed, has_failed: bool| {
             let mut outcome = run_with(seed, 1, None, None, |_| {}).expect("a run can be set up");
             outcome.timeline.mark(if has_failed { "broken" } else { "whole" }, seed * 1_000);
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fault_is_shown_with_what_went_on_in_the_seeds_that_had_it_and_in_no_others() {
+    fn fault_row_counts_only_seeds_with_that_fault() {
         let outcome = |seed, faults: &[(&'static str, u64)], (requests, failed, unknown, gap, healed)| {
             let mut outcome = run_with(seed, 1, None, None, |_| {}).expect("a run can be set up");
             let faults = faults.iter().copied().collect();

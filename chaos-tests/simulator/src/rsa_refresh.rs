@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_at_each_step_leaves_the_old_or_the_new_epoch_and_the_refresh_still_ends() {
+    fn refresh_survives_crash_at_each_step() {
         type IsAt = fn(&RsaRefreshRecord) -> bool;
         let steps: [(&str, IsAt); 6] = [
             ("some keys are logged", |open| open.step == RsaRefreshStep::Keys && open.awaited.len() < 3),
@@ -282,7 +282,7 @@ mod tests {
 
     /// Two of five nodes lie, which is both t − 1 and n − t, and they are other nodes in each attempt.
     #[test]
-    fn liars_that_change_between_attempts_spoil_them_but_neither_lose_nor_learn_the_key() {
+    fn changing_liars_neither_destroy_nor_learn_key() {
         let lies = [
             (Misbehaviour::FalseRound2, "false seed in an RSA refresh", Some(VoidCause::Disputed)),
             (Misbehaviour::Withholds, "seeds of an RSA refresh withheld", Some(VoidCause::Disputed)),

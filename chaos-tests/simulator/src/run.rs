@@ -203,7 +203,7 @@ mod tests {
     use warifu_measure::outcome::Outcome as _;
 
     #[test]
-    fn a_panic_in_a_seed_is_reported_with_the_seed_and_the_command_that_shows_it_again() {
+    fn panic_is_reported_with_reproduction_command() {
         let stops_itself = |world: &mut World| {
             world.counters.signed = 7;
             assert_eq!(world.now, 1, "what must be true");

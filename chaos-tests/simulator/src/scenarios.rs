@@ -58,7 +58,7 @@ pub(super) fn quiet_with_rsa(rsa_holders: u8) -> World {
 }
 
 #[test]
-fn a_start_whose_root_others_lost_to_a_snapshot_is_logged_again_and_confirmed() {
+fn start_is_logged_again_after_snapshot_drops_root() {
     let mut world = quiet();
     let place = Place { node: NodeId::new(2).expect("a node"), copy: 0 };
     world.crash(place);
@@ -101,7 +101,7 @@ fn a_snapshot_that_all_corrupt_sites_vouch_for_is_not_installed() {
 }
 
 #[test]
-fn a_leader_that_forks_the_log_in_a_repair_learns_nothing_and_the_repair_ends() {
+fn leader_forking_log_during_repair_learns_nothing() {
     let mut world = quiet();
     let places = world.places();
     // Any three of the four possible helpers include one of these.
@@ -146,7 +146,7 @@ fn a_site_that_is_not_confirmed_is_not_among_those_that_make_a_key() {
 }
 
 #[test]
-fn sites_say_that_they_have_shares_that_the_log_takes_for_lost_and_no_old_word_of_theirs_changes_that() {
+fn sites_reclaim_shares_logged_as_lost() {
     let mut world = quiet();
     let places = world.places();
     let holders = |world: &World, credential| {
@@ -188,7 +188,7 @@ fn sites_say_that_they_have_shares_that_the_log_takes_for_lost_and_no_old_word_o
 }
 
 #[test]
-fn no_more_sites_are_lost_before_there_is_a_key_than_leave_t_to_let_each_other_in() {
+fn site_losses_before_first_key_leave_threshold() {
     let mut world = World::found(faultless(5, 4, 1), false).expect("a world");
     let [one, other] = [1, 2].map(|number| NodeId::new(number).expect("a node"));
     assert!(world.keys.is_empty() && world.can_spare(one));
@@ -197,7 +197,7 @@ fn no_more_sites_are_lost_before_there_is_a_key_than_leave_t_to_let_each_other_i
 }
 
 #[test]
-fn a_site_with_an_alarm_that_may_be_a_lie_is_not_replaced_while_the_others_cannot_spare_it() {
+fn needed_site_is_not_replaced_on_doubtful_alarm() {
     let mut world = quiet();
     world.is_quiet = false;
     let places = world.places();
@@ -217,7 +217,7 @@ fn a_site_with_an_alarm_that_may_be_a_lie_is_not_replaced_while_the_others_canno
 }
 
 #[test]
-fn lists_that_their_senders_left_keep_the_list_of_a_lost_card_out_for_half_a_minute_and_no_longer() {
+fn abandoned_crl_uploads_delay_revocation_only_briefly() {
     let mut world = quiet();
     let on_their_way = |world: &World| {
         world.truth().scan(&[table::CRL_UPLOAD], &[table::CRL_UPLOAD + 1], usize::MAX).map(|found| found.len())
@@ -241,7 +241,7 @@ fn shares_at(world: &World, node: NodeId) -> BTreeSet<(CredentialId, Epoch)> {
 }
 
 #[test]
-fn a_site_under_a_new_number_gets_shares_only_of_epochs_of_which_removed_sites_have_none() {
+fn renumbered_site_skips_epochs_held_by_removed_sites() {
     let mut world = quiet();
     let [removed, new] = [5, 6].map(|number| NodeId::new(number).expect("a node"));
     // As a leader could that wants the new node to have what the removed one has.
@@ -281,7 +281,7 @@ fn a_site_under_a_new_number_gets_shares_only_of_epochs_of_which_removed_sites_h
 }
 
 #[test]
-fn a_site_on_a_new_disk_and_a_new_site_each_get_shares_of_rsa_keys_in_a_new_epoch() {
+fn new_disk_or_site_gets_rsa_shares_in_new_epoch() {
     let mut world = quiet_with_rsa(1);
     let [replaced, new] = [2, 6].map(|number| NodeId::new(number).expect("a node"));
     let is_rsa = |(_, record): &&(CredentialId, CredentialRecord)| record.is_rsa();
@@ -308,7 +308,7 @@ fn a_site_on_a_new_disk_and_a_new_site_each_get_shares_of_rsa_keys_in_a_new_epoc
 }
 
 #[test]
-fn what_is_begun_with_an_rsa_key_before_a_stop_is_not_finished_by_a_site_that_has_not_heard_of_it() {
+fn uninformed_site_cannot_finish_rsa_signature_after_stop() {
     let mut world = quiet_with_rsa(1);
     let is_rsa = |(_, record): &&(CredentialId, CredentialRecord)| record.is_rsa();
     let (credential, record) = world.keys.iter().find(is_rsa).cloned().expect("an RSA key");
@@ -363,7 +363,7 @@ fn what_is_begun_with_an_rsa_key_before_a_stop_is_not_finished_by_a_site_that_ha
 }
 
 #[test]
-fn wherever_an_import_is_cut_off_the_key_is_in_use_in_the_end_or_another_can_be_imported() {
+fn interrupted_import_completes_or_can_be_redone() {
     for step in 0..=4 {
         // With the power of all nodes goes, every second time, the tool that has the key.
         let tool_dies = step % 2 == 1;
@@ -397,7 +397,7 @@ fn wherever_an_import_is_cut_off_the_key_is_in_use_in_the_end_or_another_can_be_
 }
 
 #[test]
-fn sites_that_cut_or_rewrite_their_logs_are_named_by_all_others_and_signing_goes_on() {
+fn sites_tampering_with_logs_are_reported() {
     let mut world = quiet();
     let faults =
         [(1, LogFault::Cut), (2, LogFault::Rewritten)].map(|(node, fault)| (warifu_testkit::node(node), fault));
@@ -415,7 +415,7 @@ fn sites_that_cut_or_rewrite_their_logs_are_named_by_all_others_and_signing_goes
 }
 
 #[test]
-fn a_cluster_replaces_a_store_with_consents_and_revokes_with_two_operators() {
+fn store_replacement_with_consents_then_revocation() {
     let plan = FaultPlan {
         holders: 1,
         rsa_holders: 0,

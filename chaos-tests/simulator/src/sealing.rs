@@ -107,7 +107,7 @@ mod tests {
     use warifu_testkit::SeedTree;
 
     #[test]
-    fn a_packet_opens_unchanged_for_its_site_and_context_alone() {
+    fn packet_opens_only_for_intended_site_in_context() {
         let (one, other) = (Sealing::new(1, b"one"), Sealing::new(1, b"other"));
         let packet = one.seal(b"context", &[7; 33]);
         assert_eq!(one.open(b"context", packet.as_slice()).expect("opens").as_slice(), [7; 33]);
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn no_two_one_time_keys_of_a_process_are_the_same_and_what_is_sealed_for_one_is_remembered() {
+    fn one_time_keys_differ_across_clones() {
         let mut keys = TrialKeys::new(1, SeedTree::new(1).rng("one-time keys", 0));
         let mut same = keys.clone();
         let ((key, public), (_, other)) = (keys.make().expect("a key"), same.make().expect("a key"));

@@ -6,7 +6,7 @@ use crate::run_seed;
 const SAFETY_MILLIS: u64 = 8_000;
 
 #[test]
-fn a_few_seeds_break_no_invariant_and_heal_once_the_faults_are_off() {
+fn invariants_hold_for_sample_seeds() {
     let mut signed = 0;
     for seed in 1..=3 {
         let outcome = run_seed(seed, SAFETY_MILLIS, None).expect("a run can be set up");
@@ -17,7 +17,7 @@ fn a_few_seeds_break_no_invariant_and_heal_once_the_faults_are_off() {
 }
 
 #[test]
-fn the_same_seed_gives_the_same_facts_and_another_one_others() {
+fn seed_determines_facts() {
     let hash = |seed| run_seed(seed, 5_000, None).expect("a run can be set up").hash;
     assert_eq!(hash(7), hash(7));
     assert_ne!(hash(7), hash(8));

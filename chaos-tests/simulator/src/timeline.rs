@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_signed_is_drawn_when_it_was_asked_for_with_faults_behind_it_and_ticks_for_what_was_not() {
+    fn timeline_draws_requests_over_faults() {
         let mut timeline = Timeline::default();
         for (at, took) in [(200, 30), (700, 40), (2_100, 900)] {
             timeline.asked(at, at + took, true);

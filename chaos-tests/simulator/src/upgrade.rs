@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_of_version_1_jumps_without_its_dead_site_and_gets_a_key_only_after_the_conversion() {
+    fn version_1_log_upgrades_without_dead_site() {
         let mut world = world(Origin::Legacy1);
         assert_eq!(world.log_version(), 1);
         world.sites.get_mut(&Place { node: node(3), copy: 0 }).expect("a site").is_lost = true;

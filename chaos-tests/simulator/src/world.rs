@@ -458,7 +458,7 @@ mod tests {
     }
 
     #[test]
-    fn what_befalls_messages_is_counted_apart_and_nothing_is_where_nothing_is_wrong() {
+    fn message_faults_are_counted_by_kind() {
         assert_eq!(sent(&mut world(|_| {}), 50), BTreeMap::new());
         let lost = sent(&mut world(|plan| plan.faults.loss = 1_000), 5);
         assert_eq!(lost, BTreeMap::from([("message lost", 5)]));
@@ -471,7 +471,7 @@ mod tests {
     }
 
     #[test]
-    fn time_without_a_signature_counts_from_the_beginning_of_faults_to_their_end() {
+    fn signature_gap_spans_fault_period() {
         let gap = |warms_up, signed_at| {
             let mut world = world(|plan| (plan.safety_millis, plan.warms_up) = (10_000, warms_up));
             world.now = 2_000;

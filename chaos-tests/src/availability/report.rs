@@ -356,7 +356,7 @@ mod tests {
     }
 
     #[test]
-    fn an_idle_node_may_spend_a_tenth_more_than_the_baseline_and_write_no_further_entry() {
+    fn idle_node_cost_is_bounded_by_baseline() {
         let cost = |processor_millis_per_second, audit_entries| IdleCost { processor_millis_per_second, audit_entries };
         let judge = |own| Idle { seconds: 60, cost: own, baseline: Some(cost(10.0, 2.0)) }.meets_goal();
         assert_eq!([cost(10.9, 2.0), cost(11.1, 2.0), cost(10.0, 2.2)].map(judge), [true, false, false].map(Some));

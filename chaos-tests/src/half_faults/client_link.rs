@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_cut_link_is_silent_and_delivers_once_it_is_mended() -> anyhow::Result<()> {
+    async fn cut_link_delivers_only_after_mending() -> anyhow::Result<()> {
         let (server, front) = (TcpListener::bind("127.0.0.1:0").await?, TcpListener::bind("127.0.0.1:0").await?);
         let mut client = TcpStream::connect(front.local_addr()?).await?;
         let link = ClientLink::open(front, server.local_addr()?);

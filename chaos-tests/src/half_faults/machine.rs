@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_hanging_store_waits_and_only_until_the_stall_ends() -> anyhow::Result<()> {
+    fn stall_blocks_only_hanging_store_until_it_ends() -> anyhow::Result<()> {
         let directory = tempfile::tempdir()?;
         let machine = machine(directory.path())?;
         fs::write(machine.data.join("state.redb"), "")?;

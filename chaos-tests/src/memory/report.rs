@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_search_passes_only_with_its_control_and_without_a_leftover() {
+    fn search_passes_only_with_control_but_no_leftover() {
         let node = NodeId::new(1).expect("a node");
         let secrets = [
             Secret { is_control: true, ..Secret::new("control".to_owned(), b"abcdefgh".to_vec(), vec![node]) },

@@ -64,14 +64,14 @@ mod tests {
     }
 
     #[test]
-    fn pieces_are_found_in_each_order_and_at_both_ends() {
+    fn pieces_are_found_in_any_order_or_position() {
         let bytes = Vec::from_iter((3..=10_u8).chain([0]).chain(1..=32).chain((110..=120).rev()));
         assert_eq!(pieces(&bytes), [(0, 8), (0, 32), (1, 11)]);
         assert_eq!(pieces(&[4, 3, 2, 1, 8, 7, 6, 5]), [(0, 8)]);
     }
 
     #[test]
-    fn padding_and_shorter_pieces_are_not_found() {
+    fn padding_or_short_pieces_do_not_match() {
         assert!(pieces(&Vec::from_iter([0_u8; 20].into_iter().chain(101..=107).chain([0]))).is_empty());
     }
 }

@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_test_is_told_by_its_program_and_name() {
+    fn test_reference_parses_into_program_with_name() {
         let test = |text: &str| Test::try_from(text.to_owned());
         let library = test("warifu-core signer::tests::one").expect("a test");
         assert_eq!(library.program, TestProgram::Library("warifu-core".to_owned()));

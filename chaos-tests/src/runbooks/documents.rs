@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn commands_are_found_in_blocks_and_in_the_text() {
+    fn commands_are_found_in_blocks_or_prose() {
         let text = "\
 Run `df -h /var` and `credential
 show X`, but not `credential-state`, `the node` or `credential = 1`.
@@ -173,7 +173,7 @@ Then `warifu d e`.
     }
 
     #[test]
-    fn commands_and_options_that_do_not_exist_are_named() {
+    fn unknown_commands_or_options_are_reported() {
         for (text, expected) in [
             ("warifu credential show X --json > file", Ok(true)),
             ("credential show X", Ok(true)),

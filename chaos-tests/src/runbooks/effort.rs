@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_manual_stays_within_five_commands_for_an_administrator_and_three_for_an_officer() {
+    fn manual_stays_within_command_budget_per_role() {
         let walks = read(Path::new(REPOSITORY)).expect("the documents match their steps");
         let counts = Effort::of(&walks).expect("few enough").counts();
         let people = ["organiser", "site-5", "coordinator-1", "so-3", "clinic"];
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recovery_takes_29_commands_and_one_more_is_refused() {
+    fn recovery_is_limited_to_29_commands() {
         let mut walks = read(Path::new(REPOSITORY)).expect("the documents match their steps");
         walks.retain(|walk| walk.document == RECOVERY_DOCUMENT);
         assert_eq!(of_recovery(&walks).expect("few enough"), 29);
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn too_many_commands_and_uncounted_ones_are_named() {
+    fn excess_or_uncounted_commands_are_reported() {
         type Line = (&'static str, Option<&'static str>);
         let rows: [(&[Line], &str); 3] = [
             (&[("a && b; c | d", Some("site-1")), ("e || f", Some("site-1"))], "site-1 types 6 commands"),

@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn colours_and_wiped_lines_are_not_read() {
+    fn colours_or_wiped_lines_are_ignored() {
         assert_eq!(readable(b"\x1b[1mbold\x1b[0m\r\nwaiting\r\x1b[2Kdone\r\n"), "bold\ndone\n");
     }
 }

@@ -167,13 +167,13 @@ mod tests {
 
     /// A command that somebody adds to a document must be run, too, or listed with the reason why not.
     #[test]
-    fn every_command_of_the_documents_exists_and_is_run_or_listed() {
+    fn every_documented_command_is_run_or_listed() {
         let walks = read(Path::new(REPOSITORY)).expect("the documents match their steps");
         assert!(walks.iter().map(|walk| walk.steps.len()).sum::<usize>() > 100);
     }
 
     #[test]
-    fn a_command_without_a_step_and_a_step_without_a_command_are_named() {
+    fn unmatched_commands_or_steps_are_reported() {
         let written = |texts: &[&str]| {
             (1..)
                 .zip(texts)

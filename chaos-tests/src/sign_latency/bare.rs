@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_signature_is_counted_once_and_every_signer_by_itself() {
+    fn timings_count_each_signature_share_once() {
         let bare = bare(b"a message", 5, 3, 4).expect("signs");
         assert_eq!((bare.total.count, bare.share.count, bare.aggregate.count, bare.verify.count), (4, 12, 4, 4));
         assert!(

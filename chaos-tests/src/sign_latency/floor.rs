@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn signatures_are_made_on_every_processor_and_hold() {
+    fn valid_signatures_are_made_on_every_processor() {
         let trial = Trial::new(b"a message", 5, 3).expect("a key");
         let made = floor(&|| trial.sign(b"a message"), 2, Duration::from_millis(50)).expect("signs");
         assert!(made > 0.0);

@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn the_gauge_ends_with_the_work_and_has_a_reading_however_short_that_is() {
+    async fn gauge_has_reading_even_for_short_work() {
         let (done, speed) = gauged(b"a message", async { 7 }).await.expect("signs");
         assert!(done == 7 && speed.is_normal(), "{speed}");
     }

@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_goal_is_met_up_to_its_bound_and_never_by_what_was_not_measured() {
+    fn goal_is_met_only_when_measured_within_bound() {
         let met = |bound| [2.9, 3.0, 3.1, f64::NAN].map(|measured| Goal::new("a ratio", measured, bound).met);
         assert_eq!(met(Bound::AtMost(3.0)), [true, true, false, false]);
         assert_eq!(met(Bound::AtLeast(3.0)), [false, true, true, false]);

@@ -158,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_part_is_counted_and_the_whole_has_them_in_it() {
+    fn total_timing_includes_every_part() {
         let bare = bare(&Trial::new(KeySize::Rsa2048, 5, 3).expect("a key"), b"a message", 2).expect("signs");
         assert_eq!((bare.total.count, bare.part.count, bare.combination.count, bare.whole_key.count), (2, 6, 2, 2));
         assert!(bare.total.p50_us >= 2.0 * bare.part.p50_us && bare.of_whole_key > 1.0, "{bare:?}");

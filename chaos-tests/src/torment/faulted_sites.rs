@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn with_a_second_fault_no_more_than_n_minus_t_sites_are_away_in_sum_and_none_has_two_faults() {
+    fn second_fault_leaves_threshold_of_sites() {
         let nodes: Vec<NodeId> = (1..=5).filter_map(NodeId::new).collect();
         let mut taken = FaultedSites::new(nodes.clone(), 3);
         for (count, node) in nodes.iter().take(2).enumerate() {

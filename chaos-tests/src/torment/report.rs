@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_fails_for_each_reason_and_for_no_other() {
+    fn run_fails_exactly_for_listed_reasons() {
         assert!(report().passes());
         let spoilt: [fn(&mut Report); 9] = [
             |report| report.stuck = Some("no leader".to_owned()),
@@ -418,7 +418,7 @@ mod tests {
     }
 
     #[test]
-    fn what_serves_again_without_a_start_is_told_as_a_recovery_and_has_no_goal() {
+    fn recovery_without_restart_has_no_goal() {
         let mut report = report();
         report.rounds[0].healed = Some(50.0);
         assert_eq!(report.rounds[0].cells()[7], "4.00", "a start has a goal, and comes first");
@@ -428,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kind_of_fault_that_was_never_done_is_named_also_in_json_and_only_that_kind() {
+    fn unexercised_fault_kind_is_reported() {
         let with = |nemesis, notes: &[&str]| {
             let notes = notes.iter().map(|note| (*note).to_owned()).collect();
             Round { nemesis, second: Some(Nemesis::DiskFull), notes, ..report().rounds[0].clone() }
@@ -455,7 +455,7 @@ mod tests {
     }
 
     #[test]
-    fn the_page_has_the_time_line_and_each_round() {
+    fn page_shows_timeline_with_each_round() {
         let html = report().html();
         assert!(
             html.contains("<svg") && html.contains("killed + disk-slow + untidy</text>") && html.contains("nodes 1, 2"),

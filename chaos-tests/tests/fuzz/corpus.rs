@@ -176,7 +176,7 @@ fn every_target_has_kept_inputs_that_it_still_takes() {
 const NEIGHBOURS: u64 = 400;
 
 #[test]
-fn every_target_survives_its_kept_inputs_and_those_near_valid_ones() {
+fn every_target_survives_kept_or_mutated_inputs() {
     let count = std::env::var("WARIFU_FUZZ_INPUTS")
         .map_or(NEIGHBOURS, |text| text.parse().expect("WARIFU_FUZZ_INPUTS is a number"));
     let seeds = seeds();

@@ -16,7 +16,7 @@ fn messages<T: DeserializeOwned>(seeds: &[Vec<u8>]) -> impl Iterator<Item = T> {
 }
 
 #[test]
-fn there_is_a_seed_of_every_kind_of_message_entry_and_order() {
+fn corpus_has_seed_of_every_kind() {
     let seeds = seeds();
     let json = |target: &str| seeds[target].iter().map(|bytes| serde_json::from_slice::<Value>(bytes).expect("a seed"));
     let items = |call| if let SignCall::SignBatch { items, .. } = call { items } else { Vec::new() };

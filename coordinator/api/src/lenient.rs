@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_type_knows_is_read_as_ever_and_the_rest_is_left_out() {
+    fn unknown_fields_are_ignored() {
         let inside = || Strict { plain: None, kinds: vec![Kind::Unit], by_name: BTreeMap::new() };
         let kinds = vec![
             Kind::Unit,

@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_newer_coordinator_says_is_kept_shown_and_written_as_it_came() {
+    fn unknown_values_from_newer_coordinator_round_trip() {
         let read = |text: &str| serde_json::from_str::<Open<CredentialState>>(text).expect("any value is taken");
         let known = read("\"active\"");
         assert_eq!((known.to_string().as_str(), known == CredentialState::Active), ("active", true));

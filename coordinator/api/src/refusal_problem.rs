@@ -101,7 +101,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn holders_and_vendors_are_told_what_to_do() {
+    fn refusals_tell_holders_or_vendors_what_to_do() {
         let table = [
             (
                 Refusal::SeqUsed,

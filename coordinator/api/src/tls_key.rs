@@ -33,7 +33,7 @@ mod tests {
     const PKCS8: &[u8] = b"\x30\x2e\x02\x01\x00\x30\x05\x06\x03\x2b\x65\x70\x04\x22\x04\x20";
 
     #[test]
-    fn a_key_is_read_however_it_was_saved_and_what_is_none_is_named() {
+    fn key_is_read_in_any_saved_format() {
         let der = [PKCS8, &[7; 32]].concat();
         let pem = pem::encode(&pem::Pem::new("PRIVATE KEY", der.clone()));
         let marked = format!("\u{feff}{pem}");

@@ -38,7 +38,7 @@ const fn called(id: &'static [u8], label: &'static str) -> KeyNames<'static> {
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info() {
+fn rsa_card_signs_digest_info_with_raw_mechanism() {
     with_softhsm(|hsm| {
         let (_, session) = softhsm::must_make_card(hsm, "JPKI");
         let key = must_make_rsa(&session, 1, 2048);
@@ -60,7 +60,7 @@ fn an_rsa_card_signs_with_the_bare_mechanism_and_our_digest_info() {
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn a_p384_card_signs_raw_r_and_s() {
+fn p384_card_returns_raw_signature() {
     with_softhsm(|hsm| {
         let (session, key) = must_make_p384_card(hsm);
         drop(session);
@@ -74,7 +74,7 @@ fn a_p384_card_signs_raw_r_and_s() {
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one() {
+fn wrong_pin_is_counted_even_after_correct_one() {
     with_softhsm(|hsm| {
         let (session, _) = must_make_p384_card(hsm);
         // The session stays open and logged in: another user of the same token in this process must not lend its login.
@@ -91,7 +91,7 @@ fn a_wrong_pin_is_refused_and_counted_even_right_after_a_right_one() {
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn an_officers_key_stays_on_its_token_and_its_pin_reaches_no_other() {
+fn officer_pin_reaches_only_own_token() {
     with_softhsm(|hsm| {
         hsm.must_make_token("desk");
         let other = hsm.must_make_token("other");
@@ -142,7 +142,7 @@ fn a_pin_too_short_for_the_token_is_not_tried() {
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn absent_modules_tokens_and_objects_are_named() {
+fn missing_module_token_or_object_is_named() {
     with_softhsm(|hsm| {
         let readers = readers(&hsm.module).unwrap();
         assert!(readers.iter().any(|name| name.contains("SoftHSM")), "a reader without a card is seen");
@@ -328,7 +328,7 @@ fn of_several_certificates_the_one_that_logs_in_is_taken() {
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn a_module_that_tells_little_will_do_and_gets_the_pin_once() {
+fn minimal_module_gets_pin_once_per_signature() {
     with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         let module = softhsm::odd_module(&hsm.module, directory.path());
@@ -349,7 +349,7 @@ fn a_module_that_tells_little_will_do_and_gets_the_pin_once() {
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn a_signature_key_is_found_on_its_own_token_and_its_hidden_certificate_is_read() {
+fn signature_key_is_found_with_hidden_certificate() {
     with_softhsm(|hsm| {
         let options = Pkcs11Options { token: None, ..softhsm::options(hsm, "") };
         let (_, session) = softhsm::must_make_card(hsm, "JPKI (User Authentication PIN)");

@@ -280,7 +280,7 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
 }
 
 #[test]
-fn a_genesis_is_signed_by_every_officer_once_and_only_by_them() {
+fn genesis_takes_one_signature_per_listed_officer() {
     let desk = Desk::new();
     desk.found(Desk::new_officer);
     desk.refuses("genesis check genesis.toml", 1, "officer op-1 has not signed");
@@ -444,7 +444,7 @@ fn an_import_warns_of_a_copy_of_the_key_that_others_can_read() {
 }
 
 #[test]
-fn a_list_of_holders_is_shown_before_anybody_approves_and_split_where_it_is_long() {
+fn holder_list_is_shown_before_approval() {
     let desk = Desk::founded();
     let lines =
         |count: usize| (1..=count).map(|number| format!("h-{number};Holder {number};{number}\r\n")).collect::<String>();
@@ -471,7 +471,7 @@ fn a_list_of_holders_is_shown_before_anybody_approves_and_split_where_it_is_long
 }
 
 #[test]
-fn retention_orders_say_what_they_erase_and_wrong_arguments_write_none() {
+fn retention_orders_state_what_they_erase() {
     let desk = Desk::founded();
     let order = |words: &str| format!("audit {words} --genesis genesis.toml --order-out order.json");
     desk.refuses(&order("retention --log-years 5 --card-years 7"), 2, "longer than the audit log");
@@ -487,7 +487,7 @@ fn retention_orders_say_what_they_erase_and_wrong_arguments_write_none() {
 }
 
 #[test]
-fn json_output_is_json_and_nothing_else() {
+fn json_output_contains_only_json() {
     let desk = Desk::founded();
     for words in [
         "genesis check genesis.toml --json",
@@ -503,7 +503,7 @@ fn json_output_is_json_and_nothing_else() {
 }
 
 #[test]
-fn a_closed_pipe_keeps_the_exit_code_and_a_full_disk_is_reported() {
+fn closed_pipe_is_tolerated_but_full_disk_reported() {
     let desk = Desk::founded();
     let run = |words: &str, output: std::process::Stdio| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
@@ -571,7 +571,7 @@ fn a_prescription_that_is_cut_off_is_refused_before_the_session_is_read() {
 }
 
 #[test]
-fn a_trial_card_is_made_shown_and_locks() {
+fn trial_card_lifecycle_ends_in_lockout() {
     let desk = Desk::founded();
     desk.write_secret("pin", "4711");
     desk.write_secret("wrong-pin", "0000");
@@ -604,7 +604,7 @@ fn a_trial_card_is_made_shown_and_locks() {
 }
 
 #[test]
-fn a_role_without_a_spare_officer_is_named_to_founders_and_before_each_change_that_leaves_it_so() {
+fn role_without_reserve_officer_gets_warning() {
     const FINAL: &str =
         "security officer has no reserve: 2 officers have it, and some orders need 2. If one key is lost, no officer";
     let desk = Desk::founded();
@@ -647,7 +647,7 @@ fn a_role_without_a_spare_officer_is_named_to_founders_and_before_each_change_th
 }
 
 #[test]
-fn names_of_files_and_arguments_reach_the_terminal_as_text() {
+fn names_are_escaped_in_terminal_output() {
     const NAME: &str = "a\u{1b}[2K\u{9b}\u{202e}";
     let desk = Desk::new();
     desk.must("trial-ca new --kind jpki --dir jpki");
@@ -682,7 +682,7 @@ fn signing_by_the_agent_ignores_the_variables_of_the_desk() {
 }
 
 #[test]
-fn the_environments_proxy_is_used_and_a_setting_takes_its_place() {
+fn proxy_comes_from_environment_or_setting() {
     use std::io::{BufRead as _, BufReader};
 
     let desk = Desk::new();
@@ -714,7 +714,7 @@ fn the_environments_proxy_is_used_and_a_setting_takes_its_place() {
 }
 
 #[test]
-fn a_key_is_rsa_and_generated_at_the_sites_unless_asked_otherwise() {
+fn default_key_is_rsa_generated_at_sites() {
     let desk = Desk::founded();
     let enrol = "credential enrol --holder dr-1 --common-name A --serial-number 1 --genesis genesis.toml --order-out";
     for (file, more, bits) in [("a", "", 2048), ("b", "--at-sites", 2048), ("c", "--suite rsa-3072", 3072)] {

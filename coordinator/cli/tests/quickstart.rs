@@ -110,7 +110,7 @@ fn must_start(directory: &Path) -> Guarded {
 }
 
 #[test]
-fn every_promise_of_quickstart_comes_true_for_a_document_of_ones_own_with_the_default_sites() {
+fn every_promise_of_quickstart_holds() {
     let _alone = alone();
     let directory = warifu_testkit::cluster_directory().unwrap();
     let signed = directory.path().join("signed.xml");
@@ -238,7 +238,7 @@ fn the_jdk_agrees(place: &Path) {
 
 #[test]
 #[ignore = "needs curl, Python, the JDK and a release run"]
-fn a_cluster_stays_when_its_outage_went_wrong_and_every_command_that_is_printed_works_as_it_is_printed() {
+fn printed_commands_work_on_cluster_kept_after_failed_outage() {
     let _alone = alone();
     let directory = warifu_testkit::cluster_directory().unwrap();
     // With what a shell would take for something else.
@@ -375,7 +375,7 @@ fn no_process_outlives_a_parent_that_is_killed() {
 }
 
 #[test]
-fn an_interrupt_ends_every_process_and_fails() {
+fn interrupt_ends_every_process_with_failure() {
     let directory = warifu_testkit::cluster_directory().unwrap();
     let mut parent = must_start(directory.path());
     interrupt(parent.child());

@@ -60,7 +60,7 @@ pub(crate) fn must_run(script: &str, with: With) {
 
 #[test]
 #[ignore = "needs bash, xz and jq"]
-fn the_first_releases_cluster_opens_is_converted_and_takes_a_new_store() {
+fn first_release_cluster_converts_then_takes_new_store() {
     must_run("open-d61ce2c", With::Nothing);
 }
 
@@ -78,31 +78,31 @@ fn the_third_releases_cluster_opens() {
 
 #[test]
 #[ignore = "needs bash, xz, jq, curl and libfaketime"]
-fn the_fourth_releases_cluster_opens_is_converted_and_is_recovered() {
+fn fourth_release_cluster_converts_then_recovers() {
     must_run("open-51cd4c6", With::Nothing);
 }
 
 #[test]
 #[ignore = "needs bash, xz, jq, curl and libfaketime"]
-fn the_fifth_releases_strict_cluster_opens_and_is_recovered() {
+fn fifth_release_strict_cluster_recovers() {
     must_run("open-6e432e56", With::Nothing);
 }
 
 #[test]
 #[ignore = "needs bash, xz, jq and libfaketime"]
-fn the_fifth_releases_legacy_and_converted_clusters_open_and_import_a_key() {
+fn fifth_release_legacy_or_converted_cluster_imports_key() {
     must_run("open-6e432e56-legacy", With::Nothing);
 }
 
 #[test]
 #[ignore = "needs bash, xz and jq"]
-fn an_old_log_jumps_through_crashes_and_without_a_dead_site_which_catches_up_later() {
+fn old_log_upgrades_despite_crashes_or_dead_site() {
     must_run("jump-d61ce2c", With::Nothing);
 }
 
 #[test]
 #[ignore = "needs WARIFU_RELEASED and a release run"]
-fn nodes_of_the_last_release_in_an_old_log_never_get_the_jump_and_join_once_upgraded() {
+fn last_release_nodes_join_version_jump_only_once_upgraded() {
     must_run("jump-51cd4c6", With::LastRelease);
 }
 
@@ -121,12 +121,12 @@ fn the_third_releases_open_application_gets_a_generated_key_once_converted() {
 
 #[test]
 #[ignore = "needs WARIFU_RELEASED and a release run"]
-fn the_fourth_releases_cluster_is_converted_under_load_finishes_an_accepted_application_and_stays_strict() {
+fn fourth_release_cluster_converts_under_load() {
     must_run("convert-51cd4c6", With::LastRelease);
 }
 
 #[test]
 #[ignore = "needs bash, xz, jq, libfaketime and a release run"]
-fn the_fifth_releases_legacy_and_converted_clusters_generate_keys() {
+fn fifth_release_legacy_or_converted_cluster_generates_keys() {
     must_run("open-6e432e56-legacy", With::Generation);
 }

@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn each_commitment_is_given_out_once_and_the_oldest_first() {
+    fn commitments_are_used_once_oldest_first() {
         let mut pool = Pool::default();
         pool.add(MonotonicMillis(0), must_make(3, 1));
         // A node that sends a nonce again cannot make it be used twice.
@@ -234,7 +234,7 @@ mod tests {
     }
 
     #[test]
-    fn the_pool_grows_with_demand_and_shrinks_to_what_is_spare() {
+    fn pool_size_follows_demand() {
         let mut pool = Pool::default();
         assert_eq!(pool.ask(SPARE_COMMITMENTS, MonotonicMillis(0)), SPARE_COMMITMENTS);
         assert_eq!(pool.ask(SPARE_COMMITMENTS, MonotonicMillis(0)), 0, "what is expected is not asked for twice");
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_call_that_is_made_anyway_brings_the_few_that_are_worth_none_of_their_own() {
+    fn small_top_up_rides_on_existing_call() {
         let (mut pool, now) = (Pool::default(), MonotonicMillis(0));
         pool.add(now, must_make(13, 1));
         assert_eq!((pool.is_low(16, now), pool.ask(16, now)), (false, 0));

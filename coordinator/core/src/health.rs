@@ -167,7 +167,7 @@ mod tests {
     const NOW: MonotonicMillis = MonotonicMillis(1_000);
 
     #[test]
-    fn the_pause_after_failures_doubles_up_to_its_bound_and_ends_with_an_answer() {
+    fn backoff_doubles_to_bound_until_answer() {
         let mut health = Health::default();
         health.call_failed(1, NOW);
         assert!(!health.may_sign(NOW.plus(BACKOFF_MILLIS_MIN - 1)));
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_was_away_is_measured_anew_and_not_left_out_for_its_slow_return() {
+    fn returning_node_latency_is_measured_anew() {
         let mut health = Health::default();
         health.call_answered(1, 1_000);
         health.call_failed(1, NOW);
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_was_slow_once_is_soon_expected_to_be_as_fast_as_it_says_how_it_is() {
+    fn fast_status_answers_offset_one_slow_call() {
         let mut health = Health::default();
         health.call_answered(1, 1_000_000);
         health.status_answered(10_000);
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn who_was_late_with_a_proof_once_is_soon_back_and_who_always_is_is_left_out_ever_longer() {
+    fn repeatedly_late_proofs_lengthen_exclusion() {
         let (mut health, mut now) = (Health::default(), NOW.plus(EXCLUSION_MILLIS));
         let mut excluded = || {
             health.exclude_unproved(now);

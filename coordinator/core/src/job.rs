@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_job_asks_for_the_bytes_that_it_renders_under_the_certificate_that_it_names() {
+    fn job_requests_bytes_rendered_under_its_certificate() {
         let DocumentJob { job, rendered } =
             Job::document(must_request(64), b"certificate", Epoch(1), must_key()).expect("renders");
         assert_eq!(job.message, rendered.signed_info);

@@ -29,7 +29,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_view_is_read_anew_after_a_while_when_a_node_has_come_that_is_none_of_its_holders() {
+    fn view_expires_when_node_without_share_joins() {
         let node = |number| NodeId::new(number).expect("a node id");
         let share_nodes: BTreeSet<NodeId> = [1, 2, 3].map(node).into();
         for (late, is_short) in [(LACKING_VIEW_LIFE_MILLIS, false), (LACKING_VIEW_LIFE_MILLIS_MIN, true)] {

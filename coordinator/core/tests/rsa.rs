@@ -129,7 +129,7 @@ fn sign(fleet: &mut Fleet, state: &[u8], answer: impl Fn(u8, &SignItem) -> Optio
 }
 
 #[test]
-fn the_fastest_site_lies_and_is_left_out_for_this_document_and_the_next() {
+fn lying_fastest_site_stays_excluded_for_next_document() {
     let table = [
         (Lie::Proves, NodeNote::Culprit),
         (Lie::Refuses, NodeNote::Unproved),
@@ -156,7 +156,7 @@ fn the_fastest_site_lies_and_is_left_out_for_this_document_and_the_next() {
 }
 
 #[test]
-fn a_liar_that_refuses_its_proof_does_not_hide_behind_one_whose_proof_is_wrong() {
+fn liar_refusing_proof_cannot_hide_behind_wrong_proof() {
     let mut fleet = fleet();
     (0..40).for_each(|_| fleet.call_answered(node(4), 1, 100, START));
     let run = sign(&mut fleet, &DEALT.0.encode(), |site, item| match site {
@@ -226,7 +226,7 @@ fn a_session_that_ends_before_the_proofs_gets_no_site_excluded() {
 }
 
 #[test]
-fn shares_that_do_not_make_up_the_key_raise_an_alarm_and_get_no_site_excluded() {
+fn inconsistent_shares_raise_alarm_without_exclusion() {
     // The public part of the exponent ends where the marks begin.
     let mut state = DEALT.0.encode();
     let marks = state.len() - 32 * DEALT.0.members().share_sets().len();

@@ -68,7 +68,7 @@ fn held_back(world: &World) -> BTreeSet<NodeId> {
 }
 
 #[test]
-fn the_documents_of_a_call_share_one_set_whose_frames_wait_for_the_last_of_them() {
+fn documents_of_one_call_share_one_signer_set() {
     let mut world = announced(10);
     let set = distinct(&world.must_launch(9));
     assert_eq!((set.len(), held_back(&world)), (3, set.clone()));
@@ -120,7 +120,7 @@ fn a_shared_set_does_without_a_node_that_is_no_longer_well() {
 }
 
 #[test]
-fn a_node_that_was_slow_once_is_given_work_again_soon_after_it_says_how_it_is() {
+fn once_slow_node_regains_work_after_status_answer() {
     let mut world = World::new(5, 3, 1, 2);
     (1..=4).for_each(|number| world.fleet.call_answered(node(number), 0, 3_000, MonotonicMillis(0)));
     world.fleet.call_answered(node(5), 0, 1_000_000, MonotonicMillis(0));
@@ -135,7 +135,7 @@ fn a_node_that_was_slow_once_is_given_work_again_soon_after_it_says_how_it_is() 
 }
 
 #[test]
-fn a_node_that_gives_a_false_share_is_named_and_left_out_and_another_set_signs() {
+fn node_giving_false_share_is_blamed_then_replaced() {
     for behaviour in [Behaviour::FalseShare, Behaviour::Garbage, Behaviour::FalseCommitments] {
         let mut world = World::new(5, 3, 1, 3);
         world.behave(2, behaviour);
@@ -158,7 +158,7 @@ fn a_node_that_gives_a_false_share_is_named_and_left_out_and_another_set_signs()
 }
 
 #[test]
-fn signers_that_answer_others_are_busy_and_waited_for_but_not_for_ever() {
+fn busy_signers_get_bounded_wait() {
     let signed = |answers_others: bool, behaviour: Behaviour| {
         let mut world = World::new(7, 3, 1, 8);
         world.all_behave(1..=7, &behaviour);
@@ -210,7 +210,7 @@ fn two_liars_of_five_are_both_named() {
 }
 
 #[test]
-fn when_every_signer_seems_to_lie_nobody_is_blamed_and_the_view_counts_as_stale() {
+fn all_signers_failing_means_stale_view_not_blame() {
     let mut world = World::new(3, 2, 0, 5);
     world.key = World::new(3, 2, 0, 6).key;
     assert_eq!(world.sign(), Err(SignFailure::ViewStale));
@@ -218,7 +218,7 @@ fn when_every_signer_seems_to_lie_nobody_is_blamed_and_the_view_counts_as_stale(
 }
 
 #[test]
-fn a_node_that_dies_while_answers_are_expected_late_costs_no_document_a_second() {
+fn node_death_amid_slow_answers_delays_under_a_second() {
     let mut world = World::new(5, 3, 1, 7);
     for number in 1..=5 {
         world.fleet.call_answered(node(number), 1, 5_000_000, MonotonicMillis(0));
@@ -235,7 +235,7 @@ fn a_node_that_dies_while_answers_are_expected_late_costs_no_document_a_second()
 }
 
 #[test]
-fn a_slow_node_is_hedged_with_a_set_without_it_and_avoided_afterwards() {
+fn slow_node_is_hedged_then_avoided() {
     let mut world = World::new(5, 3, 1, 7);
     world.behave(1, Behaviour::Silent);
     let mut hedged = 0;
@@ -280,7 +280,7 @@ fn a_hedge_that_fails_is_replaced_while_the_slow_set_is_still_out() {
 }
 
 #[test]
-fn fewer_than_t_nodes_fail_at_the_deadline_and_say_so() {
+fn too_few_nodes_fail_at_deadline() {
     let mut world = World::new(5, 3, 1, 9);
     world.all_behave(1..=3, &Behaviour::Down);
     let before = world.now;
@@ -291,7 +291,7 @@ fn fewer_than_t_nodes_fail_at_the_deadline_and_say_so() {
 }
 
 #[test]
-fn a_restarted_node_gives_fresh_commitments_and_signs() {
+fn restarted_node_signs_with_fresh_commitments() {
     let mut world = World::new(3, 2, 0, 10);
     world.all_behave(1..=3, &Behaviour::Forgets(1));
     let signed = world.must_sign();
@@ -320,7 +320,7 @@ fn nodes_that_are_behind_or_busy_or_unconfirmed_are_replaced() {
 }
 
 #[test]
-fn a_leader_whose_clock_is_ahead_of_all_others_costs_documents_that_much_and_no_more() {
+fn fast_leader_clock_delays_documents_only_by_its_offset() {
     for (seed, ahead) in (0..).zip([5, 50, 300, LOG_AHEAD_MILLIS_MAX]) {
         let mut world = World::new(5, 3, 1, seed);
         for _ in 0..4 {
@@ -414,7 +414,7 @@ fn a_moved_certificate_makes_the_view_stale() {
 }
 
 #[test]
-fn with_sites_on_both_sides_of_a_switch_the_old_key_signs_or_the_view_is_read_again_and_nobody_is_blamed() {
+fn signing_during_key_switch_blames_nobody() {
     for (down, switched) in (0..=2).flat_map(|down| (1..=3).map(move |switched| (down, switched))) {
         let mut world = World::new(5, 3, 1, 14);
         let before = world.now;
@@ -442,7 +442,7 @@ fn must_be_stale_at_once(world: &mut World) {
 }
 
 #[test]
-fn a_view_is_stale_at_once_when_too_few_of_its_holders_are_left_that_do_not_contradict_it() {
+fn view_is_stale_when_too_few_nodes_agree() {
     for seed in 0..10 {
         let mut world = World::new(5, 3, 1, seed);
         // Refreshed since: the epoch is over, and the fifth site, which lacked its share before, is none of the view's
@@ -454,7 +454,7 @@ fn a_view_is_stale_at_once_when_too_few_of_its_holders_are_left_that_do_not_cont
 }
 
 #[test]
-fn a_view_is_stale_at_once_when_a_holder_by_it_has_left_the_cluster_and_another_contradicts_it() {
+fn view_is_stale_on_contradiction_after_node_removal() {
     for seed in 0..10 {
         let mut world = World::new(5, 3, 1, seed);
         // The fourth site was removed, and the keys were refreshed among the others; the fifth and the second have not
@@ -467,7 +467,7 @@ fn a_view_is_stale_at_once_when_a_holder_by_it_has_left_the_cluster_and_another_
 }
 
 #[test]
-fn a_view_that_an_honest_node_contradicts_is_stale_when_the_others_cannot_be_asked() {
+fn view_is_stale_on_contradiction_with_others_unreachable() {
     for seed in 0..10 {
         let mut world = World::new(5, 3, 1, seed);
         world.behave(4, Behaviour::Down);
@@ -477,7 +477,7 @@ fn a_view_that_an_honest_node_contradicts_is_stale_when_the_others_cannot_be_ask
 }
 
 #[test]
-fn the_rest_of_a_set_is_heard_when_one_of_it_contradicts_the_view_and_there_is_no_other_set() {
+fn only_signer_set_is_heard_out_after_contradiction() {
     for seed in 0..10 {
         let mut world = World::new(5, 4, 1, seed);
         world.fleet.note(node(5), world.now, NodeNote::Culprit);

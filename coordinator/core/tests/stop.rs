@@ -59,7 +59,7 @@ fn missing(progress: &StopProgress) -> Vec<u8> {
 }
 
 #[test]
-fn a_stop_drains_from_the_receipt_that_completes_the_quorum_and_is_done_a_nonces_life_later() {
+fn stop_is_done_one_nonce_life_after_quorum() {
     let mut progress = StopProgress::new(rules(), suspend()).unwrap();
     assert_eq!(progress.quorum().needed(), 4);
     for (number, at) in [(1, 0), (2, 10), (5, 20)] {
@@ -78,7 +78,7 @@ fn a_stop_drains_from_the_receipt_that_completes_the_quorum_and_is_done_a_nonces
 }
 
 #[test]
-fn a_coordinator_that_hears_of_an_old_stop_does_not_wait_again_and_a_receipt_from_the_future_delays_nothing() {
+fn old_stop_or_future_receipt_adds_no_wait() {
     let mut progress = StopProgress::new(rules(), suspend()).unwrap();
     let long_ago = NOW.minus(NONCE_LIFE_MILLIS + SKEW);
     for number in [1, 2, 3] {
@@ -95,7 +95,7 @@ fn a_coordinator_that_hears_of_an_old_stop_does_not_wait_again_and_a_receipt_fro
 }
 
 #[test]
-fn only_receipts_of_the_roster_for_this_very_stop_count_and_each_once() {
+fn only_matching_roster_receipts_count_once() {
     let mut progress = StopProgress::new(rules(), suspend()).unwrap();
     let other = stop(2, OrderCommand::Suspend { credential: CREDENTIAL });
     let table: Vec<(&str, u8, StopAnswer)> = vec![
@@ -135,7 +135,7 @@ fn only_receipts_of_the_roster_for_this_very_stop_count_and_each_once() {
 }
 
 #[test]
-fn a_stop_is_refused_when_so_many_nodes_refuse_that_the_rest_cannot_complete_it() {
+fn stop_is_refused_when_quorum_is_impossible() {
     let mut progress = StopProgress::new(rules(), suspend()).unwrap();
     let refusal = Refusal::OrderReplayed;
     progress.answered(NOW, node(1), StopAnswer::Refused(refusal.clone()));

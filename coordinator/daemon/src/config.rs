@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn only_clients_and_the_log_filter_change_without_a_restart() {
+    fn reload_changes_only_clients_or_log_filter() {
         let needs_restart = |text: String| {
             Config::from_toml(MINIMAL).expect("valid").needs_restart_for(Config::from_toml(&text).expect("valid"))
         };

@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_root_and_the_coordinators_own_user_may_drain_it() {
+    fn only_root_or_own_user_may_drain() {
         assert_eq!([0, 997, 1000].map(|client| check_users(client, 997).is_ok()), [true, true, false]);
     }
 }

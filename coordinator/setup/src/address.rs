@@ -126,7 +126,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn an_accepted_address_reads_back_and_has_only_plain_characters(text in r"(\PC{0,3}|[a-cF0-9.:_\[\]-]{1,12}):[0-9]{1,5}") {
+        fn accepted_address_round_trips_with_plain_characters(text in r"(\PC{0,3}|[a-cF0-9.:_\[\]-]{1,12}):[0-9]{1,5}") {
             if let Ok(address) = text.parse::<Address>() {
                 prop_assert!(address.host().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte)));
                 prop_assert_eq!(address.to_string().parse(), Ok(address));

@@ -143,7 +143,7 @@ fn between(start: &str, end: &str) -> &'static str {
 }
 
 #[test]
-fn the_first_run_gives_configurations_targets_and_checklists() {
+fn first_run_writes_deployment_files() {
     let organiser = Organiser::new();
     let report = organiser.run().expect("the sample is valid");
     assert_eq!((report.stage, report.cluster, report.missing_entries.len()), (Stage::AwaitingEntries, None, 23));
@@ -187,7 +187,7 @@ fn metrics_are_served_only_at_the_ip_address_that_the_file_names() {
 }
 
 #[test]
-fn the_genesis_is_written_once_and_handed_out_when_every_officer_has_signed() {
+fn genesis_is_distributed_once_all_officers_sign() {
     let organiser = Organiser::with_entries(EXAMPLE);
     let drafted = organiser.run().expect("the second run");
     assert_eq!((drafted.stage, drafted.missing_signatures), (Stage::AwaitingSignatures, OFFICERS.map(name).into()));
@@ -209,7 +209,7 @@ fn the_genesis_is_written_once_and_handed_out_when_every_officer_has_signed() {
 }
 
 #[test]
-fn a_wrong_set_up_file_is_refused_with_field_and_remedy_before_anything_is_written() {
+fn invalid_setup_file_is_refused_before_writing() {
     let (sites, operators) = (between("3 = {", "\n# Clients"), between("op-2 =", "so-1"));
     let (coordinator, jpki) = (between("coordinator-1 = ", "\n\n"), between("[cas.jpki]", "# The settings"));
     let rows = [
@@ -282,7 +282,7 @@ fn a_wrong_set_up_file_is_refused_with_field_and_remedy_before_anything_is_writt
 }
 
 #[test]
-fn no_cluster_is_founded_with_an_expired_ca_a_shared_host_or_no_security_officer_in_reserve() {
+fn unsafe_cluster_setup_is_refused() {
     for (old, new, words) in [
         ("jpki-auth-ca.pem", "old.pem", "it expired at "),
         ("so-3 = \"security-officer\"", "", "security officer has no reserve"),

@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn backup_gets_each_proof_and_no_later_damage() -> Result<(), Box<dyn std::error::Error>> {
+    fn backup_copies_proofs_but_not_later_damage() -> Result<(), Box<dyn std::error::Error>> {
         let proofs = |reply| if let CeremonyReply::OriginProofs(proofs) = reply { proofs } else { Vec::new() };
         let proof = warifu_testkit::golden().into_iter().flat_map(proofs).next().ok_or("a sample")?;
         let (directory, cluster) = (tempfile::tempdir()?, proof.order.body.cluster);

@@ -201,7 +201,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_snapshot_is_vouched_for_by_t_others_and_forged_when_more_than_may_lie_contradict_it() {
+    fn snapshot_verdict_follows_vouching_thresholds() {
         let (cluster, other) = (cluster(), Sha256::new([2; 32]));
         let mark = |number: u8, index, mark| identity(number).sign(StateMark { index, mark });
         let id = |number| NodeId::new(number).unwrap();

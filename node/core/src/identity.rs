@@ -76,7 +76,7 @@ mod tests {
     use warifu_protocol::{Checkpoint, Sha256};
 
     #[test]
-    fn a_statement_verifies_for_its_cluster_node_and_body_only() {
+    fn statement_verifies_only_in_its_context() {
         let cluster = ClusterId::new([7; 32]);
         let node = NodeId::new(3).expect("3 is a node id");
         let identity = NodeIdentity::new(node, cluster, SigningKey::from_bytes(&[9; 32]));

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ports_are_distinct_free_and_reserved() {
+    fn reserved_ports_are_free_without_duplicates() {
         let found = BTreeSet::from_iter((0..2 * BLOCK).map(|_| free_address().expect("a free port")));
         assert_eq!(found.len(), usize::from(2 * BLOCK));
         for address in found {

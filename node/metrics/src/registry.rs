@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn every_daemon_reports_its_build_and_its_process() {
+    fn every_daemon_reports_build_with_process_metrics() {
         let page = Registry::new("test").render(|| {});
         let value = |start: &str| page.lines().find(|line| line.starts_with(start))?.rsplit(' ').next()?.parse().ok();
         assert!(page.contains(concat!("version=\"", env!("CARGO_PKG_VERSION"), "\"} 1\n")), "{page}");

@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_of_every_length_are_ordered_and_written_in_decimal() {
+    fn numbers_of_any_length_order_numerically() {
         let long = CrlNumber::new(&[0x7a; 20]).expect("20 octets");
         let nine = CrlNumber::new(&[1, 0, 0, 0, 0, 0, 0, 0, 0]).expect("9 octets");
         assert!(CrlNumber::from(u64::MAX) < nine && nine < long && CrlNumber::from(0) < CrlNumber::from(1));

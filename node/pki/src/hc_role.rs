@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn the_real_encoding_is_read_and_written() {
+    fn real_encoding_round_trips() {
         assert_eq!(
             parse_hc_roles(&physician()).unwrap(),
             HcRoles { licences: vec!["Medical Doctor".to_owned()], has_more: false }
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn every_truncation_and_trailing_byte_is_refused() {
+    fn truncation_or_trailing_byte_is_refused() {
         let whole = physician();
         for len in 0..whole.len() {
             assert!(parse_hc_roles(&whole[..len]).is_err(), "{len} bytes");
@@ -273,7 +273,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_hpki_table_gives_licences_and_others_may_stand_beside_it() {
+    fn only_hpki_table_grants_licences() {
         const HPKI: &str = "1.2.392.100495.1.6.1.1";
         const OTHER: &str = "1.2.392.100495.1.6.1.2";
         const UTF8: u8 = 0x0c;
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn roles_are_bounded_in_number_and_length() {
+    fn role_limits_are_enforced() {
         let many = vec!["Dentist"; ROLES_MAX + 1];
         assert_eq!(encode_hc_roles(&many), Err(HcRoleError::TooMany));
         let actors: Vec<Any> = many.iter().map(|role| encode_actor(role).unwrap()).collect();

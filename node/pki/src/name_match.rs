@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn case_width_and_insignificant_space_do_not_matter_and_all_else_does() {
+    fn matching_ignores_only_case_width_or_insignificant_space() {
         for (one, other) in [
             ("Trial  CA", "trial ca"),
             (" CA ", "CA"),

@@ -92,7 +92,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn serials_are_positive_and_at_most_twenty_bytes() {
+    fn serial_must_be_positive_within_twenty_bytes() {
         for (content, holds) in [
             (&[1_u8][..], true),
             (&[0x01, 0x5e], true),

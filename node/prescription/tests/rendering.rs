@@ -65,7 +65,7 @@ fn each_part_of_the_embedded_element_canonicalizes_to_the_rendered_bytes() {
 }
 
 #[test]
-fn signed_info_names_the_digests_of_the_parts_and_of_the_document() {
+fn signed_info_lists_every_digest() {
     let rendered = must_render(DocumentKind::Prescription);
     let signed_info = String::from_utf8(rendered.signed_info.clone()).unwrap();
     for digest in [BASE64.encode([9; 32]), must_digest(&rendered.key_info), must_digest(&rendered.signed_properties)] {
@@ -146,7 +146,7 @@ fn the_signed_bytes_are_frozen() {
 }
 
 #[test]
-fn equal_fields_render_equal_bytes_and_each_field_changes_them() {
+fn rendering_is_deterministic_in_every_field() {
     let base = fields(DocumentKind::Prescription);
     assert_eq!(render(&base), render(&base));
     let variants = [
@@ -162,7 +162,7 @@ fn equal_fields_render_equal_bytes_and_each_field_changes_them() {
 }
 
 #[test]
-fn ids_of_a_prescription_and_its_dispensing_never_meet() {
+fn prescription_ids_never_collide_with_dispensing_ids() {
     let all = KINDS.map(|kind| {
         let ids = must_render(kind).ids;
         vec![

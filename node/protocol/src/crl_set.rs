@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn pieces_hold_whole_lists_and_large_ones_have_their_own_whatever_the_order() {
+    fn packing_splits_only_large_lists_in_any_order() {
         let sizes = [1, 20_000, CRL_SET_PIECE_BYTES * 2 + 9, 30_000, 50_000, CRL_SET_PIECE_BYTES - 12, 17_000, 5];
         let lists: Vec<Vec<u8>> = sizes.iter().zip(0..).map(|(size, fill)| object(fill, *size)).collect();
         let set = CrlSet::pack(lists.iter().map(Vec::as_slice));

@@ -238,7 +238,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_follows_a_busy_log_slowly_lags_all_the_time_and_one_that_keeps_up_never() {
+    fn only_slow_follower_of_busy_log_lags() {
         let (mut slow, mut quick) = (LagMeter::default(), LagMeter::default());
         for second in 1..1_000 {
             let (index, now) = (100 * second, 1_000 * second);

@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_that_was_seen_before_is_taken_again_and_what_is_none_is_refused_each_time() {
+    fn repeated_key_validation_gives_same_result() {
         let key = ed25519_dalek::SigningKey::from_bytes(&[7; 32]).verifying_key().to_bytes();
         let mut identity = [0; 32];
         identity[0] = 1;

@@ -197,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_packet_opens_for_its_recipient_and_context_alone() {
+    fn packet_opens_only_for_recipient_in_context() {
         let (key, other) = (SealingKey::generate().expect("a key"), SealingKey::generate().expect("a key"));
         let packet =
             seal_packet(key.public().as_slice(), b"context", b"thirty-two bytes of a share ....").expect("seals");

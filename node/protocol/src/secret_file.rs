@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_root_may_share_a_secret_and_only_for_reading_with_one_group() {
+    fn only_root_may_grant_group_read_access() {
         for (mode, owner, group) in [(0o600, 7, 7), (0o400, 0, 0), (0o440, 0, 7), (0o640, 0, 7)] {
             assert!(!is_exposed(mode, owner, group), "{mode:o} {owner}:{group}");
         }

@@ -339,7 +339,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_nodes_that_gave_no_receipt_and_those_that_lied_are_fewer_than_the_threshold() {
+    fn receipt_quorum_leaves_fewer_signers_than_threshold() {
         for (nodes, threshold, liars, needed) in
             [(3_usize, 2, 0, 3), (5, 3, 1, 4), (5, 3, 0, 4), (5, 3, 2, 5), (7, 4, 1, 5), (15, 8, 7, 15)]
         {

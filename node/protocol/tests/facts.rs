@@ -79,7 +79,7 @@ fn false_third_answer_makes_no_fact() {
 }
 
 #[test]
-fn the_certificates_of_a_query_are_bounded_in_number_and_size() {
+fn query_certificate_limits_are_enforced() {
     let is_answered = |count: usize, bytes: usize| {
         let one = RevocationQuery { certificate: Blob(vec![0; bytes]), issuer: SpkiHash::new([1; 32]) };
         FactQuery { questions: vec![Question::Revocation(one); count], ..query(1) }.is_within_limits()

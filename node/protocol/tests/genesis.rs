@@ -130,7 +130,7 @@ fn a_genesis_at_the_bounds_of_its_rules_is_accepted() {
 }
 
 #[test]
-fn a_genesis_holds_with_the_sound_signature_of_every_officer_and_of_nobody_else() {
+fn genesis_needs_valid_signatures_of_exactly_its_officers() {
     let bad = |officer| GenesisError::BadSignature { officer: name(officer) };
     let unsigned = |officer| GenesisError::Unsigned { officer: name(officer) };
     let table: [(&str, Change<GenesisDocument>, GenesisError); 9] = [

@@ -102,7 +102,7 @@ fn signed_in_audit_entry(entry: AuditEntry) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn what_is_logged_signed_and_sent_is_frozen() {
+fn encodings_match_frozen_samples() {
     let mut changed = Vec::new();
     for [of, frozen, json] in &golden_lines() {
         let seen = match of.as_str() {
@@ -170,7 +170,7 @@ fn the_samples_of_releases_never_change() {
 }
 
 #[test]
-fn every_kind_of_entry_order_and_message_has_a_sample() {
+fn every_encoded_kind_has_sample() {
     assert_each_variant::<Command>(golden::<LogEntry>(), "/command");
     assert_each_variant::<OrderCommand>(orders(), "/body/order");
     assert_each_variant::<AuditEvent>(golden::<AuditEntry>(), "/event");
@@ -206,7 +206,7 @@ fn an_order_with_a_field_that_nobody_knows_is_refused_at_every_depth() {
 }
 
 #[test]
-fn an_entry_has_the_oldest_version_that_knows_its_command_and_is_read_in_no_older_one() {
+fn entry_uses_oldest_version_supporting_its_command() {
     for entry in golden::<LogEntry>() {
         assert_eq!(entry.command.since(), entry.version);
         let bytes = postcard::to_vec(&entry).unwrap();

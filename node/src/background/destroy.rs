@@ -257,7 +257,7 @@ mod tests {
     use crate::services::ceremony::inputs::share_status;
 
     #[test]
-    fn a_former_key_ends_alone_and_a_credential_with_all_its_keys() -> anyhow::Result<()> {
+    fn credential_destruction_covers_all_keys_unlike_former_key() -> anyhow::Result<()> {
         let (mut world, [holder, _]) = World::ready();
         let credential = holder.credential;
         let [second, third] = [0x4b, 0x4c].map(|byte| KeyHandle::new([byte; 16]));

@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_is_said_once_and_an_election_not_at_all() {
+    fn changes_are_reported_once_ignoring_brief_elections() {
         let (first, second) = (NodeId::new(1), NodeId::new(2));
         let looks = [None, None, None, None, first, first, None, first, None, None, None, second];
         let mut news = LeaderChanges::default();

@@ -74,7 +74,7 @@ mod tests {
     use crate::replicated::raft::LogPosition;
 
     #[test]
-    fn only_a_leader_that_is_up_to_date_and_still_a_member_changes_the_members() {
+    fn only_up_to_date_member_leader_changes_membership() {
         let member = RosterNode { address: String::new(), spki: SpkiHash::new([1; 32]), roster: Sha256::new([1; 32]) };
         let members = MembershipView { voters: vec![[node(1)].into()], nodes: [(node(1), member)].into() };
         let position = Some(LogPosition { term: 2, leader: 1, index: 9 });

@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_used_number_is_forgotten_only_a_day_after_its_session_by_the_time_of_the_log() {
+    fn used_numbers_are_kept_one_day_past_session() {
         let end = UnixMillis(1_800_000_000_000);
         for (log_time, expected) in [
             (UnixMillis(0), false),

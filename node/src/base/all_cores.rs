@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn threads_are_started_for_enough_work_and_free_cores_only() {
+    fn threads_start_only_for_enough_work_on_free_cores() {
         let threads = |items, micros, cores| threads_for(items, Duration::from_micros(micros), cores);
         assert_eq!([threads(8, 100, 8), threads(126, 100, 8), threads(3, 9_000, 8)], [1, 6, 3]);
         assert_eq!([threads(126, 3_000, 8), threads(126, 3_000, 0), threads(0, 3_000, 8)], [8, 1, 1]);

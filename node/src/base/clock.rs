@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_clock_that_jumps_alone_is_noticed_and_a_common_pause_is_not() {
+    fn clock_jump_is_detected_unlike_common_pause() {
         let look = ClockWatch { wall: 1_000_000, boot: 5_000, monotonic: 5_000 };
         let later = |wall, boot, monotonic| ClockWatch { wall, boot, monotonic };
         assert!(!look.disagrees(later(1_060_000, 65_000, 65_000)), "a minute passed on all");

@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_read_that_hangs_holds_up_nobody_and_starts_no_second_one() {
+    async fn hung_read_does_not_block_callers() {
         let (last, (release, hanging)) = (LastRead::default(), std::sync::mpsc::channel());
         let (short, long) = (Duration::from_millis(10), Duration::from_secs(60));
         assert_eq!(last.refresh(long, || 1).await, 1);

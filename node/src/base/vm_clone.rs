@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_uevent_that_is_changed_anywhere_or_cut_before_the_field_ends_does_not_say_it() {
+    fn corrupted_uevent_field_signals_no_new_generation() {
         let field = TOLD.windows(14).position(|window| window == b"NEW_VMGENID=1\0").expect("the field");
         for place in 0..TOLD.len() {
             assert_eq!(says_new_generation(&TOLD[..place]), place >= field + 14, "cut at {place}");

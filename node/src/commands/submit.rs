@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_submitted_stop_is_done_only_with_the_log_its_receipts_and_its_journals() {
+    fn submitted_stop_completes_only_with_all_confirmations() {
         let unknown = LogOutcome::Unknown { reason: "no leader".to_owned() };
         for (log, over_at, journals, expected, words) in [
             (LogOutcome::Applied, Some(UnixMillis(1)), 2, true, "journalled:"),

@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_read_back_and_never_overwritten_or_world_readable() {
+    fn saved_keys_stay_private_without_overwriting() {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let keys = dir.path().join("keys");
         let id = NodeId::new(1).expect("1 is a node id");

@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_is_made_only_with_a_journal_and_on_a_device_of_its_own() {
+    fn new_store_needs_journal_with_separate_device() {
         const WAIVER: &str = "allow_backups_on_data_disk = true";
         assert_eq!(refusal(["1", "2", "3", "3", "2"], ""), "");
         for (devices, says) in [

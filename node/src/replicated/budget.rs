@@ -183,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_peer_loses_trust_by_refused_entries_and_gains_it_back_slowly_and_nobody_else_does() {
+    fn refused_entries_temporarily_cost_only_their_sender_trust() {
         let (budgets, start) = (Budgets::default(), Instant::now());
         for _ in 0..REFUSED_BURST {
             assert!(budgets.admit(start, &"liar", 1).is_trusted);
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_sound_is_logged_whoever_brings_it_and_a_stop_even_when_the_bytes_are_spent() {
+    fn valid_stop_is_logged_despite_spent_budget() {
         let admission = |within_bytes, is_trusted| Admission { within_bytes, is_trusted };
         let tried = |is_refused, is_stop| DryRun { is_refused, is_stop };
         assert!(

@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_running_node_may_leave_only_if_t_and_a_majority_remain_and_a_silent_one_always() {
+    fn running_node_leaves_only_if_quorum_remains() {
         let founded = ClusterRecord::founded(&Officers::default().found(|_| ()));
         let table: [(usize, u8, &[u8], bool); 9] = [
             (3, 2, &[1, 2, 3], true),

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_replacement_needs_t_consents_even_where_the_registry_would_take_it_without() {
+    fn replacement_always_needs_t_consents() {
         let mut world = World::legacy_at(5);
         let store = StoreId::new([9; 16]);
         let order = world.order(OrderCommand::ReplaceStore { node: node_entry_of(node(5), 99), store });

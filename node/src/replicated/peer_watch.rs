@@ -202,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_node_is_unreachable_only_if_peers_answer_and_too_few_call() {
+    fn node_is_unreachable_if_too_few_live_peers_call() {
         let after = |comparisons, answering: &[u8], calling: &[u8]| {
             let peer =
                 |number: &u8| Peer { is_confirmed: true, node: node(*number), applied: 0, clock_offset_millis: 0 };
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_lags_from_when_it_first_lacked_an_entry_and_is_forgotten_when_it_leaves() {
+    fn peer_lag_counts_from_first_missing_entry() {
         let (watch, both) = (PeerWatch::default(), [node(2), node(3)]);
         let second = |applied| [Peer { is_confirmed: true, node: node(2), applied, clock_offset_millis: -40 }];
         let lags = |lag_millis| (node(2), Some(Comparison { lag_millis, clock_offset_millis: -40 }));

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leader_whose_entries_are_ahead_is_passed_over_for_a_while_and_no_other_is() {
+    fn leader_with_future_entries_is_temporarily_passed_over() {
         let stale = StaleEntries::default();
         let (fast, other) = (NodeId::new(2).expect("a node"), NodeId::new(3).expect("a node"));
         let start = Instant::now();
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn only_the_same_entry_again_and_again_counts() {
+    async fn only_repeated_refusal_of_same_entry_counts() {
         let stale = StaleEntries::default();
         let (leader, other) = (NodeId::new(2).expect("a node"), NodeId::new(3).expect("a node"));
         let start = Instant::now();
@@ -108,7 +108,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_leader_that_is_far_ahead_is_replaced_though_its_entries_are_taken_one_by_one() {
+    async fn leader_far_ahead_is_replaced_despite_progress() {
         // One a second, each of which waits for so many.
         for (waits, is_replaced) in [(2, false), (5, true)] {
             let (stale, leader, start) = (StaleEntries::default(), NodeId::new(2).expect("a node"), Instant::now());

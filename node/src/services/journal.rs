@@ -322,7 +322,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_changed_bit_and_no_cut_gives_a_line() {
+    fn corrupted_or_truncated_line_does_not_decode() {
         let line = JournalLine { number: 7, at: UnixMillis(9), entry: JournalEntry::Covers { point: 3, line: 5 } };
         let bytes = encode(&line);
         assert_eq!(decode(&bytes), Some(line));

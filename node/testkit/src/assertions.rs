@@ -61,7 +61,7 @@ macro_rules! ensure_lacks {
 #[cfg(test)]
 mod tests {
     #[test]
-    fn a_failure_names_its_place_its_reason_and_what_it_got() {
+    fn failure_message_has_full_context() {
         let check = |status: u16, page: &str| {
             ensure_eq!(status, 200, "a login");
             ensure_matches!(page.find('<'), None);

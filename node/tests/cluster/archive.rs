@@ -49,7 +49,7 @@ async fn logins(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Vec<(Logi
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn evidence_is_archived_fetched_after_a_snapshot_checked_and_erased_by_order() -> anyhow::Result<()> {
+async fn evidence_lifecycle_from_archiving_to_erasure() -> anyhow::Result<()> {
     let mut clinic = Clinic::open_with(KeyAlgorithm::Rsa, |config| {
         (config.raft.snapshot_entries, config.archive.segment_entries) = (8, 16)
     })

@@ -110,7 +110,7 @@ impl Sites {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_site_counts_only_while_its_saved_keys_files_and_journal_are_sound() -> anyhow::Result<()> {
+async fn site_counts_only_while_its_backup_is_intact() -> anyhow::Result<()> {
     let sites = Sites::start().await?;
     let port = sites.0.config(node_id(1)).listen.http.port();
     ensure_eq!(metric(port, "warifu_node_backup_missing").await?, 1);

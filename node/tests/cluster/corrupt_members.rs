@@ -51,7 +51,7 @@ pub(crate) fn changed(snapshot: &[u8], change: impl FnOnce(&mut BTreeMap<Vec<u8>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unknown_peer_and_a_peer_in_a_foreign_role_get_no_stream() -> anyhow::Result<()> {
+async fn unknown_or_wrong_role_peer_gets_no_stream() -> anyhow::Result<()> {
     let cluster = TestCluster::start(3, 2).await?;
     let status = postcard::to_vec(&OrderCall::Status)?;
     let stranger = client(&cluster, &TlsIdentity::generate()?)?;

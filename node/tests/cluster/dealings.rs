@@ -17,7 +17,7 @@ use crate::cluster::support::{TestCluster, node_id};
 const ORDER: OrderId = OrderId::new([1; 16]);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dealt_key_is_in_use_once_it_has_signed_and_is_refreshed_after_a_site_lost_its_disk() -> anyhow::Result<()> {
+async fn dealt_key_is_refreshed_after_disk_loss() -> anyhow::Result<()> {
     let mut cluster = TestCluster::start(5, 3).await?;
     let key = trial_key(0);
     let order = cluster.order(1, to_deal(doctor()?, &key), 1);

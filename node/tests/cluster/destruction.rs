@@ -44,8 +44,7 @@ async fn backup(cluster: &mut TestCluster, node: NodeId) -> anyhow::Result<PathB
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_policy_that_destroys_revoked_keys_does_it_at_every_node_with_the_revocations_receipts() -> anyhow::Result<()>
-{
+async fn policy_destroys_revoked_keys_at_every_node() -> anyhow::Result<()> {
     let delayed = |policy: &mut Policy| policy.destroy_after_revocation_millis = Some(DELAY_MILLIS);
     let mut cluster = TestCluster::start_with(3, 2, delayed).await?;
     enrol(&cluster).await?;

@@ -17,8 +17,7 @@ use crate::cluster::support::{CALL, TestCluster, name, node_id};
 const BEYOND: u64 = 60;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_fills_the_log_with_refused_commands_is_held_to_its_budget_and_nobody_else_is()
--> anyhow::Result<()> {
+async fn flooding_member_alone_is_held_to_budget() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
     cluster.keep_leader();
     cluster.start_all().await?;

@@ -78,7 +78,7 @@ fn a_node_is_founded_once_even_if_only_its_keys_or_only_its_kek_remain() -> anyh
 }
 
 #[test]
-fn a_removed_option_names_the_step_to_take_and_creates_nothing() -> anyhow::Result<()> {
+fn removed_option_fails_with_guidance() -> anyhow::Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let cluster = runtime.block_on(async { TestCluster::found(3, 2, Policy::default()) })?;
     let init = "init --replace data --dir keys --genesis node-1/genesis.toml --id 1 --address a:1 --no-roster-pin";

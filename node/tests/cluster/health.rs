@@ -31,7 +31,7 @@ pub(crate) async fn until_counted(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_the_log_does_not_reach_says_that_it_lags_until_it_has_caught_up() -> anyhow::Result<()> {
+async fn lagging_node_reports_lag_until_caught_up() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let (first, lagging) = (node_id(1), node_id(3));
     until_generated_at(&cluster, &[first, node_id(2), lagging]).await?;

@@ -41,7 +41,7 @@ async fn bring(cluster: &TestCluster, packet: &ImportPacket) -> anyhow::Result<P
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_without_one_node_comes_to_nothing_and_the_others_delete_what_they_stored() -> anyhow::Result<()> {
+async fn import_missing_one_node_is_rolled_back() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy { ceremony_millis_max: 1_000, ..Policy::default() })?;
     for node in [1, 2].map(node_id) {
         cluster.config_mut(node).listen.http.set_port(free_port()?);

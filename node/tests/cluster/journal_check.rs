@@ -85,7 +85,7 @@ fn overrule(cluster: &TestCluster, node: NodeId, options: &[&str]) -> anyhow::Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_start_without_its_journal_needs_the_peers_journals_or_the_administrator() -> anyhow::Result<()> {
+async fn start_without_journal_needs_peers_or_administrator() -> anyhow::Result<()> {
     let (mut cluster, [first, second, third]) = with_journals().await?;
     let credential = enrol(&cluster).await?;
     until_generated_at(&cluster, &[first, second, third]).await?;
@@ -138,7 +138,7 @@ async fn a_start_without_its_journal_needs_the_peers_journals_or_the_administrat
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -> anyhow::Result<()> {
+async fn retirement_marker_stops_node_permanently() -> anyhow::Result<()> {
     let (mut cluster, [running, stopped, other]) = with_journals().await?;
     cluster.stop_node(stopped).await?;
     fs::write(marker(&cluster, stopped)?, "")?;
@@ -176,7 +176,7 @@ async fn a_node_that_has_seen_its_marker_helps_nobody_and_never_starts_again() -
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_completes_a_shortened_plan_from_its_own_chain_and_stops() -> anyhow::Result<()> {
+async fn node_stops_on_shortened_plan_completed_from_own_chain() -> anyhow::Result<()> {
     let (mut cluster, [first, second, third]) = with_journals().await?;
     enrol(&cluster).await?;
     until_generated_at(&cluster, &[first]).await?;

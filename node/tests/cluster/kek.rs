@@ -28,7 +28,7 @@ async fn rotate(socket: &Path) -> anyhow::Result<RotationOutcome> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_whose_kek_is_away_follows_says_why_and_signs_once_it_is_back() -> anyhow::Result<()> {
+async fn node_without_kek_signs_once_it_returns() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let (victim, both) = (node_id(2), [node_id(2), node_id(3)]);
     until_generated_at(&cluster, &both).await?;
@@ -60,7 +60,7 @@ async fn a_node_whose_kek_is_away_follows_says_why_and_signs_once_it_is_back() -
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn signing_goes_on_through_rotations_and_one_generation_is_left() -> anyhow::Result<()> {
+async fn signing_continues_through_rotations() -> anyhow::Result<()> {
     let (cluster, _) = enrolled(3, 2).await?;
     let (node, both) = (node_id(2), [node_id(2), node_id(3)]);
     until_generated_at(&cluster, &both).await?;

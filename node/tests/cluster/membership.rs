@@ -40,8 +40,7 @@ async fn a_node_without_its_store_on_a_new_one_or_on_yesterdays_is_not_let_in() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_a_leader_without_a_majority_had_to_keep_waiting_longer_than_clocks_may_differ_does_not_stop_the_cluster()
--> anyhow::Result<()> {
+async fn stale_proposal_after_lost_quorum() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy { clock_skew_millis_max: 1_500, ..Policy::default() })?;
     cluster.keep_leader();
     cluster.start_all().await?;

@@ -38,7 +38,7 @@ const PIECE_BYTES: usize = 22;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs some minutes"]
-async fn no_file_of_any_node_contains_the_primes_or_the_exponent_of_a_generated_key() -> anyhow::Result<()> {
+async fn generated_private_key_appears_in_no_file() -> anyhow::Result<()> {
     if std::env::var_os(ALONE).is_none() {
         // Without a test directory, the cluster leaves the log to this test.
         must_pass_with([(ALONE, "1".into()), (warifu_testkit::TEST_DIRECTORY, "".into())]);

@@ -31,7 +31,7 @@ fn must_damage(path: &Path) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_does_not_start_on_a_damaged_store_and_the_check_names_the_file() -> anyhow::Result<()> {
+async fn damaged_store_prevents_start() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let victim = node_id(3);
     until_generated_at(&cluster, &[victim]).await?;
@@ -70,7 +70,7 @@ async fn a_node_does_not_start_on_a_damaged_store_and_the_check_names_the_file()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_of_the_shares_is_restored_but_its_new_store_is_not_let_in_without_an_order() -> anyhow::Result<()> {
+async fn restored_store_needs_order_to_join() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let victim = node_id(3);
     until_generated_at(&cluster, &[victim]).await?;
@@ -137,7 +137,7 @@ fn twin(cluster: &TestCluster, of: NodeId, data: &Path) -> anyhow::Result<warifu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_clone_beside_a_running_node_is_turned_away_and_the_node_goes_on() -> anyhow::Result<()> {
+async fn clone_of_running_node_is_refused() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let (original, both) = (node_id(3), [node_id(2), node_id(3)]);
     until_generated_at(&cluster, &both).await?;
@@ -195,7 +195,7 @@ async fn of_two_clones_that_start_at_once_never_both_may_sign() -> anyhow::Resul
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_does_not_join_while_the_start_of_its_clone_is_on_its_way_into_the_log() -> anyhow::Result<()> {
+async fn node_cannot_join_while_clone_start_is_pending() -> anyhow::Result<()> {
     let mut cluster = TestCluster::start(3, 2).await?;
     let (original, other) = (node_id(3), node_id(1));
     let logged = cluster.status(original).await?.boot;

@@ -255,7 +255,7 @@ async fn a_forged_snapshot_that_a_running_leader_streams_costs_its_victim_nothin
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_away_while_the_members_changed_and_the_log_was_purged_catches_up() -> anyhow::Result<()> {
+async fn absent_node_catches_up_after_membership_change_with_purge() -> anyhow::Result<()> {
     let mut cluster = cluster(5, 3).await?;
     let (away, gone) = (node_id(5), node_id(4));
     let missed = cluster.status(away).await?.applied;
@@ -294,7 +294,7 @@ async fn a_node_that_was_away_while_the_members_changed_and_the_log_was_purged_c
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_limit_on_snapshots_is_reported_and_enforced() -> anyhow::Result<()> {
+async fn snapshot_limit_is_enforced() -> anyhow::Result<()> {
     const LIMIT: u64 = 1 << 20;
     let (mut cluster, port) = (TestCluster::found(3, 2, Policy::default())?, free_port()?);
     let [receiver, sender] = [1, 2].map(node_id);

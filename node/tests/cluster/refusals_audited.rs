@@ -165,7 +165,7 @@ fn about_order(id: u8) -> AuditSubject {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whatever_a_node_refuses_stands_in_its_audit_log_with_the_reason_and_who_asked() -> anyhow::Result<()> {
+async fn refusals_are_audited_with_reason_per_caller() -> anyhow::Result<()> {
     let clinic = Clinic::open().await?;
     let (cluster, physician) = (&clinic.cluster, &clinic.physician);
     let nodes = [1, 2].map(node_id);
@@ -264,7 +264,7 @@ async fn whatever_a_node_refuses_stands_in_its_audit_log_with_the_reason_and_who
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn openings_certificates_and_lists_that_a_node_refuses_stand_in_its_audit_log() -> anyhow::Result<()> {
+async fn refused_logins_certificates_or_crls_are_audited() -> anyhow::Result<()> {
     let clinic = Clinic::open().await?;
     let (cluster, physician, pharmacist) = (&clinic.cluster, &clinic.physician, &clinic.pharmacist);
     let node = node_id(1);
@@ -356,7 +356,7 @@ async fn openings_certificates_and_lists_that_a_node_refuses_stand_in_its_audit_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_nonce_that_is_asked_for_twice_and_a_session_that_nobody_opened_are_on_record() -> anyhow::Result<()> {
+async fn reused_nonce_or_unknown_session_is_audited() -> anyhow::Result<()> {
     let clinic = Clinic::open_with(KeyAlgorithm::Ed25519, |_| ()).await?;
     let (cluster, physician) = (&clinic.cluster, &clinic.physician);
     let nodes = [1, 2].map(node_id);
@@ -415,7 +415,7 @@ async fn until_recorded(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_nodes_and_coordinators_may_not_send_stands_in_the_audit_log() -> anyhow::Result<()> {
+async fn forbidden_peer_messages_are_audited() -> anyhow::Result<()> {
     let (cluster, credential) = enrolled(3, 2).await?;
     let nodes = [1, 3].map(node_id);
     until_generated_at(&cluster, &nodes).await?;

@@ -48,7 +48,7 @@ async fn until_epoch(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn shares_older_than_the_policy_allows_are_refreshed_without_an_order_whoever_leads() -> anyhow::Result<()> {
+async fn old_shares_are_refreshed_automatically_under_any_leader() -> anyhow::Result<()> {
     let mut cluster = TestCluster::start_with(5, 3, |policy| {
         (policy.refresh_after_millis, policy.ceremony_millis_max) = (1_000, 4_000)
     })

@@ -98,8 +98,7 @@ async fn until_listed(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_legacy_cluster_refuses_a_replacement_without_consent_as_order_snapshot_and_roster_file() -> anyhow::Result<()>
-{
+async fn legacy_cluster_refuses_replacement_without_consent() -> anyhow::Result<()> {
     let (nodes, threshold) = (3, 2);
     let mut cluster = start(TestCluster::found_legacy(nodes, threshold)?, SELDOM).await?;
     let one_short = format!("{} of {threshold} site", threshold - 1);
@@ -237,7 +236,7 @@ async fn two_survivors_of_three_admit_a_pinned_store_that_gets_an_older_snapshot
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn three_survivors_of_five_admit_two_pinned_stores_by_inbox_and_by_file() -> anyhow::Result<()> {
+async fn three_survivors_of_five_admit_two_pinned_stores() -> anyhow::Result<()> {
     lost_disks_are_replaced(5, 3).await
 }
 
@@ -283,11 +282,11 @@ async fn a_running_node_is_kept(nodes: u8, threshold: u8) -> anyhow::Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_last_two_of_three_keep_a_running_node_and_replace_a_silent_one() -> anyhow::Result<()> {
+async fn last_two_of_three_replace_only_silent_node() -> anyhow::Result<()> {
     a_running_node_is_kept(3, 2).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_last_three_of_five_keep_a_running_node_and_replace_a_silent_one() -> anyhow::Result<()> {
+async fn last_three_of_five_replace_only_silent_node() -> anyhow::Result<()> {
     a_running_node_is_kept(5, 3).await
 }

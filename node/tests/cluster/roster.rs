@@ -122,7 +122,7 @@ pub(crate) async fn admit_new_store(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_consent_is_given_at_the_sites_own_socket_and_only_to_what_the_site_would_apply() -> anyhow::Result<()> {
+async fn site_consents_locally_only_to_applicable_orders() -> anyhow::Result<()> {
     let cluster = TestCluster::start(3, 2).await?;
     let socket = cluster.config(node_id(1)).admin_socket();
     let policy = || OrderCommand::UpdatePolicy { policy: Policy { session_signatures_max: 77, ..Policy::default() } };
@@ -194,8 +194,7 @@ pub(crate) fn status(cluster: &TestCluster, store: &MemoryStore, founder: bool) 
 }
 
 #[tokio::test]
-async fn an_old_entry_is_followed_only_if_an_earlier_term_left_it_or_it_is_committed_and_one_that_is_ahead_only_if_it_is_committed()
--> anyhow::Result<()> {
+async fn mistimed_entries_are_followed_only_when_safe() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
     let inspector = Inspector::new(status(&cluster, &founded(&cluster)?, true)?);
     let skew = Policy::default().clock_skew_millis_max;
@@ -256,7 +255,7 @@ async fn entries_before_one_that_is_ahead_are_taken() -> anyhow::Result<()> {
 }
 
 #[tokio::test]
-async fn a_leader_dates_entries_so_much_before_its_clock_that_the_others_are_past_them() -> anyhow::Result<()> {
+async fn leader_backdates_entries_by_fixed_lag() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
     let inspector = Inspector::new(status(&cluster, &founded(&cluster)?, true)?);
     let clinic = Command::Order(cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1));
@@ -272,7 +271,7 @@ async fn a_leader_dates_entries_so_much_before_its_clock_that_the_others_are_pas
 }
 
 #[tokio::test]
-async fn an_entry_of_an_unknown_version_is_not_appended_and_those_before_it_are_tried_alone() -> anyhow::Result<()> {
+async fn entry_of_unknown_version_is_not_appended() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
     let inspector = Inspector::new(status(&cluster, &founded(&cluster)?, true)?);
     let clinic = cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1);

@@ -66,7 +66,7 @@ pub(crate) async fn until_generated_at(cluster: &TestCluster, nodes: &[NodeId]) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_says_why_it_is_not_ready_and_counts_the_signatures_of_a_new_key() -> anyhow::Result<()> {
+async fn node_reports_why_it_is_not_ready() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
     let port = free_port()?;
     cluster.config_mut(node_id(1)).listen.http = ([127, 0, 0, 1], port).into();
@@ -168,7 +168,7 @@ pub(crate) async fn csr(cluster: &TestCluster, credential: &CredentialView, node
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nonces_do_not_survive_a_restart_and_the_share_does() -> anyhow::Result<()> {
+async fn restart_discards_nonces_but_keeps_share() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled_with(KeyAlgorithm::Ed25519, 3, 2).await?;
     let nodes = [node_id(2), node_id(3)];
     until_generated_at(&cluster, &nodes).await?;

@@ -58,7 +58,7 @@ async fn state(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Credential
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_obeys_a_stop_without_a_leader_remembers_it_and_logs_it_when_there_is_one() -> anyhow::Result<()> {
+async fn stop_without_leader_is_obeyed_then_logged() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let alone = node_id(1);
     until_generated_at(&cluster, &[alone, node_id(2)]).await?;
@@ -106,7 +106,7 @@ async fn a_node_obeys_a_stop_without_a_leader_remembers_it_and_logs_it_when_ther
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_not_confirmed_holds_a_stop_and_gives_no_receipt() -> anyhow::Result<()> {
+async fn unconfirmed_node_holds_stop_without_receipt() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let all = [node_id(1), node_id(2), node_id(3)];
     until_generated_at(&cluster, &all).await?;
@@ -187,7 +187,7 @@ async fn a_stop_without_its_authority_is_not_obeyed() -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_destroyed_key_is_deleted_and_shredded_at_every_node_also_at_one_that_was_away() -> anyhow::Result<()> {
+async fn destroyed_key_is_shredded_even_at_absent_node() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let all = [node_id(1), node_id(2), node_id(3)];
     until_generated_at(&cluster, &all).await?;

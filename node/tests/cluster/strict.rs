@@ -22,7 +22,7 @@ use crate::cluster::support::{CALL, TestCluster, free_port, node_id, page};
 use crate::cluster::vouching::ask;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_a_site_late_the_others_sign_facts_and_refuse_a_takeover() -> anyhow::Result<()> {
+async fn takeover_is_refused_while_one_site_is_late() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
     let [first, second, late] = [1, 2, 3].map(node_id);
     let port = free_port()?;
@@ -58,7 +58,7 @@ async fn convert(cluster: &TestCluster) -> anyhow::Result<Order> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_legacy_cluster_logs_no_order_for_a_key_by_any_road_until_it_is_converted() -> anyhow::Result<()> {
+async fn legacy_cluster_refuses_key_orders_until_converted() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found_legacy(3, 2)?;
     cluster.keep_leader();
     cluster.start_all().await?;

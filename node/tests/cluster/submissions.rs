@@ -92,7 +92,7 @@ async fn a_node_whose_journal_is_gone_does_not_take_the_leaders_word() -> anyhow
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_socket_takes_approved_orders_and_holds_a_stop_without_a_leader() -> anyhow::Result<()> {
+async fn socket_accepts_orders_including_stops_without_leader() -> anyhow::Result<()> {
     let clinic = Clinic::open().await?;
     a_node_relays_no_closing(&clinic).await?;
     let Clinic { mut cluster, physician, .. } = clinic;

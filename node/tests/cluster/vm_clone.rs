@@ -18,7 +18,7 @@ const LOOKS: usize = 16;
 const AGED: Duration = Duration::from_secs(25);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_nonce_of_before_a_new_vm_generation_signs_and_new_ones_do() -> anyhow::Result<()> {
+async fn new_vm_generation_invalidates_earlier_nonces() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Default::default())?;
     let (nodes, id) = ([node_id(1), node_id(3)], cluster.directory.path().join("generation-id"));
     std::fs::write(&id, "first")?;

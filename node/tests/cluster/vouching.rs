@@ -105,12 +105,12 @@ async fn liars_cannot_vouch_for_a_forgery(nodes: u8, threshold: u8) -> anyhow::R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_liar_of_three_gets_no_forged_snapshot_installed_before_or_after_a_restart() -> anyhow::Result<()> {
+async fn one_liar_of_three_cannot_install_forged_snapshot() -> anyhow::Result<()> {
     liars_cannot_vouch_for_a_forgery(3, 2).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_liars_of_five_get_no_forged_snapshot_installed_before_or_after_a_restart() -> anyhow::Result<()> {
+async fn two_liars_of_five_cannot_install_forged_snapshot() -> anyhow::Result<()> {
     liars_cannot_vouch_for_a_forgery(5, 3).await
 }
 
@@ -255,11 +255,11 @@ async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, t
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn there_is_a_way_on_when_one_of_three_disks_is_lost_and_a_survivor_needs_a_snapshot() -> anyhow::Result<()> {
+async fn survivor_accepts_snapshot_with_one_of_three_disks_lost() -> anyhow::Result<()> {
     a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(3, 2).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn there_is_a_way_on_when_two_of_five_disks_are_lost_and_a_survivor_needs_a_snapshot() -> anyhow::Result<()> {
+async fn survivor_accepts_snapshot_with_two_of_five_disks_lost() -> anyhow::Result<()> {
     a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(5, 3).await
 }

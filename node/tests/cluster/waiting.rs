@@ -20,7 +20,7 @@ fn new_clinic(cluster: &TestCluster) -> Command {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_only_wait_until_t_have_started_and_a_late_site_then_catches_up() -> anyhow::Result<()> {
+async fn nodes_wait_only_until_t_have_started() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found_legacy(5, 4)?;
     let [first, second, third, fourth, late] = [1, 2, 3, 4, 5].map(node_id);
     for node in [first, second, third] {
@@ -61,7 +61,7 @@ async fn nodes_only_wait_until_t_have_started_and_a_late_site_then_catches_up() 
 }
 
 #[tokio::test]
-async fn the_applied_log_decides_the_frames_of_raft_and_what_a_leader_logs() -> anyhow::Result<()> {
+async fn applied_log_version_gates_raft_traffic() -> anyhow::Result<()> {
     let cluster = TestCluster::found_legacy(3, 2)?;
     let mut store = founded(&cluster)?;
     let running = status(&cluster, &store, true)?;

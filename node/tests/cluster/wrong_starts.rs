@@ -23,7 +23,7 @@ fn replace(keys: &Path, by: &Path, file: &str) -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_does_not_run_on_a_store_of_another_cluster_or_with_keys_that_are_not_its_own() -> anyhow::Result<()> {
+async fn foreign_store_or_keys_prevent_start() -> anyhow::Result<()> {
     let mut cluster = TestCluster::start(3, 2).await?;
     let foreign = TestCluster::found(3, 2, Policy::default())?;
     let own_id = cluster.genesis.cluster();

@@ -111,7 +111,7 @@ fn the_log_of_the_second_release_moves_whole_with_a_crash_after_each_step() {
 }
 
 #[test]
-fn a_store_shrinks_after_a_backlog_and_then_starts_and_appends_without_its_archive() {
+fn store_shrinks_after_archiving_backlog() {
     let (directory, cluster) = (tempfile::tempdir().unwrap(), ClusterId::new([1; 32]));
     let (data, retention) = (directory.path(), Retention::default());
     let bytes = || fs::metadata(data.join("local.redb")).unwrap().len();

@@ -62,7 +62,7 @@ impl Site {
 }
 
 #[test]
-fn a_backup_is_restored_onto_an_empty_store_and_its_shares_open() {
+fn backup_restores_shares_onto_empty_store() {
     let site = Site::new();
     let (path, made) = site.backup("backup");
     assert_eq!((made.shares, made.store), (10, site.store.meta().store));
@@ -93,7 +93,7 @@ fn shares_of_an_rsa_key_come_back_too() {
 }
 
 #[test]
-fn a_backup_holds_no_key_and_nothing_but_sealed_shares() {
+fn backup_contains_only_sealed_shares() {
     let site = Site::new();
     let bytes = fs::read(site.backup("backup").0).unwrap();
     let holds = |secret: &[u8]| bytes.windows(secret.len()).any(|window| window == secret);
@@ -139,7 +139,7 @@ fn a_share_of_a_destroyed_credential_does_not_come_back_with_a_backup() {
 }
 
 #[test]
-fn what_is_foreign_or_damaged_is_refused_and_leaves_nothing() {
+fn foreign_or_damaged_backup_is_refused_cleanly() {
     let site = Site::new();
     let (path, _) = site.backup("backup");
 
@@ -178,7 +178,7 @@ fn what_is_foreign_or_damaged_is_refused_and_leaves_nothing() {
 }
 
 #[test]
-fn a_backup_is_missing_until_a_point_is_stored_and_again_after_each_rotation() {
+fn backup_is_missing_until_point_follows_latest_rotation() {
     let site = Site::new();
     assert!(!must_found(node(1), CLUSTER).lacks_backup().unwrap(), "there is nothing to back up");
     for generation in [1, 2] {

@@ -70,7 +70,7 @@ fn a_flipped_byte_is_found_or_was_never_part_of_what_is_read() {
 }
 
 #[test]
-fn files_that_are_cut_off_or_no_store_are_refused_and_one_that_is_in_use_is_not_read() {
+fn truncated_foreign_or_locked_files_are_refused() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("store.redb");
     verify(&path).unwrap();
@@ -88,7 +88,7 @@ fn files_that_are_cut_off_or_no_store_are_refused_and_one_that_is_in_use_is_not_
 }
 
 #[test]
-fn a_child_process_that_starts_while_a_store_is_verified_does_not_keep_it_locked() {
+fn child_process_does_not_inherit_verification_lock() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("store.redb");
     // Empty, so that it is verified many times while a child starts.
@@ -103,7 +103,7 @@ fn a_child_process_that_starts_while_a_store_is_verified_does_not_keep_it_locked
 }
 
 #[test]
-fn a_commit_that_was_acknowledged_and_damaged_after_a_crash_is_never_taken_for_one_that_was_cut_short() {
+fn damaged_acknowledged_commit_is_not_taken_for_torn_write() {
     let directory = tempfile::tempdir().unwrap();
     let at = |name: &str| directory.path().join(name);
     let beside = |name: &str| at(&format!("{name}.acknowledged"));

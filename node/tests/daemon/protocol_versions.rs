@@ -71,7 +71,7 @@ async fn serve(endpoint: quinn::Endpoint, version: u8, heard: Arc<Mutex<Vec<u8>>
 }
 
 #[tokio::test]
-async fn a_server_that_speaks_no_version_of_its_caller_is_named_with_the_versions_of_both() {
+async fn version_mismatch_reports_both_sides() {
     for theirs in [4, 99] {
         let server = OtherRelease::start(theirs);
         let error = server.caller().call(node(1), Role::Raft, b"hello", PATIENCE).await.unwrap_err();

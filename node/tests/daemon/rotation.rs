@@ -58,7 +58,7 @@ fn events(store: &LocalStore) -> Vec<AuditEvent> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_rotation_every_share_opens_and_neither_a_copy_nor_a_deleted_share_does() {
+async fn rotation_keeps_live_shares_but_invalidates_copies() {
     let dir = tempfile::tempdir().unwrap();
     let (path, copy) = (dir.path().join("local.redb"), dir.path().join("yesterday.redb"));
     let kek = Arc::new(FileKek::init(&dir.path().join("kek")).unwrap());
@@ -90,7 +90,7 @@ async fn after_a_rotation_every_share_opens_and_neither_a_copy_nor_a_deleted_sha
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn shares_are_stored_and_opened_all_through_rotations() {
+async fn shares_stay_usable_during_rotations() {
     let dir = tempfile::tempdir().unwrap();
     let kek = Arc::new(FileKek::init(&dir.path().join("kek")).unwrap());
     let store = must_open(&dir.path().join("local.redb"), kek.clone()).await;
@@ -150,7 +150,7 @@ async fn must_open_on(backend: Disk<FsyncsLeft>, kek: Arc<dyn KekProvider>) -> L
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_crash_at_any_write_of_a_rotation_loses_no_share_and_the_next_start_ends_it() {
+async fn crash_during_rotation_loses_no_share() {
     let mut crashes = 0;
     for fsyncs in 0..100 {
         let dir = tempfile::tempdir().unwrap();
@@ -231,7 +231,7 @@ impl KekProvider for Leaving {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_kek_that_goes_away_during_a_rotation_costs_no_share_and_the_rotation_says_so() {
+async fn kek_outage_during_rotation_loses_no_share() {
     for call in ["create", "wrap", "unwrap", "generations", "destroy"] {
         let dir = tempfile::tempdir().unwrap();
         let kek = FileKek::init(&dir.path().join("kek")).unwrap();
@@ -253,7 +253,7 @@ async fn a_kek_that_goes_away_during_a_rotation_costs_no_share_and_the_rotation_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_share_is_named_and_never_used_until_a_whole_one_is_stored() {
+async fn damaged_share_is_unused_until_replaced() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("local.redb");
     let kek = Arc::new(FileKek::init(&dir.path().join("kek")).unwrap());
@@ -302,7 +302,7 @@ async fn a_damaged_share_is_named_and_never_used_until_a_whole_one_is_stored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_locked_store_does_everything_but_seal_and_open() {
+async fn locked_store_refuses_only_kek_operations() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("local.redb");
     let kek = Arc::new(FileKek::init(&dir.path().join("kek")).unwrap());

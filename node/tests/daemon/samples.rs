@@ -17,7 +17,7 @@ const UNIT: &str = include_str!("../../../deploy/systemd/warifu-node.service");
 const WRONG_USAGE: i32 = 2;
 
 #[test]
-fn the_sample_is_accepted_and_shows_the_defaults() {
+fn sample_config_matches_defaults() {
     let config = NodeConfig::from_toml(SAMPLE).expect("the sample is accepted");
     assert_eq!(config.raft, RaftSection::default());
     assert_eq!(config.store, StoreSection::default());
@@ -105,7 +105,7 @@ fn must_be_a_right_call(line: &[String]) {
 }
 
 #[test]
-fn the_unit_calls_the_program_rightly_and_gives_it_time_to_stop() {
+fn systemd_unit_has_valid_command_with_stop_timeout() {
     let one = |name| unit_setting(UNIT, name);
     let line: Vec<String> = one("ExecStart").split(' ').map(str::to_owned).collect();
     must_be_a_right_call(&line);
@@ -127,7 +127,7 @@ fn the_unit_calls_the_program_rightly_and_gives_it_time_to_stop() {
 }
 
 #[test]
-fn the_compose_file_calls_the_program_rightly_and_gives_it_time_to_stop() {
+fn compose_file_has_valid_command_with_stop_timeout() {
     let grace = compose_setting("x-node", "stop_grace_period").expect("a time to stop");
     assert!(seconds(grace) > STOP_DEADLINE, "{grace}");
     let script = compose_list("x-node", "command").pop().expect("a script");

@@ -33,7 +33,7 @@ fn a_record_opens_with_its_own_associated_data_only() {
 }
 
 #[test]
-fn every_flipped_bit_and_every_cut_is_refused() {
+fn bit_flips_or_truncations_are_refused() {
     let dir = tempfile::tempdir().unwrap();
     let sealer = must_open(&FileKek::init(dir.path()).unwrap());
     let sealed = sealer.seal(b"aad", b"the share").unwrap();
@@ -48,7 +48,7 @@ fn every_flipped_bit_and_every_cut_is_refused() {
 }
 
 #[test]
-fn a_rotation_seals_under_the_new_generation_and_a_destroyed_one_opens_nothing() {
+fn destroyed_generation_opens_nothing_after_rotation() {
     let dir = tempfile::tempdir().unwrap();
     let kek = FileKek::init(dir.path()).unwrap();
     let mut stored = must_make(&kek);
@@ -81,7 +81,7 @@ fn a_rotation_seals_under_the_new_generation_and_a_destroyed_one_opens_nothing()
 }
 
 #[test]
-fn key_files_are_private_and_a_bad_one_is_named() {
+fn bad_or_exposed_key_file_is_reported() {
     let dir = tempfile::tempdir().unwrap();
     assert!(matches!(FileKek::open(&dir.path().join("absent")), Err(KekError::Missing { .. })));
     assert!(matches!(FileKek::open(dir.path()), Err(KekError::Missing { .. })));
@@ -99,7 +99,7 @@ fn key_files_are_private_and_a_bad_one_is_named() {
 }
 
 #[test]
-fn a_record_key_is_bound_to_its_context_and_its_kek() {
+fn record_key_is_bound_to_context_under_kek() {
     let (one, two) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (kek, other) = (FileKek::init(one.path()).unwrap(), FileKek::init(two.path()).unwrap());
     let stored = must_make(&kek);

@@ -17,7 +17,7 @@ fn write(session: SessionId, seq: u32, request: u8) -> AuditWrite {
 }
 
 #[tokio::test]
-async fn the_numbers_of_ended_sessions_are_forgotten_page_by_page_and_no_others() {
+async fn only_numbers_of_ended_sessions_are_pruned() {
     let store = tokio::task::spawn_blocking(|| must_found(node(1), CLUSTER)).await.unwrap();
     let numbers = |request| {
         [OVER, ONGOING].into_iter().flat_map(move |session| (1..=NUMBERS).map(move |seq| write(session, seq, request)))

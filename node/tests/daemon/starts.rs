@@ -23,7 +23,7 @@ async fn end(store: LocalStore) -> StartRecord {
 }
 
 #[tokio::test]
-async fn what_came_in_since_an_unconfirmed_start_does_not_count_as_what_the_store_had() {
+async fn records_since_unconfirmed_start_do_not_count() {
     let directory = tempfile::tempdir().unwrap();
     let (path, image) = (directory.path().join("local.redb"), directory.path().join("image.redb"));
     let first = must_open_locked(&path).await;

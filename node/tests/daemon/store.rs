@@ -63,7 +63,7 @@ async fn a_job_owns_nothing_any_more_when_its_caller_is_answered() {
 }
 
 #[tokio::test]
-async fn a_job_that_declines_leaves_nothing_and_takes_no_other_job_with_it() {
+async fn declined_job_rolls_back_alone() {
     let database = Database::open_backend(InMemoryBackend::new(), OPTIONS).unwrap();
     let (release, first) = hold_writer(&database);
     let mut others = Vec::new();
@@ -111,7 +111,7 @@ impl Fate for Mode {
 }
 
 #[tokio::test]
-async fn every_waiter_hears_of_a_failed_commit_and_the_store_never_writes_again() {
+async fn failed_commit_fails_all_waiters_permanently() {
     for (mode, code) in [(FULL, 28), (BROKEN, 5)] {
         let works = || Mode(Arc::new(AtomicU8::new(WORKS)));
         let backend = Disk::new(works());

@@ -236,7 +236,7 @@ async fn a_peer_that_leaves_the_roster_loses_its_open_connection() {
 }
 
 #[tokio::test]
-async fn slow_large_and_refused_answers_are_told_apart() {
+async fn call_failures_are_distinguished() {
     let world = World::start();
     let client = world.client(&world.coordinator);
     let call = async |request: &'static [u8], deadline| client.call(node(1), Role::Sign, request, deadline).await;
@@ -288,7 +288,7 @@ fn closed() -> SocketAddr {
 }
 
 #[tokio::test]
-async fn a_node_is_reached_at_whichever_address_of_its_name_answers_and_each_is_named_when_none_does() {
+async fn node_is_reached_at_any_answering_address() {
     let world = World::start();
     world.set_address(1, "site-1.test:7400".to_owned());
     let call = async |addresses: Vec<SocketAddr>| {
@@ -363,7 +363,7 @@ impl World {
 }
 
 #[tokio::test]
-async fn a_server_that_was_killed_and_restarted_disowns_the_old_connection_at_once() {
+async fn restarted_server_resets_old_connection_immediately() {
     let world = World::start();
     let (client, target) = world.relayed(NOTHING_KEPT).await;
     let restarted = serve("127.0.0.1:0".parse().unwrap(), &world.server_identity, &world.roster, &world.echo);
@@ -535,7 +535,7 @@ async fn raft_accepts_frame_5_only_while_the_log_is_at_5() {
 }
 
 #[tokio::test]
-async fn malformed_frames_get_a_typed_refusal_and_disturb_nobody() {
+async fn malformed_frames_get_typed_refusal() {
     let world = World::start();
     let me = &world.coordinator;
     let connection = raw(&world, me, Some(me), Role::Sign.alpn(), provider::kx_group::X25519MLKEM768).await.unwrap();
@@ -598,7 +598,7 @@ async fn a_certificate_without_its_key_or_no_certificate_at_all_is_refused() {
 }
 
 #[tokio::test]
-async fn the_hybrid_exchange_is_offered_and_old_curves_and_foreign_protocols_are_not() {
+async fn handshake_offers_hybrid_exchange_without_legacy_options() {
     let world = World::start();
     let me = &world.coordinator;
     let table: [(&'static dyn rustls::crypto::SupportedKxGroup, &[u8], bool); 4] = [
@@ -614,7 +614,7 @@ async fn the_hybrid_exchange_is_offered_and_old_curves_and_foreign_protocols_are
 }
 
 #[test]
-fn an_identity_is_saved_privately_and_loads_only_whole() {
+fn exposed_or_mismatched_identity_is_refused() {
     use std::os::unix::fs::PermissionsExt;
     let dir = tempfile::tempdir().unwrap();
     let (certificate, key) = (dir.path().join("c.pem"), dir.path().join("k.pem"));

@@ -208,7 +208,7 @@ mod tests {
 
     /// It ends with the first batch, so it costs far less than a key.
     #[test]
-    fn the_observer_knows_the_seeds_of_an_attempt_and_a_crash_makes_it_void() {
+    fn crash_voids_observed_generation_attempt() {
         let mut world = started(3, 2);
         run_until(&mut world, |world| world.generating.seeds.hashes.len() == 3);
         assert_eq!(world.secrets.len(), 9, "each pair of nodes has two contributions and a seed");

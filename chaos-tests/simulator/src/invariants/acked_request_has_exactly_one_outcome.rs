@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_that_is_repeated_is_signed_again_and_over_the_same_bytes() {
+    fn repeated_request_signs_same_bytes() {
         let again = |then| check(&[asked(REQUEST, true), outcome(REQUEST, b"a"), asked(REQUEST, true), then]);
         assert_eq!(again(outcome(REQUEST, b"a")), Ok(()));
         assert!(again(outcome(REQUEST, b"b")).is_err());
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_that_is_repeated_under_another_certificate_has_one_outcome_for_each() {
+    fn repeated_request_has_one_outcome_per_certificate() {
         let under = |certificate: u8| {
             given(1, certificate, |given| {
                 let SignWork::Document { certificate: named, .. } = &mut given.item.work else { return };
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn two_documents_under_one_number_are_a_breach_if_an_honest_site_signed_both_on_one_store() {
+    fn two_documents_under_one_number_are_breach() {
         let both = |(first, its_share): (AskedFor, Fact), (second, other_share): (AskedFor, Fact)| {
             let (its_outcome, other_outcome) = (outcome(first, b"a"), outcome(second, b"b"));
             check(&[asked(first, true), asked(second, true), its_share, its_outcome, other_share, other_outcome])

@@ -38,7 +38,7 @@ mod tests {
     use warifu_protocol::OrderCommand;
 
     #[test]
-    fn an_order_that_is_acknowledged_and_stands_elsewhere_or_was_refused_is_a_breach() {
+    fn misplaced_or_refused_acknowledged_order_is_breach() {
         let resume = order(1, OrderCommand::Resume { credential: CREDENTIAL });
         let told = |id: u8, index| Fact::OrderAcknowledged { order: OrderId::new([id; 16]), index };
         let check = check_all::<Promise>;

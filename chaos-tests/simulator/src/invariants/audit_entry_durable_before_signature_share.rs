@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_that_leaves_once_more_than_there_are_audit_entries_for_it_is_a_breach() {
+    fn part_without_own_audit_entry_is_breach() {
         let part = || given(1, 7, |given| given.share = Contribution::Part(vec![1].into()));
         let (of, rendered) = (SignatureOf::Request(request().request.hash()), warifu_protocol::Sha256::new([1; 32]));
         let entry = |site| Fact::AuditDurable { site: node(site), nonce: None, of, rendered };

@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn an_honest_site_that_an_accusation_leaves_out_of_a_ceremony_is_a_breach_accused_or_accuser() {
+    fn excluding_honest_site_by_accusation_is_breach() {
         let judge = |kind, holders: &[u8], accuser, culprit, participants: &[u8], is_refused: bool| {
             let (ceremony, culprit) = (CEREMONY, node(culprit));
             let body = CeremonyAccusation { ceremony, attempt: 1, culprit, credential: CREDENTIAL, round2: None };

@@ -49,7 +49,7 @@ mod tests {
     use warifu_core::registry::MemoryStore;
 
     #[test]
-    fn a_share_with_a_nonce_of_another_start_or_coordinator_or_past_its_life_is_a_breach() {
+    fn share_with_foreign_or_expired_nonce_is_breach() {
         let truth = MemoryStore::default();
         let check = |later: u64, change: &dyn Fn(&mut crate::fact::ShareGiven)| {
             let mut invariant = Promise::default();

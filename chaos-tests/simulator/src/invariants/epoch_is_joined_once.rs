@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_second_join_an_unrecorded_one_and_a_second_message_are_breaches() {
+    fn repeated_or_unrecorded_join_is_breach() {
         let then = |site, fact| check_all::<Promise>(&[joined(site, 1, 2, &[]), round_sent(site, 0, vec![1]), fact]);
         for fact in [joined(1, 1, 2, &[]), round_sent(1, 0, vec![1]), round_sent(1, 1, vec![2])] {
             assert_eq!(then(1, fact), Ok(()));

@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_from_a_store_of_a_removed_site_is_a_breach_and_one_from_its_next_store_is_not() {
+    fn share_from_removed_store_is_breach() {
         let (old, fresh) = (store(1), StoreId::new([9; 16]));
         let check = |facts: &[Fact]| {
             let before = [started(1, old, 1), started(2, store(2), 1), logged(5, &roster(&[2, 3, 4]))];

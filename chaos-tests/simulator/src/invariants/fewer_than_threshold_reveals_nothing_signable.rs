@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_for_others_than_t_different_sites_with_its_own_among_them_is_a_breach() {
+    fn share_for_malformed_signer_set_is_breach() {
         let check = |site: u8, with: &[u8]| {
             let fact = given(site, site, |given| given.item.signers = signers(with));
             check_all::<Promise>(&[fact])

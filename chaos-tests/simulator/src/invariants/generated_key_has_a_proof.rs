@@ -52,7 +52,7 @@ mod tests {
     use warifu_core::registry::{encode, table};
 
     #[test]
-    fn a_generated_key_without_a_proof_or_with_a_confirmation_missing_is_a_breach() {
+    fn generated_key_without_complete_proof_is_breach() {
         assert!(
             check_states::<Promise>(&[&with_credential(|record| record.key = Some(RsaDealt::get().key()))]).is_err()
         );

@@ -75,7 +75,7 @@ mod tests {
     use crate::fact::CardLife;
 
     #[test]
-    fn the_handover_of_a_valid_or_lost_card_and_a_second_use_are_noticed() {
+    fn ineligible_or_reused_handover_is_breach() {
         let (mut world, [holder, _]) = World::ready();
         world.upgrade();
         let renewed = Card::rsa(&world.card_ca, 7, |_| {});

@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_that_a_client_was_told_of_and_that_never_comes_into_the_log_is_a_breach_whoever_gave_receipts() {
+    fn acknowledged_stop_missing_from_log_is_breach() {
         let truth = with_session();
         let told = Fact::StopAcknowledged { stop: stop(1), object: OBJECT, kind: StopKind::Suspend, until: NOW };
         assert!(check(&truth, &[told.clone(), healed(&[])]).is_err());
@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_past_its_end_counts_until_another_stopped_the_same_or_there_is_nothing_to_stop() {
+    fn expired_stop_counts_until_superseded_or_moot() {
         let (before, after) = (NOW, NOW.plus(1));
         let lost = [receipt(1, 1), healed(&[])];
         assert!(check(&with_time(with_session(), after), &lost).is_err(), "the object is known");

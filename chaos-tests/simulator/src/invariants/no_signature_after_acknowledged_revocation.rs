@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_set_that_is_begun_after_the_acknowledgement_and_completed_is_a_breach() {
+    fn signature_begun_after_acknowledgement_is_breach() {
         let truth = with_session();
         let stop = |until| Fact::StopAcknowledged {
             stop: StopId::new([1; 32]),

@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_under_a_card_that_is_on_a_list_is_a_breach_once_the_site_has_the_list() {
+    fn share_under_known_revoked_card_is_breach() {
         let truth = with_session();
         let listed = BTreeMap::from([(
             CARD,
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_for_a_session_that_a_later_login_replaced_is_a_breach_once_the_site_has_that_login() {
+    fn share_for_known_replaced_session_is_breach() {
         let truth = with_session();
         let first = truth.session(session_id()).expect("a map in memory").expect("the session").statement;
         let later = Statement { nonce: Challenge::new([2; 32]), ..first.clone() };

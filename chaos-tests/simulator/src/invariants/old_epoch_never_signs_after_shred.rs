@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_deceived_node_may_get_deleted_shares_back_and_only_of_the_current_epoch() {
+    fn only_deceived_node_regains_deleted_current_shares() {
         let truth = with_credential(|record| (record.key, record.epoch) = (Some(RsaDealt::get().key()), Epoch(4)));
         let (site, store, credential) = (node(1), store(1), CREDENTIAL);
         for (deceived, epoch, is_allowed) in [(1, Epoch(4), true), (2, Epoch(4), false), (1, Epoch(3), false)] {

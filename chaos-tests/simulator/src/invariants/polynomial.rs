@@ -80,7 +80,7 @@ mod tests {
     }
 
     #[test]
-    fn a_polynomial_is_known_by_as_many_values_as_it_has_coefficients_whichever_they_are() {
+    fn any_sufficient_points_determine_polynomial() {
         for sites in [&[1, 2, 3][..], &[2, 7, 9, 15], &[4, 1, 5, 2, 9, 3]] {
             assert_eq!(read(&values(sites)).coefficients(), 3, "{sites:?}");
             let key = EdwardsPoint::mul_base(&Scalar::from(5_u8)).compress().to_bytes();

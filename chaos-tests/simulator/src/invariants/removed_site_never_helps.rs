@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_removed_site_says_counts_for_nothing_and_it_is_not_confirmed() {
+    fn counting_or_confirming_removed_site_is_breach() {
         assert_eq!(check(&[said(2), confirmed(3, 1, 4), confirmed(2, 1, 6)]), Ok(()));
         assert!(check(&[said(3)]).is_err());
         let back = logged(7, &roster(&[1, 2, 3, 4, 5]));
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_knows_that_a_site_was_removed_sends_it_nothing_and_does_not_sign_beside_it() {
+    fn cooperating_with_known_removed_site_is_breach() {
         assert_eq!(check(&[applied(1, 4), sent(1, 3), applied(1, 5), sent(1, 2)]), Ok(()));
         assert!(check(&[applied(1, 5), sent(1, 3)]).is_err());
         assert_eq!(check(&[applied(SUSPECT, 5), sent(SUSPECT, 3)]), Ok(()), "its copy may have applied it");

@@ -66,7 +66,7 @@ mod tests {
     use warifu_core::registry::{MemoryStore, NodeRecord, encode, key, table};
 
     #[test]
-    fn a_store_that_has_everything_and_is_turned_away_is_a_breach() {
+    fn refusing_complete_store_is_breach() {
         let check = |site, remembered, is_less| {
             let record = NodeRecord {
                 store: store(remembered),

@@ -150,14 +150,14 @@ mod tests {
     }
 
     #[test]
-    fn a_switch_to_shares_that_a_member_has_not_stored_or_that_are_wrong_is_a_breach() {
+    fn switch_to_unstored_or_wrong_shares_is_breach() {
         assert_eq!(check_in::<Promise>(&truth(true), &stored_by(5, |_| {})), Ok(()));
         assert!(check_in::<Promise>(&truth(true), &stored_by(4, |_| {})).is_err());
         assert!(check_in::<Promise>(&truth(true), &stored_by(5, |record| record[100] ^= 1)).is_err());
     }
 
     #[test]
-    fn an_old_epoch_that_ends_before_every_member_has_seen_the_switch_is_a_breach() {
+    fn ending_epoch_before_all_see_switch_is_breach() {
         let ends_after = |sites| {
             let (mut promise, both) = (Promise::default(), truth(true));
             let mut facts = stored_by(5, |_| {}).into_iter().chain((1..=sites).map(|site| applied(site, 1)));
@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn erasing_the_shares_of_an_open_generation_is_a_breach_unless_the_log_was_forked() {
+    fn erasing_open_generation_without_fork_is_breach() {
         let (truth, site, epoch) = (generating().store, node(1), Epoch(1));
         let erased = || Fact::SharesDeleted { site, store: store(1), credential: CREDENTIAL, epoch: Some(epoch) };
         assert!(check_in::<Promise>(&truth, &[erased()]).is_err());

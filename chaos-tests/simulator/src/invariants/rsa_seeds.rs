@@ -44,7 +44,7 @@ mod tests {
     use crate::fact::Unshown;
 
     #[test]
-    fn a_seed_for_an_outsider_or_a_second_attempt_or_under_another_key_is_a_breach() {
+    fn misdirected_or_reused_seed_is_breach() {
         let members = Members::new(2, SiteSet::new(&[1, 2, 3]).expect("sites")).expect("members");
         // Node 1 deals, and its seed 12 is for the share of nodes 1 and 2.
         let sent = |to, epoch, seeds: Option<&[u8]>| {

@@ -155,7 +155,7 @@ mod tests {
     const KEY: (CredentialId, Epoch) = (CREDENTIAL, Epoch(1));
 
     #[test]
-    fn what_a_site_stores_holds_as_many_shares_as_it_should_have_and_two_sites_have_some_in_common() {
+    fn site_records_hold_expected_overlapping_shares() {
         let [one, other] = [1, 2].map(|site| shares_in(&RsaDealt::get().record(site)));
         let common = one.iter().filter(|share| other.contains(share)).count();
         // Of the ten sets of three of five nodes six have a node, and three have both.
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_that_a_site_outside_of_its_holders_has_or_is_sent_is_a_breach_as_soon_as_two_have_all() {
+    fn share_at_unentitled_site_is_breach() {
         let truth = with_credential(|record| record.key = Some(RsaDealt::get().key()));
         let record = |site| RsaDealt::get().record(site);
         let sent = |to: u8, shares: &[Vec<u8>]| {
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shares_of_one_epoch_in_another_and_those_of_an_ended_epoch_at_rest_are_breaches() {
+    fn shares_outliving_their_epoch_are_breach() {
         let truth = with_credential(|record| (record.key, record.epoch) = (Some(RsaDealt::get().key()), Epoch(2)));
         let mut known = RsaShares::default();
         let record = RsaDealt::get().record(1);

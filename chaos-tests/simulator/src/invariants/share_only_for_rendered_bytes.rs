@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_over_one_other_byte_than_the_rendered_request_for_a_certificate_or_one_that_was_changed_is_a_breach() {
+    fn share_over_unrendered_bytes_is_breach() {
         let dealt = Dealt::new();
         let truth = with_credential(|record| record.key = Some(dealt.key()));
         let record = truth.credential(CREDENTIAL).expect("a map in memory").expect("the credential");
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_part_for_other_bytes_or_of_another_site_or_with_shares_that_nobody_stored_is_a_breach() {
+    fn part_with_wrong_bytes_site_or_shares_is_breach() {
         let rsa = RsaDealt::get();
         let truth = with_credential(|record| record.key = Some(rsa.key()));
         let record = truth.credential(CREDENTIAL).expect("a map in memory").expect("the credential");

@@ -125,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_that_is_another_sites_and_shares_of_another_key_are_breaches() {
+    fn share_of_other_site_or_key_is_breach() {
         assert_eq!(check(5, 5, key(5)), Ok(()));
         assert!(check(5, 6, key(5)).is_err());
         assert!(check(5, 5, key(6)).is_err());
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn an_rsa_share_that_is_missing_or_another_number_than_its_other_holders_have_is_a_breach() {
+    fn missing_or_inconsistent_rsa_share_is_breach() {
         let members = RsaDealt::get().state().members();
         let check = |sites: &[u8], change: &dyn Fn(&mut Vec<Vec<u8>>)| {
             let mut stored: Vec<_> =
@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_site_has_left_of_an_attempt_that_came_to_nothing_is_no_share_of_the_epoch() {
+    fn leftovers_of_failed_attempt_are_ignored() {
         assert!(check_held(5, 6, key(5), 5).is_err());
         assert_eq!(check_held(5, 6, key(5), 4), Ok(()));
     }

@@ -96,7 +96,7 @@ mod tests {
     use warifu_protocol::StopKind;
 
     #[test]
-    fn a_share_after_a_receipt_is_a_breach_until_the_site_has_applied_a_resume_that_came_after_the_stop() {
+    fn share_after_stop_receipt_is_breach_until_resume() {
         let truth = with_session();
         let suspend = order(1, OrderCommand::Suspend { credential: CREDENTIAL });
         let resume = order(2, OrderCommand::Resume { credential: CREDENTIAL });

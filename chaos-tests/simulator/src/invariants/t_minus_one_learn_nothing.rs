@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn repairs_as_they_should_be_tell_any_two_of_five_sites_no_more_than_their_own_shares() {
+    fn correct_repairs_leak_nothing_to_two_sites() {
         assert_eq!(most_known(Vec::new(), &[]), 2);
         let attempts = vec![
             attempt(1, [1, 2, 3], 4, |from, to| fresh(1, from, to)),
@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_epoch_that_survives_on_one_disk_gives_whoever_had_two_shares_a_third() {
+    fn surviving_old_epoch_leaks_third_share() {
         assert_eq!(most_known(Vec::new(), &[5]), 3);
     }
 }

@@ -52,7 +52,7 @@ mod tests {
     use warifu_protocol::{StopId, StopKind, StopObject};
 
     #[test]
-    fn a_receipt_that_is_made_before_the_confirmation_is_a_breach_and_one_that_is_said_again_is_not() {
+    fn new_receipt_before_confirmation_is_breach() {
         let receipt = receipted(1, StopId::new([1; 32]), StopObject::Credential(CREDENTIAL), StopKind::Suspend);
         let after = |facts: &[Fact]| {
             check_all::<Promise>(&[&[started(1, store(1), 1)], facts, std::slice::from_ref(&receipt)].concat())

@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn disks_that_hang_stop_nothing_within_the_reserve_and_are_named_beyond_it() {
+    fn hanging_disks_cause_outage_only_beyond_reserve() {
         assert!(!lasts(Kind::DiskHangs(DurableFile::RaftLog), 2));
         assert!(lasts(Kind::DiskHangs(DurableFile::AuditLog), 3));
     }
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn clocks_that_jump_by_a_year_are_named_and_leave_the_log_its_time() {
+    fn clock_jump_is_reported_without_moving_log_time() {
         assert!(lasts(Kind::ClocksJump, 3));
     }
 }

@@ -40,7 +40,7 @@ fn founded(world: &World, recovery: &Recovery, change: impl FnOnce(&mut World, &
 }
 
 #[test]
-fn a_run_with_two_recoveries_breaks_no_invariant_and_heals() -> Result<()> {
+fn invariants_hold_across_two_recoveries() -> Result<()> {
     let is_meant = |plan: &RunPlan| plan.origin == Origin::Current && plan.recoveries == 2 && plan.nodes == 3;
     let plan = (0..1_000).map(|seed| RunPlan::draw(seed, 6_000, Some(Focus::Recovery))).find(is_meant);
     let mut world = World::found(plan.context("no seed has such a plan")?, false)?;

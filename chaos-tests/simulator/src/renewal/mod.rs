@@ -45,7 +45,7 @@ mod tests {
     use crate::world::World;
 
     #[test]
-    fn holders_sign_with_their_next_keys_and_bind_their_renewed_cards() {
+    fn holders_use_next_keys_with_renewed_cards() {
         let focus = Some(Focus::Renewal);
         let plan = FaultPlan { focus, holders: 2, rsa_holders: 0, coordinators: 1, ..faultless(3, 2, 0) };
         let mut world = World::found(plan, false).expect("a world");

@@ -23,7 +23,7 @@ mod tests {
     use crate::torment::writers::Write;
 
     #[test]
-    fn an_order_that_was_carried_out_twice_or_was_acknowledged_and_never_is_seen() {
+    fn order_applied_twice_or_lost_is_detected() {
         let broken = |entries, is_acknowledged| {
             let mut evidence = evidence();
             let order = OrderId::new([1; OrderId::LEN]);

@@ -85,7 +85,7 @@ mod tests {
     use crate::torment::checker::testing::{evidence, must_node, violations};
 
     #[test]
-    fn a_faulty_key_and_shares_of_a_void_attempt_are_seen() {
+    fn faulty_key_or_void_attempt_shares_are_detected() {
         for (key, stored, expected) in [
             (Some(Ok(Epoch(3))), vec![Epoch(3), Epoch(5)], 0),
             (None, vec![], 0),

@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn each_part_must_be_named_and_no_other_will_do() {
+    fn readiness_must_name_the_failed_part() {
         let disk = (red(AUDIT_LOG_WAITS), red(TOO_FEW));
         let clock = (red("this node doubts its clock"), red(TOO_FEW));
         let links = (ready(), red("this coordinator reaches only 0 of 5 nodes"));
@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn a_light_that_flickers_breaks_it_and_one_late_page_does_not() {
+    fn flickering_readiness_fails_but_one_late_page_passes() {
         let holds = |is_red: fn(u64) -> bool| {
             let pages = |second| (ready(), if is_red(second) { red(TOO_FEW) } else { ready() });
             judge(Requests::Documents, 30, Part::Node(node(1)), pages).violations.is_empty()
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn logins_and_documents_each_need_their_own_light() {
+    fn login_readiness_is_judged_apart_from_signing() {
         let holds =
             |of, light: &Light| judge(of, 20, Part::Node(node(1)), |_| (ready(), light.clone())).violations.is_empty();
         let no_logins = Light::Ready("ready\nno logins: node 1 lags 12 s behind the log\n".to_owned());

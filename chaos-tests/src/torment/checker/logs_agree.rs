@@ -23,7 +23,7 @@ mod tests {
     use crate::torment::checker::testing::{counts, evidence, must_node, violations};
 
     #[test]
-    fn different_entries_in_one_place_are_seen_and_one_that_was_never_applied_is_not() {
+    fn conflicting_applied_entries_are_detected() {
         let entry = |term, content| (LogPosition { term, leader: 1, index: 5 }, Sha256::new([content; 32]));
         let mut evidence = evidence();
         evidence.states.iter_mut().for_each(|state| state.marks = [(5, Sha256::new([0; 32]))].into());

@@ -27,7 +27,7 @@ mod tests {
     use crate::torment::checker::{check_all, nonce_used_at_most_once};
 
     #[test]
-    fn a_share_on_an_old_disk_is_seen_and_those_that_were_copied_with_it_count_once() {
+    fn new_share_on_old_disk_is_detected() {
         let mut evidence = evidence();
         let is_checked =
             |evidence: &Evidence| check_all(evidence).iter().any(|one| one.invariant == "old_disk_gave_no_share");

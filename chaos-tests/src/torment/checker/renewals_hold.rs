@@ -67,7 +67,7 @@ mod tests {
     use crate::torment::checker::testing::{evidence, must_node, share, violations};
 
     #[test]
-    fn a_lost_switch_a_live_former_key_an_unused_key_and_a_second_card_are_seen() {
+    fn each_renewal_violation_is_detected() {
         let [credential, key] = [1, 2].map(|byte| CredentialId::new([byte; 16]));
         let [old_card, card] = [1, 2].map(|byte| CertificateHash::new([byte; 32]));
         let mut evidence = evidence();

@@ -29,7 +29,7 @@ mod tests {
     use crate::torment::checker::testing::{confirmed, counts, evidence, share, started, violations};
 
     #[test]
-    fn a_share_between_a_start_and_its_confirmation_is_seen() {
+    fn share_before_start_confirmation_is_detected() {
         let mut evidence = evidence();
         evidence.logs[0].entries =
             vec![started(), confirmed(), share(1, 1, 1, 1), started(), confirmed(), share(1, 2, 2, 1)];

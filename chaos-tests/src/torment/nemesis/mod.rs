@@ -327,7 +327,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn documents_may_fail_until_as_many_sites_serve_as_a_signature_takes_and_no_longer() {
+    fn failures_are_excused_only_below_threshold() {
         let seconds = [9, 2, 5, 7].map(Duration::from_secs);
         let recoveries: BTreeMap<NodeId, Duration> = (1..).filter_map(NodeId::new).zip(seconds).collect();
         assert_eq!(until_enough(&recoveries, 3), Duration::from_secs(7), "the third of them");

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn this_machine_is_never_reached_through_a_proxy_and_a_bad_setting_is_refused() {
+    fn loopback_bypasses_proxy() {
         let proxy: Proxy = "proxy.invalid:3128".parse().expect("a proxy");
         for host in ["localhost", "LOCALHOST.", "a.localhost", "127.0.0.1", "127.8.0.1", "[::1]", "[::ffff:127.0.0.1]"]
         {

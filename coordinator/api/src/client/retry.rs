@@ -45,7 +45,7 @@ mod tests {
     use crate::Problem;
 
     #[tokio::test]
-    async fn a_change_is_repeated_a_few_times_and_only_while_its_outcome_is_unknown() {
+    async fn change_is_retried_only_while_outcome_unknown() {
         for (code, failures, expected) in
             [("outcome-unknown", 3, (true, 4)), ("outcome-unknown", 9, (false, 4)), ("order-replayed", 1, (false, 1))]
         {

@@ -408,7 +408,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_base_url_is_https_and_has_no_path() {
+    fn base_url_must_be_https_without_path() {
         for base in [
             "",
             "localhost",

@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_day_begins_at_midnight_in_japan_and_may_be_typed_in_full_width() {
+    fn day_parses_as_japan_midnight_even_in_full_width() {
         let day = |text: &str| Fields::parse(format!("day={}", encode(text)).as_bytes()).start("day").ok();
         assert_eq!(day("１９７０－０１－０２"), Some(Some(UnixMillis(15 * 3_600_000))));
         assert_eq!((day(" "), day("2027-02-30")), (Some(None), None));

@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_store_its_copies_and_their_key_need_three_devices() {
+    fn backup_needs_three_separate_devices() {
         let refused = [[1, 2, 3], [1, 1, 3], [1, 2, 1], [1, 2, 2]].map(|devices| device_fault(devices).is_some());
         assert_eq!(refused, [false, true, true, true]);
     }

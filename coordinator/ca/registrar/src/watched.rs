@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_of_the_same_size_and_time_of_modification_is_read() -> std::io::Result<()> {
+    fn rewrite_with_preserved_mtime_is_noticed() -> std::io::Result<()> {
         let file = tempfile::NamedTempFile::new()?;
         let watched = Watched::new(file.path().to_owned());
         for text in ["有効", "取消"] {

@@ -253,7 +253,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn workers_run_together_and_an_error_kills_none() {
+    async fn concurrent_workers_survive_errors() {
         for (failing, expected) in [(None, 20), (Some(0), 7)] {
             let (running, most, mut ended) = (Cell::new(0), Cell::new(0), 0);
             let job = async |number| {

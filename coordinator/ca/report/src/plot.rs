@@ -187,7 +187,7 @@ mod tests {
     use crate::time::japan_time;
 
     #[test]
-    fn buckets_cover_any_period_and_begin_at_round_times_in_japan() {
+    fn buckets_start_at_round_japan_times() {
         let from = UnixMillis(1_800_000_123_456);
         for length in [0, 1, 99 * MINUTE, 100 * MINUTE, DAY, 31 * DAY, 366 * DAY, 4000 * DAY, u64::MAX] {
             let buckets = Buckets::covering(from, from.plus(length));
@@ -200,12 +200,12 @@ mod tests {
     }
 
     #[test]
-    fn the_value_axis_has_round_numbers_and_reaches_the_highest_bar() {
+    fn value_axis_reaches_highest_bar_in_round_steps() {
         assert_eq!([0, 3, 9, 41, 3_000_000].map(value_axis), [(1, 1), (1, 3), (5, 2), (20, 3), (1_000_000, 3)]);
     }
 
     #[test]
-    fn a_plot_has_a_bar_for_each_value_and_shows_labels_as_text() {
+    fn plot_draws_each_value_with_escaped_label() {
         let series = [
             Series { label: "<b>signed</b>", tone: Tone::Good, values: &[3, 0, u64::MAX] },
             Series { label: "refused", tone: Tone::Bad, values: &[1] },

@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn tokens_and_objects_can_be_selected_in_every_way() {
+    fn every_token_or_object_selector_parses() {
         let module = ["--pkcs11-module", "m.so"];
         let options = |more: &[&str]| must_parse(&[&module, more].concat()).pkcs11_options().expect("a module");
         assert_eq!(options(&["--token-label", "L"]).token, Some(TokenSelector::Label("L".into())));

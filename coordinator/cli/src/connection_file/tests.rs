@@ -69,7 +69,7 @@ fn every_command_takes_every_connection_option_from_the_file() {
 }
 
 #[test]
-fn options_win_and_paths_start_from_the_connection_file() {
+fn options_override_file_with_relative_paths() {
     let file = "genesis = 'g'\nca = '/ca'\ncoordinators = ['https://a', 'https://b']";
     for (line, expected) in [
         ("officer inbox", "officer inbox --genesis=DIR/g --api=https://a,https://b --ca=/ca"),
@@ -142,7 +142,7 @@ fn a_connection_file_may_be_saved_on_windows() {
 }
 
 #[test]
-fn a_new_pin_replaces_the_old_one_and_nothing_else() {
+fn new_pin_changes_only_the_pin() {
     let directory = tempfile::tempdir().expect("a directory");
     let (file, pin) = (directory.path().join("connection.toml"), warifu_protocol::Sha256::new([0xab; 32]));
     fs::write(&file, format!("# Hers.\nroster_pin = '{}'\nproxy = 'none'", "0".repeat(64))).expect("writes");

@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_is_back_once_it_is_confirmed_and_gave_a_share_and_one_that_is_not_is_named_after_the_deadline() {
+    fn node_is_back_after_confirmed_share_before_deadline() {
         let (early, late) = (BACK_DEADLINE, BACK_DEADLINE + Duration::from_millis(1));
         let rows = [
             (Some((true, 1)), None),

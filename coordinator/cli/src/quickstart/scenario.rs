@@ -385,7 +385,7 @@ mod tests {
     use crate::console::Console;
 
     #[test]
-    fn a_failed_outage_step_is_an_error_and_is_still_reported() {
+    fn failed_outage_step_is_reported_as_error() {
         let good = LoadSummary { rate: RATE, attempted: 400, signed_during_outage: 1, ..LoadSummary::default() };
         let failed = LoadSummary { failed: 1, first_failure: Some("signers-unavailable".to_owned()), ..good };
         let idle = LoadSummary { signed_during_outage: 0, ..good.clone() };

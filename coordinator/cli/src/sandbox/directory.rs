@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn a_foreign_directory_is_refused_and_left_alone() -> anyhow::Result<()> {
+    fn foreign_directory_is_refused_untouched() -> anyhow::Result<()> {
         let place = tempfile::tempdir()?;
         fs::create_dir(place.path().join(CLINIC))?;
         assert!(matches!(Directory::lock(place.path()), Err(SandboxError::Foreign { .. })));

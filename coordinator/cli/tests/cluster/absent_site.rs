@@ -8,7 +8,7 @@ use crate::cluster::Running;
 use crate::cluster::commands::Desk;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stop_is_not_done_and_stays_on_the_work_list_until_the_absent_site_has_it() -> anyhow::Result<()> {
+async fn stop_stays_open_until_absent_site_has_it() -> anyhow::Result<()> {
     let (directory, options) = Running::options(3, 2)?;
     let mut run = Running::start(LocalCluster::found(&options)?, directory).await?;
     run.holder("doctor", "Medical Doctor").await?;

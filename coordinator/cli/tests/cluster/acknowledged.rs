@@ -126,7 +126,7 @@ fn hammer(run: &Running, holder: &Holder, session: &Arc<SharedSession>) -> anyho
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn no_signature_appears_after_a_stop_is_done_and_none_begins_after_its_acknowledgement() -> anyhow::Result<()> {
+async fn no_signature_after_completed_stop() -> anyhow::Result<()> {
     let _alone = ALONE.lock().await;
     let (directory, options) = Running::options(NODES, THRESHOLD)?;
     // What is hoarded is not to fail for its age.

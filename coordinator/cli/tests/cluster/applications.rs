@@ -177,7 +177,7 @@ fn apply(who: &str, number: usize, more: &str) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn applicant_gets_a_generated_key_and_no_dealer_is_approved() -> anyhow::Result<()> {
+async fn applicant_gets_a_generated_key() -> anyhow::Result<()> {
     let mut office = Office::open(1).await?;
     office.card("dentist", NAME, 1)?;
     office.json(&apply("dentist", 1, ""))?;
@@ -256,7 +256,7 @@ async fn the_inbox_waits_while_an_application_cannot_be_checked() -> anyhow::Res
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_legacy_cluster_takes_no_application_or_key_and_names_the_steps() -> anyhow::Result<()> {
+async fn legacy_cluster_refuses_applications_with_guidance() -> anyhow::Result<()> {
     let office = Office::open_in(running_legacy().await?, 1).await?;
     ensure!(office.desk.dossiers(&Stage::RUNNING).await?.is_empty());
     office.card("a", NAME, 1)?;
@@ -269,7 +269,7 @@ async fn a_legacy_cluster_takes_no_application_or_key_and_names_the_steps() -> a
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn registrar_reports_its_health_reloads_and_stops() -> anyhow::Result<()> {
+async fn registrar_runs_as_reloadable_service_with_health_check() -> anyhow::Result<()> {
     let (mut office, metrics) = (Office::open(1).await?, warifu_trial::cluster::free_addresses(1)?[0]);
     let (file, log) = (office.files.config_file.clone(), office.files.directory.join("registrar.log"));
     let settings = format!("metrics = '{metrics}'\nlog.format = 'json'\n{}", fs::read_to_string(&file)?);
@@ -322,7 +322,7 @@ async fn registrar_reports_its_health_reloads_and_stops() -> anyhow::Result<()> 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_a_desk_and_the_log_get_the_addresses_of_an_outage() -> anyhow::Result<()> {
+async fn outage_addresses_are_hidden_from_clinics() -> anyhow::Result<()> {
     let mut office = Office::open(1).await?;
     office.card("a", NAME, 1)?;
     office.json(&apply("a", 1, "--out a.p7s"))?;
@@ -349,8 +349,7 @@ fn text(value: &Value, field: &str) -> anyhow::Result<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs openssl"]
-async fn dentists_apply_and_sign_though_the_registrar_crashes_and_nobody_else_learns_their_address()
--> anyhow::Result<()> {
+async fn dentist_applications_survive_registrar_crashes() -> anyhow::Result<()> {
     let mut office = Office::open(4).await?;
     let mut first = office.card("a", NAME, 1)?;
     let applied = office.json(&apply("a", 1, ""))?;

@@ -20,7 +20,7 @@ const APPLICATION: Sha256 = Sha256::new([0xa7; 32]);
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn a_report_is_computed_from_the_sites_and_signed_in_turn() -> anyhow::Result<()> {
+async fn a_report_is_computed_from_the_sites() -> anyhow::Result<()> {
     let mut run = crate::cluster::running().await?;
     make_history(&run).await?;
     until_all_applied(&run.cluster).await?;
@@ -191,7 +191,7 @@ fn with_status(signed: &SignedReport, status: Status) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unpinned_cas_crls_no_longer_count_and_a_retired_terminal_needs_a_new_key() -> anyhow::Result<()> {
+async fn unpinned_ca_or_retired_terminal_loses_trust() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
     let desk = Desk { run: &run };
     let active = |name| {

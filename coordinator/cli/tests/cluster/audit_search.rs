@@ -33,7 +33,7 @@ const DEFERRED: &str = "signature-deferred";
 pub(crate) const NAME: &str = "=SUM(1) <b>";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn auditors_and_holders_find_signatures_and_learn_which_sites_were_not_heard() -> anyhow::Result<()> {
+async fn signature_search_reports_unheard_sites() -> anyhow::Result<()> {
     let mut run = crate::cluster::running().await?;
     let (doctor, other) = (rsa_doctor(&run).await?, run.holder("suzuki", "Medical Doctor").await?);
     for (holder, count) in [(&other, 1), (&doctor, 2)] {

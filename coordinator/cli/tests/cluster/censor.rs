@@ -52,7 +52,7 @@ async fn elect(run: &mut Running, censor: NodeId) -> anyhow::Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs the weakened programs that `mutants` builds"]
-async fn a_leader_that_keeps_a_stop_out_of_the_log_is_replaced_and_the_stop_is_logged() -> anyhow::Result<()> {
+async fn leader_censoring_stop_is_replaced() -> anyhow::Result<()> {
     ensure!(
         option_env!("WARIFU_WEAKENED").is_some(),
         "only `mutants` builds a program that keeps stops out of the log"

@@ -183,7 +183,7 @@ fn read(path: &Path) -> anyhow::Result<Value> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_officer_ends_a_key_and_anybody_verifies_it_offline() -> anyhow::Result<()> {
+async fn ended_key_is_verifiable_offline() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = doctor
@@ -258,7 +258,7 @@ async fn an_officer_ends_a_key_and_anybody_verifies_it_offline() -> anyhow::Resu
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn security_officers_and_sites_change_policy_anchors_and_roster_and_terminals_follow() -> anyhow::Result<()> {
+async fn terminals_follow_cluster_configuration_changes() -> anyhow::Result<()> {
     // Of four sites, so that three are still a majority of five.
     let (directory, options) = Running::options(4, 3)?;
     let mut run = Running::start(LocalCluster::found(&options)?, directory).await?;
@@ -319,7 +319,7 @@ async fn security_officers_and_sites_change_policy_anchors_and_roster_and_termin
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_card_without_a_bound_cards_approval_needs_four_officers_and_a_delay() -> anyhow::Result<()> {
+async fn unapproved_card_needs_four_officers_plus_delay() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let desk = Desk { run: &run };

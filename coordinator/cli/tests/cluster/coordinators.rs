@@ -76,8 +76,7 @@ fn status_covers_both(run: &Running) -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_one_coordinator_answered_the_other_answers_too_and_goes_on_answering_when_the_first_is_gone()
--> anyhow::Result<()> {
+async fn second_coordinator_answers_alike_after_first_fails() -> anyhow::Result<()> {
     let _alone = ALONE.lock().await;
     let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
     let mut run = Running::start(LocalCluster::found_with_coordinators(&options, COORDINATORS)?, directory).await?;

@@ -44,7 +44,7 @@ impl Drop for Watcher {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outage_of_the_ca() -> anyhow::Result<()> {
+async fn crl_watcher_survives_ca_outage() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
     let desk = Desk { run: &run };
     let now = warifu_client::clock::now();
@@ -133,7 +133,7 @@ async fn crls_are_fetched_once_and_kept_fresh_by_a_watcher_that_survives_an_outa
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_roots_crl_goes_first_whether_it_lists_an_intermediate_ca_or_releases_it() -> anyhow::Result<()> {
+async fn root_crl_is_loaded_before_intermediates() -> anyhow::Result<()> {
     let run = crate::cluster::running_under_the_root().await?;
     let desk = Desk { run: &run };
     let ca = Certificate::parse(run.cluster.hpki.certificate_der())?;

@@ -38,7 +38,7 @@ async fn an_officer_sees_the_holder_before_stopping_a_key() -> anyhow::Result<()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_list_longer_than_an_order_is_enrolled_and_who_has_a_key_is_named() -> anyhow::Result<()> {
+async fn long_enrolment_list_flags_holders_with_keys() -> anyhow::Result<()> {
     // Keys are generated at the lowest priority: on a full machine 256 take longer than the usual attempts last.
     let run =
         crate::cluster::running_under(Policy { ceremony_millis_max: 60 * 60 * 1000, ..Policy::default() }).await?;

@@ -36,7 +36,7 @@ fn prepare(session: &OpenSession, seq: u32, name: &str) -> anyhow::Result<Prepar
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_drain_moves_the_work_away_and_is_refused_for_the_last_one_that_can_do_it() -> anyhow::Result<()> {
+async fn drain_moves_work_away_unless_none_can_take_it() -> anyhow::Result<()> {
     let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
     let run = Running::start(LocalCluster::found_with_coordinators(&options, 2)?, directory).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;

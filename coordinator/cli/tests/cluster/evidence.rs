@@ -63,8 +63,7 @@ fn kinds_in_raft_log(directory: &Path) -> anyhow::Result<Vec<&'static str>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_signature_is_proved_after_purge_restart_unbinding_destruction_rotation_and_lost_disks() -> anyhow::Result<()>
-{
+async fn signature_stays_provable_across_lifecycle_events() -> anyhow::Result<()> {
     let mut run = forgetful_cluster().await?;
     let all: Vec<NodeId> = (1..=5).map(node).collect();
     let doctor = doctor_with_rsa_key(&run).await?;
@@ -152,7 +151,7 @@ async fn a_signature_is_proved_after_purge_restart_unbinding_destruction_rotatio
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_signature_is_proved_on_its_own_and_what_it_does_not_cover_is_named() -> anyhow::Result<()> {
+async fn each_signature_is_proved_separately_with_its_coverage() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
     let desk = Desk { run: &run };
     let (doctor, pharmacist) =

@@ -61,7 +61,7 @@ fn report(desk: &Desk<'_>, file: &str) -> anyhow::Result<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn evidence_absence_receipts_and_the_report_know_both_keys() -> anyhow::Result<()> {
+async fn audit_outputs_cover_both_keys() -> anyhow::Result<()> {
     let run = running_under_the_root().await?;
     let desk = Desk { run: &run };
     let old = Box::pin(switch(&run)).await?;

@@ -43,7 +43,7 @@ pub(super) fn by_both(run: &Running, code: i32, line: &str) -> anyhow::Result<En
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn order_waits_for_a_site_and_generated_keys_are_proved() -> anyhow::Result<()> {
+async fn generation_waits_for_absent_site_then_proves_keys() -> anyhow::Result<()> {
     let mut run = running().await?;
     let mut doctor = run.holder("doctor", "Medical Doctor").await?;
     by_both(&run, 2, &format!("{ENROL} --at-sites --suite rsa-4096"))?;

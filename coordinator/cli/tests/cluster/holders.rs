@@ -31,7 +31,7 @@ fn ids(sessions: &Value) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_terminal_may_crash_all_day_and_a_session_left_elsewhere_is_ended_with_the_card() -> anyhow::Result<()> {
+async fn sessions_survive_terminal_crashes_until_closed_by_card() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let colleague = run.holder("colleague", "Medical Doctor").await?;
@@ -107,7 +107,7 @@ fn run_again(holder: &Holder) -> anyhow::Result<Holder> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_is_renewed_and_a_name_changed_while_documents_are_signed() -> anyhow::Result<()> {
+async fn signing_continues_through_renewal_or_name_change() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let other = run.holder("other", "Dentist").await?;

@@ -20,8 +20,7 @@ use crate::cluster::{Running, running};
 const SEED: [u8; 32] = *b"\x8a\x01irregular as a die would have\xff";
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_imported_key_signs_a_prescription_under_its_own_public_key_and_says_imported_everywhere()
--> anyhow::Result<()> {
+async fn imported_key_signs_while_marked_as_imported() -> anyhow::Result<()> {
     let run = running().await?;
     let key = SigningKey::from_bytes(&SEED);
     let path = |file: &str| run.directory.path().join(file);

@@ -74,7 +74,7 @@ fn is_in(order: &Value, state: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_officer_is_replaced_and_rsa_keys_are_made_without_a_file_being_carried() -> anyhow::Result<()> {
+async fn inbox_orders_need_no_file_exchange() -> anyhow::Result<()> {
     let run = running().await?;
     let desk = Desk { run: &run };
     replace_an_officer(&desk).await?;
@@ -90,7 +90,7 @@ async fn an_officer_is_replaced_and_rsa_keys_are_made_without_a_file_being_carri
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_replacement_waits_for_consents_and_earlier_receipts_follow_it() -> anyhow::Result<()> {
+async fn replacement_waits_for_consents() -> anyhow::Result<()> {
     let mut run = running().await?;
     let directory = run.cluster.directory().to_owned();
     let settings = |site| directory.join(format!("node-{site}/config.toml"));

@@ -14,7 +14,7 @@ const DOCTOR: &str = "Medical Doctor";
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn a_suspension_outlasts_the_switch_and_a_revocation_takes_both_keys() -> anyhow::Result<()> {
+async fn stops_apply_across_key_switch() -> anyhow::Result<()> {
     let run = running_under_the_root().await?;
     let cluster = &run.cluster;
     let doctor = run.holder("dr-1", DOCTOR).await?;

@@ -82,7 +82,7 @@ async fn a_coordinator_keeps_running_after_reloading_its_certificate() -> anyhow
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn status_readiness_and_metrics_agree_on_whether_signing_is_possible() -> anyhow::Result<()> {
+async fn status_outputs_agree_on_signing_readiness() -> anyhow::Result<()> {
     let mut run = running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = doctor.log_in(&run.cluster, &run.directory.path().join("session.json"), KeyKind::Ed25519, 9).await?;

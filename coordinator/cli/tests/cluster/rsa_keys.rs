@@ -88,8 +88,7 @@ async fn signs(run: &Running, holder: &str) -> anyhow::Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn a_directory_of_rsa_keys_is_imported_with_their_certificates_and_again_only_what_is_new() -> anyhow::Result<()>
-{
+async fn repeated_directory_import_takes_only_new_keys() -> anyhow::Result<()> {
     let run = running().await?;
     let keys = run.directory.path().join("second-keys");
     deposit(&run, &keys, "dr-1")?;
@@ -242,7 +241,7 @@ fn a_file_is_kept_until_its_certificate_is_installed(run: &Running) -> anyhow::R
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_rsa_key_is_made_dealt_and_forgotten_and_says_so() -> anyhow::Result<()> {
+async fn dealt_rsa_key_is_forgotten_after_dealing() -> anyhow::Result<()> {
     let run = running().await?;
     let enrol = |run: &Running| {
         let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CA);

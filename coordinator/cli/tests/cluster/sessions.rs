@@ -16,7 +16,7 @@ fn prescription(number: u32) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_signs_what_it_may_and_nothing_else() -> anyhow::Result<()> {
+async fn session_signs_only_within_its_scope() -> anyhow::Result<()> {
     // All documents have the signing time of the first.
     let run = running_under(crate::cluster::patient()).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
@@ -73,7 +73,7 @@ async fn a_session_signs_what_it_may_and_nothing_else() -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn closing_a_closed_session_again_is_answered_and_not_logged() -> anyhow::Result<()> {
+async fn repeated_session_close_is_not_logged() -> anyhow::Result<()> {
     const AGAIN: u64 = 300;
     let run = running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;

@@ -23,7 +23,7 @@ fn setup(directory: &Path, arguments: &str, code: i32) -> anyhow::Result<String>
 }
 
 #[test]
-fn a_trial_set_up_signs_with_rsa_and_can_be_repeated() -> anyhow::Result<()> {
+fn repeatable_trial_setup_signs_with_rsa() -> anyhow::Result<()> {
     let directory = warifu_testkit::cluster_directory()?;
     let (here, trial) = (directory.path(), directory.path().join("trial"));
     let addresses = free_addresses(10)?;

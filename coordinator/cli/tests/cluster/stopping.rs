@@ -65,8 +65,7 @@ async fn sign_together(batch: &SignBody, client: &ApiClient) -> anyhow::Result<(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_and_a_coordinator_that_are_terminated_under_load_end_in_order_and_no_document_fails()
--> anyhow::Result<()> {
+async fn graceful_shutdown_under_load_fails_no_document() -> anyhow::Result<()> {
     let _alone = ALONE.lock().await;
     let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
     let mut run = Running::start(LocalCluster::found_with_coordinators(&options, COORDINATORS)?, directory).await?;

@@ -187,8 +187,7 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_clinic_s_own_document_is_signed_under_its_reference_and_one_that_cannot_be_signed_costs_nothing()
--> anyhow::Result<()> {
+async fn clinic_document_is_signed_under_own_reference() -> anyhow::Result<()> {
     let run = crate::cluster::running_under(crate::cluster::patient()).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let terminal = Terminal(&run);

@@ -17,7 +17,7 @@ use crate::support::softhsm::{SoftHsm, USER_PIN, must_make_rsa, must_store, pin,
 
 #[test]
 #[ignore = "needs SoftHSM2"]
-fn a_token_over_pkcs11_logs_in_and_its_prescription_verifies() {
+fn pkcs11_login_yields_valid_prescription() {
     with_softhsm(|hsm| {
         let runtime = tokio::runtime::Runtime::new().expect("a runtime");
         runtime.block_on(scenario(hsm)).expect("the scenario succeeds");

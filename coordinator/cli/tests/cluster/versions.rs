@@ -35,7 +35,7 @@ async fn upgrade(cluster: &mut LocalCluster, id: NodeId) -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_program_that_is_older_than_the_log_says_what_it_lacks_and_applies_nothing() -> anyhow::Result<()> {
+async fn program_older_than_log_applies_nothing() -> anyhow::Result<()> {
     let mut run = running().await?;
     let cluster = &mut run.cluster;
     upgrade(cluster, node(1)).await?;

@@ -42,7 +42,7 @@ fn found(desk: &Desk<'_>, arguments: &str) -> anyhow::Result<Vec<String>> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_week_of_doctors_cards_terminals_and_revocations_takes_one_command_for_each_batch() -> anyhow::Result<()> {
+async fn weekly_work_takes_one_command_per_batch() -> anyhow::Result<()> {
     let is_full = std::env::var_os("WARIFU_FULL_WEEK").is_some();
     let (doctors, revoked) = if is_full { (20, 15) } else { (3, 2) };
     let run = crate::cluster::running().await?;

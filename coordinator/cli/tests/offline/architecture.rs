@@ -121,7 +121,7 @@ fn dependencies_point_downward_only() {
 }
 
 #[test]
-fn only_the_command_line_and_the_test_clusters_link_the_node() {
+fn only_cli_or_test_clusters_link_node() {
     let metadata = metadata();
     for package in metadata.workspace_packages() {
         let name = package.name.as_str();
@@ -203,7 +203,7 @@ fn cores_have_no_io() {
 
 /// A web console or a service must be able to use these libraries.
 #[test]
-fn the_libraries_have_no_command_line_and_no_terminal() {
+fn libraries_do_not_use_command_line_or_terminal() {
     let metadata = metadata();
     for library in ["warifu-client", "warifu-desk", "warifu-agent", "warifu-console"] {
         let found = closure(&metadata, library);
@@ -221,7 +221,7 @@ fn the_registrar_does_not_link_the_desk() {
 }
 
 #[test]
-fn the_client_and_the_desk_name_no_option() {
+fn client_side_libraries_mention_no_cli_option() {
     for (path, code) in ["libs/client", "libs/sheet", "ca/facts", "ca/desk"].into_iter().flat_map(product_code) {
         let names_option = |line: &&str| {
             line.split("--").skip(1).any(|rest| rest.starts_with(|first: char| first.is_ascii_lowercase()))

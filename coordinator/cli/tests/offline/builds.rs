@@ -24,7 +24,7 @@ fn product_in(selection: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn the_tests_and_the_chaos_tools_reuse_the_build_of_the_product() {
+fn test_tools_reuse_product_build() {
     let alone = product_in("-p warifu --edges no-dev");
     assert!(alone.len() > 100, "{alone:?}");
     let quick = format!("-p {}", crates_of("quick").join(" -p "));

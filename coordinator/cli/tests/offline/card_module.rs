@@ -7,7 +7,7 @@ use std::process::Command;
 use warifu_client::card::{CardError, Pkcs11Card, Pkcs11Options, readers, unload_modules};
 
 #[test]
-fn a_module_is_loaded_once_restarted_when_it_fails_and_finalized_before_it_goes() -> anyhow::Result<()> {
+fn module_is_loaded_once_unless_it_fails() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
     let [module, events, broken] = ["module.so", "events", "broken"].map(|name| directory.path().join(name));
     let options = Pkcs11Options { module: module.clone(), token: None, certificate: None, private_key: None };

@@ -84,7 +84,7 @@ fn an_rsa_card_signs_pkcs1_with_sha_256() {
 }
 
 #[test]
-fn a_p384_card_signs_raw_r_and_s_with_sha_384() {
+fn p384_card_returns_raw_signature_over_sha_384() {
     let made = must_make(CardAlgorithm::EcdsaP384Sha384);
     let signature = must_open(&made.path).sign(&pin("4711"), MESSAGE).unwrap();
     assert_eq!(signature.len(), 96);
@@ -93,7 +93,7 @@ fn a_p384_card_signs_raw_r_and_s_with_sha_384() {
 }
 
 #[test]
-fn the_card_calls_itself_a_trial_card_in_its_file_and_in_its_description() {
+fn software_card_identifies_as_trial_card() {
     let made = must_make(CardAlgorithm::EcdsaP384Sha384);
     let description = must_open(&made.path).describe();
     assert!(description.trial);
@@ -201,7 +201,7 @@ fn the_certificate_must_be_for_the_cards_own_key() {
 }
 
 #[test]
-fn a_card_is_never_overwritten_and_its_file_is_its_owners_alone() {
+fn private_card_file_is_never_overwritten() {
     let made = must_make(CardAlgorithm::EcdsaP384Sha384);
     let before = fs::read(&made.path).unwrap();
     let again = SoftwareCard::create(&made.path, AuthenticatorKind::HpkiCard, CardAlgorithm::RsaSha256, &pin("9999"));

@@ -44,7 +44,7 @@ fn modules_have_no_import_cycle() {
 }
 
 #[test]
-fn agent_and_gateway_use_only_their_shared_modules() {
+fn facility_programs_use_only_shared_modules() {
     for (module, imported) in imports_among("facility/agent", &[]) {
         assert!(!imported.contains("agent") && !imported.contains("gateway"), "{module} uses {imported:?}");
     }

@@ -50,7 +50,7 @@ fn every_guarantee_has_a_row() {
 
 /// The tests of `mutants` check that each weakening applies, and that its tests exist.
 #[test]
-fn each_weakening_patches_its_rows_file_and_names_its_test() {
+fn each_weakening_matches_its_guide_row() {
     for row in table(GUIDE, "guarantee") {
         let cells = row[1..].join(" ");
         let [function, file, test, name] = code_spans(&cells)[..] else {

@@ -193,7 +193,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_body_counts_by_the_size_that_it_announces_and_has_no_more() {
+    async fn body_is_limited_to_announced_size() {
         let announced = [Some(0), Some(4_096), Some(4_097), Some(128 * 1024), Some(BODY_BYTES_MAX), None];
         assert_eq!(announced.map(parts_of), [1, 1, 2, 32, 32, 32]);
         let (all, arriving) = (Arc::new(Semaphore::new(1)), Semaphore::new(9));

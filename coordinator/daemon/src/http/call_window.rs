@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn slow_documents_close_the_window_fast_and_quick_ones_open_it_slowly() {
+    fn window_shrinks_fast_but_grows_slowly() {
         let window = CallWindow::new();
         let after = |count, time| {
             (0..count).for_each(|_| window.document_took(time));

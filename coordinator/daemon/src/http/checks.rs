@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_card_passes_between_its_notice_period_and_its_expiry() {
+    fn card_passes_after_notice_period_until_expiry() {
         let card = Card::rsa(&Ca::new(AnchorKind::JpkiUserAuthentication, "Cards"), 1, |_| {});
         let card = Certificate::parse(card.der.as_slice()).expect("a certificate");
         let pending = [PendingView {

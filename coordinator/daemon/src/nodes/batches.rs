@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_frame_leaves_with_the_last_document_of_its_call_or_when_its_time_is_over() {
+    async fn frame_leaves_with_last_document_or_on_timeout() {
         // So far ahead that a busy machine does not get there.
         let (nodes, ahead) = (Away::Silent.sites(3), MonotonicMillis(60_000));
         assert_eq!(frame_of(&nodes, 3, ahead).await, 3);

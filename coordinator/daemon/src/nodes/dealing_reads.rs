@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn waiting_requests_share_a_read_and_a_later_request_gets_a_new_one() {
+    async fn only_waiting_requests_share_a_read() {
         let (reads, count) = (DealingReads::new(), Cell::new(0));
         let next = || {
             reads.next(OrderId::new([1; _]), async {

@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_old_entry_is_read_again_in_the_background_and_outlasts_a_failed_read() {
+    async fn stale_entry_survives_failed_background_refresh() {
         let (known, issuer, start) = (Known::new(9), Issuer::default(), Instant::now());
         known.insert(issuer.clone(), (start, vec![Blob(vec![1])]));
         for (lives, at_nodes, expected) in

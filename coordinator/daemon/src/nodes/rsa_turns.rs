@@ -60,7 +60,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_free_turn_is_taken_at_once_and_a_line_moves_in_groups() {
+    async fn queued_turns_are_granted_in_groups() {
         let turns = RsaTurns { group_wait: Duration::from_secs(3_600), ..RsaTurns::new(1) };
         let announced = Cell::new(None);
         let take = || turns.take(|group| announced.set(Some(group)));

@@ -152,14 +152,14 @@ fn assert_says(texts: &[String], wanted: &str) {
 }
 
 #[test]
-fn five_nodes_that_are_well_sign_let_holders_log_in_and_can_lose_two() {
+fn five_healthy_nodes_are_ready_with_reserve_of_two() {
     let well = readiness(|_| {});
     assert_eq!((counts(&well), reserves(&well), well.signers.len()), ((0, 0, 0), [Some(2); 2], 5), "{well:?}");
     assert_eq!(well.warnings, Vec::<String>::new());
 }
 
 #[test]
-fn signing_ends_when_fewer_than_the_threshold_would_give_a_share_and_each_absent_node_has_its_reason() {
+fn signing_ends_below_threshold_with_reason_per_node() {
     type Change = fn(&mut Scenario);
     let table: [(Change, &str); 6] = [
         (|it| it.stop(&[1, 2, 3]), "2 of 5 nodes are ready to sign; a signature needs 3: node 1 does not respond"),
@@ -252,7 +252,7 @@ fn while_the_nodes_count_their_keys_a_suite_stops_only_for_lack_of_nodes() {
 }
 
 #[test]
-fn a_node_whose_disk_is_full_is_no_signer_to_count_on_though_open_sessions_may_go_on() {
+fn node_with_full_disk_does_not_count_as_signer() {
     for (cause, would_sign) in [(Cause::LogStopped, true), (Cause::LocalStoreFailed, false)] {
         let found = readiness(|it| it.say(&[1, 2, 3], cause, "no space left"));
         assert_eq!(found.signers, [4, 5].map(node).into(), "{cause:?}");
@@ -261,7 +261,7 @@ fn a_node_whose_disk_is_full_is_no_signer_to_count_on_though_open_sessions_may_g
 }
 
 #[test]
-fn logins_end_and_signing_goes_on_when_most_nodes_follow_no_leader_whatever_the_leader_says() {
+fn leaderless_majority_ends_logins_but_not_signing() {
     let without_leader =
         |numbers| counts(&readiness(|it| it.edit(numbers, |report| report.health.status.leader = None)));
     assert_eq!((without_leader(&[1, 4, 5]), without_leader(&[4, 5])), ((0, 1, 0), (0, 0, 0)));
@@ -308,7 +308,7 @@ fn each_suite_goes_by_its_own_window_for_clocks() {
 }
 
 #[test]
-fn a_coordinator_whose_clock_neither_sites_nor_terminals_share_goes_by_the_sites() {
+fn coordinator_with_wrong_clock_goes_by_sites() {
     let judged = |numbers| {
         counts(&readiness(|it| {
             it.set_clocks(numbers, 120);
@@ -337,7 +337,7 @@ fn ca(issuer: Option<&Ca>, name: &str, from: i64, to: i64) -> Ca {
 }
 
 #[test]
-fn the_https_certificate_and_the_issuers_that_clients_check_must_be_valid() {
+fn https_certificate_chain_must_be_valid() {
     let root = ca(None, "Root", -99, -1);
     let [issuer, ended_issuer] = [99, -1].map(|to| ca(Some(&root), "Issuer", -99, to));
     let server = |from, to| ca(Some(&issuer), "Server", from, to);
@@ -376,7 +376,7 @@ fn an_expired_ca_of_cards_stops_its_logins_unless_its_renewal_is_pinned() {
 }
 
 #[test]
-fn a_ca_of_applicants_needs_no_crl_and_stands_in_for_no_ca_of_cards() {
+fn applicant_ca_neither_needs_crl_nor_replaces_card_ca() {
     let mut applicants = ca(None, "Applicants", -99, 99).anchor();
     applicants.kind = AnchorKind::ApplicantJpki;
     assert_eq!(counts(&readiness(|it| it.cluster.anchors.push(applicants.clone()))), (0, 0, 0));
@@ -388,7 +388,7 @@ fn a_ca_of_applicants_needs_no_crl_and_stands_in_for_no_ca_of_cards() {
 }
 
 #[test]
-fn a_stale_or_missing_list_stops_everybody_where_no_other_ca_serves_the_purpose() {
+fn stale_or_missing_crl_of_only_ca_stops_everybody() {
     let table = [
         ("Doctors", Some(NOW.minus(1)), (1, 1, 0)),
         ("Doctors", None, (1, 1, 0)),
@@ -411,7 +411,7 @@ fn a_stale_or_missing_list_stops_everybody_where_no_other_ca_serves_the_purpose(
 }
 
 #[test]
-fn some_stale_lists_of_a_ca_with_many_are_counted_and_many_cas_are_not_all_named() {
+fn many_stale_crls_are_summarized() {
     let some = readiness(|Scenario { crls, .. }| {
         crls.extend((0..1_740).map(|number| crl("Cards", if number < 30 { NOW.minus(1) } else { NOW.plus(1) })))
     });

@@ -138,7 +138,7 @@ mod tests {
     use crate::nodes::testing::Away;
 
     #[tokio::test]
-    async fn rsa_signatures_wait_their_turn_but_not_for_silent_sites_and_not_for_ever() {
+    async fn rsa_queue_wait_is_bounded_despite_silent_sites() {
         let mut rng = StdRng::seed_from_u64(1);
         let members = Members::new(2, SiteSet::new(&[1, 2, 3]).expect("sites")).expect("members");
         let state = warifu_testkit::trial_key(0).deal(members, &mut rng).order.check(1);

@@ -71,7 +71,7 @@ async fn an_unknown_key_or_none_gets_no_further_than_the_handshake() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reload_admits_new_clients_and_refuses_removed_ones() {
+async fn reload_applies_client_list_changes() {
     let fixture = must_signing_fixture("").await;
     let auditor = fixture.client("auditor");
     auditor.status().await.unwrap();
@@ -84,7 +84,7 @@ async fn a_reload_admits_new_clients_and_refuses_removed_ones() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_client_that_calls_too_often_is_told_to_wait_and_others_are_not() {
+async fn rate_limit_applies_per_client() {
     let fixture = must_signing_fixture("limits = { requests_per_second = 1, requests_burst = 3 }").await;
     let caller = fixture.caller("watch");
     for _ in 0..3 {

@@ -22,7 +22,7 @@ fn json(value: &impl Serialize) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_body_and_answer_is_as_the_description_says_and_it_says_nothing_else() {
+async fn bodies_match_api_description_exactly() {
     let mut description = must_describe(&must_signing_fixture("").await).await;
     let table = bodies();
     for (method, path) in description.operations() {
@@ -71,7 +71,7 @@ async fn the_description_knows_the_alternatives_that_the_programs_know() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn parameters_are_taken_where_the_description_allows_them_and_nowhere_else() {
+async fn parameters_are_accepted_only_where_described() {
     let fixture = must_signing_fixture("").await;
     let mut description = must_describe(&fixture).await;
     let limit =

@@ -14,7 +14,7 @@ use super::support::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_prescription_is_signed_and_signed_again_and_not_another_one_under_its_number() {
+async fn request_number_signs_only_same_prescription_again() {
     let fixture = must_fixture_with_session().await;
     for _ in 0..2 {
         must_sign(&fixture, &fixture.document(1)).await;
@@ -78,7 +78,7 @@ async fn documents_that_are_not_what_the_request_says_reach_no_node() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_document_is_signed_under_the_callers_reference_whatever_id_it_has_and_wherever_its_signature_goes() {
+async fn document_is_signed_under_callers_reference() {
     let fixture = must_fixture_with_session().await;
     let good = fixture.document(1);
     let id = "<PrescriptionId Value=\"prescription-1\"/>";
@@ -96,7 +96,7 @@ async fn a_document_is_signed_under_the_callers_reference_whatever_id_it_has_and
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dispensing_without_a_valid_signature_of_the_doctor_is_refused_even_if_she_accepts_that() {
+async fn dispensing_needs_valid_doctor_signature_despite_override() {
     let fixture = must_fixture_with_session().await;
     fixture.sites.set_role(DocumentKind::Dispensing);
     let unsigned = sample::new_prescription();

@@ -83,7 +83,7 @@ async fn callers_over_their_rate_are_told_so_while_they_send() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_caller_that_waits_for_the_word_to_go_on_gets_its_answer_instead_and_may_send_all_the_same() {
+async fn expect_continue_caller_gets_early_refusal() {
     let fixture = must_signing_fixture("").await;
     let expecting = [JSON, &["expect: 100-continue"]].concat();
     for client in ["watch", "clinic"] {
@@ -125,7 +125,7 @@ async fn what_no_handler_serves_gets_a_problem_document_too() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn idle_connections_make_room_and_half_a_request_does_not_wait_for_ever() {
+async fn idle_or_stalled_connections_are_closed() {
     let request = head("GET", paths::STATUS, &[], 0);
     for is_used in [true, false] {
         let fixture = must_impatient_fixture("limits = { connections = 4 }").await;

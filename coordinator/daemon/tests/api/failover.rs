@@ -59,7 +59,7 @@ async fn a_silent_coordinator_is_left_before_the_deadline() {
 }
 
 #[tokio::test]
-async fn a_replay_after_an_attempt_that_may_have_taken_effect_is_an_unknown_outcome() {
+async fn replay_after_uncertain_attempt_is_unknown_outcome() {
     for (first, code, expected) in [
         (Some(504), "order-replayed", 504),
         (Some(504), "statement-used", 504),
@@ -87,7 +87,7 @@ fn merge(body: &mut Value, fields: &Value) {
 }
 
 #[tokio::test]
-async fn a_client_leaves_a_coordinator_that_fails_a_document_and_returns_only_when_that_is_ready() {
+async fn client_avoids_failed_coordinator_until_ready() {
     let failed = |status, fault| {
         let problem = Problem::of(status, ProblemCode::SignersUnavailable, fault, "no");
         json!([SignResult::Failed { session: SessionId::new([1; SessionId::LEN]), seq: 1, problem }])
@@ -106,7 +106,7 @@ async fn a_client_leaves_a_coordinator_that_fails_a_document_and_returns_only_wh
 }
 
 #[tokio::test]
-async fn a_client_that_knows_a_recovery_asks_a_coordinator_of_the_last_release_for_its_roster() {
+async fn client_knowing_recovery_asks_old_coordinator_for_roster() {
     let head = |revision| json!({ "revision": revision, "chain": Sha256::new([1; 32]) });
     let client = client_answered_with(&[head(4), head(5)]).await;
     client.require_recovery(5);

@@ -44,7 +44,7 @@ async fn a_card_leads_to_its_credential_whoever_has_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_holder_is_known_to_the_platforms_of_the_facilities_where_they_logged_in() {
+async fn holder_is_visible_to_platforms_of_login_facilities() {
     let fixture = must_signing_fixture("").await;
     let ask = async |client: &str, holder: &str| fixture.client(client).credential_of_holder(&name(holder)).await;
     let unknown = ("holder-unknown", 404);

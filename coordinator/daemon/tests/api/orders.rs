@@ -29,7 +29,7 @@ async fn a_command_whose_verdict_was_lost_is_found_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_that_the_leader_says_nothing_about_is_given_to_another_node_meanwhile() {
+async fn command_goes_to_another_node_when_leader_is_silent() {
     for (fault, index) in [(Fault::Hang, Some(101)), (Fault::SwallowsVerdicts, None)] {
         let fixture = must_signing_fixture("").await;
         // The leader is tried first.
@@ -60,7 +60,7 @@ async fn a_crl_travels_in_pieces_after_its_order() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_piece_of_a_crl_that_is_long_on_its_way_is_waited_for_and_logged_once() {
+async fn slow_crl_piece_is_logged_once() {
     let fixture = must_signing_fixture("").await;
     let crl = vec![7; CRL_CHUNK_BYTES];
     let announced = order(&fixture, 3, OrderCommand::update_crl(&crl, 1, None));
@@ -73,7 +73,7 @@ async fn a_piece_of_a_crl_that_is_long_on_its_way_is_waited_for_and_logged_once(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_crl_that_was_interrupted_goes_on_where_the_log_is_when_it_is_sent_again() {
+async fn interrupted_crl_upload_resumes_from_log() {
     let fixture = must_signing_fixture("").await;
     let crl: Vec<u8> = (0..CRL_CHUNK_BYTES * 3 + 17).map(|index| u8::try_from(index % 251).unwrap()).collect();
     let announced = order(&fixture, 3, OrderCommand::update_crl(&crl, 1, None));
@@ -110,7 +110,7 @@ async fn an_order_counts_as_applied_only_when_more_nodes_than_may_lie_say_so() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn packets_of_an_import_go_to_their_nodes_and_whoever_did_not_take_one_is_named() {
+async fn import_names_nodes_that_missed_their_packet() {
     let fixture = must_signing_fixture("").await;
     let order = OrderId::new([0x1a; 16]);
     let packet =
@@ -147,7 +147,7 @@ async fn packets_of_an_import_go_to_their_nodes_and_whoever_did_not_take_one_is_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_stop_is_answered_with_receipts_and_brought_to_the_nodes_that_were_away() {
+async fn stop_with_receipts_reaches_absent_nodes_later() {
     let fixture = must_signing_fixture("").await;
     let client = fixture.client("authority");
     fixture.sites.fault(5, Some(Fault::Down));

@@ -11,8 +11,7 @@ pub(super) async fn until_metric(fixture: &Fixture, name: &str, is_wanted: fn(f6
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_coordinator_that_reaches_too_few_nodes_refuses_documents_and_logins_but_passes_on_stops()
--> anyhow::Result<()> {
+async fn coordinator_reaching_too_few_nodes_still_forwards_stops() -> anyhow::Result<()> {
     let fixture = must_fixture_with_session().await;
     let clinic = fixture.client("clinic");
     fixture.sites.faults(1..=3, Some(Fault::Down));
@@ -44,7 +43,7 @@ async fn a_node_is_a_signer_only_while_probes_or_signatures_succeed() -> anyhow:
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_desk_has_connections_and_room_for_bodies_of_its_own() -> anyhow::Result<()> {
+async fn desk_has_reserved_capacity() -> anyhow::Result<()> {
     let fixture = must_signing_fixture("limits = { connections = 2 }").await;
     let headers = ["host: localhost", "content-type: application/json", "expect: 100-continue"];
     let mut stalled = Vec::new();

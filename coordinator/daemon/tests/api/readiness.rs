@@ -62,7 +62,7 @@ async fn must_all_say(fixture: &Fixture, signing: bool, logins: bool) -> Said {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn status_page_and_metrics_say_what_a_document_meets() {
+async fn status_outputs_match_signing_outcome() {
     let fixture = must_fixture_with_session().await;
     let well = must_all_say(&fixture, true, true).await;
     assert_eq!((well.status.signers_ready, well.ready.1.ends_with("\r\n\r\nready\n")), (5, true), "{well:?}");
@@ -132,7 +132,7 @@ async fn status_page_and_metrics_say_what_a_document_meets() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn status_page_and_metrics_name_rsa_keys_wrong_clocks_and_an_expired_certificate() {
+async fn status_outputs_report_key_clock_or_certificate_problems() {
     let mut fixture = must_fixture_with_session().await;
     fixture.sites.set_holders(&[1, 2, 3]);
     fixture.sites.fault(3, Some(Fault::Down));

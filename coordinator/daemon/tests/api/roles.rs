@@ -81,7 +81,7 @@ fn must_fill(path: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_route_is_open_to_the_roles_of_the_table_and_to_no_other() {
+async fn every_route_admits_exactly_its_listed_roles() {
     let fixture = must_signing_fixture("").await;
     let description = must_describe(&fixture).await;
     let described: BTreeSet<_> = description.operations().into_iter().collect();

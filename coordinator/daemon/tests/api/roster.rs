@@ -30,7 +30,7 @@ const fn query(questions: Vec<Question>) -> FactQuery {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_chain_is_followed_only_with_its_consents_and_served_without_the_nodes() {
+async fn roster_chain_is_followed_only_with_consents() {
     let fixture = must_signing_fixture("").await;
     let clinic = fixture.client("clinic");
     let replacement = OrderCommand::ReplaceStore { node: node_entry_of(node(5), 0x55), store: StoreId::new([5; 16]) };

@@ -13,7 +13,7 @@ use super::support::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_is_seen_and_closed_by_its_own_platform_alone() {
+async fn only_own_platform_sees_or_closes_session() {
     let fixture = must_fixture_with_session().await;
     let (clinic, rival) = (fixture.client("clinic"), fixture.client("rival"));
     let session = fixture.statement.session();
@@ -35,7 +35,7 @@ async fn a_session_is_seen_and_closed_by_its_own_platform_alone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn open_sessions_are_listed_to_their_platform_and_the_ca_and_closed_by_card_from_anywhere() {
+async fn listed_sessions_close_by_card_from_anywhere() {
     let fixture = must_signing_fixture("").await;
     let (clinic, rival) = (fixture.client("clinic"), fixture.client("rival"));
     let until = |not_after| Statement { not_after: UnixMillis(not_after), ..fixture.statement.clone() };
@@ -73,7 +73,7 @@ async fn open_sessions_are_listed_to_their_platform_and_the_ca_and_closed_by_car
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_session_is_found_though_the_first_node_that_answers_has_not_heard_of_it_and_none_may_lie() {
+async fn session_is_found_despite_lagging_first_node() {
     let fixture = must_fixture_with_liars(0, "").await;
     fixture.must_open().await;
     let (client, session) = (fixture.client("clinic"), fixture.statement.session());
@@ -117,7 +117,7 @@ async fn a_login_that_was_logged_twice_is_not_refused_because_sites_are_behind()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn in_a_rush_logins_wait_their_turn_and_one_that_gets_none_is_not_made() {
+async fn login_rush_queues_without_opening_rejected_sessions() {
     let fixture = must_signing_fixture("").await;
     let client = fixture.client("clinic");
     fixture.sites.faults(1..=5, Some(Fault::SwallowsVerdicts));

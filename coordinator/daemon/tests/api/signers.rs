@@ -13,7 +13,7 @@ use super::support::{
 };
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lying_node_is_named_and_costs_no_document() {
+async fn lying_node_is_blamed_without_failing_documents() {
     for (algorithm, fault, calls) in
         [(Rsa, Fault::FalseShare, 3), (Ed25519, Fault::FalseShare, 10), (Ed25519, Fault::FalseCommitments, 10)]
     {
@@ -53,7 +53,7 @@ async fn a_lying_node_is_named_and_costs_no_document() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn n_minus_t_lost_nodes_cost_no_document_and_one_more_is_said_plainly() {
+async fn signing_tolerates_exactly_n_minus_t_lost_nodes() {
     for (algorithm, fault) in [(Rsa, Fault::Down), (Rsa, Fault::Hang), (Ed25519, Fault::Hang)] {
         let fixture = must_fixture_of(algorithm).await;
         fixture.sites.faults([1, 4], Some(fault));

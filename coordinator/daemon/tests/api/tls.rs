@@ -70,7 +70,7 @@ fn curl(fixture: &Fixture, ca: &Path, platform: &Platform, options: &[&str]) -> 
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs curl and openssl"]
-async fn platforms_call_over_tls_1_2_and_1_3_with_the_keys_that_they_have() {
+async fn platform_keys_work_over_tls_1_2_or_1_3() {
     let directory = tempfile::tempdir().unwrap();
     let rsa = trial_key_pair(0);
     let mut platforms = vec![Platform::new(directory.path(), "rsa", &rsa)];
@@ -118,7 +118,7 @@ async fn a_client_that_shows_anothers_certificate_is_refused_over_tls_1_2() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_renewed_certificate_is_shown_without_a_restart_and_a_broken_one_is_not() {
+async fn certificate_reloads_without_restart_unless_broken() {
     let mut fixture = must_signing_fixture("").await;
     let before = fixture.caller("watch");
     assert!(!fixture.renew("no certificate", "no key"));
@@ -138,7 +138,7 @@ async fn a_renewed_certificate_is_shown_without_a_restart_and_a_broken_one_is_no
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs openssl"]
-async fn older_versions_and_suites_without_forward_secrecy_or_authenticated_encryption_are_refused() {
+async fn old_versions_or_weak_suites_are_refused() {
     let fixture = must_signing_fixture("").await;
     let address = format!("localhost:{}", fixture.address.port());
     let handshake = |options: &[&str]| {

@@ -30,7 +30,7 @@ async fn every_caller_gets_all_fields_whatever_version_it_asks_for() {
 }
 
 #[tokio::test]
-async fn a_coordinator_before_0_5_0_is_named_and_passed_over() {
+async fn coordinator_before_0_5_0_is_skipped_with_report() {
     let tls = MockTls::default();
     let of_version = |version: &'static str| {
         tls.serve(Router::new().fallback(async move || ([(API_VERSION_HEADER, version)], Json(json!({ "crls": [] })))))

@@ -67,7 +67,7 @@ fn embedding_changes_no_byte_but_those_of_the_signature() {
 }
 
 #[test]
-fn a_dispensing_contains_its_signed_prescription_and_all_ids_stay_unique() {
+fn dispensing_embeds_prescription_with_unique_ids() {
     let dispensing = signed_dispensing();
     let document = XmlDocument::parse(dispensing.as_bytes()).unwrap();
     for place in [SignaturePlace::ReferencedPrescription, SignaturePlace::Dispensing] {
@@ -300,7 +300,7 @@ fn the_place_of_the_signature_may_be_written_in_any_way_or_be_missing() {
 }
 
 #[test]
-fn what_has_no_room_for_a_signature_is_refused_with_the_reason_before_there_is_one() {
+fn document_without_signature_place_is_refused_early() {
     let kind = DocumentKind::Prescription;
     let good = sample::prescription(ID);
     let instead = |text: &str| good.replace(HOLDER, text);
@@ -335,7 +335,7 @@ fn what_has_no_room_for_a_signature_is_refused_with_the_reason_before_there_is_o
 
 /// Whatever the value of the signature is to be, the signed document is known to be readable before anybody signs.
 #[test]
-fn a_document_that_its_signature_would_push_over_a_limit_is_refused_before_there_is_one() {
+fn document_too_large_once_signed_is_refused_early() {
     let good = sample::prescription(ID);
     let request = RequestHash::new([1; 32]);
     let check = |filler: &str| {
@@ -364,7 +364,7 @@ fn a_document_that_its_signature_would_push_over_a_limit_is_refused_before_there
 }
 
 #[test]
-fn the_id_of_the_national_service_comes_after_the_signature_and_changes_nothing_of_it() {
+fn national_service_id_leaves_signature_intact() {
     let id = ID.parse().unwrap();
     let prescription = must_sign(&sample::new_prescription(), DocumentKind::Prescription, 1);
     let registered = sample::register(&prescription, &id).unwrap();
@@ -384,7 +384,7 @@ fn a_document_of_the_other_kind_is_refused() {
 }
 
 #[test]
-fn the_document_id_is_read_and_its_characters_are_closed() {
+fn document_id_allows_only_restricted_characters() {
     let dispensing = signed_dispensing();
     assert_eq!(document_id(dispensing.as_bytes(), DocumentKind::Dispensing).unwrap().as_str(), OTHER_ID);
     assert_eq!(document_id(sample::prescription(ID).as_bytes(), DocumentKind::Prescription).unwrap().as_str(), ID);
@@ -395,7 +395,7 @@ fn the_document_id_is_read_and_its_characters_are_closed() {
 }
 
 #[test]
-fn character_references_and_cdata_are_understood() {
+fn character_references_or_cdata_are_parsed() {
     let xml = sample::prescription(ID);
     let written = xml.replace("U0ox", "<![CDATA[U0]]>&#111;x");
     assert_ne!(written, xml);
@@ -405,7 +405,7 @@ fn character_references_and_cdata_are_understood() {
 
 #[test]
 #[ignore = "needs WARIFU_SAMPLES"]
-fn the_service_s_own_sample_is_read_and_digested() {
+fn national_service_sample_is_digested() {
     let unsigned = warifu_testkit::public_sample("prescription-004-unsigned.xml");
     let signed = warifu_testkit::public_sample("prescription-004-signed-rsa.xml");
     let kind = DocumentKind::Prescription;

@@ -13,7 +13,7 @@ const SAMPLE: &str = include_str!("../../../../deploy/config/coordinator.toml");
 const UNIT: &str = include_str!("../../../../deploy/systemd/warifu-coordinator.service");
 
 #[test]
-fn the_sample_is_accepted_and_shows_the_defaults() {
+fn sample_config_shows_defaults() {
     let config = Config::from_toml(SAMPLE).expect("the sample is accepted");
     assert_eq!(config.limits, Limits::default());
     let roles: Vec<ClientRole> = config.clients.iter().map(|client| client.role).collect();
@@ -63,7 +63,7 @@ fn must_be_a_right_call<'a>(line: impl IntoIterator<Item = &'a str>) {
 }
 
 #[test]
-fn the_unit_and_the_compose_file_call_the_program_rightly_and_give_it_time_to_stop() {
+fn service_files_have_valid_command_with_stop_timeout() {
     must_be_a_right_call(unit_setting(UNIT, "ExecStart").split(' '));
     let command = compose_list("x-coordinator", "command");
     must_be_a_right_call(command.iter().map(String::as_str));
@@ -76,7 +76,7 @@ fn the_unit_and_the_compose_file_call_the_program_rightly_and_give_it_time_to_st
 }
 
 #[test]
-fn the_coordinator_is_reached_and_scraped_where_the_sample_has_it_listen() {
+fn deployment_addresses_match_sample_listeners() {
     let config = Config::from_toml(SAMPLE).expect("the sample is accepted");
     let published = compose_list("coordinator-1", "ports");
     let inside: Vec<u16> = published.iter().filter_map(|port| port.rsplit_once(':')?.1.parse().ok()).collect();

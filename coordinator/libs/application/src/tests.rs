@@ -120,7 +120,7 @@ fn a_problem_with_a_refusals_code_has_that_refusals_japanese_text() {
 }
 
 #[test]
-fn a_handover_approves_only_its_own_my_number_card_and_the_file_lacks_the_code() {
+fn handover_approves_only_its_own_my_number_card() {
     let code = HandoverCode::generate();
     let approved = |one: Application| Application { handover: Some(code.approve(&one.binding)), ..one };
     let reason = |one: Application| Application::parse(&one.to_bytes()).err().map(|refusal| refusal.reason);

@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_has_the_data_byte_for_byte_and_no_id() {
+    fn document_embeds_data_verbatim_without_id() {
         let data = "SJ1\n5,,ﾐﾎﾝ ｲﾁﾛｳ,見本　一郎\n".as_bytes();
         let xml = prescription_of_data(data).expect("good data");
         let content = xml

@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_near_a_limit_or_with_an_id_of_its_signature_is_tried_and_refused() {
+    fn document_near_limit_or_with_clashing_id_is_refused() {
         let good = sample::prescription("mine");
         assert!(must_place(good.clone()).has_room(REQUEST));
         assert!(must_place(good.clone()).try_signature(REQUEST).is_ok());

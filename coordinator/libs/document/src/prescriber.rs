@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_counts_wherever_it_stands_and_no_cut_causes_a_panic() {
+    fn records_are_read_at_any_position() {
         let data = "SJ1\n1,1,8000010,09,病院\n11,1,患者,ｶﾝｼﾞｬ\n5,,ｲｼｬ,医者　三郎\r\n51,1\n5,,,別人".as_bytes();
         let Prescriber { party: Party { facilities, names }, issued, has_unreadable_day } = of_data(data);
         assert!(

@@ -196,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_chain_is_read_as_cas_and_editors_save_it() {
+    fn chain_loads_from_common_file_formats() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("https.pem");
         let made = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).expect("a certificate").cert;

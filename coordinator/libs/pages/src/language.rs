@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_url_decides_before_the_browser_and_the_default_is_japanese() {
+    fn url_language_overrides_browser_preference() {
         let browser = |value| HeaderMap::from_iter([(ACCEPT_LANGUAGE, http::HeaderValue::from_static(value))]);
         assert_eq!(negotiate_language(Some("ja"), &browser("en-US")), Language::Japanese);
         assert_eq!(negotiate_language(None, &browser("en-US,ja;q=0.8")), Language::English);

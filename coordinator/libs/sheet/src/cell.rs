@@ -132,7 +132,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_is_what_was_typed_and_not_how() {
+    fn cell_values_are_normalized() {
         for (cell, value) in [
             ("  Hanako  Iryo ", "Hanako Iryo"),
             ("Ｈａｎａｋｏ　Ｉｒｙｏ", "Hanako Iryo"),

@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_has_a_mark_and_its_cells_stay_text() {
+    fn csv_cells_are_escaped_to_stay_text() {
         for (cell, written) in [
             ("髙橋 花子", "髙橋 花子"),
             ("a,\"b\"", "\"a,\"\"b\"\"\""),

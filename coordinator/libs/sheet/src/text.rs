@@ -82,7 +82,7 @@ mod tests {
     }
 
     #[test]
-    fn other_encodings_and_binary_files_are_refused() {
+    fn other_encodings_or_binary_files_are_refused() {
         let old_workbook = b"\xd0\xcf\x11\xe0\xa1\xb1\x1a\xe1\0";
         for bytes in [&old_workbook[..], b"h-1,Jos\xe9 Aoki,1", b"h\0-\x001\0"] {
             assert_eq!(decode(bytes), Err(ListError::Encoding), "{bytes:x?}");

@@ -32,7 +32,7 @@ fn make_legacy(genesis: &mut GenesisBody) {
 }
 
 #[test]
-fn a_legacy_genesis_is_recognised_and_kept() {
+fn legacy_genesis_is_preserved() {
     let organiser = Organiser::with_legacy_draft();
     organiser.sign(&OFFICERS);
     let (file, genesis) = (organiser.read("setup.toml"), organiser.read("out/genesis.toml"));
@@ -73,7 +73,7 @@ fn a_legacy_draft_gives_way_to_a_strict_one() {
 }
 
 #[test]
-fn a_strict_genesis_of_format_2_is_recognised_and_kept() {
+fn strict_format_2_genesis_is_preserved() {
     let organiser = Organiser::with_entries(EXAMPLE);
     organiser.run().expect("the second run");
     organiser.amend(|genesis| genesis.format = FORMAT_STRICT);

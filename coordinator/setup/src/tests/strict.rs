@@ -41,7 +41,7 @@ fn nobody_in_a_strict_set_up_handles_a_pin_an_anchor_or_a_roster() {
 }
 
 #[test]
-fn each_officer_is_a_client_and_only_desks_reach_the_registrar() {
+fn only_desks_reach_registrar() {
     let file = EXAMPLE.replacen("#registrar", "registrar", 1);
     let organiser = Organiser::signed(&file);
     let config = Config::from_toml(&organiser.read("out/coordinator-1/coordinator.toml")).expect("a configuration");
@@ -100,7 +100,7 @@ fn sites_that_cannot_generate_keys_are_refused_unless_the_file_says_so() {
 }
 
 #[test]
-fn sites_that_cannot_generate_keys_need_the_waiver_until_every_officer_has_signed() {
+fn key_generation_waiver_is_needed_until_fully_signed() {
     let organiser = Organiser::with_entries(&sized(3, 4).replace("#allow_no", "allow_no"));
     organiser.run().expect("the second run");
     organiser.write("setup.toml", sized(3, 4));

@@ -89,7 +89,7 @@ fn the_root_can_be_pinned_in_place_of_the_ca() {
 }
 
 #[test]
-fn a_stored_root_certifies_a_successor_for_both_policies_and_revokes_the_old_ca() {
+fn stored_root_replaces_ca_with_successor() {
     let directory = tempfile::tempdir().unwrap();
     TrialHpki::new(NOW).unwrap().save(directory.path()).unwrap();
     let old = TrialHpki::load(directory.path()).unwrap();
@@ -123,7 +123,7 @@ fn a_stored_root_certifies_a_successor_for_both_policies_and_revokes_the_old_ca(
 }
 
 #[test]
-fn cards_of_both_kinds_and_both_algorithms_chain_to_their_own_ca_only() {
+fn cards_chain_only_to_their_own_ca() {
     let (jpki, hpki) = (TrialJpki::new(NOW).unwrap(), TrialHpkiAuthentication::new(NOW).unwrap());
     let anchors = [TrustAnchor::from_entry(&jpki.anchor()).unwrap(), TrustAnchor::from_entry(&hpki.anchor()).unwrap()];
     let serial = CertificateSerial::new(&[0x15, 0x5e]).unwrap();
@@ -167,7 +167,7 @@ fn what_cannot_be_certified_is_refused() {
 }
 
 #[test]
-fn a_ca_comes_back_from_its_directory_and_issues_on() {
+fn reloaded_ca_continues_issuing() {
     let directory = tempfile::tempdir().unwrap();
     let here = directory.path().join("hpki");
     let ca = TrialHpki::new(NOW).unwrap();
@@ -216,7 +216,7 @@ fn a_directory_that_is_not_such_a_ca_is_refused() {
 
 #[test]
 #[ignore = "needs openssl"]
-fn openssl_accepts_every_chain_and_crl() {
+fn openssl_accepts_every_chain_with_its_crl() {
     let directory = tempfile::tempdir().unwrap();
     let write = |name: &str, label: &str, ders: &[&[u8]]| {
         let text: String = ders.iter().map(|der| pem::encode(&Pem::new(label, *der))).collect();

@@ -214,7 +214,7 @@ fn entries_are_found_by_every_subject_with_names() {
 }
 
 #[test]
-fn an_entry_has_the_name_of_its_time_and_a_signature_that_of_its_certificate() {
+fn rows_show_holder_name_valid_at_the_time() {
     let (mut world, [holder, _]) = World::ready();
     let (credential, record) = (holder.credential, world.credential(holder.credential));
     let subject = SubjectFields::new("JP", None, "Dr Tanaka", record.subject.serial_number()).unwrap();
@@ -275,7 +275,7 @@ fn the_registry_names_what_an_earlier_release_did_not_keep() {
 }
 
 #[test]
-fn whatever_the_index_cannot_reach_is_named_and_found_once_it_is_back() {
+fn unreachable_entries_are_reported_then_indexed_on_return() {
     let site = Site::new();
     for number in 0..5_000 {
         site.add(NOW.plus(number), AuditEvent::Stopped);
@@ -313,7 +313,7 @@ fn an_index_that_is_deleted_or_damaged_is_rebuilt() {
 }
 
 #[test]
-fn a_crl_is_found_by_its_hash_and_a_page_of_records_stays_small() {
+fn crl_is_found_by_hash() {
     let site = Site::new();
     let crl = |len: usize| [&[0x30, 0x84][..], &(len as u32).to_be_bytes(), &vec![len as u8; len]].concat();
     let crls = [crl(9), crl(10), crl(CRL_SET_PIECE_BYTES * 20), crl(CRL_SET_PIECE_BYTES + 1)];
@@ -329,7 +329,7 @@ fn a_crl_is_found_by_its_hash_and_a_page_of_records_stays_small() {
 }
 
 #[test]
-fn counts_are_by_bucket_and_proofs_need_a_checkpoint_that_covers_them() {
+fn counts_are_grouped_by_time_bucket() {
     let site = Site::new();
     let start = NOW.minus(NOW.0 % HOUR);
     for millis in [0, HOUR - 1, HOUR, 2 * HOUR] {
@@ -457,7 +457,7 @@ fn an_erasure_leaves_no_name_in_the_files_of_the_index() {
 }
 
 #[test]
-fn one_damaged_entry_is_one_hole_and_the_indexing_ends() {
+fn damaged_entry_leaves_single_index_gap() {
     let site = Site::new();
     for _ in 0..5 {
         site.add(NOW, AuditEvent::Stopped);
@@ -478,7 +478,7 @@ fn a_replayed_login_does_not_hide_an_erasure() {
 }
 
 #[test]
-fn a_holders_search_has_the_events_of_all_her_keys_and_handovers() {
+fn holder_search_covers_all_keys_including_handovers() {
     let (mut world, [holder, _]) = World::ready();
     let owner = holder.credential;
     let key = credential(0xa1);

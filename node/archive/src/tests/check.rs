@@ -92,7 +92,7 @@ fn segments_of_a_rewritten_log_are_refused_although_their_checksums_match() {
 }
 
 #[test]
-fn a_checkpoint_counts_only_with_a_witness_and_in_its_own_cluster() {
+fn checkpoint_needs_witness_in_own_cluster() {
     let site = archived();
     let other = World::founded_with(|body| body.policy.session_signatures_max = 7).genesis;
     let found = check(site.store.archive(), Some(&other), &mut |_| ControlFlow::Continue(())).unwrap();
@@ -150,7 +150,7 @@ fn grow(site: &mut Site, segments: u64) -> u64 {
 }
 
 #[test]
-fn a_partial_check_reads_the_new_segments_and_few_old_ones_and_claims_only_whole_rounds() {
+fn partial_check_claims_only_completed_rounds() {
     let (mut site, mut daily) = (archived(), Daily::default());
     grow(&mut site, 8);
     for _ in 0..days_of_round(&site) {
@@ -165,7 +165,7 @@ fn a_partial_check_reads_the_new_segments_and_few_old_ones_and_claims_only_whole
 }
 
 #[test]
-fn partial_checks_find_damage_within_a_round_and_report_it_until_it_is_repaired() {
+fn partial_checks_report_damage_until_repaired() {
     let (mut site, mut daily) = (archived(), Daily::default());
     let old = grow(&mut site, 8);
     daily.round(&site);

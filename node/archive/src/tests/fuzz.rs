@@ -40,7 +40,7 @@ fn read_everything(directory: &Path, log: &MemoryLog) -> bool {
 }
 
 #[test]
-fn fuzz_changed_and_cut_files() {
+fn fuzz_corrupted_files() {
     let (site, first) = archived();
     let (directory, log) = (site.directory.path().to_owned(), site.log.clone());
     let paths = [site.file(first, SEGMENT), site.file(first, RECORDS)];

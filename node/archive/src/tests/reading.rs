@@ -9,7 +9,7 @@ use super::fixture::{MemoryLog, Site, files_in};
 use crate::{Archive, ArchiveError, AuditLog as _, Kept};
 
 #[test]
-fn entries_records_and_proofs_are_those_of_the_log_for_every_size_of_segment() {
+fn archive_matches_log_for_every_segment_size() {
     for entries in [3, 8, 1000] {
         let site = Site::new();
         site.close(entries, &Retention::default());
@@ -32,7 +32,7 @@ fn entries_records_and_proofs_are_those_of_the_log_for_every_size_of_segment() {
 }
 
 #[test]
-fn no_file_of_the_archive_has_a_cards_certificate_and_it_is_unreadable_without_the_keys() {
+fn card_certificates_are_unreadable_without_keys() {
     let site = Site::new();
     site.close(8, &Retention::default());
     let Command::SessionOpened(opening) = LogEntry::decode(&site.log.records[&site.login]).unwrap().command else {
@@ -78,7 +78,7 @@ fn a_changed_byte_gives_an_error_that_names_the_file_or_the_right_answer() {
 }
 
 #[test]
-fn a_lost_segment_is_an_error_and_later_entries_are_still_proved() {
+fn lost_segment_leaves_later_entries_provable() {
     let site = Site::new();
     site.close(5, &Retention::default());
     let (copy, size) = (site.copy(), site.log.size());
@@ -96,7 +96,7 @@ fn a_lost_segment_is_an_error_and_later_entries_are_still_proved() {
 }
 
 #[test]
-fn an_existing_segment_is_adopted_if_it_is_the_logs_and_never_overwritten() {
+fn existing_segment_is_never_overwritten() {
     let (site, retention) = (Site::new(), Retention::default());
     assert_eq!(site.store.close(&site.log, 0, 5, &retention).unwrap(), 5);
     let written = fs::read(site.file(0, "segment")).unwrap();
@@ -156,7 +156,7 @@ fn a_changed_hash_of_the_tree_gives_no_consistency_proof() {
 }
 
 #[test]
-fn the_status_follows_new_segments_and_checkpoints() {
+fn status_tracks_archive_growth() {
     let site = Site::new();
     let status = || site.store.status().map(|status| (status.segments, status.cosigned)).unwrap();
     assert_eq!(status(), (0, 0));

@@ -21,7 +21,7 @@ fn binding(site: &Site) -> (u64, Period) {
 }
 
 #[test]
-fn erasing_a_period_destroys_its_logins_and_keeps_bindings_whose_cards_are_still_valid() {
+fn erasing_period_keeps_bindings_of_valid_cards() {
     let mut site = Site::new();
     site.close(8, &Retention::default());
     let (period, (bound, expiry)) = (Period::of(site.world.now), binding(&site));
@@ -54,7 +54,7 @@ fn a_rule_can_forbid_exactly_the_records_with_a_cards_certificate() {
 }
 
 #[test]
-fn segments_end_only_after_the_certificates_in_them_and_later_entries_are_still_proved() {
+fn segments_are_retained_until_their_certificates_expire() {
     let mut site = Site::new();
     site.close(5, &Retention::default());
     let (old, later) = (site.log.size(), site.world.now.plus(40 * 365 * DAY));

@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn every_entry_is_proved_and_no_other() {
+    fn inclusion_proof_verifies_only_its_entry() {
         let (stored, roots) = must_log(13);
         for size in 1..=13 {
             let root = roots[usize::try_from(size).unwrap()];
@@ -249,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_and_trees_that_do_not_exist_are_named() {
+    fn out_of_range_proofs_are_rejected() {
         let (stored, roots) = must_log(3);
         let out_of_range = |error: AuditTreeError| matches!(error, AuditTreeError::OutOfRange { size: 3, .. });
         assert!(out_of_range(inclusion_proof(3, 3, &stored).unwrap_err()));

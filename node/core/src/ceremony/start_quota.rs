@@ -45,7 +45,7 @@ mod tests {
     const NOW: UnixMillis = UnixMillis(1_000_000);
 
     #[test]
-    fn so_many_are_begun_as_are_allowed_and_the_others_wait_for_half_of_their_time() {
+    fn starts_over_quota_wait_half_timeout() {
         let mut quota = StartQuota::free();
         quota.allow(1);
         let deadline = NOW.plus(20_000);

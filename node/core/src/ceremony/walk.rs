@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_scan_for_repairs_rests_by_its_length_and_never_longer() {
+    fn repair_scan_pause_is_bounded_by_its_length() {
         for seen in [0, 1] {
             let mut walk = Walk::new();
             for _ in 0..8 {

@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn the_root_depends_on_the_content_and_not_on_the_way_there() {
+    fn root_is_independent_of_update_history() {
         let mut one = MemoryStore::default();
         for id in 0..50 {
             put(&mut one, &[(id, Some(&[id; 3]))]);

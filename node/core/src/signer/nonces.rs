@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn a_pair_is_given_once_and_only_to_its_coordinator() {
+    fn pair_is_issued_once_to_its_coordinator() {
         let mut rng = ChaCha20Rng::seed_from_u64(1);
         let mut pools = NoncePools::new(&mut rng);
         let made = pools.make(T0, &name("c1"), 2, &mut rng);

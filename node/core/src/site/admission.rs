@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_store_is_turned_away_when_more_nodes_than_may_lie_know_of_another_start_logged_or_not() {
+    fn store_is_refused_when_peers_report_another_start() {
         let remembered = |boot| CeremonyReply::Remembered(Some(Remembered { store: STORE, boot }));
         let (own, logged) = (&remembered(BOOT), &remembered(BootId::new([8; 16])));
         let heard = &CeremonyReply::Refused(Refusal::NodeRolledBack { node: node(1) });

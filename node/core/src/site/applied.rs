@@ -103,7 +103,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_start_in_this_nodes_name_that_it_has_not_signed_says_nothing_of_its_store() {
+    fn forged_own_start_is_ignored() {
         let boot = BootId::new([1; 16]);
         let node = NodeId::new(2).expect("a node id");
         let (forged, rolled_back) =

@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_is_logged_again_until_it_is_applied_and_open_once_enough_others_have_its_root() {
+    fn start_is_retried_until_peers_confirm_root() {
         let cluster = Arc::new(cluster());
         let (mut confirming, start) = gathering(&cluster, &Gate::new(BOOT));
         for number in [2, 3] {
@@ -227,7 +227,7 @@ mod tests {
     }
 
     #[test]
-    fn others_are_asked_again_and_again_and_a_start_whose_root_they_lack_is_given_up() {
+    fn unconfirmed_start_is_abandoned_after_retries() {
         let cluster = Arc::new(cluster());
         let (mut confirming, start) = gathering(&cluster, &Gate::new(BOOT));
         let (mut now, mut rounds) = (4_000, 0);
@@ -244,7 +244,7 @@ mod tests {
     }
 
     #[test]
-    fn a_start_that_the_log_refuses_and_a_root_that_others_contradict_raise_an_alarm() {
+    fn refused_start_or_contradicted_root_raises_alarm() {
         let cluster = Arc::new(cluster());
         let (mut confirming, start) = gathering(&cluster, &Gate::new(BOOT));
         let other = Sha256::new([2; 32]);

@@ -320,7 +320,7 @@ mod tests {
     }
 
     #[test]
-    fn the_gate_opens_only_for_the_current_boot_and_never_after_an_alarm() {
+    fn gate_opens_only_for_current_boot_without_alarm() {
         let (first, second) = (BootId::new([1; 16]), BootId::new([2; 16]));
         let confirmed = Confirmed { index: 7, by: vec![] };
         let gate = Gate::new(first);
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_that_cannot_read_what_others_apply_signs_no_more_and_names_both_versions() {
+    fn unreadable_log_version_stops_signing() {
         let boot = BootId::new([1; 16]);
         let gate = Gate::new(boot);
         assert!(gate.confirm(boot, Confirmed { index: 7, by: vec![] }) && gate.is_open());

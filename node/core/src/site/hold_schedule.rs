@@ -84,7 +84,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leader_that_does_not_log_a_stop_is_replaced_after_five_seconds_and_its_successor_gets_the_stop() {
+    fn leader_ignoring_stop_is_replaced_after_five_seconds() {
         let mut schedule = HoldSchedule::new(MonotonicMillis(1_000), 0);
         let (mut proposals, mut replacements) = (Vec::new(), Vec::new());
         for millis in (0..30_000).step_by(100) {
@@ -97,7 +97,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_take_turns_and_pauses_are_bounded() {
+    fn nodes_take_turns_with_bounded_pauses() {
         let first = HoldSchedule::new(MonotonicMillis(0), 0);
         let third = HoldSchedule::new(MonotonicMillis(0), 2);
         assert_eq!(third.next_proposal.0 - first.next_proposal.0, 2 * RANK_MILLIS);

@@ -322,7 +322,7 @@ mod tests {
     }
 
     #[test]
-    fn a_hold_refuses_its_object_until_it_ends_and_nothing_else() {
+    fn hold_blocks_only_its_object_until_ended() {
         let holds = Holds::new(Vec::new(), 0, NOW);
         let before = holds.mark();
         assert_eq!(refused(&holds, before), None);
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn work_that_was_checked_before_a_stop_gives_no_share_even_when_the_hold_has_ended_since() {
+    fn work_checked_before_stop_yields_no_share() {
         let holds = Holds::new(Vec::new(), 0, NOW);
         let checked = holds.mark();
         holds.hold(suspend(1), true, NOW);
@@ -359,7 +359,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_log_ends_a_hold_and_a_forged_copy_does_not() {
+    fn forged_copy_does_not_end_hold() {
         let holds = Holds::new(Vec::new(), 0, NOW);
         holds.hold(suspend(1), true, NOW);
         let forged = Refusal::SignatureInvalid { signer: "officer op-1".to_owned() };

@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_for_another_start_or_round_or_under_another_key_finds_no_journal() {
+    fn mismatched_answer_finds_no_journal() {
         let mut check = JournalCheck::new(node(1), BOOT, false);
         let question = ask(&mut check, 0);
         vouch(&mut check, &[2], JournalFound { boot: BootId::new([8; 16]), ..question });

@@ -149,7 +149,7 @@ mod tests {
     }
 
     #[test]
-    fn a_doubt_outlasts_a_restart_and_a_reboot() {
+    fn clock_doubt_survives_restart_or_reboot() {
         let doubt = after_a_jump(YEAR).doubt();
         let mut restarted = JumpWatch::new(at(5_000, YEAR), SKEW, doubt);
         assert_eq!(restarted.look(at(6_000, YEAR)), at(6_000, 0).wall);

@@ -72,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_is_kept_out_while_the_first_start_is_pending_and_no_longer() {
+    fn clone_is_refused_only_while_first_start_is_pending() {
         let mut starts = after_first();
         let mut copy = |later| starts.note(node(3), LOGGED, (COPY, &[LOGGED]), MonotonicMillis(NOW.0 + later));
         assert!(!copy(0));

@@ -247,7 +247,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_share_is_given_only_for_what_was_free_and_is_recorded() {
+    fn share_requires_recorded_unused_number() {
         assert!(is_free(Some(&SpendOutcome::Recorded)));
         assert!(!is_free(Some(&SpendOutcome::UsedForAnother)), "the number signs another document already");
         assert!(!is_free(None), "nothing was written");

@@ -65,7 +65,7 @@ fn word(result: Result<AuditCall, AuditRefusal>) -> String {
 }
 
 #[test]
-fn a_query_needs_an_auditors_signature_and_the_grants_key() {
+fn query_needs_auditor_signature_with_grant_key() {
     let world = World::founded();
     let (right, now) = (security_officer(&world), world.now);
     let facts = |grant: &SignedGrant| signed(grant, now, AuditCall::Facts);
@@ -123,7 +123,7 @@ fn a_query_is_answered_once_also_after_a_restart_or_with_the_clock_set_back() {
 }
 
 #[test]
-fn a_card_sees_only_its_holders_entries_and_only_while_it_could_log_in() {
+fn valid_card_sees_only_its_holders_entries() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let holder = world.credential(physician.credential).holder;
     let (own, now) = (by_card(&world, &physician, &physician.card), world.now);
@@ -170,7 +170,7 @@ fn a_strict_clusters_administrator_counts_nothing() {
 }
 
 #[test]
-fn every_key_of_a_credential_is_known_with_its_own_origin_and_date_for_ever() {
+fn every_credential_key_keeps_its_origin_record() {
     let (mut world, [holder, _]) = World::ready();
     let credential = holder.credential;
     let imported = Origin::Imported { order: [1; 16].into(), officers: vec![name("so-1"), name("so-2")] };

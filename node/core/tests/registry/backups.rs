@@ -101,7 +101,7 @@ fn one_node_can_neither_supersede_every_point_nor_speak_for_another() {
 }
 
 #[test]
-fn the_data_disk_is_never_green_and_counts_in_a_strict_cluster_only_for_trials() {
+fn backup_on_data_disk_degrades_readiness() {
     for (check, legacy, strict) in [
         (Some(APART), Recoverable::Yes, Recoverable::Yes),
         (Some(on_data_disk(None)), Recoverable::OnDataDisk, Recoverable::No),
@@ -123,7 +123,7 @@ fn the_data_disk_is_never_green_and_counts_in_a_strict_cluster_only_for_trials()
 }
 
 #[test]
-fn a_spare_site_on_its_data_disk_and_a_token_are_named_under_a_green_light() {
+fn green_readiness_still_lists_site_caveats() {
     let mut world = with_point(World::founded());
     world.must(checked(&world, 4, APART));
     world.must(step(&world, 5, BackupStep::Stored { point: recoverable(&world).unwrap() }));
@@ -184,7 +184,7 @@ fn marked(world: &World) -> Vec<u64> {
 }
 
 #[test]
-fn the_log_marks_the_first_complete_point_of_each_of_the_last_seven_days_in_japan() {
+fn log_marks_daily_points_for_last_seven_days() {
     let mut world = World::founded();
     let mut expected = Vec::new();
     let midnight = UnixMillis((world.now.0 / DAY + 2) * DAY).minus(UnixMillis::JAPAN_MILLIS);

@@ -212,7 +212,7 @@ fn a_key_comes_into_use_only_when_all_have_confirmed_the_same() {
 }
 
 #[test]
-fn whoever_confirms_something_else_than_most_is_left_out_however_early_it_speaks() {
+fn minority_confirmation_is_excluded_even_if_first() {
     for liar in [1, 3, NODES] {
         for other_keys in [false, true] {
             let mut stage = Stage::at_confirm();
@@ -246,7 +246,7 @@ fn packages_that_are_no_keys_of_this_cluster_are_not_taken_even_from_all() {
 }
 
 #[test]
-fn whoever_gives_up_early_loses_its_own_place_and_nobody_elses() {
+fn early_abort_excludes_only_its_sender() {
     let mut stage = Stage::at_round2();
     stage.world.must(stage.abort(3));
     let record = stage.record();
@@ -301,7 +301,7 @@ fn after_the_deadline_those_who_were_missing_are_left_out() {
 }
 
 #[test]
-fn a_node_that_speaks_last_in_a_step_leaves_the_others_their_time_for_the_next() {
+fn slowest_node_does_not_shorten_next_step() {
     for step in [CeremonyStep::Round1, CeremonyStep::Round2] {
         let mut stage = if step == CeremonyStep::Round1 { Stage::new() } else { Stage::at_round2() };
         let deadline = stage.record().deadline;

@@ -76,7 +76,7 @@ fn a_certificate_is_not_installed_before_there_is_a_key() {
 }
 
 #[test]
-fn an_installation_waits_for_a_fresh_list_and_obeys_it() {
+fn installation_requires_fresh_crl_check() {
     let (mut world, [physician, _]) = World::generated();
     let good = world.installation(&physician, |_| {});
 
@@ -97,7 +97,7 @@ fn an_installation_waits_for_a_fresh_list_and_obeys_it() {
 }
 
 #[test]
-fn the_revocation_of_a_certificate_that_was_replaced_does_not_stop_its_successor() {
+fn revoking_replaced_certificate_leaves_successor_usable() {
     let (mut world, [physician, _]) = World::ready();
     let session = world.must_open(physician.credential, &physician.card);
     let renewed = 2003;
@@ -119,7 +119,7 @@ fn install_until(world: &mut World, holder: &Holder, serial: u64, end: UnixMilli
 }
 
 #[test]
-fn a_certificate_past_its_end_suspends_its_credential_until_another_is_installed() {
+fn expired_certificate_suspends_credential_until_replaced() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let credential = physician.credential;
     let end = world.now.plus(2 * HOUR);
@@ -158,7 +158,7 @@ fn a_certificate_past_its_end_suspends_its_credential_until_another_is_installed
 }
 
 #[test]
-fn no_session_is_opened_under_a_certificate_past_its_end_even_while_its_credential_waits_to_be_suspended() {
+fn expired_certificate_blocks_login_before_suspension() {
     let (mut world, [physician, _]) = World::ready();
     let end = world.now.minus(1);
     world.edit_credential(physician.credential, |record| record.certificate.as_mut().unwrap().not_after = end);

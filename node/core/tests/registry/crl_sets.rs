@@ -58,7 +58,7 @@ fn must_bring(world: &mut World, lists: &[Vec<u8>]) -> CrlsTaken {
 }
 
 #[test]
-fn every_one_of_many_lists_is_seen_and_a_login_without_one_is_told_which_is_missing() {
+fn login_names_missing_crl_among_many() {
     let (mut world, [physician, pharmacist]) = World::certified();
     let lists = |world: &World, number| -> Vec<Vec<u8>> {
         (0..MANY)
@@ -120,7 +120,7 @@ fn a_list_of_a_set_that_is_refused_keeps_no_other_out() {
 }
 
 #[test]
-fn a_set_goes_on_where_the_log_is_and_one_that_is_wrong_in_itself_makes_room() {
+fn set_accepts_only_next_expected_piece() {
     let mut world = World::equipped();
     let some = |world: &World, number| {
         (0..3).map(|of| list(&world.card_ca, world, of, number, &(1..9_000).collect::<Vec<u64>>())).collect::<Vec<_>>()
@@ -177,7 +177,7 @@ fn a_set_goes_on_where_the_log_is_and_one_that_is_wrong_in_itself_makes_room() {
 }
 
 #[test]
-fn lists_that_came_by_entries_of_the_first_version_are_found_beside_later_ones() {
+fn version_1_crls_are_found_beside_later_ones() {
     let (mut world, [physician, pharmacist]) = World::ready_ed25519(World::legacy());
     assert_eq!(crl_tally(&world.store).unwrap(), None);
     let early = world.must_open(physician.credential, &physician.card);

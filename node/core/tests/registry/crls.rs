@@ -23,7 +23,7 @@ fn large(ca: &Ca, world: &World, number: u64) -> Vec<u8> {
 }
 
 #[test]
-fn pieces_are_taken_in_order_and_in_full_and_only_with_the_last_does_anything_become_active() {
+fn crl_activates_only_after_all_pieces_in_order() {
     let mut world = World::equipped();
     let der = large(&world.card_ca, &world, 2);
     let commands = world.list_commands(&der, 2);
@@ -125,7 +125,7 @@ fn lists_that_are_refused_keep_no_place_from_others() {
 }
 
 #[test]
-fn announcements_are_bounded_in_size_number_and_time() {
+fn announcements_are_bounded() {
     let mut world = World::equipped();
     let update = |size: u64| {
         let pieces = vec![Sha256::new([1; 32]); usize::try_from(size).unwrap().div_ceil(CRL_CHUNK_BYTES)];
@@ -179,7 +179,7 @@ fn a_revoked_certificate_suspends_its_credential_until_another_is_installed() {
 }
 
 #[test]
-fn officers_resume_a_credential_whose_hold_was_released_but_not_one_whose_hold_became_a_revocation() {
+fn credential_resumes_only_after_hold_is_released() {
     for is_revoked in [false, true] {
         let (mut world, [physician, _]) = World::ready();
         let resume = OrderCommand::Resume { credential: physician.credential };
@@ -236,7 +236,7 @@ fn neither_officers_nor_a_new_certificate_end_the_others_suspension() {
 }
 
 #[test]
-fn a_revoked_card_ends_the_sessions_that_it_opened_and_nothing_else() {
+fn revoked_card_ends_only_its_sessions() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let second = Card::p384(&world.card_ca, 95, |_| {});
     world.must_bind(physician.credential, &second, Some(&physician.card));
@@ -292,7 +292,7 @@ fn a_pinned_ca_without_a_list_is_named_until_its_first_list_is_active() {
 }
 
 #[test]
-fn a_list_of_which_nothing_comes_makes_room_for_another_and_one_that_is_on_its_way_does_not() {
+fn only_stalled_upload_yields_to_another() {
     let mut world = World::equipped();
     let der = large(&world.card_ca, &world, 2);
     // In this order: one of which pieces keep coming, then those that their senders leave.
@@ -320,7 +320,7 @@ fn a_list_of_which_nothing_comes_makes_room_for_another_and_one_that_is_on_its_w
 }
 
 #[test]
-fn a_platform_learns_the_date_of_a_routine_revocation_and_nothing_of_cards() {
+fn platform_learns_date_of_routine_revocations_only() {
     use rcgen::RevocationReason::{KeyCompromise, Superseded};
 
     let (mut world, [physician, _]) = World::ready_from(World::generated_in(World::legacy_at(5)));

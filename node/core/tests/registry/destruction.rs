@@ -66,7 +66,7 @@ fn a_revocation_destroys_at_once_later_or_never_as_the_policy_says() {
 }
 
 #[test]
-fn the_policy_of_the_revocation_counts_and_an_order_is_quicker() {
+fn destruction_delay_is_fixed_at_revocation() {
     let (mut world, physician) = with_delay(Some(2 * HOUR));
     let credential = physician.credential;
     world.must_order(OrderCommand::Revoke { credential });
@@ -98,7 +98,7 @@ fn the_policy_of_the_revocation_counts_and_an_order_is_quicker() {
 }
 
 #[test]
-fn a_list_of_the_ca_suspends_and_destroys_nothing() {
+fn crl_suspends_without_destroying() {
     let (mut world, physician) = with_delay(Some(0));
     world.must_load_signing_list(7, &[physician.serial]);
     world.pass_to(world.now.plus(HOUR));
@@ -107,7 +107,7 @@ fn a_list_of_the_ca_suspends_and_destroys_nothing() {
 }
 
 #[test]
-fn many_that_come_due_together_are_destroyed_in_bounded_steps_and_none_is_skipped() {
+fn due_keys_are_all_destroyed_in_bounded_steps() {
     const HOLDERS: usize = 150;
     let (mut world, template) = with_delay(Some(HOUR));
     let ids: Vec<CredentialId> =

@@ -56,7 +56,7 @@ fn named() -> (World, [Holder; 2]) {
 }
 
 #[test]
-fn a_holder_is_found_by_any_part_of_any_name_and_by_each_filter() {
+fn holder_is_found_by_partial_name_or_filter() {
     let (mut world, holders) = named();
     let [her, him] = holders.each_ref().map(|holder| holder.credential);
     let mut index = index_of(&world);
@@ -114,7 +114,7 @@ fn a_holder_is_found_by_any_part_of_any_name_and_by_each_filter() {
 }
 
 #[test]
-fn pages_have_every_match_once_and_in_order_while_credentials_come_and_go() {
+fn pagination_is_stable_under_concurrent_changes() {
     let (mut world, [physician, _]) = World::generated();
     let mut record = world.credential(physician.credential);
     let id = |number: u64| CredentialId::new(bytes16(10_000 + number));
@@ -146,7 +146,7 @@ fn pages_have_every_match_once_and_in_order_while_credentials_come_and_go() {
 }
 
 #[test]
-fn a_lookup_is_exact_and_knows_destroyed_credentials() {
+fn exact_lookup_includes_destroyed_credentials() {
     let (mut world, [physician, pharmacist]) = named();
     let [her, him] = [physician.credential, pharmacist.credential];
     world.must_order(OrderCommand::Destroy { credential: him });
@@ -171,7 +171,7 @@ fn a_lookup_is_exact_and_knows_destroyed_credentials() {
 }
 
 #[test]
-fn lists_have_names_and_an_ended_facility_has_no_sessions_until_it_is_enrolled_again() {
+fn ended_facility_lists_no_sessions_until_enrolled_again() {
     let (mut world, [physician, _]) = named();
     let facility = name("clinic-1");
     let names = vec![
@@ -268,7 +268,7 @@ fn number_is_found_as_a_licence_prints_it() {
 }
 
 #[test]
-fn cards_are_listed_while_they_end_soon_and_have_no_successor() {
+fn expiring_cards_without_successor_are_listed() {
     let (mut world, [her, him]) = World::ready_ed25519(World::legacy());
     world.must_order(OrderCommand::Revoke { credential: him.credential });
     world.upgrade();

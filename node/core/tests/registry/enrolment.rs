@@ -40,7 +40,7 @@ fn a_batch_is_enrolled_whole_or_not_at_all() {
 }
 
 #[test]
-fn an_enrolment_is_known_by_holder_and_starts_a_ceremony_of_all_nodes() {
+fn enrolment_starts_ceremony_of_all_nodes() {
     let mut world = World::founded();
     let ceremony = world.must_begin(enrol(vec![enrolment(1, "a"), enrolment(2, "b")]));
     let record = world.store.ceremony(ceremony).unwrap().unwrap();

@@ -131,7 +131,7 @@ fn unequal_confirmations_make_the_attempt_void() {
 }
 
 #[test]
-fn absent_member_costs_no_attempt_and_a_late_one_does() {
+fn late_member_costs_attempt_unlike_absent_one() {
     let mut world = queued(&[1]);
     log(&mut world, 1, Start);
     (1..=4).for_each(|node| log(&mut world, node, Join));
@@ -151,7 +151,7 @@ fn absent_member_costs_no_attempt_and_a_late_one_does() {
 }
 
 #[test]
-fn there_is_no_ninth_attempt_and_the_holder_can_be_enrolled_again() {
+fn generation_gives_up_after_eight_attempts() {
     let (mut world, mut pauses) = (queued(&[1]), Vec::new());
     for attempt in 1..=8 {
         world.begin_generation();
@@ -225,7 +225,7 @@ fn stop_takes_a_key_out_of_the_queue() {
 }
 
 #[test]
-fn proof_holds_for_its_key_alone_and_outlasts_the_roster() {
+fn origin_proof_verifies_only_its_key_across_rosters() {
     let mut world = World::founded();
     reach(&mut world);
     world.must_order(roster(&world, |nodes| nodes[0].address = "127.0.0.1:9".parse().unwrap()));

@@ -151,7 +151,7 @@ fn aborts(effects: &[GenerationEffect], expected: GenerationFailure) -> bool {
 }
 
 #[test]
-fn key_is_generated_despite_losses_and_no_round_is_resumed_after_a_crash() {
+fn key_is_generated_despite_losses_or_crashes() {
     let (mut all, mut sent) = (Cluster::with_order(), 0);
     all.run_until(|all| all.round >= Some(3));
     all.sites[1] = all.restarted(1);
@@ -211,7 +211,7 @@ fn key_is_generated_despite_losses_and_no_round_is_resumed_after_a_crash() {
 }
 
 #[test]
-fn no_attempt_starts_while_a_site_is_away_and_refreshes_delay_it_by_five_minutes() {
+fn attempt_waits_for_absent_site_or_refresh() {
     let mut all = Cluster::with_order();
     (all.sites[0].inputs.away, all.sites[0].inputs.are_refreshes_due) = (vec![node(3)], true);
     (0..400).for_each(|_| all.tick());
@@ -226,7 +226,7 @@ fn no_attempt_starts_while_a_site_is_away_and_refreshes_delay_it_by_five_minutes
 }
 
 #[test]
-fn site_joins_only_with_the_epoch_and_the_last_proof_on_disk() {
+fn site_joins_only_with_prerequisites_on_disk() {
     let mut all = Cluster::with_order();
     all.sites[2].is_disk_full = true;
     assert_eq!(
@@ -305,7 +305,7 @@ fn replaced_one_time_key_gets_no_seed() {
 }
 
 #[test]
-fn silent_site_is_named_and_a_closed_gate_ends_the_attempt() {
+fn silent_site_or_closed_gate_ends_attempt() {
     let mut all = Cluster::with_order();
     all.network = Box::new(|from, _, message| (from != 3).then_some(message));
     assert_eq!(all.void(), (GenerationFailure::Silence, vec![3]));
@@ -316,7 +316,7 @@ fn silent_site_is_named_and_a_closed_gate_ends_the_attempt() {
 }
 
 #[test]
-fn only_the_first_message_of_this_attempt_and_roster_counts() {
+fn duplicate_or_foreign_messages_are_ignored() {
     let mut all = Cluster::with_order();
     let send = |all: &Cluster, from, roster, epoch, round, bytes| {
         let message = RoundMessage { epoch: Epoch(epoch), round, body: Blob(vec![0; bytes]) };

@@ -95,7 +95,7 @@ impl Renewal {
 }
 
 #[test]
-fn two_operators_bind_the_renewed_card_at_once_and_only_once() {
+fn two_operators_bind_renewed_card_immediately_once() {
     let mut her = Renewal::prepared();
     her.refuses(HandoverObstacle::CardStillValid);
     her.world.must_open(her.credential, &her.old);
@@ -120,7 +120,7 @@ fn two_operators_bind_the_renewed_card_at_once_and_only_once() {
 }
 
 #[test]
-fn an_expired_card_hands_over_under_a_fresh_crl_and_its_sessions_end() {
+fn expired_card_hands_over_under_fresh_crl() {
     let mut her = Renewal::prepared();
     her.world.now = NOW.plus(30 * DAY).minus(HOUR);
     her.list(&[]);
@@ -153,7 +153,7 @@ fn a_holder_with_the_most_cards_can_renew_one() {
 }
 
 #[test]
-fn a_binding_needs_the_code_and_names_its_card() {
+fn binding_needs_code_for_its_card() {
     let mut her = Renewal::superseded();
     let cluster = her.world.cluster();
     let other = TestSigner::ed25519(0xc1);
@@ -228,7 +228,7 @@ fn only_a_valid_my_number_card_of_an_active_holder_makes_one() {
 }
 
 #[test]
-fn a_new_one_replaces_the_old_and_no_replay_brings_that_back() {
+fn replay_cannot_restore_replaced_handover() {
     let mut her = Renewal::without_handover();
     let first = her.making();
     her.world.must(first.clone());
@@ -352,7 +352,7 @@ fn a_card_cannot_crowd_out_her_history() {
 }
 
 #[test]
-fn the_news_tell_when_one_was_made_and_used() {
+fn news_reports_handover_creation_then_use() {
     let mut her = Renewal::superseded();
     let made = HandoverNews { at: NOW, credential: her.credential };
     assert_eq!(handover_news(&her.world.store, HandoverNews { at: NOW.minus(1), ..made }).unwrap(), [made]);

@@ -226,7 +226,7 @@ fn a_revoked_or_expired_card_is_no_card() {
 }
 
 #[test]
-fn the_index_follows_an_old_cards_first_login_and_the_end_of_a_ca() {
+fn index_tracks_first_login_then_ca_revocation() {
     let (mut world, [her, _]) = World::ready_ed25519(World::legacy());
     world.upgrade();
     let mut watch = Watch::of(&world, her.credential);
@@ -277,7 +277,7 @@ fn a_person_is_found_by_all_that_she_has_had() {
 }
 
 #[test]
-fn a_recovery_keeps_what_she_had_at_the_point_and_what_later_orders_took() {
+fn recovery_preserves_credential_history() {
     let (mut world, credential) = with_rsa_key();
     let card = bind(&mut world, credential).hash();
     for (kanji, latin, serial) in [("山田 花子", "Hanako Yamada", 0x5a_bcde), ("鈴木 花子", "Hanako Suzuki", 0x6a_bcde)]
@@ -304,7 +304,7 @@ fn a_recovery_keeps_what_she_had_at_the_point_and_what_later_orders_took() {
 }
 
 #[test]
-fn a_new_surname_in_kanji_alone_needs_a_certificate_but_another_glyph_does_not() {
+fn kanji_surname_change_needs_certificate_unless_glyph_variant() {
     let (mut world, [mut her, _]) = World::generated();
     let mut watch = Watch::of(&world, her.credential);
     for (certified, recorded, is_owed) in
@@ -319,7 +319,7 @@ fn a_new_surname_in_kanji_alone_needs_a_certificate_but_another_glyph_does_not()
 }
 
 #[test]
-fn a_log_of_version_4_keeps_no_past_and_the_history_stands_in() {
+fn version_4_log_falls_back_to_event_history() {
     let (mut world, [mut her, _]) = World::ready_from(World::generated_in(World::legacy_at(4)));
     let (credential, first) = (her.credential, world.credential(her.credential).certificate.unwrap().hash);
     her.serial += 10;
@@ -351,7 +351,7 @@ impl StateStore for Counting<'_> {
 }
 
 #[test]
-fn pages_have_each_row_once_and_read_nothing_of_other_holders() {
+fn pages_list_each_row_once_for_one_holder() {
     let (mut world, credential) = with_rsa_key();
     let (record, id) = (world.credential(credential), |number: u64| CredentialId::new(bytes16(10_000 + number)));
     for number in 0..4 {
@@ -371,7 +371,7 @@ fn pages_have_each_row_once_and_read_nothing_of_other_holders() {
 }
 
 #[test]
-fn a_long_list_is_counted_up_to_a_bound_and_read_to_its_end() {
+fn long_list_pages_fully_despite_capped_count() {
     let (mut world, credential) = with_rsa_key();
     let record = CredentialRecord { certificate: None, key: None, ..world.credential(credential) };
     let id = |number: u64| CredentialId::new(bytes16(10_000 + number));
@@ -398,7 +398,7 @@ fn the_index_follows_a_long_crl_by_its_changes_alone() {
 }
 
 #[test]
-fn lists_are_bounded_and_wait_for_the_index() {
+fn bounded_lists_wait_for_index() {
     for question in [Question::Due(query(Revocation, 1)), Question::CredentialsOf(name("dentist"))] {
         assert_eq!(answer_all(&World::founded().store, &HolderIndex::default(), &[question]).unwrap(), None);
     }

@@ -104,7 +104,7 @@ fn an_import_is_a_credential_without_a_key_until_every_node_has_confirmed() {
 }
 
 #[test]
-fn an_imported_credential_that_is_destroyed_says_imported_and_keeps_its_key_taken() {
+fn destroyed_import_keeps_its_key_reserved() {
     let mut world = World::equipped();
     let first = import(1);
     let ceremony = must_import(&mut world, &first);
@@ -118,7 +118,7 @@ fn an_imported_credential_that_is_destroyed_says_imported_and_keeps_its_key_take
 }
 
 #[test]
-fn what_may_not_be_imported_is_refused_and_leaves_nothing() {
+fn invalid_import_is_refused_without_trace() {
     let (mut world, holders) = World::generated_ed25519(World::founded());
     let other_holder = holders[0].enrolment();
     let generated = EncodedPoint::new(world.group_key(holders[0].credential));
@@ -185,7 +185,7 @@ fn an_import_takes_two_security_officers() {
 }
 
 #[test]
-fn an_import_that_comes_to_nothing_leaves_holder_and_key_free_and_its_order_used() {
+fn failed_import_frees_holder_but_consumes_order() {
     let mut world = World::equipped();
     let import = import(1);
     for cause in [ImportFailure::PacketUnusable, ImportFailure::Overdue] {
@@ -225,7 +225,7 @@ fn an_import_that_comes_to_nothing_leaves_holder_and_key_free_and_its_order_used
 }
 
 #[test]
-fn only_participants_confirm_what_was_ordered_and_once() {
+fn only_participants_confirm_ordered_import_once() {
     let mut world = World::equipped();
     let (first, second) = (import(1), import(2));
     let ceremony = must_import(&mut world, &first);
@@ -259,7 +259,7 @@ fn open_imports_are_bounded() {
 }
 
 #[test]
-fn the_identifier_of_an_import_begins_no_other_ceremony_even_when_its_order_is_forgotten() {
+fn import_identifier_cannot_start_another_ceremony() {
     let mut world = World::equipped();
     let first = import(1);
     let order = world.order(OrderCommand::Import { import: first.clone() });

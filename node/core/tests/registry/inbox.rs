@@ -73,7 +73,7 @@ fn facility(world: &mut World, number: usize) -> Order {
 }
 
 #[test]
-fn concurrent_approvals_both_count_and_the_applied_binding_leaves_no_certificate_behind() {
+fn concurrent_approvals_both_count() {
     let (mut world, [doctor, _]) = World::certified();
     let binding = world.binding(doctor.credential, &doctor.card, None);
     let OrderCommand::BindAuthenticator { certificate, .. } = binding.clone() else { unreachable!() };
@@ -99,7 +99,7 @@ fn concurrent_approvals_both_count_and_the_applied_binding_leaves_no_certificate
 }
 
 #[test]
-fn only_officers_put_anything_there_and_every_signature_is_verified() {
+fn posting_requires_valid_officer_signatures() {
     let mut world = World::founded_with(|body| body.officers[2].role = OfficerRole::Auditor);
     let order = world.approved(policy(|policy| policy.session_signatures_max = 9), &["so-1"]);
     let valid = posting(&world, &order, "op-1");
@@ -151,7 +151,7 @@ fn only_officers_put_anything_there_and_every_signature_is_verified() {
 }
 
 #[test]
-fn an_officer_is_removed_with_the_consent_of_sites_and_can_neither_decline_that_nor_spoil_other_orders() {
+fn officer_cannot_block_own_removal() {
     let mut world = World::founded();
     let other = world.approved(OrderCommand::Resume { credential: [1; 16].into() }, &["op-3"]);
     world.must(post(&world, &other, "op-3"));
@@ -188,7 +188,7 @@ fn an_officer_is_removed_with_the_consent_of_sites_and_can_neither_decline_that_
 }
 
 #[test]
-fn a_declined_order_stays_declined_and_does_not_hold_up_its_batch() {
+fn declined_order_does_not_block_its_batch() {
     let mut world = World::founded();
     let [unwanted, wanted, own] = [1, 2, 3].map(|number| facility(&mut world, number));
     let postings = [&unwanted, &wanted, &own].map(|order| posting(&world, order, "so-1"));
@@ -209,7 +209,7 @@ fn a_declined_order_stays_declined_and_does_not_hold_up_its_batch() {
 }
 
 #[test]
-fn an_order_says_when_its_object_has_moved_on_and_why_it_is_blocked() {
+fn order_reports_outdated_or_blocked_state() {
     let (mut world, [doctor, _]) = World::generated();
     let binding = world.binding(doctor.credential, &doctor.card, None);
     let mut body = world.order_body(binding);
@@ -236,7 +236,7 @@ fn an_order_says_when_its_object_has_moved_on_and_why_it_is_blocked() {
 }
 
 #[test]
-fn a_batch_is_listed_in_sequence_expires_and_leaves_nothing_behind() {
+fn expired_batch_leaves_nothing_behind() {
     let mut world = World::founded();
     let orders: Vec<Order> = (0..300).map(|number| facility(&mut world, number)).collect();
     for part in orders.chunks(INBOX_COMMAND_ORDERS_MAX) {

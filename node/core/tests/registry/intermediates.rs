@@ -50,7 +50,7 @@ fn opening(world: &mut World, holder: &Holder, card: &Card, ca: &Ca) -> Command 
 }
 
 #[test]
-fn the_list_of_an_intermediate_ca_is_taken_with_its_certificate_and_lets_its_cards_in() {
+fn intermediate_ca_crl_admits_its_cards() {
     let (mut world, [holder, _]) = World::ready();
     let ca = world.card_ca.under(501, "Trial JPKI Sub CA", |_| {});
     let card = Card::p384(&ca, 502, |_| {});
@@ -204,7 +204,7 @@ fn a_revoked_intermediate_ca_keeps_no_other_crl_of_a_set_out() {
 }
 
 #[test]
-fn one_set_renews_the_stale_crls_of_a_root_and_its_intermediate_ca() {
+fn one_set_renews_stale_crls_of_whole_chain() {
     let (mut world, _) = World::ready();
     let ca = world.signing_ca.under(601, "Trial HPKI Sub CA", |_| {});
     world.now = world.now.plus(4 * DAY);
@@ -224,7 +224,7 @@ fn a_log_of_version_4_checks_the_intermediate_cas_of_a_set_with_its_order() {
 }
 
 #[test]
-fn a_holders_certificate_of_an_intermediate_ca_is_installed_while_its_ca_is_good() {
+fn certificate_installs_only_while_intermediate_ca_is_valid() {
     let (mut world, [holder, _]) = World::generated();
     let ca = world.signing_ca.under(531, "Trial HPKI Sub CA", |_| {});
     let certificate =

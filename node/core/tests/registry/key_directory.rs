@@ -65,7 +65,7 @@ fn with_imported_key() -> (World, CredentialId) {
 }
 
 #[test]
-fn searches_and_counts_follow_a_holder_off_her_imported_key() {
+fn directory_tracks_replacement_of_imported_key() {
     let (mut world, credential) = with_imported_key();
     let one = KeyCounts { suites: [("rsa-2048".to_owned(), 1)].into(), ..KeyCounts::default() };
     let imported = KeyCounts { once_whole: 1, past_2030: 1, ..one.clone() };
@@ -116,7 +116,7 @@ fn only_rsa_2048_ends_with_2030_in_japan() {
 }
 
 #[test]
-fn a_search_by_keys_is_bounded_and_waits_for_the_index() {
+fn bounded_key_search_waits_for_index() {
     let world = World::founded();
     assert_eq!([0, KEY_ROWS_MAX + 1].map(|limit| ask(&world, &query(KeyFilter::default(), limit))), [None, None]);
     for query in [query(KeyFilter::default(), 1), DirectoryQuery::KeyCounts] {

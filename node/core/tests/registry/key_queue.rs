@@ -107,7 +107,7 @@ fn with_both_kinds() -> World {
 }
 
 #[test]
-fn single_orders_pass_lists_and_their_tails_but_not_the_running_attempt() {
+fn single_orders_overtake_lists_but_not_running_attempt() {
     let mut world = queued(&[1, 2]);
     enqueue(&mut world, &[3]);
     let mut list = world.generation_order(vec![holder(4)], 2048).body.single();
@@ -131,7 +131,7 @@ fn a_single_order_inherits_no_void_attempts() {
 }
 
 #[test]
-fn waiting_keys_keep_their_room_and_single_orders_have_a_reserve() {
+fn single_orders_have_reserved_queue_capacity() {
     let mut world = queued(&[1]);
     revise(&mut world, replacement(5, 1));
     let fill = |world: &mut World, queued| {
@@ -148,7 +148,7 @@ fn waiting_keys_keep_their_room_and_single_orders_have_a_reserve() {
 }
 
 #[test]
-fn the_queue_survives_other_officers_addresses_and_approval_rules() {
+fn queue_survives_unrelated_roster_changes() {
     let world = with_both_kinds();
     let stricter = policy(|policy| {
         policy.approvals.insert(CommandClass::Import, ApprovalRule { role: OfficerRole::Operator, count: 3 });
@@ -248,7 +248,7 @@ fn keys_outwait_a_roster_that_cannot_generate() {
 }
 
 #[test]
-fn a_recovery_keeps_queued_and_waiting_keys_with_their_later_stops() {
+fn recovery_keeps_pending_keys_with_later_stops() {
     for was_waiting in [false, true] {
         let mut world = with_both_kinds();
         if was_waiting {

@@ -14,7 +14,7 @@ fn good_entry(world: &mut World) -> Vec<u8> {
 }
 
 #[test]
-fn bytes_that_are_no_entry_are_refused_and_change_nothing() {
+fn malformed_entry_changes_nothing() {
     let mut world = World::founded();
     let good = good_entry(&mut world);
     let mut huge = good.clone();

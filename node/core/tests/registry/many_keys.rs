@@ -52,7 +52,7 @@ impl StateStore for Counting<'_> {
 }
 
 #[test]
-fn an_idle_node_reads_its_keys_rarely_and_still_notices_work() {
+fn idle_node_notices_work_with_few_key_reads() {
     let mut all = with_copies(599, |_| {});
     // No key comes of age in such a log, so the reads are those of the other scans.
     all.world.use_version(5);
@@ -95,7 +95,7 @@ fn an_idle_node_reads_its_keys_rarely_and_still_notices_work() {
 }
 
 #[test]
-fn a_repair_waits_once_for_a_silent_holder_and_for_nothing_else() {
+fn repair_waits_only_once_for_silent_node() {
     let mut all = with_copies(72, |record| record.share_nodes.retain(|holding| holding.node != node(4)));
     all.site(2).is_up = false;
     let asked = Rc::new(RefCell::new(Vec::new()));

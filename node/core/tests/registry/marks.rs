@@ -62,7 +62,7 @@ fn import(world: &mut World, key: Sha256) -> Command {
 }
 
 #[test]
-fn a_leaked_key_gets_no_certificate_resumption_or_import_and_a_next_key_goes_on() {
+fn leaked_key_cannot_return_to_use() {
     for is_by_crl in [false, true] {
         let (mut world, [her, other]) = ready();
         let (credential, key) = (her.credential, key_of(&world, her.credential));
@@ -124,7 +124,7 @@ fn the_first_crl_at_version_6_stops_a_key_that_was_certified_again() {
 }
 
 #[test]
-fn a_crl_marks_a_former_key_and_suspends_if_the_key_is_unknown() {
+fn crl_marks_former_key_or_suspends_if_unknown() {
     for is_known in [true, false] {
         let (mut world, [Holder { credential, serial, .. }, _]) = ready();
         let former = key_of(&world, credential);
@@ -145,7 +145,7 @@ fn a_crl_marks_a_former_key_and_suspends_if_the_key_is_unknown() {
 }
 
 #[test]
-fn an_order_marks_the_key_of_its_time_and_never_a_later_or_a_foreign_one() {
+fn order_marks_only_key_of_its_time() {
     let (mut world, [Holder { credential, .. }, other]) = ready();
     let (first, foreign) = (key_of(&world, credential), key_of(&world, other.credential));
     let written = world.now;
@@ -161,7 +161,7 @@ fn an_order_marks_the_key_of_its_time_and_never_a_later_or_a_foreign_one() {
 }
 
 #[test]
-fn a_key_is_marked_before_its_certificate_and_after_its_end() {
+fn key_can_be_marked_outside_certificate_lifetime() {
     let (mut world, [her, _]) = World::generated();
     let key = LeakedKey::Key(key_of(&world, her.credential));
     world.must_order(leak(CredentialStop::Suspend, her.credential, key));
@@ -180,7 +180,7 @@ fn a_key_is_marked_before_its_certificate_and_after_its_end() {
 }
 
 #[test]
-fn a_reason_needs_the_approvals_of_its_stop_and_lasts_as_long() {
+fn stop_reason_shares_lifecycle_of_its_stop() {
     let (mut world, [Holder { credential, .. }, _]) = World::ready();
     let reason = |world: &World, stop| stop_record(&world.store, credential).unwrap().reason_for(stop);
     world.must_order(CredentialStop::Suspend.order(credential, Some(OrderedReason::Leave)));
@@ -197,7 +197,7 @@ fn a_reason_needs_the_approvals_of_its_stop_and_lasts_as_long() {
 }
 
 #[test]
-fn two_security_officers_withdraw_a_mark_which_resumes_nothing_and_only_another_entry_sets_again() {
+fn withdrawing_mark_resumes_nothing() {
     let (mut world, [her, _]) = ready();
     let (credential, key) = (her.credential, key_of(&world, her.credential));
     world.refuses_order("no mark", "credential-state", withdrawal(&world, credential, key));
@@ -219,7 +219,7 @@ fn two_security_officers_withdraw_a_mark_which_resumes_nothing_and_only_another_
 }
 
 #[test]
-fn a_recovery_keeps_the_marks_of_its_point_and_of_later_orders_and_takes_the_others_from_crls() {
+fn recovery_restores_marks_from_all_sources() {
     let (mut world, [her, him]) = ready();
     let [hers, his] = [&her, &him].map(|holder| key_of(&world, holder.credential));
     world.must_order(leak(CredentialStop::Suspend, her.credential, LeakedKey::Key(hers)));
@@ -240,7 +240,7 @@ fn a_recovery_keeps_the_marks_of_its_point_and_of_later_orders_and_takes_the_oth
 }
 
 #[test]
-fn a_recovery_marks_the_key_of_a_later_switch_and_not_the_one_before() {
+fn recovery_marks_key_of_later_switch_only() {
     let (mut world, [Holder { credential, .. }, _]) = ready();
     let first = key_of(&world, credential);
     world.next_key_as_if(credential, NEXT, 0);

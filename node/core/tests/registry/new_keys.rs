@@ -45,7 +45,7 @@ pub(crate) fn deal(world: &mut World, order: &Order, number: u8) -> Command {
 }
 
 #[test]
-fn an_order_for_new_keys_needs_two_security_officers_a_dealer_and_free_holders() {
+fn new_key_order_enforces_preconditions() {
     let mut world = World::founded_with(|body| body.officers[2].role = OfficerRole::Auditor);
     world.refuses_approvals("one officer", "approvals-missing", new_keys(&[1], 2048, "so-1"), &["so-1"]);
     world.must_order(OrderCommand::Enrol { enrolments: vec![enrolment(99, "doctor-9")] });
@@ -64,7 +64,7 @@ fn an_order_for_new_keys_needs_two_security_officers_a_dealer_and_free_holders()
 }
 
 #[test]
-fn only_the_dealer_deals_and_only_what_was_ordered() {
+fn only_dealer_deals_ordered_keys() {
     let (mut world, order) = ordered();
     type Edit = fn(&mut KeyToDeal);
     let cases: [(&str, &str, &[&str], Edit); 9] = [
@@ -98,7 +98,7 @@ fn only_the_dealer_deals_and_only_what_was_ordered() {
 }
 
 #[test]
-fn no_key_is_taken_before_the_last_approval_after_a_decline_or_after_the_expiry() {
+fn keys_are_refused_without_live_approved_order() {
     let (mut world, order) = ordered();
     let waiting = world.approved(new_keys(&[3], 2048, "op-1"), &["so-1"]);
     world.must(post(&world, &waiting, "so-1"));
@@ -116,7 +116,7 @@ fn no_key_is_taken_before_the_last_approval_after_a_decline_or_after_the_expiry(
 }
 
 #[test]
-fn an_interrupted_dealing_is_resumed_and_no_holder_gets_two_keys() {
+fn interrupted_dealing_resumes_without_duplicate_keys() {
     let (mut world, order) = ordered();
     let [first, second] = [1, 2].map(|number| holder(number).credential);
     let progress =

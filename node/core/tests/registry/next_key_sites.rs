@@ -171,7 +171,7 @@ fn certify(all: &mut Sites, serial: u64) {
 }
 
 #[test]
-fn one_session_signs_through_a_refresh_and_a_repair_at_each_step() {
+fn session_signs_through_every_switch_step() {
     let mut clinic = Clinic::new();
     let first = clinic.credential;
     let named = || OrderCommand::Refresh { credentials: vec![first] };
@@ -230,7 +230,7 @@ fn old_shares_are_shredded_only_after_the_next_key_is_refreshed_too() {
 }
 
 #[test]
-fn the_certificate_selects_the_key_and_a_repeated_request_counts_once() {
+fn certificate_selects_signing_key() {
     let mut clinic = Clinic::new();
     clinic.generate();
     let outdated = clinic.document();
@@ -255,7 +255,7 @@ fn the_certificate_selects_the_key_and_a_repeated_request_counts_once() {
 }
 
 #[test]
-fn a_next_key_signs_only_its_csr_and_stops_cover_that() {
+fn next_key_signs_only_its_csr() {
     let mut clinic = Clinic::new();
     let credential = clinic.credential;
     clinic.assert_behind(&clinic.next_csr(NEXT));

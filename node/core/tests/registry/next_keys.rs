@@ -77,7 +77,7 @@ fn lose_share(world: &mut World, site: u8, handle: KeyHandle) {
 }
 
 #[test]
-fn a_switch_changes_the_key_and_keeps_cards_and_sessions() {
+fn switch_changes_key_without_ending_sessions() {
     let (mut world, Holder { credential, card, .. }) = ready();
     let session = world.must_open(credential, &card);
     let before = world.credential(credential);
@@ -163,7 +163,7 @@ fn a_bad_order_for_a_next_key_changes_nothing() {
 }
 
 #[test]
-fn the_order_needs_the_approvals_of_a_new_key_and_of_a_destruction() {
+fn order_needs_creation_plus_destruction_approvals() {
     let operators = |count| ApprovalRule { role: OfficerRole::Operator, count };
     let everybody = ["so-1", "so-2", "op-1", "op-2"];
     let cases: [(_, &[&str]); 4] = [
@@ -186,7 +186,7 @@ fn the_order_needs_the_approvals_of_a_new_key_and_of_a_destruction() {
 }
 
 #[test]
-fn no_key_rule_forbids_a_next_key_and_its_proof_names_the_credential() {
+fn key_rules_do_not_forbid_next_key() {
     let (mut world, physician) = ready();
     world.must_order(OrderCommand::SetKeyRules { rules: KeyRules { imports: false, dealers: false, ed25519: false } });
     let proof = world.switch_as_if(physician.credential, NEXT, 0);
@@ -222,7 +222,7 @@ fn a_certificate_for_the_wrong_key_changes_nothing() {
 }
 
 #[test]
-fn the_switch_and_then_the_destruction_wait_for_a_backup_point() {
+fn switch_then_destruction_each_wait_for_backup_point() {
     let (mut world, Holder { credential, .. }) = ready();
     back_up(&mut world);
     let early = crate::backups::open(&mut world, 1);
@@ -268,7 +268,7 @@ fn a_recovered_cluster_waits_for_its_first_point() {
 }
 
 #[test]
-fn a_suspension_at_any_step_outlasts_the_switch_and_makes_it_no_routine() {
+fn suspension_at_any_step_outlasts_switch() {
     for suspended_before in 0..=3 {
         let (mut world, Holder { credential, card, .. }) = ready();
         for step in 0..=3 {
@@ -289,7 +289,7 @@ fn a_suspension_at_any_step_outlasts_the_switch_and_makes_it_no_routine() {
 }
 
 #[test]
-fn a_revocation_or_destruction_takes_the_next_and_the_former_key() {
+fn revocation_or_destruction_covers_all_keys() {
     for (is_generated, destroys) in [(false, false), (true, false), (false, true), (true, true)] {
         let (mut world, Holder { credential, .. }) = ready();
         world.next_key_as_if(credential, NEXT, 0);
@@ -339,7 +339,7 @@ fn a_cancelled_or_abandoned_next_key_harms_nothing() {
 }
 
 #[test]
-fn a_lost_next_key_ends_and_blocks_no_change_of_the_roster() {
+fn lost_next_key_does_not_block_roster_change() {
     let losses: [fn(&mut World); 3] = [
         |world| lose_share(world, 3, NEXT),
         |world| _ = world.must_order(replacement(3, 1)),
@@ -368,7 +368,7 @@ fn the_roster_protects_the_key_in_use_after_a_switch() {
 }
 
 #[test]
-fn the_old_certificate_on_a_crl_suspends_nobody_and_is_noted() {
+fn old_certificate_on_crl_suspends_nobody() {
     for is_held_first in [false, true] {
         let (mut world, Holder { credential, serial, card, .. }) = ready();
         let imported = Origin::Imported { order: OrderId::new([1; 16]), officers: Vec::new() };

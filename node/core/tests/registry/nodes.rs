@@ -89,7 +89,7 @@ fn a_node_may_only_go_forward_from_what_is_remembered_of_it() {
 }
 
 #[test]
-fn the_root_at_a_start_is_kept_for_whoever_asks_and_at_no_other_entry() {
+fn state_root_is_kept_only_at_starts() {
     let mut world = World::founded();
     let command = Command::NodeStarted(started(&world, 1, |_| {}));
     world.must(command.clone());
@@ -128,7 +128,7 @@ fn a_checkpoint_grows_or_stays_the_same() {
 }
 
 #[test]
-fn the_first_checkpoint_after_a_start_may_be_of_the_size_that_the_start_named() {
+fn first_checkpoint_may_equal_size_at_start() {
     let mut world = World::founded();
     let start = started(&world, 1, |_| {});
     world.must(Command::NodeStarted(start));

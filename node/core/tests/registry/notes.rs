@@ -5,7 +5,7 @@ use warifu_protocol::{Command, CredentialChange, OrderCommand};
 use warifu_testkit::{World, name};
 
 #[test]
-fn a_note_stands_in_the_history_with_its_officer_and_changes_nothing_else() {
+fn note_changes_only_history() {
     let (mut world, [physician, _]) = World::ready();
     let credential = physician.credential;
     let annotate = |text: &str| OrderCommand::Annotate { credential, note: text.parse().unwrap() };

@@ -18,7 +18,7 @@ fn assert_says(text: &str, facts: &[&str]) {
 }
 
 #[test]
-fn an_officer_reads_whose_certificate_is_installed_and_with_which_role() {
+fn installation_shows_holder_with_role() {
     let (mut world, [physician, _]) = World::generated();
     let order = world.installation(&physician, |_| {});
     let text = words(&mut world, order.clone());
@@ -32,7 +32,7 @@ fn an_officer_reads_whose_certificate_is_installed_and_with_which_role() {
 }
 
 #[test]
-fn an_officer_reads_what_a_card_says_of_its_holder_and_that_a_my_number_card_says_nothing() {
+fn binding_shows_holder_details_except_for_my_number_card() {
     let (mut world, [physician, _]) = World::ready();
     let card = world.hpki_card(71, &physician.subject);
     let order = world.binding(physician.credential, &card, Some(&physician.card));

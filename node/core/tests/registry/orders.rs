@@ -12,7 +12,7 @@ fn facility(text: &str) -> OrderCommand {
 }
 
 #[test]
-fn an_order_is_bound_to_its_cluster_its_time_and_its_object() {
+fn order_is_valid_only_in_its_context() {
     type Edit = fn(&mut OrderBody);
     let cases: [(&str, &str, Edit); 4] = [
         ("another cluster's", "wrong-cluster", |body| body.cluster = ClusterId::new([9; 32])),
@@ -46,7 +46,7 @@ fn an_order_is_applied_once_even_after_its_record_was_cleared() {
 }
 
 #[test]
-fn another_order_under_a_stops_id_does_not_count_as_the_stop_nor_keep_it_out() {
+fn order_reusing_stop_id_cannot_displace_stop() {
     let (mut world, [physician, _]) = World::ready();
     let stop = world.order(OrderCommand::Suspend { credential: physician.credential });
     let mut other = world.order_body(facility("clinic-9"));
@@ -135,7 +135,7 @@ fn an_order_that_was_withheld_does_not_undo_a_later_one() {
 }
 
 #[test]
-fn facilities_and_terminals_are_enrolled_once_and_with_keys_that_terminals_have() {
+fn duplicate_enrolment_or_unsuitable_terminal_key_is_refused() {
     let mut world = World::equipped();
     let terminal = warifu_protocol::TerminalId::new([0xd9; 16]);
     let key = TestSigner::ed25519(0xd9).public();

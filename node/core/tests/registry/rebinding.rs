@@ -66,7 +66,7 @@ fn what_becomes_of_a_card_stands_in_the_history_as_it_is() {
 }
 
 #[test]
-fn a_lost_card_is_suspended_by_one_operator_and_ends_only_its_own_sessions() {
+fn suspending_lost_card_ends_only_its_sessions() {
     let (mut world, holder, second) = with_two_cards();
     let lost = world.must_open(holder.credential, &holder.card);
     let kept = world.must_open(holder.credential, &second);
@@ -122,7 +122,7 @@ fn a_card_that_is_not_bound_is_neither_suspended_nor_resumed() {
 }
 
 #[test]
-fn a_stop_that_was_kept_back_still_stops_and_a_resumption_does_not_resume() {
+fn delayed_stop_applies_unlike_delayed_resumption() {
     let (mut world, holder, second) = with_two_cards();
     let stop = world.approved(suspend(holder.credential, &second), &["op-1"]);
     world.must_order(suspend(holder.credential, &holder.card));
@@ -181,7 +181,7 @@ fn a_card_without_a_bound_ones_word_needs_both_roles() {
 }
 
 #[test]
-fn a_binding_with_notice_takes_effect_by_itself_and_only_after_the_delay() {
+fn binding_with_notice_activates_after_delay() {
     let (mut world, [holder, other]) = World::ready();
     world.must_order(unbind(holder.credential, &holder.card));
     let card = Card::p384(&world.card_ca, 86, |_| {});

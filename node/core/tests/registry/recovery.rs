@@ -250,7 +250,7 @@ fn offers_that_do_not_fit_together_give_no_plan() {
 }
 
 #[test]
-fn a_plan_needs_its_own_approvals_every_consent_and_each_sites_journal() {
+fn plan_needs_full_authorization_with_every_journal() {
     let mut disaster = Disaster::after(World::ready_from(World::generated_in(World::unconverted())).0);
     let (_, other) = disaster.signed(PlanBody { replaces: vec![Sha256::new([1; 32])], ..disaster.body(|_| {}) });
     let ((plan, file), genesis) = (disaster.signed(disaster.body(|_| {})), disaster.world.genesis.clone());
@@ -295,7 +295,7 @@ fn a_journal_covers_a_point_unless_a_later_line_is_missing() {
 }
 
 #[test]
-fn a_card_or_facility_that_came_and_went_after_the_point_stays_stopped() {
+fn card_or_facility_ended_after_point_stays_stopped() {
     let (mut world, [Holder { credential, card, .. }, _]) = World::certified();
     let (binding, facility) = (world.binding(credential, &card, None), name("late"));
     let mut disaster = Disaster::after(world);
@@ -314,7 +314,7 @@ fn a_card_or_facility_that_came_and_went_after_the_point_stays_stopped() {
 }
 
 #[test]
-fn a_crl_that_was_superseded_after_the_point_is_refused_and_one_site_cannot_block_the_newest() {
+fn crl_superseded_after_point_is_refused() {
     let mut disaster = Disaster::after(World::ready().0);
     let [older, newest] = [2, 3].map(|number| disaster.world.card_ca.crl(number, disaster.world.now, &[]));
     disaster.world.must_load_list(&newest, 3);
@@ -395,7 +395,7 @@ fn pointers(value: &Value, own: &str) -> Vec<String> {
 }
 
 #[test]
-fn whatever_one_site_signs_as_its_offer_the_plan_is_refused_or_keeps_the_revocation() {
+fn single_site_offer_cannot_undo_revocation() {
     let (world, [Holder { credential, .. }, other]) = World::ready();
     let mut disaster = Disaster::after(world);
     disaster.order(OrderCommand::Revoke { credential });

@@ -134,7 +134,7 @@ fn jumped(keeps_earlier_point: bool) -> (Jump, CredentialId, Card) {
 }
 
 #[test]
-fn a_plan_skips_a_future_point_or_else_sets_it_back_and_holders_log_in_at_the_true_time() {
+fn plan_skips_or_sets_back_future_point() {
     for has_earlier in [true, false] {
         let (mut jump, credential, card) = jumped(has_earlier);
         let body = jump.body();
@@ -153,7 +153,7 @@ fn a_plan_skips_a_future_point_or_else_sets_it_back_and_holders_log_in_at_the_tr
 }
 
 #[test]
-fn an_earlier_point_that_lacks_a_key_is_not_taken_and_a_point_within_the_skew_is_no_future_one() {
+fn incomplete_earlier_point_is_not_chosen() {
     let (mut jump, ..) = jumped(true);
     let body = jump.body_with(|site, offer| offer.points[0].shares -= u64::from(site == 1));
     assert!(jump.plan(body).unwrap().sets_times_back());
@@ -200,7 +200,7 @@ fn a_plan_quotes_no_future_time_as_the_end_of_the_journals() {
 }
 
 #[test]
-fn the_roster_chain_carries_the_future_time_in_replacements_that_no_log_takes() {
+fn roster_chain_records_accepted_future_time() {
     let (mut jump, ..) = jumped(true);
     let body = jump.body();
     let disaster = jump.disaster(&body);
@@ -325,7 +325,7 @@ fn no_order_that_the_future_log_has_applied_or_forgotten_can_be_replayed() {
 }
 
 #[test]
-fn no_login_or_handover_of_the_future_point_can_be_replayed_and_neither_holds_up_a_new_one() {
+fn future_logins_or_handovers_cannot_be_replayed() {
     let (world, [holder, _]) = World::ready();
     let (mut jump, credential) = (Jump::of(world), holder.credential);
     let earlier = jump.world.login(credential, &holder.card);
@@ -357,7 +357,7 @@ fn no_login_or_handover_of_the_future_point_can_be_replayed_and_neither_holds_up
 }
 
 #[test]
-fn a_certificate_that_ended_too_early_holds_again_but_a_suspension_by_order_stays() {
+fn prematurely_expired_certificate_is_valid_again() {
     let (world, [holder, stopped]) = World::ready();
     let mut jump = Jump::of(world);
     jump.order(OrderCommand::Suspend { credential: stopped.credential });
@@ -384,7 +384,7 @@ fn a_card_whose_notice_the_jump_has_cut_short_is_unbound() {
 }
 
 #[test]
-fn destructions_and_the_ages_of_shares_count_from_the_true_time() {
+fn timers_count_from_true_time() {
     let (mut world, [before, during]) = World::ready();
     world.must_order(policy(|policy| policy.destroy_after_revocation_millis = Some(40 * DAY)));
     world.must_order(OrderCommand::Revoke { credential: before.credential });

@@ -122,7 +122,7 @@ fn signings(world: &mut World, command: OrderCommand) -> Vec<Order> {
 }
 
 #[test]
-fn log_and_plan_agree_on_who_may_give_each_kind_of_order() {
+fn plan_authorizes_orders_like_log() {
     const OF_AUTHORITY: [&str; 6] =
         ["approval", "consent", "officer-", "signature-invalid", "revocation-incomplete", "key-rule"];
     for mut disaster in [World::legacy_at(5), World::strict(KeyRules::default())].map(Disaster::after) {
@@ -274,7 +274,7 @@ fn with_removed_officer((world, credential): (World, CredentialId)) -> (Disaster
 }
 
 #[test]
-fn a_removed_officers_revocation_only_suspends_unless_enough_journals_show_it_applied() {
+fn removed_officers_unproven_revocation_only_suspends() {
     for way in ["added", "held", "claimed", "applied", "applied and added"] {
         let (mut disaster, order, credential) = with_removed_officer(with_rsa_key());
         let holds = way.starts_with("applied");
@@ -298,7 +298,7 @@ fn a_removed_officers_revocation_only_suspends_unless_enough_journals_show_it_ap
 }
 
 #[test]
-fn an_added_revocation_that_had_expired_by_the_point_only_suspends_unless_enough_sites_held_it() {
+fn expired_unproven_revocation_only_suspends() {
     let (mut world, credential) = with_rsa_key();
     let order = revocation_of(&mut world, credential);
     world.now = world.now.plus(DAY);
@@ -361,7 +361,7 @@ fn one_sites_false_copy_neither_redates_an_order_nor_has_it_called_ignored() {
 }
 
 #[test]
-fn a_plan_shows_each_restriction_whole_and_a_roster_by_its_difference() {
+fn plan_shows_full_restrictions_with_roster_difference() {
     let (mut disaster, revocation, _) = with_removed_officer(with_rsa_key());
     disaster.order(NO_CARDS);
     let text = text(&disaster);
@@ -378,7 +378,7 @@ fn a_plan_shows_each_restriction_whole_and_a_roster_by_its_difference() {
 }
 
 #[test]
-fn a_carried_order_has_its_journalled_time_between_the_point_and_the_plan() {
+fn carried_order_time_is_clamped_to_recovery_window() {
     let (world, credential) = with_rsa_key();
     let mut disaster = Disaster::after(world);
     let point = disaster.world.now;
@@ -408,7 +408,7 @@ fn only_a_stored_plan_of_a_legacy_cluster_follows_version_4() {
 }
 
 #[test]
-fn a_plan_that_follows_version_4_takes_stops_and_unfinished_orders_as_that_version_does() {
+fn version_4_plan_keeps_version_4_order_rules() {
     for is_added in [true, false] {
         let (mut world, credential) = with_legacy_key();
         let queued = world.generation_order(vec![enrolment(71, "queued")], 2048);
@@ -428,7 +428,7 @@ fn a_plan_that_follows_version_4_takes_stops_and_unfinished_orders_as_that_versi
 }
 
 #[test]
-fn a_new_plan_begins_its_log_at_the_newest_version_and_a_stored_one_at_its_points() {
+fn only_new_plan_starts_log_at_newest_version() {
     for (world, stored) in [(World::legacy_at(4), 4), (World::strict_at_5(), 5)] {
         let disaster = Disaster::after(world);
         let version_after = |body| registry::log_version(&derive(&disaster, &disaster.signed(body)).0).unwrap();
@@ -475,7 +475,7 @@ pub(crate) fn second_plan(disaster: &Disaster, first: PlanBody) -> (RecoveryPlan
 }
 
 #[test]
-fn a_second_recovery_keeps_what_the_first_decided_and_tells_it_briefly() {
+fn second_recovery_keeps_decisions_of_first() {
     let (mut disaster, revocation, credential) = with_removed_officer(with_rsa_key());
     let lost = disaster.world.order(OrderCommand::EnrolFacility { facility: name("lost-clinic") });
     disaster.note(&lost, LATER);
@@ -554,7 +554,7 @@ fn a_plan_of_version_4_calls_no_order_lost() {
 }
 
 #[test]
-fn a_plan_of_version_4_keeps_a_doubtful_order_out_of_history_and_journal() {
+fn version_4_plan_does_not_record_doubtful_order() {
     let (disaster, order, credential) = with_removed_officer(with_legacy_key());
     let claim = Restriction { order: order.clone(), index: LATER, summary: String::new() };
     let mut body = disaster.body(|offer| {

@@ -40,7 +40,7 @@ fn is_held(store: &MemoryStore, key: KeyHandle) -> bool {
 }
 
 #[test]
-fn a_switch_holds_though_its_former_key_was_destroyed_and_the_crls_of_the_point_are_stale() {
+fn switch_survives_despite_destroyed_former_key() {
     let (mut disaster, credential) = before_the_switch();
     let order = switch(&mut disaster, credential);
     assert_eq!(disaster.world.store.key_record(credential).unwrap().unwrap().state, CredentialState::Destroyed);
@@ -62,7 +62,7 @@ fn a_switch_holds_though_its_former_key_was_destroyed_and_the_crls_of_the_point_
 }
 
 #[test]
-fn a_point_after_the_switch_keeps_the_new_key_even_if_the_order_is_added_again() {
+fn re_added_switch_order_keeps_new_key() {
     let (mut world, credential) = with_next_key();
     open(&mut world, 1);
     complete_open_point(&mut world);
@@ -80,7 +80,7 @@ fn a_point_after_the_switch_keeps_the_new_key_even_if_the_order_is_added_again()
 }
 
 #[test]
-fn a_switch_to_a_key_after_the_point_only_suspends_and_the_plan_says_so() {
+fn switch_to_key_newer_than_point_only_suspends() {
     let (world, credential) = with_rsa_key();
     let mut disaster = Disaster::after(world);
     disaster.world.next_key_as_if(credential, NEXT, 1);
@@ -102,7 +102,7 @@ fn a_switch_to_a_key_after_the_point_only_suspends_and_the_plan_says_so() {
 }
 
 #[test]
-fn a_certificate_that_does_not_fit_the_point_only_suspends_and_the_next_key_stays() {
+fn certificate_not_matching_point_only_suspends() {
     let (mut disaster, credential) = before_the_switch();
     let subject = SubjectFields::new("JP", None, "Hanako Suzuki", "70").unwrap();
     disaster.order(OrderCommand::Rename { credential, subject });
@@ -134,7 +134,7 @@ fn a_switch_that_no_log_would_take_only_suspends() {
 }
 
 #[test]
-fn a_cancelled_key_stays_destroyed_though_one_site_offers_a_switch_before_that() {
+fn cancelled_key_stays_destroyed_despite_offered_switch() {
     let (mut disaster, credential) = before_the_switch();
     let command = disaster.world.switch_command(credential);
     let order = disaster.world.order(command);

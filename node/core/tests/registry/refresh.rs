@@ -12,7 +12,7 @@ fn refresh(credentials: &[CredentialId]) -> OrderCommand {
 }
 
 #[test]
-fn a_refresh_names_credentials_in_use_that_the_same_t_plus_1_nodes_hold_and_no_other_ceremony_has() {
+fn refresh_accepts_only_eligible_credentials() {
     let (mut world, [first, second]) = two_keys();
     world.refuses_order("none", "too-large", refresh(&[]));
     world.refuses_order("descending", "too-large", refresh(&[second, first]));

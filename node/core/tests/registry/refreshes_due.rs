@@ -26,7 +26,7 @@ fn cause(world: &World, id: CredentialId) -> Option<RefreshCause> {
 }
 
 #[test]
-fn what_a_removed_node_was_given_is_due_and_nothing_else_can_be_refreshed_without_an_order() {
+fn node_removal_makes_only_its_keys_due() {
     let (mut world, [first, second]) = two_keys_at_started_nodes();
     let early = start(&world, 1, &[first]);
     world.refuses("that is not due", "refresh-not-due", Command::RefreshStarted(early.clone()));
@@ -66,7 +66,7 @@ fn what_a_removed_node_was_given_is_due_and_nothing_else_can_be_refreshed_withou
 }
 
 #[test]
-fn what_a_lost_store_had_is_due_once_its_site_has_been_given_it_again_and_repairs_go_first() {
+fn keys_of_lost_store_are_due_after_repair() {
     let (mut world, [first, second]) = two_keys_at_started_nodes();
     // Of the second key, the lost store had no share.
     world.edit_credential(second, |record| record.epoch_made.given.retain(|given| *given != node(5)));
@@ -130,7 +130,7 @@ fn no_more_refreshes_without_an_order_are_open_than_may_be() {
 }
 
 #[test]
-fn an_order_for_all_keys_makes_those_due_that_are_older_and_one_for_a_nodes_keys_only_those() {
+fn refresh_order_makes_only_keys_in_scope_due() {
     let (mut world, [first, second]) = two_keys_at_started_nodes();
     world.edit_credential(second, |record| record.epoch_made.given.retain(|given| *given != node(3)));
     world.refuses_order(
@@ -211,7 +211,7 @@ fn a_refresh_that_has_ended_cannot_be_replayed_when_the_key_is_due_again() {
 }
 
 #[test]
-fn the_identifier_of_a_removed_node_comes_back_only_when_what_it_was_given_is_refreshed() {
+fn removed_node_identifier_is_reusable_only_after_refresh() {
     let (mut world, ids) = two_keys_at_started_nodes();
     leaves(&mut world, 5);
     let order = roster(&world, |nodes| nodes.push(new_keys(5, 1)));

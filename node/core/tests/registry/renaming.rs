@@ -12,7 +12,7 @@ fn subject(common_name: &str) -> SubjectFields {
 }
 
 #[test]
-fn a_holder_signs_under_the_old_name_until_a_certificate_under_the_new_one_is_installed() {
+fn old_name_signs_until_new_certificate_is_installed() {
     let (mut world, [physician, _]) = World::ready();
     let credential = physician.credential;
     let session = world.must_open(credential, &physician.card);
@@ -47,7 +47,7 @@ fn a_holder_signs_under_the_old_name_until_a_certificate_under_the_new_one_is_in
 }
 
 #[test]
-fn a_new_name_takes_two_operators_and_a_key_that_lives() {
+fn rename_needs_two_operators_with_live_key() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let rename = |credential| OrderCommand::Rename { credential, subject: subject("Hanako Yakuzai") };
     let order = rename(physician.credential);

@@ -18,7 +18,7 @@ const fn erase_log(through: Period) -> OrderCommand {
 }
 
 #[test]
-fn a_new_cluster_keeps_records_for_12_years_and_a_stored_one_for_10() {
+fn default_is_12_years_or_10_for_stored_cluster() {
     for (mut world, years) in [(World::founded(), 12), (World::strict_at_5(), 10)] {
         assert_eq!(retention(&world.store).unwrap().rule, RetentionRule { log_years: years, card_years: years });
         let now = world.now;
@@ -28,7 +28,7 @@ fn a_new_cluster_keeps_records_for_12_years_and_a_stored_one_for_10() {
 }
 
 #[test]
-fn the_rule_needs_the_consent_of_sites_and_must_be_in_range() {
+fn rule_needs_site_consent_with_valid_range() {
     let mut world = World::founded();
     for (log_years, card_years) in [(0, 0), (101, 10), (5, 6)] {
         world.refuses_order("out of range", "policy-refused", set(log_years, card_years));
@@ -59,7 +59,7 @@ fn an_order_erases_only_what_the_rule_no_longer_requires() {
 }
 
 #[test]
-fn a_rule_that_forbids_cards_lets_all_be_erased_but_not_those_that_are_kept_later() {
+fn zero_card_retention_erases_only_earlier_cards() {
     let mut world = World::founded();
     world.must_order(set(10, 0));
     world.must_order(erase_cards("9999-12".parse().unwrap()));

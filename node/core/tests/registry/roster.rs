@@ -106,7 +106,7 @@ fn consents_are_checked_one_by_one() {
 }
 
 #[test]
-fn a_policy_is_replaced_whole_and_holds_at_once() {
+fn policy_replacement_takes_effect_immediately() {
     let mut world = World::founded();
     let withheld = world.order(policy(|policy| policy.session_signatures_max = 5));
     world.must_order(policy(|policy| policy.order_millis_max = 2 * HOUR));
@@ -137,7 +137,7 @@ fn a_policy_is_replaced_whole_and_holds_at_once() {
 }
 
 #[test]
-fn anchors_are_replaced_whole_and_must_be_usable() {
+fn replacement_anchors_must_be_usable() {
     let mut world = World::founded();
     let old = world.store.cluster().unwrap().anchors;
     let update = |anchors| OrderCommand::UpdateAnchors { anchors };
@@ -156,7 +156,7 @@ fn anchors_are_replaced_whole_and_must_be_usable() {
 }
 
 #[test]
-fn a_roster_that_breaks_a_rule_of_the_genesis_or_moves_too_far_is_refused_before_anything_happens() {
+fn invalid_or_excessive_roster_change_is_refused() {
     let mut world = World::founded();
     let cluster = world.store.cluster().unwrap();
     let staffed = |coordinators: &[_], officers: &[_]| OrderCommand::UpdateRoster {
@@ -186,7 +186,7 @@ fn a_roster_that_breaks_a_rule_of_the_genesis_or_moves_too_far_is_refused_before
 }
 
 #[test]
-fn a_new_node_votes_only_after_its_start_and_a_removed_one_is_forgotten_with_its_keys() {
+fn new_node_votes_only_after_its_start() {
     let mut world = growing();
     let order = roster(&world, |nodes| nodes.push(new_keys(6, 1)));
     world.must_order(order);
@@ -259,7 +259,7 @@ fn a_replaced_store_is_the_only_one_that_counts() {
 }
 
 #[test]
-fn replacing_too_many_at_once_would_lose_the_majority_and_is_refused() {
+fn replacement_losing_majority_is_refused() {
     let mut world = World::founded();
     for number in [1, 2] {
         world.must_order(replacement(number, 1));
@@ -310,7 +310,7 @@ fn attempt(world: &World) -> Option<(u32, Vec<u8>)> {
 }
 
 #[test]
-fn a_key_is_generated_by_those_who_are_there_when_too_few_are_left_of_those_it_began_with() {
+fn key_generation_restarts_with_current_members() {
     let mut world = World::founded();
     world.must_order(OrderCommand::Enrol { enrolments: vec![enrolment(3, "holder-3")] });
     leaves(&mut world, 5);
@@ -384,7 +384,7 @@ fn repairing() -> (World, CredentialId) {
 }
 
 #[test]
-fn a_repair_ends_at_once_when_its_receiver_is_gone_and_goes_on_without_a_helper_that_is() {
+fn repair_survives_loss_of_helper_but_not_receiver() {
     for gone in [without as fn(&World, u8) -> OrderCommand, |_, number| replacement(number, 2)] {
         let (mut world, credential) = repairing();
         let order = gone(&world, 6);
@@ -412,7 +412,7 @@ fn a_repair_ends_at_once_when_its_receiver_is_gone_and_goes_on_without_a_helper_
 }
 
 #[test]
-fn a_site_that_comes_after_another_left_is_given_shares_in_an_epoch_of_which_that_one_has_none() {
+fn new_site_gets_epoch_unknown_to_departed_site() {
     let (mut world, [physician, _]) = World::generated_ed25519(growing());
     leaves(&mut world, 5);
     comes(&mut world, 6);
@@ -428,7 +428,7 @@ fn a_site_that_comes_after_another_left_is_given_shares_in_an_epoch_of_which_tha
 }
 
 #[test]
-fn only_the_plan_and_the_one_before_may_stand_in_a_membership_entry() {
+fn membership_entry_must_match_current_or_previous_plan() {
     let mut world = growing();
     let first = world.store.membership_plans().unwrap();
     let order = roster(&world, |nodes| nodes.push(new_keys(6, 1)));
@@ -457,7 +457,7 @@ fn only_the_plan_and_the_one_before_may_stand_in_a_membership_entry() {
 }
 
 #[test]
-fn whoever_has_the_genesis_and_the_orders_comes_to_the_same_cluster() {
+fn replaying_orders_from_genesis_reproduces_cluster() {
     let mut world = growing();
     world.must_order(policy(|policy| policy.session_signatures_max = 300));
     comes(&mut world, 6);

@@ -40,7 +40,7 @@ fn started() -> Sites {
 }
 
 #[test]
-fn a_node_deals_only_with_its_own_threshold_and_members_and_for_the_whole_roster() {
+fn node_refuses_to_deal_for_forged_parameters() {
     let roster = &[1, 2, 3, 4, 5][..];
     for (what, threshold, old, dealers, new, deals) in [
         ("the truth", 3, roster, &[1, 2, 3][..], roster, true),
@@ -71,7 +71,7 @@ fn a_dealer_sends_no_seeds_after_the_attempt_has_changed() {
 }
 
 #[test]
-fn seeds_of_a_dealer_that_saw_other_dealers_are_dropped_and_nobody_is_accused() {
+fn seeds_for_other_dealer_set_are_dropped_without_blame() {
     let mut all = started();
     // Node 3 deals for {1, 3, 4}, and the others take it for one of {1, 2, 3}.
     for _ in 0..3 {
@@ -88,7 +88,7 @@ fn seeds_of_a_dealer_that_saw_other_dealers_are_dropped_and_nobody_is_accused() 
 }
 
 #[test]
-fn a_secret_needs_its_senders_binding_to_this_recipient_and_roster() {
+fn secret_must_be_bound_to_recipient_in_roster() {
     let mut all = started();
     all.step(5);
     let secret = CeremonySecret::Seeds { epoch: Epoch(2), sealed: Blob(vec![1; 1_400]) };
@@ -169,7 +169,7 @@ fn a_repaired_share_opens_only_under_its_senders_terms() {
 }
 
 #[test]
-fn a_dealt_key_is_taken_only_as_ordered_and_for_the_whole_roster() {
+fn dealt_key_must_match_order_for_whole_roster() {
     let mut all = Sites::with_keys(0);
     let mut deal = |key: usize, threshold, sites: &[u8]| {
         KEYS[key].deal(Members::new(threshold, site_set(&nodes(sites))).unwrap(), &mut all.rng)
@@ -229,7 +229,7 @@ fn a_dealt_key_is_taken_only_as_ordered_and_for_the_whole_roster() {
 }
 
 #[test]
-fn repaired_shares_are_reported_only_if_disk_and_state_still_fit_them() {
+fn repaired_shares_are_reported_only_while_consistent() {
     type Change = fn(&mut Sites);
     let changes: [(Change, bool); 3] = [
         (|_| {}, true),

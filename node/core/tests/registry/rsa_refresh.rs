@@ -19,7 +19,7 @@ fn waits_for(all: &Sites) -> Vec<(u8, &'static str)> {
 }
 
 #[test]
-fn keys_follow_the_roster_and_sign_after_every_entry() {
+fn keys_sign_throughout_roster_changes() {
     let mut all = Sites::with_keys(2);
     all.run_for(15_000);
     assert_eq!(all.world.store.dealing_epoch().unwrap(), DEALT, "nothing is due");
@@ -71,7 +71,7 @@ fn a_key_that_rests_on_t_sites_is_refreshed() {
 }
 
 #[test]
-fn an_order_or_age_makes_keys_due_and_an_order_after_the_start_is_served_again() {
+fn order_or_age_makes_keys_due() {
     let mut all = Sites::with_keys(2);
     let [first, second] = all.keys[..] else { panic!("two keys") };
     let epochs = |all: &Sites| [first, second].map(|id| all.world.credential(id).epoch.0);
@@ -96,7 +96,7 @@ fn an_order_or_age_makes_keys_due_and_an_order_after_the_start_is_served_again()
 }
 
 #[test]
-fn entries_out_of_place_are_refused_and_change_nothing() {
+fn out_of_place_entries_change_nothing() {
     let mut all = Sites::with_keys(2);
     let [first, second] = all.keys[..] else { panic!("two keys") };
     let refuses = |all: &mut Sites, case, code, site, message| {
@@ -154,7 +154,7 @@ fn entries_out_of_place_are_refused_and_change_nothing() {
 }
 
 #[test]
-fn every_set_of_dealers_has_its_turn_then_a_pause_follows_and_removing_the_absent_site_ends_it() {
+fn dealer_sets_rotate_before_pause() {
     let mut all = Sites::with_keys(1);
     all.site(5).is_up = false;
     all.refresh_all();
@@ -180,7 +180,7 @@ fn every_set_of_dealers_has_its_turn_then_a_pause_follows_and_removing_the_absen
 }
 
 #[test]
-fn a_key_that_is_found_wrong_is_tried_alone_and_holds_no_other_back() {
+fn faulty_key_is_retried_alone() {
     let mut all = Sites::with_keys(2);
     let [bad, good] = all.keys[..] else { panic!("two keys") };
     all.mischief = in_messages(1, |mut message| {
@@ -201,7 +201,7 @@ fn a_key_that_is_found_wrong_is_tried_alone_and_holds_no_other_back() {
 }
 
 #[test]
-fn a_lost_store_or_a_destroyed_key_makes_an_attempt_void_but_undoes_no_switch() {
+fn lost_store_or_destroyed_key_voids_attempt() {
     let mut all = Sites::with_keys(2);
     all.refresh_all();
     all.run_until(|all| all.sites[&1].disk.0.len() == 4);
@@ -245,7 +245,7 @@ fn a_roster_that_rsa_keys_do_not_fit_is_refused_while_there_are_any() {
 }
 
 #[test]
-fn a_key_that_cannot_be_repaired_is_put_aside_and_counted_and_later_keys_are_repaired() {
+fn unrepairable_key_does_not_block_later_repairs() {
     let mut all = Sites::with_keys(2);
     let [hopeless, other] = all.keys[..] else { panic!("two keys") };
     let holds = |all: &Sites, id| {
@@ -264,7 +264,7 @@ fn a_key_that_cannot_be_repaired_is_put_aside_and_counted_and_later_keys_are_rep
 }
 
 #[test]
-fn the_key_encryption_key_is_due_when_the_refreshes_of_a_departure_or_an_order_for_all_keys_have_ended() {
+fn kek_rotation_is_due_after_departure_or_full_refresh() {
     let mut all = Sites::with_keys(2);
     let (mut watch, mut shredded) = (ShredWatch::default(), 0);
     all.order(OrderCommand::Refresh { credentials: all.keys.clone() });

@@ -66,7 +66,7 @@ fn in_confirmation(liar: u8, instead: Message) -> Mischief {
 }
 
 #[test]
-fn each_lie_of_a_dealer_makes_the_attempt_void_and_names_it() {
+fn lying_dealer_is_blamed_for_void_attempt() {
     for liar in 1..=3 {
         let mut all = due();
         all.sites[&liar].keys.seen.lock().lies = true;
@@ -86,7 +86,7 @@ fn each_lie_of_a_dealer_makes_the_attempt_void_and_names_it() {
 }
 
 #[test]
-fn a_member_confirms_only_shares_that_its_disk_gives_back_and_that_fit_their_marks() {
+fn member_confirms_only_verified_stored_shares() {
     // The product still holds. Dealer 2 has the images of {2, 3, 4} and {2, 3, 5} first.
     let swapped = in_piece(2, |piece| piece[IMAGES..IMAGES + 2 * IMAGE].rotate_left(IMAGE));
     let mut all = Sites { mischief: swapped, ..due() };
@@ -112,7 +112,7 @@ fn a_member_confirms_only_shares_that_its_disk_gives_back_and_that_fit_their_mar
 }
 
 #[test]
-fn each_lie_of_a_member_makes_the_attempt_void_and_names_it() {
+fn lying_member_is_blamed_for_void_attempt() {
     let key = due().keys[0];
     for liar in [2, 5] {
         let silent = in_messages(liar, |message| (!matches!(message, Message::Keys { .. })).then_some(message));
@@ -182,7 +182,7 @@ fn each_step_has_a_deadline_of_its_own() {
 }
 
 #[test]
-fn a_seed_goes_to_the_holders_of_its_share_alone_sealed_to_their_one_time_keys_and_never_into_the_log() {
+fn seed_is_sealed_only_to_nodes_of_its_share() {
     // The first attempt ends in a dispute, which is when a member has a reason to show a seed.
     let mut all = due();
     all.sites[&1].keys.seen.lock().lies = true;
@@ -211,7 +211,7 @@ fn a_seed_goes_to_the_holders_of_its_share_alone_sealed_to_their_one_time_keys_a
 }
 
 #[test]
-fn a_repair_gives_a_member_only_the_shares_that_it_lacks_by_the_log_and_is_to_hold() {
+fn repair_gives_member_only_its_missing_shares() {
     let mut all = Sites::with_keys(1);
     let (keys, sealing) = (vec![(all.keys[0], DEALT)], SealingKey::generate().unwrap().public().clone());
     let given = |all: &Sites| {

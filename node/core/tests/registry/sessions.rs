@@ -78,7 +78,7 @@ fn the_bounds_of_a_statement_are_inclusive() {
 }
 
 #[test]
-fn card_terminal_and_session_key_must_each_have_signed_this_statement() {
+fn login_needs_all_three_signatures_on_statement() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let stranger = TestSigner::ed25519(0x99);
     let unbound = Card::p384(&world.card_ca, 91, |_| {});
@@ -243,7 +243,7 @@ fn a_session_is_closed_by_its_own_key_once_or_twice() {
 }
 
 #[test]
-fn a_login_ends_the_holders_session_at_the_same_terminal_and_no_other() {
+fn login_ends_only_holders_session_at_same_terminal() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let ward = TerminalId::new([0xda; 16]);
     enrol_terminal(&mut world, ward);
@@ -304,7 +304,7 @@ fn the_bound_on_open_sessions_is_one_of_terminals() {
 }
 
 #[test]
-fn a_session_is_closed_by_the_card_that_opened_it_and_by_no_other() {
+fn only_opening_card_can_close_session() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let session = world.must_open(physician.credential, &physician.card);
     let other = world.must_open(pharmacist.credential, &pharmacist.card);
@@ -376,7 +376,7 @@ fn a_card_that_opens_sessions_may_ask_for_them_for_a_while() {
 }
 
 #[test]
-fn a_p256_session_key_and_terminal_will_do() {
+fn p256_keys_are_accepted_for_login() {
     let (mut world, [physician, _]) = World::ready();
     let (terminal, key) = (TestSigner::p256(), TestSigner::p256());
     let id = TerminalId::new([0xda; 16]);
@@ -388,7 +388,7 @@ fn a_p256_session_key_and_terminal_will_do() {
 }
 
 #[test]
-fn a_holder_is_found_by_card_and_by_name_with_the_facilities_of_the_last_year() {
+fn holder_lookup_lists_facilities_of_last_year() {
     let (mut world, [physician, pharmacist]) = World::ready_ed25519(World::legacy());
     let record = world.credential(physician.credential);
     let (by_name, by_card) =

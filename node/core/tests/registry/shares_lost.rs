@@ -59,7 +59,7 @@ fn refuses_what_is_not_right<T: NodeStatement + Clone>(
 }
 
 #[test]
-fn a_lost_share_counts_as_missing_and_is_repaired() {
+fn lost_share_is_repaired() {
     let (mut world, [first, second]) = two_keys_at_started_nodes();
     let repair = RepairStart { boot: BootId::new([1; 16]), credentials: vec![first] };
     let repair = Command::RepairStarted(identity(world.cluster(), 2).sign(repair));
@@ -85,7 +85,7 @@ fn a_lost_share_counts_as_missing_and_is_repaired() {
 }
 
 #[test]
-fn shares_that_are_lost_again_and_again_do_not_crowd_out_a_credentials_life() {
+fn repeated_losses_do_not_flood_history() {
     let (mut world, [physician, _]) = World::generated_ed25519(World::founded());
     let id = physician.credential;
     (1..=5).for_each(|number| world.must_start(number));
@@ -104,7 +104,7 @@ fn found(world: &World, by: u8, shares: &[(CredentialId, Epoch)]) -> NodeSigned<
 }
 
 #[test]
-fn a_share_that_a_backup_brought_back_counts_again_and_only_if_it_was_missing() {
+fn restored_share_counts_only_if_missing() {
     let (mut world, [first, second]) = two_keys_at_started_nodes();
     world.refuses(
         "what is not missing",
@@ -132,7 +132,7 @@ fn a_share_that_a_backup_brought_back_counts_again_and_only_if_it_was_missing() 
 }
 
 #[test]
-fn a_word_about_shares_counts_once_and_never_after_a_later_one() {
+fn replayed_or_stale_share_report_is_refused() {
     let (mut world, [physician, pharmacist]) = World::generated_ed25519(World::founded());
     let [one, other] = [physician, pharmacist].map(|holder| [(holder.credential, Epoch(1))]);
     (1..=5).for_each(|number| world.must_start(number));

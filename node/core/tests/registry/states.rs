@@ -72,7 +72,7 @@ fn each_state_allows_what_the_table_says() {
 }
 
 #[test]
-fn cards_are_bound_and_certificates_installed_only_in_the_states_for_it() {
+fn state_restricts_card_binding_or_certificate_installation() {
     for (state, may_install, may_bind) in [
         (Generating, false, false),
         (Generated, true, false),
@@ -103,7 +103,7 @@ fn cards_are_bound_and_certificates_installed_only_in_the_states_for_it() {
 }
 
 #[test]
-fn a_suspension_returns_to_the_state_before_it_even_when_that_has_changed_meanwhile() {
+fn resumption_reflects_changes_made_while_suspended() {
     let (mut world, holder) = in_state(Certified);
     let credential = holder.credential;
     world.must_order(OrderCommand::Suspend { credential });
@@ -121,7 +121,7 @@ fn a_suspension_returns_to_the_state_before_it_even_when_that_has_changed_meanwh
 }
 
 #[test]
-fn suspension_and_revocation_end_every_session_of_the_credential_and_no_other() {
+fn stopping_credential_ends_only_its_sessions() {
     for make in [
         |credential| OrderCommand::Suspend { credential },
         (|credential| OrderCommand::Revoke { credential }) as fn(CredentialId) -> OrderCommand,
@@ -202,7 +202,7 @@ fn the_life_of_a_credential_can_be_told_from_its_history() {
 }
 
 #[test]
-fn a_destroyed_credential_leaves_a_record_and_frees_its_holder_and_cards() {
+fn destroyed_credential_frees_holder_but_leaves_record() {
     let (mut world, [physician, _]) = World::ready();
     let credential = physician.credential;
     let session = world.must_open(credential, &physician.card);

@@ -22,7 +22,7 @@ fn refused(code: &str) -> Result<StopStatus, String> {
 }
 
 #[test]
-fn a_stop_is_held_if_its_authors_may_order_it_whatever_is_known_of_its_object() {
+fn authorized_stop_is_held_even_for_unknown_object() {
     let (mut world, [physician, _]) = World::ready();
     let credential = physician.credential;
     let session = world.must_open(credential, &physician.card);

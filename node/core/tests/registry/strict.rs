@@ -135,7 +135,7 @@ fn a_strict_chain_verifies_only_with_its_consents_which_one_file_carries() {
 }
 
 #[test]
-fn a_conversion_needs_version_5_two_security_officers_and_t_sites() {
+fn conversion_needs_version_5_with_full_approval() {
     for size @ (threshold, _) in SIZES {
         let mut world = founded(size, false);
         let command = OrderCommand::MakeStrict(world.conversion());
@@ -213,7 +213,7 @@ fn a_conversion_pins_only_applicants_cas() {
 }
 
 #[test]
-fn a_conversion_demotes_only_operators_and_leaves_two() {
+fn conversion_demotes_only_operators_leaving_two() {
     let mut world = World::unconverted();
     for named in [&["so-1"][..], &["nobody"], &["op-3", "op-3"], &["op-2", "op-3"]] {
         let conversion = Conversion { administrators: named.iter().copied().map(name).collect(), ..world.conversion() };

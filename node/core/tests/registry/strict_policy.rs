@@ -48,7 +48,7 @@ fn with_administrator() -> World {
 }
 
 #[test]
-fn each_key_rule_refuses_its_orders_and_no_others() {
+fn each_key_rule_refuses_only_its_orders() {
     for rule in KeyRule::ALL {
         let mut world = World::strict(all_but(rule));
         for (covered_by, command) in openings().into_iter().chain([(KeyRule::Dealers, new_keys(&[5], 2048, "op-1"))]) {
@@ -72,7 +72,7 @@ fn a_forbidden_order_is_not_posted() {
 }
 
 #[test]
-fn key_rules_change_only_with_two_security_officers_and_t_sites() {
+fn key_rule_change_needs_two_officers_plus_t_sites() {
     let mut world = World::strict(KeyRules::default());
     let allow = OrderCommand::SetKeyRules { rules: KeyRules::ALLOW_ALL };
     world.refuses_approvals("one officer", "approvals-missing", allow.clone(), &["so-1"]);
@@ -126,7 +126,7 @@ fn a_waiting_order_takes_no_approval_once_it_is_forbidden() {
 }
 
 #[test]
-fn an_administrator_approves_crls_and_no_other_class() {
+fn administrator_approves_only_crls() {
     let mut world = with_administrator();
     let cluster = world.store.cluster().unwrap();
     let order = world.approved(OrderCommand::update_crl(&world.card_ca.crl(1, world.now, &[]), 1, None), &["op-3"]);
@@ -180,7 +180,7 @@ fn a_conversion_that_takes_the_spare_operator_warns() {
 }
 
 #[test]
-fn an_applicants_ca_needs_no_crl_and_issues_nothing_at_the_nodes() {
+fn applicant_ca_is_not_trusted_by_nodes() {
     let (mut world, [holder, _]) = World::certified_from(World::generated_in(World::unconverted()));
     let jpki = Ca::new(AnchorKind::ApplicantJpki, "JPKI applicants");
     let hpki = Ca::new(AnchorKind::ApplicantHpki, "HPKI applicants");
@@ -206,7 +206,7 @@ fn the_crl_of_a_ca_that_stays_only_for_applicants_is_out_of_use() {
 }
 
 #[test]
-fn one_operator_suspends_and_only_two_revoke() {
+fn revocation_needs_two_operators_unlike_suspension() {
     let omitting = World::founded_with(|body| {
         body.policy.approvals.clear();
     });
@@ -231,7 +231,7 @@ fn one_operator_suspends_and_only_two_revoke() {
 }
 
 #[test]
-fn a_revocation_that_a_conversion_overtakes_stays_held_and_deposes_no_leader() {
+fn revocation_overtaken_by_conversion_deposes_no_leader() {
     let (mut world, [Holder { credential, .. }, _]) = World::ready_from(World::generated_in(World::unconverted()));
     let object = StopObject::Credential(credential);
     let gate = Gate::new(BootId::new([1; 16]));

@@ -32,7 +32,7 @@ fn of_next_version(world: &World, command: Command) -> Vec<u8> {
 }
 
 #[test]
-fn a_newer_version_is_used_by_nobody_until_the_last_node_knows_it_and_then_stops_only_who_cannot_read_it() {
+fn new_version_activates_once_all_nodes_support_it() {
     let mut world = World::founded();
     for number in 1..=NODES {
         world.must(started(&world, number, 1, LOG_ENTRY_VERSION));
@@ -69,7 +69,7 @@ fn a_newer_version_is_used_by_nobody_until_the_last_node_knows_it_and_then_stops
 }
 
 #[test]
-fn a_node_that_leaves_no_longer_holds_the_version_back_and_one_that_has_never_started_does() {
+fn unstarted_node_blocks_upgrade_unlike_departed_one() {
     let mut world = World::founded();
     for number in 1..NODES {
         world.must(started(&world, number, 1, NEXT));

@@ -114,7 +114,7 @@ fn only_distinct_other_nodes_of_the_cluster_count_as_witnesses() {
 }
 
 #[test]
-fn a_replaced_store_keeps_its_checkpoints_and_signs_no_new_ones() {
+fn replaced_store_signs_no_new_checkpoints() {
     let (old, mut cluster) = (node_entry(1), cluster());
     cluster.retired.push(RetiredNode { id: old.id, tls_spki: old.tls_spki, identity: old.identity });
     cluster.nodes[0] = node_entry_of(node(1), 0x77);
@@ -126,7 +126,7 @@ fn a_replaced_store_keeps_its_checkpoints_and_signs_no_new_ones() {
 }
 
 #[test]
-fn a_log_that_grows_or_rests_is_cosigned_and_late_offers_do_not_get_it_named() {
+fn consistent_log_is_cosigned_despite_late_offers() {
     let mut witness = Witness::default();
     for entries in ["a", "abc", "abc", "abcdefg"] {
         let round = witness.round(entries);
@@ -140,7 +140,7 @@ fn a_log_that_grows_or_rests_is_cosigned_and_late_offers_do_not_get_it_named() {
 }
 
 #[test]
-fn a_log_that_was_cut_or_rewritten_is_named_once_and_never_cosigned_again() {
+fn truncated_or_rewritten_log_is_never_cosigned_again() {
     for (entries, fault) in [("abc", LogFault::Cut), ("abxd", LogFault::Rewritten), ("abdefg", LogFault::Rewritten)] {
         let mut witness = Witness::default();
         witness.round("abcd");
@@ -166,7 +166,7 @@ fn a_witness_ignores_notes_that_the_log_has_not_signed() {
 }
 
 #[test]
-fn a_lying_witness_neither_counts_nor_raises_an_alarm_nor_keeps_the_round_going() {
+fn lying_witness_is_ignored() {
     let tree = tree("abcd");
     let mut round = Round::begin(&identity(CLUSTER, 1), &cluster(), tree.checkpoint()).unwrap();
     let mut hear = |answer| round.hear(node(2), answer, &cluster(), |size, old| consistency_proof(size, old, &tree));

@@ -32,7 +32,7 @@ async fn rest(mut stream: TcpStream) -> String {
 }
 
 #[tokio::test]
-async fn silence_half_a_request_and_a_stalled_upload_are_closed_and_counted() -> io::Result<()> {
+async fn stalled_connections_are_closed() -> io::Result<()> {
     let (address, port) = start(8, Duration::from_millis(200)).await?;
     let parts = [(Closed::Silent, 0), (Closed::HalfRequest, 20), (Closed::StalledUpload, WHOLE.len() - 1)];
     for (reason, length) in parts {
@@ -44,7 +44,7 @@ async fn silence_half_a_request_and_a_stalled_upload_are_closed_and_counted() ->
 }
 
 #[tokio::test]
-async fn silent_connections_keep_nobody_out_and_a_full_port_says_so() -> io::Result<()> {
+async fn idle_connections_do_not_lock_out_clients() -> io::Result<()> {
     let (address, port) = start(1, Duration::from_secs(600)).await?;
     let mut silent = Vec::new();
     for _ in 0..300 {

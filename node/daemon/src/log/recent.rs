@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recent_event_has_only_allowed_fields_of_its_own_and_of_its_spans() {
+    fn events_keep_only_allowed_fields() {
         let events = kept(|| {
             let span = tracing::info_span!("request", request_id = tracing::field::Empty, session = "5e55");
             span.record("request_id", "r-1");
@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn recent_events_are_bounded_and_routine_does_not_push_out_a_warning() {
+    fn routine_events_do_not_evict_warnings() {
         let events = kept(|| {
             tracing::warn!("a disk is slow");
             (0..2 * EVENTS_MAX).for_each(|_| tracing::info!("signed"));

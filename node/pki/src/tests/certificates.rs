@@ -107,7 +107,7 @@ fn certificates_outside_the_profile_are_refused() {
 }
 
 #[test]
-fn rsa_signatures_may_leave_their_parameters_out_but_not_for_the_first_release() {
+fn rsa_parameters_are_optional_except_in_first_profile() {
     let mut ca = TestCa::root("RSA CA");
     ca.0.key = trial_key_pair(0);
     let der = ca.issue(&card_params(), &KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap());

@@ -37,7 +37,7 @@ fn scoped(ca: &TestCa, uri: &str, scope: Option<CrlScope>) -> Crl {
 }
 
 #[test]
-fn a_revoked_certificate_is_found_and_another_is_not() {
+fn only_revoked_certificate_is_listed() {
     let ca = TestCa::root("CA");
     let (issuer, card) = (ca.certificate(), card(&ca, &[]));
     let check = |list: &Crl| list.check_not_revoked(&card, &issuer, NOW, 2 * DAY, 0);
@@ -129,7 +129,7 @@ fn a_list_counts_only_for_the_certificates_that_it_covers() {
 }
 
 #[test]
-fn a_point_for_some_reasons_or_of_another_issuer_is_not_where_a_certificates_list_is() {
+fn partial_or_indirect_distribution_point_is_out_of_scope() {
     let ca = TestCa::root("CA");
     let list = scoped(&ca, NEAR, None);
     let with_point = |edit: fn(&mut DistributionPoint)| {
@@ -212,7 +212,7 @@ fn lists_outside_the_profile_are_refused() {
 }
 
 #[test]
-fn long_numbers_and_entries_that_no_certificate_can_have_are_taken_as_rfc_5280_asks_but_not_by_the_first_release() {
+fn rfc_5280_edge_cases_parse_except_in_first_profile() {
     let ca = TestCa::root("CA");
     let der = ca.crl(&[&SERIAL, &[1]]);
 

@@ -239,7 +239,7 @@ fn nothing_chains_to_a_stranger() {
 }
 
 #[test]
-fn an_issuer_is_known_by_its_name_in_any_string_type_and_case_but_not_by_the_first_release() {
+fn issuer_name_matches_loosely_except_in_first_profile() {
     let ca = TestCa::root("Card CA");
     let card = ca.issue(&card_params(), &card_key());
     let list = ca.crl(&[]);
@@ -264,7 +264,7 @@ fn an_issuer_is_known_by_its_name_in_any_string_type_and_case_but_not_by_the_fir
 }
 
 #[test]
-fn cards_and_signing_certificates_are_not_taken_for_each_other() {
+fn cards_are_not_interchangeable_with_signing_certificates() {
     let ca = TestCa::root("CA");
     let both = [SIGNING_POLICY, CARD_POLICY];
     let anchors = [

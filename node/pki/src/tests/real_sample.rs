@@ -83,7 +83,7 @@ fn the_real_chain_holds_under_either_tier() {
 
 #[test]
 #[ignore = "needs WARIFU_SAMPLES"]
-fn the_real_lists_are_read_and_applied() {
+fn real_crls_are_applied() {
     let [physician, ca, root] = certificates();
     let lists = elements("EncapsulatedCRLValue");
     // The first is a timestamp authority's, which has no authorityKeyIdentifier.

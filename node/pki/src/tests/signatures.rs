@@ -23,7 +23,7 @@ use crate::{
 const STATEMENT: &[u8] = b"warifu-session-v1 {...}";
 
 #[test]
-fn an_rsa_card_signs_pkcs1_with_sha256_and_nothing_else() {
+fn rsa_card_must_sign_pkcs1_with_sha256() {
     let card = RsaKeyPair::from_pkcs8(trial_key_der(0)).unwrap();
     let key = CertificateKey::Rsa { pkcs1: card.public_key().as_ref().to_vec(), bits: 2048 };
     let sign = |encoding| {
@@ -102,7 +102,7 @@ fn csr(subject: &SubjectFields, key: &SigningKey) -> Vec<u8> {
 }
 
 #[test]
-fn a_rendered_and_signed_request_verifies() {
+fn signed_rendered_request_verifies() {
     let key = group_key();
     let without = SubjectFields::new("JP", None, "Taro Yakuzai", "TRIAL-0002").unwrap();
     for subject in [subject(), without] {
@@ -206,7 +206,7 @@ fn only_the_right_certificate_is_installed() {
 }
 
 #[test]
-fn who_the_holder_is_does_not_depend_on_how_the_ca_writes_it_nor_on_what_stands_beside_it() {
+fn holder_identity_ignores_encoding_or_extra_attributes() {
     let ca = TestCa::root("Signing CA");
     let check = |der: &[u8]| check_for_installation(&ca, der).map(|(_, has_more)| has_more);
     let issue = |edit: fn(&mut CertificateParams)| certify(&ca, edit);

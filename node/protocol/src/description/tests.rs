@@ -90,7 +90,7 @@ fn every_new_fact_is_in_both_languages() {
 }
 
 #[test]
-fn every_kind_has_a_title_and_can_be_searched() {
+fn every_kind_is_searchable_with_title() {
     let kinds = BTreeSet::from_iter(commands().iter().map(OrderCommand::kind));
     assert_eq!(kinds, order_kinds().iter().map(|(kind, _)| *kind).collect());
     assert_eq!(kinds.iter().find(|kind| !is_kind(kind)), None);

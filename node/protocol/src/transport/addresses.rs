@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn families_take_turns_and_no_address_comes_twice() {
+    fn address_families_alternate_without_duplicates() {
         let resolved = ["[::1]:1", "[::2]:1", "[::1]:1", "127.0.0.1:1", "127.0.0.2:1", "[::3]:1"].map(address);
         let expected = ["[::1]:1", "127.0.0.1:1", "[::2]:1", "127.0.0.2:1", "[::3]:1"].map(address);
         assert_eq!(by_turns(resolved), expected);
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_address_that_refuses_or_says_nothing_keeps_no_other_from_being_tried_and_each_failure_is_told() {
+    async fn failing_address_does_not_block_others() {
         assert_eq!(tried(&["[::1]:2", "127.0.0.1:7"]).await, Ok(address("127.0.0.1:7")));
         assert_eq!(tried(&["[::1]:1", "127.0.0.1:1", "127.0.0.1:7"]).await, Ok(address("127.0.0.1:7")));
         assert_eq!(tried(&["[::1]:3", "127.0.0.1:2"]).await, Err("127.0.0.1:2: refused; [::1]:3: silent".to_owned()));

@@ -163,7 +163,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_refusal_is_cut_at_a_character_and_fits_its_frame() {
+    fn long_refusal_is_truncated_at_character_boundary() {
         let refusal = RpcRefusal::denied("割".repeat(1000));
         let RpcRefusal::Denied { detail } = &refusal else { panic!("the kind is kept") };
         assert_eq!(detail.len(), REFUSAL_DETAIL_MAX - REFUSAL_DETAIL_MAX % 3);

@@ -87,7 +87,7 @@ mod tests {
     }
 
     #[test]
-    fn an_order_deletes_the_old_segments_of_this_and_earlier_stores_but_not_of_another_cluster() {
+    fn order_erases_old_segments_of_own_cluster_only() {
         let (directory, old) = (tempfile::tempdir().unwrap(), NOW.minus(11 * 365 * DAY));
         let earlier = store(directory.path(), (1, 0), &[old, NOW]).meta().store;
         let local = store(directory.path(), (1, 1), &[old, old, NOW, old]);

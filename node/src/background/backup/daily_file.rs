@@ -251,7 +251,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn a_daily_file_is_found_under_another_name_and_a_foreign_or_compressed_one_is_explained() -> anyhow::Result<()> {
+    fn daily_file_is_found_after_renaming() -> anyhow::Result<()> {
         let directory = tempfile::tempdir()?;
         let (_, file) = stored(directory.path())?;
         let path = directory.path().join("月曜日 (1).bak");

@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn work_is_followed_by_a_rest_that_grows_with_it_and_with_slow_signatures_but_not_for_ever() {
+    fn pause_grows_with_load_up_to_limit() {
         let pace = at_work();
         assert_eq!(pace.held(START), Duration::ZERO, "nothing was done yet");
         pace.worked(START, millis(20));
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn quick_signatures_give_bulk_work_all_the_time_in_the_end_and_some_slow_in_a_hundred_leave_it_as_it_is() {
+    fn bulk_time_share_adapts_to_slow_signatures() {
         let pace = at_work();
         (0..10).for_each(|_| sign_hundred(&pace, 1));
         assert_eq!(pace.percent(), 100);
@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limit_follows_what_signing_takes_without_bulk_work_and_is_configured_until_that_is_known() {
+    fn limit_follows_baseline_signing_latency() {
         let pace = Pace::new(millis(50));
         pace.step_begins();
         pace.signed(START, millis(1));

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn signing_keeps_half_of_the_cores_and_its_priority() {
+    fn signing_keeps_half_of_cores_at_own_priority() {
         let priority = || rustix::process::getpriority_process(None).expect("the thread's own priority");
         let check = move || {
             crate::base::blocking::step_back(crate::base::blocking::BEHIND_SIGNING);

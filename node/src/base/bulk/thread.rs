@@ -68,7 +68,7 @@ mod tests {
     use crate::base::blocking::tests::{is_planted_at, plant_on_the_stack};
 
     #[tokio::test]
-    async fn bulk_work_runs_in_order_at_the_lowest_priority_and_outlives_a_panic() {
+    async fn bulk_work_runs_in_order_despite_panic() {
         let priority = || rustix::process::getpriority_process(None).expect("the thread's own priority");
         let own = priority();
         let bulk = BulkThread::start().expect("a thread");

@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_missing_or_cannot_be_read_is_named_and_other_modules_are_none_of_its_business() {
+    fn missing_token_files_are_named() {
         let directory = tempfile::tempdir().expect("a directory");
         let (configuration, tokens) = (directory.path().join("softhsm2.conf"), directory.path().join("tokens"));
         let found = || obstacle_of(Some(configuration.clone().into())).map(|(path, error)| (path, error.kind()));

@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn what_comes_meanwhile_goes_together_and_does_not_wait_for_ever() {
+    async fn queued_items_are_batched_after_bounded_wait() {
         let (queue, (sender, mut batches)) = (AppendQueue::new(), mpsc::unbounded_channel());
         let push = |item: u8| {
             let sender = sender.clone();

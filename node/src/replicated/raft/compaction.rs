@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_log_and_the_interval_of_snapshots_grow_with_the_registry() {
+    fn compaction_thresholds_grow_with_registry() {
         let compaction = Compaction { snapshot_every: 20_000, entries_kept: 5_000 };
         let snapshot = 1_000 * STEP;
         for (bytes, every, kept) in [

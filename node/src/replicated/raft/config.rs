@@ -143,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn at_most_every_second_heartbeat_is_skipped_and_none_under_a_short_election_timeout() {
+    fn heartbeat_skipping_depends_on_election_timeout() {
         for (election_millis, skipped) in [(300, 0), (599, 0), (600, 1), (1_100, 1)] {
             let mut config = RaftConfig::new(NodeId::new(1).expect("a node id"), PathBuf::new());
             config.election_min = Duration::from_millis(election_millis);

@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_answer_to_another_question_does_not_end_the_wait_and_few_heartbeats_are_in_flight() {
+    async fn unrelated_answer_does_not_end_wait() {
         let mut heartbeats = Heartbeats::default();
         assert_eq!(heartbeats.send(1, async { "first" }).now_or_never(), None);
         assert_eq!(heartbeats.send(2, async { "second" }).await, Some("second"));

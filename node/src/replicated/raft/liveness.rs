@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_that_falls_silent_is_none_and_one_that_only_probes_for_a_majority_stays_none() {
+    fn silent_or_probing_leader_is_not_live() {
         let (liveness, start) = (LeaderLiveness::new(SILENCE_MAX, PROBE), Instant::now());
         let is_led = |at: u64| liveness.is_led_by(FIRST, start + Duration::from_secs(at));
         assert!(!is_led(0), "it was never heard");
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn the_leader_of_a_newer_term_is_believed_at_once_and_an_older_one_no_more() {
+    fn newer_term_leader_immediately_supersedes_older() {
         let (liveness, start) = (LeaderLiveness::new(SILENCE_MAX, PROBE), Instant::now());
         hear(&liveness, start, FIRST, 0..1, 7);
         liveness.heard(NEXT, Some(7), start + Duration::from_secs(1));

@@ -95,7 +95,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_link_is_suspected_only_if_a_majority_is_slow_again_and_again_and_nobody_is_quick() {
+    fn link_is_suspected_only_after_repeated_slow_majority() {
         let (appends, voters) = (SlowAppends::default(), [1, 2, 3, 4, 5]);
         let slowly = |follower, bytes, times| {
             (0..times).for_each(|_| appends.note(follower, bytes, Duration::from_secs(2)));

@@ -140,7 +140,7 @@ mod tests {
     }
 
     #[test]
-    fn counts_are_exact_although_keys_change_while_they_are_read_and_follow_the_roster_without_a_recount() {
+    fn counts_stay_exact_under_concurrent_changes() {
         let stores = |numbers: &[u8]| {
             let nodes = numbers.iter().copied().map(node_entry).collect();
             StoreNumbers::of(&ClusterRecord { nodes, ..cluster_record(ClusterId::new([1; 32])) })

@@ -396,8 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_gives_the_store_that_entries_made_in_any_number_of_runs_and_its_root_when_examined()
-    -> anyhow::Result<()> {
+    fn snapshot_reproduces_store_for_any_run_size() -> anyhow::Result<()> {
         // So many that buckets have several.
         let pairs = Vec::from_iter(
             (0..=2 * PAGE).map(|id| (registry::key(table::FACILITY, &[&id.to_be_bytes()]), id.to_le_bytes().to_vec())),

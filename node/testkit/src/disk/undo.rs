@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_synced_is_taken_back_in_order_and_what_was_stays() {
+    fn only_unsynced_writes_are_undone() {
         // "abc" became "aXc", durably, then "aXYZ", then "aX".
         let (_directory, file) = must_have(b"aX");
         let records = [
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn pieces_are_sectors_and_a_seed_draws_the_same_ones() {
+    fn sector_selection_is_deterministic_per_seed() {
         let new = vec![7; 8 * SECTOR as usize];
         let records = [written(0, &[], &new, 0)];
         let mut torn = false;

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flapping_line_is_up_first_and_then_down_again_and_again() {
+    fn flapping_link_alternates_starting_up() {
         let millis = Duration::from_millis;
         let faults = Faults { flapping: Some(Flapping { up: millis(300), down: millis(100) }), ..Faults::CLEAR };
         for (at, is_cut) in [(0, false), (299, false), (300, true), (399, true), (400, false), (1_101, true)] {

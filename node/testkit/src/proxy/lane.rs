@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn as_many_are_lost_as_it_says_and_the_same_ones_for_the_same_seed() {
+    fn loss_matches_rate_deterministically_per_seed() {
         let faults = Faults { loss_permille: 200, ..Faults::CLEAR };
         let fates = || {
             let (mut lane, link_faults, now) = lane(faults);
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delayed_datagram_is_due_at_its_time_and_those_of_one_delay_keep_their_order() {
+    fn delayed_datagrams_arrive_on_time_in_order() {
         let (mut lane, _, now) = lane(Faults { delay: Duration::from_millis(75), ..Faults::CLEAR });
         assert_eq!([lane.take(b"a", now), lane.take(b"b", now)], [Sent::Kept; 2]);
         assert_eq!(lane.due(now + Duration::from_millis(74)), None);
@@ -182,14 +182,14 @@ mod tests {
     }
 
     #[test]
-    fn a_doubled_datagram_comes_now_and_again() {
+    fn duplicated_datagram_is_delivered_twice() {
         let (mut lane, _, now) = lane(Faults { duplicate_permille: 1_000, ..Faults::CLEAR });
         assert_eq!(lane.take(b"twice", now), Sent::Now);
         assert_eq!((lane.due(now), lane.due(now)), (Some(b"twice".to_vec()), None));
     }
 
     #[test]
-    fn a_cut_is_of_one_direction_only_and_takes_what_was_on_its_way() {
+    fn one_way_cut_drops_datagrams_in_flight() {
         let (mut lane, link_faults, now) = lane(Faults { delay: Duration::from_millis(10), ..Faults::CLEAR });
         assert_eq!(lane.take(b"on its way", now), Sent::Kept);
         link_faults.set(FROM, TO, Faults::CUT);
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slow_link_spaces_datagrams_by_their_size_and_loses_what_its_queue_cannot_hold() {
+    fn slow_link_paces_datagrams_dropping_overflow() {
         let (mut lane, link_faults, now) = lane(Faults::CLEAR);
         link_faults.throttle(TO, 1_000_000);
         for _ in 0..100 {

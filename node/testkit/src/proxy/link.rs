@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn datagrams_go_there_and_their_answers_come_back_to_whoever_sent_them() {
+    async fn answers_return_to_their_sender() {
         let pair = Pair::must_open().await;
         pair.must_call(b"one").await;
         let (text, first) = must_receive(&pair.node).await;
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_one_way_cut_stops_answers_and_lets_calls_through() {
+    async fn one_way_cut_blocks_only_answers() {
         let pair = Pair::must_open().await;
         pair.link_faults.set(CALLED, CALLER, Faults::CUT);
         pair.must_call(b"one").await;

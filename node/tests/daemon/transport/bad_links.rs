@@ -24,7 +24,7 @@ async fn slow_client(world: &World) -> (PeerClient, Mesh) {
 }
 
 #[tokio::test]
-async fn a_request_and_an_answer_that_keep_arriving_outlast_the_deadlines_of_both_ends() {
+async fn steady_transfer_outlasts_deadlines() {
     let world = World::start();
     let (client, _link) = slow_client(&world).await;
     let large = vec![7; (REQUEST_READ_DEADLINE.as_secs_f64() * 1.02 * f64::from(BYTES_PER_SECOND)) as usize];
@@ -74,7 +74,7 @@ async fn a_node_is_found_behind_a_nat_that_keeps_sending_the_first_port_elsewher
 }
 
 #[tokio::test]
-async fn an_unreachable_peer_is_logged_once_with_its_address_and_again_when_it_is_back() {
+async fn unreachable_peer_is_logged_once_per_outage() {
     const ADDRESS: &str = "site-that-is-down.invalid:7400";
     let log = tempfile::NamedTempFile::new().unwrap();
     tracing_subscriber::fmt().with_ansi(false).with_writer(Mutex::new(log.reopen().unwrap())).init();

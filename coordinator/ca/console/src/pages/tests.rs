@@ -413,7 +413,7 @@ fn page(language: Language, query: &str) -> Page {
 }
 
 #[tokio::test]
-async fn names_stay_text_and_a_page_stays_short_however_many_rows_there_are() {
+async fn names_stay_text_on_long_pages() {
     let (cluster, directory) = (cluster(), std::env::var_os("WARIFU_CONSOLE_PAGES").map(PathBuf::from));
     for (language, rows) in [Language::Japanese, Language::English].into_iter().flat_map(|it| [(it, 0), (it, 1_000)]) {
         let page = Page { waiting: rows, ..page(language, "") };
@@ -435,7 +435,7 @@ async fn names_stay_text_and_a_page_stays_short_however_many_rows_there_are() {
 }
 
 #[test]
-fn invalid_lines_come_first_and_every_line_is_on_some_page() {
+fn pagination_lists_invalid_lines_first() {
     let lines: Vec<Line> = (0..1_000).map(line).collect();
     let shown = |query: &str| batch_lines::view(&page(Language::English, query), &lines).into_string();
     assert!(shown("").find("dr-900") < shown("").find("dr-0<") && shown("").contains("dr-900"));
@@ -446,7 +446,7 @@ fn invalid_lines_come_first_and_every_line_is_on_some_page() {
 }
 
 #[test]
-fn overview_names_a_legacy_cluster_and_a_refused_roster() {
+fn overview_flags_legacy_cluster_or_refused_roster() {
     let of_kind = |is_strict| Assessment { is_strict, ..Assessment::default() };
     for (roster, words) in [
         (of_kind(Some(true)), "厳格クラスター<"),
@@ -502,7 +502,7 @@ fn each_problem_has_a_runbook_that_is_built_in() {
 }
 
 #[test]
-fn every_runbook_and_every_link_between_them_is_built_in() {
+fn runbooks_are_built_in_with_working_links() {
     let built_in = |file: &str| file.strip_suffix(".md").and_then(runbooks::text);
     let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../../deploy/runbooks");
     let mut links = 0;
@@ -522,7 +522,7 @@ fn every_runbook_and_every_link_between_them_is_built_in() {
 }
 
 #[test]
-fn recorded_notes_are_translated_and_an_officers_words_are_kept() {
+fn notes_are_translated_except_officers_words() {
     for note in dossier(1).possible_notes().into_iter().chain([warifu_application::OfficerVerdict::another_person()]) {
         assert!(japanese_text(&notes::shown(Language::Japanese, note.as_str())).contains("申請"), "{note}");
         assert_eq!(notes::shown(Language::English, note.as_str()), note.as_str());

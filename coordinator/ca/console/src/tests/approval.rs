@@ -23,7 +23,7 @@ async fn open(fixture: &Fixture, number: u8) -> (InboxEntry, Answer) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_key_signs_exactly_what_the_page_showed_whatever_the_coordinator_says_later() {
+async fn key_signs_exactly_what_page_showed() {
     let fixture = Fixture::entered().await;
     let (read, page) = open(&fixture, 1).await;
     assert_eq!(page.between("<code class=\"digest\">", "<"), [read.digest.to_string()]);
@@ -72,7 +72,7 @@ async fn an_order_that_is_forged_or_outdated_gets_no_form_for_the_passphrase() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_passphrase_is_tried_once_opens_the_key_once_and_never_comes_back() {
+async fn passphrase_is_used_only_once() {
     let fixture = Fixture::entered().await;
     let path = open(&fixture, 1).await.1.review();
     let wrong = fixture.post(&path, &[("attempt", "0"), ("passphrase", "wrong horse")]).await;
@@ -113,7 +113,7 @@ async fn a_stop_is_for_the_holder_whom_the_page_showed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_form_gives_its_reason_to_the_order_and_takes_no_other_word() {
+async fn form_passes_only_listed_reason_to_order() {
     let fixture = Fixture::entered().await;
     let path = format!("/holders/{}/destroy?holder=dr-seen&lang=en", CredentialId::new([1; 16]));
     let review = fixture.follow(fixture.post(&path, &[("reason-kind", "leak")]).await).await;
@@ -155,7 +155,7 @@ async fn the_form_of_a_legacy_cluster_names_the_conversion() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn forms_and_inbox_offer_only_keys_that_the_rules_allow() {
+async fn only_permitted_keys_are_offered() {
     for (rules, is_allowed) in [(KeyRules::default(), false), (KeyRules::ALLOW_ALL, true)] {
         let fixture = under(rules).await;
         for path in ["/enrol", "/batches/enrol"] {

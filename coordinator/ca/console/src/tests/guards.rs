@@ -27,7 +27,7 @@ fn headers_with<'a>(fixture: &'a Fixture, name: &'a str, value: Option<&'a str>)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_address_works_once_and_only_its_cookie_opens_a_page() {
+async fn entry_address_grants_cookie_once() {
     let mut fixture = Fixture::entered().await;
     let (old_cookie, old_token) = (fixture.cookie.clone(), fixture.token.clone());
     let used = fixture.enter().await;
@@ -57,7 +57,7 @@ async fn the_address_works_once_and_only_its_cookie_opens_a_page() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_cookie_and_every_address_stay_below_a_secret_root() {
+async fn all_addresses_stay_below_secret_root() {
     let mut fixture = Fixture::entered().await;
     let (root, invitation) = (fixture.app.access.root.clone(), fixture.app.access.invite().replace(OWN_ORIGIN, ""));
     let entered = fixture.send("GET", &invitation, &[("host", HERE)], "").await;
@@ -75,7 +75,7 @@ async fn the_cookie_and_every_address_stay_below_a_secret_root() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_of_another_page_is_refused_even_with_the_cookie_and_the_token() {
+async fn cross_origin_request_is_refused_despite_credentials() {
     let fixture = Fixture::entered().await;
     let (body, invitation) = (format!("token={}", fixture.token), fixture.app.access.invite().replace(OWN_ORIGIN, ""));
     let foreign = [
@@ -122,7 +122,7 @@ async fn no_form_is_taken_without_the_sessions_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_response_forbids_scripts_frames_and_caches_and_no_page_loads_anything_from_outside() {
+async fn responses_carry_restrictive_security_headers() {
     let fixture = Fixture::entered().await;
     let mut answers = vec![fixture.send("GET", "/", &[], "").await, fixture.post("/officers", &[]).await];
     for path in PAGES.into_iter().chain(["/style.css", "/runbooks/README.md", "/batches/enrol"]) {

@@ -103,7 +103,7 @@ async fn an_order_that_names_another_holder_than_the_cluster_gets_a_warning() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn obstacles_and_a_wrong_passphrase_are_explained_in_japanese() {
+async fn errors_are_explained_in_japanese() {
     let fixture = Fixture::entered().await;
     let entry = fixture.entry(1, OrderCommand::Resume { credential: [1; 16].into() }, None);
     let mut unsigned = InboxEntry { posted_by: None, ..entry.clone() };
@@ -124,7 +124,7 @@ async fn obstacles_and_a_wrong_passphrase_are_explained_in_japanese() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_form_is_refused_by_its_field_and_not_as_a_list() {
+async fn form_error_names_field_not_file() {
     let fixture = Fixture::entered().await;
     let fields = [("holder", "dr-1"), ("common_name", "山田"), ("serial_number", "1"), ("suite", "rsa-2048")];
     fixture.follow(fixture.post("/enrol", &fields).await).await;

@@ -8,7 +8,7 @@ use warifu_protocol::{CredentialId, InboxState, OrderCommand};
 use super::fixture::{FACILITY_PAGES, Fixture};
 
 #[tokio::test]
-async fn a_list_reads_one_part_but_a_filter_and_a_file_reach_all() {
+async fn list_is_partial_but_filter_or_file_covers_all() {
     let console = Fixture::entered().await;
     let all = usize::from(FACILITY_PAGES);
     for (path, calls, shown) in [
@@ -25,7 +25,7 @@ async fn a_list_reads_one_part_but_a_filter_and_a_file_reach_all() {
 }
 
 #[tokio::test]
-async fn a_full_inbox_shows_every_open_order_and_the_latest_ended_ones() {
+async fn full_inbox_shows_every_open_order() {
     let console = Fixture::entered().await;
     let note = OrderCommand::Annotate { credential: CredentialId::new([1; 16]), note: "seen".parse().expect("a note") };
     let mut entries = Vec::from_iter((0..20).map(|number| console.entry(number, note.clone(), None)));

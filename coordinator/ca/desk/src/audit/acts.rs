@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn an_act_is_one_row_and_a_stop_that_the_log_lacks_keeps_its_own() {
+    fn entries_of_one_act_merge_into_one_row() {
         let found = acts(&[
             (0, "csr", 1, &[1]),
             (0, "csr", 1, &[2]),

@@ -135,7 +135,7 @@ fn coverage(cluster: &ClusterRecord, heard: Vec<LogState>, from: Option<UnixMill
 }
 
 #[test]
-fn four_of_five_sites_see_every_signature_and_a_lost_store_counts_as_missing() {
+fn four_of_five_sites_cover_every_signature() {
     let mut cluster = cluster_record(CLUSTER);
     let whole = |numbers: &[u8]| numbers.iter().map(|number| state(log(*number, 0), Vec::new())).collect::<Vec<_>>();
     let with = |state| [whole(&[1, 2, 3]), vec![state]].concat();
@@ -164,7 +164,7 @@ fn four_of_five_sites_see_every_signature_and_a_lost_store_counts_as_missing() {
 }
 
 #[test]
-fn a_search_lacks_the_old_stores_until_the_future_time_that_a_recovery_accepted() {
+fn search_misses_old_stores_until_recovered_future_time() {
     let (world, future) = (World::founded(), NOW.plus(30 * DAY));
     let unheard = |recovery: Recovery, from| {
         let revisions = Revisions::of(&world.genesis, recovery.chain).unwrap();
@@ -179,7 +179,7 @@ fn a_search_lacks_the_old_stores_until_the_future_time_that_a_recovery_accepted(
 }
 
 #[test]
-fn an_event_is_one_row_a_cut_is_named_and_a_formula_stays_text() {
+fn search_result_merges_sites_up_to_limit() {
     let filter = Filter::default();
     let merged = |limit| {
         let mut paging = Paging::new(&filter, 10);

@@ -57,7 +57,7 @@ fn assert_says(verdict: &str, expected: &str) {
 }
 
 #[test]
-fn a_stop_names_its_holder_and_is_repeated_where_it_is_listed_as_made() {
+fn stop_row_depends_on_credential_state() {
     let (world, [physician, _]) = World::ready();
     let (desk, row) = (desk_of(&world), row_of(&world, physician.credential));
     let long = "長".repeat(200);
@@ -97,7 +97,7 @@ fn a_holder_who_is_listed_twice_counts_once_unless_the_lines_differ() {
 }
 
 #[test]
-fn a_certificate_must_be_the_holders_from_a_pinned_ca_and_not_older_than_the_installed_one() {
+fn foreign_unpinned_or_older_certificate_is_refused() {
     let (world, [physician, pharmacist]) = World::generated();
     let [pinned, foreign] = ["Pinned", "Foreign"].map(|ca| Ca::at(AnchorKind::HpkiSigning, ca, now()));
     let anchors = vec![TrustAnchor::from_entry(&pinned.anchor()).expect("an anchor")];
@@ -125,7 +125,7 @@ fn a_certificate_must_be_the_holders_from_a_pinned_ca_and_not_older_than_the_ins
 }
 
 #[test]
-fn a_collected_binding_is_verified_and_written_again_if_it_has_expired() {
+fn expired_collected_binding_is_written_again() {
     let (mut world, [physician, _]) = World::certified();
     let command = world.binding(physician.credential, &physician.card, None);
     let (order, desk, row) = (world.order(command), desk_of(&world), row_of(&world, physician.credential));
@@ -155,7 +155,7 @@ fn a_collected_binding_is_verified_and_written_again_if_it_has_expired() {
 }
 
 #[test]
-fn a_terminal_needs_an_enrolled_facility_and_keeps_its_key() {
+fn terminal_needs_enrolled_facility_with_unchanged_key() {
     let world = World::equipped();
     let desk = desk_of(&world);
     let (DirectoryAnswer::Terminals { rows, .. }, DirectoryAnswer::Facilities { rows: facilities, .. }) = (

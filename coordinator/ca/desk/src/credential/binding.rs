@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_card_signs_its_own_binding_and_a_bound_one_agrees_before_any_officer() {
+    fn cards_sign_binding_before_any_officer() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let jpki = Ca::new(AnchorKind::JpkiUserAuthentication, "Card CA");
         let pin = Pin::new("4711".to_owned()).expect("a PIN");

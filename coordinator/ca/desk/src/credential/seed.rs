@@ -55,7 +55,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_is_read_however_its_text_was_saved_and_never_taken_for_text_itself() {
+    fn seed_is_read_in_any_text_encoding() {
         let mut raw = sha256(b"warifu import");
         // As UTF-16 begins.
         raw[..2].copy_from_slice(&[0xff, 0xfe]);

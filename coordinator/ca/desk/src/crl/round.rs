@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_host_that_keeps_timing_out_is_skipped_and_others_are_not() {
+    async fn only_host_that_keeps_timing_out_is_skipped() {
         let hosts = Hosts::default();
         let hangs = || async { Err::<(), _>(FetchError::Deadline { address: String::new() }) };
         let is_skipped = |outcome| matches!(outcome, Err(FetchError::HostSkipped { .. }));

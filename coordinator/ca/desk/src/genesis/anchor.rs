@@ -75,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_anchor_names_its_kind_its_policies_and_a_file_that_may_have_colons() {
+    fn anchor_argument_allows_colons_in_file_name() {
         let anchor: AnchorArgument = "jpki-user-authentication:1.2.3+1.2.4:C:/ca.pem".parse().expect("well-formed");
         assert_eq!(anchor.kind, AnchorKind::JpkiUserAuthentication);
         assert_eq!(anchor.policies, ["1.2.3", "1.2.4"]);

@@ -51,7 +51,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_officers_certificate_is_kept_and_never_gets_another_key() {
+    fn officer_certificate_never_gets_another_key() {
         let directory = tempfile::tempdir().expect("a directory");
         let create = || OfficerClient(&warifu_testkit::name("op-1")).create_beside(&directory.path().join("op-1.key"));
         let key_file = directory.path().join("op-1.tls.key");

@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn an_item_shows_what_the_order_says_and_not_what_the_coordinator_says_about_it() {
+    fn item_shows_order_not_coordinator_claims() {
         let (cluster, entry) = honest(1);
         let item = Item::verify(&cluster, entry.clone(), false, NOW).expect("an item");
         assert!(item.title.starts_with("RESUME credential 0101"), "{}", item.title);
@@ -289,7 +289,7 @@ mod tests {
     }
 
     #[test]
-    fn an_order_that_was_swapped_is_refused_and_an_invented_one_cannot_be_approved() {
+    fn swapped_or_invented_order_cannot_be_approved() {
         let other = OrderCommand::Resume { credential: CredentialId::new([2; 16]) };
         let swapped = verified(|entry| order(entry).body.command = other.clone());
         let foreign = verified(|entry| {

@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_older_crl_beside_a_newer_one_is_no_fault_unless_the_newer_one_is_refused() {
+    fn older_crl_is_excused_by_accepted_newer_one() {
         let jpki = Ca::new(AnchorKind::JpkiUserAuthentication, "Card CA");
         let of_jpki = |number| jpki.crl(number, NOW, &[]);
         let other = Ca::new(AnchorKind::HpkiSigning, "Signing CA").crl(1, NOW, &[]);

@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_order_comes_back_from_its_file_and_takes_each_officer_once_and_in_time() {
+    fn order_file_takes_each_officer_once_before_expiry() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let passphrase = Passphrase::new("correct horse".to_owned()).expect("long enough");
         let key = OfficerKeyFile::create_with(

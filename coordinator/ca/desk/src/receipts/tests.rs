@@ -84,7 +84,7 @@ fn numbers(nodes: &[NodeId]) -> Vec<u8> {
 }
 
 #[test]
-fn receipts_prove_that_nobody_can_sign_and_the_attestations_of_all_nodes_that_it_is_gone() {
+fn receipts_prove_stop_while_attestations_prove_destruction() {
     let founded = ClusterRecord::founded(&genesis());
     let destroy = Case::new(&founded, OrderCommand::Destroy { credential: CREDENTIAL });
     let all = [1, 2, 3, 4, 5];
@@ -135,7 +135,7 @@ fn receipts_prove_that_nobody_can_sign_and_the_attestations_of_all_nodes_that_it
 }
 
 #[test]
-fn a_receipt_that_does_not_count_is_named_and_spoils_the_file() {
+fn invalid_receipt_fails_file_with_reason() {
     let founded = ClusterRecord::founded(&genesis());
     let case = Case::new(&founded, OrderCommand::Destroy { credential: CREDENTIAL });
     let other = Case::new(&founded, OrderCommand::Destroy { credential: CredentialId::new([8; 16]) });
@@ -214,7 +214,7 @@ fn receipts_count_by_the_roster_of_their_time() {
 }
 
 #[test]
-fn a_file_is_completed_by_what_nodes_say_later_and_keeps_what_it_has() {
+fn later_answers_extend_receipts_file() {
     let founded = ClusterRecord::founded(&genesis());
     let case = Case::new(&founded, OrderCommand::Revoke { credential: CREDENTIAL });
     let (object, kind) = case.stop.target().expect("a stop");

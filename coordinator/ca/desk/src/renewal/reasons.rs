@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reason_is_its_word_and_free_text_stays_a_note() {
+    fn reason_keyword_is_distinct_from_free_text_note() {
         let key = Sha256::new([7; 32]);
         let leak = Some(OrderedReason::Leak(LeakedKey::Key(key)));
         for (text, takes_reasons, expected) in [

@@ -23,7 +23,7 @@ fn csr(world: &World, credential: CredentialId, handle: KeyHandle, trial_key: us
 }
 
 #[tokio::test]
-async fn each_csr_needs_its_own_key_and_that_keys_proof() {
+async fn each_csr_needs_proof_of_its_own_key() {
     let (mut world, [holder, _]) = World::ready();
     let credential = holder.credential;
     let proofs = [world.switch_as_if(credential, SECOND, 1), world.next_key_as_if(credential, THIRD, 2)];
@@ -46,7 +46,7 @@ async fn each_csr_needs_its_own_key_and_that_keys_proof() {
 }
 
 #[tokio::test]
-async fn a_receipt_counts_once_and_only_for_its_own_key_and_node() {
+async fn receipt_counts_once_per_key_per_node() {
     let world = World::founded();
     let credential = CredentialId::new([1; 16]);
     let receipt = |site, key| {

@@ -125,7 +125,7 @@ async fn receipts_vouch_only_for_the_chain_that_brought_in_their_keys() {
 }
 
 #[tokio::test]
-async fn damaged_memory_proves_nothing_and_holds_up_no_stop() {
+async fn damaged_memory_is_reported_as_error() {
     let machine = Machine::strict();
     let one = machine.applied(&[]);
     fs::write(machine.memory().path(), "{").expect("a file");

@@ -237,7 +237,7 @@ fn switch_to(number: u8, key: u8, certificate: Blob) -> OrderCommand {
 }
 
 #[tokio::test]
-async fn a_holder_gets_one_next_key_and_can_cancel_it() {
+async fn holder_gets_single_cancellable_next_key() {
     let mut office = Office::open();
     office.order(OrderCommand::Revoke { credential: id(1) });
     assert!(office.desk.plan_batch(next_keys(&[2], Some(Rsa4096)), &Silent).await.is_err());
@@ -296,7 +296,7 @@ async fn a_selection_by_size_origin_or_end_rests_on_facts() {
 }
 
 #[tokio::test]
-async fn a_csr_needs_the_next_key_and_its_proof_of_origin() {
+async fn csr_needs_next_key_with_proof_of_origin() {
     let mut office = Office::open();
     let mut files = Vec::new();
     office.generate(1, 3);

@@ -62,7 +62,7 @@ async fn no_csr_is_asked_for_a_dealt_key_that_is_shown_as_generated() {
 }
 
 #[tokio::test]
-async fn proof_comes_from_the_next_coordinator_and_a_dealt_key_needs_none() {
+async fn proof_of_origin_falls_back_to_next_coordinator() {
     let (tls, (world, _)) = (MockTls::default(), three_holders());
     let liar = Coordinator::of(&world, &tls).with(|script| script.proofs[0].signatures.reverse());
     let desk = desk(&world, &tls, &[&liar, &Coordinator::of(&world, &tls)]);

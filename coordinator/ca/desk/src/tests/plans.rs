@@ -105,7 +105,7 @@ fn shown(one: &Coordinator) -> Vec<FinishedPlan> {
 }
 
 #[tokio::test]
-async fn desk_follows_two_recoveries_and_shows_each_retired_cluster_what_it_lacks() {
+async fn desk_follows_two_recoveries() {
     for machine in [Machine::strict(), Machine::of(World::legacy())] {
         let first = Recovery::first(&machine.world);
         let second = first.second(&machine.world);
@@ -165,7 +165,7 @@ async fn crls_go_only_to_the_recovered_one_of_two_coordinators() {
 }
 
 #[tokio::test]
-async fn stop_reaches_the_recovered_cluster_and_the_retired_one_gets_the_plan() {
+async fn stop_reaches_recovered_cluster() {
     for (knows_plan, is_old_first) in [(false, true), (false, false), (true, true), (true, false)] {
         let machine = Machine::strict();
         // Three sites would give too few receipts.
@@ -248,7 +248,7 @@ async fn status_without_a_genesis_shows_the_plans() {
 }
 
 #[tokio::test]
-async fn false_or_unapplied_plan_is_not_kept_and_the_loader_says_that_it_lacks_one() {
+async fn false_or_unapplied_plan_is_not_kept() {
     static WARNINGS: Mutex<String> = Mutex::new(String::new());
     let machine = Machine::strict();
     let first = Recovery::first(&machine.world);

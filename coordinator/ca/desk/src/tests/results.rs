@@ -83,7 +83,7 @@ async fn a_stop_is_done_only_once_enough_journals_have_it() {
 }
 
 #[tokio::test]
-async fn a_resumed_holder_needs_a_valid_certificate_and_a_usable_card() {
+async fn resumed_holder_needs_valid_certificate_with_usable_card() {
     let (tls, (mut world, holders)) = (MockTls::default(), World::ready());
     let [sound, cardless] = holders.each_ref().map(|holder| holder.credential);
     let card = holders[1].card.hash();
@@ -219,7 +219,7 @@ async fn order_that_the_sites_do_not_show_is_unconfirmed() {
 }
 
 #[tokio::test]
-async fn lost_binding_is_called_lost_and_a_batch_writes_it_again() {
+async fn batch_rewrites_lost_binding() {
     let tls = MockTls::default();
     let (mut world, [physician, _]) = World::certified();
     let mut replacement = replacements(&mut world, 1).remove(0).body;
@@ -255,7 +255,7 @@ async fn lookup_needs_facts_but_the_names_beside_a_stop_do_not_wait_for_them() {
 }
 
 #[tokio::test]
-async fn csr_needs_the_key_and_the_subject() {
+async fn csr_needs_matching_key_with_subject() {
     let (tls, (mut world, [physician, _])) = (MockTls::default(), World::generated_ed25519(World::founded()));
     let [own, foreign] = [1, 2].map(trial_key_pair);
     let public = |key: &KeyPair| CertificateKey::parse_spki(&key.subject_public_key_info()).expect("a key");
@@ -276,7 +276,7 @@ async fn csr_needs_the_key_and_the_subject() {
 }
 
 #[tokio::test]
-async fn recovery_light_is_unknown_without_fresh_signatures_of_the_reported_cluster() {
+async fn recovery_readiness_is_unknown_without_fresh_signatures() {
     let (tls, world) = (MockTls::default(), World::founded());
     for (facts, reported, expected) in [
         (Facts::Relayed, world.cluster(), Recoverable::No),

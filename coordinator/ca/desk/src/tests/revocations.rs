@@ -42,7 +42,7 @@ async fn a_certificate_is_revoked_only_if_the_sites_sign_that() {
 }
 
 #[tokio::test]
-async fn a_repeated_certificate_is_asked_about_once_and_answered_in_each_place() {
+async fn repeated_certificate_is_queried_once() {
     let (tls, (mut world, _)) = (MockTls::default(), World::ready());
     let number = world.fresh();
     world.must_load_list(&world.card_ca.crl(number, world.now, &[78]), number);

@@ -96,7 +96,7 @@ async fn pin_refuses_the_officers_own_machines() {
 }
 
 #[tokio::test]
-async fn new_desk_follows_old_replacements_only_up_to_its_pin_and_then_ignores_retired_stores() {
+async fn new_desk_follows_old_replacements_only_up_to_pin() {
     let tls = MockTls::default();
     for mut world in legacy_worlds() {
         let count = world.genesis.body().nodes.len();
@@ -112,7 +112,7 @@ async fn new_desk_follows_old_replacements_only_up_to_its_pin_and_then_ignores_r
 }
 
 #[tokio::test]
-async fn refused_order_in_a_served_chain_gets_no_shares_and_blocks_nothing() {
+async fn refused_order_in_served_chain_has_no_effect() {
     let tls = MockTls::default();
     for mut world in worlds() {
         let orders = replacements(&mut world, 1);

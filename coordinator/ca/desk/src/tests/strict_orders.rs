@@ -91,7 +91,7 @@ fn fault<T>(result: Result<T, OrderError>) -> Option<ConversionFault> {
 }
 
 #[tokio::test]
-async fn legacy_cluster_takes_no_key_but_stops_and_changes_its_roster() {
+async fn legacy_cluster_refuses_keys_but_accepts_stops() {
     let tls = MockTls::default();
     let (desk, key, coordinator) = office_of(&World::unconverted(), &tls, OfficerRole::Operator);
     let (enrolments, size) = (|| vec![holder(1)], KeySize::Rsa2048);

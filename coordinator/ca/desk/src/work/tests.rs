@@ -82,7 +82,7 @@ fn turns(dossier: Dossier, need: Option<Need>, items: Vec<Item>) -> String {
 }
 
 #[test]
-fn a_new_application_is_every_officers_work_and_a_doubt_needs_a_look() {
+fn new_application_is_assigned_to_every_officer() {
     assert_eq!(turns(dossier(Stage::Review), None, Vec::new()), "security officer, operator signs");
     let doubtful = Dossier { doubts: vec![Doubt::NameDiffers], ..dossier(Stage::Review) };
     assert_eq!(turns(doubtful, None, Vec::new()), "security officer, operator");
@@ -130,7 +130,7 @@ fn a_read_that_fails_or_is_cut_short_leaves_a_gap() {
 }
 
 #[test]
-fn a_decision_and_an_unused_certificate_are_each_due_in_a_week() {
+fn decision_or_unused_certificate_is_due_in_a_week() {
     let mut done = dossier(Stage::Done);
     let certificate = cluster().anchors[0].certificate.clone();
     let serial = warifu_pki::names_and_serial(certificate.as_slice()).1;

@@ -295,7 +295,7 @@ fn enrolment(latin_name: &str) -> Enrolment {
 }
 
 #[test]
-fn nobody_signs_after_a_finished_refusal_and_ready_means_that_a_login_works() {
+fn status_stays_truthful_over_random_steps() {
     explore(0..SEEDS);
 }
 
@@ -361,7 +361,7 @@ fn explore(seeds: Range<u64>) {
 }
 
 #[test]
-fn an_application_that_a_restore_reopens_is_done_whatever_has_happened_since() {
+fn completed_application_is_done_again_after_restore() {
     let mut model = Model::new(0, None);
     [&[Step::Accept], ROUND, ROUND].concat().into_iter().for_each(|step| model.take(step));
     let backup = model.dossier.clone();

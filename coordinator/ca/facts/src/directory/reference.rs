@@ -85,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hexadecimal_digits_name_a_credential_and_other_identifiers_a_holder() {
+    fn hex_identifier_means_credential_otherwise_holder() {
         let (read, digits) = (|text: &str| text.parse::<CredentialRef>().ok(), "ab".repeat(16));
         let holder = |text: &str| Some(CredentialRef::Holder(text.parse().expect("a name")));
         assert_eq!(read(&digits.to_uppercase()), Some(CredentialRef::Credential(CredentialId::new([0xab; 16]))));

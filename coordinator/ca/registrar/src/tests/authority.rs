@@ -49,7 +49,7 @@ impl Waiting {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_certificate_is_checked_and_a_crash_does_not_ask_the_ca_again() {
+async fn crash_does_not_repeat_certificate_request() {
     let mut waiting = Waiting::new().await;
     let (good, file) = (waiting.issue("Dentist"), waiting.exchange.certificate.clone());
     assert!(waiting.certificate().await.unwrap_err().starts_with("have the CA certify"));
@@ -73,7 +73,7 @@ async fn a_certificate_is_checked_and_a_crash_does_not_ask_the_ca_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs openssl"]
-async fn the_guides_cmp_command_gets_a_certificate_from_the_mock_server_of_openssl() {
+async fn documented_cmp_command_works_with_openssl_mock() {
     let mut waiting = Waiting::new().await;
     let good = waiting.issue("Dentist");
     fs::write(waiting.office.path("issued.pem"), pem_of("CERTIFICATE", &good)).unwrap();

@@ -82,7 +82,7 @@ async fn bad_input_is_refused_by_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs openssl"]
-async fn what_openssl_signs_is_accepted_and_openssl_accepts_what_a_card_signs() {
+async fn signatures_interoperate_with_openssl() {
     let office = Office::new();
     let application = office.application(100);
     let file = application.to_bytes();
@@ -237,7 +237,7 @@ fn the_openapi_file_is_current() {
 }
 
 #[test]
-fn the_guide_and_the_description_name_every_refusal() {
+fn every_refusal_is_documented() {
     let description = crate::http::described().into_openapi().to_json().unwrap();
     for code in Reason::ALL.iter().map(|reason| reason.code()) {
         assert!(include_str!("../../README.md").contains(&format!("`{code}`")), "{code}");
@@ -250,7 +250,7 @@ fn the_guide_and_the_description_name_every_refusal() {
 }
 
 #[test]
-fn a_delta_crl_only_revokes_and_a_damaged_crl_hides_no_other() {
+fn delta_or_damaged_crl_hides_no_revocation() {
     let office = Office::new();
     let ca = &office.hpki;
     let subject = SubjectFields::new("JP", None, "Hanako Takahashi", "100").unwrap();

@@ -39,7 +39,7 @@ fn a_register_is_read_as_excel_saves_it() {
 }
 
 #[test]
-fn the_words_of_each_profession_are_read_and_a_row_counter_is_no_licence_number() {
+fn register_columns_are_read_for_each_profession() {
     let register = |number: &str, status: &str| {
         let header = format!("番号,資格,{number},氏名,生年月日,登録年月日,状態");
         read(format!("{header}\n1,歯科医師,77,試験 太郎,1970-01-02 00:00:00.000,平成31年5月10日,{status}\n").as_bytes())
@@ -81,7 +81,7 @@ fn every_wrong_line_is_named_without_its_birth_date() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_changed_register_counts_at_once_and_a_broken_one_sends_everybody_to_a_person() {
+async fn register_change_or_damage_takes_effect_at_once() {
     let office = Office::new();
     let application = office.application(100);
     let first = office.dossier(&application).await;
@@ -134,7 +134,7 @@ async fn a_name_with_substitutes_goes_to_a_person_if_a_command_does_not_find_it(
 }
 
 #[test]
-fn the_sample_configuration_is_valid_and_a_wrong_setting_is_named() {
+fn configuration_errors_name_the_setting() {
     let office = Office::new();
     let config = office.config(str::to_owned).unwrap();
     assert_eq!((config.application_days, config.crl_hours, config.keys.suite.as_str()), (7, 72, "rsa-2048"));
@@ -153,7 +153,7 @@ fn the_sample_configuration_is_valid_and_a_wrong_setting_is_named() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_namesake_is_a_doubt_and_a_former_surname_is_none() {
+async fn namesake_raises_doubt_but_former_surname_does_not() {
     let mut office = Office::new();
     for name in ["鈴木［高橋］ 花子", "高橋［鈴木］ 花子"] {
         office.signer = certified(&JPKI, &Resident { name: name.to_owned(), ..resident() }, NOW.plus(DAY));

@@ -15,7 +15,7 @@ fn open(office: &Office) -> Store {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_application_that_a_recovery_undid_is_counted_as_refused_and_she_is_told() {
+async fn applicant_is_told_when_recovery_undoes_application() {
     let office = Office::new();
     let mut store = open(&office);
     let mut done = office.dossier(&office.application(100)).await;
@@ -32,7 +32,7 @@ async fn an_application_that_a_recovery_undid_is_counted_as_refused_and_she_is_t
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn officers_hear_of_a_fallback_and_of_the_old_cards_crl() {
+async fn officers_are_notified_of_renewal_wait_or_fallback() {
     let office = Office::new();
     let mut old = office.dossier(&office.application(100)).await;
     old.status.stage = Stage::Installation;

@@ -16,7 +16,7 @@ fn strict(office: &Office, further: &[AnchorEntry]) -> ClusterRecord {
 }
 
 #[test]
-fn signer_needs_a_ca_and_a_policy_that_are_pinned_for_applicants() {
+fn signer_needs_pinned_applicant_ca_with_policy() {
     let office = Office::new();
     let signer = Certificate::parse(&office.signer).unwrap();
     let check = |cluster: &ClusterRecord| check_signer(&signer, cluster, NOW).map_err(|refusal| refusal.reason);
@@ -29,7 +29,7 @@ fn signer_needs_a_ca_and_a_policy_that_are_pinned_for_applicants() {
 }
 
 #[test]
-fn forbidden_keys_and_unpinned_issuers_are_found_in_the_settings() {
+fn settings_check_finds_forbidden_keys_or_unpinned_issuers() {
     let office = Office::new();
     let misfits = |keys: &KeyTerms, cluster: &ClusterRecord| Misfits::of(keys, &office.issuers, cluster);
     let legacy = misfits(&KeyTerms::default(), &ClusterRecord { strict: None, ..office.cluster.clone() });

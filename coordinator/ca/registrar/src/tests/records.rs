@@ -23,7 +23,7 @@ fn contains(haystack: &[u8], needle: &[u8]) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_same_application_twice_is_one_and_no_other_may_use_its_parts() {
+async fn resubmission_is_idempotent_but_replay_is_refused() {
     let office = Office::new();
     let (mut store, first) = (open(&office).unwrap(), office.application(100));
     let original = office.signed(&first);
@@ -87,7 +87,7 @@ async fn an_accepted_application_is_recognized_without_its_issuer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn records_are_sealed_and_then_erased_with_a_record() {
+async fn erasure_of_sealed_records_is_recorded() {
     let office = Office::new();
     let mut store = open(&office).unwrap();
     let mut ids = Vec::new();
@@ -128,7 +128,7 @@ async fn records_are_sealed_and_then_erased_with_a_record() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_an_officer_decides_and_a_doubt_needs_her_word() {
+async fn decision_needs_authorized_officer() {
     let mut office = Office::new();
     let mut dossier = office.dossier(&office.application(400)).await;
     let passphrase = Passphrase::new("correct horse".to_owned()).unwrap();
@@ -168,7 +168,7 @@ async fn only_an_officer_decides_and_a_doubt_needs_her_word() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_record_is_named_and_a_lost_store_comes_back_only_from_a_backup() {
+async fn damaged_or_lost_store_needs_backup() {
     let office = Office::new();
     let (mut store, mut stored) = (open(&office).unwrap(), Vec::new());
     for application in [office.application(100), office.application(400)] {
@@ -197,7 +197,7 @@ async fn a_damaged_record_is_named_and_a_lost_store_comes_back_only_from_a_backu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_daily_backup_saves_the_key_keeps_30_copies_and_ends_the_warning() {
+async fn daily_backup_keeps_30_copies() {
     use crate::daily_backup::{DailyBackup, age, warning};
 
     let office = Office::new();
@@ -228,7 +228,7 @@ async fn a_daily_backup_saves_the_key_keeps_30_copies_and_ends_the_warning() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_notice_survives_a_restart_and_is_tried_until_it_is_delivered() {
+async fn notice_is_retried_across_restart_until_delivered() {
     let office = Office::new();
     let (mut store, application) = (open(&office).unwrap(), office.application(100));
     store.notifies = true;

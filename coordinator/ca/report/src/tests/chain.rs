@@ -18,7 +18,7 @@ fn refuted_by(file: impl AsRef<[u8]>) -> String {
 }
 
 #[test]
-fn a_report_is_proved_once_the_custodian_and_the_ca_have_signed_in_turn() {
+fn report_is_proved_after_custodian_then_ca_sign() {
     let mut signed = unsigned(facts());
     for (party, id, expected) in [
         (Party::Preparer, "auditor-1", ReportVerdict::Incomplete),
@@ -44,7 +44,7 @@ fn a_report_is_incomplete_if_the_current_roster_lacks_a_signer() {
 }
 
 #[test]
-fn only_the_right_officer_signs_and_only_in_turn() {
+fn only_right_officer_signs_in_turn() {
     let mut signed = unsigned(facts());
     let refusal = |signed: &SignedReport, party, entry: OfficerEntry| {
         signed.draft(party, &entry, confirming(signed, party), NOW).expect_err("refused")
@@ -161,7 +161,7 @@ fn only_a_newer_format_is_unsupported() {
 }
 
 #[test]
-fn a_file_survives_the_line_endings_and_encodings_of_windows() {
+fn report_file_survives_windows_text_conversion() {
     let signed = fully_signed(facts());
     for file in [signed.to_html(), signed.to_json()] {
         let marked = format!("\u{feff}{}", file.replace('\n', "\r\n"));
@@ -172,7 +172,7 @@ fn a_file_survives_the_line_endings_and_encodings_of_windows() {
 }
 
 #[test]
-fn html_in_names_and_statements_stays_text() {
+fn html_in_report_text_is_escaped() {
     const HOSTILE: &str = "</script><!--<img src=x onerror=alert(1)>\"&";
     let mut facts = facts();
     facts.bindings[0].holder.name = Some(format!("{HOSTILE}\u{202e}\r"));
@@ -195,7 +195,7 @@ fn html_in_names_and_statements_stays_text() {
 }
 
 #[test]
-fn answers_must_be_complete_in_scope_and_printable() {
+fn invalid_answers_are_refused() {
     let signed = unsigned(facts());
     let criteria = &signed.report.criteria;
     let template = answers_template(Party::Custodian, criteria);

@@ -20,7 +20,7 @@ use crate::plot::Buckets;
 use crate::time::{DAY, HOUR};
 
 #[test]
-fn the_census_counts_keys_and_finds_second_keys_and_undestroyed_ones() {
+fn census_finds_duplicate_or_undestroyed_keys() {
     let (world, holders) = World::ready();
     let stores = StoreNumbers::of(&history().0);
     let [first, second] = holders.map(|holder| world.credential(holder.credential).view(holder.credential, &stores));
@@ -106,7 +106,7 @@ fn the_sample_finds_each_kind_of_defect() {
 }
 
 #[test]
-fn a_revocation_lasts_until_its_quorum_and_a_destruction_until_its_last_site() {
+fn stop_durations_end_at_quorum_or_last_site() {
     let (credential, store) = (CredentialId::new([1; 16]), StoreId::new([1; 16]));
     let receipt = |number: u8, millis, kind| {
         let (object, held_since, boot) = (StopObject::Credential(credential), NOW.plus(millis), BootId::new([1; 16]));
@@ -141,7 +141,7 @@ fn a_revocation_lasts_until_its_quorum_and_a_destruction_until_its_last_site() {
 }
 
 #[test]
-fn replicated_events_count_once_and_each_sites_own_are_summed() {
+fn only_replicated_events_are_deduplicated() {
     let log = |logins| {
         vec![
             count(NOW, "signature", None, 4),

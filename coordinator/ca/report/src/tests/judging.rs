@@ -67,7 +67,7 @@ fn findings_include_recovery_status() {
 }
 
 #[test]
-fn each_defect_fails_its_criteria_and_no_other() {
+fn each_defect_fails_only_its_criteria() {
     type Case = (&'static str, fn(&mut Facts));
     let cases: [Case; 45] = [
         ("K1 K5", |facts| keys(facts).without_dual_control = 1),
@@ -127,7 +127,7 @@ fn each_defect_fails_its_criteria_and_no_other() {
 }
 
 #[test]
-fn imported_keys_and_kek_files_need_a_person() {
+fn imported_keys_or_kek_files_need_attestation() {
     let mut facts = facts();
     keys(&mut facts).groups[0].origin = KeyOrigin::Imported;
     for site in &mut facts.sites[..2] {
@@ -139,7 +139,7 @@ fn imported_keys_and_kek_files_need_a_person() {
 }
 
 #[test]
-fn an_unknown_consent_rule_is_not_met_and_the_rule_adds_no_field_to_the_file() {
+fn unknown_consent_rule_counts_as_not_met() {
     let unknown = Facts { replacements_need_consent: None, ..facts() };
     assert_eq!(with_status(unknown.clone(), Status::NotMet), "K4 K5");
     let signed = unsigned(unknown);
@@ -182,7 +182,7 @@ fn a_report_is_not_whole_without_a_retired_log_or_the_keys_histories() {
 }
 
 #[test]
-fn destruction_receipts_are_due_for_three_days_and_then_overdue() {
+fn destruction_receipts_are_overdue_after_three_days() {
     let status = |is_strict: bool, age: u64| {
         let mut facts = facts();
         facts.cluster.strict = is_strict.then(|| Strictness { since: 0, key_rules: KeyRules::default() });

@@ -52,7 +52,7 @@ fn outcome(renewals: &Renewals, id: &str, words: &str) -> Option<Outcome> {
 }
 
 #[test]
-fn a_switch_hides_no_import_and_makes_no_second_key() {
+fn key_switch_keeps_import_visible_without_duplicate() {
     let credential = switched(imported(), 2029);
     let renewals = counted(&credential, PERIOD, NOW);
     assert_eq!(outcome(&renewals, "K1", "1 imported"), Some(Outcome::Passed));
@@ -86,7 +86,7 @@ fn the_ca_owes_a_revocation_until_a_crl_lists_the_certificate_or_it_ends() {
 }
 
 #[test]
-fn an_owed_revocation_is_due_for_a_week_and_then_overdue() {
+fn owed_revocation_is_overdue_after_a_week() {
     let mut credential = switched(imported(), 2029);
     for (age, expected, on_page, in_annex) in [
         (7 * DAY - 1, Outcome::ToAttest, ">Due by<", "due by"),
@@ -121,7 +121,7 @@ fn a_withdrawn_mark_is_listed_for_a_person_to_attest() {
 }
 
 #[test]
-fn the_third_page_dates_an_unfinished_destruction_and_uses_the_glossary() {
+fn third_page_dates_unfinished_destruction() {
     let mut facts =
         with(&Renewals { switches: Vec::new(), ..counted(&switched(Origin::Generated, 2029), PERIOD, NOW) });
     facts.endings[1].erasures.truncate(4);
@@ -151,7 +151,7 @@ fn a_former_key_needs_every_sites_receipt_within_three_days() {
 }
 
 #[test]
-fn keys_are_counted_by_size_and_rsa_2048_past_2030_is_named() {
+fn rsa_2048_past_2030_is_flagged() {
     for (last_year, expected) in [(2029, None), (2031, Some(Outcome::ToAttest))] {
         let renewals = counted(&switched(Origin::Generated, last_year), PERIOD, NOW);
         assert_eq!(outcome(&renewals, "A4", "run past 2030: 1."), expected);
@@ -160,7 +160,7 @@ fn keys_are_counted_by_size_and_rsa_2048_past_2030_is_named() {
 }
 
 #[test]
-fn a_report_shows_owed_revocations_switches_and_handovers() {
+fn report_shows_renewal_activity() {
     let switch = counted(&switched(imported(), 2029), PERIOD, NOW);
     let owed = Renewals { owed_revocations: switch.owed_revocations.clone(), ..Renewals::default() };
     let event = HandoverEvent { at: NOW, holder: Holder::default(), step: HandoverStep::Used, officers: Vec::new() };

@@ -152,7 +152,7 @@ fn each_rule_that_is_weaker_than_the_strict_default_is_listed() {
 }
 
 #[test]
-fn the_conversion_and_new_key_rules_are_among_the_changes() {
+fn changes_include_conversion_or_new_key_rules() {
     let rules = KeyRules { imports: false, ..KeyRules::default() };
     let changes =
         History::legacy().converted().then(OrderCommand::SetKeyRules { rules }, &[1, 2, 3]).facts(None).changes;
@@ -172,7 +172,7 @@ fn the_cas_of_applicants_are_shown_but_not_counted_for_cards() {
 }
 
 #[test]
-fn each_clusters_report_has_the_third_name_and_verifies_from_the_genesis() {
+fn v3_report_verifies_from_genesis_for_each_history() {
     for (history, warnings) in [
         (History::strict(), 0),
         (History::strict().replaced(5, &[1, 2, 3]), 0),
@@ -193,7 +193,7 @@ fn each_clusters_report_has_the_third_name_and_verifies_from_the_genesis() {
 }
 
 #[test]
-fn officers_cannot_sign_a_strict_report_without_consents_or_with_other_rules() {
+fn strict_report_needs_consents_under_matching_rules() {
     let edits: [fn(StrictRoster) -> Option<StrictRoster>; 3] = [
         |strict| Some(StrictRoster { consents: strict.consents[..2].to_vec(), ..strict }),
         |mut strict| {

@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_large_report_gets_a_warning_and_then_a_refusal() {
+    fn large_report_gets_warning_then_refusal() {
         assert!(matches!(check_size(REPORT_BYTES_MAX / 2), Ok(None)));
         assert!(matches!(check_size(REPORT_BYTES_MAX / 4 * 3), Ok(Some(text)) if text.contains("75 %")));
         assert!(check_size(REPORT_BYTES_MAX + 1).is_err());

@@ -217,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn one_request_goes_to_the_file_and_several_each_to_one_of_its_own() {
+    fn multiple_requests_get_one_file_each() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let (id, file) = (CredentialId::new([1; 16]), directory.path().join("one.csr"));
         let own = |directory: &Path| directory.join(format!("{id}.csr"));

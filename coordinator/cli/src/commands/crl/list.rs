@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ca_with_many_crls_has_one_row_and_its_stale_ones_are_named() {
+    fn ca_with_many_crls_has_one_row_naming_stale_ones() {
         let crl = |issuer: &str, number: u64, next_update: u64| ActiveCrl {
             issuer: issuer.to_owned(),
             points: vec![format!("http://ca.example/{number}")],

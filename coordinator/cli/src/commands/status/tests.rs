@@ -102,7 +102,7 @@ fn a_wrong_clock_of_this_machine_is_a_finding() {
 }
 
 #[test]
-fn a_node_with_a_reason_is_not_called_ready_and_its_runbook_is_named() {
+fn unready_node_is_shown_with_runbook() {
     let mut status = answer(&[], 300);
     let stalled = "the write to the store has waited 9 s; see runbooks/disk-stalled.md";
     status.nodes[0].status.iter_mut().for_each(|node| node.reasons = vec![stalled.to_owned()]);
@@ -202,7 +202,7 @@ fn the_summary_follows_the_table() {
 }
 
 #[test]
-fn reports_keys_due_for_a_refresh_and_the_nodes_it_waits_for() {
+fn reports_due_refreshes_with_awaited_nodes() {
     let said = |due, waits_for| {
         text(&StatusAnswer { refresh: Some(RefreshProgress { due, rsa_due: due / 2, waits_for }), ..answer(&[], 0) })
     };
@@ -212,7 +212,7 @@ fn reports_keys_due_for_a_refresh_and_the_nodes_it_waits_for() {
 }
 
 #[test]
-fn reports_the_nodes_that_hold_rsa_keys_and_warns_when_none_may_be_lost() {
+fn warns_when_rsa_keys_tolerate_no_node_loss() {
     let rests = |sites| {
         let status = StatusAnswer { rsa_keys: Some(vec![RsaKeysAtSites { sites, keys: 1_000 }]), ..answer(&[], 0) };
         text(&status).lines().last().unwrap_or_default().to_owned()
@@ -226,7 +226,7 @@ fn reports_the_nodes_that_hold_rsa_keys_and_warns_when_none_may_be_lost() {
 }
 
 #[test]
-fn each_suite_has_a_line_and_a_site_that_lags_or_has_a_wrong_clock_is_not_called_ready() {
+fn lagging_or_wrong_clock_site_is_not_ready() {
     let suite = |suite: &str, keys_unable, reserve, reasons: &[&str]| warifu_api::SuiteReport {
         suite: suite.to_owned(),
         keys: Some(9),

@@ -123,7 +123,7 @@ mod tests {
     const CREDENTIAL: &str = "0123456789abcdef0123456789abcdef";
 
     #[test]
-    fn a_bundled_status_has_only_known_fields_and_no_id_or_password() {
+    fn bundled_status_keeps_only_known_safe_fields() {
         let reason = format!("credential {CREDENTIAL} fails through http://user:p@ss@proxy:8080");
         let cluster = "c".repeat(64);
         let given =

@@ -148,7 +148,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_sample_is_recognised_and_has_the_address_of_its_pages() {
+    fn each_sample_is_recognised_with_its_page_address() {
         for (kind, port) in [("node", 7500), ("coordinator", 9400), ("gateway", 9401), ("registrar", 9402)] {
             let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../deploy/config/{kind}.toml"));
             let settings = Settings::read(&path).expect("a sample");
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn bundled_settings_have_no_holder_no_password_and_nothing_unknown() {
+    fn bundled_settings_omit_sensitive_or_unknown_values() {
         let text = r#"
             url = "https://gateway"
             yamada = "unknown"

@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_fetched_chain_through_the_remembered_one_replaces_the_cas_of_a_session() {
+    fn session_cas_change_only_by_chain_extending_remembered_one() {
         let mut world = World::founded();
         let founded = RosterChain::founded(&world.genesis);
         let [one, other] = [(); 2].map(|()| {

@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_clinics_day_loses_no_document_and_signs_none_twice() -> anyhow::Result<()> {
+async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
     let (directory, options) = Running::options(crate::cluster::NODES, crate::cluster::THRESHOLD.0)?;
     let options = warifu_trial::cluster::LocalClusterOptions { policy: patient(), ..options };
     let mut run = Running::start(LocalCluster::found_with_coordinators(&options, 2)?, directory).await?;

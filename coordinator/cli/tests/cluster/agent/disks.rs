@@ -14,13 +14,13 @@ use super::*;
 use crate::cluster::lies::relay::Relay;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn some_writes_fail_and_no_promise_breaks() -> anyhow::Result<()> {
+async fn guarantees_hold_when_sampled_writes_fail() -> anyhow::Result<()> {
     fail_in_turn(31).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs some minutes"]
-async fn every_write_fails_in_turn_and_no_promise_breaks() -> anyhow::Result<()> {
+async fn every_write_fails_in_turn() -> anyhow::Result<()> {
     fail_in_turn(1).await
 }
 

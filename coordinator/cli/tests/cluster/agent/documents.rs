@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn documents_come_back_signed_by_each_way_and_bad_ones_with_a_sentence() -> anyhow::Result<()> {
+async fn every_interface_signs_documents_or_explains_refusal() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
     let doctor = run.holder("dr-1", "Medical Doctor").await?;
     let config = configure(&run, "machine", &run.clinic, &[(&doctor, true)])?;

@@ -14,7 +14,7 @@ use super::*;
 use crate::cluster::audit_search::rsa_doctor;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_gateway_signs_for_those_who_logged_in_and_for_nobody_else() -> anyhow::Result<()> {
+async fn gateway_signs_only_for_logged_in_holders() -> anyhow::Result<()> {
     let mut run = crate::cluster::running_under(patient()).await?;
     let (sato, colleague) = (rsa_doctor(&run).await?, run.holder("dr-2", "Medical Doctor").await?);
     let has_stalled = Arc::new(AtomicBool::new(false));

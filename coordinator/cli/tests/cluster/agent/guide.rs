@@ -12,7 +12,7 @@ const WALKTHROUGH: &str = "sandbox.md";
 
 #[test]
 #[ignore = "needs python3, java with Gson, node, curl, jq and libfaketime"]
-fn the_guides_examples_run_in_a_sandbox_that_outlasts_a_crash_and_a_long_pause() -> anyhow::Result<()> {
+fn guide_examples_run_in_sandbox_across_crash_or_pause() -> anyhow::Result<()> {
     let place = warifu_testkit::cluster_directory()?;
     let mut first = Sandbox::start(place.path(), 0)?;
     sign_past_a_proxy(

@@ -60,7 +60,7 @@ async fn a_printed_code_lets_the_renewed_card_sign_at_once() -> anyhow::Result<(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_login_shows_a_waiting_card_and_her_own_card_cancels_it() -> anyhow::Result<()> {
+async fn holder_can_cancel_pending_card_shown_at_login() -> anyhow::Result<()> {
     const WARNING: &str = "Another card can sign in your name";
     let run = crate::cluster::running_under(patient()).await?;
     let doctor = holder_whose_card_ends_soon(&run).await?;

@@ -356,7 +356,7 @@ fn a_name_belongs_to_one_credential(agent: &mut Agent, doctor: &Holder, colleagu
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime"]
-async fn a_clock_that_rsa_keys_refuse_is_named_at_the_login_and_on_the_page() -> anyhow::Result<()> {
+async fn clock_too_far_off_for_rsa_is_reported() -> anyhow::Result<()> {
     let mut run = crate::cluster::running().await?;
     let doctor = rsa_doctor(&run).await?;
     run.algorithm = KeyAlgorithm::Ed25519;

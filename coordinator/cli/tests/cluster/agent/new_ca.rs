@@ -69,7 +69,7 @@ async fn recertify(run: &Running, doctor: &Holder, ca: &TrialHpki) -> anyhow::Re
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn certificates_and_hpki_cards_under_a_pinned_root_need_no_setting() -> anyhow::Result<()> {
+async fn pinned_root_needs_no_ca_setting() -> anyhow::Result<()> {
     let run = running().await?;
     let desk = Desk { run: &run };
     let mut doctor = run.holder("dr-1", DOCTOR).await?;
@@ -116,8 +116,7 @@ async fn certificates_and_hpki_cards_under_a_pinned_root_need_no_setting() -> an
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_ca_beyond_an_unconsented_replacement_means_paper_before_the_pin_until_a_roster_file_comes()
--> anyhow::Result<()> {
+async fn ca_beyond_unconsented_replacement_needs_roster_file() -> anyhow::Result<()> {
     let (directory, options) = Running::options(3, 2)?;
     let run = start_with_journals(found_legacy(&options)?, directory).await?;
     let relay = Relay::for_client(&run.cluster, LocalCluster::CLIENT_CLINIC)?;

@@ -38,13 +38,13 @@ struct Scenario {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn a_holder_signs_on_through_a_new_key_and_a_new_ca() -> anyhow::Result<()> {
+async fn signing_continues_across_key_renewal_under_new_ca() -> anyhow::Result<()> {
     Scenario { keys: vec![KeySize::Rsa2048], is_disturbed: false }.run().await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs some minutes"]
-async fn twenty_holders_sign_on_through_new_keys_and_a_new_ca_while_sites_fail() -> anyhow::Result<()> {
+async fn twenty_holders_sign_on_through_renewals() -> anyhow::Result<()> {
     let keys = [vec![KeySize::Rsa2048; 19], vec![KeySize::Rsa3072]].concat();
     Scenario { keys, is_disturbed: true }.run().await
 }

@@ -14,7 +14,7 @@ use crate::cluster::commands::{Desk, words};
 use crate::cluster::lies::relay::Relay;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_ca_needs_no_file_and_an_older_chain_brings_no_dropped_ca_back() -> anyhow::Result<()> {
+async fn roster_adds_new_ca_without_reviving_dropped_one() -> anyhow::Result<()> {
     let mut run = crate::cluster::running_under(patient()).await?;
     let relay = Relay::for_client(&run.cluster, LocalCluster::CLIENT_CLINIC)?;
     let doctor = run.holder("dr-1", "Medical Doctor").await?;

@@ -20,7 +20,7 @@ const CONFIGS: &str = "cluster/node-1/config.toml cluster/node-2/config.toml hos
 type Secrets = BTreeMap<&'static str, String>;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_support_bundle_names_no_holder_and_is_written_while_daemons_are_down() -> anyhow::Result<()> {
+async fn anonymous_bundle_is_written_while_daemons_are_down() -> anyhow::Result<()> {
     let mut run = crate::cluster::running_under(patient()).await?;
     let holder = run.holder(HOLDER, "Medical Doctor").await?;
     let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;

@@ -13,7 +13,7 @@ use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn tenants_come_and_go_without_a_restart() -> anyhow::Result<()> {
+async fn tenants_change_without_restart() -> anyhow::Result<()> {
     let run = crate::cluster::running_under(patient()).await?;
     let doctors = [run.holder("dr-1", "Medical Doctor").await?, run.holder("dr-2", "Medical Doctor").await?];
     let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;

@@ -92,7 +92,7 @@ impl Office {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn an_officers_part_of_twenty_applications_takes_one_passphrase_and_four_clicks() -> anyhow::Result<()> {
+async fn twenty_applications_take_one_passphrase_with_four_clicks() -> anyhow::Result<()> {
     const COUNT: usize = 20;
     let (mut office, dossiers) = Office::with_applications(COUNT + 1).await?;
     // Twenty RSA keys would take minutes. One operator approves these, and with them an order of the inbox.
@@ -129,7 +129,7 @@ async fn an_officers_part_of_twenty_applications_takes_one_passphrase_and_four_c
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn sittings_leave_no_spare_order_and_no_row_holds_up_another() -> anyhow::Result<()> {
+async fn approval_batches_isolate_rows_without_duplicate_orders() -> anyhow::Result<()> {
     let (mut office, dossiers) = Office::with_applications(3).await?;
     two_officers_at_once(&office, &dossiers).await.context("two officers")?;
     let receipt = dossiers[0].receipt_number().to_string();

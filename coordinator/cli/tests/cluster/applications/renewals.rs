@@ -101,7 +101,7 @@ fn send_form(machine: SocketAddr, pin: &str, code: &str) -> anyhow::Result<Strin
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn a_renewed_card_signs_once_the_crl_is_loaded_and_two_operators_have_approved() -> anyhow::Result<()> {
+async fn renewed_card_signs_after_crl_with_two_approvals() -> anyhow::Result<()> {
     let mut office = Office::open(1).await?;
     let old = office.first_holder().await?;
     let code = old.make_handover(&office.run.cluster).await?.reveal();
@@ -209,7 +209,7 @@ async fn a_renewal_gets_a_next_key() -> anyhow::Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn the_certificate_of_a_cancelled_next_key_is_on_the_work_list_until_a_crl_has_it() -> anyhow::Result<()> {
+async fn cancelled_next_key_stays_on_work_list_until_revoked() -> anyhow::Result<()> {
     let mut office = Office::with_next_keys().await?;
     let credential = office.first_holder().await?.credential;
     let id = text(&office.json(&apply("old", 1, ""))?, "id")?;

@@ -110,7 +110,7 @@ async fn enrol(office: &Office, signed: &Signed, enrolment: Enrolment) -> anyhow
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn an_officer_signs_only_for_what_the_applicant_signed_and_officers_accepted() -> anyhow::Result<()> {
+async fn officer_signs_only_authentic_accepted_applications() -> anyhow::Result<()> {
     let (office, mut believed) = (Office::open().await?, Believed::default());
     let real = office.apply(&[]).await?;
     before_acceptance(&office, &real, &mut believed).await?;
@@ -316,7 +316,7 @@ async fn other_dealers(office: &Office, believed: &mut Believed) -> anyhow::Resu
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_prove() -> anyhow::Result<()> {
+async fn registrar_sends_ca_only_proved_csr() -> anyhow::Result<()> {
     let office = Office::open().await?;
     let (signed, relay) = (office.apply(&[Step::Accept]).await?, &office.registrar_to_coordinator);
     let waits_for = async |words: &str| {
@@ -361,7 +361,7 @@ async fn the_registrar_waits_for_facts_and_gives_the_ca_only_a_csr_that_they_pro
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_record_and_a_hidden_holder_let_nobody_pass() -> anyhow::Result<()> {
+async fn damaged_record_or_hidden_holder_blocks_approval() -> anyhow::Result<()> {
     let office = Office::open().await?;
     let signed = office.apply(&[Step::Accept]).await?;
     let damaged = json!({ "applications": [], "next": null, "damaged_credentials": [signed.credential()] });

@@ -73,7 +73,7 @@ const AT_ONCE: usize = 3;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn every_route_is_covered_and_a_sample_of_lies_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
+async fn sampled_lies_on_every_route_mislead_no_command() -> anyhow::Result<()> {
     // It keeps the cores busy for a minute.
     let _alone = crate::cluster::ALONE.lock().await;
     let run = running().await?;

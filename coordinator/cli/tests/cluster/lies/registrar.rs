@@ -56,14 +56,14 @@ async fn a_sample_of_lies_about_applications_ends_in_the_truth_or_an_error() -> 
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs some minutes"]
-async fn every_lie_about_applications_by_or_to_the_registrar_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
+async fn every_lie_around_the_registrar_is_caught() -> anyhow::Result<()> {
     let office = Office::open().await?;
     Trial::record(&office).await?.exhaust(&office.desk_to_registrar).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs some minutes"]
-async fn every_lie_about_applications_by_the_desks_coordinator_ends_in_the_truth_or_an_error() -> anyhow::Result<()> {
+async fn every_lie_of_the_desks_coordinator_is_caught() -> anyhow::Result<()> {
     let office = Office::open().await?;
     let mut trial = Trial { at_registrar: Vec::new(), ..Trial::record(&office).await? };
     let mut to_dealer = trial.at_desk.insert(Step::Deal, Vec::new()).unwrap_or_default();

@@ -16,7 +16,7 @@ use crate::cluster::{READY, Running, found_legacy};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime and a release run"]
-async fn conversions_imports_and_destructions_wait_for_a_point_and_a_cut_journal_ends_it() -> anyhow::Result<()> {
+async fn key_changes_wait_for_recovery_point() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
     clock.set(0, 1)?;
     let (directory, options) = Running::options(3, 2)?;

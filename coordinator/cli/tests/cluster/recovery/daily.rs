@@ -23,8 +23,7 @@ const ALL: &[u8] = &[1, 2, 3, 4, 5];
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime and a release run"]
-async fn copies_of_five_different_hours_recover_the_daily_point_though_a_key_is_destroyed_each_day()
--> anyhow::Result<()> {
+async fn staggered_copies_recover_daily_point_despite_destructions() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
     clock.set(0, 1)?;
     let mut run = with_journals(5, 3).await?;
@@ -76,7 +75,7 @@ async fn copies_of_five_different_hours_recover_the_daily_point_though_a_key_is_
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime and a release run"]
-async fn nodes_request_daily_points_and_wait_two_days_at_most_for_one() -> anyhow::Result<()> {
+async fn nodes_wait_at_most_two_days_for_daily_point() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
     clock.set(0, 1)?;
     let mut run = with_journals(3, 2).await?;
@@ -120,7 +119,7 @@ async fn nodes_request_daily_points_and_wait_two_days_at_most_for_one() -> anyho
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime and a release run"]
-async fn a_jump_across_a_restart_deletes_no_daily_point_and_no_kek_generation() -> anyhow::Result<()> {
+async fn clock_jump_across_restart_deletes_no_point_or_kek() -> anyhow::Result<()> {
     const SITES: &[u8] = &[1, 2, 3];
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
     clock.set(0, 1)?;

@@ -15,7 +15,7 @@ const ALL: &[u8] = &[1, 2, 3];
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime and a release run"]
-async fn a_cluster_that_started_in_the_future_signs_at_the_true_time_after_a_recovery() -> anyhow::Result<()> {
+async fn recovery_returns_future_cluster_to_true_time() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
     clock.set(0, 1)?;
     let mut run = with_journals(3, 2).await?;

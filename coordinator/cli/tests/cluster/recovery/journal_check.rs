@@ -81,7 +81,7 @@ async fn machines_whose_journals_were_moved_stay_unconfirmed_after_two_recoverie
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root and a release run"]
-async fn a_site_whose_journal_hangs_restarts_and_signs() -> anyhow::Result<()> {
+async fn site_with_hanging_journal_signs_after_restart() -> anyhow::Result<()> {
     // No server ever answers this mount, and only the node sees it.
     const HANG: &str = r#"exec 9<>/dev/fuse
         mount -i -t fuse -o fd=9,rootmode=40000,user_id=0,group_id=0 hanging "$0"

@@ -38,7 +38,7 @@ fn says(ended: &Ended, text: &str) -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -> anyhow::Result<()> {
+async fn two_of_three_sites_recover_only_unrevoked_keys() -> anyhow::Result<()> {
     let mut run = with_journals(3, 2).await?;
     let (doctor, revoked) = (run.holder("doctor", DOCTOR).await?, run.certified("revoked", DOCTOR).await?);
     run.sign_as(&doctor, "before").await?;
@@ -146,7 +146,7 @@ async fn two_sites_of_three_bring_the_keys_back_and_nothing_that_was_revoked() -
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
-async fn five_sites_lose_three_disks_during_a_refresh_and_then_all_five() -> anyhow::Result<()> {
+async fn recovery_from_disk_losses_during_refresh() -> anyhow::Result<()> {
     const ALL: &[u8] = &[1, 2, 3, 4, 5];
     let mut run = with_journals(5, 3).await?;
     let both = format!("--yes --approve-with {}", run.desk().key_of("security-2"));

@@ -73,7 +73,7 @@ async fn found_coordinator(run: &mut Running) -> anyhow::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn sites_without_a_coordinator_revoke_recover_and_found_a_new_one() -> anyhow::Result<()> {
+async fn sites_recover_without_coordinator() -> anyhow::Result<()> {
     let mut run = with_journals(3, 2).await?;
     let doctor = run.holder("dr-1", "Medical Doctor").await?;
     run.certified("leaver", "Medical Doctor").await?;

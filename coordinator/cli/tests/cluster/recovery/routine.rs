@@ -11,7 +11,7 @@ use crate::cluster::commands::{Ended, words};
 use crate::cluster::{READY, running};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nodes_move_and_whatever_is_then_missing_is_named() -> anyhow::Result<()> {
+async fn moving_nodes_reports_what_is_missing() -> anyhow::Result<()> {
     let mut run = running().await?;
     let doctor = run.holder("doctor", DOCTOR).await?;
     let (desk, genesis) = (run.desk(), run.cluster.genesis().body().clone());

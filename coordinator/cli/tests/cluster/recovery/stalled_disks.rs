@@ -14,7 +14,7 @@ use crate::cluster::READY;
 const HANG: Fault = Fault::SyncSlow(3_600_000);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_disk_that_hangs_is_named_and_costs_the_leadership_unless_it_is_the_journals() -> anyhow::Result<()> {
+async fn hanging_disk_costs_leadership_except_for_journal() -> anyhow::Result<()> {
     let mut run = with_journals(3, 2).await?;
     let (doctor, other) = (run.holder("doctor", DOCTOR).await?, run.certified("other", DOCTOR).await?);
     let outside = tempfile::tempdir()?;

@@ -16,7 +16,7 @@ const ALL: &[u8] = &[1, 2, 3];
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime and a release run"]
-async fn a_switch_waits_for_a_backup_and_outlasts_a_recovery_from_before_it() -> anyhow::Result<()> {
+async fn key_switch_survives_recovery_from_earlier_backup() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
     clock.set(0, 1)?;
     let mut run = with_journals(3, 2).await?;

@@ -12,7 +12,7 @@ use crate::cluster::commands::{Desk, until_all_applied, words};
 use crate::cluster::running;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn new_officer_needs_no_roster_file_and_no_memory_holds_up_her_stop() -> anyhow::Result<()> {
+async fn new_officer_can_stop_without_roster_file_or_memory() -> anyhow::Result<()> {
     let run = running().await?;
     let desk = Desk { run: &run };
     let ends = |code, line: &str| desk.ends(code, &words(line));

@@ -39,7 +39,7 @@ impl Shell<'_> {
 }
 
 #[test]
-fn a_trial_is_strict_and_no_officer_signs_a_legacy_draft() -> anyhow::Result<()> {
+fn trial_is_strict_with_legacy_drafts_refused() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
     let (shell, file) = (Shell(directory.path(), &[]), directory.path().join("genesis.toml"));
     shell.run("setup --trial --out .", 0)?;
@@ -75,7 +75,7 @@ fn a_trial_is_strict_and_no_officer_signs_a_legacy_draft() -> anyhow::Result<()>
 }
 
 #[test]
-fn a_connection_file_counts_only_if_it_is_named_and_after_the_variables() -> anyhow::Result<()> {
+fn connection_file_is_explicit_with_lowest_precedence() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
     let here = directory.path();
     fs::write(here.join("connection.toml"), "genesis = 'of-the-file'")?;
@@ -87,7 +87,7 @@ fn a_connection_file_counts_only_if_it_is_named_and_after_the_variables() -> any
 }
 
 #[tokio::test]
-async fn while_a_site_is_late_officers_work_with_one_file_but_replace_no_store_alone() -> anyhow::Result<()> {
+async fn officers_cannot_replace_late_sites_store_alone() -> anyhow::Result<()> {
     let directory = warifu_testkit::cluster_directory()?;
     let here = directory.path();
     let shell = Shell(here, &[]);

@@ -14,7 +14,7 @@ fn must_run(file: &Path, trust: &[&Path]) -> Option<i32> {
 }
 
 #[test]
-fn exit_codes_tell_unverified_invalid_and_unreadable_apart() {
+fn exit_code_distinguishes_failure_kinds() {
     let ca = Ca::new("Trial CA");
     let directory = tempfile::tempdir().unwrap();
     let file = |name: &str, content: &[u8]| {
@@ -42,7 +42,7 @@ fn exit_codes_tell_unverified_invalid_and_unreadable_apart() {
 }
 
 #[test]
-fn the_command_uses_what_is_usable_and_names_the_rest() {
+fn unusable_inputs_are_skipped_with_report() {
     let (ca, directory) = (Ca::new("Trial CA"), tempfile::tempdir().unwrap());
     let crl =
         |ca: &Ca, number, days: u64, serials: &[u64]| ca.issuer.crl(number, SIGNING_TIME.minus(days * DAY), serials);
@@ -94,7 +94,7 @@ fn the_command_uses_what_is_usable_and_names_the_rest() {
 }
 
 #[test]
-fn the_text_says_who_what_when_and_what_is_uncovered() {
+fn text_output_describes_signatures_with_coverage() {
     let ca = Ca::new("Trial CA");
     let report = check(&signed_prescription(&ca.doctor()));
     let text = report.to_string();
@@ -119,7 +119,7 @@ fn the_text_says_who_what_when_and_what_is_uncovered() {
 }
 
 #[test]
-fn the_program_prints_one_json_verdict_and_nothing_else() {
+fn json_output_is_single_verdict() {
     let ca = Ca::new("Trial CA");
     let directory = tempfile::tempdir().unwrap();
     let xml = signed_prescription(&ca.doctor());

@@ -42,7 +42,7 @@ fn refusal(xml: &str, ca: &Ca) -> Option<String> {
 }
 
 #[test]
-fn a_dispensing_of_a_prescription_that_does_not_hold_is_refused_with_the_cause() {
+fn dispensing_of_invalid_prescription_is_refused_with_cause() {
     let ca = Ca::new("Trial CA");
     let prescription = signed_prescription(&ca.doctor());
     let good = sample::new_dispensing(&prescription).unwrap();
@@ -127,7 +127,7 @@ fn what_the_pharmacist_is_warned_of_is_what_would_be_found_afterwards() {
 }
 
 #[test]
-fn an_override_covers_what_is_unverified_and_a_failed_check_only_by_name() {
+fn override_waives_failed_check_only_by_name() {
     let ca = Ca::new("Signing");
     let good = ca.prescription();
     let listed = good.trusting(&[&ca.der]);

@@ -218,7 +218,7 @@ fn canonical(
 
 #[test]
 #[ignore = "needs the JDK"]
-fn signatures_in_the_forms_of_other_software_are_valid_and_the_jdk_agrees() {
+fn third_party_signature_forms_verify_as_in_jdk() {
     let ca = Ca::new("Trial CA");
     let doctor = ca.doctor();
     let unsigned = sample::prescription(PRESCRIPTION_ID);
@@ -286,7 +286,7 @@ fn what_is_unsure_about_a_valid_signature_is_said() {
 
 /// Forms that Warifu cannot check are UNVERIFIED, and INVALID only if they are also forged.
 #[test]
-fn a_form_that_is_not_checked_here_is_called_so_and_a_forgery_in_it_is_still_a_forgery() {
+fn unsupported_form_is_reported_without_hiding_forgery() {
     let doctor = Ca::new("Trial CA").doctor();
     let unsigned = sample::prescription(PRESCRIPTION_ID);
     let signed = sign(&doctor, &unsigned, &LIKE_THE_SERVICE);

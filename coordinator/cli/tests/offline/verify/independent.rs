@@ -29,7 +29,7 @@ fn awkward_prescription() -> String {
 
 #[test]
 #[ignore = "needs the JDK"]
-fn the_jdk_accepts_our_documents_and_refuses_their_tampered_twins() {
+fn jdk_accepts_only_untampered_documents() {
     let ca = Ca::new("Trial CA");
     let (doctor, pharmacist) = (ca.doctor(), ca.pharmacist());
     let (prescription, dispensing) = (signed_prescription(&doctor), signed_dispensing(&doctor, &pharmacist));
@@ -53,7 +53,7 @@ fn the_jdk_accepts_our_documents_and_refuses_their_tampered_twins() {
 
 #[test]
 #[cfg(feature = "xml-sec")]
-fn xml_sec_accepts_our_documents_and_refuses_their_tampered_twins() {
+fn xml_sec_accepts_only_untampered_documents() {
     use crate::support::independent::xml_sec_accepts;
 
     let ca = Ca::new("Trial CA");

@@ -47,7 +47,7 @@ fn every_link_up_to_the_topmost_listed_ca_is_checked() {
 }
 
 #[test]
-fn a_ca_that_was_issued_again_outlives_a_routine_revocation_but_no_compromise() {
+fn reissued_ca_survives_routine_revocation_not_compromise() {
     let [root, ca, new_key] = ["Root", "Signing", "Signing"].map(Ca::new);
     let (old, new) = (root.link(1, &ca), root.link(2, &ca));
     // As in HPKI, her certificate names the serial number of the CA's old one.

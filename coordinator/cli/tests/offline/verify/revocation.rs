@@ -126,7 +126,7 @@ fn a_listing_by_any_trusted_key_of_her_cas_name_counts() {
 }
 
 #[test]
-fn adding_a_crl_says_if_it_is_the_latest_and_undoes_no_revocation() {
+fn adding_crl_undoes_no_revocation() {
     let ca = Ca::new("Signing");
     let case = ca.prescription().trusting(&[&ca.der]);
     let (verifier, stolen) = (case.verifier(), || entry(DOCTOR, 1, KeyCompromise));

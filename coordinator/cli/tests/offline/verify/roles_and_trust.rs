@@ -95,7 +95,7 @@ fn a_chain_to_a_trusted_ca_is_needed_when_one_is_given() {
 }
 
 #[test]
-fn each_fault_fails_its_own_check_and_another_doctors_name_is_a_warning() {
+fn each_fault_fails_its_own_check() {
     let ca = Ca::new("Other");
     let good = Case::by(&ca.rsa_doctor(DOCTOR, "旧姓〔試験〕医師"));
     let changed = Case::of(good.xml.replacen(":00:00", ":00:01", 1));

@@ -57,7 +57,7 @@ fn the_rsa_sample_is_valid_as_it_stands() {
 
 #[test]
 #[ignore = "needs WARIFU_SAMPLES"]
-fn the_rsa_sample_chains_to_its_signing_ca_and_over_it_to_the_root() {
+fn rsa_sample_chains_through_signing_ca_to_root() {
     let xml = public_sample(SAMPLES[0].0);
     for (name, valid) in [("HPKI-01-MedisSignCA2", true), (ROOT, true), (TIMESTAMP_CA, false)] {
         let report = verify_under(name, &xml);
@@ -81,7 +81,7 @@ fn both_samples_are_judged_at_their_timestamps() {
 
 #[test]
 #[ignore = "needs WARIFU_SAMPLES"]
-fn neither_sample_is_judged_at_its_timestamp_after_a_change_to_token_signature_or_time() {
+fn tampered_sample_is_not_judged_at_its_timestamp() {
     for (index, (name, _)) in SAMPLES.into_iter().enumerate() {
         let xml = public_sample(name);
         let token = timestamp(&xml).token;
@@ -123,7 +123,7 @@ fn every_bit_of_the_samples_tokens_counts() {
 
 #[test]
 #[ignore = "needs WARIFU_SAMPLES and a release run"]
-fn the_unsigned_bytes_of_a_samples_token_allow_only_another_name_of_its_algorithm() {
+fn unsigned_token_bytes_allow_only_algorithm_alias() {
     let xml = public_sample(SAMPLES[0].0);
     let (stamp, others) = (timestamp(&xml), unsigned(&xml).certificates);
     // The gaps are the statement, the certificate, its issuer's name, the signed attributes and the signature.

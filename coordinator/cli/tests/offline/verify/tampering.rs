@@ -7,7 +7,7 @@ use warifu_testkit::trial_key_pair;
 use super::support::{Ca, PRESCRIPTION_ID, check, ed25519, problems, signed_dispensing, signed_prescription};
 
 #[test]
-fn our_own_prescription_and_dispensing_are_valid() {
+fn untampered_documents_are_valid() {
     let ca = Ca::new("Trial CA");
     let dispensing = signed_dispensing(&ca.doctor(), &ca.pharmacist());
     for (xml, count) in [(signed_prescription(&ca.doctor()), 1), (dispensing, 2)] {
@@ -60,7 +60,7 @@ fn a_change_of_any_byte_of_a_signed_part_or_the_value_is_refused() {
 }
 
 #[test]
-fn changes_to_the_dispensing_s_signed_element_break_its_signature_and_only_inside_the_prescription_both() {
+fn dispensing_change_breaks_only_covering_signatures() {
     let ca = Ca::new("Trial CA");
     let xml = signed_dispensing(&ca.doctor(), &ca.pharmacist());
     for (name, valid) in
@@ -141,7 +141,7 @@ fn namespace_declarations_that_canonicalization_drops_are_named() {
 }
 
 #[test]
-fn additions_outside_the_signatures_leave_them_valid_and_are_reported() {
+fn unsigned_additions_are_reported_without_invalidating() {
     let ca = Ca::new("Trial CA");
     let xml = signed_prescription(&ca.doctor());
     let added = xml

@@ -57,7 +57,7 @@ fn only_a_timestamp_proves_that_a_doctor_signed_before_her_expiry() {
 }
 
 #[test]
-fn a_certificate_that_has_expired_since_its_timestamp_passes_on_a_crl_of_that_time() {
+fn certificate_expired_after_timestamp_passes_with_old_crl() {
     let ca = Ca::new("Signing");
     let unstamped = ca.prescription_with(expiring(200)).trusting(&[&ca.der]).with(|case| case.now = 400);
     let (case, dated) = (unstamped.stamped(4), |at| ca.dated_crl(1, at, &[]));
@@ -96,7 +96,7 @@ fn the_end_of_a_ca_counts_like_that_of_a_doctor() {
 }
 
 #[test]
-fn a_timestamp_spares_only_what_every_entry_calls_routine_and_later() {
+fn timestamp_excuses_only_later_routine_revocation() {
     let ca = Ca::new("Signing");
     let case = ca.prescription().stamped(1).trusting(&[&ca.der]);
     let listed = |entries: &[RevokedCertParams]| case.knowing([ca.crl(entries)]);
@@ -134,7 +134,7 @@ fn a_timestamp_spares_only_what_every_entry_calls_routine_and_later() {
 }
 
 #[test]
-fn a_crl_must_be_fresh_now_or_at_the_given_time_and_not_at_the_timestamp() {
+fn crl_freshness_is_not_judged_at_timestamp() {
     let ca = Ca::new("Signing");
     let later = |case: Case| case.under(&ca).with(|case| case.now = 1000);
     let (case, expired) = (later(ca.prescription()), later(ca.prescription_with(expiring(500))));

@@ -139,7 +139,7 @@ fn a_doctors_timestamp_still_counts_inside_a_stamped_dispensing_record() {
 }
 
 #[test]
-fn an_untrusted_token_hides_no_earlier_one_and_the_first_problem_is_named() {
+fn untrusted_token_hides_no_earlier_one() {
     let pharmacy = Pharmacy::new();
     let stranger = authority(&Ca::new(AnchorKind::HpkiSigning, "Other CA"), |_| {});
     let later = timestamp(&stranger.stamp(&pharmacy.signed, TODAY).unwrap()).token;
@@ -246,7 +246,7 @@ fn a_token_from_the_future_is_void() {
 }
 
 #[test]
-fn archive_timestamps_are_reported_and_give_no_time() {
+fn archive_timestamps_are_reported_but_give_no_time() {
     let pharmacy = Pharmacy::new();
     let xml = append(&pharmacy.stamped(), "<ArchiveTimeStamp xmlns=\"http://uri.etsi.org/01903/v1.4.1#\"/>");
     assert_eq!(pharmacy.assert_counts(&xml).archive_not_checked, 1);
@@ -281,7 +281,7 @@ fn run(directory: &Path, program: &str, line: &str) -> Result<String, String> {
 
 #[test]
 #[ignore = "needs openssl"]
-fn openssl_and_the_trial_authority_accept_each_others_tokens() {
+fn trial_authority_interoperates_with_openssl() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);
     let warifu = |line: &str| run(directory.path(), env!("CARGO_BIN_EXE_warifu"), line);

@@ -67,7 +67,7 @@ fn must_dispense(signed: &str, pharmacist: &Signer) -> String {
 
 #[test]
 #[ignore = "needs the JDK"]
-fn the_xml_of_real_serializers_is_dispensed_and_the_jdk_agrees() {
+fn real_serializer_output_is_dispensed_validly_for_jdk() {
     let (ca, directory) = (Ca::new("Trial CA"), tempfile::tempdir().unwrap());
     let (doctor, pharmacist) = (ca.rsa_doctor(1, "試験 医師"), ca.signer(trial_key_pair(1), &["Pharmacist"]));
     for name in SERIALIZED {
@@ -83,7 +83,7 @@ fn the_xml_of_real_serializers_is_dispensed_and_the_jdk_agrees() {
 }
 
 #[test]
-fn the_signatures_of_other_software_are_dispensed_unless_they_cover_a_comment() {
+fn third_party_signatures_are_dispensed_unless_over_comment() {
     let ca = Ca::new("Trial CA");
     let (doctor, pharmacist) = (ca.doctor(), ca.pharmacist());
     let xml = declaring(" xmlns:xs='urn:a' xml:lang='ja' xml:base='http://a.example/'", " xmlns:xsi='urn:b'");
@@ -101,7 +101,7 @@ fn the_signatures_of_other_software_are_dispensed_unless_they_cover_a_comment() 
 
 #[test]
 #[ignore = "needs WARIFU_SAMPLES"]
-fn the_public_samples_are_dated_and_compared() {
+fn public_samples_yield_issue_date_with_concerns() {
     let own = must_wrap(&public_sample("prescription-004-signed-rsa.xml"));
     check_prescription_inside(own.as_bytes()).unwrap();
     let real = public_sample("dispensing-005-signed-rsa.xml");

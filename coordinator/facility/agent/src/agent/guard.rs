@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_local_applications_and_the_agents_own_pages_are_accepted() {
+    fn only_local_applications_or_own_pages_are_accepted() {
         let guard = Guard {
             names: OwnNames::of(([127, 0, 0, 1], 1).into()),
             origins: vec!["https://ehr.example".to_owned()],

@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_double_click_gets_the_success_and_a_reload_only_a_lasting_one() {
+    async fn repeated_submit_tries_pin_once() {
         for (repeat, later) in [(Repeat::WhileRunning, Err(spent())), (Repeat::Always, Ok(Arc::new(())))] {
             let card = SlowCard::default();
             let forms = PinForms::new(&Arc::default(), repeat);

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_must_be_long_and_belong_to_one_application() {
+    fn short_or_shared_token_is_refused() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let open = |tokens: &[&str]| {
             let config = |(number, token): (usize, &&str)| {

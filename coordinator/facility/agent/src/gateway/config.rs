@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn the_sample_shows_the_defaults_and_its_optional_settings_work() {
+    fn sample_config_shows_defaults_with_working_options() {
         let config = load(&format!("\u{feff}{}", SAMPLE.replace('\n', "\r\n"))).expect("the sample");
         assert_eq!((config.metrics, config.agent_port), (metrics_default(), agent_port_default()));
         let all = ["roster", "mutual", "proxy", "allowed", "client", "[[", "name", "credential", "spki"];
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn lists_narrow_the_holders_and_a_name_without_a_credential_is_the_cas() {
+    fn lists_restrict_admitted_holders() {
         let admitted = |text: &str| {
             let config = load(text).expect("valid");
             let terminal = config.terminal(&config.facilities[0]);

@@ -52,7 +52,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_link_opens_only_unchanged_and_at_its_own_gateway() {
+    fn link_opens_only_unchanged_at_own_gateway() {
         let (key, link) = (LinkKey::generate(), link("1", "dr-1"));
         let text = key.seal(&link);
         assert_eq!((key.open(&text), LinkKey::generate().open(&text)), (Some(link), None));

@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn no_step_can_be_skipped_and_the_card_signs_once() {
+    fn login_steps_cannot_be_skipped_or_repeated() {
         for due in STEPS.into_iter().skip(1).chain(["over"]) {
             for tried in STEPS {
                 let (mut logins, link, values) = before(due);

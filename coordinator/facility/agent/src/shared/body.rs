@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_document_fails_alone_and_too_many_fail_once() {
+    fn bad_document_does_not_fail_its_batch() {
         let batch = |documents: &[&str]| received(format!(r#"{{"documents":[{}]}}"#, documents.join(","))).batch();
         let (good, long) = (r#"{"holder":"dr-1"}"#, format!(r#"{{"{}":1}}"#, "x".repeat(100_000)));
         let read = batch(&[good, r#"{"holder":"dr-1","id":"外来-2"}"#, "null", &long, good]).expect("a batch");
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn large_bodies_queue_and_small_ones_do_not_wait() {
+    async fn only_large_bodies_queue() {
         let bodies = Bodies::new();
         let receive = |bytes| bodies.receive(Body::from(vec![b' '; bytes]), 2 * SMALL_BYTES_MAX).now_or_never();
         let held: Vec<_> = (0..LARGE_BODIES_MAX).map(|_| receive(SMALL_BYTES_MAX + 1)).collect();

@@ -434,7 +434,7 @@ card = "mnc"
     }
 
     #[test]
-    fn paths_are_relative_to_the_file_and_card_kinds_are_not_paths() {
+    fn paths_resolve_relative_to_config_file() {
         let config = load(GOOD).expect("good");
         assert_eq!((config.listen, config.holders[0].card.as_path()), (listen_default(), Path::new("mnc")));
         let named = load(&format!("{GOOD}credential = \"00112233445566778899aabbccddeeff\"\n")).expect("good");

@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn every_reference_has_its_schema_and_only_a_gateway_has_facilities() {
+    fn every_schema_reference_resolves() {
         for at_gateway in [false, true] {
             let description = describe("https://localhost", at_gateway);
             let (text, schemas) = (description.to_string(), &description["components"]["schemas"]);

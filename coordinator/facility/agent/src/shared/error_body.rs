@@ -310,7 +310,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_code_has_its_own_name_and_a_sentence_in_both_languages() {
+    fn every_code_has_unique_name_with_bilingual_text() {
         let codes: BTreeSet<&str> = Code::ALL.iter().map(|code| code.row().code).collect();
         assert_eq!(codes.len(), Code::ALL.len());
         for code in Code::ALL {
@@ -369,7 +369,7 @@ mod tests {
     }
 
     #[test]
-    fn cluster_errors_map_to_the_right_code_and_retry() {
+    fn cluster_errors_map_to_codes_with_retry_advice() {
         let problem = |status, code, fault| ErrorBody::from(&Problem::new(status, code, fault, "detail"));
         let rows = [
             (problem(400, "signing-time-skew", Fault::Request), "clock-wrong", Retry::Same),

@@ -141,7 +141,7 @@ mod tests {
     use crate::ErrorBody;
 
     #[test]
-    fn a_missing_module_is_not_called_a_missing_card_and_keeps_its_code() {
+    fn missing_module_is_not_reported_as_missing_card() {
         let source = cryptoki::error::Error::NotSupported;
         let module = ErrorBody::from(&CardError::NoModule { path: "missing.so".into(), source });
         let card = ErrorBody::from(&CardError::NoToken { wanted: String::new(), present: String::new() });

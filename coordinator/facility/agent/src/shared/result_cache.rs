@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_that_a_power_cut_left_half_is_not_there_and_those_before_it_are() {
+    fn power_cut_loses_only_half_written_document() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let open = || ResultCache::open(directory.path().to_owned(), Arc::default(), UnixMillis(0)).expect("opens");
         let documents = ["one", "two", "three"].map(|id| metadata(id, 1, 5));
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn at_midnight_the_days_list_begins_anew_and_no_document_goes() {
+    fn daily_list_resets_at_midnight_keeping_documents() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let cache =
             ResultCache::open(directory.path().join("documents"), Arc::default(), UnixMillis(0)).expect("opens");

@@ -183,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn checks_of_the_roster_are_spread_and_back_off() {
+    fn roster_checks_back_off_with_jitter() {
         for (failures, seconds) in [(0, 300..=900), (1, 7..=22), (3, 30..=90), (usize::MAX, 300..=900)] {
             let pauses = BTreeSet::from_iter((0..100).map(|_| pause_after(failures).as_secs()));
             assert!(pauses.len() > 1 && pauses.iter().all(|pause| seconds.contains(pause)), "{failures}: {pauses:?}");

@@ -395,7 +395,7 @@ mod tests {
     }
 
     #[test]
-    fn an_uncovered_ca_is_named_beside_a_failing_source_and_remarks_are_no_problems() {
+    fn uncovered_ca_is_reported_beside_failing_source() {
         let pharmacy = Pharmacy::new();
         pharmacy.put("lists/readme.txt", b"");
         pharmacy.put("lists/root.arl", &pharmacy.root.crl(1, now(), &[]));

@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn malformed_and_oversized_certificates_are_refused() {
+    fn malformed_or_oversized_certificates_are_refused() {
         for (certificate, reason) in
             [(vec![], "DER"), (vec![0x30; 40], "DER"), (vec![0; CERTIFICATE_SIZE_MAX + 1], "more than 8192")]
         {

@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_opensc_gets_both_the_pin_and_the_signature_password() {
+    fn only_opensc_module_is_reused_for_signature_password() {
         let is_kept =
             |module: &str| signature_module(module.into(), AuthenticatorKind::MyNumberCard) == Path::new(module);
         assert_eq!(["own/opensc-pkcs11.so", "opensc/JPKIPKCS11Auth64.dll"].map(is_kept), [true, false]);

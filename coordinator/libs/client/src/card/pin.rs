@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn a_my_number_card_is_known_by_its_issuer_and_takes_four_digits_only() {
+    fn my_number_card_takes_only_four_digit_pin() {
         let issued_by = |unit: &str| {
             let mut params = rcgen::CertificateParams::default();
             params.distinguished_name.push(rcgen::DnType::OrganizationalUnitName, unit);

@@ -76,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn the_person_sees_which_card_asks_and_that_it_is_the_last_try() {
+    fn prompt_names_card_with_last_try_warning() {
         let card = described(PinState::FinalTry, PinEntry::Here);
         let mut seen = String::new();
         let pin = pin_from(None, &card, |question| {

@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_proxy_is_asked_for_the_whole_address_and_named_when_it_refuses() {
+    async fn proxy_receives_absolute_url() {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let proxy = format!("http://desk:secret@{}", listener.local_addr().expect("an address"));
         let web = Web::new(Some(proxy.parse().expect("a proxy")), &[]).expect("no file is read");

@@ -120,7 +120,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn open_lengths_and_pieces_become_der() {
+    fn ber_encodings_convert_to_der() {
         let cases: [(&[u8], &[u8]); 6] = [
             (&[0x30, 3, 2, 1, 5], &[0x30, 3, 2, 1, 5]),
             (&[0x30, 0x80, 2, 1, 5, 0, 0], &[0x30, 3, 2, 1, 5]),

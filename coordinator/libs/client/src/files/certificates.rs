@@ -131,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn certificates_are_read_as_people_and_programs_save_them() {
+    fn certificates_load_from_common_file_formats() {
         let place = Place(tempfile::tempdir().expect("a temporary directory"));
         let (ca, root, holder) = chain_of_three();
         let (ca_pem, holder_pem) = (pem("CERTIFICATE", &ca), pem("CERTIFICATE", &holder));

@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lines_follow_each_other_without_a_gap_and_the_file_grows_only_when_its_room_is_used() {
+    fn appends_fill_preallocated_space_before_growing() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("journal");
         let (mut journal, mut all) = (Journal::start(path.clone()).expect("starts"), Vec::new());

@@ -412,7 +412,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_bounded_and_secrets_must_be_the_owners_alone() {
+    fn oversized_files_or_exposed_secrets_are_refused() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("file");
         assert!(matches!(read(&path, "thing", 4), Err(FileError::System { .. })));
@@ -442,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replaced_file_is_whole_and_secret() {
+    fn replaced_file_is_complete_with_private_permissions() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("file");
         for content in [&b"one"[..], b"two"] {

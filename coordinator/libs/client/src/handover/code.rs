@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn a_printed_code_keeps_its_key_and_is_never_shown_by_accident() {
+    fn printed_code_derives_stable_key() {
         let code: HandoverCode = PRINTED.parse().expect("a code");
         // OpenSSL computed this key.
         assert_eq!(
@@ -192,7 +192,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn every_wrong_symbol_and_every_swap_is_found(place in 0..SYMBOLS, change in 1..32_u8) {
+        fn wrong_or_swapped_symbols_are_detected(place in 0..SYMBOLS, change in 1..32_u8) {
             let code = HandoverCode::generate();
             assert_eq!(read(&code.reveal()), Ok(code.reveal().to_string()));
             let mut wrong = code.clone();

@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_of_both_kinds_sign_and_come_back_from_their_secret_form() {
+    fn both_key_kinds_round_trip_through_secret_form() {
         for kind in [KeyKind::Ed25519, KeyKind::P256] {
             let key = LocalKey::generate(kind).expect("keys can be made");
             let back = LocalKey::from_secret(kind, &key.secret()).expect("its own secret");

@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_passphrase_opens_the_key_and_only_the_unchanged_file() {
+    fn wrong_passphrase_or_modified_file_is_refused() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("o1.key");
         let right = must_passphrase("correct horse");

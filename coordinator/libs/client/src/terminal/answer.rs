@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_counts_only_if_it_is_this_document_signed_by_a_holder_under_a_pinned_ca() {
+    fn answer_must_sign_this_document_under_pinned_ca() {
         let (doctor, stranger) = (Signer::new(1), Signer::new(2));
         let prepared = must_prepare("mine", NOW);
         let (xml, request) = (&prepared.xml, &prepared.request.request);

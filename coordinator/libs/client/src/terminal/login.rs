@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_login_may_be_tried_again_with_the_same_file_and_harms_no_other_session() {
+    async fn login_retry_leaves_other_sessions_intact() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("session.json");
         let kept = || SessionFile::open(&path).ok().map(|file| file.secret.session());

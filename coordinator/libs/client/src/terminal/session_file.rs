@@ -437,7 +437,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_without_a_definite_answer_gets_the_same_request_again_until_its_signing_time_is_too_old() {
+    fn unanswered_request_is_reused_until_too_old() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("session.json");
         SessionFile::create(&path, &must_secret(9)).expect("writes");
@@ -471,7 +471,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_follows_its_own_cluster_and_no_other() {
+    fn session_follows_only_its_own_cluster() {
         let mut secret = must_secret(9);
         let ca = Ca::new(AnchorKind::HpkiSigning, "Signing CA").anchor();
         let card_ca = AnchorEntry { kind: AnchorKind::HpkiAuthentication, ..ca.clone() };
@@ -492,7 +492,7 @@ mod tests {
     }
 
     #[test]
-    fn a_document_that_cannot_be_signed_takes_no_number_and_a_session_past_its_end_repeats_nothing() {
+    fn unsignable_document_takes_no_sequence_number() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("session.json");
         SessionFile::create(&path, &SessionSecret { clock_skew_millis_max: 5000, ..must_secret(9) }).expect("writes");
@@ -507,7 +507,7 @@ mod tests {
     }
 
     #[test]
-    fn the_most_pending_requests_fit_in_the_file_and_the_oldest_is_forgotten_for_one_more() {
+    fn pending_request_limit_evicts_oldest() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("session.json");
         SessionFile::create(&path, &must_secret(500)).expect("writes");
@@ -528,7 +528,7 @@ mod tests {
     }
 
     #[test]
-    fn a_journal_brings_back_what_was_sent_after_a_crash_and_no_number_twice() {
+    fn journal_restores_sent_requests_after_crash() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("session.json");
         SessionFile::create(&path, &must_secret(50)).expect("writes");
@@ -560,7 +560,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_are_taken_once_and_stay_taken_after_a_crash() {
+    fn sequence_numbers_stay_taken_after_crash() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("session.json");
         let secret = must_secret(5);
@@ -582,7 +582,7 @@ mod tests {
     }
 
     #[test]
-    fn a_session_keeps_its_key_until_enough_nodes_or_the_log_say_that_it_is_closed() {
+    fn session_key_is_kept_until_close_is_confirmed() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("session.json");
         let answer = |index, state| {

@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_date_is_read_as_people_and_spreadsheets_write_it() {
+    fn dates_parse_in_common_formats() {
         for text in [
             "1985-04-01",
             "1985/4/1",

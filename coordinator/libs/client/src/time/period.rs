@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn days_and_months_are_those_of_japan_and_an_end_includes_them() {
+    fn periods_use_japan_time_with_inclusive_end() {
         for (text, start, end) in [
             ("today", "2026-01-01 00:00:00", "2026-01-02 00:00:00"),
             ("Yesterday", "2025-12-31 00:00:00", "2026-01-01 00:00:00"),
@@ -164,7 +164,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn a_time_is_read_as_it_is_shown_and_no_text_panics(seconds in 0..200_000_000_000_u64, text in "[0-9T:/ +Z-]{0,24}") {
+        fn displayed_time_parses_back(seconds in 0..200_000_000_000_u64, text in "[0-9T:/ +Z-]{0,24}") {
             let at = UnixMillis(seconds * 1000);
             assert_eq!(parse_start(&japan_time(at), NOW), Ok(at));
             assert!(parse_start(&text, NOW).ok() <= parse_end(&text, NOW).ok());

@@ -116,7 +116,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_leads_opens_refreshes_of_what_is_due_until_nothing_is_and_the_others_count() {
+    fn due_refreshes_continue_across_leader_change() {
         let mut cluster = Cluster::new(7);
         cluster.run_until(1, CeremonyStep::Done);
         let mut queues = [1, 2].map(|number| DueRefreshes::new(identity(number)));

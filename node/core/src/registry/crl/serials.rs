@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_of_any_size_has_its_serials_and_no_other_and_a_small_change_writes_little() {
+    fn small_change_to_any_list_writes_little() {
         let series = Sha256::new([7; 32]);
         for indexed in [false, true] {
             let mut store = MemoryStore::default();

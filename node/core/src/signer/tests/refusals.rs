@@ -138,7 +138,7 @@ fn of_a_ca_with_several_lists_those_count_that_cover_the_certificate() {
 }
 
 #[test]
-fn nothing_is_signed_once_an_intermediate_ca_of_card_or_certificate_is_revoked() {
+fn revoked_intermediate_ca_blocks_signing() {
     let (of_certificate, of_card, other) = (CERTIFICATE_ISSUER, SpkiHash::new([0x16; 32]), SpkiHash::new([0x17; 32]));
     for (revoked, expected) in
         [(other, None), (of_certificate, Some(Refusal::CertificateRevoked)), (of_card, Some(Refusal::CardRevoked))]
@@ -173,7 +173,7 @@ fn a_request_is_signed_by_its_sessions_key() {
 }
 
 #[test]
-fn requests_that_were_signed_together_get_their_shares_and_no_other_request_does() {
+fn batch_signature_covers_only_its_requests() {
     let mut fixture = Fixture::new();
     let requests: Vec<_> = (1..=3).map(|seq| fixture.request(|request| request.seq = seq).request).collect();
     let key = fixture.session_key.clone();
@@ -197,7 +197,7 @@ fn the_sessions_at_an_ended_facility_sign_nothing() {
 }
 
 #[test]
-fn a_session_signs_while_it_is_open_and_within_its_times() {
+fn session_signs_only_while_valid() {
     assert_refused(verdict(|fixture, _| fixture.put_session(|record| record.closed = true)), Refusal::SessionClosed);
     let ends = |end: UnixMillis| verdict(|fixture, _| fixture.put_session(|record| record.statement.not_after = end));
     assert_eq!(ends(NOW), Ok(()));
@@ -217,7 +217,7 @@ fn a_request_has_a_number_that_its_session_allows() {
 }
 
 #[test]
-fn a_signing_time_is_in_whole_seconds_and_near() {
+fn signing_time_must_be_whole_seconds_near_now() {
     assert_refused(with_request(|request| request.signing_time = NOW.plus(1)), Refusal::SigningTimeFraction);
     for near in [NOW.plus(SKEW), NOW.minus(SKEW)] {
         assert_eq!(with_request(|request| request.signing_time = near), Ok(()));
@@ -256,7 +256,7 @@ fn only_an_active_credential_signs_documents() {
 }
 
 #[test]
-fn the_certificate_is_the_credentials_and_valid_now() {
+fn certificate_must_be_valid_for_credential() {
     assert_refused(
         verdict(|_, item| {
             let SignWork::Document { certificate, .. } = &mut item.work else { panic!("a document") };
@@ -276,7 +276,7 @@ fn the_certificate_is_the_credentials_and_valid_now() {
 }
 
 #[test]
-fn physicians_and_dentists_prescribe_and_pharmacists_dispense() {
+fn role_determines_allowed_document_kind() {
     let with = |kind: DocumentKind, roles: &'static [&'static str]| {
         verdict(|fixture, item| {
             fixture.put_credential(|record| {
@@ -313,7 +313,7 @@ fn a_node_signs_with_a_share_of_the_current_epoch_only() {
 }
 
 #[test]
-fn during_a_refresh_the_holders_of_either_epoch_sign_in_it_and_in_no_other() {
+fn nodes_sign_only_in_their_epochs_during_refresh() {
     let during = |epoch: u32, previous: &'static [u8]| {
         verdict(move |fixture, item| {
             let holders = holdings(previous);
@@ -406,7 +406,7 @@ fn a_node_whose_clock_is_behind_the_log_signs_nothing() {
 }
 
 #[test]
-fn a_csr_is_signed_at_any_time_while_the_key_lives_and_under_the_name_that_the_coordinator_saw() {
+fn csr_needs_live_key_at_expected_version() {
     let csr = |state: CredentialState, seen: u64| {
         verdict(|fixture, item| {
             fixture.put_credential(|record| (record.state, record.version) = (state, ObjectVersion(4)));

@@ -87,7 +87,7 @@ fn another_coordinators_nonce_makes_no_share() {
 }
 
 #[test]
-fn changed_commitments_of_a_node_are_refused_and_use_its_nonce_up() {
+fn altered_commitments_are_refused_consuming_nonce() {
     let mut fixture = Fixture::new();
     let good = fixture.good_item();
     let mut changed = good.clone();
@@ -218,7 +218,7 @@ fn the_audit_event_names_what_will_be_signed() {
 }
 
 #[test]
-fn a_stop_does_not_wait_for_a_share_that_is_being_made_and_that_share_does_not_leave() {
+fn stop_withholds_share_in_progress() {
     let mut fixture = Fixture::new();
     let [first, second] = [fixture.good_item(), fixture.good_item()];
     let (gate, holds) = (&Gate::new(BootId::new([1; BootId::LEN])), &Holds::new(Vec::new(), 0, MONOTONIC));

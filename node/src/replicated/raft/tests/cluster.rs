@@ -29,7 +29,7 @@ async fn a_command_proposed_at_any_node_is_applied_at_every_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn when_the_leader_dies_another_takes_over_and_the_first_catches_up_after_its_restart() {
+async fn dead_leader_is_replaced_then_catches_up() {
     let mut cluster = Cluster::start(|_| {}).await;
     let old = cluster.leader().await;
     cluster.must_propose(cluster.follower_of(old), b"before").await;
@@ -117,7 +117,7 @@ async fn a_node_that_was_away_too_long_or_lost_its_disk_is_sent_a_snapshot() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_that_lost_what_it_had_acknowledged_is_sent_it_again_and_the_leader_leads_on() {
+async fn follower_regains_lost_entries_without_election() {
     let mut cluster = Cluster::start(keep_leader).await;
     let leader = cluster.leader().await;
     let follower = cluster.follower_of(leader);
@@ -136,7 +136,7 @@ async fn a_follower_that_lost_what_it_had_acknowledged_is_sent_it_again_and_the_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn entries_that_followers_refuse_reach_no_log_but_the_leaders_and_another_leader_goes_on() {
+async fn entries_refused_by_followers_do_not_replicate() {
     let mut cluster = Cluster::start(keep_leader).await;
     let bad = cluster.leader().await;
     cluster.must_propose(bad, b"good").await;
@@ -155,7 +155,7 @@ async fn entries_that_followers_refuse_reach_no_log_but_the_leaders_and_another_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_command_that_the_leader_does_not_admit_is_refused_with_its_reason_wherever_it_was_proposed() {
+async fn leader_refusal_reaches_any_proposer() {
     let cluster = Cluster::start(|_| {}).await;
     let leader = cluster.leader().await;
     for at in [leader, cluster.follower_of(leader)] {
@@ -168,7 +168,7 @@ async fn a_command_that_the_leader_does_not_admit_is_refused_with_its_reason_whe
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_does_not_log_a_command_is_replaced_though_it_lives_and_its_successor_logs_it() {
+async fn leader_withholding_command_is_replaced() {
     let cluster = Cluster::start(|_| {}).await;
     let censor = cluster.leader().await;
     let follower = cluster.follower_of(censor);
@@ -215,7 +215,7 @@ async fn a_leader_that_removes_itself_leaves_the_next_step_to_its_successor() {
 const TRIES: usize = 5;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn a_command_whose_leader_is_replaced_before_it_answers_is_carried_out_at_once_by_its_successor_which_says_so() {
+async fn pending_command_is_completed_by_next_leader() {
     let cluster = Cluster::start(|_| {}).await;
     assert!(!cluster.must_propose(node(1), b"before").await.after_unknown);
     for attempt in 1..=TRIES {

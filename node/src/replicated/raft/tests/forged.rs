@@ -116,7 +116,7 @@ async fn a_member_cannot_run_away_with_the_term_by_its_answers() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_forged_snapshot_is_refused_and_stops_nobody() {
+async fn forged_snapshot_is_refused_without_stopping_nodes() {
     let cluster = Cluster::start(keep_leader).await;
     cluster.must_propose(node(1), b"command").await;
     cluster.must_agree_on(1).await;

@@ -41,12 +41,12 @@ impl StoreBuilder<TypeConfig, RaftLog, StateMachine<Ledger>, TempDir> for Builde
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_log_store_and_the_adapter_pass_the_suite_of_openraft() {
+async fn log_store_with_adapter_passes_openraft_suite() {
     Suite::<TypeConfig, RaftLog, StateMachine<Ledger>, Builder, TempDir>::test_all(Builder).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_reopened_log_has_the_vote_the_entries_and_the_positions() {
+async fn reopened_log_keeps_persisted_state() {
     use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
     let dir = TempDir::new().unwrap();
     let vote = openraft::Vote::new_committed(3, 2);

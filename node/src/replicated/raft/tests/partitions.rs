@@ -27,7 +27,7 @@ async fn must_follow_another(cluster: &Cluster, old: NodeId, nodes: &[NodeId]) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_that_reaches_one_node_is_replaced_by_the_majority_around_that_node() {
+async fn leader_reaching_one_node_is_replaced() {
     // Whether the two that the one sees also see each other: if not, only the one in the middle can win.
     for is_star in [true, false] {
         let (cluster, [old, middle, one, other, alone]) = start_five(|_| {}).await;
@@ -51,7 +51,7 @@ async fn a_leader_that_reaches_one_node_is_replaced_by_the_majority_around_that_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_whose_messages_arrive_and_that_hears_nobody_is_replaced_and_so_is_one_that_only_hears() {
+async fn leader_with_one_way_links_is_replaced() {
     for is_heard in [true, false] {
         let (cluster, [old, others @ ..]) = start_five(|_| {}).await;
         for other in others {
@@ -67,7 +67,7 @@ async fn a_leader_whose_messages_arrive_and_that_hears_nobody_is_replaced_and_so
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_follower_that_reaches_nobody_but_the_leader_follows_and_proposes_and_costs_no_election() {
+async fn follower_reaching_only_leader_causes_no_election() {
     let (cluster, [leader, follower, others @ ..]) = start_five(keep_leader).await;
     let term = cluster.status(leader).term;
     for other in others {
@@ -83,7 +83,7 @@ async fn a_follower_that_reaches_nobody_but_the_leader_follows_and_proposes_and_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn where_no_majority_is_left_nobody_says_that_anybody_leads_until_it_is_back() {
+async fn no_leader_is_reported_without_majority() {
     let (cluster, [old, follower, one, other, alone]) = start_five(|_| {}).await;
     cluster.lines.leave_only(&[(old, follower), (one, other)]);
     cluster.eventually("nobody leads", || cluster.statuses().all(|status| status.leader.is_none())).await;

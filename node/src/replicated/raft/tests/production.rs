@@ -80,7 +80,7 @@ impl StoreBuilder<TypeConfig, RaftLog, StateMachine<NodeState>, TempDir> for Fou
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_applied_and_not_recorded_when_the_power_failed_is_recorded_once_at_the_next_start() {
+async fn unrecorded_entries_are_recorded_once_after_power_loss() {
     let (founded, directory) = (Founded::new(), TempDir::new().unwrap());
     let entry = |index| EntryBytes {
         index,
@@ -114,7 +114,7 @@ async fn what_was_applied_and_not_recorded_when_the_power_failed_is_recorded_onc
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_login_that_was_applied_and_not_recorded_when_the_power_failed_keeps_its_record() {
+async fn login_record_survives_power_loss() {
     let (mut world, [holder, _]) = World::ready();
     let session = world.must_open(holder.credential, &holder.card);
     let (founded, directory) = (Founded { genesis: Arc::new(world.genesis.clone()) }, TempDir::new().unwrap());
@@ -138,6 +138,6 @@ async fn a_login_that_was_applied_and_not_recorded_when_the_power_failed_keeps_i
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_log_store_and_the_registry_of_a_node_pass_the_suite_of_openraft() {
+async fn production_storage_passes_openraft_suite() {
     Suite::<TypeConfig, RaftLog, StateMachine<NodeState>, Founded, TempDir>::test_all(Founded::new()).await.unwrap();
 }

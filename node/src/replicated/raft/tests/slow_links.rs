@@ -14,7 +14,7 @@ use super::harness::{Cluster, keep_leader};
 use crate::replicated::raft::network::Network;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_round_trip_longer_than_the_heartbeat_costs_no_leader_and_a_repeated_large_command_is_logged_once() {
+async fn round_trip_longer_than_heartbeat_keeps_leader() {
     let cluster = Cluster::start(keep_leader).await;
     let leader = cluster.leader().await;
     let term = cluster.status(leader).term;

@@ -111,7 +111,7 @@ fn a_persons_page_warns_while_the_certificate_has_her_former_name() {
 }
 
 #[test]
-fn a_trail_shows_officers_and_refused_logins_in_japanese() {
+fn trail_is_shown_in_japanese() {
     let mut found = events(3);
     for (row, kind) in found.rows.iter_mut().zip(["credential-suspended", "stop-held", "call-refused"]) {
         (row.kind, row.refusal) = (kind.to_owned(), None);
@@ -128,7 +128,7 @@ fn a_trail_shows_officers_and_refused_logins_in_japanese() {
 }
 
 #[test]
-fn a_persons_page_links_her_open_orders_and_similar_holders_and_names_its_gaps() {
+fn page_links_open_orders_with_similar_holders() {
     let mut person = holder_of(2);
     person.related.gaps.push(text!("履歴を読めません", "no history"));
     let text = holder::view(&page(Language::Japanese, ""), &person).0;

@@ -154,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_compromise_counts_for_every_certificate_of_its_key_and_for_no_other() {
+    fn compromise_covers_exactly_certificates_of_its_key() {
         let ca = Ca::new(AnchorKind::HpkiSigning, "CA");
         let subject = SubjectFields::new("JP", None, "Hanako Iryo", "1").expect("a subject");
         let certificates = [(1, 1), (2, 1), (3, 2)].map(|(serial, key)| {

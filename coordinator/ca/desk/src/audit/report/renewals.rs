@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_receipt_counts_for_its_own_key_and_that_of_the_credential_for_all() {
+    fn key_receipt_counts_only_for_its_key() {
         let cluster = ClusterRecord::founded(&Officers::default().found(|_| {}));
         let [credential, second] = [1, 2].map(|byte| CredentialId::new([byte; 16]));
         let mut switches = [credential, second].map(|handle| Switch {

@@ -59,7 +59,7 @@ fn the_certificate_is_found_under_any_extension_as_in_a_directory() {
 }
 
 #[test]
-fn another_key_is_left_out_and_its_certificate_is_used() {
+fn neighbouring_file_supplies_certificate_not_other_key() {
     let desk = desk_with_key();
     desk.put("dr-0.crt", CA.der.as_slice());
     desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[1].pkcs8) + &pem("CERTIFICATE", &KEYS[0].certificate));
@@ -70,7 +70,7 @@ fn another_key_is_left_out_and_its_certificate_is_used() {
 }
 
 #[test]
-fn a_copy_is_reported_when_the_order_is_written_and_when_it_is_submitted() {
+fn key_copy_is_reported_at_each_step() {
     let desk = desk_with_key();
     // As on FAT, where both names open the same file.
     std::fs::hard_link(desk.path("dr-0.key"), desk.path("DR-0.KEY")).expect("links");
@@ -111,7 +111,7 @@ fn damage_is_a_fault_only_if_it_may_hide_the_certificate() {
 }
 
 #[test]
-fn a_csr_or_an_encrypted_file_neither_stops_the_import_nor_asks_for_a_passphrase() {
+fn neighbouring_csr_or_encrypted_file_is_ignored() {
     let desk = desk_with_key();
     desk.put("dr-0.pem", pem("CERTIFICATE REQUEST", b"request"));
     desk.put("dr-0.p12", KEPT[0].0);

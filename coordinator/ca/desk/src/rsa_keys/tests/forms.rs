@@ -84,7 +84,7 @@ fn what_is_no_key_to_import_is_refused_by_its_name() {
 }
 
 #[test]
-fn a_key_that_others_can_read_is_refused_and_a_certificate_is_not() {
+fn world_readable_key_is_refused_unlike_certificate() {
     let (desk, key) = (Desk::new(), &KEYS[0]);
     let (secret, certificate) = (desk.put("dr-0.key", &key.pkcs8), desk.put("dr-0.crt", &key.certificate));
     let permit = |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode)).expect("changes the mode");

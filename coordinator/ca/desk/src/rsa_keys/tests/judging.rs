@@ -8,7 +8,7 @@ use super::*;
 use crate::credential::check_certificate;
 
 #[test]
-fn the_certificate_in_force_is_taken_and_every_fault_of_another_is_named() {
+fn certificate_in_force_is_chosen_over_faulty_ones() {
     let (desk, start) = (Desk::new(), now().minus(100 * DAY));
     let [ca, foreign] = ["Pinned", "Foreign"].map(|name| Ca::at(AnchorKind::HpkiSigning, name, start));
     let anchors = [TrustAnchor::from_entry(&ca.anchor()).expect("an anchor")];

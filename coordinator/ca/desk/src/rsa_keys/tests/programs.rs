@@ -194,7 +194,7 @@ fn containers_of_java_are_read() {
 
 #[test]
 #[ignore = "needs openssl"]
-fn a_passphrase_in_shift_jis_and_certificates_in_pkcs7_are_read() {
+fn shift_jis_passphrase_with_pkcs7_certificates() {
     let key = &KEYS[0];
     let desk = prepared(key);
     desk.put(".typed", encoding_rs::SHIFT_JIS.encode("秘密の鍵").0);
@@ -214,7 +214,7 @@ fn a_passphrase_in_shift_jis_and_certificates_in_pkcs7_are_read() {
 
 #[test]
 #[ignore = "needs openssl"]
-fn keys_as_nss_writes_them_and_without_a_password_are_read() {
+fn nss_or_passwordless_keys_are_read() {
     let key = &KEYS[0];
     let desk = prepared(key);
     // Its password is absent, which is not the same as empty. Today's tools write that only with 600,000 rounds.

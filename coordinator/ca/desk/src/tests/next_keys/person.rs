@@ -14,7 +14,7 @@ impl Office {
 }
 
 #[tokio::test]
-async fn her_own_open_orders_are_shown_and_unread_parts_are_named() {
+async fn person_view_shows_own_open_orders_with_gaps() {
     let office = Office::open();
     office.post(next_keys(&[1, 2], None)).await;
     office.coordinator.script.lock().has_directory = false;

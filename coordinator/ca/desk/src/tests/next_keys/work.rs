@@ -48,7 +48,7 @@ async fn a_change_of_key_is_one_row_that_passes_from_hand_to_hand() {
 }
 
 #[tokio::test]
-async fn a_leak_leads_to_a_next_key_and_at_once_to_a_revocation_for_key_compromise() {
+async fn leak_calls_for_next_key_with_immediate_revocation() {
     let mut office = Office::open();
     let holders = Holders::Named(vec!["dr-1".parse().expect("a holder")]);
     let request = BatchRequest::Suspend { holders, reason: Some("leak: a stolen laptop".parse().expect("a note")) };
@@ -120,7 +120,7 @@ async fn one_topic_is_read_on_from_a_place() {
 }
 
 #[tokio::test]
-async fn sites_that_sign_no_list_leave_a_gap_and_the_approvals() {
+async fn unsigned_site_list_leaves_gap_but_keeps_approvals() {
     let office = Office::open();
     office.post(next_keys(&[1], None)).await;
     office.coordinator.script.lock().facts = Facts::OfRosterOnly;

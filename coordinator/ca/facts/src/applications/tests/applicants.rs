@@ -19,7 +19,7 @@ impl Model {
 }
 
 #[test]
-fn the_verified_spelling_is_recorded_and_not_the_typed_one() {
+fn verified_spelling_overrides_typed_one() {
     let mut model = Model::new(0, None);
     for (typed, certified, registered, expected) in [
         ("高橋 花子", "高橋花子", Some("高橋花子"), "高橋 花子"),
@@ -64,7 +64,7 @@ fn an_application_with_a_suspended_card_is_refused_or_stopped() {
 }
 
 #[test]
-fn an_accepted_application_gives_way_to_another_card_only_once_its_own_is_lost() {
+fn accepted_application_yields_only_after_card_loss() {
     let losses: [fn(&mut Model); 3] = [
         |model| {
             model.world.must_order(OrderCommand::SuspendBinding { credential: ID, card: model.card.hash() });

@@ -68,7 +68,7 @@ impl Model {
 }
 
 #[test]
-fn a_renewal_binds_the_card_first_and_then_switches_to_a_next_key() {
+fn renewal_binds_card_before_key_switch() {
     let mut model = Model::renewing();
     assert!(model.can_log_in());
     assert_eq!((model.dossier.status.stage, model.dossier.status.outlook), (Stage::Key, Some(Outlook::Now)));
@@ -98,7 +98,7 @@ fn a_renewal_binds_the_card_first_and_then_switches_to_a_next_key() {
 }
 
 #[test]
-fn near_the_end_the_present_key_is_certified_again_even_if_the_next_one_comes() {
+fn present_key_is_recertified_near_expiry() {
     let mut model = Model::renewing();
     assert_eq!(model.key_at(model.before_end(15)), RenewedKey::Next);
     assert_eq!(model.key_at(model.before_end(13)), RenewedKey::PresentNearEnd);
@@ -197,7 +197,7 @@ fn a_next_key_that_ends_after_its_certificate_gives_way_to_the_present_key() {
 }
 
 #[test]
-fn a_handover_waits_for_the_crl_and_works_once() {
+fn handover_works_once_after_crl() {
     let mut model = Model::with_code(1);
     let again = model.dossier.clone();
     model.take(Step::Accept);
@@ -214,7 +214,7 @@ fn a_handover_waits_for_the_crl_and_works_once() {
 }
 
 #[test]
-fn a_wrong_code_and_the_handover_of_a_lost_card_are_refused() {
+fn handover_with_wrong_code_or_lost_card_is_refused() {
     let mut wrong = Model::with_code(2);
     wrong.check();
     assert_eq!(wrong.dossier.failed_check(), Some(Reason::HandoverUnknown));

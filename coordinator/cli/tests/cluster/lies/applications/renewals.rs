@@ -55,7 +55,7 @@ fn fill_in(office: &Office, holder: &Holder) -> anyhow::Result<Application> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_handover_needs_the_sites_word_and_the_holders_name_at_each_operator() -> anyhow::Result<()> {
+async fn each_operator_verifies_handover_with_sites() -> anyhow::Result<()> {
     let office = Office::open().await?;
     let cluster = &office.run.cluster;
     let issuer = &office.files.issuer;

@@ -274,7 +274,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_review_shows_the_facts_as_they_will_be_sent_and_no_secret() {
+    fn review_shows_submitted_facts_without_secrets() {
         let typed = serde_json::json!({
             "name": "<b>花子", "latin_name": "Ｈａｎａｋｏ", "licence": "dentist", "number": "第０１２号",
             "registered": "H22.4.20", "code": "SECRET", "pin": "SECRET", "password": "SECRET",

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_depends_on_the_name_and_the_agent_and_outlives_a_restart() {
+    fn id_is_stable_per_name_per_agent() {
         let [own, other] = [(); 2].map(|()| tempfile::tempdir().expect("a temporary directory"));
         let id = |state: &Path, file: &str| FileIds::open(state).expect("a key").of(Path::new(file), |_| false);
         let first = id(own.path(), "req/kanja-20000101.csv").expect("an id");

@@ -181,7 +181,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_that_is_written_slowly_is_signed_when_it_is_whole_and_once() {
+    fn slowly_written_file_is_signed_once_when_complete() {
         let (path, start) = (PathBuf::from("visit.csv"), Instant::now());
         let at = |millis| start + Duration::from_millis(millis);
         let mut requests = Requests::default();

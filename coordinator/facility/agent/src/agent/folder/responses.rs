@@ -188,7 +188,7 @@ mod tests {
 
     #[cfg(target_os = "linux")]
     #[test]
-    fn answers_have_the_bytes_of_their_names_and_the_rights_of_a_shared_folder() {
+    fn responses_keep_name_bytes_with_group_permissions() {
         use std::os::unix::ffi::OsStrExt as _;
         use std::os::unix::fs::PermissionsExt as _;
 

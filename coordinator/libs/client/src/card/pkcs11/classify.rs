@@ -135,7 +135,7 @@ mod tests {
     };
 
     #[test]
-    fn a_locked_card_is_reported_as_locked_by_value_and_by_flag() {
+    fn locked_card_is_detected_by_value_or_flag() {
         let after_last_try = TokenFlags { locked: true, ..PLAIN };
         for (value, flags) in
             [(RvError::PinLocked, PLAIN), (RvError::PinLocked, after_last_try), (RvError::PinIncorrect, after_last_try)]

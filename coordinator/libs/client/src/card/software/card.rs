@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn a_process_that_dies_between_the_count_and_the_check_has_spent_its_try() {
+    fn crash_before_pin_check_spends_try() {
         let directory = tempfile::tempdir().expect("temporary directory");
         let card = must_create(directory.path());
         for left in [2, 1] {

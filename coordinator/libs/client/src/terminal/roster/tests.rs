@@ -169,7 +169,7 @@ async fn a_terminal_takes_only_a_chain_that_t_nodes_sign_for_its_nonce() {
 }
 
 #[tokio::test]
-async fn a_terminal_names_a_forged_order_and_an_older_coordinator() {
+async fn forged_order_or_old_coordinator_is_reported() {
     let mut served = Served::founded(true).with_ca(2).with_ca(3);
     served.orders[1].consents.pop();
     must_refuse(&served.terminal(None), served.coordinator(), "(number 2)").await;
@@ -187,7 +187,7 @@ async fn an_unchanged_chain_needs_only_its_head() {
 }
 
 #[tokio::test]
-async fn a_chain_that_cannot_be_stored_survives_a_reload_and_is_stored_later() {
+async fn unsaved_chain_survives_reload_until_stored() {
     let directory = tempfile::tempdir().expect("a directory");
     let state = directory.path().join("state");
     fs::write(&state, "a file in the way").expect("writes");

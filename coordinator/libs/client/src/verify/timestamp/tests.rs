@@ -226,7 +226,7 @@ fn a_well_signed_token_outside_the_profile_is_refused_with_its_cause() {
 }
 
 #[test]
-fn a_tokens_certificate_needs_timestamping_as_its_sole_and_critical_usage() {
+fn tsa_certificate_needs_sole_critical_timestamping_usage() {
     let others = [
         signer(|params| params.custom_extensions.clear()),
         signer(|params| params.custom_extensions = usage(&[ID_KP_TIME_STAMPING], false)),

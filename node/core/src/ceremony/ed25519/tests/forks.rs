@@ -26,7 +26,7 @@ fn other_round1(command: &mut Command) {
 }
 
 #[test]
-fn two_versions_of_a_helpers_commitments_make_nobody_publish_or_use_a_scalar() {
+fn equivocating_helper_causes_no_scalar_release() {
     for deceives_receiver in [true, false] {
         let mut cluster = helped_by_node_3(1);
         let helper = open(&cluster, 1).1.helpers.into_iter().find(|helper| *helper != node(3)).unwrap();

@@ -107,7 +107,7 @@ fn must_finish(cluster: &mut Cluster, packets: &[ImportPacket]) {
 }
 
 #[test]
-fn a_key_that_existed_before_signs_with_shares_under_the_public_key_that_it_had() {
+fn imported_key_signs_under_original_public_key() {
     let (mut cluster, packets) = ordered(200);
     assert_eq!(cluster.credential(1, CREDENTIAL).state, CredentialState::Generating);
     must_finish(&mut cluster, &packets);
@@ -125,7 +125,7 @@ fn a_key_that_existed_before_signs_with_shares_under_the_public_key_that_it_had(
 }
 
 #[test]
-fn an_imported_key_is_refreshed_and_repaired_like_any_other_and_says_imported_ever_after() {
+fn imported_key_keeps_origin_through_refresh_or_repair() {
     let (mut cluster, packets) = ordered(201);
     give_all(&mut cluster, &packets);
     run_until(&mut cluster, ImportStep::Done);
@@ -144,7 +144,7 @@ fn an_imported_key_is_refreshed_and_repaired_like_any_other_and_says_imported_ev
 }
 
 #[test]
-fn nothing_is_in_use_before_all_have_their_share_and_without_one_of_them_it_comes_to_nothing() {
+fn import_needs_every_node_to_store_its_share() {
     let (mut cluster, packets) = ordered(202);
     give_all(&mut cluster, &packets[..4]);
     let deadline = record(&cluster, 1).deadline;
@@ -210,7 +210,7 @@ fn crashed(arrow: Arrow) -> (Cluster, Vec<ImportPacket>) {
 }
 
 #[test]
-fn a_crash_at_each_arrow_leaves_the_new_state_when_the_packets_are_brought_again() {
+fn crash_at_any_step_completes_with_resent_packets() {
     for arrow in ARROWS {
         let (mut cluster, packets) = crashed(arrow);
         assert_eq!(record(&cluster, 1).confirmed.contains(&node(3)), arrow == Arrow::Confirmed, "{arrow:?}");
@@ -219,7 +219,7 @@ fn a_crash_at_each_arrow_leaves_the_new_state_when_the_packets_are_brought_again
 }
 
 #[test]
-fn a_crash_at_each_arrow_leaves_the_old_state_when_the_packets_never_come_again() {
+fn crash_at_any_step_rolls_back_without_packets() {
     for arrow in ARROWS {
         let (mut cluster, _) = crashed(arrow);
         run_until(&mut cluster, ImportStep::Failed);
@@ -243,7 +243,7 @@ fn a_leader_that_loses_the_confirmation_is_asked_again() {
 }
 
 #[test]
-fn a_packet_that_is_not_the_one_ordered_for_the_node_is_refused_and_changes_nothing() {
+fn packet_not_matching_order_is_refused() {
     let (mut cluster, packets) = ordered(206);
     let mut changed = packets[0].clone();
     changed.sealed.0[100] ^= 1;
@@ -273,7 +273,7 @@ fn a_packet_that_is_not_the_one_ordered_for_the_node_is_refused_and_changes_noth
 }
 
 #[test]
-fn a_packet_as_ordered_that_holds_no_share_of_the_commitment_ends_the_import_at_once() {
+fn share_not_matching_commitment_aborts_import() {
     let good = |cluster: &Cluster| {
         let (import, packets) = made(cluster, ORDER);
         let record = cluster.sites[&node(2)].store.cluster().unwrap();
@@ -336,7 +336,7 @@ fn a_packet_as_ordered_that_holds_no_share_of_the_commitment_ends_the_import_at_
 }
 
 #[test]
-fn a_site_that_lost_its_disk_after_it_confirmed_makes_the_import_come_to_nothing() {
+fn disk_loss_after_confirmation_aborts_import() {
     let (mut cluster, packets) = ordered(209);
     give_all(&mut cluster, &packets[..1]);
     cluster.run_while(|cluster| record(cluster, 1).confirmed.is_empty());

@@ -27,7 +27,7 @@ fn five_nodes_end_with_shares_of_one_key_that_three_of_them_sign_with() {
 }
 
 #[test]
-fn late_repeated_and_reordered_messages_do_no_harm() {
+fn unreliable_message_delivery_is_harmless() {
     for seed in 10..16 {
         let mut cluster = Cluster::new(seed);
         cluster.rough = true;
@@ -38,7 +38,7 @@ fn late_repeated_and_reordered_messages_do_no_harm() {
 }
 
 #[test]
-fn a_lie_in_round_2_is_proved_and_its_author_left_out() {
+fn cheater_in_round_2_is_excluded() {
     let mut cluster = Cluster::new(2);
     cluster.mischief = Box::new(node_2_lies_to_node_3);
     cluster.run_until(2, CeremonyStep::Done);
@@ -98,7 +98,7 @@ fn a_fast_clock_costs_nobody_its_place() {
 }
 
 #[test]
-fn a_bad_package_in_round_1_is_found_and_its_author_left_out() {
+fn bad_round_1_package_excludes_sender() {
     let (other_degree, other_proof) = (round1_package(2, 2, 5), round1_package(4, 3, 6));
     for bad in [Vec::new(), vec![0; 200], other_degree, other_proof] {
         let mut cluster = Cluster::new(3);

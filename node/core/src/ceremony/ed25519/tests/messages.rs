@@ -33,7 +33,7 @@ fn resigned(number: u8, message: &NodeSigned<Round2>, change: impl FnOnce(&mut R
 }
 
 #[test]
-fn a_message_is_taken_once_and_again() {
+fn duplicate_message_is_accepted() {
     let (mut cluster, message, terms) = must_round2(1);
     assert_eq!(reply(&mut cluster, node(1), message.clone(), terms), CeremonyReply::Taken);
     assert_eq!(reply(&mut cluster, node(1), message, terms), CeremonyReply::Taken);

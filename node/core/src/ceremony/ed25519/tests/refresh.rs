@@ -36,7 +36,7 @@ fn keep_receipts_back(cluster: &mut Cluster, numbers: &[u8]) {
 }
 
 #[test]
-fn a_refresh_makes_new_shares_of_the_same_key_and_both_epochs_sign_until_all_have_them() {
+fn both_epochs_sign_until_refresh_completes() {
     let mut cluster = refreshing(100);
     let before = cluster.credential(1, CREDENTIALS[0]);
     keep_receipts_back(&mut cluster, &[5]);
@@ -80,7 +80,7 @@ fn the_old_epoch_ends_though_the_participant_whose_turn_it_is_says_nothing() {
 }
 
 #[test]
-fn the_old_epoch_stays_while_fewer_than_t_stores_are_known_to_have_the_new_one() {
+fn old_epoch_stays_until_t_stores_have_new_one() {
     let mut cluster = refreshing(108);
     keep_receipts_back(&mut cluster, &[4, 5]);
     run_until(&mut cluster, CeremonyStep::Switch);
@@ -102,7 +102,7 @@ fn the_old_epoch_stays_while_fewer_than_t_stores_are_known_to_have_the_new_one()
 }
 
 #[test]
-fn a_stolen_share_of_an_old_epoch_and_t_minus_1_new_ones_cannot_sign() {
+fn old_share_cannot_sign_with_new_shares() {
     let mut cluster = refreshing(101);
     run_until(&mut cluster, CeremonyStep::Done);
     for credential in CREDENTIALS {
@@ -115,7 +115,7 @@ fn a_stolen_share_of_an_old_epoch_and_t_minus_1_new_ones_cannot_sign() {
 }
 
 #[test]
-fn a_package_of_another_threshold_names_its_sender_and_a_refresh_goes_on_without_it() {
+fn package_with_wrong_threshold_excludes_sender() {
     let (_, other_degree) = refresh_dkg_part1(identifier(node(2)), 5, 2, ChaCha20Rng::seed_from_u64(5)).unwrap();
     let with_constant = round1_package(2, 3, 5);
     for bad in [other_degree.serialize().unwrap(), with_constant, Vec::new()] {
@@ -129,7 +129,7 @@ fn a_package_of_another_threshold_names_its_sender_and_a_refresh_goes_on_without
 }
 
 #[test]
-fn a_lie_in_round_2_of_a_refresh_is_found_and_its_author_left_out() {
+fn cheater_in_round_2_is_excluded() {
     let mut cluster = refreshing(103);
     cluster.mischief = Box::new(node_2_lies_to_node_3);
     run_until(&mut cluster, CeremonyStep::Done);
@@ -141,7 +141,7 @@ fn a_lie_in_round_2_of_a_refresh_is_found_and_its_author_left_out() {
 }
 
 #[test]
-fn a_holder_that_is_away_is_left_out_and_repaired_into_the_new_epoch() {
+fn absent_node_is_repaired_into_new_epoch() {
     let mut cluster = refreshing(104);
     cluster.site(4).alive = false;
     run_until(&mut cluster, CeremonyStep::Done);
@@ -154,7 +154,7 @@ fn a_holder_that_is_away_is_left_out_and_repaired_into_the_new_epoch() {
 }
 
 #[test]
-fn a_participant_that_stays_away_in_the_switch_is_no_longer_waited_for_after_the_deadline() {
+fn switch_skips_absent_participant_after_deadline() {
     let mut cluster = refreshing(105);
     keep_receipts_back(&mut cluster, &[3]);
     run_until(&mut cluster, CeremonyStep::Switch);

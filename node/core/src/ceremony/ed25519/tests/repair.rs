@@ -115,7 +115,7 @@ fn no_delta_is_used_for_two_recipients_credentials_or_helpers() {
 }
 
 #[test]
-fn late_repeated_and_reordered_messages_do_no_harm() {
+fn unreliable_message_delivery_is_harmless() {
     for seed in 20..26 {
         let mut cluster = with_new_store_of_node_2(seed);
         cluster.rough = true;
@@ -237,7 +237,7 @@ fn resigned(number: u8, message: &RepairScalars, change: impl FnOnce(&mut Repair
 }
 
 #[test]
-fn a_helper_that_lies_to_another_or_to_the_receiver_is_named_and_expelled() {
+fn lying_helper_is_expelled() {
     for (seed, kind) in [(50, RepairPartKind::Delta), (51, RepairPartKind::Sigma)] {
         let mut cluster = with_a_liar(seed, kind);
         cluster.run_while(|cluster| !is_expelled(cluster, 3));
@@ -306,7 +306,7 @@ fn a_helper_that_is_away_or_silent_is_left_out_after_the_deadline() {
 }
 
 #[test]
-fn a_repair_whose_receiver_is_gone_ends_and_frees_its_credentials() {
+fn repair_without_receiver_frees_its_credentials() {
     let mut cluster = repairing_node_2(80);
     cluster.site(2).alive = false;
     cluster.run_while(|cluster| cluster.sites[&node(1)].store.scan_table(table::REPAIR) > 0);
@@ -320,7 +320,7 @@ fn a_repair_whose_receiver_is_gone_ends_and_frees_its_credentials() {
 }
 
 #[test]
-fn only_what_is_missing_is_repaired_and_only_for_the_node_that_lacks_it() {
+fn only_missing_shares_are_repaired() {
     let mut cluster = with_new_store_of_node_2(90);
     let start = |number: u8, credentials: &[CredentialId]| {
         let body = RepairStart { boot: BootId::new([1; 16]), credentials: credentials.to_vec() };
@@ -358,7 +358,7 @@ fn only_what_is_missing_is_repaired_and_only_for_the_node_that_lacks_it() {
 }
 
 #[test]
-fn a_credential_that_fewer_than_t_nodes_hold_or_that_is_over_cannot_be_repaired() {
+fn ended_or_below_threshold_credential_cannot_be_repaired() {
     let mut cluster = with_new_store_of_node_2(91);
     let start = Command::RepairStarted(
         identity(2).sign(RepairStart { boot: BootId::new([1; 16]), credentials: vec![CREDENTIALS[0]] }),
@@ -426,7 +426,7 @@ fn what_is_under_way_does_not_print_its_secrets() {
 }
 
 #[test]
-fn a_confirmation_counts_from_the_receiver_and_after_all_commitments_only() {
+fn only_receiver_confirms_after_all_commitments() {
     let mut cluster = repairing_node_2(94);
     let (ceremony, record) = open(&cluster, 1);
     let confirm =

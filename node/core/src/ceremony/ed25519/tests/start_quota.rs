@@ -12,7 +12,7 @@ fn run_for_nearly_half(cluster: &mut Cluster) {
 }
 
 #[test]
-fn all_wait_for_the_node_that_may_begin_nothing_and_half_of_the_time_later_it_begins_all_the_same() {
+fn node_without_quota_starts_after_half_timeout() {
     let mut cluster = Cluster::new(31);
     cluster.site(3).dkg.allow_starts(0);
     run_for_nearly_half(&mut cluster);

@@ -61,7 +61,7 @@ pub(super) fn replacement(story: &mut Story, number: u8) -> Order {
 }
 
 #[test]
-fn three_signers_cannot_hide_behind_one_liar_and_withheld_answers() {
+fn liar_with_withheld_answers_cannot_hide_signers() {
     let story = Story::new();
     let mut file = absence(&story, &[], |_| {});
     assert_eq!(verdict(&story, &file), ReportVerdict::Absent);
@@ -79,7 +79,7 @@ fn three_signers_cannot_hide_behind_one_liar_and_withheld_answers() {
 }
 
 #[test]
-fn a_site_testifies_only_for_its_own_whole_log_and_for_this_signature() {
+fn testimony_needs_whole_own_log_for_signature() {
     use Presence::{CopyEnds, Damaged, Erased, TooEarly, Unconfirmed, Unread, Unwitnessed};
 
     let story = Story::new();

@@ -157,7 +157,7 @@ async fn judged(auditor: &Auditor, document: &[u8]) -> Verification {
 }
 
 #[tokio::test]
-async fn a_request_under_two_keys_counts_once_and_both_signatures_are_proved_with_their_origins() {
+async fn request_under_two_keys_proves_both_signatures() {
     let (mut site, card) = Site::new();
     let former = site.switch(1);
     let request = site.log_in(&card);
@@ -187,7 +187,7 @@ async fn a_request_under_two_keys_counts_once_and_both_signatures_are_proved_wit
 }
 
 #[tokio::test]
-async fn evidence_leads_through_two_handovers_after_the_logins_of_their_month_are_erased() {
+async fn evidence_spans_two_handovers_after_login_erasure() {
     let (mut site, first) = Site::new();
     let key = site.switch(1);
     let request = site.log_in(&first);

@@ -35,7 +35,7 @@ fn only_a_newer_format_is_unsupported() {
 }
 
 #[test]
-fn records_of_each_version_are_proved_under_the_written_name_and_the_stored_ones() {
+fn each_record_version_is_proved_in_its_format() {
     for (world, version, format, has_consents) in [
         (World::founded(), 6, FORMAT, true),
         (World::unconverted(), 6, FORMAT, true),

@@ -41,7 +41,7 @@ fn verified_with(story: &Story, evidence: &Evidence, trust: &Trust) -> Verificat
 }
 
 #[test]
-fn strict_evidence_needs_the_consents_of_t_sites_and_no_pin() {
+fn strict_evidence_needs_threshold_consents_but_no_pin() {
     for (mut story, earlier) in [(Story::new(), Vec::new()), converted()] {
         let evidence = consented(&mut story, &earlier, &[2, 3, 4]);
         let whole = verified_with(&story, &evidence, &Trust::founded(story.world.genesis.clone()));
@@ -54,7 +54,7 @@ fn strict_evidence_needs_the_consents_of_t_sites_and_no_pin() {
 }
 
 #[test]
-fn a_strict_proof_of_absence_needs_its_consents_and_the_second_name() {
+fn strict_absence_proof_needs_consents_in_strict_format() {
     for (mut story, mut orders) in [(Story::new(), Vec::new()), converted()] {
         let order = replacement(&mut story, 2);
         let consents = story.world.consent(order.clone(), &[1, 3, 4]).consents;
@@ -70,7 +70,7 @@ fn a_strict_proof_of_absence_needs_its_consents_and_the_second_name() {
 }
 
 #[test]
-fn an_older_chain_is_history_and_a_diverging_one_is_refuted() {
+fn older_chain_is_proved_but_diverging_one_refuted() {
     let mut story = Story::new();
     let [later, diverging] = [(); 2].map(|()| consented(&mut story, &[], &[2, 3, 4]));
     let older = Evidence { cluster_orders: Vec::new(), consents: Some(Vec::new()), ..later.clone() };

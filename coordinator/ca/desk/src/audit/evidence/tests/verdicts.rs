@@ -59,7 +59,7 @@ fn one_log_is_enough_also_in_a_file_that_windows_has_saved_again() {
 }
 
 #[test]
-fn evidence_that_lacks_a_part_is_incomplete_and_names_it() {
+fn incomplete_evidence_names_missing_part() {
     let mut story = Story::new();
     let whole = story.evidence();
     let rows: [(Edit<Evidence>, &[&str], &str); 8] = [
@@ -83,7 +83,7 @@ fn evidence_that_lacks_a_part_is_incomplete_and_names_it() {
 }
 
 #[test]
-fn records_that_no_honest_node_accepts_are_refuted_although_they_are_in_a_cosigned_log() {
+fn invalid_records_are_refuted_despite_cosigned_log() {
     let rows: [(Edit<Story>, &str, &str); 21] = [
         (|it| it.installation.approvals.clear(), "signer", "not approved"),
         (|it| it.installation.body.cluster = ClusterId::new([1; 32]), "signer", "another cluster"),
@@ -139,7 +139,7 @@ fn records_that_no_honest_node_accepts_are_refuted_although_they_are_in_a_cosign
 }
 
 #[test]
-fn a_binding_counts_only_for_its_credential_and_kind_of_card_and_before_the_login() {
+fn mismatched_or_late_binding_does_not_count() {
     let mut story = Story::new();
     let mut evidence = story.evidence();
     evidence.logs[0].entries.remove(2);
@@ -201,7 +201,7 @@ fn entries_that_contradict_the_rest_are_refuted() {
 }
 
 #[test]
-fn another_document_or_cluster_and_files_that_are_not_evidence_are_refuted_by_the_check_that_fails() {
+fn foreign_or_malformed_evidence_names_failed_check() {
     let mut story = Story::new();
     let mut evidence = story.evidence();
     let (file, document) = (evidence.to_bytes(), story.document());
