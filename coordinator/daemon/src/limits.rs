@@ -23,6 +23,8 @@ pub const STATUS_EVERY: Duration = Duration::from_millis(1_000);
 pub const PROBE_EVERY: Duration = Duration::from_secs(3);
 /// Interval at which a running login or document checks whether the coordinator is cut off.
 pub const CUT_OFF_LOOK_EVERY: Duration = Duration::from_millis(250);
+/// Time for a node to say which coordinators serve. It waits up to 7 s for their next probes.
+pub const SERVING_CALL_DEADLINE: Duration = Duration::from_secs(10);
 /// Time for the logins and documents in hand when the coordinator is drained. It is longer than their deadlines.
 pub const DRAIN_DEADLINE: Duration = Duration::from_secs(30);
 /// Interval between readiness checks for the log, which records each change.

@@ -148,7 +148,7 @@ impl PeerWatch {
             format!("this machine's clock is {seconds} s {side} the clocks of most other nodes; check the time sources")
         });
         let unreachable = self.is_unreachable().then(|| {
-            "the other nodes answer this node but cannot call it; check its address and inbound UDP: see runbooks/no-leader.md"
+            "the other nodes answer this node but cannot call it; check its address, and UDP to and from its port: see runbooks/no-leader.md"
                 .to_owned()
         });
         lag.into_iter().chain(clock).chain(unreachable).collect()

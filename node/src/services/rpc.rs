@@ -119,7 +119,7 @@ impl NodeRpc {
             OrderCall::Read(read) => self.orders.read(read).await,
             OrderCall::Status => OrderReply::Status(Box::new(self.orders.ask_status().await)),
             OrderCall::Clock => steady_clock(),
-            OrderCall::ServingCoordinators => OrderReply::ServingCoordinators(self.signing.probes.serving()),
+            OrderCall::ServingCoordinators => OrderReply::ServingCoordinators(self.signing.probes.serving().await),
         })
     }
 

@@ -145,7 +145,9 @@ impl StopService {
             let lacks_entries = self.orders.peer_watch.lacks_entries(status.last_log_index.unwrap_or(0), now.0);
             // A node whose clock is wrong refuses the entries of every leader, so another one would not help.
             let takes_entries = !is_behind && !lacks_entries && !self.orders.peer_watch.is_clock_wrong();
-            let due = self.context.holds.due(now, status.leader.is_some() && !status.is_leader && takes_entries);
+            // A node that may not believe its state ends no hold, so an open one says nothing about the leader.
+            let can_judge = takes_entries && self.context.gate.is_sound();
+            let due = self.context.holds.due(now, status.leader.is_some() && !status.is_leader && can_judge);
             for (object, kind) in due.stranded {
                 tracing::error!(
                     %object,

@@ -90,7 +90,10 @@ impl World {
         let Some(site) = self.sites.get(&place) else { return };
         let Some(process) = site.process.as_ref() else { return };
         let is_behind = site.disk.state.applied != process.known;
-        let due = process.holds.due(boot_now, !is_behind && self.log.leader.is_some_and(|leader| leader != place.node));
+        let due = process.holds.due(
+            boot_now,
+            !is_behind && process.gate.is_sound() && self.log.leader.is_some_and(|leader| leader != place.node),
+        );
         for stop in due.propose {
             self.propose(place, stop.into_command(), Proposal::Own);
         }

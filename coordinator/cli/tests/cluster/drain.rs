@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context as _, ensure};
 use warifu_client::clock::now;
 use warifu_client::keys::KeyKind;
-use warifu_client::terminal::{Prepared, TerminalError};
+use warifu_client::terminal::{self, Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_protocol::DocumentKind;
 use warifu_protocol::request_id::RequestId;
@@ -54,6 +54,14 @@ async fn drain_moves_work_away_unless_none_can_take_it() -> anyhow::Result<()> {
     let before = shares().await;
     prepare(&session, 1, "one")?.sign(&first, &session.anchors).await?;
     ensure!(shares().await == before, "the drained node has signed");
+    let other = doctor.log_in(&run.cluster, &run.desk().path("other.json"), KeyKind::Ed25519, 1).await?;
+    let closing = terminal::close(other.session(), &other.file.secret.key)?;
+    until("the drained node has given a receipt", async || {
+        let report = first.close_session(&closing).await?.stop.context("a report of the stop")?;
+        Ok(report.receipts.iter().any(|receipt| receipt.node == node(leader)))
+    })
+    .await?;
+    run.until_metric(leader, "warifu_node_holds_open", 0.0).await?;
     run.drain_node(leader, 0, " --cancel")?;
     eventually(async || run.drain_node(follower, 0, "")).await?;
     run.drain_node(follower, 0, " --cancel")?;

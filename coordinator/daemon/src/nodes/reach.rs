@@ -13,7 +13,7 @@ use warifu_protocol::wire::{OrderCall, OrderReply, SignCall, SignReply};
 use warifu_protocol::{Name, NodeId};
 
 use super::fleet::{Nodes, encode};
-use crate::limits::{PROBE_EVERY, SIGN_CALL_DEADLINE, UPKEEP_EVERY_SILENT};
+use crate::limits::{PROBE_EVERY, SERVING_CALL_DEADLINE, SIGN_CALL_DEADLINE, UPKEEP_EVERY_SILENT};
 
 /// What the calls to one node have shown.
 #[derive(Clone, Copy, Default, Debug)]
@@ -78,7 +78,8 @@ impl Nodes {
         let nodes = self.cluster().node_ids();
         let needed = usize::from(self.facts.threshold.0).max(nodes.len() / 2 + 1);
         let asked = nodes.into_iter().filter(|node| self.speaks_newest(*node));
-        let replies = join_all(asked.map(|node| self.ask(node, &OrderCall::ServingCoordinators, SIGN_CALL_DEADLINE)));
+        let replies =
+            join_all(asked.map(|node| self.ask(node, &OrderCall::ServingCoordinators, SERVING_CALL_DEADLINE)));
         let mut witnesses = BTreeMap::<Name, usize>::new();
         for reply in replies.await {
             let Ok(OrderReply::ServingCoordinators(names)) = reply else { continue };

@@ -67,7 +67,7 @@ impl Watcher<'_> {
         let Ok(LogEntry { at, command, .. }) = LogEntry::decode(payload) else { return Vec::new() };
         match (command.as_stop(), command) {
             // An unconfirmed state may be forged, so it never ends a hold.
-            (Some(stop), _) if self.gate.is_open() => {
+            (Some(stop), _) if self.gate.is_sound() => {
                 return self.holds.ended_by(&stop, (index, at), refusal, boot_now);
             }
             (_, Command::NodeStarted(signed)) if signed.node == self.node && signed.body.store == self.store => {

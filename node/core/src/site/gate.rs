@@ -60,6 +60,15 @@ pub struct Confirmed {
     pub by: Vec<NodeId>,
 }
 
+impl Inner {
+    const fn is_sound(&self) -> bool {
+        let is_log_unfit = self.outdated.is_some() || self.waiting_at.is_some();
+        let is_leaving = self.retired.is_some() || self.stopping;
+        let is_troubled = self.alarm.is_some() || self.locked.is_some() || self.clock_doubt.is_some();
+        self.confirmed.is_some() && !(is_troubled || is_log_unfit || is_leaving)
+    }
+}
+
 impl Gate {
     /// Creates a closed gate for this boot id.
     #[must_use]
@@ -94,11 +103,14 @@ impl Gate {
     #[must_use]
     pub fn is_open(&self) -> bool {
         let inner = self.inner.read();
-        let alarmed = inner.alarm.is_some();
-        let is_log_unfit = inner.outdated.is_some() || inner.waiting_at.is_some();
-        let is_leaving = inner.retired.is_some() || inner.drain == Drain::Done || inner.stopping;
-        let closed = alarmed || inner.locked.is_some() || inner.clock_doubt.is_some() || is_log_unfit || is_leaving;
-        inner.confirmed.is_some() && !closed
+        inner.is_sound() && inner.drain != Drain::Done
+    }
+
+    /// Whether the node may say what its state has: that a stop is logged, or that it obeys one. A drain only keeps shares
+    /// in, so a drained node still may.
+    #[must_use]
+    pub fn is_sound(&self) -> bool {
+        self.inner.read().is_sound()
     }
 
     /// Opens, if the boot id is still the current one and the node has not stopped for good.

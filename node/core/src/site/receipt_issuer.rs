@@ -61,7 +61,7 @@ impl ReceiptIssuer<'_> {
                 return Err(StopAnswer::Obeyed(receipt));
             }
             // An unconfirmed state may be forged, so it does not prove that the stop was applied.
-            (StopStatus::Applied, ..) if !self.gate.is_open() => return Err(StopAnswer::Unconfirmed),
+            (StopStatus::Applied, ..) if !self.gate.is_sound() => return Err(StopAnswer::Unconfirmed),
             (StopStatus::Applied, ..) => {
                 self.holds.note(object, boot_now);
                 (true, Some(HoldEnd::Logged(applied)))
@@ -79,7 +79,7 @@ impl ReceiptIssuer<'_> {
         };
         let held_since = now();
         // The node signs a receipt only if it is confirmed under the boot id that it had before it read the state.
-        let is_confirmed = self.gate.is_open() && self.gate.boot() == boot;
+        let is_confirmed = self.gate.is_sound() && self.gate.boot() == boot;
         let receipt = (is_confirmed && status != StopStatus::HolderUnknown).then(|| Receipt {
             stop: stop.id(),
             object,
@@ -104,7 +104,7 @@ impl ReceiptIssuer<'_> {
         boot_now: MonotonicMillis,
     ) -> Result<Vec<(StopId, HoldEnd)>, StateStoreError> {
         let mut ended = Vec::new();
-        if !self.gate.is_open() {
+        if !self.gate.is_sound() {
             return Ok(ended);
         }
         let time = state.time()?;

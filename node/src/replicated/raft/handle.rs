@@ -112,9 +112,11 @@ impl RaftStatus {
             (None, _) if matches!(self.store, StoreHealth::Failed { .. }) => {
                 Some("this node follows no leader, because it cannot write its Raft log")
             }
-            (None, false) => Some("no leader is known: nothing can be written to the log; signing is not affected"),
+            (None, false) => {
+                Some("no leader is known: this node can write nothing to the log; signing is not affected")
+            }
             (None, true) => Some(
-                "no leader is known, because this node is the leader and no majority responds to it: nothing can be written to the log; signing is not affected",
+                "no leader is known, because this node is the leader and no majority responds to it: it can write nothing to the log; signing is not affected",
             ),
         }
     }

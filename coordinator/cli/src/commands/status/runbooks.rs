@@ -5,7 +5,8 @@ pub(super) const TRIAGE: &str = "README";
 pub(super) const CRL_STALE: &str = "crl-stale";
 
 /// The first row whose words a reason has decides, so causes come before their consequences.
-pub(super) const BY_WORDS: [(&str, &str); 25] = [
+pub(super) const BY_WORDS: [(&str, &str); 26] = [
+    ("is drained", TRIAGE),
     ("this coordinator ", "coordinator-down"),
     ("do not combine", "culprit-named"),
     ("invalid signature share", "culprit-named"),

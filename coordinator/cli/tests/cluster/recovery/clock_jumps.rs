@@ -1,6 +1,7 @@
 //! Wall clocks that jump under running nodes.
 
 use std::fs;
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use warifu_protocol::OrderCommand;
@@ -35,7 +36,7 @@ impl Running {
         Ok(self.cluster.start_node(node(site))?)
     }
 
-    async fn until_metric(&self, site: u8, name: &str, value: f64) -> anyhow::Result<()> {
+    pub(crate) async fn until_metric(&self, site: u8, name: &str, value: f64) -> anyhow::Result<()> {
         let has_it =
             async || self.page(site, "/metrics").await.is_ok_and(|page| metric_value(&page, name) == Some(value));
         until(name, async || Ok(has_it().await)).await
@@ -63,6 +64,10 @@ async fn clocks_that_jump_cost_only_the_time_for_which_they_are_wrong() -> anyho
     says(&run.at(leader, 1, &backup)?, "no backup is made or deleted")?;
     until("the sound node leads", async || Ok(run.leader_at(sound).await? == sound)).await?;
     run.cluster.order(OrderCommand::Suspend { credential: other }, None).await?;
+    // A node in doubt ends no hold. It must not blame the leader for that when its patience of 5 s is over.
+    run.until_metric(leader, "warifu_node_holds_open", 1.0).await?;
+    tokio::time::sleep(Duration::from_secs(7)).await;
+    ensure_eq!(metric_value(&run.page(leader, "/metrics").await?, "warifu_node_leaders_replaced_total"), Some(0.0));
     run.restart_with_own_clock(leader)?;
     run.until_page_says(leader, DOUBT).await?;
     run.set_clocks(&jumped, "+0")?;
