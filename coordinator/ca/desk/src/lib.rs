@@ -2,9 +2,9 @@
 //!
 //! Every change to a cluster is an order, which takes these steps:
 //!
-//! 1. [`Desk::plan`] turns a [`Request`] into a [`Plan`]. A batch is a longer plan; a dry run stops here.
+//! 1. [`Desk::plan`] turns a [`Request`] into a [`OrderPlan`]. A batch is a longer plan; a dry run stops here.
 //! 2. [`Desk::approve`] adds one officer's approval, after the officer has read [`Desk::review`].
-//! 3. [`Plan::submit`] sends the orders, and returns an [`Outcome`] for each. Orders that lack approvals wait in the
+//! 3. [`OrderPlan::submit`] sends the orders, and returns an [`Outcome`] for each. Orders that lack approvals wait in the
 //!    [`inbox`] instead. A batch sends several orders at once, and reports on each.
 //!
 //! ```no_run
