@@ -687,11 +687,11 @@ fn proxy_comes_from_environment_or_setting() {
 
     let desk = Desk::new();
     write_client(&desk);
-    let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = format!("http://{}", proxy.local_addr().unwrap());
-    for (variable, more) in
-        [("https_proxy", ""), ("WARIFU_PROXY", ""), ("NO_SUCH_VARIABLE", &format!("--proxy {address}"))]
-    {
+    for variable in ["https_proxy", "WARIFU_PROXY", "NO_SUCH_VARIABLE"] {
+        // A new one each time, because a killed command may leave further connections behind.
+        let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = format!("http://{}", proxy.local_addr().unwrap());
+        let more = if variable == "NO_SUCH_VARIABLE" { format!("--proxy {address}") } else { String::new() };
         let words = format!(
             "status --api https://coordinator.invalid --ca client.pem --cert client.pem --key client.key {more}"
         );

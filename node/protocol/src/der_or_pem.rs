@@ -53,7 +53,8 @@ pub fn read(file: &[u8]) -> Result<Vec<Object>, ReadError> {
 #[must_use]
 pub fn read_each(file: &[u8]) -> Vec<Result<Object, ReadError>> {
     let whole = |der| vec![Ok(Object { label: None, der, encryption: None })];
-    if is_der(file) {
+    // The tag of a sequence is also the digit 0, with which a comment may begin. A long length is no text.
+    if matches!(file, [SEQUENCE, 0x80..=0xff, ..]) {
         return whole(Zeroizing::new(file.to_vec()));
     }
     // PEM itself is ASCII, so it does not matter what becomes of a comment in another encoding.
@@ -61,7 +62,8 @@ pub fn read_each(file: &[u8]) -> Vec<Result<Object, ReadError>> {
     let blocks = Vec::from_iter(text.split("-----BEGIN ").skip(1).filter_map(block).take(OBJECTS_MAX + 1));
     vec![Err(match blocks.len() {
         _ if text.contains(BEGIN_IN_UTF_16) => ReadError::Utf16,
-        0 => match decode(&text).filter(|der| is_der(der)) {
+        0 if file.first() == Some(&SEQUENCE) => return whole(Zeroizing::new(file.to_vec())),
+        0 => match decode(&text).filter(|der| der.first() == Some(&SEQUENCE)) {
             Some(der) => return whole(der),
             None if file.starts_with(&JAVA_KEY_STORE) => ReadError::JavaKeyStore,
             None if ["<html", "<HTML", "<!DOCTYPE", "<!doctype"].iter().any(|tag| text.contains(tag)) => {
@@ -72,11 +74,6 @@ pub fn read_each(file: &[u8]) -> Vec<Result<Object, ReadError>> {
         1..=OBJECTS_MAX => return blocks,
         _ => ReadError::TooMany,
     })]
-}
-
-/// The tag of a sequence is also the digit 0, with which a comment may begin. Its length tells them apart.
-fn is_der(file: &[u8]) -> bool {
-    matches!(file, [SEQUENCE, length, content @ ..] if !length.is_ascii() || usize::from(*length) == content.len())
 }
 
 /// Reads the text after `-----BEGIN `. Returns `None` if that was no BEGIN line.

@@ -59,8 +59,7 @@ pub fn describe_failure(error: &reqwest::Error) -> String {
     let causes = std::iter::successors(Some(error.source().unwrap_or(error)), |error| (*error).source());
     let mut parts = Vec::from_iter(causes.map(ToString::to_string));
     parts.retain(|part| !part.starts_with("client error ("));
-    let advice = error.proxy_url().map_or("", |_| "; if this host needs no proxy, list it in NO_PROXY");
-    parts.join(": ") + advice
+    parts.join(": ")
 }
 
 impl ApiError {

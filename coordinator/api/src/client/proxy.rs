@@ -12,6 +12,8 @@ use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use reqwest::{Client, redirect};
 use rustls::ClientConfig;
 
+use super::error::describe_failure;
+
 /// The time for a connection, with its tunnel and its TLS handshake. It is shorter than a request's deadline, so that
 /// another coordinator can be tried.
 const CONNECT_DEADLINE: Duration = Duration::from_secs(5);
@@ -61,6 +63,19 @@ impl Proxy {
             .redirect(redirect::Policy::none())
             .build()
             .expect("a client with a TLS configuration of its own reads nothing that could fail")
+    }
+
+    /// Describes a failed request of [`Self::client`], and names the proxy if no connection was made through it.
+    #[must_use]
+    pub fn describe_failure(&self, error: &reqwest::Error) -> String {
+        let address = error.url().filter(|_| error.is_connect()).and_then(|url| url.as_str().parse().ok());
+        let reason = describe_failure(error);
+        match address.and_then(|address| self.for_address(&address)) {
+            Some(via) => {
+                format!("through the proxy {}: {reason}; if the host needs no proxy, list it in NO_PROXY", via.uri())
+            }
+            None => reason,
+        }
     }
 
     /// Each scheme may have its own proxy, and so its own password.
@@ -146,7 +161,7 @@ mod tests {
         let error = client.expect("a client").status().await.expect_err("refused");
         assert!(error.was_never_sent());
         let said = error.to_string();
-        assert!(said.contains("proxy (http://127.0.0.1:") && said.contains("authorization required"), "{said}");
+        assert!(said.contains("the proxy http://127.0.0.1:") && said.contains("authorization required"), "{said}");
         assert!(!said.contains("secret") && said.contains("NO_PROXY"), "{said}");
 
         let request = request.await.expect("a request");

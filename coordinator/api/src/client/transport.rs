@@ -18,7 +18,7 @@ use serde::{Deserialize as _, Serialize};
 use serde_json::Value;
 use warifu_protocol::Fault;
 
-use super::error::{ApiError, NOT_CONNECTED, describe_failure};
+use super::error::{ApiError, NOT_CONNECTED};
 use super::failover::{Failure, Outcome, ask_each, resend};
 use super::proxy::Proxy;
 use super::tls;
@@ -345,7 +345,7 @@ impl ApiClient {
         let recovery = roster_revision(request.headers());
         let response = self.pool.lock().execute(request);
         let response = response.await.map_err(|error| {
-            unreachable(if error.is_connect() { NOT_CONNECTED } else { "" }, describe_failure(&error))
+            unreachable(if error.is_connect() { NOT_CONNECTED } else { "" }, self.proxy.describe_failure(&error))
         })?;
         if response.headers().get(API_VERSION_HEADER).is_some_and(version::is_outdated) {
             let detail = format!("the coordinator at {base} is older than 0.5.0: have its operator upgrade it");

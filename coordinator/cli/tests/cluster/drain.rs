@@ -41,6 +41,8 @@ async fn drain_moves_work_away_unless_none_can_take_it() -> anyhow::Result<()> {
     let run = Running::start(LocalCluster::found_with_coordinators(&options, 2)?, directory).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = doctor.log_in(&run.cluster, &run.desk().path("session.json"), KeyKind::Ed25519, 100).await?;
+    let colleague = run.holder("colleague", "Medical Doctor").await?;
+    let other = colleague.log_in(&run.cluster, &run.desk().path("other.json"), KeyKind::Ed25519, 1).await?;
     let first = run.cluster.client_of(0, doctor.client, READY)?;
     let second = run.cluster.client_of(1, doctor.client, READY)?;
 
@@ -54,7 +56,6 @@ async fn drain_moves_work_away_unless_none_can_take_it() -> anyhow::Result<()> {
     let before = shares().await;
     prepare(&session, 1, "one")?.sign(&first, &session.anchors).await?;
     ensure!(shares().await == before, "the drained node has signed");
-    let other = doctor.log_in(&run.cluster, &run.desk().path("other.json"), KeyKind::Ed25519, 1).await?;
     let closing = terminal::close(other.session(), &other.file.secret.key)?;
     until("the drained node has given a receipt", async || {
         let report = first.close_session(&closing).await?.stop.context("a report of the stop")?;

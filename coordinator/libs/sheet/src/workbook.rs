@@ -63,9 +63,10 @@ fn text_of(workbook: &mut Workbook<'_>, sheet: &str) -> Result<String, ListError
         let (last_row, last_column) = last.replace((row, column)).unwrap_or_default();
         text += &"\n".repeat(row - last_row);
         text += &",".repeat(if row == last_row { column - last_column } else { column });
-        let value = value.replace(['\r', '\n', '\0'], " ");
+        let value = value.replace('\r', "").replace('\0', "\u{fffd}");
         // A comment begins with an unquoted `#`, and may contain commas.
-        let needs_quotes = value.contains([',', '"']) && !(column == 0 && value.starts_with("# "));
+        let needs_quotes =
+            value.contains('\n') || (value.contains([',', '"']) && !(column == 0 && value.starts_with("# ")));
         text += &if needs_quotes { format!("\"{}\"", value.replace('"', "\"\"")) } else { value };
     }
     Ok(text)

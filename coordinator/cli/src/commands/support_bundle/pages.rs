@@ -16,6 +16,9 @@ pub(super) async fn get(address: SocketAddr, path: &'static str) -> Result<Strin
         }
         // Another program's page could name a person.
         Err(ProbeError::Failing { status, .. }) => format!("the response has status {status}"),
+        Err(ProbeError::NoAnswer { source, .. }) if source.is_timeout() => {
+            format!("it did not respond within {} s: the daemon may hang", probe::DEADLINE.as_secs())
+        }
         Err(error) => chain(&error),
     };
     Err(format!("cannot read http://{address}{path}: {reason}"))

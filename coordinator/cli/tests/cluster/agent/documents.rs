@@ -162,6 +162,8 @@ async fn every_interface_signs_documents_or_explains_refusal() -> anyhow::Result
     if faketime().is_some() {
         drop(agent);
         let slow = Agent::start(&config, Some(-6))?;
+        // Without an open connection, the agent would know that it has sent nothing.
+        signed(&slow.sign("dr-1", "in-time")?)?;
         must_fail_with(&without_answer(&run, &slow, "late")?, "outcome-unknown", "same")?;
         hand_in(&folder.join("req/late.csv"), sample::prescription_data())?;
         let by_folder = wait_for("the late document", || std::fs::read(folder.join("res/late.xml")).ok())?;

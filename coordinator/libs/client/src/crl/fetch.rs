@@ -10,7 +10,6 @@ use http_body_util::{BodyExt as _, Empty};
 use tower::ServiceExt as _;
 use tower_http::follow_redirect::FollowRedirect;
 use tower_http::follow_redirect::policy::{Action, Attempt, Limited, PolicyExt as _, redirect_fn};
-use warifu_api::describe_failure;
 use warifu_pki::Profile;
 use warifu_protocol::limits::CRL_BYTES_MAX;
 
@@ -107,7 +106,7 @@ async fn get(address: &Uri, web: &Web) -> Result<Vec<u8>, FetchError> {
     let client = tower::service_fn(|request: Request<Empty<Bytes>>| async move { web.get(request.uri()).await });
     let client = FollowRedirect::with_policy(client, Limited::new(REDIRECTS_MAX).and::<_, Empty<Bytes>, _>(http_only));
     let request = Request::get(address.clone()).body(Empty::new()).map_err(|error| unreachable(error.to_string()))?;
-    let response = client.oneshot(request).await.map_err(|error| unreachable(describe_failure(&error)))?;
+    let response = client.oneshot(request).await.map_err(|error| unreachable(web.proxy.describe_failure(&error)))?;
     if response.status().is_redirection()
         && let Some(to) = response.headers().get(LOCATION)
     {
@@ -196,7 +195,7 @@ mod tests {
         super::fetch_crls("http://ca.invalid/a.crl", &web, Profile::Current).await.expect("a list");
         for source in ["http://ca.invalid/b.crl", "https://ca.invalid/c.crl"] {
             let said = super::fetch_crls(source, &web, Profile::Current).await.expect_err("refused").to_string();
-            assert!(said.contains("proxy") && said.contains("http://127.0.0.1:") && !said.contains("secret"), "{said}");
+            assert!(said.contains("through the proxy http://127.0.0.1:") && !said.contains("secret"), "{said}");
         }
         let requests = requests.await.expect("four requests");
         assert_eq!(requests.matches("Basic ZGVzazpzZWNyZXQ=").count(), 4, "{requests}");
