@@ -61,7 +61,7 @@ pub struct Confirmed {
 }
 
 impl Inner {
-    const fn is_sound(&self) -> bool {
+    fn is_sound(&self) -> bool {
         let is_log_unfit = self.outdated.is_some() || self.waiting_at.is_some();
         let is_leaving = self.retired.is_some() || self.stopping;
         let is_troubled = self.alarm.is_some() || self.locked.is_some() || self.clock_doubt.is_some();
