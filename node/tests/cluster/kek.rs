@@ -3,16 +3,18 @@
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use warifu_node::daemon::admin::{self, AdminReply, AdminRequest, CustodyStatus, RotationOutcome};
 use warifu_node::disk::kek::KekGeneration;
-use warifu_protocol::wire::{SignAnswer, SignCall};
-use warifu_testkit::{ensure_matches, until};
+use warifu_protocol::wire::{OrderCall, SignAnswer, SignCall};
+use warifu_protocol::{OrderCommand, StopCommand};
+use warifu_testkit::{ensure_eq, ensure_matches, until};
 
 use crate::cluster::keys::{answer, sign};
-use crate::cluster::signing::{csr_item, enrolled, until_generated_at};
-use crate::cluster::support::node_id;
+use crate::cluster::signing::{CREDENTIAL, csr_item, enrolled, metric, until_generated_at};
+use crate::cluster::support::{free_port, node_id};
 
 pub(crate) async fn custody(socket: &Path, request: AdminRequest) -> anyhow::Result<CustodyStatus> {
     match admin::ask(socket, &request).await? {
@@ -56,6 +58,30 @@ async fn node_without_kek_signs_once_it_returns() -> anyhow::Result<()> {
     let item = csr_item(&cluster, &both).await?;
     let given = answer(&cluster, victim, &item).await?;
     assert!(matches!(given, SignAnswer::Part(_)), "{given:?}");
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn locked_node_does_not_blame_the_leader_for_its_holds() -> anyhow::Result<()> {
+    let (mut cluster, _) = enrolled(3, 2).await?;
+    let victim = node_id(2);
+    until_generated_at(&cluster, &[victim]).await?;
+    let keys = cluster.config(victim).kek_directory();
+    cluster.stop_node(victim).await?;
+    std::fs::rename(&keys, keys.with_extension("away"))?;
+    let port = free_port()?;
+    cluster.config_mut(victim).listen.http.set_port(port);
+    cluster.until(node_id(1), "led by another", |status| status.leader.is_some_and(|one| one != victim)).await?;
+    cluster.start_node(victim, false);
+    cluster.until(victim, "following", |status| status.leader.is_some()).await?;
+
+    // The node cannot end this hold, although the leader logs the stop.
+    let stop = StopCommand::Order(cluster.order(2, OrderCommand::Revoke { credential: CREDENTIAL }, 2));
+    cluster.call(victim, &OrderCall::Stop(Box::new(stop))).await?;
+    until("held", async || Ok(metric(port, "warifu_node_holds_open").await? == 1)).await?;
+    // A node waits 5 s for the leader to log a stop.
+    tokio::time::sleep(Duration::from_secs(7)).await;
+    ensure_eq!(metric(port, "warifu_node_leaders_replaced_total").await?, 0);
     Ok(())
 }
 
