@@ -89,6 +89,7 @@ impl Pool {
         let room = POOL_MAX.saturating_sub(self.unused.len());
         let mut place = self.unused.partition_point(|entry| entry.received <= asked);
         for commitments in fresh.into_iter().take(room) {
+            // A node signs with a nonce once, so a repeated one would spoil the second set that used it.
             if self.nonces.insert(commitments.nonce) {
                 self.unused.insert(place, Entry { commitments, received: asked });
                 place += 1;

@@ -315,7 +315,8 @@ impl Fleet {
             chosen.signers.insert(node, commitments);
         }
         if may_share {
-            // The last commitments of a node are used evenly with the others', or soon no t nodes have any.
+            // A set is not shared while one of its pools is low. The pools must empty evenly, or soon no t nodes have
+            // commitments.
             let has_room =
                 |node| self.nodes.get(node).is_some_and(|member| member.pool.available(now) > SPARE_COMMITMENTS);
             let most = if !with_commitments {

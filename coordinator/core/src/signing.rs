@@ -176,7 +176,7 @@ impl Signing {
         }
         let mut avoid: BTreeSet<NodeId> =
             self.avoid.iter().filter(|(_, until)| now < **until).map(|(node, _)| *node).collect();
-        // A hedge is to do without the ones that are waited for.
+        // A hedge leaves out the nodes that are still awaited, because they are why it starts.
         avoid.extend(self.attempts.values().filter(|attempt| !attempt.is_void).flat_map(Attempt::unanswered));
         // A hedge is not worth the proofs that an excluded node could cause again.
         if self.is_hopeful() {
@@ -194,7 +194,8 @@ impl Signing {
                 self.attempts.insert(id, attempt);
                 self.lacks_set = false;
             }
-            // Nobody is left to ask by this view, which may be why: waiting would bring nobody either.
+            // This view leaves too few signers and nodes contradict it, so waiting cannot help. The caller must read it
+            // again.
             Err(_) if !self.is_hopeful() && self.is_contradicted(fleet) => self.finish(Err(SignFailure::ViewStale)),
             Err(_) => {
                 // A lone node that contradicts the view may just be the first to apply a switch of the key. The others
@@ -265,7 +266,7 @@ impl Signing {
                     self.handle_refusal(node, refusal);
                     self.void(attempt);
                 } else {
-                    // The node is right.
+                    // The refusal is justified, so the blame goes to the nodes whose commitments are invalid.
                     self.accuse(attempt, culprits, now);
                 }
             }
@@ -280,7 +281,7 @@ impl Signing {
         }
         self.avoid.insert(node, now.plus(UNREADY_MILLIS));
         if let Some(trial) = self.attempts.get(&attempt).filter(|attempt| attempt.is_trial()) {
-            // The others may still prove theirs.
+            // The set is not void yet, because the other signers' proofs may still name the culprit.
             if trial.is_answered() {
                 self.judge(attempt, now);
             }
@@ -394,7 +395,7 @@ impl Signing {
         let verdict = attempt.verdict();
         if verdict.is_key_faulty {
             self.is_key_faulty = true;
-            // The next set must be another one.
+            // Other signers use other shares, so the next set leaves one of these nodes out.
             self.avoid.extend(attempt.nodes().next().map(|node| (node, now.plus(UNREADY_MILLIS))));
         }
         // At least one of t signers is honest. If no proof is valid, the cause is the document or the load, and
@@ -425,23 +426,24 @@ impl Signing {
     }
 
     fn handle_not_yet(&mut self, node: NodeId, reason: NotYet, retry_after_millis: u64, now: MonotonicMillis) {
+        // The delay is the node's own word, so it is bounded on both sides.
         let millis = retry_after_millis.clamp(SIGNERS_RETRY_MILLIS, UNREADY_MILLIS);
         let note = match reason {
             NotYet::NonceUnknown => {
                 self.effects.push_back(Effect::Note { node, note: NodeNote::CommitmentsGone });
-                // A restart explains it once.
+                // A restart explains one unknown nonce. A node that says it again is avoided.
                 if !self.nonces_unknown.insert(node) {
                     self.avoid.insert(node, now.plus(UNREADY_MILLIS));
                 }
                 return;
             }
-            // Of this document's session, while others of this node go on.
+            // The node lacks only this document's session or key, so it stays in use for other documents.
             NotYet::StateBehind => None,
             NotYet::Unconfirmed => Some(NodeNote::Unready { millis: UNREADY_MILLIS }),
             NotYet::Busy | NotYet::ClockBehind => Some(NodeNote::Unready { millis }),
         };
         self.effects.extend(note.map(|note| Effect::Note { node, note }));
-        // Longer each time: a node that is never ready is not to use up the nonces of the others until the deadline.
+        // The pause grows, so that a node which is never ready does not use up the others' nonces until the deadline.
         let times = self.not_ready.entry(node).or_default();
         *times += 1;
         self.avoid.insert(node, now.plus((millis * *times).min(UNREADY_MILLIS)));
@@ -454,8 +456,8 @@ impl Signing {
             RefusalClass::View => self.stale.add(node, refusal),
             RefusalClass::Node(note) => self.effects.push_back(Effect::Note { node, note }),
         }
-        // Fewer could be nodes that the log has not reached, while t others would sign; n-t+1 leave too few for a set
-        // whoever they are.
+        // Fewer refusals could come from nodes that are behind, while t others would sign. After n - t + 1, no set is
+        // left.
         let quorum = self.rules.nodes + 1 - usize::from(self.rules.threshold.0);
         if let Some((refusal, nodes)) = self.refusals.agreed(quorum) {
             self.finish(Err(SignFailure::Refused { refusal, nodes }));

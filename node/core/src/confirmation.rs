@@ -43,6 +43,7 @@ impl RootTally {
     /// Takes the answer of a node that was asked; one that is not valid counts for nothing.
     pub fn hear(&mut self, asked: NodeId, signed: &NodeSigned<StateRoot>) -> Option<RootVerdict> {
         let (entry, body) = (self.cluster.node(asked)?, &signed.body);
+        // Boot id and index tie the answer to this start, so that no answer to an earlier one can be replayed.
         let valid = asked != self.own
             && signed.node == asked
             && body.boot == self.boot
@@ -120,7 +121,7 @@ impl MarkTally {
         self.cluster.nodes.iter().filter(|node| !has_answered(node.id)).cloned().collect()
     }
 
-    /// Takes the answer of a node that was asked; one that is not valid counts for nothing, and so does a second one.
+    /// Records a node's answer. An invalid one is ignored, and so is a second one.
     pub fn hear(&mut self, asked: NodeId, signed: &NodeSigned<StateMark>) {
         let Some(entry) = self.cluster.node(asked).filter(|_| asked != self.own) else { return };
         let valid = signed.node == asked
@@ -141,6 +142,7 @@ impl MarkTally {
     #[must_use]
     pub fn verdict(&self, waiting: usize) -> Option<MarkVerdict> {
         let liars = usize::from(self.cluster.liars);
+        // Nodes that have yet to respond count as contradicting, so that the quickest answers do not decide alone.
         if self.same.len() >= self.needed && self.other.len() + waiting <= liars {
             return Some(MarkVerdict::Vouched);
         }

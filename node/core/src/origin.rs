@@ -111,6 +111,7 @@ pub fn verify_origin(
         return Err(OriginError::OtherKey);
     }
     let members = cluster.node_ids();
+    // `zip` ends with the shorter list, so without this check a proof could leave the honest members out.
     if proof.signatures.len() != members.len() {
         return Err(OriginError::Confirmations { present: proof.signatures.len(), needed: members.len() });
     }

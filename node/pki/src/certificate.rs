@@ -134,9 +134,12 @@ impl Certificate {
             return Err(CertificateError::Version);
         }
         let algorithm = match SignatureAlgorithm::from_identifier(signed.algorithm, profile) {
+            // A root is trusted because it is listed, so its own signature is never verified and may have any
+            // algorithm.
             Err(_) if profile == Profile::RelyingParty && tbs.issuer == tbs.subject => None,
             found => Some(found.map_err(|source| CertificateError::Key { source })?),
         };
+        // The outer algorithm is not signed, so it must equal the signed one (RFC 5280 section 4.1.1.2).
         if tbs.signature.owned_to_ref() != signed.algorithm {
             return Err(CertificateError::AlgorithmMismatch);
         }
@@ -155,6 +158,8 @@ impl Certificate {
             extensions: Extensions::parse(tbs.extensions.as_deref().unwrap_or_default(), &tbs.issuer, profile)
                 .map_err(|source| CertificateError::Extension { source })?,
             algorithm,
+            // The signature is verified over the bytes as they came, because encoding the parsed fields could give
+            // others.
             signed: signed.body.to_vec(),
             der: der.to_vec(),
             signed_by: SignedBy::default(),
@@ -294,6 +299,7 @@ impl Certificate {
     ///
     /// [`SignatureError`] when it does not hold.
     pub fn verify_signature(&self, issuer: &CertificateKey) -> Result<(), SignatureError> {
+        // The cache has the key and not a flag, so a success under one issuer counts for no other.
         if self.signed_by.0.get() != Some(issuer) {
             issuer.verify(self.algorithm.ok_or(SignatureError::Algorithm)?, &self.signed, &self.signature)?;
             self.signed_by.0.get_or_init(|| issuer.clone());

@@ -247,6 +247,7 @@ impl Crl {
         let algorithm = SignatureAlgorithm::from_identifier(signed.algorithm, profile)
             .map_err(|source| CrlError::Algorithm { source })?;
         let body = Body::parse(signed.body, profile)?;
+        // The outer algorithm is not signed, so it must equal the signed one (RFC 5280 section 5.1.1.2).
         if body.algorithm != signed.algorithm {
             return Err(CrlError::AlgorithmMismatch);
         }
@@ -255,6 +256,7 @@ impl Crl {
         let series = list.scope.series(&issuer, list.authority_key_id.as_deref().unwrap_or_default());
         let is_complete = list.part.is_empty();
         Ok(Self {
+            // A partial CRL gets a series of its own, so that its higher number never displaces a complete one.
             series: if is_complete {
                 series
             } else {
@@ -412,6 +414,7 @@ impl Crl {
         max_age_ms: u64,
         skew_ms: u64,
     ) -> Result<(), CrlError> {
+        // A genuine CRL of another distribution point does not list this certificate either, and proves nothing.
         self.covers(certificate)?;
         self.verify(issuer)?;
         self.freshness(now, max_age_ms, skew_ms)?;

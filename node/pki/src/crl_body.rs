@@ -93,7 +93,7 @@ impl ListExtensions {
                     scope = CrlScope::new(&point)?;
                 }
                 rfc5280::ID_CE_DELTA_CRL_INDICATOR if is_lenient => part.extend(b"delta"),
-                // Critical by its own rule; a list that forgot the mark is no less a delta.
+                // The extension must be critical, but a CRL that lacks that flag is a delta CRL all the same.
                 rfc5280::ID_CE_DELTA_CRL_INDICATOR => return Err(CrlError::NotComplete { kind: "a delta CRL" }),
                 extension_id => extensions::refuse_critical(extension, extension_id).map_err(refused)?,
             }
@@ -108,7 +108,7 @@ impl ListExtensions {
     }
 }
 
-/// One entry, whatever its number is.
+/// One entry, whose serial may be any integer.
 #[derive(Sequence)]
 struct Entry<'a> {
     serial: IntRef<'a>,
@@ -123,6 +123,7 @@ fn parse_entries(der: &[u8], profile: Profile) -> Result<Vec<RevokedEntry>, CrlE
         let entry = Entry::decode(&mut reader).map_err(malformed)?;
         let extensions = entry.extensions.as_deref().unwrap_or_default();
         let reason = match parse_entry_extensions(extensions) {
+            // An entry with removeFromCRL releases a hold, and revokes nothing.
             Err(error) if error == REMOVAL && profile == Profile::RelyingParty => continue,
             reason => reason?,
         };
@@ -131,11 +132,13 @@ fn parse_entries(der: &[u8], profile: Profile) -> Result<Vec<RevokedEntry>, CrlE
         match serial::from_integer(entry.serial.as_bytes()) {
             Ok(serial) => entries.push(RevokedEntry { serial, since, reason, effect }),
             Err(source) if profile == Profile::First => return Err(CrlError::Serial { source }),
-            // No certificate with such a number is accepted, so that it cannot matter.
+            // No certificate with such a serial is accepted, so the entry cannot matter. Refusing the CRL would lose
+            // its other entries.
             Err(_) => {}
         }
     }
     entries.sort_unstable_by_key(|entry: &RevokedEntry| (entry.serial, entry.since));
+    // A serial may be listed twice. The effects are combined, so that a routine entry cannot hide a compromise.
     entries.dedup_by(|later, kept| {
         let is_repeated = later.serial == kept.serial;
         if is_repeated {
@@ -175,6 +178,8 @@ fn parse_entry_extensions(list: &[Extension]) -> Result<Option<RevocationReason>
                     CrlReason::AaCompromise => RevocationReason::AaCompromise,
                 });
             }
+            // This extension gives the entries from here on another issuer, so their serials would name the wrong
+            // certificates.
             rfc5280::ID_CE_CERTIFICATE_ISSUER => {
                 return Err(CrlError::NotComplete { kind: "an indirect CRL (certificateIssuer)" });
             }

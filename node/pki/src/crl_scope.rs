@@ -85,6 +85,7 @@ impl CrlScope {
         }
         let names = extensions::full_names(point.distribution_point.as_ref())
             .map_err(|source| CrlError::Malformed { source })?;
+        // Empty names mean that a CRL covers every point, so this one would seem to cover more than it does.
         if point.distribution_point.is_some() && names.is_empty() {
             return Err(CrlError::NotComplete { kind: "for a distribution point without a full name" });
         }

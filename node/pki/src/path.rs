@@ -263,6 +263,7 @@ fn find_path<'a>(
     check_validity(end_entity, now)?;
     check_end_entity(end_entity, usage, kind)?;
     let mut first_error = None;
+    // A CA is pinned for one use, so a CA of cards cannot vouch for a signing certificate.
     for anchor in anchors.iter().filter(|anchor| anchor.kind == kind) {
         let direct = names_issuer(end_entity, &anchor.certificate).then_some(None);
         let through = intermediates
@@ -272,6 +273,7 @@ fn find_path<'a>(
             })
             .map(Some);
         for intermediate in direct.into_iter().chain(through) {
+            // Several generations of a CA can match by name, so one failure does not end the search.
             match check_chain(end_entity, intermediate, anchor, now) {
                 Ok(()) => return Ok(VerifiedPath { anchor, intermediate }),
                 Err(error) => first_error = first_error.or(Some(error)),
@@ -340,6 +342,7 @@ pub fn check_end_entity(certificate: &Certificate, expected: KeyUsage, kind: Anc
     if certificate.is_ca() {
         return Err(PathError::EndEntityIsCa { certificate: hash });
     }
+    // A CA may issue both signing and authentication certificates. The exact usage keeps one from serving as the other.
     if certificate.key_usage() != Some(expected) || !certificate.key_usage_is_critical() {
         return Err(PathError::EndEntityUsage { certificate: hash, expected });
     }

@@ -92,6 +92,7 @@ pub fn check_signing_certificate<'a>(
     }
     let named =
         certificate.subject().to_subject_fields().map_err(|source| SigningCertificateError::Subject { source })?;
+    // The key alone is not enough: a certificate in another name would let this holder's card sign as that person.
     if named != *subject {
         return Err(SigningCertificateError::OtherSubject);
     }

@@ -97,6 +97,8 @@ impl RosterChain {
             let invalid = |refusal| RosterChainError { position: revision, order: id, refusal };
             let next = chain.cluster.follow(order).map_err(invalid)?;
             if let OrderCommand::ReplaceStore { node, .. } = &order.body.command {
+                // Consents count under the roster before the order, so the new store cannot consent to its own
+                // admission.
                 let valid = chain.cluster.valid_consents(digest, by_order.remove(&digest).unwrap_or_default());
                 let present = valid.len() as u8;
                 let needed = chain.cluster.threshold.0;
@@ -181,6 +183,7 @@ impl ClusterRecord {
         let is_valid = |consent: &&NodeSigned<Consent>| {
             consent.body.order == order
                 && self.node(consent.node).is_some_and(|node| consent.verify(self.cluster, &node.identity).is_ok())
+                // This comes last, so that a forged consent does not displace the node's valid one.
                 && counted.insert(consent.node)
         };
         consents.into_iter().filter(is_valid).cloned().collect()

@@ -23,7 +23,7 @@ pub struct ClusterRecord {
     pub liars: u8,
     /// Whether t may be less than a majority of the nodes.
     pub minority_threshold: bool,
-    /// What it chooses.
+    /// The cluster's settings.
     pub policy: Policy,
     pub nodes: Vec<NodeEntry>,
     pub coordinators: Vec<CoordinatorEntry>,
@@ -163,6 +163,7 @@ impl ClusterRecord {
             {
                 return Err(Refusal::OfficerRole { officer: approval.officer.clone(), needs: first.role });
             }
+            // One officer could otherwise supply all approvals of her role.
             if !approved.insert(&approval.officer) {
                 return Err(Refusal::ApprovalDuplicate { officer: approval.officer.clone() });
             }
@@ -188,6 +189,7 @@ impl ClusterRecord {
     /// The first consent that is wrong or not asked for, or [`Refusal::ConsentsMissing`].
     pub fn check_consents(&self, order: &Order, class: CommandClass) -> Result<(), Refusal> {
         if !class.needs_consent() {
+            // Officers do not sign the consents, so unneeded ones would let a relay put unchecked bytes into the log.
             return if order.consents.is_empty() { Ok(()) } else { Err(Refusal::ConsentUnneeded) };
         }
         let present = self.verify_consents(order)?;
@@ -360,6 +362,7 @@ impl ClusterRecord {
         }
         for node in &revised.nodes {
             let Some(old) = self.node(node.id) else { continue };
+            // New keys must come by `ReplaceStore`, which retires the old ones and counts the node's shares as lost.
             if old.tls_spki != node.tls_spki || old.identity != node.identity || old.sealing_key != node.sealing_key {
                 return refused(format!(
                     "the keys of node {} have changed; use a separate order to replace a lost node",
@@ -377,6 +380,7 @@ impl ClusterRecord {
     fn check_retired(&self) -> Result<(), Refusal> {
         let nodes = self.nodes.iter().map(|node| (node.tls_spki, node.identity));
         let coordinators = self.coordinators.iter().map(|coordinator| (coordinator.tls_spki, coordinator.identity));
+        // Whoever has the lost disk has the retired keys, so they may not return as a coordinator's either.
         for (tls_spki, identity) in nodes.chain(coordinators) {
             let retired =
                 self.retired.iter().find(|retired| retired.tls_spki == tls_spki || retired.identity == identity);

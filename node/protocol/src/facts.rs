@@ -311,8 +311,10 @@ impl FactQuery {
             if cluster.node(node).is_none_or(|entry| signed.verify(cluster.cluster, &entry.identity).is_err()) {
                 faults.push(AnswerFault::Signature(node));
             } else if body.query != query || body.answers.len() != self.questions.len() {
+                // The digest covers the asker's nonce, so a coordinator cannot replay an earlier answer.
                 faults.push(AnswerFault::OtherQuery(node));
             } else if body.chain != chain {
+                // A coordinator could otherwise show the asker an outdated roster, or one that was never applied.
                 faults.push(AnswerFault::OtherChain(node));
             } else {
                 valid.push(&body.answers);
@@ -326,6 +328,7 @@ impl FactQuery {
             let votes = given().map(|answer| (given().filter(|other| *other == answer).count(), answer));
             let (count, answer) = votes.max_by_key(|(count, _)| *count)?;
             let is_enough = match answer {
+                // A recovery may use any t sites, and keeps the stop only if an honest one of them has journalled it.
                 Answer::Journalled(Some(has)) => *has && count >= cluster.stop_quorum(),
                 _ => count >= needed,
             };

@@ -223,6 +223,7 @@ impl Agreement<'_> {
     pub(crate) fn check(&self) -> Result<(), GenesisError> {
         let nodes = self.nodes.len();
         let threshold = self.threshold.0;
+        // With t = 1 one node would have the whole key, and with t = n one lost disk would lose it.
         if threshold < 2 || usize::from(threshold) + 1 > nodes || nodes > usize::from(NodeId::MAX) {
             return Err(GenesisError::Threshold { threshold, nodes });
         }
@@ -255,6 +256,7 @@ impl Agreement<'_> {
     }
 
     fn check_distinct(&self) -> Result<(), GenesisError> {
+        // Thresholds count names, so one key under two names would count twice. All roles share the set.
         let mut seen = BTreeSet::new();
         let mut insert =
             |what: String| if seen.insert(what.clone()) { Ok(()) } else { Err(GenesisError::Duplicate { what }) };

@@ -55,6 +55,7 @@ impl PublicKey {
             return Ok(Self::Ed25519(bytes));
         }
         let key = VerifyingKey::from_bytes(&bytes).map_err(|_| ParsePublicKeyError)?;
+        // Under a key of small order, anybody can make signatures that verify.
         if key.is_weak() {
             return Err(ParsePublicKeyError);
         }

@@ -189,6 +189,7 @@ fn packet_key(x25519: &[u8], ml_kem: &[u8], binding: &[u8; 32]) -> Result<LessSa
 }
 
 fn zero_nonce() -> Nonce {
+    // Each packet has a key of its own, so a fixed nonce is never used twice under one key.
     Nonce::assume_unique_for_key([0; 12])
 }
 

@@ -307,6 +307,7 @@ pub fn check_receipt(
         return Err(ReceiptError::Signature { node, source });
     }
     let body = &receipt.body;
+    // A receipt of an earlier suspension of the same object proves nothing, because that may have been resumed.
     let is_of_this = body.stop == stop.id() && body.object == object && body.kind == kind;
     if !is_of_this {
         return Err(ReceiptError::Other { node });

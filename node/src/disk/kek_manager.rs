@@ -52,8 +52,7 @@ struct Report {
 }
 
 impl Report {
-    /// Whether this is another reason than the last one. Tries go on for days where nobody mends it, and the node's page
-    /// and metrics say it all the time.
+    /// Returns true if the reason has changed. Retries can go on for days, so each reason is logged only once.
     fn is_news(&mut self, reason: &str) -> bool {
         let is_news = self.trouble.as_deref() != Some(reason);
         self.trouble = Some(reason.to_owned());
@@ -161,11 +160,12 @@ impl KekManager {
                 tracing::info!("the key-encryption key is available; shares are unlocked");
             }
         }
-        // Not where the KEK is asked: an answer after the deadline unlocks the store too, though nobody waits for it.
+        // The gate is unlocked here and not in `reach`, because a KEK that responds after the deadline unlocks the
+        // store too.
         self.report.lock().trouble = None;
         self.gate.unlock();
         loop {
-            // What it says of it is kept there.
+            // The store keeps the finding for the status, and an error leaves the last one in place.
             let _ = self.local.look_at_kek().await;
             let ended = match self.local.resume_rotation().await {
                 Ok(None) => true,

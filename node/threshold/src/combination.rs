@@ -43,9 +43,9 @@ pub struct Begun(Gathering);
 pub enum Combined {
     /// A signature that verifies.
     Signature(Vec<u8>),
-    /// None: these are at fault; nobody if each part is right by itself.
+    /// There is no signature, and these signers are at fault. The set is empty if nobody can be blamed.
     Culprits(SiteSet),
-    /// None, and only proofs can tell who is at fault.
+    /// There is no signature, and only proofs can tell who is at fault.
     Unproved,
 }
 
@@ -75,12 +75,12 @@ impl Combination {
         Self { sites, given: BTreeMap::new(), kind }
     }
 
-    /// Takes what a signer gave: a part, or a signature share that the commitment may follow which it was made under.
+    /// Takes a signer's RSA part, or its signature share followed by the group commitment that it used.
     pub fn take(&mut self, site: u8, given: Vec<u8>) {
         self.given.insert(site, given);
     }
 
-    /// Signers whose commitments are none, so that others refuse to sign with them.
+    /// Returns the signers whose commitments are invalid, so that the others refuse to sign with them.
     #[must_use]
     pub fn without_commitments(&self) -> SiteSet {
         let Kind::Ed25519(commitments) = &self.kind else { return SiteSet::EMPTY };
@@ -130,7 +130,7 @@ impl Combination {
             None => trial.refused = trial.refused.with(site),
             Some(proof) => {
                 trial.given = trial.given.with(site);
-                // One that cannot be read is none.
+                // A proof that cannot be decoded counts as an invalid one.
                 drop(Proof::decode(state.key(), proof).map(|proof| trial.proofs.insert(site, proof)));
             }
         }
@@ -150,7 +150,7 @@ impl Combination {
     }
 }
 
-/// Reads commitments, or says whose are none.
+/// Decodes the commitments, or returns the signers whose commitments are invalid.
 fn read(commitments: &BTreeMap<u8, Vec<u8>>) -> Result<Signers, SiteSet> {
     let (mut signers, mut without) = (Signers::new(), SiteSet::EMPTY);
     for (site, bytes) in commitments {
@@ -183,8 +183,8 @@ fn aggregated(
     if !culprits.is_empty() {
         return Combined::Culprits(culprits);
     }
-    // Most often all are honest and say so alike: one strict verification shows it, and nothing has to be worked out
-    // again.
+    // Usually all signers are honest and name the same group commitment. One strict verification then shows that, and
+    // the commitment need not be computed.
     if let (Some(Some(commitment)), 1) = (said.first(), said.len()) {
         let signature = under(commitment, shares.values());
         if verifies(&signature) {
@@ -199,6 +199,7 @@ fn aggregated(
     if verifies(&signature) {
         return Combined::Signature(signature.to_vec());
     }
+    // The sum is invalid. Only now is each share verified by itself, which is slow but names the faulty signers.
     let share = |(site, share): (_, Scalar)| Ok((identifier(site), SignatureShare::deserialize(share.as_bytes())?));
     let aggregated = shares.into_iter().map(share).collect::<Result<_, _>>().and_then(|shares| {
         let package = signing_package(&signers, message);

@@ -53,7 +53,7 @@ pub enum SignersError {
     /// Not those that the key needs, or without the site that is asked.
     #[error("these nodes cannot sign together with this key")]
     Set,
-    /// One whose commitments are none.
+    /// A signer's commitments are invalid.
     #[error("the commitments of node {site} {reason}")]
     Commitments {
         site: u8,
@@ -132,8 +132,8 @@ impl Contribution {
         }
     }
 
-    /// Takes this site's own commitments in, if they are those that the coordinator named: the points need not be read
-    /// from bytes that this site wrote.
+    /// Adds this node's own commitments, and returns true, if they are those that the coordinator named. Comparing the
+    /// bytes saves decoding points that this node made itself.
     #[must_use]
     pub fn takes(&mut self, nonces: &Nonces, encoded: &[u8]) -> bool {
         let Signers::Ed25519 { own, commitments } = &mut self.signers else { return false };
@@ -144,7 +144,8 @@ impl Contribution {
         is_named
     }
 
-    /// Does the part of [`Self::give`] that needs no secret, once the nonces are taken: for while a disk is waited for.
+    /// Does the part of [`Self::give`] that needs no secret. Call it after the nonces are taken, while the audit entry
+    /// is written.
     pub fn work_ahead(&mut self, message: &[u8]) {
         if let Signers::Ed25519 { commitments, .. } = &self.signers {
             let factors = Factors::new(commitments, self.site, &self.group_key, message);
@@ -189,6 +190,7 @@ impl Contribution {
             return Err(GiveError::WrongShare);
         }
         let factors = match self.ahead.as_deref() {
+            // Factors of another message would sign that one, which the caller has not named here.
             Some((of, factors)) if of == message => Some(factors.clone()),
             Some(_) | None => Factors::new(signers, self.site, &self.group_key, message),
         };

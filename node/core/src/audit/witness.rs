@@ -79,6 +79,7 @@ pub fn judge(
     let own = own_log(witness, cluster).filter(|own| own.node != log.node)?;
     let unchanged = |answer| Some(Judgement { record: None, event: None, answer });
     match kept {
+        // The fault is permanent, so a node cannot get a rewritten log cosigned by offering it again.
         Some(WitnessRecord { broken: Some(fault), .. }) => return unchanged(WitnessAnswer::Broken(*fault)),
         Some(kept) if kept.checkpoint.size != offer.old => {
             return unchanged(WitnessAnswer::Conflict(kept.note.clone()));

@@ -31,6 +31,7 @@ pub(crate) fn reject_binding<S: StateStore>(
     binding: &NodeSigned<SecretBinding>,
 ) -> Result<Option<CeremonyReply>, StateStoreError> {
     let (cluster, body) = (state.cluster()?, &binding.body);
+    // Either node may only be behind, so the sender is asked to try again.
     Ok(if body.roster != cluster.roster_version {
         Some(CeremonyReply::NotYet)
     } else if body.to != own || body.secret != secret.digest() {

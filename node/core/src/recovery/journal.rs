@@ -178,6 +178,7 @@ impl Journals {
         for line in lines {
             ends_unreadable = line.is_none();
             let Some(JournalLine { number, at, entry }) = line else { continue };
+            // A lost line may have been a stop, so no earlier point counts as covered any more.
             if number > last.saturating_add(1) || entry == JournalEntry::Begin {
                 (covered, gap) = (BTreeSet::new(), number);
             }
@@ -219,6 +220,7 @@ impl Journals {
                 }
             }
         }
+        // No later number shows whether an unreadable last line hides an entry.
         if !ends_unreadable {
             self.covered.append(&mut covered);
         }

@@ -258,6 +258,7 @@ impl RecoveryPlan {
         for old in cluster.nodes.clone() {
             let site = old.id;
             let offered = self.offer(site).ok().and_then(|offer| offer.successor.clone());
+            // An absent site's store is replaced too, so that its old machine cannot join the recovered cluster.
             let node = NodeEntry { id: site, ..offered.unwrap_or_else(|| unowned(self.digest, old)) };
             let mut id = derive(&("order", self.digest, site));
             if self.replacements.is_empty() {
@@ -291,6 +292,7 @@ fn median_dates(offers: &[NodeSigned<RecoveryOffer>]) -> BTreeMap<Sha256, UnixMi
         all.entry(digest).or_default().push(at);
     }
     all.values_mut().for_each(|times| times.sort_unstable());
+    // Dates are each site's own word, and a minority cannot move the median beyond the others' times.
     all.into_iter().map(|(digest, times)| (digest, times[times.len() / 2])).collect()
 }
 
@@ -315,6 +317,7 @@ fn newest_chain(
     let invalid = |source| RecoveryError::Roster { site, source: Box::new(source) };
     let consents = Vec::from_iter(offers.iter().flat_map(|offer| offer.body.journal.consents.iter().cloned()));
     let chain = RosterChain::verify(genesis, orders.clone(), &consents).map_err(invalid)?;
+    // Honest journals are beginnings of one chain. Nothing here can tell which side of a fork was applied.
     match offers.iter().find(|offer| !orders.starts_with(&offer.body.journal.roster)) {
         Some(other) => Err(RecoveryError::Fork { site, other: other.node }),
         None => Ok((chain, revisions(genesis, orders).map_err(invalid)?)),
@@ -334,6 +337,7 @@ fn check_offers(cluster: &ClusterRecord, body: &PlanBody) -> Result<(), Recovery
                 RecoveryError::Signature { site }
             });
         }
+        // Later checks count offers, so a site with two would count twice.
         if !sites.insert(site) {
             return Err(RecoveryError::Twice { site });
         }
@@ -359,6 +363,8 @@ fn newest_point(
 ) -> Result<PointSummary, RecoveryError> {
     let needed = cluster.threshold.0;
     let is_complete = |point: &&PointSummary| {
+        // The summaries must be equal at t sites, which gives enough shares to sign and one honest site behind the
+        // root.
         point.revision <= cluster.revision()
             && offers.iter().filter(|offer| offer.body.has(point)).count() >= needed.into()
     };

@@ -57,6 +57,7 @@ impl Restrictions {
         }
         for mut copies in offered.into_values() {
             copies.sort_by_key(|one| one.index.unwrap_or(u64::MAX));
+            // An index is one site's word, so the median decides the order's place in the sequence.
             let one = copies[(copies.len() - 1) / 2];
             let is_refused = || !copies.iter().any(|copy| authorizes(newest, &copy.order));
             let is_stale = one.order.body.not_after < point.at && copies.len() < vouchers;
@@ -97,6 +98,8 @@ impl Restrictions {
         let mut overtaken = BTreeMap::new();
         for offer in &body.offers {
             for one in offer.body.journal.restrictions.iter().filter(|one| one.is_later_than(point)) {
+                // One site's journal suffices, because the order has the officers' signatures and only takes something
+                // away.
                 if is_restriction(&one.order) && rosters.iter().rev().any(|roster| authorizes(roster, &one.order)) {
                     offered.entry(one.order.body.digest()).or_default().insert(offer.node, one);
                 } else if rosters.iter().any(|roster| one.is_overtaken_in(roster)) {

@@ -74,6 +74,7 @@ impl RecoveryPlan {
         if !is_offered || has_run {
             return Err(RecoveryError::JournalChanged);
         }
+        // Officers alone can extend a chain, so every replacement beyond this site's own roster needs t consents.
         self.chain.check_pin(chain_hash(self.chain.cluster().cluster, &offered.roster))?;
         Ok(())
     }

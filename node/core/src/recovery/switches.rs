@@ -72,6 +72,7 @@ impl<'a> SwitchCheck<'a> {
             return Err(SwitchFault::Cancelled);
         }
         let copies = self.offered.get(&named).ok_or(SwitchFault::KeyMissing)?;
+        // A next key in an offer is one site's word, so f + 1 sites must describe it alike.
         let is_vouched = |one: &&&ReadyKey| copies.values().filter(|other| other == one).count() > self.liars;
         let ready = copies.values().find(is_vouched).ok_or(SwitchFault::KeyMissing)?;
         self.check_certificate(ready, certificate, intermediates)

@@ -25,7 +25,7 @@ pub struct EntryOutcome {
     pub root: Sha256,
     /// Sessions that a login ended by taking their place.
     pub replaced: Vec<SessionId>,
-    /// It is refused and ends something all the same, so that it belongs in the log.
+    /// True if the command is refused and still ends a CRL upload, so that it belongs in the log.
     pub ends_something: bool,
     /// The log's time after the entry.
     pub at: UnixMillis,
@@ -47,7 +47,7 @@ pub fn found<S: StateStore>(state: &mut Overlay<'_, S>, genesis: &Genesis) -> Re
     state_root::update(state, &changes)
 }
 
-/// Why an entry is not applied, whatever it says.
+/// A failure of this node, which leaves the entry unapplied whatever its command is.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ApplyError {
     /// The store failed.
@@ -82,6 +82,7 @@ pub fn apply_verified<S: StateStore>(
     let mut merged = Overlay::new(&*state);
     merged.absorb(changes.clone());
     let root = state_root::update(&mut merged, &changes)?;
+    // The node that has started asks its peers for their root at this index, perhaps many entries later.
     if started && outcome.is_ok() {
         merged.put(key(table::ROOT, &[&index.to_be_bytes()]), encode(&root));
     }
@@ -97,7 +98,7 @@ pub fn apply_verified<S: StateStore>(
     })
 }
 
-/// What an entry would come to.
+/// The result that an entry would have.
 pub struct TriedEntry {
     pub outcome: Result<Applied, Refusal>,
     /// See [`EntryOutcome::ends_something`].
@@ -132,8 +133,10 @@ pub fn try_entry<S: StateStore>(
     let (kind, outcome, started) = match decoded {
         Err(refusal) => ("malformed", Err(refusal), false),
         Ok(entry) => {
+            // The log's time never goes back, or a leader could make expired orders and statements valid again.
             let now = pending.time()?.max(entry.at);
             pending.put(key(table::TIME, &[]), encode(&now));
+            // What has come due is settled first, so that the command is judged by the state at its own time.
             due::settle(&mut pending, index, now)?;
             handover::voiding::follow_changes(state, &mut pending)?;
             rsa::generation::redraft_expired(&mut pending, now)?;
@@ -150,6 +153,7 @@ pub fn try_entry<S: StateStore>(
     let is_list_left = |(changed, value): (&Vec<u8>, &Option<Vec<u8>>)| {
         matches!(changed.first(), Some(&(table::CRL_UPLOAD | table::CRL_SET))) && value.is_none()
     };
+    // Nodes keep refused commands out of the log, but a refused CRL must get there to free its upload slot.
     let ends_something = outcome.is_err() && changes.iter().any(is_list_left);
     Ok(TriedEntry { outcome, ends_something, kind, started, replaced, changes })
 }
@@ -164,6 +168,7 @@ fn apply_command<S: StateStore>(
     entry: &LogEntry,
     verified: Option<&VerifiedLogin>,
 ) -> Result<Result<Applied, Refusal>, StateStoreError> {
+    // Rules may write before they refuse. They get an overlay of their own, which a refusal drops whole.
     let mut trial = Overlay::new(&*pending);
     let cluster = trial.cluster()?;
     let command = &entry.command;
@@ -223,6 +228,7 @@ fn apply_command<S: StateStore>(
             uploads::leave(pending, order)?;
             Ok(Err(refusal))
         }
+        // Only this node's store has failed. Treating that as a refusal would make its state differ from the others'.
         Err(ApplyAbort::Store(error)) => Err(error),
     }
 }

@@ -42,8 +42,8 @@ pub(super) fn bind<S: StateStore>(
     let (mut credential, authenticator) = admit(state, context, evidence)?;
     match bound_card {
         Some(approval) => check_bound_card(state, context, &credential, evidence, approval)?,
-        // Also when none is bound any more: else two operators could unbind a holder's cards and bind one of their own
-        // at once.
+        // This holds even if no card is bound now. Two operators could otherwise unbind a holder's cards and bind one
+        // of their own at once.
         None if credential.ever_bound => return Err(Refusal::BoundCardNeeded.into()),
         None => {}
     }
@@ -121,11 +121,12 @@ pub(super) fn unbind<S: StateStore>(
         credential.settle();
     }
     write_changed(state, id, credential);
+    // Signing does not check the binding again, so the card's sessions must end with it.
     sessions::close_all(state, id, Some(card))?;
     Ok(Applied::Done)
 }
 
-/// Suspends a binding. One that is still pending is ended: whoever asks for it again gives notice again.
+/// Suspends a binding. A pending one is ended instead, so a new request starts a new notice period.
 pub(super) fn suspend<S: StateStore>(
     state: &mut Overlay<'_, S>,
     id: CredentialId,
@@ -207,9 +208,11 @@ fn admit<S: StateStore>(
         },
     )?;
     let card = checked.certificate.hash();
+    // Only the binding is signed by the cards, so a bound card's approval would otherwise serve any certificate.
     if card != binding.card {
         return Err(Refusal::CardRefused { reason: "the binding names another certificate".to_owned() }.into());
     }
+    // A My Number Card's authentication certificate has no name, so only an HPKI card can be compared with the holder.
     if binding.kind == AuthenticatorKind::HpkiCard {
         let named = checked.certificate.subject();
         let subject = named.to_subject_fields().map_err(|_| Refusal::CardSubjectMismatch)?;
@@ -233,13 +236,14 @@ fn admit<S: StateStore>(
         serial_digest: checked.serial_digest,
         spki: checked.certificate.spki_hash(),
         issuer: checked.issuer,
+        // A recovery may have lost the binding but kept its stop. Binding the card again must not undo that stop.
         suspended: super::recovery::is_buried(state, table::SERIAL, card.as_ref())?,
     };
     Ok((credential, authenticator))
 }
 
-/// The card that agrees is checked as if it opened a session: one that was lost or has ended brings no further card.
-/// The order's intermediates serve both cards.
+/// Checks the approving card as a login would, so that a lost or expired card cannot bring in another. The order's
+/// intermediates serve both cards.
 fn check_bound_card<S: StateStore>(
     state: &S,
     context: &Context<'_>,
@@ -281,7 +285,7 @@ fn set_suspended(credential: &mut CredentialRecord, card: CertificateHash, suspe
     Ok(std::mem::replace(&mut bound.suspended, suspended) != suspended)
 }
 
-/// From the announcement on the card is nobody else's.
+/// Reserves the card for this credential. A pending card is reserved too, so that no other credential can bind it.
 fn own_serial<S: StateStore>(
     state: &mut Overlay<'_, S>,
     credential: CredentialId,

@@ -41,6 +41,7 @@ pub(super) fn check<S: StateStore>(
             Refusal::TooLarge { what: "the card's signature".to_owned(), limit: SIGNATURE_BYTES_MAX as u64 }.into()
         );
     }
+    // Only parsing and the card's signature can be skipped. Path and revocation depend on the state and the time.
     let verified = context.verified.and_then(|card| card.certificate_for(context.profile(), evidence));
     let certificate = match verified {
         Some(certificate) => certificate.clone(),
@@ -102,6 +103,7 @@ pub(super) fn is_revoked<S: StateStore>(
     let mut answer = Err(());
     let mut is_stale = false;
     for (series, record) in covering(state, issuer.spki_hash(), &ListedAt::of(certificate))? {
+        // A stale CRL still proves a revocation. Only a fresh one proves that there is none.
         if is_listed(state, series, record.revoked, serial_digest)? {
             return Ok(true);
         }

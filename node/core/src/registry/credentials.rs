@@ -52,8 +52,8 @@ pub(super) fn enrol<S: StateStore>(
     Ok(Applied::CeremonyStarted(ceremony))
 }
 
-/// The ceremony of an order that begins one. The record of an order is cleared away after its end, that of its ceremony
-/// stays.
+/// Returns the id of an order's ceremony, unless it was used before. A ceremony's record outlasts that of its order, so
+/// the check for a replayed order is not enough.
 pub(super) fn new_ceremony<S: StateStore>(state: &S, order: OrderId) -> Result<CeremonyId, ApplyAbort> {
     let ceremony = CeremonyId::new(*order.as_bytes());
     if state.ceremony(ceremony)?.is_some()
@@ -75,6 +75,7 @@ pub(super) fn admit<S: StateStore>(
 ) -> Result<(), ApplyAbort> {
     let Enrolment { credential, holder, subject } = enrolment;
     check_unused(state, *credential)?;
+    // Lookups and stops by holder find one credential, so a second one would escape them.
     if state.credential_of(holder)?.is_some() {
         return Err(Refusal::HolderHasCredential { holder: holder.clone() }.into());
     }
@@ -162,6 +163,7 @@ pub(super) fn install_under<S: StateStore>(
     if is_listed(cards::is_revoked(state, context, &certificate, issuer, serial_digest))? {
         return Err(Refusal::CertificateRevoked.into());
     }
+    // A CRL names only the serial, and finds the credential to suspend by this record.
     state.put(key(table::SERIAL, &[serial_digest.as_ref()]), encode(&SerialOwner::Certificate(id)));
     if let Some(authority) = checked.path.intermediate() {
         super::intermediates::remember(state, authority, checked.path.anchor().certificate.spki_hash())?;
@@ -177,6 +179,7 @@ pub(super) fn install_under<S: StateStore>(
     await_no_end(state, id, &credential);
     due::add(state, installed.ends_at(), &Due::CertificateEnd { credential: id });
     credential.certificate = Some(installed);
+    // A new certificate lifts only the suspensions that the old one caused. An officer's suspension stays.
     credential.certificate_listed = false;
     credential.certificate_ended = false;
     credential.settle();
@@ -184,8 +187,8 @@ pub(super) fn install_under<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// Gives the holder another name: the next CSR has it, and the next certificate must. The certificate that is installed
-/// names whom it names, and goes on being good, as do cards and sessions.
+/// Renames the holder: the next CSR has the new name, and the next certificate must have it. The installed certificate,
+/// cards and sessions stay valid.
 pub(super) fn rename<S: StateStore>(
     state: &mut Overlay<'_, S>,
     id: CredentialId,
@@ -202,7 +205,7 @@ pub(super) fn rename<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// Nothing happens any more when the certificate that the credential has ends.
+/// Cancels the event that is scheduled for the end of the credential's certificate.
 fn await_no_end<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId, credential: &CredentialRecord) {
     if let Some(certificate) = &credential.certificate {
         due::remove(state, certificate.ends_at(), &Due::CertificateEnd { credential: id });
@@ -278,6 +281,7 @@ pub(super) fn resume<S: StateStore>(
         Some(_) | None => false,
     };
     credential.certificate_listed &= !is_released;
+    // Officers cannot overrule a CRL or a certificate's end. Only a released hold or a new certificate lifts those.
     if !credential.suspended_by_order && !is_released {
         let refusal =
             if credential.certificate_listed { Refusal::CertificateRevoked } else { Refusal::CertificateNotValid };
@@ -361,8 +365,8 @@ pub(super) fn destroy<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// Ends a credential whose sessions are closed for good, by the entry at `index`. What stays is its record without
-/// cards and holders of shares; its holder and its cards are free.
+/// Destroys a credential whose sessions are closed, by the entry at `index`. Its record stays, without cards or share
+/// nodes. Its holder and her cards can be enrolled again.
 fn end_for_good<S: StateStore>(
     state: &mut Overlay<'_, S>,
     index: u64,
@@ -383,6 +387,7 @@ fn end_for_good<S: StateStore>(
     credential.previous = None;
     credential.state = CredentialState::Destroyed;
     write_changed(state, id, credential);
+    // Each node reads this table by log index to find the shares that it has yet to delete.
     state.put(key(table::DESTROYED, &[&index.to_be_bytes(), id.as_ref()]), Vec::new());
     let in_use = state.key_in_use(id)?;
     rsa::refresh::key_destroyed(state, in_use)

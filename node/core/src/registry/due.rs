@@ -32,8 +32,8 @@ pub(super) fn settle<S: StateStore>(
     now: UnixMillis,
 ) -> Result<(), StateStoreError> {
     let mut left = SETTLED_PER_ENTRY;
-    // Certificates may end by the thousand at once; logins and signatures do not wait for that, so that what they do
-    // not stop goes first.
+    // Certificates come last, because thousands may end at once. Logins and signatures check that end themselves, so it
+    // can wait.
     for table in [table::DUE, table::CERTIFICATE_END] {
         let to = key(table, &[&now.0.saturating_add(1).to_be_bytes()]);
         let ripe = state.scan(&[table], &to, left)?;

@@ -1,6 +1,6 @@
 //! The history of each credential, recorded as it happens, so that a CA can answer questions years later.
 //!
-//! It is told from the records before and after an entry, so that no change can go by unnoticed.
+//! Events are derived from the records before and after an entry, so that no change can go unnoticed.
 
 use std::collections::BTreeSet;
 
@@ -30,8 +30,8 @@ pub const NOTES_MAX: usize = 16;
 /// Handovers that are kept as made or void. Beyond it the oldest goes, because a card alone can add any number.
 const HANDOVER_EVENTS_MAX: usize = 8;
 
-/// Writes down what `trial`, on top of `before`, does to credentials in the entry of this index, time and stamp;
-/// without a command, what came due.
+/// Records the changes that `trial` makes to credentials on top of `before`, in the entry of this index, time and
+/// stamp. `command` is `None` for changes that came due.
 pub(super) fn note<S: StateStore>(
     before: &S,
     trial: &mut Overlay<'_, S>,
@@ -69,7 +69,7 @@ pub(super) fn note<S: StateStore>(
     for id in ids {
         let (old, new) = (before.credential(id)?, trial.credential(id)?);
         let Some(new) = new else {
-            // Enrolled in vain: no key came of it.
+            // The credential got no key and was deleted.
             trial.delete(key(table::HISTORY, &[id.as_ref()]));
             past::forget(trial, id)?;
             continue;
@@ -81,7 +81,7 @@ pub(super) fn note<S: StateStore>(
         if stamp.has(StampRule::CardsInHistory)
             && let Some(old) = &old
         {
-            // Before the state that follows from it.
+            // These events go before the change of state that they cause.
             changes.splice(..0, cards_changed(old, &new));
         }
         if trial.changes().contains_key(&key(table::CREDENTIAL_KEYS, &[id.as_ref()])) {
@@ -92,7 +92,8 @@ pub(super) fn note<S: StateStore>(
         }
         let mut history: Vec<CredentialEvent> = trial.history(id)?;
         for change in changes {
-            // A share that is lost and given again, time after time, must not crowd out what matters in a life.
+            // Repeated losses and repairs of a share keep only their last event, so that they do not crowd out the
+            // others.
             let is_holders = |change: &CredentialChange| matches!(change, CredentialChange::Holders { .. });
             if is_holders(&change) && history.last().is_some_and(|last| is_holders(&last.change)) {
                 history.pop();

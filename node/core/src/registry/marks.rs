@@ -74,6 +74,7 @@ pub(super) fn withdraw<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let credential = credentials::existing(state, id)?;
     let mut record = stop_record(&*state, id)?;
+    // The officers must have seen every CRL entry that they overrule, because an entry marks the key only once.
     if record.marks_of(public).next().is_none() || record.entries_of(public) != entries {
         let needs = "a marked key, and an order that names all CRL entries which mark it";
         return Err(credentials::wrong_state(&credential, needs).into());

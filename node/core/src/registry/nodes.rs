@@ -45,6 +45,8 @@ pub(super) fn started<S: StateStore>(
         Some(record) if record.has_started() && (record.boot, record.incarnation) == (body.boot, body.incarnation) => {
             return Err(Refusal::OrderReplayed.into());
         }
+        // A store that does not know its own last start is an earlier copy, and has forgotten its receipts and spent
+        // numbers.
         Some(record) if record.has_started() && !body.earlier.contains(&record.boot) => {
             return Err(Refusal::NodeRolledBack { node }.into());
         }
@@ -57,6 +59,8 @@ pub(super) fn started<S: StateStore>(
         }
         .into());
     }
+    // A copy that was made after the last start knows that start, but it may have shorter logs than the cluster
+    // remembers.
     let older = body.incarnation <= record.incarnation
         || body.audit_size < record.audit_size
         || body.raft_index < record.raft_index;

@@ -35,12 +35,15 @@ pub(super) fn apply<S: StateStore>(
         return Err(Refusal::OrderReplayed.into());
     }
     check_not_lost(state, digest)?;
-    // Before the object is looked at: what the log refuses for the object's sake was ordered by those who may.
+    // Authority is checked before the object, so a refusal for the object's state shows that the order was genuine.
+    // Nodes end their holds on such a refusal.
     context.cluster.check_authority(order)?;
     if let OrderObject::Existing(ObjectRef::Credential(credential)) = body.command.spec().object {
         credentials::existing(state, credential)?;
     }
     let version = state.version_for(&body.command)?;
+    // The version keeps a delayed order from undoing a later one. A stop is exempt, so that no other change can void
+    // it.
     if !body.command.is_stopping() && body.object_version != version {
         return Err(Refusal::ObjectVersionMoved { written: body.object_version, current: version }.into());
     }
@@ -49,6 +52,7 @@ pub(super) fn apply<S: StateStore>(
     inbox::note_applied(state, context.now, order, digest)?;
     clear_ended(state, context)?;
     names::clear_unused(state, context.now)?;
+    // After its expiry `check_time` refuses a replay, so the digest need not be kept longer.
     remember(state, digest, body.not_after);
     Ok(applied)
 }
@@ -87,6 +91,7 @@ pub(super) fn check_holder<S: StateStore>(state: &S, body: &OrderBody) -> Result
     if !Rule::NamedHolders.holds(state)? {
         return Ok(());
     }
+    // The desk gets the credential's id from a coordinator, which could otherwise aim the order at somebody else.
     let found = if !body.names(&body.holder_to_name(&record.holder, &record.subject)) {
         "another holder's"
     } else if state.credential_of(&record.holder)?.is_some_and(|newest| newest != credential) {
@@ -108,6 +113,7 @@ pub(super) fn check_time(context: &Context<'_>, order: &Order) -> Result<(), Ref
     if not_after < context.now {
         return Err(Refusal::OrderExpired { not_after });
     }
+    // The limit bounds how long a signed order can be withheld and then used, and how long its digest is kept.
     if not_after > context.now.plus(limit_millis) {
         return Err(Refusal::OrderLifeTooLong { limit_millis });
     }
@@ -243,6 +249,7 @@ fn enrol_terminal<S: StateStore>(
     if state.facility(facility)?.is_none() {
         return Err(Refusal::FacilityUnknown { facility: facility.clone() }.into());
     }
+    // An id is never used again, so that no new enrolment revives a retired terminal or its sessions.
     if state.terminal(terminal)?.is_some() || super::recovery::is_buried(state, table::TERMINAL, terminal.as_ref())? {
         return Err(Refusal::TerminalExists { terminal }.into());
     }

@@ -225,8 +225,7 @@ pub trait Registry: StateStore {
     /// When the store fails or holds no genesis.
     fn version_for(&self, command: &OrderCommand) -> Result<ObjectVersion, StateStoreError> {
         match command.spec().object {
-            // A credential is told by its random identifier alone: the rule that creates one says that it exists
-            // already.
+            // A new credential has a random identifier, and the rule that creates it refuses one that exists.
             OrderObject::Unversioned | OrderObject::New(ObjectRef::Credential(_)) => Ok(ObjectVersion(0)),
             OrderObject::Existing(object) | OrderObject::New(object) => self.object_version(&object),
         }
@@ -555,9 +554,8 @@ pub trait Registry: StateStore {
         Ok(found)
     }
 
-    /// Whether the order with this [`warifu_protocol::OrderBody::digest`] was applied; known until after the order's
-    /// end. Another order under the same id is another order: nobody can have one taken for applied, or refused, by
-    /// giving its id to something else.
+    /// Whether the order with this [`warifu_protocol::OrderBody::digest`] was applied, which is known until it expires.
+    /// The id would not do: an officer could reuse it to make another order look applied, or to block it.
     ///
     /// # Errors
     /// When the store fails.

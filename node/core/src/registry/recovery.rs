@@ -85,6 +85,7 @@ pub fn recover<S: StateStore>(
 ) -> Result<Vec<Carried>, StateStoreError> {
     let (before, cluster) = (store.cluster()?, chain.cluster());
     let applied = chain_hash(before.cluster, &store.roster_orders(0, usize::MAX)?);
+    // t sites have offered this root, so a damaged or forged backup cannot become the new state.
     if state_root::root(store)? != plan.point.root || !chain.goes_through(applied) {
         return Err(StateStoreError { reason: "it is not the registry of the plan's backup point".to_owned() });
     }
@@ -138,6 +139,7 @@ pub fn recover<S: StateStore>(
     steps.edit(table::OTHER_KEY, move_to_new_stores)?;
     steps.edit(table::FACILITY, |record: &mut FacilityRecord| record.version = version)?;
     steps.edit(table::TERMINAL, |record: &mut TerminalRecord| record.version = version)?;
+    // The lost log may have closed any session, and the old stores had its spent request numbers.
     steps.edit(table::SESSION, |record: &mut SessionRecord| record.closed = true)?;
     steps.edit(table::INBOX_REVISION, |revision: &mut u64| *revision = context.index)?;
     steps.run(|state| Ok(rsa::generation::redraft(state, cluster, now)?))?;
@@ -148,6 +150,7 @@ pub fn recover<S: StateStore>(
     steps.edit(table::CRL, |record: &mut CrlRecord| {
         // A desk sends a CRL again if its date differs from the active one's.
         record.this_update = record.this_update.minus(1);
+        // The point's CRLs may lack later revocations, so they count as stale until they are loaded again.
         (record.hash, record.next_update) = (CRL_TO_RELOAD, record.next_update.min(plan.point_time));
     })?;
     Ok(carried)
@@ -282,6 +285,7 @@ fn restrict<S: StateStore>(
             record(state, digest, FOR_EVER);
             return Ok(false);
         }
+        // The object may have come after the point. The restriction must hold when the desk creates it again.
         Err(ApplyAbort::Refused(_)) => {
             restrict_in_advance(state, context.now, &body.command)?;
             reasons::recover_mark(state, body, context.now)?;

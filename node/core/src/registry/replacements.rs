@@ -29,6 +29,7 @@ pub fn consent_rule<S: StateStore>(state: &S) -> Result<ConsentRule, StateStoreE
     let cluster = state.cluster()?;
     for node in &cluster.nodes {
         let identity: Option<PublicKey> = read(state, &key(table::CONSENT_DEMAND, &[&[node.id.get()]]))?;
+        // A demand counts only under the key that made it, so a replaced store does not inherit it.
         demanded_by.extend((identity == Some(node.identity)).then_some(node.id));
     }
     demanded_by.sort_unstable();

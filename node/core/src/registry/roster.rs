@@ -76,9 +76,11 @@ pub(super) fn revise<S: StateStore>(
     }
     if revised.key_rules() != context.cluster.key_rules() {
         let is_forbidden = |opening: Order| revised.check_key_rules(&opening.body.command).is_err();
+        // A ceremony that was ordered under the earlier rules must not bring in a key that is now forbidden.
         ending::end_open(state, |opening| opening.is_some_and(is_forbidden))?;
     }
     rsa::generation::cluster_revised(state, context, &revised)?;
+    // The order is kept with its signatures, so that anybody can verify the roster from the genesis.
     state.put(key(table::ROSTER_ORDER, &[&revised.revision().to_be_bytes()]), encode(order));
     state.absorb(strict::cluster_records(&revised));
     old_rules::settle(state)?;

@@ -43,6 +43,7 @@ pub(super) fn open<S: StateStore>(
         let reason = "the statement is from before the cluster was recovered; log in again".to_owned();
         return Err(Refusal::StatementTimes { reason }.into());
     }
+    // The id is the statement's hash and a closed session keeps its record, so a statement opens one session only.
     if state.session(session)?.is_some() {
         return Err(Refusal::StatementUsed.into());
     }
@@ -57,7 +58,8 @@ pub(super) fn open<S: StateStore>(
         return Err(Refusal::CertificateNotValid.into());
     }
     if credential.state != CredentialState::Active {
-        // With its only card suspended or pending a credential is not active: the card is what its holder must hear of.
+        // A credential is not active if its only card is suspended or pending. The holder is then told about the card,
+        // which is the cause.
         if let Err(refusal @ (Refusal::CardSuspended | Refusal::CardPending { .. })) =
             bindings::usable(&credential, card)
             && credential.state == CredentialState::Certified
@@ -100,6 +102,7 @@ pub(super) fn open<S: StateStore>(
     lookup::keep_session_card(state, session, &checked.certificate)?;
     card_validity::keep(state, context, &checked)?;
     state.put(open_key(credential_id, session), encode(&card));
+    // The record prevents a replay of the statement, so it stays until the statement would be refused for its times.
     let end = statement.not_after.plus(STATEMENT_AGE_MILLIS_MAX);
     state.put(key(table::SESSION_EXPIRY, &[&end.0.to_be_bytes(), session.as_ref()]), Vec::new());
     Ok(Applied::SessionOpened(session))
@@ -125,9 +128,8 @@ pub(super) fn close_by_card<S: StateStore>(
     close(state, closing.session)
 }
 
-/// Closes the sessions that the credential has at the terminal where it logs in anew: whoever logs in there has no use
-/// for them, and a terminal that lost them could not close them. Those of other holders there, and of this holder
-/// elsewhere, go on.
+/// Closes the credential's earlier sessions at the terminal of a new login, because a terminal that has lost their keys
+/// could not close them.
 fn replace<S: StateStore>(state: &mut Overlay<'_, S>, statement: &Statement) -> Result<(), StateStoreError> {
     for (session, _) in open_sessions(state, statement.credential)? {
         if let Some(record) = state.session(session)?
@@ -208,6 +210,7 @@ fn check_terms(context: &Context<'_>, statement: &Statement) -> Result<(), Refus
     if not_before > now.plus(policy.clock_skew_millis_max) {
         return Err(times("not-before is in the future; check the terminal's clock"));
     }
+    // The limit keeps a coordinator from withholding a signed statement and opening its session much later.
     if not_before < now.minus(STATEMENT_AGE_MILLIS_MAX) {
         return Err(times("the statement is too old; log in again"));
     }
@@ -245,6 +248,7 @@ fn check_terminal<S: StateStore>(state: &S, context: &Context<'_>, opening: &Ses
     let statement = &opening.statement;
     let terminal_key = terminal_key(state, &statement.facility, statement.terminal)?;
     let verified_under = context.verified.and_then(|login| login.terminal_for(opening));
+    // The key is compared, because the earlier trial may have read the terminal from another state.
     if verified_under.is_some_and(|known| known.get() == Some(&terminal_key)) {
         return Ok(());
     }
@@ -253,6 +257,7 @@ fn check_terminal<S: StateStore>(state: &S, context: &Context<'_>, opening: &Ses
     if terminal_key.verify(&statement.terminal_message(), opening.terminal_signature.as_slice()).is_err() {
         return invalid("the terminal");
     }
+    // The opener proves that it has the session key, so nobody opens a session under somebody else's key.
     if session_key.verify(&statement.possession_message(), opening.possession.as_slice()).is_err() {
         return invalid("the session key");
     }

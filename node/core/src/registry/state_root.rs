@@ -161,6 +161,7 @@ fn hash_bucket<S: StateStore>(state: &S, bucket: u16) -> Result<[u8; 32], StateS
 }
 
 fn hash_entry(bucket: &mut Hasher, key: &[u8], value_hash: &[u8]) {
+    // Keys differ in length, so without it two different buckets could give the same bytes.
     bucket.update((key.len() as u64).to_be_bytes());
     bucket.update(key);
     bucket.update(value_hash);
@@ -178,6 +179,7 @@ fn hash_node(level: u8, node: &[u8]) -> [u8; 32] {
 fn tagged(level: u8) -> Hasher {
     let mut hasher = Hasher::default();
     hasher.update(TAG_STATE_TREE.as_bytes());
+    // The level is hashed too, so that a bucket cannot pass for an inner node.
     hasher.update([b'\n', level]);
     hasher
 }

@@ -103,6 +103,7 @@ fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Resu
         };
     }
     orders::check_holder(state, body)?;
+    // Only a permanent state counts here. A suspension may have been resumed in entries that this node lacks.
     if is_final(state, object, kind)? && !lacks_mark(state, order)? {
         return Ok(StopStatus::Applied);
     }
@@ -202,7 +203,7 @@ pub(crate) fn is_stopped<S: StateStore>(
     })
 }
 
-/// Whether nothing that is still to come can undo the stop.
+/// Whether the state already stops the object permanently, so that no later entry can undo it.
 fn is_final<S: StateStore>(state: &S, object: StopObject, kind: StopKind) -> Result<bool, StateStoreError> {
     Ok(match object {
         StopObject::Credential(credential) | StopObject::Card { credential, .. } => {

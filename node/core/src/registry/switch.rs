@@ -142,6 +142,7 @@ pub(super) fn retire_former_keys<S: StateStore>(
         return Ok(());
     }
     let cluster = state.cluster()?;
+    // A recovery from a point before the switch starts with the former key in use, so its shares must still exist.
     let point = recoverable_point(state, &cluster, cluster.is_strict())?.unwrap_or(0);
     let end = if makes_points(state)? { key(table::KEY_RETIRING, &[&point.to_be_bytes()]) } else { all };
     for (place, _) in state.scan(&[table::KEY_RETIRING], &end, RETIRED_AT_ONCE)? {

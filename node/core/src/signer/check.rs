@@ -131,6 +131,7 @@ pub fn check<S: StateStore>(state: &S, context: &CheckContext, item: &SignItem) 
     }
     match &item.work {
         SignWork::Document { request, certificate } => check_document(state, context, item, request, *certificate),
+        // Without the version, this node cannot tell whether the coordinator has rendered the holder's present name.
         SignWork::Csr { .. } => {
             let reason = "it does not name the version of the credential".to_owned();
             Err(Refusal::Malformed { what: "request for a CSR".to_owned(), reason }.into())
@@ -251,6 +252,7 @@ fn check_document<S: StateStore>(
     named: CertificateHash,
 ) -> Result<CheckedWork, CheckError> {
     let request = &signed.request;
+    // The login may be in the log and not applied here yet, so an unknown session causes a retry and not a refusal.
     let cached = context.sessions.read(state, request.session)?.ok_or_else(CheckError::behind)?;
     let session = &cached.session;
     // The signature is verified first, so that later refusals in the audit log concern requests that the holder's
@@ -283,6 +285,7 @@ fn check_document<S: StateStore>(
 
     let suite = record.key.as_ref().map_or(Suite::Ed25519, CredentialKey::suite);
     check_drain(context, suite, request.signing_time)?;
+    // Only the signed request and applied state enter the message, so the coordinator chooses none of its bytes.
     let hash = RequestHash::new(sha256(&message));
     let fields = SignatureFields {
         kind: request.kind,
@@ -353,6 +356,7 @@ fn check_csr<S: StateStore>(
     if is_key_marked(state, public)? {
         return Err(Refusal::KeyLeaked { key: public }.into());
     }
+    // A CSR needs no session: its subject and key come from applied state, so a coordinator gets only this one signed.
     let message = render_csr(&record.subject, &key.public_key()).info;
     check_signers(state, context, item, CheckedKind::Csr, (credential, handle), &signing, message)
 }
@@ -383,6 +387,7 @@ fn check_request(context: &CheckContext, session: &SessionRecord, signed: &Signe
     if request.seq == 0 || request.seq > limit {
         return Err(Refusal::SeqOutOfRange { limit });
     }
+    // The XML has whole seconds, so a fraction would make the signed time differ from the requested one.
     if !request.signing_time.0.is_multiple_of(1000) {
         return Err(Refusal::SigningTimeFraction);
     }
@@ -412,6 +417,8 @@ fn check_certificate(
     certificate: &CertificateRecord,
     named: CertificateHash,
 ) -> Result<(), Refusal> {
+    // The coordinator has rendered the message with the named certificate, so a share for another one would not
+    // combine.
     if named != certificate.hash {
         return Err(Refusal::CertificateMoved);
     }
@@ -450,6 +457,7 @@ fn check_proof<S: StateStore>(
     if matches!(of, SignWork::Proof(_)) {
         return Err(malformed("a proof cannot be requested for another proof").into());
     }
+    // A proof computes with the share on this message, as a part does, so it needs the same authorization.
     let mut work = check(state, context, &SignItem { work: of.clone(), ..item.clone() })?;
     if work.contribution.prove() {
         Ok(work)
@@ -487,6 +495,7 @@ fn check_signers<S: StateStore>(
 
 /// The signers must be t nodes that hold shares, ascending, this one among them.
 fn check_set(context: &CheckContext, item: &SignItem, holders: &[Holding]) -> Result<(), CheckError> {
+    // The order is strict, so that no node is listed twice.
     let ascending = item.signers.is_sorted_by(|left, right| left.node < right.node);
     let are_holders = item.signers.iter().all(|signer| context.stores.holds(holders, signer.node));
     let is_asked = item.signers.iter().any(|signer| signer.node == context.node);

@@ -128,6 +128,7 @@ impl NoncePools {
     /// Returns `None` if the pair is unknown or older than [`NONCE_LIFE_MILLIS`]. An expired pair is removed too.
     pub fn take(&mut self, now: MonotonicMillis, coordinator: &Name, nonce: NonceId) -> Option<UnusedNonces> {
         let pool = self.pools.get_mut(coordinator)?;
+        // The pair leaves the pool before anything else is checked, so no later failure can make it usable again.
         let place = pool.by_id.remove(&nonce)?;
         pool.pairs.remove(&place).filter(|pair| pair.is_alive(now))
     }

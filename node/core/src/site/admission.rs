@@ -70,6 +70,7 @@ impl Admission {
 
     /// Records a peer's reply, which is `None` after a timeout. `store` and `boots` come from this node's own disk.
     pub fn hear(&mut self, from: NodeId, reply: Option<&CeremonyReply>, store: StoreId, boots: &[BootId]) {
+        // Each peer counts once, or one Byzantine node could make up the f + 1 objections alone.
         if !self.silent.remove(&from) {
             return;
         }

@@ -75,7 +75,8 @@ impl Watcher<'_> {
                 if boot == self.gate.boot() {
                     OwnStart::note(own_start, boot, index, refusal.cloned().map_or(Ok(outcome.root), Err));
                 } else if refusal.is_none() && self.boots.is_some_and(|boots| !boots.contains(&boot)) {
-                    // A boot id that this store never drew.
+                    // The log has accepted a start that this store never made, so somebody else runs a copy with its
+                    // keys.
                     self.gate.raise_alarm(format!(
                         "this node was started elsewhere (boot {boot}): a copy of its store is running"
                     ));

@@ -164,6 +164,8 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
     ) -> CeremoniesStep {
         let mut step = CeremoniesStep::default();
         if !gate.is_open() {
+            // A node that does not follow the log cannot tell when the attempt ends, and would keep its secrets for
+            // ever.
             self.rsa_refreshes.lock().forget();
             return step;
         }
@@ -259,6 +261,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         };
         match call {
             CeremonyCall::Bound(bound) => self.take_secret(gate, from, *bound, state),
+            // Without its terms, nothing shows that the sender of a secret saw the same log as this node.
             CeremonyCall::Round2(_) | CeremonyCall::Repair(_) | CeremonyCall::Seeds { .. } => {
                 Ok(malformed_secret("it has no terms"))
             }

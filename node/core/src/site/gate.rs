@@ -106,8 +106,8 @@ impl Gate {
         inner.is_sound() && inner.drain != Drain::Done
     }
 
-    /// Whether the node may say what its state has: that a stop is logged, or that it obeys one. A drain only keeps shares
-    /// in, so a drained node still may.
+    /// Whether the node may attest its state, as in a receipt. A drained node still may, because a drain only withholds
+    /// shares.
     #[must_use]
     pub fn is_sound(&self) -> bool {
         self.inner.read().is_sound()
@@ -116,6 +116,7 @@ impl Gate {
     /// Opens, if the boot id is still the current one and the node has not stopped for good.
     pub fn confirm(&self, boot: BootId, confirmed: Confirmed) -> bool {
         let mut inner = self.inner.write();
+        // A snapshot may have replaced the state while the peers answered. Their roots then confirm nothing.
         let current = inner.boot == boot && inner.stopped_for_good.is_none();
         if current {
             inner.confirmed = Some(confirmed);

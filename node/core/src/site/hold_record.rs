@@ -37,6 +37,8 @@ impl HoldRecord {
     pub fn keep(found: Option<Self>, fresh: &Self) -> (Self, Vec<AuditEvent>) {
         let was_open = found.as_ref().is_some_and(|record| record.ended.is_none());
         let (kept, gives_receipt) = match found {
+            // After a refusal or an expiry the node no longer enforced the stop, so the earlier receipt would be
+            // untrue.
             Some(mut kept) if !matches!(kept.ended, Some(HoldEnd::Refused(_) | HoldEnd::Expired)) => {
                 let is_new = kept.receipt.is_none();
                 if is_new {

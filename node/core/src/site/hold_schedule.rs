@@ -27,7 +27,7 @@ pub(super) struct HoldStep {
     pub(super) replace_leader: bool,
 }
 
-/// The clock of one stop that the log does not have yet.
+/// The timers of one stop that the log does not have yet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct HoldSchedule {
     next_proposal: MonotonicMillis,
@@ -65,6 +65,7 @@ impl HoldSchedule {
         if step.replace_leader {
             self.replacement_pause = doubled(self.replacement_pause);
             self.next_replacement = after(now, self.replacement_pause);
+            // The new leader must get the stop soon, or it would be replaced for a stop that it has never seen.
             self.next_proposal = self.next_proposal.min(after(now, ELECTION_MILLIS));
         }
         step

@@ -175,6 +175,7 @@ impl Holds {
                 hold.schedule.spare_successor(replaced);
             }
             let step = hold.schedule.step(now);
+            // No leader could log this stop, so neither a proposal nor an election would help.
             if hold.is_stranded {
                 due.stranded.extend(step.propose.then_some((hold.object, hold.kind)));
                 continue;
@@ -228,6 +229,7 @@ impl Holds {
         let how = match refusal {
             None | Some(Refusal::OrderReplayed) => HoldEnd::Logged(index),
             Some(refusal) if refusal.ends_stop() => HoldEnd::Refused(index),
+            // A Byzantine leader could otherwise lift any hold by logging a copy with damaged approvals.
             Some(_) => return Vec::new(),
         };
         let id = stop.id();
@@ -261,6 +263,7 @@ impl Index {
     }
 
     fn refuses(&self, objects: &[StopObject], since: HoldMark) -> Option<Refusal> {
+        // A hold that has ended since the mark counts too: the work was checked against a state without the stop.
         let stopped = |object: &StopObject| {
             self.objects.get(object).is_some_and(|held| !held.open.is_empty() || held.taken > since.0)
         };

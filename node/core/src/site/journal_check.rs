@@ -133,6 +133,7 @@ impl JournalCheck {
         let (stage, step) = match &self.stage {
             Stage::Pausing { until } if now >= *until => (Stage::Looking, JournalStep::Look),
             Stage::Missing => {
+                // A marker can appear at any time, so an answer from an earlier round must not count in this one.
                 self.question.round += 1;
                 let tally = JournalTally::new(Arc::clone(cluster), self.node, self.question);
                 let nodes = tally.silent();

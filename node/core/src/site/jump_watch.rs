@@ -100,6 +100,7 @@ impl JumpWatch {
     /// Ends the doubt if more peers than may lie have this time, and have run without a jump since before it.
     pub fn hear(&mut self, now: Reading, peers: &[SteadyClock], liars: u8) {
         let Some(jump) = self.doubt.and_then(|doubt| doubt.time_by(now.wall)) else { return };
+        // A peer that started or jumped later may have the same bad time source, and could not have noticed.
         let agrees = |peer: &&SteadyClock| peer.now.distance(now.wall) <= self.skew_millis && peer.since <= jump;
         if peers.iter().filter(agrees).count() > liars.into() {
             self.trust(now);

@@ -111,6 +111,7 @@ impl ShareCheck {
                     self.lost.insert((credential, epoch));
                 }
             }
+            // The repair of RSA keys finds their restored shares itself.
             if state.may_find_share(credential, &record, own, &stores)?
                 && let Ok(Some(KeyShare::Ed25519(share))) = local.find(credential, record.epoch)
                 && record.is_share_of(own, Some(share.verifying_share()))

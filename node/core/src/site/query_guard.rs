@@ -71,6 +71,7 @@ impl QueryGuard {
         if body.at.distance(now) > window {
             return Err(AuditRefusal::Expired { what: "call".to_owned(), now });
         }
+        // A restart forgets the answered calls. The challenge is new at each start, so they cannot be replayed then.
         if body.challenges.get(&self.node) != Some(&self.challenge) {
             return Err(AuditRefusal::ChallengeNeeded { challenge: self.challenge });
         }
@@ -139,6 +140,7 @@ fn check_grant<S: StateStore>(
             (Access::OwnEntries(checked.map_err(failed)??), CARD_GRANT_MILLIS_MAX)
         }
     };
+    // The asker writes her own grant, so its stated end is not trusted.
     let not_after = grant.not_after.min(grant.not_before.plus(life_max));
     if now.plus(cluster.policy.clock_skew_millis_max) < grant.not_before || now >= not_after {
         return Err(AuditRefusal::Expired { what: "grant".to_owned(), now });

@@ -22,7 +22,7 @@ pub struct ReceiptIssuer<'a> {
     pub identity: &'a NodeIdentity,
     /// The id of the store that records the holds. Each receipt names it.
     pub store: StoreId,
-    /// The gate, which must be open for a receipt.
+    /// The gate, which must be [sound](Gate::is_sound) for a receipt.
     pub gate: &'a Gate,
     /// The stops that this node enforces.
     pub holds: &'a Holds,
@@ -66,6 +66,7 @@ impl ReceiptIssuer<'_> {
                 self.holds.note(object, boot_now);
                 (true, Some(HoldEnd::Logged(applied)))
             }
+            // The state bounds the holds on known objects. Unknown ones can be invented, so they need a limit.
             (StopStatus::Hold { known: false } | StopStatus::HolderUnknown, ..)
                 if self.holds.counts().1 >= HOLDS_UNKNOWN_MAX =>
             {
@@ -73,6 +74,8 @@ impl ReceiptIssuer<'_> {
             }
             (StopStatus::Hold { .. } | StopStatus::HolderUnknown, ..) => {
                 let known = status == StopStatus::Hold { known: true };
+                // The hold begins before `held_since` is read and before the write, so the receipt never claims too
+                // early a time.
                 self.holds.hold(stop.clone(), known, boot_now);
                 (known, None)
             }
@@ -104,6 +107,7 @@ impl ReceiptIssuer<'_> {
         boot_now: MonotonicMillis,
     ) -> Result<Vec<(StopId, HoldEnd)>, StateStoreError> {
         let mut ended = Vec::new();
+        // An unconfirmed state may be forged, so it never ends a hold.
         if !self.gate.is_sound() {
             return Ok(ended);
         }

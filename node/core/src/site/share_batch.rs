@@ -94,6 +94,8 @@ impl<M: MapItems> ShareIssuer<'_, M> {
             let write = match &step {
                 Step::Prepared(prepared) => Some(AuditWrite {
                     entry: AuditEntry::new(now, prepared.audit_event(coordinator)),
+                    // The number is spent in the write of the audit entry, so it signs no second document after a crash
+                    // either.
                     spend: prepared.spend_key(),
                     otherwise: Some(AuditEntry::new(now, signer::refused_event(&item, Refusal::SeqUsed, coordinator))),
                 }),
@@ -132,12 +134,14 @@ impl<M: MapItems> ShareIssuer<'_, M> {
         share: impl Fn(CredentialId, Epoch) -> Result<KeyShare, SignAnswer> + Sync,
     ) -> Vec<SignAnswer> {
         let ShareBatch { steps, since } = batch;
+        // No share may leave without its audit entry on disk. Dropping the steps wipes their nonces.
         let Some(outcomes) = outcomes else {
             return steps.iter().map(|_| SignAnswer::Refused(Refusal::AuditUnavailable)).collect();
         };
         self.mapper.map_items(steps, |(step, place)| match step {
             Step::Answered(answer) => answer,
             Step::Prepared(_) if !is_free(outcomes.get(place)) => SignAnswer::Refused(Refusal::SeqUsed),
+            // An alarm may have closed the gate while the batch waited for the disk.
             Step::Prepared(_) if !self.gate.is_open() => unconfirmed(),
             Step::Prepared(prepared) => self.sign(prepared, since, &boot_now, &random, &share),
         })
@@ -211,6 +215,7 @@ impl<M: MapItems> ShareIssuer<'_, M> {
         let work = prepared.work();
         let objects = work.objects();
         let stopped = || self.holds.refuses(&objects, since).map(SignAnswer::Refused);
+        // A stop may have come while the batch waited for the disk. The share is then not even decrypted.
         if let Some(refused) = stopped() {
             return refused;
         }

@@ -87,6 +87,7 @@ impl SignedRequest {
         let is_in_tree = rest.is_empty()
             && index < count
             && check_record(&path, count.into(), Hash(root), index.into(), record_hash(message)).is_ok();
+        // Only the head's signature is cached. Each request must prove for itself that it is under that head.
         if !is_in_tree {
             return Err(invalid());
         }

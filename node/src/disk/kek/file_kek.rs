@@ -192,7 +192,7 @@ fn list(directory: &Path) -> Result<Vec<KekGeneration>, KekError> {
 fn create(directory: &Path, generation: KekGeneration) -> Result<(), KekError> {
     let path = path(directory, generation);
     let key = random::<RECORD_KEY_LEN>()?;
-    // Under another name until it is whole: half a key must never pass for one.
+    // The file has another name until it is complete, so that a crash cannot leave half a key in its place.
     let write = || {
         let mut created = AtomicFile::create(&path, directory.join(UNFINISHED), PRIVATE)?;
         created.write_all(key.as_ref())?;

@@ -138,6 +138,7 @@ impl RecordSealer {
     /// Forgets a generation; its records do not open any more. The current one is kept.
     pub fn forget(&self, generation: KekGeneration) {
         let mut keys = self.keys.write();
+        // `seal` relies on the key of the current generation.
         if keys.current != generation {
             keys.by_generation.remove(&generation);
         }
@@ -215,7 +216,7 @@ impl Cipher {
     }
 
     pub(super) fn encrypt(&self, nonce: [u8; NONCE_LEN], aad: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, KekError> {
-        // With room for the tag, so that no grown buffer leaves a copy of the plaintext behind.
+        // The buffer has room for the tag, because a reallocation would leave the plaintext in freed memory.
         let mut buffer = Vec::with_capacity(plaintext.len() + AES_256_GCM_SIV.tag_len());
         buffer.extend_from_slice(plaintext);
         let seal = || self.0.seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(aad), &mut buffer);

@@ -23,7 +23,8 @@ pub(super) fn wrap<E>(
         Ok(sealed) => Ok(join(&nonce, &sealed)),
         Err(refused) => {
             nonce = [0; NONCE_LEN];
-            // Zeros that stayed were taken for the nonce: nothing may be kept that they sealed.
+            // If the zeros are still there, the token has used them as the nonce. GCM must never repeat one, so that
+            // result is dropped.
             let sealed = encrypt(&mut nonce).ok().map(|sealed| join(&nonce, &sealed));
             sealed.filter(|wrapped| !wrapped.0.starts_with(&[0; NONCE_LEN])).ok_or(refused)
         }

@@ -117,6 +117,7 @@ impl LocalStore {
     ) -> Result<(), LocalStoreError> {
         let destroy = move |transaction: &WriteTransaction| {
             destructions.iter().try_for_each(|destruction| bury(transaction, destruction, now))?;
+            // The index advances in the transaction of the deletions, so a crash skips no destruction.
             transaction.open_table(THROUGH)?.insert((), through)?;
             Ok(())
         };
@@ -151,7 +152,7 @@ impl LocalStore {
         })?)
     }
 
-    /// Records that shares are gone, before it is said.
+    /// Stores destruction receipts with their audit entries. The caller releases a receipt only after this.
     ///
     /// # Errors
     /// When the store fails.
@@ -200,6 +201,7 @@ pub(super) fn bury(
         delete_shares(transaction, *handle)?;
         transaction.open_table(TOMBSTONES)?.insert(handle.as_ref(), ())?;
     }
+    // Old pages and backups keep the sealed share, so the receipt waits until the KEK has been rotated.
     transaction.open_table(UNSHREDDED)?.insert(ended.place().as_slice(), ())?;
     let event = match *ended {
         Ended { credential, key: Some(key) } => AuditEvent::KeySharesDeleted { credential, key },

@@ -40,6 +40,7 @@ impl LocalStore {
     pub async fn store_shares(&self, shares: &[ShareRecord]) -> Result<(), LocalStoreError> {
         // A quick repair would otherwise leave no audit entry of the damage.
         self.note_damaged_shares().await?;
+        // A rotation would otherwise miss these records, and then destroy the generation that they are sealed under.
         let _sealing = self.vault.switching.read().await;
         let sealer = self.vault.unlocked()?.sealer;
         let mut sealed = Vec::with_capacity(shares.len());
@@ -52,6 +53,8 @@ impl LocalStore {
                 let mut table = transaction.open_table(SHARES)?;
                 let mut damaged = transaction.open_table(DAMAGED)?;
                 for (key, bytes) in &sealed {
+                    // A ceremony may finish after its key was destroyed. The check is in the transaction, so no share
+                    // can slip in.
                     if is_destroyed(transaction, key.get(..CredentialId::LEN).unwrap_or_default())? {
                         continue;
                     }
@@ -86,13 +89,14 @@ impl LocalStore {
     /// damaged or another node's, which is remembered: see [`Self::damaged_shares`]; when the store fails.
     pub fn share_record(&self, credential: CredentialId, epoch: Epoch) -> Result<Option<ShareRecord>, LocalStoreError> {
         let sealer = self.vault.unlocked()?.sealer;
+        // The associated data comes from the request and not from the record, so a record that was moved does not open.
         let aad = ShareRecord::aad(self.cluster, self.node, credential, epoch);
         let mut reads = 0;
         let opened = loop {
             let Some(sealed) = self.sealed_share(credential, epoch)? else { return Ok(None) };
             reads += 1;
             match sealer.unseal(&aad, &sealed) {
-                // A rotation has ended in between.
+                // A rotation has sealed the record again and dropped its old generation since the read.
                 Err(SealError::UnknownGeneration { .. }) if reads < READS_MAX => {}
                 opened => break opened,
             }
@@ -169,7 +173,7 @@ pub(super) fn note_damaged(transaction: &WriteTransaction, keys: &[Vec<u8>]) -> 
         let shares = transaction.open_table(SHARES)?;
         let mut damaged = transaction.open_table(DAMAGED)?;
         for key in keys {
-            // One that was destroyed in between is nobody's loss.
+            // A share that was deleted meanwhile needs no repair.
             if shares.get(key.as_slice())?.is_some() && damaged.insert(key.as_slice(), ())?.is_none() {
                 found.extend(parse_share_key(key));
             }

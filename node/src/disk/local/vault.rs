@@ -59,8 +59,8 @@ pub(super) struct Unlocked {
 #[derive(Default)]
 pub(super) struct Vault {
     unlocked: RwLock<Option<Unlocked>>,
-    /// Held in common from sealing until the record is queued for the disk; alone by the switch to a new generation. So
-    /// no record that was sealed under an old generation is stored after the switch.
+    /// Writers share this lock from sealing until the record is queued for the disk, and the switch to a new generation
+    /// takes it exclusively. No record of an old generation is therefore stored after the switch.
     pub(super) switching: Arc<tokio::sync::RwLock<()>>,
     /// One rotation at a time.
     pub(super) rotating: tokio::sync::Mutex<()>,
@@ -139,6 +139,7 @@ impl LocalStore {
             let generation = newest.map_or_else(|| kek.create(KekGeneration(0)), Ok)?;
             let fresh = FreshKey::make(&*kek, generation, &context)?;
             let (wrapped, now) = (fresh.wrapped().clone(), self.moment());
+            // The wrapped key is on disk before anything is sealed under it, or a crash would lose those records.
             self.database.write_blocking(move |transaction| store_wrapped(transaction, generation, &wrapped, now))?;
             stored.insert(generation, fresh.wrapped().clone());
         }
@@ -173,7 +174,7 @@ impl LocalStore {
         self.vault.unwritable.read().clone()
     }
 
-    /// Looks whether the KEK can be written to. One that says nothing is as it was.
+    /// Checks whether the KEK can be written to. If it does not respond, the last finding stays.
     ///
     /// # Errors
     /// [`LocalStoreError::Locked`] and [`LocalStoreError::KekSilent`].

@@ -119,6 +119,8 @@ impl Factors {
 
     /// Makes the signature share, and uses the nonces up.
     pub(crate) fn sign(&self, nonces: Nonces, share: &SigningShare) -> Option<Committed> {
+        // The binding factor must cover the nonces that are used, or a coordinator could choose it independently of
+        // them.
         if self.own != nonces.commitments() {
             return None;
         }

@@ -86,6 +86,7 @@ impl Proof {
             return Err(ProofError::OtherKey);
         }
         let sets = state.members().share_sets_used_by(site, signers);
+        // The signer supplies the images, so only the marks in the state tie them to its real shares.
         if sets.len() != self.images.len()
             || !sets.into_iter().zip(&self.images).all(|(set, image)| state.fits_mark(set, image))
         {
@@ -98,6 +99,7 @@ impl Proof {
             let right = group.power_vartime(power, &challenge);
             group.power_vartime(base, &self.answer) == group.product([commitment, &right])
         };
+        // One answer must fit both equations, which shows that the part has the same exponent as the images.
         if holds(key.base(), of_base, &image) && holds(x, of_x, &part.0) { Ok(()) } else { Err(ProofError::Part) }
     }
 }

@@ -438,6 +438,7 @@ impl Seeds {
         let own: Vec<_> = sets.into_iter().zip(&hashes.0).filter(|(set, _)| set.contains(self.site)).collect();
         let matches =
             |((set, logged), seed): (&(SiteSet, &[u8; 32]), _)| self.attempt.seed_hash(dealer, *set, seed) == **logged;
+        // The logged hashes keep a dealer from giving the members of one set different seeds.
         if own.len() != packet.seeds.len() || !own.iter().zip(&packet.seeds).all(matches) {
             return Err(RefreshError::WrongSeeds(dealer));
         }
@@ -473,6 +474,8 @@ impl Seeds {
             Ok((_, ready)) if ready.site() == self.site => Ok(ready),
             Ok(_) => Err(RefreshError::Mismatch),
             Err(error) => {
+                // The shares in memory tell the two causes apart: if they miss their marks too, a dealer has logged a
+                // false image.
                 let unfit = expected.check(&candidate.state).map_err(RefreshError::Stored)?;
                 let dealer = unfit.first().and_then(|set| set.and(self.attempt.dealers).first());
                 Err(dealer.map_or(RefreshError::Stored(error), RefreshError::WrongImage))

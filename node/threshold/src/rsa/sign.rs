@@ -95,6 +95,7 @@ impl Shares {
     /// The sum of the shares that this site uses among these signers, after every check that a signature needs.
     pub(super) fn exponent(&self, state: &KeyState, signers: SiteSet, message: &[u8]) -> Result<Secret, SignError> {
         self.check_record(state)?;
+        // A test signature puts a dealing into use, so the shares of one epoch must not make it for another.
         if message.starts_with(TEST_LINE.as_bytes()) && message != state.test_line().as_bytes() {
             return Err(SignError::OtherTestLine(self.epoch));
         }

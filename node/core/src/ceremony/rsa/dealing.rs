@@ -134,9 +134,11 @@ impl<M: OneTimeKeys> Dealings<M> {
         if !rsa_key_fits(&cluster, record.epoch, &key, None) || key.members().sites() != site_set(&cluster.node_ids()) {
             return refused("the key is not dealt to the current roster; deal again after this dealing has ended");
         }
+        // The state may have come in a forged snapshot, so this node verifies the officers' signatures itself.
         if !is_ordered(state, packet.order.into(), |command| deals(command, packet.credential, &key))? {
             return refused("the node cannot verify the officers' order; deal again after this dealing has ended");
         }
+        // The context keeps a packet of another dealing, key or node from opening here.
         let context = KeyPacket::context(self.identity.cluster(), packet.order, packet.credential, own);
         let plaintext = match open.key.open(&context, packet.sealed.as_slice()) {
             Ok(plaintext) => plaintext,
@@ -176,7 +178,7 @@ impl<M: OneTimeKeys> Dealings<M> {
             let open = match self.open.entry(order) {
                 Entry::Occupied(open) => open.into_mut(),
                 Entry::Vacant(place) => {
-                    // Without a key this site only says, in the end, that the time is over.
+                    // The next step tries again. Without a one-time key this node cannot take part.
                     let Ok((key, public)) = self.maker.make() else { continue };
                     place.insert(Open {
                         key,
@@ -236,8 +238,8 @@ impl<K> Open<K> {
             if let Entry::Vacant(unread) = self.read_back.entry(credential) {
                 let Some(stored) = shares.open_record(credential, record.epoch) else { continue };
                 let Ok(key) = KeyState::decode(public.as_slice()) else { continue };
-                // What the disk gives, not what was written: a site that says too early that it is ready may leave the
-                // key with too few shares.
+                // The shares are read back from the disk, because a node that reports too early may leave the key with
+                // too few of them.
                 let is_right = |bytes| match self.made.get(&credential) {
                     Some((checked, shares)) => *checked == key && shares.is_stored_as(bytes),
                     None => Shares::read_back(bytes, &key).is_ok(),

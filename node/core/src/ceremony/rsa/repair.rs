@@ -234,7 +234,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                 let context = context(self.identity.cluster(), *key, set, (from, own), terms);
                 let Ok(plaintext) = asked.key.open(&context, sealed.as_slice()) else { continue };
                 if let Ok(share) = RepairShare::decode(&plaintext) {
-                    // One that does not fit is asked of another.
+                    // A share that does not fit its mark stays missing, and another node is asked for it.
                     let _ = gathered.shares.repair(&public, set, &share);
                 }
             }
@@ -266,6 +266,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         }
         let mut reply = Vec::with_capacity(keys.len());
         for key in keys {
+            // A node gets shares only while the log says that it lacks them, so no repair goes unrecorded.
             let record = state.key_record(key.0)?.filter(|record| record.epoch == key.1 && lacks(record, to, &stores));
             let public = record.and_then(|record| record.key.as_ref()?.rsa());
             let opened = shares.open_record(key.0, key.1).and_then(|record| record.open().ok());
@@ -286,6 +287,8 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                     )
                     .ok()
             };
+            // Only the shares that both nodes should hold are sent. With this node's others, the asker would count as
+            // two.
             reply.push(common_sets(&public, own, to).into_iter().map(|set| give(set).unwrap_or_default()).collect());
         }
         Ok(CeremonyReply::Shares(reply))
@@ -366,6 +369,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             .map(|(key, _)| key)
             .take(self.keys_asked)
             .collect();
+        // Each request gets a new key, so a thief who later takes this node's disk cannot open recorded answers.
         let (key, sealing) = self.maker.make().ok()?;
         for (_, gathered) in self.partial.iter_mut().filter(|(key, _)| keys.contains(key)) {
             gathered.tried = gathered.tried.with(from.get());

@@ -50,9 +50,8 @@ pub(in crate::registry) fn lose<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// A node has these shares, which the log does not count: they count from now on. Like a repair it needs the node's
-/// word alone, and a false word gives false signature shares, which are found out by the public key package. What a
-/// ceremony is changing is left to the ceremony.
+/// Counts these shares as present again, except those that a ceremony is changing. The node's word suffices: a false
+/// report only gives invalid signature shares, which the coordinator detects.
 pub(in crate::registry) fn find<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,

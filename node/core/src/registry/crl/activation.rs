@@ -34,6 +34,7 @@ pub(in crate::registry) fn take<S: StateStore>(
     crl.freshness(context.now, policy.crl_age_millis_max, policy.clock_skew_millis_max)
         .map_err(|error| refused(&error_chain(&error)))?;
     let place = (issuer.spki_hash(), crl.series());
+    // An older CRL is validly signed too, and would undo the revocations since.
     if let Some(active) = read::<_, CrlRecord>(state, &lookup::list_key(place.0, place.1))?
         && let number = lookup::crl_number(state, place.1, &active)?
         && (crl.number() < number || (crl.number() == number && active.hash != CRL_TO_RELOAD))
@@ -46,8 +47,8 @@ pub(in crate::registry) fn take<S: StateStore>(
     last_numbers::check(state, place, crl)?;
     if let Some(Voucher { serial_digest, anchor, .. }) = voucher {
         crate::registry::intermediates::remember(state, issuer, *anchor)?;
-        // From now on a list of the anchor that names it is noticed. One that was taken before ends with this: it is
-        // not on it.
+        // The first record lets a later CRL of the anchor revoke this CA. An earlier revocation ends, because the
+        // voucher shows that no CRL lists the CA's present certificate.
         state.put(key(table::SERIAL, &[serial_digest.as_ref()]), encode(&SerialOwner::Authority(issuer.spki_hash())));
         state.delete(key(table::AUTHORITY_REVOKED, &[issuer.spki_hash().as_ref()]));
     }
@@ -112,6 +113,7 @@ fn suspend<S: StateStore>(
         && is_its_certificate(&credential, issuer, revoked)
         && (is_its_issuer(&credential, issuer) || !Rule::ListedIssuer.holds(state)?)
     {
+        // A CRL only suspends, so that one forged or mistaken CRL cannot end a key for good.
         credential.certificate_listed = true;
         credential.settle();
         credentials::write_changed(state, id, credential);

@@ -37,6 +37,7 @@ pub(super) fn mark<S: StateStore>(
         if let Some(key) = certified_key(&*state, id, digest)? {
             marks::mark(state, id, key, MarkSource::Crl(entry), context.now)?;
         } else {
+            // The certificate is no longer kept and may have been for the key in use, so the credential is suspended.
             stops.unknown_keys.push(UnknownKey { entry, is_open: true });
             marks::write(state, id, &stops);
             credentials::suspend_if_alive(state, id)?;

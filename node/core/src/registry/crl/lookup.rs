@@ -202,7 +202,7 @@ pub(in crate::registry) fn keep<S: StateStore>(
     number: CrlNumber,
 ) -> Result<(), ApplyAbort> {
     let is_new = state.get(&list_key(issuer, series))?.is_none();
-    // Before the list is there itself.
+    // A new index is made before this CRL is stored, or the CRL would be counted twice.
     let tally = tally_or_index(state, context)?;
     state.put(list_key(issuer, series), encode(list));
     let Some(mut tally) = tally else { return Ok(()) };

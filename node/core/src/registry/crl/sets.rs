@@ -52,7 +52,7 @@ pub(in crate::registry) fn announce<S: StateStore>(
     if lists == 0 || pieces.is_empty() {
         return Err(refused("its order announces no CRL or no piece").into());
     }
-    // Its pieces are brought in under the order's id.
+    // Pieces name only the order's id, so two uploads must not share one.
     if on_its_way(state, order)?.is_some() {
         return Err(Refusal::OrderReplayed.into());
     }
@@ -116,10 +116,11 @@ pub(in crate::registry) fn piece<S: StateStore>(
     let Some(named) = named.filter(|_| index == upload.next) else {
         return Err(Refusal::CrlChunkUnexpected { index, next: Some(upload.next) }.into());
     };
+    // Pieces are unsigned, so a wrong one must not end the upload: anybody could have sent it.
     if *named != Sha256::new(sha256(bytes)) {
         return Err(refused("this piece is not the one that the order names").into());
     }
-    // What its own order says cannot be mended: the set makes room for others.
+    // From here on the piece is the ordered one, so no retry can mend a fault. The set then frees its upload slot.
     let wrong = |reason: &str| ApplyAbort::ListRefused { order, refusal: refused(reason) };
     let is_last = index as usize + 1 == pieces.len();
     upload.heard = context.now;
@@ -195,6 +196,7 @@ fn judge_each<S: StateStore>(
     taken: &mut CrlsTaken,
 ) -> Result<(), ApplyAbort> {
     for der in lists {
+        // Each CRL gets its own overlay, so that a refused one leaves no change behind.
         let mut trial = Overlay::new(&*state);
         let outcome = judge(&mut trial, context, known, der);
         let changes = trial.into_changes();

@@ -45,14 +45,14 @@ pub(in crate::registry) fn announce<S: StateStore>(
     if size == 0 || size > CRL_BYTES_MAX {
         return Err(Refusal::TooLarge { what: "the CRL".to_owned(), limit: CRL_BYTES_MAX }.into());
     }
-    // Its pieces are brought in under the order's id.
+    // Pieces name only the order's id, so two uploads must not share one.
     if state.crl_upload(order)?.is_some() {
         return Err(Refusal::OrderReplayed.into());
     }
     if pieces.len() as u64 != size.div_ceil(CRL_CHUNK_BYTES as u64) {
         return Err(refused("its order does not name every piece").into());
     }
-    // Looked at before anything is taken in, and again when the list is whole: the CA may be revoked in between.
+    // The CA is checked now, and again when the CRL is complete, because it may be revoked in between.
     if let Some(der) = issuer {
         Issuers::brought(state, context, std::slice::from_ref(der))?;
     }
@@ -115,7 +115,7 @@ pub(in crate::registry) fn chunk<S: StateStore>(
     }
     let upload = state.crl_upload(order)?.filter(|upload| context.now <= upload.expires);
     let mut upload = upload.ok_or_else(|| unexpected(None))?;
-    // A sender that does not know how far it came begins anew, and learns it.
+    // The refusal names the next piece, so a sender that has lost its place can go on from there.
     let unexpected = unexpected(Some(upload.next));
     let start = u64::from(index) * CRL_CHUNK_BYTES as u64;
     if index != upload.next || start >= upload.size {

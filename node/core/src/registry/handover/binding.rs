@@ -26,6 +26,7 @@ pub(in crate::registry) fn bind<S: StateStore>(
     if known.usable(&approval.key, context.now).map_err(Refusal::from)?.card != old_card {
         return Err(Refusal::from(HandoverObstacle::WrongCode).into());
     }
+    // The handover key signs this very binding, so whoever sees the approval cannot use it for another card.
     if approval.verify(binding).is_err() {
         return Err(Refusal::SignatureInvalid { signer: "the handover key".to_owned() }.into());
     }

@@ -89,6 +89,7 @@ fn make<S: StateStore>(
     if not_after <= context.now || not_after > statement.at.plus(HANDOVER_MILLIS_MAX) {
         return Err(times("a handover must end within the next 120 days"));
     }
+    // A handover can bind a new card, so the old one must pass every check of a login.
     let evidence = Evidence {
         kind: AuthenticatorKind::MyNumberCard,
         certificate: signed.card_certificate.as_slice(),

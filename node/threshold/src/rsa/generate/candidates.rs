@@ -102,6 +102,8 @@ impl Candidates {
                 let right = sum(set.partners.iter().map(|place| &q[*place]), self.seat.size.bits() / 2);
                 add_product(&mut term, right.as_limbs(), left);
             }
+            // Each node of a set adds its own mask and subtracts its successor's. The masks hide the term and cancel in
+            // the sum.
             let mask =
                 |site: u8| expand(tag, &[seed, &index.to_be_bytes(), &u16::from(site).to_be_bytes()], bits, bits);
             term.wrapping_add_assign(&*mask(self.seat.site));

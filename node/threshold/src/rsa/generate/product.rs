@@ -32,6 +32,7 @@ impl Chosen {
 
     /// Returns rN + z, which sigma must equal, and the summands of rho. `transcript` must cover the `terms` of z.
     pub(super) fn rho(&self, transcript: &[u8; 32], terms: &Bodies) -> (BoxedUint, Outgoing) {
+        // r follows from the terms of z, so no node could choose its term to fit a false modulus.
         let challenge = challenge(transcript);
         let mut expected = public_sum(terms, self.ring_bits());
         add_product(&mut expected, challenge.as_limbs(), self.key.group().modulus());

@@ -74,6 +74,8 @@ impl Exchange {
                 Ok(Incoming::Echo(mail))
             }
             Awaited::Echo { is_reveal, held } => {
+                // A broadcast is only a message to each member. Equal echoes show that no sender told them different
+                // things.
                 Check::Echo.require(bodies.iter().all(|echo| *echo == self.transcript), [])?;
                 Ok(Incoming::Checked(if *is_reveal { revealed(self.seat, held)? } else { mem::take(held) }))
             }
@@ -84,6 +86,7 @@ impl Exchange {
         received.insert(self.seat.site, mem::take(&mut self.own));
         let silent: Vec<_> = self.seat.sites().filter(|site| !received.contains_key(site)).collect();
         Check::Silence.require(silent.is_empty(), silent)?;
+        // The steps slice these bodies without a check of their own.
         for (sender, length) in self.seat.sites().zip(self.lengths.iter().flatten()) {
             Check::Length.require(received[&sender].len() == *length, [sender])?;
         }
@@ -106,6 +109,7 @@ fn revealed(seat: Seat, bodies: &Bodies) -> Result<Bodies, Abort> {
             Check::Copies.require(*copy == copies[&set][&seat.site], [*sender])?;
         }
     }
+    // Every set has an honest node, so a value that all its nodes sent is the true one.
     let agreed = copies.iter().map(|(set, copies)| {
         let first = copies.values().next().expect("a set has holders");
         Check::Copies.require(copies.values().all(|copy| copy == first), set.iter())?;

@@ -128,6 +128,8 @@ impl Step {
             }
             Self::Rho { chosen, expected } => (chosen.sigma(bodies), Self::Sigma { chosen, expected }),
             Self::Sigma { chosen, expected } => {
+                // The modulus is only its collector's word, so the powers of the test are revealed only after this
+                // check.
                 chosen.check_product(&expected, bodies)?;
                 test(Bases::of(&chosen.key), chosen)
             }

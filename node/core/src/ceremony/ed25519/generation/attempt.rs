@@ -158,8 +158,8 @@ impl Attempt {
             self.enter(Stage::Confirmed);
         }
         self.emit(context, effects);
-        // By this node's clock only: the registry goes by the log's time, so nothing is dropped before the attempt has
-        // really ended.
+        // The deadline has passed only by this node's clock. The registry goes by the log's time, so the secrets stay
+        // until it has ended the attempt.
         if past_deadline && is_due(self.overdue_said_at, context.now, PROPOSE_RETRY_MILLIS) {
             self.overdue_said_at = Some(context.now);
             let body = CeremonyOverdue { ceremony: context.ceremony, attempt: self.number };
@@ -207,18 +207,20 @@ impl Attempt {
         }
         let logged: NodeSigned<Round1> = context.message(CeremonyMessage::Round1, own)?;
         if logged != *message {
-            // Said before a restart and logged after it: nobody has its secrets.
+            // This message was proposed before a restart, so its secrets are gone.
             self.give_up(context);
             return Ok(());
         }
         if context.record.step == CeremonyStep::Round1 {
             return Ok(());
         }
+        // A snapshot may have changed the participants or keys since this node drew its secrets.
         if terms::of_attempt(context.state, context.ceremony, context.record)? != *terms {
             self.give_up(context);
             return Ok(());
         }
         let round1: Vec<NodeSigned<Round1>> = context.messages(CeremonyMessage::Round1)?;
+        // The state may be forged, so this node checks the signatures itself before it sends a secret.
         context.verify(&round1, |body| (body.ceremony, body.attempt))?;
         let terms = terms::of_round1(*terms, &round1);
         let others = round1.iter().filter(|message| message.node != own);
@@ -346,7 +348,7 @@ impl Attempt {
         effects: &mut Vec<CeremonyEffect>,
     ) -> Result<(), CeremonyError> {
         let (record, ceremony, attempt) = (context.record, context.ceremony, self.number);
-        // The share of the old epoch that waits in memory for its confirmation is on the disk now.
+        // The log has this node's confirmation, so the new shares are on disk and their copy in memory can go.
         if !matches!(self.stage, Stage::Confirmed) {
             self.enter(Stage::Confirmed);
         }
@@ -356,13 +358,13 @@ impl Attempt {
         let command = if !record.receipts.contains(&context.identity.node()) {
             Command::EpochReceived(context.identity.sign(EpochReceipt { ceremony, attempt }))
         } else if past_deadline || record.receipts == record.participants {
-            // One after the other: what the others say after the first is refused, and takes room in the log.
+            // The nodes take turns, because every proposal after the first is refused and takes room in the log.
             let before = record.participants.iter().take_while(|node| **node != context.identity.node()).count() as u64;
             let since = *self.ending_since.get_or_insert(context.now);
             if context.now.distance(since) < before * PROPOSE_RETRY_MILLIS {
                 return Ok(());
             }
-            // Looked at no more often than it is asked for: it reads every credential.
+            // This check reads every credential, so it runs only once in each retry interval.
             if keeps_old_epoch(context.state, record)?.is_some() {
                 self.proposed_at = Some(context.now);
                 return Ok(());
@@ -395,6 +397,7 @@ impl Attempt {
             && is_due(self.proposed_at, context.now, PROPOSE_RETRY_MILLIS)
         {
             self.proposed_at = Some(context.now);
+            // Effects run in order, so the shares are on disk before the confirmation is proposed.
             if let Stage::Confirm { shares, .. } = &self.stage {
                 let (ceremony, attempt, shares) = (context.ceremony, self.number, shares.clone());
                 effects.push(CeremonyEffect::StorePending { ceremony, attempt, shares });

@@ -86,7 +86,7 @@ impl HelperAttempt {
                 Some(context.abort(silent))
             }
             Stage::Commit { .. } => Some(context.abort(Vec::new())),
-            // The receiver itself has been given the time to say what it lacks.
+            // A helper that is done waits longer, so that the receiver can first name the helpers that it waits for.
             Stage::Done if context.is_past_deadline(3) => Some(context.abort(Vec::new())),
             Stage::Gather { .. } | Stage::Done => None,
         };
@@ -120,8 +120,8 @@ impl HelperAttempt {
         }
     }
 
-    /// When all helpers' commitments are in the log, each gets its delta: whoever could still choose its own would see
-    /// the others' first.
+    /// Sends each helper its delta once all commitments are in the log. A helper that got a delta earlier could choose
+    /// its own to fit.
     fn send_deltas<S: StateStore>(&mut self, context: &StepContext<'_, S>) -> Result<(), CeremonyError> {
         let own = context.identity.node();
         let Stage::Commit { message, deltas } = &mut self.stage else { return Ok(()) };
@@ -129,7 +129,7 @@ impl HelperAttempt {
             return Ok(());
         }
         if context.state.repair_commitments(context.ceremony, own)?.as_ref() != Some(message) {
-            // Said before a restart and logged after it: nobody has its deltas.
+            // These commitments were proposed before a restart, so their deltas are gone.
             self.enter(Stage::GivenUp);
             return Ok(());
         }

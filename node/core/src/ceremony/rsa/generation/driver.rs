@@ -184,6 +184,7 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
     fn may_start(&mut self, inputs: &GenerationInputs, status: &mut GenerationStatus) -> bool {
         // The start is judged by its entry's time, which lags behind the leader's clock.
         let is_paused = status.void.as_ref().is_some_and(|void| inputs.now < void.paused_until.plus(ENTRY_LAG_MILLIS));
+        // Every node must take part, so an attempt while one is away could only be void.
         if status.queued == 0 || is_paused || !inputs.away.is_empty() {
             self.yielding_since.take_if(|_| status.queued == 0);
             return false;
@@ -246,15 +247,19 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
     ) -> Result<Result<Terms, Failure>, StateStoreError> {
         let (&GenerationAttempt { credential, epoch, .. }, own) = (attempt, self.identity.node());
         let refused = |cause| Ok(Err(Failure(cause, vec![own])));
+        // The protocol allows one start for each epoch. The record on disk enforces that across a restart or a forked
+        // log.
         if inputs.recorded_epoch >= epoch || !attempt.not_joined.contains(&own) {
             return refused(GenerationFailure::Interrupted);
         }
         let cluster = state.cluster()?;
         let ordered = self.ordered_key(attempt, &cluster, state)?;
+        // A forged state must not make this node overwrite shares that it has.
         let Some(ordered) = ordered.filter(|_| disk.open_record(credential, epoch).is_none()) else {
             report_contradiction("the officers' orders or this node's shares");
             return refused(GenerationFailure::Unordered);
         };
+        // The state keeps only the latest proof of origin, and this key's will replace it.
         if !inputs.has_latest_proof {
             return refused(GenerationFailure::Storage);
         }

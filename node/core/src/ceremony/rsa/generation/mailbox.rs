@@ -35,6 +35,7 @@ impl Mailbox {
             return CeremonyReply::Refused(Refusal::TooLarge { what, limit: BODY_BYTES_MAX as u64 });
         }
         let mail = match message.round.checked_sub(self.round) {
+            // That round is over, so this is a repetition. The acknowledgement ends the sender's retries.
             None => return CeremonyReply::Taken,
             Some(0) => &mut self.awaited,
             Some(1) => &mut self.ahead,

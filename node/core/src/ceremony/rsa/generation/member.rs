@@ -73,6 +73,8 @@ impl<M: OneTimeKeys + Clone> Stage<M> {
             Self::Running { generation, since: now }
         };
         match self {
+            // The epoch is on disk before any secret is drawn, so a restart cannot make this node run the attempt
+            // twice.
             Self::Joining if attempt.not_joined.is_empty() && inputs.recorded_epoch >= terms.epoch => {
                 let (key, public) = maker.make().map_err(|_| Failure(GenerationFailure::Interrupted, vec![own]))?;
                 let (sealing, context) =
@@ -94,6 +96,7 @@ impl<M: OneTimeKeys + Clone> Stage<M> {
                         .ok_or(Failure(GenerationFailure::CheckFailed, Vec::new())),
                 }
             }
+            // The last confirmation puts the key into use, so this node confirms only shares that its disk gives back.
             Self::Storing { key, public, shares, since } => match disk.open_record(terms.credential, terms.epoch) {
                 Some(stored) if Shares::read_back(stored.rsa_bytes().unwrap_or_default(), &public).is_ok() => {
                     Ok(Self::Confirming(key))

@@ -233,6 +233,7 @@ impl<K: OpenPacket> Member<K> {
                 return Ok(Stage::Storing { seeds, candidates, shares });
             }
             Stage::Storing { seeds, candidates, shares } => {
+                // The old epoch ends after the confirmations, so the new shares must be readable from disk first.
                 if !around.read_back(&seeds, &candidates, mapper)? {
                     return Ok(Stage::Storing { seeds, candidates, shares });
                 }
@@ -256,6 +257,7 @@ impl<K: OpenPacket> Member<K> {
         maker: &impl OneTimeKeys,
     ) -> Result<(), Stop> {
         for member in around.record.members.iter().copied().filter(|member| *member != around.own) {
+            // The long-term key would not do: a thief may get it years later, and open recorded seeds.
             let recipient = around.state.member_keys(member)?.one_time_key;
             let context = seeds_context(around.cluster, around.record.epoch, around.own, member);
             let seeds = dealing.seeds_for(member.get())?.encode();

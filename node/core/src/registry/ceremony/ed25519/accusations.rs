@@ -41,6 +41,7 @@ pub(in crate::registry) fn judge<S: StateStore>(
             case.round2_is_right(state, sent)?
         }
     };
+    // A false accusation costs the accuser its place, so a Byzantine node cannot push honest ones out.
     restart(state, context, body.ceremony, record, &[if right { accuser } else { body.culprit }])?;
     Ok(Applied::Done)
 }

@@ -176,8 +176,8 @@ pub(in crate::registry) fn restart<S: StateStore>(
     let enough = usize::from(context.cluster.threshold.0) + 1;
     record.participants.retain(|node| !leaving.contains(node));
     if record.participants.len() < enough {
-        // Begin again with all, for those who were away may be back: a new key is for whoever is there now, another for
-        // those who hold it.
+        // Absent nodes may be back, so all begin again: the whole roster for a new key, and the nodes with shares for a
+        // refresh.
         match record.kind {
             CeremonyKind::Generate => record.candidates = context.cluster.node_ids(),
             CeremonyKind::Refresh => refresh::keep_holders(state, context, &mut record)?,
@@ -203,8 +203,8 @@ pub(in crate::registry) fn restart<S: StateStore>(
     }
 }
 
-/// A node leaves the roster, or its store is lost: whatever it has confirmed in an attempt is worth nothing to the
-/// others from now on, and must not be counted as held. `context` has the cluster without it.
+/// Restarts the attempts of a node that has left the roster or lost its store, because the shares that it confirmed are
+/// gone. `context` has the cluster without it.
 pub(in crate::registry) fn leave<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -302,7 +302,7 @@ pub(in crate::registry) fn finish<S: StateStore>(
     orders::forget(state, id)?;
     state.delete(key(table::CEREMONY_OPEN, &[id.as_ref()]));
     match record.opened_by {
-        // Its id, being that of an entry, does not come again.
+        // Its id is a log index and cannot be replayed, so its record is not needed.
         Some(_) => state.delete(key(table::CEREMONY, &[id.as_ref()])),
         None => write(state, id, record),
     }
@@ -320,8 +320,8 @@ pub(in crate::registry) fn drop_messages<S: StateStore>(
     Ok(())
 }
 
-/// The id of a ceremony that no order names: the place of the entry that opens it. What nodes signed in one that has
-/// ended is of no other, whoever opens that, and however often the same shares are due or missing.
+/// Returns the id of a ceremony that no order names: the index of the entry that opens it. It never recurs, so messages
+/// of an ended ceremony count in no other.
 pub(in crate::registry) fn id_of_entry(context: &Context<'_>) -> CeremonyId {
     CeremonyId::new(u128::from(context.index).to_be_bytes())
 }

@@ -29,7 +29,7 @@ pub(in crate::registry) fn start<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     check_signature(context, message)?;
     let (receiver, body) = (message.node, &message.body);
-    // It has been seen to run on the store that it asks for.
+    // The receiver must have started on its present store, which is to get the shares.
     let started = Registry::node(state, receiver)?.is_some_and(|record| record.incarnation > 0);
     if !started {
         return Err(Refusal::NodeUnknown { node: receiver }.into());
@@ -120,6 +120,7 @@ pub(in crate::registry) fn commitments<S: StateStore>(
         commitments_fit(&helpers, helper.get(), record.receiver.get(), share, points)
     };
     let fits = shares.zip(&body.commitments).filter(fits);
+    // The helper has signed commitments that contradict its public share, which proves its fault to every node.
     if fits.count() != count {
         expel(state, context, body.ceremony, record, helper)?;
         return Ok(Applied::Done);
@@ -149,6 +150,7 @@ pub(in crate::registry) fn accuse<S: StateStore>(
         return Err(Refusal::CeremonyParticipant { node: accused }.into());
     }
     let place = *place as usize;
+    // The accused signed only hashes, so the accuser must show the very scalar that it got.
     let shown = part.body.hashes.get(place).is_some_and(|hash| *hash == Sha256::new(sha256(scalar)));
     let due = due_commitments(state, part.body.ceremony, &record, part.body.kind, accused, message.node)?;
     // Without all commitments it cannot be told; no helper is asked to send before they are there.
@@ -180,7 +182,7 @@ pub(in crate::registry) fn confirm<S: StateStore>(
     let stores = state.store_numbers()?;
     let holding = stores.holding(record.receiver).filter(|holding| holding.store_number == record.store_number);
     let Some(holding) = holding else {
-        // It went on to another store meanwhile: what it confirms is lost.
+        // The receiver's store was replaced meanwhile, so the confirmed shares are lost.
         end(state, body.ceremony, &record)?;
         return Ok(Applied::Done);
     };
@@ -205,8 +207,8 @@ pub(in crate::registry) fn confirm<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// Ends an attempt. The receiver may at any time; a helper that must before the deadline steps behind the others; after
-/// the deadline those do that were waited for, and with them whoever says that it waited.
+/// Ends an attempt. Whoever aborts gets a demerit, and after the deadline so do the helpers that it waited for. If
+/// commitments are missing by then, only their helpers get one.
 pub(in crate::registry) fn abort<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -305,8 +307,8 @@ fn with_share(package: &Blob, node: NodeId, share: &PointBytes) -> Result<Blob, 
     read.with_verifying_share(node.get(), share).and_then(|read| read.encode()).map(Blob).map_err(malformed)
 }
 
-/// A node leaves the roster, or its store is lost: what it was to be given is of no use to anybody, and what it was to
-/// give is not there any more. Neither is waited for, since nobody else may be given these shares meanwhile.
+/// Ends the repairs for a node that has left the roster or lost its store, and replaces it as a helper. Waiting for the
+/// deadline would keep these keys from every other repair.
 pub(in crate::registry) fn leave<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,

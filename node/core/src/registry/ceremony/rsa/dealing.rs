@@ -25,7 +25,7 @@ use crate::registry::{cards, credentials};
 use warifu_pki::{Certificate, check_signing_certificate};
 use warifu_protocol::printable::error_chain;
 
-/// The credentials are there without keys, and their public keys are taken.
+/// Opens a dealing: creates the credentials without keys, and reserves their public keys.
 pub(in crate::registry) fn open<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -71,6 +71,7 @@ pub(in crate::registry) fn open_for<S: StateStore>(
     for key_to_deal in keys {
         let KeyToDeal { enrolment, key: key_id, bits, made, certificate, intermediates } = key_to_deal;
         crate::registry::marks::check_unmarked(state, *key_id)?;
+        // Destroyed keys count too, so that no stopped key returns under another credential.
         if let Some(credential) = state.credential_with_key(key_id.as_bytes())? {
             return Err(Refusal::KeyUsed { credential }.into());
         }
@@ -149,6 +150,7 @@ pub(in crate::registry) fn dealt<S: StateStore>(
     }
     let order = KeyOrder::decode(dealt.dealing.as_slice()).map_err(|error| refused(error.to_string()))?;
     let rsa = order.key();
+    // This command is unsigned. The key's identifier in the officers' order is what authorizes it.
     if rsa.id().0 != *dealing_key.id.as_bytes() || rsa.bits() != u32::from(dealing_key.bits) {
         return Err(refused("it is not the key that the officers approved".to_owned()).into());
     }
@@ -200,11 +202,14 @@ pub(in crate::registry) fn tested<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let (mut record, mut dealing_key) = open_key(state, tested.order, tested.credential)?;
     let stores = state.store_numbers()?;
+    // A node whose store was replaced has lost the shares that it reported as ready.
     let are_there = record.share_nodes.iter().all(|holding| stores.holding(holding.node) == Some(*holding));
     let Some(public) = dealing_key.state.take().filter(|_| dealing_key.ready == record.nodes() && are_there) else {
         return Err(Refusal::CeremonyStep.into());
     };
     let key_state = KeyState::decode(public.as_slice()).map_err(|error| damaged(&error))?;
+    // This command is unsigned. The test signature authorizes it, because nobody can make one without the key or its
+    // shares.
     if key_state.check_test(tested.signature.as_slice()).is_err() {
         return Err(Refusal::SignatureInvalid { signer: "the dealt key".to_owned() }.into());
     }
@@ -219,7 +224,8 @@ pub(in crate::registry) fn tested<S: StateStore>(
     if let Some(certificate) = dealing_key.certificate.take() {
         let intermediates = std::mem::take(&mut dealing_key.intermediates);
         match credentials::install_certificate(state, context, id, &certificate, &intermediates) {
-            // It was good when the dealing began. An operator can install another.
+            // The certificate was valid when the dealing began. If it is refused now, the key stays and an operator can
+            // install another.
             Ok(_) | Err(ApplyAbort::Refused(_) | ApplyAbort::ListRefused { .. }) => {}
             Err(ApplyAbort::Store(error)) => return Err(error.into()),
         }
@@ -231,7 +237,7 @@ pub(in crate::registry) fn tested<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// Gives up what is not in use when the time is over: credentials, holders and keys are free again.
+/// Abandons the keys that are not in use at the deadline, which frees their credentials, holders and public keys.
 pub(in crate::registry) fn overdue<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,

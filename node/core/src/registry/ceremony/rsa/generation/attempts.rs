@@ -53,7 +53,10 @@ pub(in crate::registry) fn apply<S: StateStore>(
                 let pause = PAUSE_MILLIS_MIN.saturating_mul(2u64.saturating_pow(earlier)).min(PAUSE_MILLIS_MAX);
                 let (count, paused_until) = (earlier.saturating_add(1), context.now.plus(pause));
                 record.void = Some(VoidAttempts { count, cause, reported_by: signed.node, suspects, paused_until });
+                // No secret is drawn until all have joined, so an attempt that ends earlier does not count against the
+                // key.
                 record.failed_attempts += u8::from(attempt.not_joined.is_empty());
+                // A Byzantine node can abort attempts to choose among keys, and the limit bounds that choice.
                 if record.failed_attempts >= ATTEMPTS_MAX {
                     queue::remove(state, &mut record, attempt.credential)?;
                     queue::abandon(state, &mut record, attempt.credential, context.now)?;
@@ -77,6 +80,7 @@ fn start<S: StateStore>(
     record: &GenerationRecord,
     epoch: Epoch,
 ) -> Result<GenerationAttempt, ApplyAbort> {
+    // Each attempt takes a new epoch, so no step or message of an earlier one counts in it.
     if record.queued == 0 || epoch.0.checked_sub(1) != Some(state.dealing_epoch()?.0) {
         return Err(Refusal::CeremonyStep.into());
     }
@@ -149,6 +153,7 @@ fn confirm<S: StateStore>(
     if attempt.key.get_or_insert_with(|| key.clone()) != key {
         return Ok(Outcome::Void(GenerationFailure::CheckFailed, attempt.confirmed.keys().copied().collect()));
     }
+    // One node can finish while another aborts, so the key counts only when all have confirmed it.
     if attempt.confirmed.len() < context.cluster.nodes.len() {
         return Ok(Outcome::Open);
     }

@@ -93,6 +93,7 @@ pub(super) fn start<S: StateStore>(
     credentials: &[CredentialId],
 ) -> Result<RsaRefreshRecord, ApplyAbort> {
     check_named(credentials)?;
+    // Each attempt takes a new epoch, so no dealer deals twice for one, and a replayed start is refused.
     if epoch.0.checked_sub(1) != Some(state.dealing_epoch()?.0) {
         return Err(Refusal::CeremonyStep.into());
     }
@@ -101,6 +102,7 @@ pub(super) fn start<S: StateStore>(
         batch.add(state, *id)??;
     }
     let sets = batch.holders.subsets(usize::from(batch.members.threshold()));
+    // Each failure moves on to the next set of dealers, so a faulty dealer cannot block every attempt.
     let turn = state.rsa_refresh_failures()?.map_or(0, |failures| failures.count as usize) % sets.len();
     let dealers = sets.get(turn).into_iter().flat_map(|set| set.iter()).filter_map(NodeId::new).collect();
     state.put(key(table::DEALING_EPOCH, &[]), encode(&epoch));

@@ -155,6 +155,7 @@ fn switch<S: StateStore>(
         public.public_key_package = Blob(candidate.state().encode());
         let holders = record.members.iter().filter_map(|node| stores.holding(*node)).collect();
         let share_nodes = std::mem::replace(&mut credential.share_nodes, holders);
+        // Nodes apply the switch at different times, so the old epoch signs until all have sent their receipts.
         credential.previous = Some(PreviousEpoch { epoch: credential.epoch, share_nodes });
         credential.epoch = record.epoch;
         // An order that came after the start is not served by seeds that were drawn before it.
@@ -203,6 +204,7 @@ fn abort<S: StateStore>(
         RsaRefreshFault::ForeignKey => (VoidCause::ForeignKey, vec![node]),
         RsaRefreshFault::Site(accused) => {
             check_member(record, accused)?;
+            // Only these two saw the seeds, so the log cannot tell which of them lies, and names both.
             (VoidCause::Disputed, record.members.iter().copied().filter(|it| [node, accused].contains(it)).collect())
         }
         RsaRefreshFault::Key(id) => {
@@ -212,6 +214,7 @@ fn abort<S: StateStore>(
             let mut keys = record.keys.iter().zip(state.rsa_candidates(record)?);
             let (_, candidate) =
                 keys.find(|((named, _), _)| *named == id).ok_or(Refusal::CredentialUnknown { credential: id })?;
+            // The pieces are public, so every node checks the accusation and does not take the accuser's word.
             if candidate.is_none_or(|candidate| candidate.check().is_err()) {
                 return Ok(wrong_key(state, context, record, id)?);
             }
