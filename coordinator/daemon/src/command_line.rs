@@ -101,7 +101,7 @@ async fn serve(path: &Path) -> Result<(), RunError> {
     let config = Config::load(path)?;
     let process = Process::new("coordinator", Log::start(&config.log)).map_err(system)?;
     daemon::run(config.clone(), async |running: &Running| {
-        process.until_stopped(|| reload(running, &config, path)).await
+        process.until_shutdown(|| reload(running, &config, path)).await
     })
     .await
 }

@@ -140,8 +140,8 @@ impl std::fmt::Debug for Stop {
     }
 }
 
-/// Runs a coordinator until `until_stopped` completes, then lets running requests finish.
-pub(crate) async fn run(config: Config, until_stopped: impl AsyncFnOnce(&Running)) -> Result<(), RunError> {
+/// Runs a coordinator until `until_shutdown` completes, then lets running requests finish.
+pub(crate) async fn run(config: Config, until_shutdown: impl AsyncFnOnce(&Running)) -> Result<(), RunError> {
     let (genesis, chain) = read_roster(&config)?;
     let cluster = chain.cluster();
     let identity = identity(&config, cluster)?;
@@ -149,7 +149,7 @@ pub(crate) async fn run(config: Config, until_stopped: impl AsyncFnOnce(&Running
     let id = cluster.cluster;
     let running = start(config, genesis, chain, Arc::clone(&client) as _).await?;
     tracing::info!(https = %running.https, metrics = %running.metrics, cluster = %id, "the coordinator started");
-    until_stopped(&running).await;
+    until_shutdown(&running).await;
     tracing::info!("the coordinator is shutting down");
     running.stop().await;
     client.shutdown().await;

@@ -1,7 +1,7 @@
 //! The life cycle that the node, the coordinator, the gateway and the registrar share.
 //!
 //! A daemon starts its [`Log`], creates its `Process` before it listens, serves its [`health`] pages, and runs until
-//! `Process::until_stopped` returns.
+//! `Process::until_shutdown` returns.
 
 pub mod connections;
 pub mod hardening;

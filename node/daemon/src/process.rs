@@ -8,7 +8,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::log::{Log, LogFilter};
 
-/// A daemon's process. Signals that arrive while the daemon starts wait for [`Self::until_stopped`].
+/// A daemon's process. Signals that arrive while the daemon starts wait for [`Self::until_shutdown`].
 #[derive(Debug)]
 pub struct Process {
     name: &'static str,
@@ -43,7 +43,7 @@ impl Process {
     }
 
     /// Waits for SIGTERM or SIGINT, and calls `reload` for each SIGHUP.
-    pub async fn until_stopped(mut self, reload: impl Fn() -> Result<Reloaded, ReloadError>) {
+    pub async fn until_shutdown(mut self, reload: impl Fn() -> Result<Reloaded, ReloadError>) {
         loop {
             tokio::select! {
                 _ = self.terminate.recv() => return,

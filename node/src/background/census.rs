@@ -14,8 +14,8 @@ const IDLE_REST: Duration = Duration::from_secs(1);
 /// Rest after a failure of the store, which other parts report with more effect.
 const FAILURE_REST: Duration = Duration::from_secs(60);
 
-/// Works until `stop` says so.
-pub(crate) async fn run(state: StateDatabase, mut stop: watch::Receiver<bool>) {
+/// Works until the shutdown.
+pub(crate) async fn run(state: StateDatabase, mut shutdown: watch::Receiver<bool>) {
     loop {
         let counting = state.clone();
         let rest = match blocking::run(move || counting.continue_census()).await {
@@ -28,7 +28,7 @@ pub(crate) async fn run(state: StateDatabase, mut stop: watch::Receiver<bool>) {
         };
         tokio::select! {
             () = tokio::time::sleep(rest) => {}
-            _ = stop.wait_for(|stop| *stop) => return,
+            _ = shutdown.wait_for(|is_due| *is_due) => return,
         }
     }
 }

@@ -51,15 +51,15 @@ impl DestroyService {
         Self { context }
     }
 
-    /// Works until `stop` says so. Nothing is deleted on the word of a state that is not confirmed: it may be
+    /// Works until the shutdown. Nothing is deleted on the word of a state that is not confirmed: it may be
     /// somebody's invention.
-    pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         let (mut shred_at, mut rotated) = (None, None);
         let mut changes = self.context.changes();
         let mut is_idle = false;
         loop {
             tokio::select! {
-                _ = stop.wait_for(|stop| *stop) => return,
+                _ = shutdown.wait_for(|is_due| *is_due) => return,
                 () = changes.tick(TICK, quiet_if(is_idle)) => {}
             }
             is_idle = false;

@@ -19,8 +19,8 @@ const FAILURE_REST: Duration = Duration::from_secs(60);
 /// The periods for which ending certificates are counted.
 const PERIOD_DAYS: [u64; 3] = [14, 30, 90];
 
-/// Works until `stop` says so.
-pub(crate) async fn run(context: NodeContext, mut stop: watch::Receiver<bool>) {
+/// Works until the shutdown.
+pub(crate) async fn run(context: NodeContext, mut shutdown: watch::Receiver<bool>) {
     loop {
         let working = context.clone();
         let rest = match blocking::run(move || step(&working)).await {
@@ -33,7 +33,7 @@ pub(crate) async fn run(context: NodeContext, mut stop: watch::Receiver<bool>) {
         };
         tokio::select! {
             () = tokio::time::sleep(rest) => {}
-            _ = stop.wait_for(|stop| *stop) => return,
+            _ = shutdown.wait_for(|is_due| *is_due) => return,
         }
     }
 }

@@ -24,12 +24,12 @@ const BLOCKED_FEW: usize = 64;
 /// The interval at which more blocked orders than that are tried again.
 const RETRY_MANY: Duration = Duration::from_secs(60);
 
-/// Works until `stop` says so.
+/// Works until the shutdown.
 pub(crate) async fn run(
     orders: Arc<OrderService>,
     state: StateDatabase,
     mut changes: StoreChanges,
-    mut stop: watch::Receiver<bool>,
+    mut shutdown: watch::Receiver<bool>,
 ) {
     let mut last_pass: Option<(u64, Instant)> = None;
     let (mut blocked, mut all_tried_at) = (BTreeSet::new(), Instant::now());
@@ -65,7 +65,7 @@ pub(crate) async fn run(
     };
     tokio::select! {
         () = work => {}
-        _ = stop.wait_for(|stop| *stop) => {}
+        _ = shutdown.wait_for(|is_due| *is_due) => {}
     }
 }
 

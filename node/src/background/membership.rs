@@ -24,17 +24,17 @@ const LOOK: Duration = Duration::from_millis(200);
 /// Time for one step to be committed: several elections.
 const STEP_DEADLINE: Duration = Duration::from_secs(5);
 
-/// Works until `stop` says so; does nothing while this node does not lead.
+/// Works until the shutdown; does nothing while this node does not lead.
 pub(crate) async fn run(
     raft: NodeRaft,
     current: Arc<CurrentCluster>,
     mut changes: StoreChanges,
-    mut stop: watch::Receiver<bool>,
+    mut shutdown: watch::Receiver<bool>,
 ) {
     let mut is_reached = false;
     loop {
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => return,
+            _ = shutdown.wait_for(|is_due| *is_due) => return,
             () = changes.tick(LOOK, quiet_if(is_reached)) => {}
         }
         let status = raft.status();

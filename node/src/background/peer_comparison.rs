@@ -10,8 +10,13 @@ use crate::replicated::adapter::NodeRaft;
 use crate::replicated::context::NodeContext;
 use crate::replicated::peer_watch::{INTERVAL, PeerWatch};
 
-/// Works until `stop` says so.
-pub(crate) async fn run(watch: Arc<PeerWatch>, context: NodeContext, raft: NodeRaft, mut stop: watch::Receiver<bool>) {
+/// Works until the shutdown.
+pub(crate) async fn run(
+    watch: Arc<PeerWatch>,
+    context: NodeContext,
+    raft: NodeRaft,
+    mut shutdown: watch::Receiver<bool>,
+) {
     let work = async {
         let mut reported = 0;
         loop {
@@ -26,7 +31,7 @@ pub(crate) async fn run(watch: Arc<PeerWatch>, context: NodeContext, raft: NodeR
         }
     };
     tokio::select! {
-        _ = stop.wait_for(|stop| *stop) => {}
+        _ = shutdown.wait_for(|is_due| *is_due) => {}
         () = work => {}
     }
 }

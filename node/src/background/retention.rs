@@ -40,8 +40,8 @@ impl Retention {
         Self { context, spent: Mutex::default() }
     }
 
-    /// Sweeps until told to stop.
-    pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    /// Sweeps until the shutdown.
+    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         loop {
             let sweeping = Arc::clone(&self);
             let rest = match blocking::run(move || sweeping.step()).await {
@@ -55,7 +55,7 @@ impl Retention {
             };
             tokio::select! {
                 () = tokio::time::sleep(rest) => {}
-                _ = stop.wait_for(|stop| *stop) => return,
+                _ = shutdown.wait_for(|is_due| *is_due) => return,
             }
         }
     }

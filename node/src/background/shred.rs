@@ -36,8 +36,8 @@ impl ShredService {
         Self { context, kek, watch: Mutex::default() }
     }
 
-    /// Works until `stop` says so. Nothing is deleted by a state that is not confirmed.
-    pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    /// Works until the shutdown. Nothing is deleted by a state that is not confirmed.
+    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         let work = async {
             let mut changes = self.context.changes();
             loop {
@@ -52,7 +52,7 @@ impl ShredService {
             }
         };
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => {}
+            _ = shutdown.wait_for(|is_due| *is_due) => {}
             () = work => {}
         }
     }

@@ -17,11 +17,11 @@ use crate::replicated::stale_entries::StaleEntries;
 /// Rest after a new term was begun: several elections.
 const REST: Duration = Duration::from_secs(5);
 
-/// Works until `stop` says so.
-pub(crate) async fn run(raft: NodeRaft, stale: Arc<StaleEntries>, mut stop: watch::Receiver<bool>) {
+/// Works until the shutdown.
+pub(crate) async fn run(raft: NodeRaft, stale: Arc<StaleEntries>, mut shutdown: watch::Receiver<bool>) {
     loop {
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => return,
+            _ = shutdown.wait_for(|is_due| *is_due) => return,
             () = stale.until_persistent() => {}
         }
         tracing::warn!(
@@ -29,7 +29,7 @@ pub(crate) async fn run(raft: NodeRaft, stale: Arc<StaleEntries>, mut stop: watc
         );
         raft.replace_leader().await;
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => return,
+            _ = shutdown.wait_for(|is_due| *is_due) => return,
             () = tokio::time::sleep(REST) => {}
         }
     }

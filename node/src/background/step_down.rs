@@ -24,8 +24,8 @@ const GRACE: Duration = Duration::from_millis(50);
 /// The time for the successor's election.
 const ELECTION_DEADLINE: Duration = Duration::from_secs(2);
 
-/// Works until `stop` says so.
-pub(crate) async fn run(orders: Arc<OrderService>, mut stop: watch::Receiver<bool>) {
+/// Works until the shutdown.
+pub(crate) async fn run(orders: Arc<OrderService>, mut shutdown: watch::Receiver<bool>) {
     let work = async {
         loop {
             tokio::time::sleep(TICK).await;
@@ -35,7 +35,7 @@ pub(crate) async fn run(orders: Arc<OrderService>, mut stop: watch::Receiver<boo
         }
     };
     tokio::select! {
-        _ = stop.wait_for(|stop| *stop) => {}
+        _ = shutdown.wait_for(|is_due| *is_due) => {}
         () = work => {}
     }
 }

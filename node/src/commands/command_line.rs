@@ -423,7 +423,7 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
             let runtime = runtime()?;
             let served = runtime.block_on(process::serve(path, config, log, arguments.exit_with_stdin));
             // A thread that waits for a hanging mount never ends.
-            runtime.shutdown_timeout(assembly::STOP_DEADLINE);
+            runtime.shutdown_timeout(assembly::SHUTDOWN_DEADLINE);
             served
         }
     }

@@ -288,11 +288,11 @@ impl AdminError {
 }
 
 impl AdminService {
-    /// Serves until `stop` says so; removes the socket then.
+    /// Serves until the shutdown; removes the socket then.
     ///
     /// # Errors
     /// When the socket cannot be made.
-    pub async fn run(self: Arc<Self>, path: PathBuf, mut stop: watch::Receiver<bool>) -> Result<(), AdminError> {
+    pub async fn run(self: Arc<Self>, path: PathBuf, mut shutdown: watch::Receiver<bool>) -> Result<(), AdminError> {
         let failed = |source| AdminError { path: path.clone(), source };
         match std::fs::remove_file(&path) {
             Ok(()) => {}
@@ -305,7 +305,7 @@ impl AdminService {
         loop {
             let Ok(permit) = Arc::clone(&connections).acquire_owned().await else { break };
             let stream = tokio::select! {
-                _ = stop.wait_for(|stop| *stop) => break,
+                _ = shutdown.wait_for(|is_due| *is_due) => break,
                 accepted = listener.accept() => match accepted {
                     Ok((stream, _)) => stream,
                     Err(_) => continue,

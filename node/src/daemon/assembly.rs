@@ -89,14 +89,14 @@ use crate::services::witness::WitnessService;
 const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval at which the audit checkpoint is offered to the others, if the log has grown.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(60);
-/// Time that everything together may take to stop.
-pub const STOP_DEADLINE: Duration = Duration::from_secs(10);
+/// The time that the whole shutdown may take.
+pub const SHUTDOWN_DEADLINE: Duration = Duration::from_secs(10);
 
-/// Runs a node until `stop` says so.
+/// Runs a node until `shutdown` becomes true.
 ///
 /// # Errors
 /// When the node cannot start; the error says whose move it is.
-pub async fn run(config: NodeConfig, mut stop: watch::Receiver<bool>) -> anyhow::Result<()> {
+pub async fn run(config: NodeConfig, mut shutdown: watch::Receiver<bool>) -> anyhow::Result<()> {
     if warifu_protocol::versions::is_next() {
         tracing::warn!("this process is configured to simulate the next version; use this for tests only");
     }
@@ -104,8 +104,8 @@ pub async fn run(config: NodeConfig, mut stop: watch::Receiver<bool>) -> anyhow:
         tracing::warn!("{note}");
     }
     let node = Node::open(config).await?;
-    let served = node.serve(&mut stop).await;
-    node.stop().await;
+    let served = node.serve(&mut shutdown).await;
+    node.shut_down().await;
     served
 }
 
@@ -135,7 +135,7 @@ struct Node {
     replicated: Arc<NodeState>,
     server: parking_lot::Mutex<Option<Server>>,
     /// Ends the background work.
-    stopping: watch::Sender<bool>,
+    shutdown: watch::Sender<bool>,
     /// Ends the socket, which a node that has stopped for good still serves.
     closing: watch::Sender<bool>,
 }
@@ -366,12 +366,12 @@ impl Node {
             generation: parking_lot::Mutex::new(Some(generation)),
             replicated,
             server: parking_lot::Mutex::new(Some(server)),
-            stopping: watch::Sender::new(false),
+            shutdown: watch::Sender::new(false),
             closing: watch::Sender::new(false),
         })
     }
 
-    async fn serve(&self, stop: &mut watch::Receiver<bool>) -> anyhow::Result<()> {
+    async fn serve(&self, shutdown: &mut watch::Receiver<bool>) -> anyhow::Result<()> {
         let port = Port::new(health::CONNECTIONS_MAX);
         let pages = Arc::new(Pages {
             stored: LastRead::default(),
@@ -415,7 +415,7 @@ impl Node {
         let http = serve_plain(listener, port, http::router(pages));
         self.follow_log();
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => Ok(()),
+            _ = shutdown.wait_for(|is_due| *is_due) => Ok(()),
             served = http => served.context("serving HTTP"),
             served = admin.run(self.config.admin_socket(), self.closing.subscribe()) => served.context("serving the administrator"),
             Err(error) = self.begin_work() => Err(error),
@@ -427,18 +427,18 @@ impl Node {
     /// Starts the tasks that a node needs even while it only waits.
     fn follow_log(&self) {
         let current = Arc::clone(&self.context.current);
-        spawn(membership::run(self.raft.clone(), current, self.context.changes(), self.stopping.subscribe()));
-        spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.stopping.subscribe()));
-        spawn(clock_doubt::run(self.context.clone(), self.stopping.subscribe()));
-        spawn(step_down::run(Arc::clone(&self.orders), self.stopping.subscribe()));
+        spawn(membership::run(self.raft.clone(), current, self.context.changes(), self.shutdown.subscribe()));
+        spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.shutdown.subscribe()));
+        spawn(clock_doubt::run(self.context.clone(), self.shutdown.subscribe()));
+        spawn(step_down::run(Arc::clone(&self.orders), self.shutdown.subscribe()));
         let (compared, context) = (Arc::clone(&self.orders.peer_watch), self.context.clone());
-        spawn(peer_comparison::run(compared, context, self.raft.clone(), self.stopping.subscribe()));
+        spawn(peer_comparison::run(compared, context, self.raft.clone(), self.shutdown.subscribe()));
         if let Some(confirm) = self.confirm.lock().take() {
-            spawn(confirm.run(self.replicated.progress(), self.stopping.subscribe()));
+            spawn(confirm.run(self.replicated.progress(), self.shutdown.subscribe()));
         }
-        spawn(Arc::clone(&self.journal_watch).run(self.stopping.subscribe()));
+        spawn(Arc::clone(&self.journal_watch).run(self.shutdown.subscribe()));
         if let Some(journal) = &self.backups.journal {
-            spawn(Arc::clone(journal).run(self.replicated.progress(), self.stopping.subscribe()));
+            spawn(Arc::clone(journal).run(self.replicated.progress(), self.shutdown.subscribe()));
         }
     }
 
@@ -449,27 +449,27 @@ impl Node {
             self.replicated.progress().wait_for(|_| self.context.gate.waiting().is_none()).await?;
             tracing::info!(version = self.context.current.log_version(), "the log has a version that this node serves");
         }
-        spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress(), self.stopping.subscribe()));
-        spawn(Arc::clone(&self.key_generation).run(self.replicated.progress(), self.stopping.subscribe()));
-        spawn(Arc::clone(&self.plans).run(self.stopping.subscribe()));
-        spawn(Arc::clone(&self.origins).run(self.stopping.subscribe()));
-        spawn(Arc::clone(&self.stops).run(self.stopping.subscribe()));
-        spawn(Arc::clone(&self.witness).run(self.stopping.subscribe()));
-        spawn(Arc::clone(&self.archiver).run(self.stopping.subscribe()));
+        spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress(), self.shutdown.subscribe()));
+        spawn(Arc::clone(&self.key_generation).run(self.replicated.progress(), self.shutdown.subscribe()));
+        spawn(Arc::clone(&self.plans).run(self.shutdown.subscribe()));
+        spawn(Arc::clone(&self.origins).run(self.shutdown.subscribe()));
+        spawn(Arc::clone(&self.stops).run(self.shutdown.subscribe()));
+        spawn(Arc::clone(&self.witness).run(self.shutdown.subscribe()));
+        spawn(Arc::clone(&self.archiver).run(self.shutdown.subscribe()));
         let (state, thread) =
             (self.context.state.clone(), BulkThread::start().context("the thread for the audit index")?);
-        spawn(Arc::clone(&self.searched).run(state, thread, self.context.changes(), self.stopping.subscribe()));
-        spawn(Arc::clone(&self.backfill).run(self.stopping.subscribe()));
-        spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.stopping.subscribe()));
+        spawn(Arc::clone(&self.searched).run(state, thread, self.context.changes(), self.shutdown.subscribe()));
+        spawn(Arc::clone(&self.backfill).run(self.shutdown.subscribe()));
+        spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.shutdown.subscribe()));
         let shred = ShredService::new(self.context.clone(), Arc::clone(&self.custodian));
-        spawn(Arc::new(shred).run(self.stopping.subscribe()));
-        spawn(Arc::new(Retention::new(self.context.clone())).run(self.stopping.subscribe()));
-        spawn(census::run(self.context.state.clone(), self.stopping.subscribe()));
+        spawn(Arc::new(shred).run(self.shutdown.subscribe()));
+        spawn(Arc::new(Retention::new(self.context.clone())).run(self.shutdown.subscribe()));
+        spawn(census::run(self.context.state.clone(), self.shutdown.subscribe()));
         let (orders, state) = (Arc::clone(&self.orders), self.context.state.clone());
-        spawn(inbox::run(orders, state, self.context.changes(), self.stopping.subscribe()));
-        spawn(directory::run(self.context.clone(), self.stopping.subscribe()));
-        spawn(Arc::clone(&self.custodian).run(self.stopping.subscribe()));
-        spawn(Arc::clone(&self.backups).run(self.stopping.subscribe()));
+        spawn(inbox::run(orders, state, self.context.changes(), self.shutdown.subscribe()));
+        spawn(directory::run(self.context.clone(), self.shutdown.subscribe()));
+        spawn(Arc::clone(&self.custodian).run(self.shutdown.subscribe()));
+        spawn(Arc::clone(&self.backups).run(self.shutdown.subscribe()));
         Ok(())
     }
 
@@ -529,7 +529,7 @@ impl Node {
     /// Leaves Raft and ends all work. The process stays, so that it can say why.
     async fn stand_still(&self) {
         self.signing.drop_nonces();
-        let _ = self.stopping.send(true);
+        let _ = self.shutdown.send(true);
         self.raft.shutdown().await;
         std::future::pending().await
     }
@@ -540,14 +540,14 @@ impl Node {
         tokio::spawn(async move { orders.propose(command).await });
     }
 
-    async fn stop(self) {
-        self.context.gate.stop();
+    async fn shut_down(self) {
+        self.context.gate.shut_down();
         drain::finish(&self.orders, "it is stopping").await;
         self.signing.drop_nonces();
-        let _ = self.stopping.send(true);
+        let _ = self.shutdown.send(true);
         let _ = self.closing.send(true);
         let server = self.server.lock().take();
-        let ended = tokio::time::timeout(STOP_DEADLINE, async {
+        let ended = tokio::time::timeout(SHUTDOWN_DEADLINE, async {
             if let Some(server) = server {
                 server.shutdown().await;
             }

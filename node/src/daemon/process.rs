@@ -13,7 +13,7 @@ use crate::disk::config::NodeConfig;
 
 /// Runs the node until SIGTERM or SIGINT.
 pub(crate) async fn serve(path: PathBuf, config: NodeConfig, log: Log, exit_with_stdin: bool) -> anyhow::Result<()> {
-    let (stop, stopped) = watch::channel(false);
+    let (shut_down, shutdown) = watch::channel(false);
     let (process, running) = (Process::new("node", log).context("cannot install signal handlers")?, config.clone());
     let reload = move || {
         let config = NodeConfig::load(&path)?;
@@ -30,12 +30,12 @@ pub(crate) async fn serve(path: PathBuf, config: NodeConfig, log: Log, exit_with
     }
     tokio::spawn(async move {
         tokio::select! {
-            () = process.until_stopped(reload) => {}
+            () = process.until_shutdown(reload) => {}
             Ok(()) = stdin_ended => {}
         }
-        let _ = stop.send(true);
+        let _ = shut_down.send(true);
     });
-    assembly::run(config, stopped).await
+    assembly::run(config, shutdown).await
 }
 
 /// Disables core dumps and debuggers, and keeps memory out of swap. Call it before a share is opened.

@@ -144,10 +144,10 @@ impl KekManager {
         }
     }
 
-    /// Works until `stop` says so.
-    pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    /// Works until the shutdown.
+    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => {}
+            _ = shutdown.wait_for(|is_due| *is_due) => {}
             () = self.keep() => {}
         }
     }

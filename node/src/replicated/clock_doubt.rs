@@ -23,11 +23,11 @@ const RUNNING_TIME_INTERVAL: Duration = Duration::from_secs(300);
 /// A confirmation holds for a time that was shown this long ago at most.
 const CONFIRMATION_MILLIS_MAX: u64 = 600_000;
 
-/// Works until `stop` says so.
-pub(crate) async fn run(context: NodeContext, mut stop: watch::Receiver<bool>) {
+/// Works until the shutdown.
+pub(crate) async fn run(context: NodeContext, mut shutdown: watch::Receiver<bool>) {
     let (doubt, to_store) = watch::channel(None);
     tokio::select! {
-        _ = stop.wait_for(|stop| *stop) => {}
+        _ = shutdown.wait_for(|is_due| *is_due) => {}
         () = follow(&context, doubt) => {}
         () = store(&context, to_store) => {}
     }

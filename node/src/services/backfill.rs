@@ -53,8 +53,8 @@ impl Backfill {
         Self { context, progress, serving: Arc::default() }
     }
 
-    /// Fetches until `stop` says so.
-    pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    /// Fetches until the shutdown.
+    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         let work = async {
             let mut changes = self.context.changes();
             loop {
@@ -66,7 +66,7 @@ impl Backfill {
             }
         };
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => {}
+            _ = shutdown.wait_for(|is_due| *is_due) => {}
             () = work => {}
         }
     }

@@ -44,8 +44,8 @@ impl ConfirmService {
         Self { context, orders, signing, replicated, journal }
     }
 
-    /// Works until `stop` says so.
-    pub async fn run(self, progress: watch::Receiver<Progress>, mut stop: watch::Receiver<bool>) {
+    /// Works until the shutdown.
+    pub async fn run(self, progress: watch::Receiver<Progress>, mut shutdown: watch::Receiver<bool>) {
         let (mut installed, mut applied) = (progress.clone(), progress);
         loop {
             let snapshots = installed.borrow().snapshots;
@@ -57,7 +57,7 @@ impl ConfirmService {
                 self.context.gate.unconfirm(draw_boot());
             };
             tokio::select! {
-                _ = stop.wait_for(|stop| *stop) => return,
+                _ = shutdown.wait_for(|is_due| *is_due) => return,
                 () = work => {}
                 changed = installed.wait_for(|progress| progress.snapshots > snapshots) => if changed.is_err() { return },
             }

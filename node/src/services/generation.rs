@@ -92,8 +92,8 @@ impl GenerationService {
         self.thread.run(move || service.generations.forget()).await;
     }
 
-    /// Works until `stop` says so.
-    pub async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>, mut stop: watch::Receiver<bool>) {
+    /// Works until the shutdown.
+    pub async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>, mut shutdown: watch::Receiver<bool>) {
         let mut calls = JoinSet::new();
         let mut changes = self.context.changes();
         let mut quiet_until = Instant::now();
@@ -124,7 +124,7 @@ impl GenerationService {
             }
         };
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => {}
+            _ = shutdown.wait_for(|is_due| *is_due) => {}
             () = work => {}
         }
     }

@@ -76,7 +76,11 @@ impl Journal {
         }))
     }
 
-    pub(crate) async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>, mut stop: watch::Receiver<bool>) {
+    pub(crate) async fn run(
+        self: Arc<Self>,
+        mut progress: watch::Receiver<Progress>,
+        mut shutdown: watch::Receiver<bool>,
+    ) {
         let mut written = Instant::now();
         loop {
             let trouble = self.sync().await.err().map(|error| format!("{error:#}"));
@@ -92,7 +96,7 @@ impl Journal {
                 }
             }
             tokio::select! {
-                _ = stop.wait_for(|stop| *stop) => return,
+                _ = shutdown.wait_for(|is_due| *is_due) => return,
                 Ok(()) = progress.changed() => {}
                 () = tokio::time::sleep(TICK) => {}
             }

@@ -56,7 +56,7 @@ impl JournalWatch {
         }
     }
 
-    pub(crate) async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    pub(crate) async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         let work = async {
             while self.journal.is_some() {
                 let held_back = self.tick().await.err();
@@ -68,7 +68,7 @@ impl JournalWatch {
             }
         };
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => {}
+            _ = shutdown.wait_for(|is_due| *is_due) => {}
             () = work => {}
         }
     }

@@ -63,8 +63,8 @@ impl OriginProofs {
         }
     }
 
-    /// Checks until `stop` says so.
-    pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    /// Checks until the shutdown.
+    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         let work = async {
             loop {
                 while !self.context.gate.is_open() {
@@ -84,7 +84,7 @@ impl OriginProofs {
             }
         };
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => {}
+            _ = shutdown.wait_for(|is_due| *is_due) => {}
             () = work => {}
         }
     }

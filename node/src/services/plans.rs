@@ -63,7 +63,7 @@ impl PlanService {
     }
 
     /// Gets the proofs that this site missed from its peers, and ends: no recovery enters a confirmed node's chain.
-    pub(crate) async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    pub(crate) async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         let work = async {
             while !self.context.gate.is_open() {
                 tokio::time::sleep(PAUSE_MIN).await;
@@ -84,7 +84,7 @@ impl PlanService {
         };
         tokio::select! {
             () = work => {}
-            _ = stop.wait_for(|stop| *stop) => {}
+            _ = shutdown.wait_for(|is_due| *is_due) => {}
         }
     }
 

@@ -86,20 +86,20 @@ impl SearchedLogs {
         Ok(is_more)
     }
 
-    /// Fills the indexes at the lowest priority until `stop` says so.
+    /// Fills the indexes at the lowest priority until the shutdown.
     pub(crate) async fn run(
         self: Arc<Self>,
         state: StateDatabase,
         thread: BulkThread,
         mut changes: StoreChanges,
-        mut stop: watch::Receiver<bool>,
+        mut shutdown: watch::Receiver<bool>,
     ) {
         let (mut rest, mut last_full) = (REST, Instant::now());
         loop {
             let quiet = if rest == REST { INTERVAL.saturating_sub(last_full.elapsed()) } else { Duration::ZERO };
             tokio::select! {
                 () = changes.tick(rest, quiet) => {}
-                _ = stop.wait_for(|stop| *stop) => return,
+                _ = shutdown.wait_for(|is_due| *is_due) => return,
             }
             let (logs, state, is_due) = (Arc::clone(&self), state.clone(), last_full.elapsed() >= INTERVAL);
             rest = match thread.run(move || logs.extend(&state.view()?, is_due)).await {

@@ -123,11 +123,11 @@ impl StopService {
         Ok((logged + open.iter().filter(|(_, stop)| local::journalled(stop).is_some()).count()) as u64)
     }
 
-    /// Works until `stop` says so: what is held is brought into the log, whoever leads.
-    pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    /// Works until the shutdown: what is held is brought into the log, whoever leads.
+    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         loop {
             tokio::select! {
-                _ = stop.wait_for(|stop| *stop) => return,
+                _ = shutdown.wait_for(|is_due| *is_due) => return,
                 () = tokio::time::sleep(TICK) => {}
             }
             let now = clock::boot_millis();

@@ -28,7 +28,7 @@ const WITNESS_DEADLINE: Duration = Duration::from_secs(2);
 /// Why this node has no cosigned checkpoint of its log.
 #[derive(Debug, thiserror::Error)]
 pub enum Unwitnessed {
-    /// The node is starting, stopping or has raised an alarm.
+    /// The node is starting, is shutting down or has raised an alarm.
     #[error("this node is not confirmed, so it does not sign checkpoints")]
     Unconfirmed,
     /// Too few witnesses have cosigned.
@@ -62,9 +62,9 @@ impl WitnessService {
         Self { context, latest: Mutex::new(None), cosigned_at: Mutex::new(Instant::now()), offering, judging }
     }
 
-    /// Has the log cosigned at intervals until `stop` says so. An unchanged log is offered too, so that witnesses can
+    /// Has the log cosigned at intervals until the shutdown. An unchanged log is offered too, so that witnesses can
     /// tell an idle node from one that avoids them.
-    pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         let work = async {
             loop {
                 let round = {
@@ -78,7 +78,7 @@ impl WitnessService {
             }
         };
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => {}
+            _ = shutdown.wait_for(|is_due| *is_due) => {}
             () = work => {}
         }
     }

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use warifu_daemon::LogFormat;
-use warifu_node::daemon::assembly::STOP_DEADLINE;
+use warifu_node::daemon::assembly::SHUTDOWN_DEADLINE;
 use warifu_node::disk::config::{ArchiveSection, ConfigError, NodeConfig, RaftSection, StoreSection};
 use warifu_testkit::deploy::{
     compose_list, compose_setting, fields_not_shown, scraped_ports, seconds, uncommented, unit_setting,
@@ -110,7 +110,7 @@ fn systemd_unit_has_valid_command_with_stop_timeout() {
     let line: Vec<String> = one("ExecStart").split(' ').map(str::to_owned).collect();
     must_be_a_right_call(&line);
     assert!(line.iter().any(|argument| argument.ends_with("/node.toml")), "named as the sample is: {line:?}");
-    assert!(seconds(one("TimeoutStopSec")) > STOP_DEADLINE);
+    assert!(seconds(one("TimeoutStopSec")) > SHUTDOWN_DEADLINE);
     assert_eq!((one("KillSignal"), one("Restart")), ("SIGTERM", "on-failure"));
     let wrong = Command::new(env!("CARGO_BIN_EXE_warifu-node")).arg("--surprise").output().expect("runs");
     assert_eq!(wrong.status.code(), Some(WRONG_USAGE));
@@ -129,7 +129,7 @@ fn systemd_unit_has_valid_command_with_stop_timeout() {
 #[test]
 fn compose_file_has_valid_command_with_stop_timeout() {
     let grace = compose_setting("x-node", "stop_grace_period").expect("a time to stop");
-    assert!(seconds(grace) > STOP_DEADLINE, "{grace}");
+    assert!(seconds(grace) > SHUTDOWN_DEADLINE, "{grace}");
     let script = compose_list("x-node", "command").pop().expect("a script");
     let (_, node) = script.split_once("& exec ").expect("the node replaces the shell, and so gets the signal to stop");
     must_be_a_right_call(&Vec::from_iter(node.split(' ').map(str::to_owned)));

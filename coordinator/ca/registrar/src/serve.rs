@@ -90,7 +90,7 @@ impl Serving {
         tokio::select! {
             _ = server.join_next() => return false,
             _ = tasks.join_next() => return false,
-            () = process.until_stopped(|| self.reload(file)) => {}
+            () = process.until_shutdown(|| self.reload(file)) => {}
         }
         drop(tasks);
         self.handle.graceful_shutdown(Some(SHUTDOWN_DEADLINE));

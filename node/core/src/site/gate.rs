@@ -39,7 +39,7 @@ struct Inner {
     /// The jump of the clock, while the node doubts it.
     clock_doubt: Option<String>,
     drain: Drain,
-    stopping: bool,
+    is_shutting_down: bool,
 }
 
 /// How far the administrator has drained the node.
@@ -63,7 +63,7 @@ pub struct Confirmed {
 impl Inner {
     fn is_sound(&self) -> bool {
         let is_log_unfit = self.outdated.is_some() || self.waiting_at.is_some();
-        let is_leaving = self.retired.is_some() || self.stopping;
+        let is_leaving = self.retired.is_some() || self.is_shutting_down;
         let is_troubled = self.alarm.is_some() || self.locked.is_some() || self.clock_doubt.is_some();
         self.confirmed.is_some() && !(is_troubled || is_log_unfit || is_leaving)
     }
@@ -88,7 +88,7 @@ impl Gate {
             other_keys: Vec::new(),
             clock_doubt: None,
             drain: Drain::Off,
-            stopping: false,
+            is_shutting_down: false,
         };
         Self { inner: RwLock::new(inner) }
     }
@@ -244,8 +244,8 @@ impl Gate {
     }
 
     /// Closes for shutdown.
-    pub fn stop(&self) {
-        self.inner.write().stopping = true;
+    pub fn shut_down(&self) {
+        self.inner.write().is_shutting_down = true;
     }
 
     /// Why it is closed; empty when it is open.
@@ -297,8 +297,8 @@ impl Gate {
             Drain::Done => Some("this node is drained, until a restart or `admin drain --cancel`"),
         };
         reasons.extend(drain.map(|text| ("drain", text.to_owned())));
-        if inner.stopping {
-            reasons.insert("stopping", "shutting down".to_owned());
+        if inner.is_shutting_down {
+            reasons.insert("shutdown", "shutting down".to_owned());
         }
         reasons.into_values().collect()
     }

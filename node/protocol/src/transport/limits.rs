@@ -66,7 +66,7 @@ pub const UNREACHABLE_PROBE_PAUSE: Duration = Duration::from_secs(2);
 /// killed cannot say goodbye, and [`IDLE_MAX`] is too long to wait for it.
 pub const SILENCE_MAX: Duration = Duration::from_secs(1);
 
-/// Time that a stopping endpoint gives its peers to hear of it.
+/// Time that an endpoint gives its peers to hear of its shutdown.
 pub const CLOSE_DEADLINE: Duration = Duration::from_secs(2);
 
 const _: () = assert!(KEEP_ALIVE.as_millis() * 4 <= IDLE_MAX.as_millis());

@@ -56,9 +56,9 @@ impl Archiver {
         Self { context, genesis, witness, settings, check, turn: tokio::sync::Mutex::default() }
     }
 
-    /// Closes and checks segments until `stop` says so.
-    pub async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
-        let check = Arc::clone(&self.check).run(stop.clone());
+    /// Closes and checks segments until the shutdown.
+    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
+        let check = Arc::clone(&self.check).run(shutdown.clone());
         let work = async {
             let mut retry_at = Instant::now();
             let mut changes = self.context.changes();
@@ -77,7 +77,7 @@ impl Archiver {
             }
         };
         tokio::select! {
-            _ = stop.wait_for(|stop| *stop) => {}
+            _ = shutdown.wait_for(|is_due| *is_due) => {}
             () = work => {}
             () = check => {}
         }

@@ -79,7 +79,7 @@ impl ArchiveCheck {
         work()
     }
 
-    pub(super) async fn run(self: Arc<Self>, stop: watch::Receiver<bool>) {
+    pub(super) async fn run(self: Arc<Self>, shutdown: watch::Receiver<bool>) {
         // An archive that ends too early may be a bare mount point, which must not wait for the first check.
         let local = Arc::clone(&self.context.local);
         let is_whole = move || anyhow::Ok(local.attached()?.positions()?.end >= local.mark(Mark::Archived)?);
@@ -92,8 +92,8 @@ impl ArchiveCheck {
         let mut is_requested = false;
         loop {
             is_requested |= tokio::time::timeout(pause, self.requested.notified()).await.is_ok();
-            let (check, stop, rotation) = (Arc::clone(&self), stop.clone(), known.rotation.clone());
-            match blocking::run_behind_signing(move || check.pass(rotation, is_requested, &stop)).await {
+            let (check, shutdown, rotation) = (Arc::clone(&self), shutdown.clone(), known.rotation.clone());
+            match blocking::run_behind_signing(move || check.pass(rotation, is_requested, &shutdown)).await {
                 Ok(Ok(Some(found))) => known = found,
                 Ok(Err(error)) => known.damage = vec![error_chain(&error)],
                 Ok(Ok(None)) | Err(_) => {
@@ -111,7 +111,7 @@ impl ArchiveCheck {
         &self,
         rotation: Rotation,
         is_requested: bool,
-        stop: &watch::Receiver<bool>,
+        shutdown: &watch::Receiver<bool>,
     ) -> Result<Option<Findings>, LocalStoreError> {
         let _alone = self.reading.lock();
         self.interrupted.store(false, Ordering::Relaxed);
@@ -122,7 +122,7 @@ impl ArchiveCheck {
                 std::thread::sleep(REST_MAX.min(since.elapsed() * REST_FACTOR));
                 since = Instant::now();
             }
-            is_complete = !*stop.borrow() && !self.interrupted.load(Ordering::Relaxed);
+            is_complete = !*shutdown.borrow() && !self.interrupted.load(Ordering::Relaxed);
             if is_complete { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         };
         let (mut rotation, old) =

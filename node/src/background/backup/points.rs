@@ -145,7 +145,7 @@ enum Need {
 }
 
 impl BackupService {
-    pub(crate) async fn run(self: Arc<Self>, mut stop: watch::Receiver<bool>) {
+    pub(crate) async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         let work = async {
             let mut requested = None;
             loop {
@@ -170,7 +170,7 @@ impl BackupService {
         };
         tokio::select! {
             ((), ()) = futures::future::join(checks, devices) => {}
-            _ = stop.wait_for(|stop| *stop) => {}
+            _ = shutdown.wait_for(|is_due| *is_due) => {}
             () = work => {}
         }
     }

@@ -199,12 +199,12 @@ impl CeremonyService {
         }
     }
 
-    /// Works until `stop` says so.
-    pub async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>, mut stop: watch::Receiver<bool>) {
+    /// Works until the shutdown.
+    pub async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>, mut shutdown: watch::Receiver<bool>) {
         let (mut proposing, mut pause, mut read_back_pause) = (JoinSet::new(), TICK, READ_BACK_PAUSE);
         loop {
             tokio::select! {
-                _ = stop.wait_for(|stop| *stop) => return,
+                _ = shutdown.wait_for(|is_due| *is_due) => return,
                 changed = progress.changed() => if changed.is_err() { return },
                 () = self.again.notified() => {}
                 () = tokio::time::sleep(pause) => {}
@@ -212,7 +212,7 @@ impl CeremonyService {
             while proposing.try_join_next().is_some() {}
             while proposing.len() >= PROPOSING_MAX {
                 tokio::select! {
-                    _ = stop.wait_for(|stop| *stop) => return,
+                    _ = shutdown.wait_for(|is_due| *is_due) => return,
                     _ = proposing.join_next() => {}
                 }
             }

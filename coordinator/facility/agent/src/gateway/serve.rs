@@ -271,7 +271,7 @@ impl Running {
         tokio::select! {
             _ = servers.join_next() => return false,
             _ = tasks.join_next() => return false,
-            () = process.until_stopped(|| self.reload(file)) => {}
+            () = process.until_shutdown(|| self.reload(file)) => {}
         }
         (self.servers, self.tasks) = (servers, tasks);
         self.stop().await;

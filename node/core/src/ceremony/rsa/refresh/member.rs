@@ -68,18 +68,18 @@ enum Stage<K> {
 }
 
 /// Why a stage does not lead to the next.
-enum Stop {
+enum StageError {
     Abort(RsaRefreshFault),
     Store(StateStoreError),
 }
 
-impl From<StateStoreError> for Stop {
+impl From<StateStoreError> for StageError {
     fn from(error: StateStoreError) -> Self {
         Self::Store(error)
     }
 }
 
-impl From<RefreshError> for Stop {
+impl From<RefreshError> for StageError {
     fn from(error: RefreshError) -> Self {
         tracing::warn!(error = &error as &dyn std::error::Error, "this node is aborting a refresh of RSA keys");
         let accused = match error {
@@ -90,10 +90,10 @@ impl From<RefreshError> for Stop {
     }
 }
 
-const OWN_FAULT: Stop = Stop::Abort(RsaRefreshFault::Own);
+const OWN_FAULT: StageError = StageError::Abort(RsaRefreshFault::Own);
 
-const fn fault_of(site: NodeId) -> Stop {
-    Stop::Abort(RsaRefreshFault::Site(site))
+const fn fault_of(site: NodeId) -> StageError {
+    StageError::Abort(RsaRefreshFault::Site(site))
 }
 
 impl<K: OpenPacket> Member<K> {
@@ -183,7 +183,7 @@ impl<K: OpenPacket> Member<K> {
         around: &StepContext<'_, S, O>,
         maker: &impl OneTimeKeys,
         mapper: &impl MapItems,
-    ) -> Result<Stage<K>, Stop> {
+    ) -> Result<Stage<K>, StageError> {
         let step = around.record.step;
         let next = match stage {
             Stage::Keys { key, logged, dealing } => {
@@ -192,7 +192,7 @@ impl<K: OpenPacket> Member<K> {
                     tracing::error!(
                         "the log contains a one-time key in this node's name that this process did not generate"
                     );
-                    return Err(Stop::Abort(RsaRefreshFault::ForeignKey));
+                    return Err(StageError::Abort(RsaRefreshFault::ForeignKey));
                 }
                 if step == RsaRefreshStep::Keys {
                     return Ok(Stage::Keys { key, logged, dealing });
@@ -245,7 +245,7 @@ impl<K: OpenPacket> Member<K> {
     }
 
     /// Checks that no snapshot has changed the attempt since this member began.
-    fn check_terms<S: StateStore, O: OpenShare>(&self, around: &StepContext<'_, S, O>) -> Result<(), Stop> {
+    fn check_terms<S: StateStore, O: OpenShare>(&self, around: &StepContext<'_, S, O>) -> Result<(), StageError> {
         if around.terms()? == self.terms { Ok(()) } else { Err(OWN_FAULT) }
     }
 
@@ -255,7 +255,7 @@ impl<K: OpenPacket> Member<K> {
         dealing: &Dealing,
         around: &StepContext<'_, S, O>,
         maker: &impl OneTimeKeys,
-    ) -> Result<(), Stop> {
+    ) -> Result<(), StageError> {
         for member in around.record.members.iter().copied().filter(|member| *member != around.own) {
             // The long-term key would not do: a thief may get it years later, and open recorded seeds.
             let recipient = around.state.member_keys(member)?.one_time_key;
@@ -269,11 +269,11 @@ impl<K: OpenPacket> Member<K> {
 }
 
 impl<K> Stage<K> {
-    fn or_abort(next: Result<Self, Stop>) -> Result<Self, StateStoreError> {
+    fn or_abort(next: Result<Self, StageError>) -> Result<Self, StateStoreError> {
         match next {
             Ok(stage) => Ok(stage),
-            Err(Stop::Abort(fault)) => Ok(Self::Aborting(fault)),
-            Err(Stop::Store(error)) => Err(error),
+            Err(StageError::Abort(fault)) => Ok(Self::Aborting(fault)),
+            Err(StageError::Store(error)) => Err(error),
         }
     }
 }
@@ -305,7 +305,7 @@ impl<S: StateStore, O: OpenShare> StepContext<'_, S, O> {
         Ok(Some(terms::hash("rsa-refresh", &(record.epoch, keys, &record.dealers, &record.members))))
     }
 
-    fn deal(&self, rng: &mut impl CryptoRngCore) -> Result<Dealing, Stop> {
+    fn deal(&self, rng: &mut impl CryptoRngCore) -> Result<Dealing, StageError> {
         let mut keys = Vec::with_capacity(self.record.keys.len());
         for (id, epoch) in &self.record.keys {
             let Some(KeyShare::Rsa(shares)) =
@@ -319,7 +319,13 @@ impl<S: StateStore, O: OpenShare> StepContext<'_, S, O> {
         Ok(Dealing::new(self.attempt, self.own.get(), keys.iter().map(|(key, shares)| (key, shares)), rng)?)
     }
 
-    fn take_seeds(&self, seeds: &mut Seeds, key: &impl OpenPacket, dealer: NodeId, sealed: &Blob) -> Result<(), Stop> {
+    fn take_seeds(
+        &self,
+        seeds: &mut Seeds,
+        key: &impl OpenPacket,
+        dealer: NodeId,
+        sealed: &Blob,
+    ) -> Result<(), StageError> {
         let context = seeds_context(self.cluster, self.record.epoch, dealer, self.own);
         let packet = key.open(&context, sealed.as_slice()).ok().and_then(|plaintext| Packet::decode(&plaintext).ok());
         let hashes = SeedHashes::decode(self.attempt, self.state.member_keys(dealer)?.seed_hashes.as_slice()).ok();
@@ -328,9 +334,9 @@ impl<S: StateStore, O: OpenShare> StepContext<'_, S, O> {
     }
 
     /// Checks that the new shares make up each key, and gives this member's.
-    fn new_shares(&self, seeds: &Seeds, mapper: &impl MapItems) -> Result<Vec<(Candidate, ShareRecord)>, Stop> {
+    fn new_shares(&self, seeds: &Seeds, mapper: &impl MapItems) -> Result<Vec<(Candidate, ShareRecord)>, StageError> {
         let made = |(id, candidate): (CredentialId, Option<Candidate>)| {
-            let wrong_key = || Stop::Abort(RsaRefreshFault::Key(id));
+            let wrong_key = || StageError::Abort(RsaRefreshFault::Key(id));
             let candidate = candidate.ok_or_else(wrong_key)?;
             match seeds.shares(&candidate) {
                 Ok(shares) => Ok((candidate, ShareRecord::of_rsa(id, &shares))),
@@ -343,7 +349,7 @@ impl<S: StateStore, O: OpenShare> StepContext<'_, S, O> {
     }
 
     /// Whether the disk has the new shares of every key yet. Those that it has must fit their marks.
-    fn read_back(&self, seeds: &Seeds, candidates: &[Candidate], mapper: &impl MapItems) -> Result<bool, Stop> {
+    fn read_back(&self, seeds: &Seeds, candidates: &[Candidate], mapper: &impl MapItems) -> Result<bool, StageError> {
         let stored = self.record.keys.iter().map(|(id, _)| self.shares.open_record(*id, self.record.epoch));
         let Some(stored) = stored.collect::<Option<Vec<_>>>() else { return Ok(false) };
         let checked = mapper.map_items(candidates.iter().zip(&stored).collect(), |(candidate, stored)| {
