@@ -271,7 +271,7 @@ impl Fleet {
         self.nodes.contains_key(&node)
     }
 
-    /// Takes commitments of t holders out of their pools: those who are expected to answer soonest, with a little
+    /// Takes commitments of t share nodes out of their pools: those who are expected to answer soonest, with a little
     /// chance in it so that equals share the load. For its first set a document takes the signers of its [`Burst`]
     /// before others, unless they are suspected.
     ///

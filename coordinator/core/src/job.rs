@@ -187,7 +187,7 @@ mod tests {
             key().held_by(&[node(1), node(3), node(9)]).map(|key| key.share_nodes().clone()),
             Ok([node(1), node(3)].into())
         );
-        assert_eq!(key().held_by(&[node(3)]), Err(crate::GroupKeyError::Holders));
+        assert_eq!(key().held_by(&[node(3)]), Err(crate::GroupKeyError::TooFewShareNodes));
     }
 
     #[test]

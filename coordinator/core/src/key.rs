@@ -20,9 +20,9 @@ pub enum GroupKeyError {
     /// The bytes are not a group key at all.
     #[error(transparent)]
     Malformed(#[from] warifu_threshold::GroupKeyError),
-    /// Fewer holders than the threshold.
+    /// Fewer than t nodes have shares.
     #[error("fewer nodes hold shares of the key than a signature needs")]
-    Holders,
+    TooFewShareNodes,
     /// Made for another threshold.
     #[error("the key was generated for {found:?} signers, but the cluster's threshold is {threshold}")]
     Threshold {
@@ -37,7 +37,7 @@ impl GroupKey {
     /// Parses the key as the nodes' state stores it.
     ///
     /// # Errors
-    /// Fails if the bytes are malformed, have another threshold, or name fewer than t share holders.
+    /// Fails if the bytes are malformed, have another threshold, or name fewer than t nodes with shares.
     pub fn parse(bytes: &[u8], threshold: Threshold) -> Result<Self, GroupKeyError> {
         let public = warifu_threshold::GroupKey::decode(bytes)?;
         let found = public.threshold();
@@ -46,7 +46,7 @@ impl GroupKey {
         }
         let share_nodes: BTreeSet<NodeId> = public.sites().iter().filter_map(NodeId::new).collect();
         if share_nodes.len() < usize::from(threshold.0) {
-            Err(GroupKeyError::Holders)
+            Err(GroupKeyError::TooFewShareNodes)
         } else {
             Ok(Self { public, threshold, share_nodes })
         }
@@ -72,10 +72,14 @@ impl GroupKey {
     /// The same key while only these of the nodes that the package names have their shares: the others are not asked.
     ///
     /// # Errors
-    /// [`GroupKeyError::Holders`] when fewer than the threshold are left.
+    /// [`GroupKeyError::TooFewShareNodes`] when fewer than the threshold are left.
     pub fn held_by(mut self, nodes: &[NodeId]) -> Result<Self, GroupKeyError> {
-        self.share_nodes.retain(|holder| nodes.contains(holder));
-        if self.share_nodes.len() < usize::from(self.threshold.0) { Err(GroupKeyError::Holders) } else { Ok(self) }
+        self.share_nodes.retain(|node| nodes.contains(node));
+        if self.share_nodes.len() < usize::from(self.threshold.0) {
+            Err(GroupKeyError::TooFewShareNodes)
+        } else {
+            Ok(self)
+        }
     }
 
     /// The nodes that hold a share.

@@ -27,5 +27,5 @@ pub use job::{DocumentJob, Job, JobError};
 pub use key::{GroupKey, GroupKeyError};
 pub use signing::{AttemptId, Effect, Rules, SignFailure, Signed, Signing};
 pub use time::MonotonicMillis;
-pub use view::{is_view_due, lacks_holders};
+pub use view::{is_view_due, lacks_share_nodes};
 pub use warifu_protocol::stop_progress::{StopProgress, StopRules, StopState};

@@ -466,18 +466,18 @@ impl Signing {
         }
     }
 
-    /// Returns true if an honest node contradicts the view, or too few of its holders are left in the cluster that do
+    /// Returns true if an honest node contradicts the view, or too few of its share nodes are left in the cluster that do
     /// not.
     fn is_contradicted(&self, fleet: &Fleet) -> bool {
         let share_nodes = self.job.key.share_nodes().iter();
-        let left = share_nodes.filter(|holder| fleet.has(**holder) && !self.stale.contains(**holder)).count();
+        let left = share_nodes.filter(|node| fleet.has(**node) && !self.stale.contains(**node)).count();
         self.stale.len() > usize::from(self.rules.liars) || left < usize::from(self.rules.threshold.0)
     }
 
-    /// Holders by this view that have not contradicted it. Without t of them no set is left to ask, whatever the others
+    /// Share nodes by this view that have not contradicted it. Without t of them no set is left to ask, whatever the others
     /// would say.
     fn share_nodes_left(&self) -> usize {
-        self.job.key.share_nodes().iter().filter(|holder| !self.stale.contains(**holder)).count()
+        self.job.key.share_nodes().iter().filter(|node| !self.stale.contains(**node)).count()
     }
 
     /// Abandons a set. Returns false if it was already abandoned.
@@ -504,7 +504,7 @@ impl Signing {
         }
     }
 
-    /// Returns true if too few of the view's share holders are available for another set. No node reports that others
+    /// Returns true if too few of the view's share nodes are available for another set. No node reports that others
     /// have received shares since, so the caller must check, and start again if there are more.
     #[must_use]
     pub const fn is_short_of_signers(&self) -> bool {

@@ -15,12 +15,12 @@ use crate::limits::{LACKING_VIEW_LIFE_MILLIS, LACKING_VIEW_LIFE_MILLIS_MIN};
 #[must_use]
 pub fn is_view_due(age_millis: u64, is_short: bool, share_nodes: &BTreeSet<NodeId>, nodes: &[NodeId]) -> bool {
     let life = if is_short { LACKING_VIEW_LIFE_MILLIS_MIN } else { LACKING_VIEW_LIFE_MILLIS };
-    age_millis >= life && lacks_holders(share_nodes, nodes)
+    age_millis >= life && lacks_share_nodes(share_nodes, nodes)
 }
 
 /// Returns true if any of the cluster's `nodes` holds no share according to a view.
 #[must_use]
-pub fn lacks_holders(share_nodes: &BTreeSet<NodeId>, nodes: &[NodeId]) -> bool {
+pub fn lacks_share_nodes(share_nodes: &BTreeSet<NodeId>, nodes: &[NodeId]) -> bool {
     nodes.iter().any(|node| !share_nodes.contains(node))
 }
 
@@ -34,7 +34,7 @@ mod tests {
         let share_nodes: BTreeSet<NodeId> = [1, 2, 3].map(node).into();
         for (late, is_short) in [(LACKING_VIEW_LIFE_MILLIS, false), (LACKING_VIEW_LIFE_MILLIS_MIN, true)] {
             let is_due = |age, nodes: &[NodeId]| is_view_due(age, is_short, &share_nodes, nodes);
-            assert!(!is_due(late, &[1, 2, 3].map(node)), "whoever is there is a holder");
+            assert!(!is_due(late, &[1, 2, 3].map(node)), "every remaining node has a share");
             assert!(!is_due(late, &[2, 3].map(node)), "one has left");
             assert!(is_due(late, &[2, 3, 4].map(node)));
             assert!(!is_due(late - 1, &[2, 3, 4].map(node)), "not at every document");

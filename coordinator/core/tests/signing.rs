@@ -431,7 +431,7 @@ fn signing_during_key_switch_blames_nobody() {
 }
 
 /// The coordinator believes that these nodes hold the key.
-fn set_holders(world: &mut World, numbers: [u8; 4]) {
+fn set_share_nodes(world: &mut World, numbers: [u8; 4]) {
     world.key = Arc::new(GroupKey::clone(&world.key).held_by(&numbers.map(node)).expect("enough share_nodes"));
 }
 
@@ -446,9 +446,9 @@ fn view_is_stale_when_too_few_nodes_agree() {
     for seed in 0..10 {
         let mut world = World::new(5, 3, 1, seed);
         // Refreshed since: the epoch is over, and the fifth site, which lacked its share before, is none of the view's
-        // holders.
+        // share nodes.
         world.all_behave(1..=5, &Behaviour::Refuses(Refusal::ShareMissing));
-        set_holders(&mut world, [1, 2, 3, 4]);
+        set_share_nodes(&mut world, [1, 2, 3, 4]);
         must_be_stale_at_once(&mut world);
     }
 }
@@ -461,7 +461,7 @@ fn view_is_stale_on_contradiction_after_node_removal() {
         // answered yet that it is so.
         world.fleet.set_nodes([1, 2, 3, 5].map(node));
         world.all_behave([1, 3, 5], &Behaviour::Refuses(Refusal::ShareMissing));
-        set_holders(&mut world, [1, 2, 3, 4]);
+        set_share_nodes(&mut world, [1, 2, 3, 4]);
         must_be_stale_at_once(&mut world);
     }
 }

@@ -79,9 +79,9 @@ mod tests {
 
     #[test]
     fn a_drain_is_refused_if_signing_logins_or_some_keys_would_stop() {
-        let refusal = |nodes: u8, down: &[u8], threshold, holders: &[u8]| {
+        let refusal = |nodes: u8, down: &[u8], threshold, share_nodes: &[u8]| {
             let peers = (2..=nodes).map(|number| (node(number), down.contains(&number).then(|| "is down".to_owned())));
-            let holders = holders.iter().copied().map(node).collect();
+            let holders = share_nodes.iter().copied().map(node).collect();
             let keys = [KeyGroup { algorithm: KeyAlgorithm::Rsa, holders, keys: 7 }];
             check(&peers.collect(), threshold, Some(&keys)).err().map(|error| error.to_string()).unwrap_or_default()
         };

@@ -27,7 +27,7 @@ impl OrderService {
         self.ask_health().await.status
     }
 
-    /// The status with typed reasons and the holders of keys.
+    /// The status with typed reasons and the nodes that have shares of its keys.
     pub async fn ask_health(self: &Arc<Self>) -> NodeHealth {
         let service = Arc::clone(self);
         let read = move || service.stored_status.read(&service.context, &service.crls);

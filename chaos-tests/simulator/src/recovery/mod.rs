@@ -164,7 +164,7 @@ impl World {
         copy.consents.sort_by_key(|consent| consent.node == node);
         let plan = RecoveryPlan::of(&self.people.genesis, copy.plan.clone())?;
         let chain = plan.signed_chain(&self.people.genesis, &copy)?;
-        let holders = plan.share_holders();
+        let holders = plan.share_nodes();
         let source = holders.get(&node).or_else(|| holders.first()).context("no site has the point")?;
         self.volume(*source)?.recover(&plan, &chain)
     }
@@ -181,7 +181,7 @@ impl World {
             ("recovery", 1),
             ("recovery: again from an earlier cluster's point", usize::from(plan.point.index < self.log.first())),
             ("recovery: site absent", self.reached.len() - named.len()),
-            ("recovery: site without the point", named.len() - plan.share_holders().len()),
+            ("recovery: site without the point", named.len() - plan.share_nodes().len()),
             ("recovery: journal hidden by a liar", liars),
             ("recovery: restriction carried", plan.restrictions.certain.len()),
             (

@@ -127,7 +127,7 @@ impl World {
                 OrderCommand::CancelNextKey { key, .. } => Some(key),
                 _ => None,
             }));
-        let holder = plan.share_holders().pop_first().context("no site has the point")?;
+        let holder = plan.share_nodes().pop_first().context("no site has the point")?;
         let point = &self.volume(holder)?.points[&plan.point.index].registry;
         let is_ended = |id| ended.contains(&id) || point.owner_of_key(id).is_ok_and(|owner| ended.contains(&owner));
         let mut credentials = point.key_records(None, usize::MAX)?;

@@ -209,7 +209,7 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
         point: &plan.point,
         future_time: plan.future_time(),
         sites: plan.sites(),
-        share_holders: plan.share_holders(),
+        share_holders: plan.share_nodes(),
         restrictions: plan.restrictions.certain.iter().map(|one| &*one.summary).collect(),
         failed_switches: plan.restrictions.failed_switches.iter().map(|(one, _)| &*one.summary).collect(),
         lost: plan.lost.iter().map(|one| &*one.summary).collect(),

@@ -36,9 +36,9 @@ impl Signers {
         signers
     }
 
-    /// Explains why too few of these share holders can sign.
-    pub fn shortage(&self, findings: &Findings<'_>, holders: &[NodeId]) -> String {
-        let why = |node: NodeId| match holders.contains(&node) {
+    /// Explains why too few of these share nodes can sign.
+    pub fn shortage(&self, findings: &Findings<'_>, share_nodes: &[NodeId]) -> String {
+        let why = |node: NodeId| match share_nodes.contains(&node) {
             true => Some(format!("node {node} {}", self.absent.get(&node)?)),
             false => Some(format!("node {node} holds no share")),
         };

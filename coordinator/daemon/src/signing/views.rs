@@ -7,7 +7,7 @@ use moka::sync::Cache;
 use parking_lot::Mutex;
 use tokio::time::sleep;
 use warifu_api::{Problem, ProblemCode};
-use warifu_coordinator_core::{GroupKey, MonotonicMillis, is_view_due, lacks_holders};
+use warifu_coordinator_core::{GroupKey, MonotonicMillis, is_view_due, lacks_share_nodes};
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{CredentialView, Read, SessionView, View};
 use warifu_protocol::{
@@ -147,7 +147,7 @@ impl Views {
         let holders = used.key.share_nodes();
         loop {
             sleep(HOLDERS_LOOK_PAUSE).await;
-            if lacks_holders(holders, &self.nodes.cluster().node_ids())
+            if lacks_share_nodes(holders, &self.nodes.cluster().node_ids())
                 && let Ok(view) = self.kept_or_read(credential, true).await
                 && !view.key.share_nodes().is_subset(holders)
             {

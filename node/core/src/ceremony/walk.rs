@@ -50,7 +50,7 @@ pub(super) struct Wanted<F> {
     /// What is looked for.
     pub(super) is: F,
     /// Nodes that must hold a share of it.
-    pub(super) holders_min: usize,
+    pub(super) share_nodes_min: usize,
     /// Credentials to give at most; `None` only counts them.
     pub(super) limit: Option<usize>,
 }
@@ -142,7 +142,7 @@ impl Walk {
         let page = state.key_records(self.after, PAGE)?;
         let is_last = page.len() < PAGE;
         let mut batch = Vec::new();
-        let mut holders = Vec::new();
+        let mut share_nodes = Vec::new();
         for (id, record) in page {
             self.after = Some(id);
             if !(wanted.is)(id, &record)? {
@@ -151,11 +151,11 @@ impl Walk {
             self.seen += 1;
             let Some(limit) = wanted.limit.filter(|_| !self.counts) else { continue };
             let held_by = stores.share_nodes(&record.share_nodes);
-            let fits = batch.is_empty() || held_by == holders;
-            if !fits || held_by.len() < wanted.holders_min || state.ceremony_of(id)?.is_some() {
+            let fits = batch.is_empty() || held_by == share_nodes;
+            if !fits || held_by.len() < wanted.share_nodes_min || state.ceremony_of(id)?.is_some() {
                 continue;
             }
-            holders = held_by;
+            share_nodes = held_by;
             batch.push(id);
             if batch.len() >= limit {
                 return Ok(batch);

@@ -32,7 +32,7 @@ impl RecoveryPlan {
             "point of {}{set_back}; all {} key(s) at {} sites; {} later restriction(s) hold; {} later order(s) are lost{suspended}",
             self.point.at,
             self.point.keys,
-            self.share_holders().len(),
+            self.share_nodes().len(),
             self.restrictions.certain.len(),
             self.lost.len()
         )

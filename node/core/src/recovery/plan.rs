@@ -152,7 +152,7 @@ impl RecoveryPlan {
 
     /// Returns those of them that have their shares of the point.
     #[must_use]
-    pub fn share_holders(&self) -> BTreeSet<NodeId> {
+    pub fn share_nodes(&self) -> BTreeSet<NodeId> {
         self.body.offers.iter().filter(|offer| offer.body.has(&self.point)).map(|offer| offer.node).collect()
     }
 

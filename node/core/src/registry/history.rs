@@ -94,8 +94,8 @@ pub(super) fn note<S: StateStore>(
         for change in changes {
             // Repeated losses and repairs of a share keep only their last event, so that they do not crowd out the
             // others.
-            let is_holders = |change: &CredentialChange| matches!(change, CredentialChange::Holders { .. });
-            if is_holders(&change) && history.last().is_some_and(|last| is_holders(&last.change)) {
+            let is_of_share_nodes = |change: &CredentialChange| matches!(change, CredentialChange::Holders { .. });
+            if is_of_share_nodes(&change) && history.last().is_some_and(|last| is_of_share_nodes(&last.change)) {
                 history.pop();
             }
             history.push(event(change));
@@ -229,7 +229,7 @@ fn cards_changed(old: &CredentialRecord, new: &CredentialRecord) -> Vec<Credenti
 fn note_keys(old: &CredentialKeys, new: &CredentialKeys, changes: &mut Vec<CredentialChange>) {
     match (old.next, new.next) {
         _ if old.in_use != new.in_use => {
-            // The record shows the epoch and holders of another key, which is no refresh.
+            // The record shows the epoch and share nodes of another key, which is no refresh.
             changes.retain(|change| {
                 !matches!(change, CredentialChange::Refreshed { .. } | CredentialChange::Holders { .. })
             });
@@ -253,8 +253,8 @@ fn note_keys(old: &CredentialKeys, new: &CredentialKeys, changes: &mut Vec<Crede
     }
 }
 
-fn nodes(holders: &[Holding]) -> Vec<NodeId> {
-    holders.iter().map(|holding| holding.node).collect()
+fn nodes(holdings: &[Holding]) -> Vec<NodeId> {
+    holdings.iter().map(|holding| holding.node).collect()
 }
 
 /// Whether the state is what the changes bring about anyway.

@@ -45,7 +45,7 @@ pub trait KeyReads: StateStore {
         Ok(self.get(&other_key(handle))?.is_some())
     }
 
-    /// Returns the record that has a key's epoch and share holders.
+    /// Returns the record that has a key's epoch and share nodes.
     fn key_record(&self, handle: KeyHandle) -> Result<Option<CredentialRecord>, StateStoreError> {
         read(self, &record_key(self, handle)?)
     }

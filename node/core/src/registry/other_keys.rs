@@ -61,8 +61,8 @@ pub(super) fn destroy_if_lost<S: StateStore>(
 ) -> Result<(), StateStoreError> {
     let record: Option<CredentialRecord> = read(state, &other_key(handle))?;
     let Some(record) = record.filter(CredentialRecord::needs_shares) else { return Ok(()) };
-    let holders = StoreNumbers::of(context.cluster).share_nodes(&record.share_nodes);
-    if holders.len() < usize::from(context.cluster.threshold.0) {
+    let share_nodes = StoreNumbers::of(context.cluster).share_nodes(&record.share_nodes);
+    if share_nodes.len() < usize::from(context.cluster.threshold.0) {
         destroy(state, context.index, context.now, handle)?;
     }
     Ok(())

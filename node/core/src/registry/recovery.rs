@@ -117,7 +117,7 @@ pub fn recover<S: StateStore>(
 
     let journalled = plan.agreed_orders();
     let (version, stores) = (ObjectVersion(u64::from(plan.number) << 32), StoreNumbers::of(cluster));
-    let holdings = Vec::from_iter(plan.share_holders().into_iter().filter_map(|node| stores.holding(node)));
+    let holdings = Vec::from_iter(plan.share_nodes().into_iter().filter_map(|node| stores.holding(node)));
     let move_to_new_stores = |record: &mut CredentialRecord| {
         record.previous = None;
         if record.needs_shares() {

@@ -130,7 +130,7 @@ fn check_shares<S: StateStore>(
         if !holdings.iter().any(|holding| holding.node == leaving) {
             return Ok(());
         }
-        stores.check_left(credential, holdings, revised.threshold.0, |holder| holder != leaving)
+        stores.check_left(credential, holdings, revised.threshold.0, |node| node != leaving)
     };
     // A scan of the nation's keys stops the log for seconds, so it is made only to name the credential of a refusal.
     let anybody = CredentialId::new([0; _]);

@@ -466,7 +466,7 @@ fn check_proof<S: StateStore>(
     }
 }
 
-/// Checks epoch, holders and commitments, and puts the checked work together.
+/// Checks epoch, signers and commitments, and puts the checked work together.
 fn check_signers<S: StateStore>(
     state: &S,
     context: &CheckContext,
@@ -480,8 +480,8 @@ fn check_signers<S: StateStore>(
         return Err(CheckError::behind());
     }
     // During a refresh either epoch can sign, but all signers of one signature must use the same epoch.
-    let holders = record.share_nodes_of(item.epoch).filter(|holders| context.stores.holds(holders, context.node));
-    check_set(context, item, holders.ok_or(Refusal::ShareMissing)?)?;
+    let holdings = record.share_nodes_of(item.epoch).filter(|holdings| context.stores.holds(holdings, context.node));
+    check_set(context, item, holdings.ok_or(Refusal::ShareMissing)?)?;
     let key = state.key_in_epoch(handle, record, item.epoch)?;
     finish(
         context,
@@ -494,12 +494,12 @@ fn check_signers<S: StateStore>(
 }
 
 /// The signers must be t nodes that hold shares, ascending, this one among them.
-fn check_set(context: &CheckContext, item: &SignItem, holders: &[Holding]) -> Result<(), CheckError> {
+fn check_set(context: &CheckContext, item: &SignItem, holdings: &[Holding]) -> Result<(), CheckError> {
     // The order is strict, so that no node is listed twice.
     let ascending = item.signers.is_sorted_by(|left, right| left.node < right.node);
-    let are_holders = item.signers.iter().all(|signer| context.stores.holds(holders, signer.node));
+    let have_shares = item.signers.iter().all(|signer| context.stores.holds(holdings, signer.node));
     let is_asked = item.signers.iter().any(|signer| signer.node == context.node);
-    if item.signers.len() == usize::from(context.threshold.0) && ascending && are_holders && is_asked {
+    if item.signers.len() == usize::from(context.threshold.0) && ascending && have_shares && is_asked {
         return Ok(());
     }
     Err(Refusal::SignerSet { threshold: context.threshold.0 }.into())

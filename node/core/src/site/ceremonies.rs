@@ -151,7 +151,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
     /// Advances all ceremonies as far as applied state allows, and scans for missing shares.
     ///
     /// No ceremony advances while the gate is closed. An unconfirmed state may be forged, and a store that may prove
-    /// outdated must not become a holder of a new key.
+    /// outdated must not get shares of a new key.
     pub fn step<S: StateStore>(
         &self,
         gate: &Gate,
@@ -346,7 +346,7 @@ impl<K: OpenPacket, M: OneTimeKeys + Clone> Ceremonies<K, M> {
         if gate.is_open() { self.dealings.lock().handle(packet, state) } else { Ok(PacketAnswer::NotYet) }
     }
 
-    /// Accepts the RSA shares that another holder sent for a repair.
+    /// Accepts the RSA shares that a helper sent for a repair.
     ///
     /// # Errors
     /// Every [`CeremonyError`] is a fault of this node, not of the peer.

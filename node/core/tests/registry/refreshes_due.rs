@@ -37,7 +37,7 @@ fn node_removal_makes_only_its_keys_due() {
     world.put_credential(second, &record);
     let order = without(&world, 5);
     world.must_order(order);
-    assert_eq!((cause(&world, first), cause(&world, second)), (Some(RefreshCause::HolderRemoved(node(5))), None));
+    assert_eq!((cause(&world, first), cause(&world, second)), (Some(RefreshCause::ShareNodeRemoved(node(5))), None));
 
     let with = |edit: &dyn Fn(&mut NodeSigned<RefreshStart>)| {
         let mut message = early.clone();

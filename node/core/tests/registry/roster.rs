@@ -272,12 +272,12 @@ fn replacement_losing_majority_is_refused() {
 #[test]
 fn no_credential_is_left_with_fewer_shares_than_sign() {
     let (mut world, [physician, pharmacist]) = World::generated();
-    let holders = [1, 2, 3].map(|number| Holding { node: node(number), store_number: 0 }).to_vec();
-    world.edit_credential(physician.credential, |record| record.share_nodes = holders);
+    let holdings = [1, 2, 3].map(|number| Holding { node: node(number), store_number: 0 }).to_vec();
+    world.edit_credential(physician.credential, |record| record.share_nodes = holdings);
     let order = without(&world, 2);
-    let refusal = world.refuses_order("a holder goes", "shares-lost", order);
+    let refusal = world.refuses_order("a share node goes", "shares-lost", order);
     assert_eq!(refusal, Refusal::SharesLost { credential: physician.credential, remaining: 2, needed: 3 });
-    world.refuses_order("a holder is replaced", "shares-lost", replacement(3, 1));
+    world.refuses_order("a share node is replaced", "shares-lost", replacement(3, 1));
     let order = without(&world, 5);
     world.must_order(order);
     assert_eq!(world.credential(pharmacist.credential).share_nodes.len(), 5, "what it held is left to repair");

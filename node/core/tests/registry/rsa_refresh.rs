@@ -115,7 +115,7 @@ fn out_of_place_entries_change_nothing() {
     all.world.refuses("as an Ed25519 key", "refresh-not-due", Command::RefreshStarted(as_ed25519));
     let whole = all.world.credential(second);
     all.world.edit_credential(second, |record| record.share_nodes.truncate(2));
-    refuses(&mut all, "too few holders", "holders-too-few", 1, start(&[first, second]));
+    refuses(&mut all, "too few share nodes", "holders-too-few", 1, start(&[first, second]));
     all.world.put_credential(second, &whole);
 
     let started = all.message(4, start(&[first]));

@@ -196,18 +196,18 @@ fn seed_is_sealed_only_to_nodes_of_its_share() {
     }
     assert_eq!((owners.len(), all.must_refresh(DEALT)), (10, Epoch(3)), "each attempt has new keys");
 
-    let (log, mut holders) = (all.world.entries.concat(), BTreeMap::<Vec<u8>, BTreeSet<u8>>::new());
+    let (log, mut recipients) = (all.world.entries.concat(), BTreeMap::<Vec<u8>, BTreeSet<u8>>::new());
     for (recipient, seeds) in all.sites.values().flat_map(|site| site.keys.seen.lock().packets.clone()) {
         let member = *owners.get(&recipient).expect("it is sealed to a one-time key from the log");
         assert_eq!(seeds.len(), 6 * 32, "a member holds six of the ten shares");
         for seed in seeds.chunks(32) {
-            holders.entry(seed.to_vec()).or_default().insert(member);
+            recipients.entry(seed.to_vec()).or_default().insert(member);
         }
     }
-    assert!(holders.len() >= 40, "{} seeds of two attempts", holders.len());
-    assert!(holders.values().all(|members| members.len() <= 3), "a seed went to more sites than hold its share");
+    assert!(recipients.len() >= 40, "{} seeds of two attempts", recipients.len());
+    assert!(recipients.values().all(|members| members.len() <= 3), "a seed went to more sites than hold its share");
     let in_log: BTreeSet<&[u8]> = log.windows(32).collect();
-    assert!(!holders.keys().any(|seed| in_log.contains(seed.as_slice())), "a seed is in the log");
+    assert!(!recipients.keys().any(|seed| in_log.contains(seed.as_slice())), "a seed is in the log");
 }
 
 #[test]

@@ -17,7 +17,7 @@ fn lost(world: &World, by: u8, shares: &[(CredentialId, Epoch)]) -> NodeSigned<S
     identity(world.cluster(), by).sign(SharesLost { number: next(world, by), shares: shares.to_vec() })
 }
 
-fn holders(world: &World, id: CredentialId) -> Vec<u8> {
+fn share_nodes(world: &World, id: CredentialId) -> Vec<u8> {
     let stores = world.store.store_numbers().unwrap();
     stores.share_nodes(&world.credential(id).share_nodes).iter().map(|node| node.get()).collect()
 }
@@ -75,7 +75,7 @@ fn lost_share_is_repaired() {
         Command::SharesLost,
     );
     world.must(Command::SharesLost(good.clone()));
-    assert_eq!((holders(&world, first), holders(&world, second)), (vec![1, 3, 4, 5], vec![1, 2, 3, 4, 5]));
+    assert_eq!((share_nodes(&world, first), share_nodes(&world, second)), (vec![1, 3, 4, 5], vec![1, 2, 3, 4, 5]));
     assert_eq!(world.credential(first).version, version, "nothing that an order could be about");
     assert!(world.credential(first).epoch_made.given.contains(&node(2)), "it was given one all the same");
     world.refuses("again", "shares-word-number", Command::SharesLost(good));
@@ -96,7 +96,7 @@ fn repeated_losses_do_not_flood_history() {
     }
     let after = world.store.history(id).unwrap();
     assert_eq!((after.len(), &after[..before.len()]), (before.len() + 1, &before[..]));
-    assert_eq!(holders(&world, id), Vec::<u8>::new());
+    assert_eq!(share_nodes(&world, id), Vec::<u8>::new());
 }
 
 fn found(world: &World, by: u8, shares: &[(CredentialId, Epoch)]) -> NodeSigned<SharesFound> {
@@ -122,7 +122,7 @@ fn restored_share_counts_only_if_missing() {
         Command::SharesFound,
     );
     world.must(Command::SharesFound(good.clone()));
-    assert_eq!((holders(&world, first), holders(&world, second)), (vec![1, 2, 3, 4, 5], vec![1, 3, 4, 5]));
+    assert_eq!((share_nodes(&world, first), share_nodes(&world, second)), (vec![1, 2, 3, 4, 5], vec![1, 3, 4, 5]));
     world.refuses("again", "shares-word-number", Command::SharesFound(good));
 
     // What a repair is giving is left to the repair.
@@ -151,6 +151,6 @@ fn replayed_or_stale_share_report_is_refused() {
         world.refuses(case, "shares-word-number", old);
     }
     for holder in [one, other] {
-        assert_eq!(holders(&world, holder[0].0), vec![1, 2, 3, 4, 5]);
+        assert_eq!(share_nodes(&world, holder[0].0), vec![1, 2, 3, 4, 5]);
     }
 }

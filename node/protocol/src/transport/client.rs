@@ -430,7 +430,7 @@ impl std::fmt::Debug for PeerClient {
 }
 
 impl Slot {
-    /// The connection, if it is open and to the holder of this key.
+    /// The connection, if it is open and to the peer with this key.
     fn live(&self, spki: SpkiHash) -> Option<Connection> {
         let live = self.live.lock().unwrap_or_else(PoisonError::into_inner);
         live.as_ref()

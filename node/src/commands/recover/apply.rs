@@ -141,7 +141,7 @@ impl Site {
             anyhow::Ok((own.store, own.find(part, &staging.join("unpacked"), drop)?))
         };
         let advice = || {
-            let others = plan.share_holders().into_iter().filter(|site| *site != node);
+            let others = plan.share_nodes().into_iter().filter(|site| *site != node);
             registry_advice(plan.point.index, &Vec::from_iter(others.map(|site| format!("site {site}"))).join(" or "))
         };
         let registry = match registry {

@@ -11,7 +11,7 @@ use zeroize::Zeroizing;
 /// An encoded Ed25519 point, as verifying shares and commitments have it.
 pub type PointBytes = [u8; 32];
 
-/// The Lagrange coefficient at `at` of the share of `of`, among the holders `among`.
+/// The Lagrange coefficient at `at` of the share of `of`, among the nodes `among`.
 ///
 /// # Panics
 /// When `of` is there twice, which sets of sites exclude.

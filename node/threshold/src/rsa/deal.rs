@@ -3,7 +3,7 @@
 //! The sharing is that of Ito, Saito and Nishizeki, with a public remainder as in Rabin's threshold RSA. The crate's
 //! `README.md` specifies it under "Dealing".
 //!
-//! 1. The dealer draws a seed for each set of holders, and expands it to that set's share ([`SecretKey::deal`]).
+//! 1. The dealer draws a seed for each set of nodes, and expands it to that set's share ([`SecretKey::deal`]).
 //! 2. It publishes a [`KeyOrder`] with the image of each share and with delta, which is d minus all shares.
 //! 3. It seals to each member a [`Packet`] with the seeds of that member's sets.
 //! 4. Every node checks the width and the product ([`KeyOrder::check`]).

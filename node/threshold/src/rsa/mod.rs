@@ -14,7 +14,7 @@
 //! | a member | [`Shares::from_packet`], [`Shares::encode`] to disk, [`Shares::read_back`]: only then is it [`Ready`] |
 //! | a signer | [`Shares::part`], and [`Shares::proof`] if the coordinator requests it |
 //! | coordinator | [`Gathering::new`], [`Gathering::take`], [`Gathering::signature`]; [`Gathering::blame`] if that fails |
-//! | a member that lost a share | [`Shares::check`] finds it; another holder sends it with [`Shares::for_repair`], and [`Shares::repair`] accepts it |
+//! | a member that lost a share | [`Shares::check`] finds it; another node sends it with [`Shares::for_repair`], and [`Shares::repair`] accepts it |
 //! | all members | [`refresh`]: new shares of the same key, also for other members |
 //!
 //! The caller must ensure that:

@@ -49,7 +49,7 @@ impl Drop for Packet {
 
 impl ZeroizeOnDrop for Packet {}
 
-/// Expands a seed to its share. Each holder does this itself, so a dealer cannot choose a share or make it short.
+/// Expands a seed to its share. Each node does this itself, so a dealer cannot choose a share or make it short.
 pub(super) fn dealt_share(key: &PublicKey, set: SiteSet, seed: &[u8; SEED_BYTES]) -> Secret {
     expand("share", &[seed, &key.id().0, &set.encode()], key.size().dealt_bits(), key.bits())
 }

@@ -5,7 +5,7 @@
 //!
 //! 1. The log opens an [`Attempt`] with a new epoch.
 //! 2. Each dealer draws its seeds ([`Dealing::new`]), and logs their hashes ([`Dealing::hashes`]).
-//! 3. Each dealer seals the seeds to their holders ([`Dealing::seeds_for`]). Each member checks the seeds of every
+//! 3. Each dealer seals the seeds to their nodes ([`Dealing::seeds_for`]). Each member checks the seeds of every
 //!    dealer, its own included ([`Seeds::take`]).
 //! 4. Each dealer erases its seeds, and logs the remainder of its exponent with new images ([`Dealing::into_pieces`]).
 //! 5. Every node derives each key's new state ([`Candidate::new`]). Each member checks the product of the images and

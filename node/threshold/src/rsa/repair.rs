@@ -1,10 +1,10 @@
-//! Repair: a member gets a lost share from another holder of that share.
+//! Repair: a member gets a lost share from another node that has it.
 //!
 //! Shares are replicated, so a repair is a checked copy. The crate's `README.md` specifies it under "Repair".
 //!
 //! 1. The member finds which shares are missing or damaged ([`Shares::check`]), and reports the loss in the log.
-//! 2. It asks another holder for them, and sends a one-time key.
-//! 3. The helper checks the epoch, the report, and that the member is a holder ([`Shares::for_repair`]). It seals the
+//! 2. It asks another node for them, and sends a one-time key.
+//! 3. The helper checks the epoch, the report, and that the member is in the share's set ([`Shares::for_repair`]). It seals the
 //!    share to the one-time key.
 //! 4. The member accepts a value that is below t 2^m and matches the mark ([`Shares::repair`]).
 
@@ -34,12 +34,12 @@ pub enum RepairError {
     /// This node's share record does not match the key's state.
     #[error(transparent)]
     Shares(#[from] SharesError),
-    /// The receiver is not a holder of this share.
+    /// The receiver is not in the set of this share.
     #[error("node {site} does not hold the share of nodes {set}")]
     NotHeld {
         /// The receiver.
         site: u8,
-        /// The holders.
+        /// The share's set.
         set: SiteSet,
     },
     /// The state does not say that the site lacks shares.
@@ -82,7 +82,7 @@ impl Shares {
     /// nodes whose loss of shares the log records.
     ///
     /// # Errors
-    /// `asking` is not a holder of the share or is not in `lacking`, or this node does not have the share for `state`.
+    /// `asking` is not in the set of the share or is not in `lacking`, or this node does not have the share for `state`.
     pub fn for_repair(
         &self,
         state: &KeyState,
@@ -101,10 +101,10 @@ impl Shares {
         Ok(RepairShare { size: self.size, share: share.clone() })
     }
 
-    /// Takes a share that another holder sent, if it fits its mark and is no larger than a sum of t dealt shares.
+    /// Takes a share that another node sent, if it fits its mark and is no larger than a sum of t dealt shares.
     ///
     /// # Errors
-    /// The share fails either check, this node is not one of its holders, or this record does not match `state`.
+    /// The share fails either check, this node is not one of its nodes, or this record does not match `state`.
     pub fn repair(&mut self, state: &KeyState, set: SiteSet, sent: &RepairShare) -> Result<(), RepairError> {
         self.check_record(state)?;
         if !state.members().share_sets_of(self.site).contains(&set) {

@@ -223,7 +223,7 @@ impl Shares {
     }
 
     /// Encodes the shares for sealing and storage: version, id of the key, epoch, site, bytes of N (2), number of
-    /// shares (2), and for each share the set of its holders and the share.
+    /// shares (2), and for each share the set of its nodes and the share.
     #[must_use]
     pub fn encode(&self) -> Zeroizing<Vec<u8>> {
         let sets: Vec<_> = self.shares.keys().map(|set| set.encode()).collect();

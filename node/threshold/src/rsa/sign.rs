@@ -3,7 +3,7 @@
 //! The shares are additive as in Rabin's threshold RSA, and the proof follows Shoup's. The crate's `README.md`
 //! specifies both under "Signing and blame".
 //!
-//! 1. The coordinator chooses t signers. Each share is used by the first of its holders among them.
+//! 1. The coordinator chooses t signers. Each share is used by the first of its nodes among them.
 //! 2. Each signer pads the message's hash to x, and raises x to the sum of the shares that it uses ([`Shares::part`]).
 //! 3. The coordinator multiplies the parts and x^delta, and verifies the result ([`super::Gathering::signature`]).
 //! 4. If it is invalid, each signer proves its part ([`Shares::proof`]), and [`super::Gathering::blame`] names those

@@ -4,7 +4,7 @@ use std::fmt;
 
 /// The highest number that a site can have; the lowest is 1.
 pub const SITE_MAX: u8 = 15;
-/// The most shares that a key is cut into. Each costs its holders an exponentiation at an import and at each refresh.
+/// The most shares that a key is cut into. Each costs its nodes an exponentiation at an import and at each refresh.
 pub const SHARES_MAX: usize = 256;
 
 /// A set of sites. Sets are in the order of their lists: {1, 2}, {1, 3}, {2, 3}.
@@ -231,7 +231,7 @@ impl Members {
         self.sites
     }
 
-    /// For each share the set of its holders, in order.
+    /// For each share the set of its nodes, in order.
     #[must_use]
     pub fn share_sets(self) -> Vec<SiteSet> {
         self.sites.subsets(self.sites.len() + 1 - usize::from(self.threshold))
@@ -243,7 +243,7 @@ impl Members {
         self.share_sets().into_iter().filter(|set| set.contains(site)).collect()
     }
 
-    /// Returns the sets whose shares `site` uses, in order. Each share is used by its first holder among `signers`.
+    /// Returns the sets whose shares `site` uses, in order. Each share is used by its first node among `signers`.
     #[must_use]
     pub fn share_sets_used_by(self, site: u8, signers: SiteSet) -> Vec<SiteSet> {
         self.share_sets().into_iter().filter(|set| set.and(signers).first() == Some(site)).collect()

@@ -262,7 +262,7 @@ fn a_shifted_remainder_or_a_wrong_image_fails_at_every_member() {
     dealt.candidate(&old, 0).unwrap().check().unwrap();
 }
 
-/// The product is right, so only the holders of the two shares can notice. That is why all members confirm.
+/// The product is right, so only the nodes with the two shares can notice. That is why all members confirm.
 #[test]
 fn swapped_images_name_their_dealer_at_the_holders_of_those_shares() {
     let old = Cluster::import(key(0), members(3, 5), 1);

@@ -126,14 +126,11 @@ impl<'a> Epoch<'a> {
     }
 
     fn shares(&self, site: u8) -> Vec<u8> {
-        let held: Vec<_> =
-            by_set(&self.own["shares"]).into_iter().filter(|(holders, _)| holders.contains(site)).collect();
+        let held: Vec<_> = by_set(&self.own["shares"]).into_iter().filter(|(set, _)| set.contains(site)).collect();
         let head = [&[1][..], &bytes(&self.case["id"]), &self.number(), &[0, site], &(self.size as u16).to_be_bytes()]
             .concat();
-        let shares = held
-            .iter()
-            .flat_map(|(holders, share)| [encoded(*holders), padded(share, 147)].concat())
-            .collect::<Vec<_>>();
+        let shares =
+            held.iter().flat_map(|(set, share)| [encoded(*set), padded(share, 147)].concat()).collect::<Vec<_>>();
         [head, (held.len() as u16).to_be_bytes().to_vec(), shares].concat()
     }
 
@@ -175,7 +172,7 @@ fn the_reference_vectors_are_computed_again() {
         assert_eq!(state.encode(), dealt.state());
         for (site, packet) in &made.packets {
             let own: Vec<u8> =
-                seeds.iter().filter(|(holders, _)| holders.contains(*site)).flat_map(|(_, seed)| bytes(seed)).collect();
+                seeds.iter().filter(|(set, _)| set.contains(*site)).flat_map(|(_, seed)| bytes(seed)).collect();
             assert_eq!(*packet.encode(), own);
             assert_eq!(*Shares::from_packet(&state, *site, packet).unwrap().encode(), dealt.shares(*site));
         }

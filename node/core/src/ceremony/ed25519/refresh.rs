@@ -70,10 +70,10 @@ impl DueRefreshes {
         if !self.walk.counts() && limit.is_some() && due_refreshes_open(state)? >= DUE_REFRESHES_OPEN_MAX {
             return Ok(None);
         }
-        let holders_min = usize::from(state.cluster()?.threshold.0) + 1;
+        let share_nodes_min = usize::from(state.cluster()?.threshold.0) + 1;
         let counts = self.walk.counts() || limit.is_none();
         let is = |_, record: &_| Ok(rules.cause(record).is_some() || (counts && rules.waits_for_repair(record)));
-        let wanted = Wanted { is, holders_min, limit };
+        let wanted = Wanted { is, share_nodes_min, limit };
         let credentials = self.walk.look(now, state, &wanted, &state.store_numbers()?)?;
         if credentials.is_empty() {
             return Ok(None);

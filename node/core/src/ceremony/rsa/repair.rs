@@ -1,9 +1,9 @@
-//! Repair of lost RSA shares. Shares are replicated, so any other holder of a share sends its copy once the log records
+//! Repair of lost RSA shares. Shares are replicated, so any other node with a share sends its copy once the log records
 //! that the node lacks it.
 //!
-//! The site asks one holder after the other, each time with a new key that the shares are sealed for. What comes is
+//! The site asks one helper after the other, each time with a new key that the shares are sealed for. What comes is
 //! checked against the marks in the state. Once all shares of a key are on its disk and read back, it says that it has
-//! them ([`warifu_protocol::SharesFound`]). A key that all holders were asked for in vain is put aside until the next
+//! them ([`warifu_protocol::SharesFound`]). A key that all helpers were asked for in vain is put aside until the next
 //! pass, so that it holds no other key back. *A crash: it asks again.*
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +30,7 @@ use crate::signer::{KeyShare, ShareRecord};
 
 /// Rest after a search that found nothing missing.
 const REST_MILLIS: u64 = 10_000;
-/// Time for a holder to answer, after which another is asked.
+/// Time for a helper to answer, after which another is asked.
 const ANSWER_MILLIS: u64 = 5_000;
 
 /// Questions that follow each other within this time grow: twice the keys would still be answered in time.
@@ -60,14 +60,14 @@ pub struct RsaRepairs<M: OneTimeKeys = SystemKeys> {
     /// Keys that could not be completed when they were last tried.
     put_aside: BTreeSet<CredentialId>,
     asked: Option<Asked<M::Key>>,
-    /// Raised with each question, so that all holders have their turn.
+    /// Raised with each question, so that all helpers have their turn.
     turn: usize,
     /// Keys that are gathered at once: halved when an answer does not come in time, as on a slow link, and doubled when it
     /// comes quickly.
     keys_asked: usize,
     /// The time of the last question that was answered, until the next is asked.
     answered_at: Option<UnixMillis>,
-    /// Holders that left their last question unanswered. They are asked last, because each such question costs seconds.
+    /// Helpers that left their last question unanswered. They are asked last, because each such question costs seconds.
     silent: BTreeSet<NodeId>,
     /// The number of the last report, and its time.
     said: Option<(u64, UnixMillis)>,
@@ -79,7 +79,7 @@ struct Gathered {
     public: KeyState,
     /// Whether all of them were read back from the disk.
     is_kept: bool,
-    /// The holders that were asked for them.
+    /// The helpers that were asked for them.
     tried: SiteSet,
 }
 
@@ -130,7 +130,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         self.put_aside.len() as u64
     }
 
-    /// Looks for what this node lacks, and asks a holder for it. Further keys are taken up only if `may_start`.
+    /// Looks for what this node lacks, and asks a helper for it. Further keys are taken up only if `may_start`.
     ///
     /// # Errors
     /// Only when this node's store fails.
@@ -170,15 +170,15 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                     store.push(ShareRecord::of_rsa(key.0, &gathered.shares));
                 }
             } else {
-                let mut holders = stores.share_nodes(&record.share_nodes);
-                holders.retain(|holder| !gathered.tried.contains(holder.get()));
-                if holders.is_empty() && !self.awaits_answer(now) {
+                let mut helpers = stores.share_nodes(&record.share_nodes);
+                helpers.retain(|helper| !gathered.tried.contains(helper.get()));
+                if helpers.is_empty() && !self.awaits_answer(now) {
                     if self.put_aside.insert(key.0) {
                         tracing::warn!(credential = %key.0, "no node supplied the missing shares of an RSA key; the repair will be retried");
                     }
                     continue;
                 }
-                lacking.push((key, holders));
+                lacking.push((key, helpers));
             }
             self.partial.insert(key, gathered);
         }
@@ -202,7 +202,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
         Ok(effects)
     }
 
-    /// Takes what a holder sent; what does not open or does not fit its mark is left out.
+    /// Takes what a helper sent; what does not open or does not fit its mark is left out.
     ///
     /// # Errors
     /// Only when this node's store fails.
@@ -350,8 +350,8 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
 
     fn ask(&mut self, now: UnixMillis, lacking: Vec<(Key, Vec<NodeId>)>) -> Option<CeremonyEffect> {
         let waits = self.awaits_answer(now);
-        let holders =
-            lacking.first().map(|(_, holders)| holders.clone()).filter(|holders| !waits && !holders.is_empty())?;
+        let helpers =
+            lacking.first().map(|(_, helpers)| helpers.clone()).filter(|helpers| !waits && !helpers.is_empty())?;
         if let Some(late) = &self.asked {
             self.silent.insert(late.from);
             self.keys_asked = self.keys_asked.div_ceil(2);
@@ -361,11 +361,11 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
             self.keys_asked = (2 * self.keys_asked).min(SHARES_ASKED_MAX);
         }
         self.turn = self.turn.wrapping_add(1);
-        let in_turn = holders.iter().cycle().skip(self.turn % holders.len()).take(holders.len());
-        let from = *in_turn.min_by_key(|holder| self.silent.contains(holder))?;
+        let in_turn = helpers.iter().cycle().skip(self.turn % helpers.len()).take(helpers.len());
+        let from = *in_turn.min_by_key(|helper| self.silent.contains(helper))?;
         let keys: Vec<Key> = lacking
             .into_iter()
-            .filter(|(_, holders)| holders.contains(&from))
+            .filter(|(_, helpers)| helpers.contains(&from))
             .map(|(key, _)| key)
             .take(self.keys_asked)
             .collect();

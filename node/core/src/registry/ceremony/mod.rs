@@ -1,4 +1,4 @@
-//! The replicated state of ceremonies: everything that creates shares or changes their holders.
+//! The replicated state of ceremonies: everything that creates shares or changes which nodes have them.
 
 pub(super) mod ed25519;
 pub(super) mod ending;

@@ -29,7 +29,7 @@ use crate::registry::store::{Overlay, StateStore, StateStoreError};
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RefreshCause {
     /// A node that was given one is not in the roster any more.
-    HolderRemoved(NodeId),
+    ShareNodeRemoved(NodeId),
     /// A node lost the store that its share was on and has one on another store again: whoever finds the lost disk must
     /// find nothing of worth.
     StoreReplaced(NodeId),
@@ -180,7 +180,7 @@ impl RefreshRules {
     fn exposure(&self, record: &CredentialRecord, counts: impl Fn(NodeId) -> bool) -> Option<RefreshCause> {
         let made = &record.epoch_made;
         if let Some(gone) = made.given.iter().find(|node| self.stores.holding(**node).is_none()) {
-            return Some(RefreshCause::HolderRemoved(*gone));
+            return Some(RefreshCause::ShareNodeRemoved(*gone));
         }
         let replaced = self
             .replaced

@@ -27,7 +27,7 @@ pub(in crate::registry) fn lose<S: StateStore>(
     let mut found = false;
     for (id, epoch) in shares {
         let Some(mut credential) = state.key_record(*id)? else { continue };
-        let holders = if credential.epoch == *epoch {
+        let holdings = if credential.epoch == *epoch {
             &mut credential.share_nodes
         } else {
             match &mut credential.previous {
@@ -35,9 +35,9 @@ pub(in crate::registry) fn lose<S: StateStore>(
                 Some(_) | None => continue,
             }
         };
-        let count = holders.len();
-        holders.retain(|holding| holding.node != node);
-        if holders.len() < count {
+        let count = holdings.len();
+        holdings.retain(|holding| holding.node != node);
+        if holdings.len() < count {
             found = true;
             credentials::write_unversioned(state, *id, &credential)?;
             other_keys::destroy_if_lost(state, context, *id)?;

@@ -31,7 +31,7 @@ pub struct CeremonyRecord {
     pub kind: CeremonyKind,
     /// The node that opened it because it was due, without an order of its own: then it is forgotten when it ends.
     pub opened_by: Option<NodeId>,
-    /// Who may take part, ascending: all nodes in a key generation, the holders in a refresh.
+    /// Who may take part, ascending: all nodes in a key generation, the share nodes in a refresh.
     pub candidates: Vec<NodeId>,
     /// Attempt, from 1.
     pub attempt: u32,

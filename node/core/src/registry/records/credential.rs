@@ -1,4 +1,4 @@
-//! Records of credentials: their keys, share holders, certificates and cards.
+//! Records of credentials: their keys, share nodes, certificates and cards.
 
 use std::collections::BTreeMap;
 
@@ -115,14 +115,14 @@ impl StoreNumbers {
 
     /// Whether a node of the roster has its share still.
     #[must_use]
-    pub fn holds(&self, holders: &[Holding], node: NodeId) -> bool {
-        self.holding(node).is_some_and(|holding| holders.contains(&holding))
+    pub fn holds(&self, holdings: &[Holding], node: NodeId) -> bool {
+        self.holding(node).is_some_and(|holding| holdings.contains(&holding))
     }
 
     /// The nodes of the roster that have their share still, ascending.
     #[must_use]
-    pub fn share_nodes(&self, holders: &[Holding]) -> Vec<NodeId> {
-        holders.iter().map(|holding| holding.node).filter(|node| self.holds(holders, *node)).collect()
+    pub fn share_nodes(&self, holdings: &[Holding]) -> Vec<NodeId> {
+        holdings.iter().map(|holding| holding.node).filter(|node| self.holds(holdings, *node)).collect()
     }
 
     /// Whether at least `needed` of the nodes that have their share still are left if only those for which `stays`
@@ -133,11 +133,11 @@ impl StoreNumbers {
     pub(in crate::registry) fn check_left(
         &self,
         credential: CredentialId,
-        holders: &[Holding],
+        holdings: &[Holding],
         needed: u8,
         stays: impl Fn(NodeId) -> bool,
     ) -> Result<(), Refusal> {
-        let remaining = self.share_nodes(holders).into_iter().filter(|node| stays(*node)).count() as u8;
+        let remaining = self.share_nodes(holdings).into_iter().filter(|node| stays(*node)).count() as u8;
         if remaining < needed { Err(Refusal::SharesLost { credential, remaining, needed }) } else { Ok(()) }
     }
 }
@@ -303,7 +303,7 @@ impl CredentialRecord {
     /// Whether a node has by the log its share of an epoch that signs now, of a key that signs or may sign again.
     #[must_use]
     pub fn is_share_held(&self, epoch: Epoch, node: NodeId, stores: &StoreNumbers) -> bool {
-        self.needs_shares() && self.share_nodes_of(epoch).is_some_and(|holders| stores.holds(holders, node))
+        self.needs_shares() && self.share_nodes_of(epoch).is_some_and(|holdings| stores.holds(holdings, node))
     }
 
     /// Whether a node has by the log no share of the current epoch of a key that signs or may sign again.

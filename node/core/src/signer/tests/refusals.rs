@@ -316,10 +316,8 @@ fn a_node_signs_with_a_share_of_the_current_epoch_only() {
 fn nodes_sign_only_in_their_epochs_during_refresh() {
     let during = |epoch: u32, previous: &'static [u8]| {
         verdict(move |fixture, item| {
-            let holders = holdings(previous);
-            fixture.put_credential(|record| {
-                record.previous = Some(PreviousEpoch { epoch: Epoch(1), share_nodes: holders })
-            });
+            let share_nodes = holdings(previous);
+            fixture.put_credential(|record| record.previous = Some(PreviousEpoch { epoch: Epoch(1), share_nodes }));
             item.epoch = Epoch(epoch);
         })
     };

@@ -24,11 +24,11 @@ pub(super) struct Candidates {
 }
 
 struct OwnSet {
-    holders: SiteSet,
+    sites: SiteSet,
     has_offset: bool,
-    /// The holder after this site, cyclically.
+    /// The node after this site, cyclically.
     successor: u8,
-    /// The positions of the sets B for which this node is the first common holder of B and this set.
+    /// The positions of the sets B for which this node is the first common node of B and this set.
     partners: Vec<usize>,
 }
 
@@ -38,11 +38,11 @@ impl Candidates {
         let (all, own) = (seat.members.share_sets(), seat.sets());
         let offsets = ["gen-p0", "gen-q0"].map(|tag| offset(tag, transcript, seat.size, all.len()));
         let residue = remainder(&offsets[0], STRIDE) * remainder(&offsets[1], STRIDE) % STRIDE;
-        let sets = own.iter().map(|&holders| OwnSet {
-            holders,
-            has_offset: holders == all[0],
-            successor: cycle(holders, seat.site).nth(1).expect("a set has two holders or more"),
-            partners: (0..own.len()).filter(|place| holders.and(own[*place]).first() == Some(seat.site)).collect(),
+        let sets = own.iter().map(|&sites| OwnSet {
+            sites,
+            has_offset: sites == all[0],
+            successor: cycle(sites, seat.site).nth(1).expect("a set has two nodes or more"),
+            partners: (0..own.len()).filter(|place| sites.and(own[*place]).first() == Some(seat.site)).collect(),
         });
         Self { seat, packet, offsets, residue, sets: sets.collect() }
     }
@@ -84,9 +84,9 @@ impl Candidates {
         sums
     }
 
-    /// Adds up the summands of the sets whose first holder among `sites` is this site.
+    /// Adds up the summands of the sets whose first node among `sites` is this site.
     pub(super) fn used_sum(&self, summands: &Summands, sites: SiteSet) -> Secret {
-        let is_used = |set: &OwnSet| set.holders.and(sites).first() == Some(self.seat.site);
+        let is_used = |set: &OwnSet| set.sites.and(sites).first() == Some(self.seat.site);
         let used = self.sets.iter().zip(summands).filter(|(set, _)| is_used(set));
         sum(used.map(|(_, summand)| summand), summands[0].bits_precision())
     }

@@ -4,8 +4,8 @@
 //! others, only the chosen candidate is verified. Steps 4 to 7 repeat until a node claims a candidate.
 //!
 //! 1. Each node broadcasts a one-time key (`seeds.rs`).
-//! 2. The holders of each set agree on a seed. The seeds define a sequence of shared candidates (p, q).
-//! 3. The holders compare hashes of their seeds.
+//! 2. The nodes of each set agree on a seed. The seeds define a sequence of shared candidates (p, q).
+//! 3. They compare hashes of that seed.
 //! 4. Each node sends its masked term of each product N = pq to that candidate's collector (`search.rs`).
 //! 5. Each collector lists the moduli that have no small factor.
 //! 6. t nodes send the collector their powers for one round of the biprimality test.

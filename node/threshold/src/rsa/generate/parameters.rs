@@ -3,7 +3,7 @@
 use crate::rsa::number::hash;
 use crate::rsa::{KeySize, Members, SiteSet};
 
-/// The most sets of holders. With more, the summands of a prime could add up to over L/2 bits, so the roster is
+/// The most sets of nodes. With more, the summands of a prime could add up to over L/2 bits, so the roster is
 /// refused.
 const SETS_MAX: usize = 64;
 

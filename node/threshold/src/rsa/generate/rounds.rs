@@ -8,7 +8,7 @@ use super::{Abort, Check, Mail};
 use crate::rsa::SiteSet;
 use crate::rsa::number::hash;
 
-/// One body for each member in ascending order, this site included. After a reveal, one for each set of holders.
+/// One body for each member in ascending order, this site included. After a reveal, one for each set of nodes.
 pub(super) type Bodies = Vec<Vec<u8>>;
 
 /// The messages that a step sends. Their kind also determines which messages the step accepts.
@@ -94,7 +94,7 @@ impl Exchange {
     }
 }
 
-/// Returns the value of each set, if all its holders sent the same.
+/// Returns the value of each set, if all its nodes sent the same.
 fn revealed(seat: Seat, bodies: &Bodies) -> Result<Bodies, Abort> {
     let mut copies: BTreeMap<SiteSet, BTreeMap<u8, &[u8]>> = BTreeMap::new();
     for (sender, body) in seat.sites().zip(bodies) {
@@ -111,7 +111,7 @@ fn revealed(seat: Seat, bodies: &Bodies) -> Result<Bodies, Abort> {
     }
     // Every set has an honest node, so a value that all its nodes sent is the true one.
     let agreed = copies.iter().map(|(set, copies)| {
-        let first = copies.values().next().expect("a set has holders");
+        let first = copies.values().next().expect("a set has nodes");
         Check::Copies.require(copies.values().all(|copy| copy == first), set.iter())?;
         Ok(first.to_vec())
     });

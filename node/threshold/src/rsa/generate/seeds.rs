@@ -1,4 +1,4 @@
-//! Steps 1 to 3: the holders of each set agree on its seed.
+//! Steps 1 to 3: the nodes of each set agree on its seed.
 
 use rand_core::CryptoRngCore;
 use zeroize::Zeroizing;
@@ -67,7 +67,7 @@ impl Contributions {
         let mut packet = Packet { seeds: Vec::with_capacity(sets.len()) };
         for set in sets {
             let name = set.encode();
-            let given = set.iter().map(|holder| unread[seat.position(holder)].next().expect("the length was checked"));
+            let given = set.iter().map(|member| unread[seat.position(member)].next().expect("the length was checked"));
             let fields: Vec<&[u8]> = [&transcript[..], &name].into_iter().chain(given).collect();
             packet.seeds.push(hash("gen-seed", &fields));
         }

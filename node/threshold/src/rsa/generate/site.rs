@@ -54,7 +54,7 @@ impl Site {
         let bodies = match self.exchange.receive(received) {
             Ok(Incoming::Echo(mail)) => return Ok(Progress::Next(self, mail)),
             Ok(Incoming::Checked(bodies)) => bodies,
-            // Nobody is named, because two honest holders have different seeds if a third gave them different
+            // Nobody is named, because two honest nodes of a set have different seeds if a third gave them different
             // contributions.
             Err(Abort { check: Check::Copies, .. }) if matches!(self.step, Step::Hashes(_)) => {
                 return Err(Check::Copies.failed([]));

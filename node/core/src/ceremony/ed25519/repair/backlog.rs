@@ -78,7 +78,7 @@ impl Backlog {
             is: |_, record: &CredentialRecord| {
                 Ok(record.is_ed25519() && record.is_share_missing(self.node, &stores) && may_be_given(record))
             },
-            holders_min: usize::from(threshold.0),
+            share_nodes_min: usize::from(threshold.0),
             limit: Some(limit),
         };
         self.walk.look(now, state, &wanted, &stores)

@@ -150,7 +150,7 @@ impl Cluster {
     }
 
     /// The nodes that hold a share of a credential now, as a node knows it.
-    pub(in crate::ceremony) fn holders(&self, number: u8, id: CredentialId) -> Vec<NodeId> {
+    pub(in crate::ceremony) fn share_nodes(&self, number: u8, id: CredentialId) -> Vec<NodeId> {
         let stores = self.sites[&node(number)].store.store_numbers().unwrap();
         stores.share_nodes(&self.credential(number, id).share_nodes)
     }
@@ -243,7 +243,7 @@ impl Cluster {
     }
 
     pub(in crate::ceremony) fn open_refresh_of(&mut self, id: CeremonyId, credentials: &[CredentialId]) {
-        let candidates = self.holders(1, credentials[0]);
+        let candidates = self.share_nodes(1, credentials[0]);
         let deadline = self.now.plus(Policy::default().ceremony_millis_max);
         let record = CeremonyRecord::opened(CeremonyKind::Refresh, credentials.to_vec(), candidates, deadline);
         self.put_ceremony(id, &record);

@@ -92,7 +92,7 @@ fn assert_imported(cluster: &Cluster) {
     let officers = ["security-1", "security-2"].map(warifu_testkit::name).to_vec();
     assert_eq!(credential.origin, Origin::Imported { order: ORDER, officers });
     assert_eq!(credential.key.clone().unwrap().group_key, seed().public_key());
-    assert_eq!(cluster.holders(1, CREDENTIAL), [1, 2, 3, 4, 5].map(node));
+    assert_eq!(cluster.share_nodes(1, CREDENTIAL), [1, 2, 3, 4, 5].map(node));
     for signers in [[1, 2, 3], [2, 4, 5], [1, 3, 5]] {
         assert_eq!(cluster.try_sign(CREDENTIAL, &signers.map(|number| (number, credential.epoch))), Ok(()));
     }
@@ -137,7 +137,7 @@ fn imported_key_keeps_origin_through_refresh_or_repair() {
     assert_imported(&cluster);
     cluster.replace_store(4);
     cluster.propose_repair(4, &[CREDENTIAL]);
-    cluster.run_while(|cluster| cluster.holders(1, CREDENTIAL).len() < 5);
+    cluster.run_while(|cluster| cluster.share_nodes(1, CREDENTIAL).len() < 5);
     assert_imported(&cluster);
     let stores = cluster.site(2).store.store_numbers().unwrap();
     assert_eq!(cluster.credential(2, CREDENTIAL).view(CREDENTIAL, &stores).origin.to_string(), "imported");

@@ -19,7 +19,7 @@ fn five_nodes_end_with_shares_of_one_key_that_three_of_them_sign_with() {
     cluster.run_until(1, CeremonyStep::Done);
     assert!(cluster.aborts().is_empty());
     for credential in CREDENTIALS {
-        assert_eq!(cluster.holders(1, credential), all_participants());
+        assert_eq!(cluster.share_nodes(1, credential), all_participants());
     }
     assert_ne!(cluster.credential(1, CREDENTIALS[0]).key, cluster.credential(1, CREDENTIALS[1]).key);
     cluster.assert_signs([1, 2, 3]);

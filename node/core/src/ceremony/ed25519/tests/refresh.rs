@@ -123,7 +123,7 @@ fn package_with_wrong_threshold_excludes_sender() {
         cluster.mischief = node_2_proposes(Blob(bad));
         run_until(&mut cluster, CeremonyStep::Done);
         assert!(cluster.accusations().iter().any(|accusation| accusation.body.culprit == node(2)));
-        assert_eq!(cluster.holders(1, CREDENTIALS[0]), [1, 3, 4, 5].map(node));
+        assert_eq!(cluster.share_nodes(1, CREDENTIALS[0]), [1, 3, 4, 5].map(node));
         cluster.assert_signs([1, 3, 5]);
     }
 }
@@ -136,7 +136,7 @@ fn cheater_in_round_2_is_excluded() {
     assert!(
         cluster.accusations().iter().any(|accusation| (accusation.node, accusation.body.culprit) == (node(3), node(2)))
     );
-    assert_eq!(cluster.holders(1, CREDENTIALS[0]), [1, 3, 4, 5].map(node));
+    assert_eq!(cluster.share_nodes(1, CREDENTIALS[0]), [1, 3, 4, 5].map(node));
     cluster.assert_signs([1, 3, 4]);
 }
 
@@ -145,11 +145,11 @@ fn absent_node_is_repaired_into_new_epoch() {
     let mut cluster = refreshing(104);
     cluster.site(4).alive = false;
     run_until(&mut cluster, CeremonyStep::Done);
-    assert_eq!(cluster.holders(1, CREDENTIALS[0]), [1, 2, 3, 5].map(node));
+    assert_eq!(cluster.share_nodes(1, CREDENTIALS[0]), [1, 2, 3, 5].map(node));
     cluster.site(4).alive = true;
     cluster.catch_up(4);
     cluster.propose_repair(4, &CREDENTIALS);
-    cluster.run_while(|cluster| cluster.holders(4, CREDENTIALS[1]).len() < 5);
+    cluster.run_while(|cluster| cluster.share_nodes(4, CREDENTIALS[1]).len() < 5);
     cluster.assert_signs([1, 4, 5]);
 }
 
@@ -162,7 +162,7 @@ fn switch_skips_absent_participant_after_deadline() {
     cluster.site(3).alive = false;
     run_until(&mut cluster, CeremonyStep::Done);
     assert!(cluster.now >= deadline);
-    assert_eq!(cluster.holders(1, CREDENTIALS[0]), [1, 2, 4, 5].map(node));
+    assert_eq!(cluster.share_nodes(1, CREDENTIALS[0]), [1, 2, 4, 5].map(node));
     cluster.assert_signs([1, 2, 4]);
 }
 

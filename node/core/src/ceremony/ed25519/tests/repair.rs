@@ -53,7 +53,7 @@ fn is_repaired(cluster: &Cluster, number: u8) -> bool {
     cluster.sites.values().filter(|site| site.alive).all(|site| {
         CREDENTIALS
             .iter()
-            .all(|credential| cluster.holders(site.identity.node().get(), *credential).contains(&node(number)))
+            .all(|credential| cluster.share_nodes(site.identity.node().get(), *credential).contains(&node(number)))
     })
 }
 
@@ -92,7 +92,7 @@ fn a_node_on_a_new_store_gets_the_very_share_that_it_lost() {
     cluster.run_until(1, CeremonyStep::Done);
     let before = cluster.site(2).shares.clone();
     cluster.replace_store(2);
-    assert_eq!(cluster.holders(1, CREDENTIALS[0]), [1, 3, 4, 5].map(node));
+    assert_eq!(cluster.share_nodes(1, CREDENTIALS[0]), [1, 3, 4, 5].map(node));
     let version = cluster.credential(1, CREDENTIALS[0]).version;
     ask(&mut cluster, 2);
     run_until_repaired(&mut cluster, 2);
@@ -152,11 +152,11 @@ fn a_crash_between_any_two_steps_leaves_the_old_state_or_the_new() {
                 cluster.deliver();
                 (1..=5).for_each(|other| cluster.catch_up(other));
                 for credential in CREDENTIALS {
-                    // Whoever counts as a holder has its share on its disk.
+                    // Whoever counts as a share node has its share on its disk.
                     let epoch = cluster.credential(1, credential).epoch;
-                    for holder in cluster.holders(1, credential) {
+                    for share_node in cluster.share_nodes(1, credential) {
                         assert!(
-                            cluster.sites[&holder].shares.contains_key(&(credential, epoch)),
+                            cluster.sites[&share_node].shares.contains_key(&(credential, epoch)),
                             "node {number} crashed after {done}"
                         );
                     }

@@ -48,7 +48,7 @@ fn a_helper_that_may_begin_nothing_holds_a_repair_up_for_half_of_its_time() {
     assert!(record.committed.is_empty() && record.attempt == 1, "{record:?}");
     assert!(record.helpers.iter().all(|helper| cluster.sites[helper].repairs.starts_wait()));
     let holds =
-        |cluster: &Cluster| CREDENTIALS.iter().all(|credential| cluster.holders(1, *credential).contains(&node(2)));
+        |cluster: &Cluster| CREDENTIALS.iter().all(|credential| cluster.share_nodes(1, *credential).contains(&node(2)));
     cluster.run_while(|cluster| !holds(cluster));
     assert!(!cluster.commands().any(|command| matches!(command, Command::RepairAborted(_))), "in the first attempt");
 }

@@ -81,7 +81,7 @@ impl DueRsaRefreshes {
         let may_look = self.walk.counts() || limit.is_none() || batch.is_some();
         if self.found.is_empty() && may_look && !self.walk.rests(now) {
             let is = |id, record: &CredentialRecord| Ok(rules.rsa_cause(state, id, record)?.is_some());
-            let wanted = Wanted { is, holders_min: usize::from(state.cluster()?.threshold.0), limit };
+            let wanted = Wanted { is, share_nodes_min: usize::from(state.cluster()?.threshold.0), limit };
             self.found = self.walk.look(now, state, &wanted, &state.store_numbers()?)?.into();
         }
         let (Some(batch), Some(limit)) = (batch, limit) else { return Ok(None) };

@@ -180,7 +180,7 @@ pub(in crate::registry) fn restart<S: StateStore>(
         // refresh.
         match record.kind {
             CeremonyKind::Generate => record.candidates = context.cluster.node_ids(),
-            CeremonyKind::Refresh => refresh::keep_holders(state, context, &mut record)?,
+            CeremonyKind::Refresh => refresh::keep_share_nodes(state, context, &mut record)?,
         }
         record.participants.clone_from(&record.candidates);
     }

@@ -97,7 +97,7 @@ pub(in crate::registry) fn open<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     check_named(ids)?;
     let stores = state.store_numbers()?;
-    let mut holders = None;
+    let mut share_nodes = None;
     for id in ids {
         let record = credentials::existing_key(state, *id)?;
         check(*id, &record)?;
@@ -106,7 +106,7 @@ pub(in crate::registry) fn open<S: StateStore>(
         }
         let held_by = stores.share_nodes(&record.share_nodes);
         let needed = u64::from(context.cluster.threshold.0) + 1;
-        if (held_by.len() as u64) < needed || holders.get_or_insert_with(|| held_by.clone()) != &held_by {
+        if (held_by.len() as u64) < needed || share_nodes.get_or_insert_with(|| held_by.clone()) != &held_by {
             return Err(Refusal::HoldersTooFew { needed }.into());
         }
         state.put(key(table::CREDENTIAL_CEREMONY, &[id.as_ref()]), encode(&ceremony));
@@ -117,14 +117,14 @@ pub(in crate::registry) fn open<S: StateStore>(
         ceremony,
         (CeremonyKind::Refresh, opened_by),
         ids.to_vec(),
-        holders.unwrap_or_default(),
+        share_nodes.unwrap_or_default(),
     );
     Ok(Applied::CeremonyStarted(ceremony))
 }
 
 /// Leaves those candidates that hold their shares still: one whose store was replaced stays in the roster, but has
 /// nothing to refresh, and must not be waited for while its repair waits for the end of this.
-pub(in crate::registry) fn keep_holders<S: StateStore>(
+pub(in crate::registry) fn keep_share_nodes<S: StateStore>(
     state: &S,
     context: &Context<'_>,
     record: &mut CeremonyRecord,

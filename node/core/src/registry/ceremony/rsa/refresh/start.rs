@@ -22,7 +22,7 @@ pub struct RsaRefreshBatch {
     stores: StoreNumbers,
     members: Members,
     /// The sites that hold every key so far.
-    holders: SiteSet,
+    share_nodes: SiteSet,
     weight: u32,
     keys: Vec<(CredentialId, Epoch)>,
 }
@@ -47,8 +47,14 @@ impl RsaRefreshBatch {
         }
         let cluster = state.cluster()?;
         let (rules, stores) = (RefreshRules::read(state)?, StoreNumbers::of(&cluster));
-        let batch =
-            |members: Members| Self { rules, stores, members, holders: members.sites(), weight: 0, keys: Vec::new() };
+        let batch = |members: Members| Self {
+            rules,
+            stores,
+            members,
+            share_nodes: members.sites(),
+            weight: 0,
+            keys: Vec::new(),
+        };
         Ok(members(&cluster).map(batch))
     }
 
@@ -61,9 +67,9 @@ impl RsaRefreshBatch {
         let (Some(Suite::Rsa(size)), Some(_)) = (record.suite(), self.rules.rsa_cause(state, id, &record)?) else {
             return Ok(Err(Refusal::RefreshNotDue { credential: id }));
         };
-        let holders = self.holders.and(site_set(&self.stores.share_nodes(&record.share_nodes)));
+        let share_nodes = self.share_nodes.and(site_set(&self.stores.share_nodes(&record.share_nodes)));
         let needed = self.members.threshold();
-        if holders.len() < usize::from(needed) {
+        if share_nodes.len() < usize::from(needed) {
             return Ok(Err(Refusal::HoldersTooFew { needed: needed.into() }));
         }
         // A key that was found wrong fills an attempt, so that it holds no other key back.
@@ -73,7 +79,7 @@ impl RsaRefreshBatch {
             let what = "the weight of the keys in one refresh".to_owned();
             return Ok(Err(Refusal::TooLarge { what, limit: WEIGHT_MAX.into() }));
         }
-        (self.holders, self.weight) = (holders, weight);
+        (self.share_nodes, self.weight) = (share_nodes, weight);
         self.keys.push((id, record.epoch));
         Ok(Ok(()))
     }
@@ -101,7 +107,7 @@ pub(super) fn start<S: StateStore>(
     for id in credentials {
         batch.add(state, *id)??;
     }
-    let sets = batch.holders.subsets(usize::from(batch.members.threshold()));
+    let sets = batch.share_nodes.subsets(usize::from(batch.members.threshold()));
     // Each failure moves on to the next set of dealers, so a faulty dealer cannot block every attempt.
     let turn = state.rsa_refresh_failures()?.map_or(0, |failures| failures.count as usize) % sets.len();
     let dealers = sets.get(turn).into_iter().flat_map(|set| set.iter()).filter_map(NodeId::new).collect();

@@ -153,8 +153,8 @@ fn switch<S: StateStore>(
         };
         state.put(Item::Previous(*id).key(), encode(public));
         public.public_key_package = Blob(candidate.state().encode());
-        let holders = record.members.iter().filter_map(|node| stores.holding(*node)).collect();
-        let share_nodes = std::mem::replace(&mut credential.share_nodes, holders);
+        let holdings = record.members.iter().filter_map(|node| stores.holding(*node)).collect();
+        let share_nodes = std::mem::replace(&mut credential.share_nodes, holdings);
         // Nodes apply the switch at different times, so the old epoch signs until all have sent their receipts.
         credential.previous = Some(PreviousEpoch { epoch: credential.epoch, share_nodes });
         credential.epoch = record.epoch;
