@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_has_not_finished_its_work_is_not_faster_for_saying_how_it_is() {
+    fn status_reply_does_not_speed_up_a_busy_node() {
         let mut health = Health::default();
         health.call_answered(1, 1_000_000);
         health.call_started(1);

@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_rendered_or_carried_is_refused_before_any_node_is_asked() {
+    fn unrenderable_or_oversized_job_is_refused_early() {
         let refused = Job::document(must_request(64), b"", Epoch(1), must_key()).map(|_| ());
         assert_eq!(refused, Err(JobError::Render { source: RenderError::CertificateEmpty }));
         let refused = Job::document(must_request(SIGNATURE_BYTES_MAX + 1), b"c", Epoch(1), must_key()).map(|_| ());

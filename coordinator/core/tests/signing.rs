@@ -37,7 +37,7 @@ fn equal_nodes_share_the_load() {
 }
 
 #[test]
-fn a_burst_of_single_documents_spreads_over_all_nodes_though_one_is_slower() {
+fn burst_of_single_documents_spreads_despite_a_slow_node() {
     let mut world = World::new(5, 3, 1, 2);
     for number in 1..=5 {
         world.fleet.call_answered(node(number), 0, 1_000 * u64::from(number), MonotonicMillis(0));
@@ -88,7 +88,7 @@ fn a_large_call_spreads_over_all_nodes_set_by_set() {
 }
 
 #[test]
-fn a_call_after_an_idle_time_spreads_so_that_all_spare_commitments_serve() {
+fn call_after_idle_time_uses_all_spare_commitments() {
     let (mut world, documents) = (World::new(5, 3, 1, 2), 5 * SPARE_COMMITMENTS / 3);
     world.fleet.announce(documents + 1, Threshold(3), world.now);
     assert_eq!((world.must_launch(documents).len(), held_back(&world).len()), (3 * documents, 0));

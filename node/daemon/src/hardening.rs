@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn only_an_empty_table_of_swap_areas_or_a_limit_of_zero_rules_swap_out() -> std::io::Result<()> {
+    fn swap_is_ruled_out_only_by_no_areas_or_zero_limit() -> std::io::Result<()> {
         const HEADER: &str = "Filename\tType\tSize\tUsed\tPriority\n";
         let root = tempfile::tempdir()?;
         let swaps_after = |file: &str, text: &str| {

@@ -37,7 +37,7 @@ fn must_canonicalize_part(xml: &str, local_name: &str) -> Vec<u8> {
 }
 
 #[test]
-fn each_part_of_the_embedded_element_canonicalizes_to_the_rendered_bytes() {
+fn embedded_parts_canonicalize_to_the_rendered_bytes() {
     for kind in KINDS {
         let rendered = must_render(kind);
         // Declarations of an ancestor, even ones that rebind the same prefixes, must not reach the parts.

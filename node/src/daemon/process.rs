@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_share_is_opened_in_unprotected_memory_unless_a_trial_waives_that() {
+    fn unprotected_memory_opens_no_share_unless_waived() {
         let refusal = unless_waived(Err(Unprotected::Swap), false).expect_err("refused").to_string();
         assert!(refusal.contains("turn swap off") && refusal.contains("allow_unprotected_memory"), "{refusal}");
         assert!(unless_waived(Err(Unprotected::Swap), true).is_ok() && unless_waived(Ok(()), false).is_ok());

@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn without_a_pin_the_genesis_is_the_pin_until_the_node_has_applied_more() {
+    fn genesis_is_the_default_pin() {
         let (mut world, file, _) = unconsented();
         for (site, pin) in [(3, None), (1, None), (3, Some(file.hash()))] {
             let trust = RosterTrust { pin, ..trust_of(&world, &file, site) };
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn a_log_that_passes_by_the_pin_or_the_conversion_never_becomes_the_roster() {
+    fn log_that_bypasses_pin_or_conversion_is_not_trusted() {
         for converts in [false, true] {
             let (mut world, forged, _) = unconsented();
             let honest = world.order(if converts {

@@ -29,7 +29,7 @@ fn refusal(config: &NodeConfig) -> String {
 }
 
 #[test]
-fn a_node_is_founded_once_even_if_only_its_keys_or_only_its_kek_remain() -> anyhow::Result<()> {
+fn node_is_founded_once_even_if_only_keys_or_kek_remain() -> anyhow::Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let mut cluster = runtime.block_on(async { TestCluster::found(3, 2, Policy::default()) })?;
     let (node, kek) = (node_id(1), cluster.directory.path().join("kek-volume"));

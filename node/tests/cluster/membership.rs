@@ -6,7 +6,7 @@ use crate::cluster::support::{TestCluster, name, node_id};
 use warifu_protocol::{Command, OrderCommand, Policy};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_without_its_store_on_a_new_one_or_on_yesterdays_is_not_let_in() -> anyhow::Result<()> {
+async fn node_with_missing_new_or_old_store_is_refused() -> anyhow::Result<()> {
     let mut cluster = TestCluster::start(3, 2).await?;
     let victim = node_id(3);
     let data = cluster.config(victim).node.data.clone();

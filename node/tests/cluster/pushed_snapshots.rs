@@ -177,7 +177,7 @@ async fn bound_cards(cluster: &TestCluster, node: NodeId) -> anyhow::Result<usiz
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_forged_snapshot_that_a_running_leader_streams_costs_its_victim_nothing() -> anyhow::Result<()> {
+async fn forged_snapshot_from_running_leader_is_harmless() -> anyhow::Result<()> {
     let cluster = cluster(5, 3).await?;
     enrol(&cluster).await?;
     let all: Vec<NodeId> = (1..=5).map(node_id).collect();

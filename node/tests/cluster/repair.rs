@@ -11,7 +11,7 @@ use crate::cluster::signing::{csr, enrol, until_credential};
 use crate::cluster::support::{TestCluster, node_id};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_away_in_the_key_generation_is_completed_when_it_returns() -> anyhow::Result<()> {
+async fn node_absent_from_key_generation_is_repaired() -> anyhow::Result<()> {
     let mut cluster = TestCluster::start_with(5, 3, |policy| policy.ceremony_millis_max = 6_000).await?;
     cluster.stop_node(node_id(4)).await?;
     cluster.algorithm = KeyAlgorithm::Ed25519;

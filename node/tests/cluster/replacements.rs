@@ -231,7 +231,7 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_survivors_of_three_admit_a_pinned_store_that_gets_an_older_snapshot() -> anyhow::Result<()> {
+async fn two_survivors_admit_pinned_store_with_older_snapshot() -> anyhow::Result<()> {
     lost_disks_are_replaced(3, 2).await
 }
 

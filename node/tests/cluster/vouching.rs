@@ -158,7 +158,7 @@ fn first_entry(cluster: &TestCluster, node: NodeId) -> anyhow::Result<u64> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_leader_makes_a_new_snapshot_if_too_few_know_the_position_of_its_last() -> anyhow::Result<()> {
+async fn leader_renews_snapshot_that_too_few_can_vouch_for() -> anyhow::Result<()> {
     let mut cluster = cluster(3, 2).await?;
     let [first, second, away] = [1, 2, 3].map(node_id);
     leave_behind(&mut cluster, away, &[first, second]).await?;

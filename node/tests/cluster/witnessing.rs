@@ -26,7 +26,7 @@ async fn cosign(cluster: &TestCluster, node: NodeId, since: Option<u64>) -> anyh
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rewritten_log_is_named_by_a_restarted_witness_which_goes_on_signing() -> anyhow::Result<()> {
+async fn restarted_witness_names_rewritten_log_but_still_signs() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
     let (witness, culprit) = (node_id(1), node_id(3));
     let port = free_port()?;

@@ -100,13 +100,13 @@ fn migrate_with_a_crash_after_each_step(release: &str) {
 
 #[test]
 #[ignore = "needs bash and xz"]
-fn the_log_of_the_first_release_moves_whole_with_a_crash_after_each_step() {
+fn first_release_log_moves_whole_despite_crashes() {
     migrate_with_a_crash_after_each_step("d61ce2c");
 }
 
 #[test]
 #[ignore = "needs bash and xz"]
-fn the_log_of_the_second_release_moves_whole_with_a_crash_after_each_step() {
+fn second_release_log_moves_whole_despite_crashes() {
     migrate_with_a_crash_after_each_step("49a755f");
 }
 

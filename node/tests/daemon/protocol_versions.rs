@@ -85,7 +85,7 @@ async fn version_mismatch_reports_both_sides() {
 
 /// Runs once more, in a process that is the program of the next version.
 #[tokio::test]
-async fn a_newer_caller_falls_back_to_an_older_server_once_for_each_connection() {
+async fn newer_caller_falls_back_once_per_connection() {
     if !is_next() {
         warifu_testkit::must_pass_with([(VARIABLE, "next".into())]);
     }

@@ -374,7 +374,7 @@ async fn restarted_server_resets_old_connection_immediately() {
 }
 
 #[tokio::test]
-async fn a_connection_on_which_nothing_comes_back_is_given_up_within_seconds() {
+async fn silent_connection_is_given_up_within_seconds() {
     let world = World::start();
     let (client, target) = world.relayed(NOTHING_KEPT).await;
     assert_eq!(client.link(node(1)).round_trip, None, "there is no connection for orders");

@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[test]
-    fn a_false_word_about_the_groups_commitment_changes_no_signature() {
+    fn false_group_commitment_changes_no_signature() {
         let signed = combined(|_, _| ());
         assert!(matches!(signed, Combined::Signature(_)), "{signed:?}");
         assert_eq!(combined(|_, commitment| commitment[0] ^= 1), signed);

@@ -235,7 +235,7 @@ mod tests {
     use crate::ed25519::NonceHedge;
 
     #[test]
-    fn work_ahead_changes_no_share_even_if_it_was_for_another_message() {
+    fn work_ahead_for_any_message_changes_no_share() {
         let give = |ahead: Option<&[u8]>| {
             let mut rng = ChaCha20Rng::seed_from_u64(1);
             let (mut shares, public) = generate_with_dealer(3, 2, IdentifierList::Default, &mut rng).expect("a key");

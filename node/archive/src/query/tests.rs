@@ -239,7 +239,7 @@ fn rows_show_holder_name_valid_at_the_time() {
 }
 
 #[test]
-fn a_signature_without_its_login_or_enrolment_is_a_gap_until_they_arrive() {
+fn signature_without_login_or_enrolment_is_a_gap() {
     let site = Site::new();
     let signed = site.sign(NOW.plus(3 * HOUR), 1, 7);
     assert_eq!(site.found(&at_facility("clinic")), (vec![], vec![Gap::FacilityUnknown]));

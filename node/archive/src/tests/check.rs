@@ -77,7 +77,7 @@ fn each_missing_file_is_named() {
 }
 
 #[test]
-fn segments_of_a_rewritten_log_are_refused_although_their_checksums_match() {
+fn rewritten_segments_are_refused_despite_checksums() {
     let site = archived();
     let mut rewritten = MemoryLog::default();
     (0..site.log.size()).for_each(|_| rewritten.push(site.world.now, AuditEvent::Stopped));
@@ -106,7 +106,7 @@ fn checkpoint_needs_witness_in_own_cluster() {
 }
 
 #[test]
-fn the_oldest_segments_may_be_absent_only_as_far_as_the_log_records_it() {
+fn oldest_segments_may_be_absent_only_as_logged() {
     let mut site = archived();
     site.store.remove_before(10).unwrap();
     assert_named(&site, &site.file(0, "segment"), "entries 0 to 9");

@@ -53,7 +53,7 @@ fn card_certificates_are_unreadable_without_keys() {
 }
 
 #[test]
-fn a_changed_byte_gives_an_error_that_names_the_file_or_the_right_answer() {
+fn changed_byte_gives_named_error_or_right_answer() {
     let site = Site::new();
     site.store.close(&site.log, site.login, site.log.size(), &Retention::default()).unwrap();
     let expected = (site.log.entry(site.login).unwrap(), site.log.kept(site.login).unwrap());

@@ -105,7 +105,7 @@ fn query_needs_auditor_signature_with_grant_key() {
 }
 
 #[test]
-fn a_query_is_answered_once_also_after_a_restart_or_with_the_clock_set_back() {
+fn query_is_not_replayed_after_restart_or_clock_reset() {
     let world = World::founded();
     let (grant, now, mut guard) = (security_officer(&world), world.now, guard());
     let call = signed(&grant, now, AuditCall::Facts);

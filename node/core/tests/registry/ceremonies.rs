@@ -234,7 +234,7 @@ fn minority_confirmation_is_excluded_even_if_first() {
 }
 
 #[test]
-fn packages_that_are_no_keys_of_this_cluster_are_not_taken_even_from_all() {
+fn foreign_key_packages_are_refused_even_if_unanimous() {
     let (few, weak) = (dealt_to(&[1, 2, 3, 4], 3), dealt_to(&[1, 2, 3, 4, 5], 2));
     for (case, package) in [("no package", Blob(vec![1, 2, 3])), ("of too few", few), ("of a lower threshold", weak)] {
         let mut stage = Stage::at_confirm();

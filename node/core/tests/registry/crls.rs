@@ -64,7 +64,7 @@ fn crl_activates_only_after_all_pieces_in_order() {
 }
 
 #[test]
-fn a_list_that_is_not_what_was_announced_or_not_a_good_list_is_refused() {
+fn unannounced_or_invalid_crl_is_refused() {
     let mut world = World::equipped();
     let now = world.now;
     let stranger = Ca::new(AnchorKind::JpkiUserAuthentication, "Trial JPKI CA");
@@ -159,7 +159,7 @@ fn announcements_are_bounded() {
 }
 
 #[test]
-fn a_revoked_certificate_suspends_its_credential_until_another_is_installed() {
+fn revoked_certificate_suspends_until_replaced() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let credential = physician.credential;
     let session = world.must_open(credential, &physician.card);

@@ -20,7 +20,7 @@ fn dealing(world: &mut World, id: OrderId, holder: u8) -> Command {
 }
 
 #[test]
-fn a_dealing_for_an_old_roster_is_refused_once_all_sites_know_that_rule() {
+fn dealing_for_old_roster_is_refused_after_upgrade() {
     let mut world = World::legacy_at(3);
     world.must_order(OrderCommand::SetMinorityThreshold { allowed: true });
     let (written, current) = (ObjectVersion(1), ObjectVersion(2));

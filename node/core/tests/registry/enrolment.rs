@@ -51,7 +51,7 @@ fn enrolment_starts_ceremony_of_all_nodes() {
 }
 
 #[test]
-fn an_order_with_the_id_of_a_forgotten_one_does_not_take_over_its_ceremony() {
+fn reused_order_id_does_not_take_over_a_ceremony() {
     let mut world = World::founded();
     let first = world.order(enrol(vec![enrolment(1, "a")]));
     let id = first.body.id;

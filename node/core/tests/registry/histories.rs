@@ -140,7 +140,7 @@ fn rename(world: &mut World, credential: CredentialId, latin: &str, number: &str
 }
 
 #[test]
-fn a_retirement_is_owed_until_a_crl_revokes_every_certificate_of_the_key() {
+fn retirement_is_owed_until_all_certificates_are_revoked() {
     let (mut world, credential) = with_rsa_key();
     let mut watch = Watch::of(&world, credential);
     renew(&mut world, credential, 0x47);

@@ -77,7 +77,7 @@ fn must_finish(world: &mut World, ceremony: CeremonyId, import: &KeyImport) {
 }
 
 #[test]
-fn an_import_is_a_credential_without_a_key_until_every_node_has_confirmed() {
+fn import_has_no_key_until_all_nodes_confirm() {
     let mut world = World::equipped();
     let import = import(1);
     let ceremony = must_import(&mut world, &import);

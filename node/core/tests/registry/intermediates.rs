@@ -160,7 +160,7 @@ fn an_older_crl_undoes_no_revocation_when_an_intermediate_ca_returns() {
 }
 
 #[test]
-fn a_ca_that_is_put_on_hold_after_a_recovery_returns_with_its_last_crl() {
+fn ca_held_after_recovery_returns_with_its_last_crl() {
     let (mut world, _) = World::ready();
     let ca = world.card_ca.under(571, "Trial JPKI Sub CA", |_| {});
     let [older, last] = [5, 6].map(|number| ca.crl(number, world.now, &[]));
@@ -177,7 +177,7 @@ fn a_ca_that_is_put_on_hold_after_a_recovery_returns_with_its_last_crl() {
 }
 
 #[test]
-fn an_intermediate_ca_stays_revoked_if_its_own_crl_comes_in_the_same_set() {
+fn revoked_intermediate_ca_stays_revoked_within_one_set() {
     for is_root_first in [true, false] {
         let (mut world, _) = World::ready();
         let ca = world.signing_ca.under(581, "Trial HPKI Sub CA", |_| {});
@@ -214,7 +214,7 @@ fn one_set_renews_stale_crls_of_whole_chain() {
 }
 
 #[test]
-fn a_log_of_version_4_checks_the_intermediate_cas_of_a_set_with_its_order() {
+fn version_4_checks_intermediate_cas_with_the_order() {
     let (mut world, _) = World::ready_from(World::generated_in(World::legacy_at(4)));
     let ca = world.signing_ca.under(611, "Trial HPKI Sub CA", |_| {});
     let (of_root, of_ca) = (world.signing_ca.crl(2, world.now, &[611]), ca.crl(1, world.now, &[]));
@@ -245,7 +245,7 @@ fn certificate_installs_only_while_intermediate_ca_is_valid() {
 }
 
 #[test]
-fn from_version_5_an_installation_or_a_crl_keeps_the_certificate_of_its_ca() {
+fn version_5_keeps_certificates_of_intermediate_cas() {
     let (mut world, [holder, _]) = World::generated_in(World::legacy_at(4));
     let [first, second] = [541, 542].map(|serial| world.signing_ca.under(serial, &format!("CA {serial}"), |_| {}));
     let [certificate, of_second] = [&first, &second].map(|ca| {

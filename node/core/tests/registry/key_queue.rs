@@ -170,7 +170,7 @@ fn queue_survives_unrelated_roster_changes() {
 }
 
 #[test]
-fn after_a_change_of_nodes_the_keys_wait_for_one_approval_however_late() {
+fn queued_keys_await_one_approval_after_node_change() {
     let mut world = with_both_kinds();
     world.generate_queued(0);
     world.begin_generation();

@@ -88,7 +88,7 @@ fn suspending_lost_card_ends_only_its_sessions() {
 }
 
 #[test]
-fn a_holder_whose_only_card_is_suspended_signs_nothing_until_it_is_found() {
+fn holder_with_only_card_suspended_cannot_sign() {
     let (mut world, [holder, _]) = World::ready();
     world.must_order(suspend(holder.credential, &holder.card));
     assert_eq!(world.credential(holder.credential).state, CredentialState::Certified);

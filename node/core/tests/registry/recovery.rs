@@ -155,7 +155,7 @@ fn later_restrictions_hold_though_one_site_hides_them() {
 }
 
 #[test]
-fn orders_that_never_held_or_were_undone_before_the_point_do_not_come_back() {
+fn refused_or_undone_orders_do_not_return() {
     let (mut world, [Holder { credential, .. }, _]) = World::ready();
     let expired = world.order(OrderCommand::Suspend { credential });
     let [destruction, no_stop] =

@@ -273,7 +273,7 @@ fn a_stop_holds_whether_it_came_before_during_or_after_the_jump() {
 }
 
 #[test]
-fn a_second_recovery_from_the_future_point_keeps_the_stops_of_the_true_time() {
+fn second_recovery_from_future_point_keeps_true_stops() {
     for second_at in [TODAY.plus(10 * DAY), FUTURE.plus(DAY)] {
         let (mut jump, ..) = jumped(false);
         let first = jump.body();
@@ -302,7 +302,7 @@ fn a_second_recovery_from_the_future_point_keeps_the_stops_of_the_true_time() {
 }
 
 #[test]
-fn no_order_that_the_future_log_has_applied_or_forgotten_can_be_replayed() {
+fn orders_of_a_future_log_cannot_be_replayed() {
     let (world, [holder, _]) = World::ready();
     let (mut jump, credential) = (Jump::of(world), holder.credential);
     let undone = jump.order(OrderCommand::Suspend { credential });

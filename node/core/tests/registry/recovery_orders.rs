@@ -348,7 +348,7 @@ fn a_doubtful_revocation_keeps_a_lost_credential_from_coming_back() {
 }
 
 #[test]
-fn one_sites_false_copy_neither_redates_an_order_nor_has_it_called_ignored() {
+fn false_copy_neither_redates_nor_hides_an_order() {
     let (world, credential) = with_rsa_key();
     let mut disaster = Disaster::after(world);
     let mut order = disaster.order(OrderCommand::Suspend { credential });
@@ -487,7 +487,7 @@ fn second_recovery_keeps_decisions_of_first() {
 }
 
 #[test]
-fn a_retention_rule_with_the_consents_of_retired_stores_needs_t_journals() {
+fn retention_rule_with_retired_consents_needs_t_journals() {
     let mut disaster = Disaster::after(World::strict(KeyRules::default()));
     disaster.order(NO_CARDS);
     let (second, _) = second_plan(&disaster, disaster.body(|_| {}));
@@ -512,7 +512,7 @@ fn an_offer_that_knows_nothing_of_an_earlier_recovery_is_named_so() {
 }
 
 #[test]
-fn a_point_before_a_recovery_needs_the_whole_journal_of_the_recovered_store() {
+fn point_before_a_recovery_needs_the_whole_later_journal() {
     use JournalEntry::{Begin, Covers};
     let [_, disaster] = legacy_and_strict();
     let start = plan(&disaster, &[]).unwrap().index();
@@ -569,7 +569,7 @@ fn version_4_plan_does_not_record_doubtful_order() {
 }
 
 #[test]
-fn a_plan_of_version_4_takes_a_retention_rule_from_fewer_than_t_journals() {
+fn version_4_plan_takes_retention_rule_from_fewer_journals() {
     let mut disaster = Disaster::after(with_legacy_key().0);
     disaster.order(NO_CARDS);
     let mut body = second_plan(&disaster, of_version_4(&disaster)).0.body;

@@ -167,7 +167,7 @@ fn shares_are_due_at_the_age_that_the_policy_names() {
 }
 
 #[test]
-fn a_policy_that_names_no_age_refreshes_after_90_days_from_log_version_6_on() {
+fn default_refresh_age_is_90_days_from_version_6() {
     let (mut world, [first, _]) = two_keys_at_started_nodes();
     world.use_version(6);
     world.now = world.credential(first).epoch_made.at.plus(90 * 24 * HOUR - 1);
@@ -181,7 +181,7 @@ fn a_policy_that_names_no_age_refreshes_after_90_days_from_log_version_6_on() {
 }
 
 #[test]
-fn a_refresh_that_has_ended_cannot_be_replayed_when_the_key_is_due_again() {
+fn ended_refresh_cannot_be_replayed() {
     let (mut world, [first, _]) = two_keys_at_started_nodes();
     world.must_order(policy(|policy| policy.refresh_after_millis = HOUR));
     world.now = world.credential(first).epoch_made.at.plus(HOUR);
@@ -225,7 +225,7 @@ fn removed_node_identifier_is_reusable_only_after_refresh() {
 }
 
 #[test]
-fn what_a_leaving_node_has_confirmed_in_a_ceremony_is_not_counted_as_held() {
+fn confirmation_of_a_leaving_node_does_not_count() {
     let (mut world, ids) = two_keys_at_started_nodes();
     leaves(&mut world, 4);
     let opened = start(&world, 1, &ids);

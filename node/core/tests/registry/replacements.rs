@@ -94,7 +94,7 @@ fn replacement_needs_t_consents_to_that_very_order() {
 }
 
 #[test]
-fn replacement_waits_in_the_inbox_where_a_site_objects_until_it_consents() {
+fn replacement_waits_in_inbox_for_objection_or_consent() {
     for (mut world, threshold) in clusters() {
         let order = world.order(replacement(3, 1));
         world.must(post(&world, &order, "op-1"));

@@ -321,7 +321,7 @@ fn key_generation_restarts_with_current_members() {
 }
 
 #[test]
-fn a_refresh_ends_when_too_few_of_the_holders_are_left() {
+fn refresh_ends_with_too_few_share_nodes() {
     let (mut world, [physician, _]) = World::generated_ed25519(growing());
     world.must_order(OrderCommand::Refresh { credentials: vec![physician.credential] });
     comes(&mut world, 6);

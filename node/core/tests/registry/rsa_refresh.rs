@@ -285,7 +285,7 @@ fn kek_rotation_is_due_after_departure_or_full_refresh() {
 }
 
 #[test]
-fn whoever_approves_a_change_of_sites_reads_what_it_means_for_each_suite() {
+fn roster_change_describes_its_effect_on_each_suite() {
     let mut world = World::founded_with(|body| body.minority_threshold = true);
     let mut cluster = world.store.cluster().unwrap();
     let mut says = |cluster: &ClusterRecord, nodes| {

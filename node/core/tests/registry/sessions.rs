@@ -165,7 +165,7 @@ fn a_revoked_card_or_a_stale_list_opens_nothing() {
 }
 
 #[test]
-fn a_statement_opens_one_session_even_when_that_was_closed_or_cleared_away() {
+fn statement_opens_one_session_even_after_its_end() {
     let (mut world, [physician, _]) = World::ready();
     let mut statement = world.statement(physician.credential);
     statement.not_after = world.now.plus(60_000);

@@ -119,7 +119,7 @@ fn no_node_lowers_a_strict_logs_version() {
 }
 
 #[test]
-fn a_strict_chain_verifies_only_with_its_consents_which_one_file_carries() {
+fn strict_chain_verifies_only_with_its_consents() {
     for (mut world, threshold) in strict_clusters() {
         let order = world.order(replacement(3, 1));
         consent_all(&mut world, &order, 1..=threshold);

@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_begun_at_the_beginning_of_a_period_unless_nothing_is_signed() {
+    fn work_waits_at_start_of_period_unless_signing_is_idle() {
         let pace = Pace::new(millis(50));
         let beginning = UnixMillis(10 * PERIOD_MILLIS);
         assert_eq!(pace.held(beginning), Duration::ZERO, "nothing was ever signed");

@@ -403,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn a_generation_waits_for_a_day_at_most_or_for_two_in_a_strict_cluster() -> anyhow::Result<()> {
+    fn generation_waits_one_day_or_two_if_strict() -> anyhow::Result<()> {
         let directory = tempfile::tempdir()?;
         let (kek, path) = (Arc::new(FileKek::init(directory.path())?), directory.path().join("local.redb"));
         let store = LocalStore::open(&path, Default::default(), kek, warifu_testkit::node(1), ClusterId::new([1; 32]))?;

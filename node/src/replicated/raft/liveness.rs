@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn after_a_pause_a_leader_is_believed_for_what_it_commits_or_once_it_stays() {
+    fn leader_after_a_pause_must_commit_or_stay() {
         let start = Instant::now();
         for (committed, believed_after) in [(8, 1), (7, 7)] {
             let liveness = LeaderLiveness::new(SILENCE_MAX, PROBE);

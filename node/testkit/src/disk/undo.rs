@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_failed_fsync_lost_stays_lost_under_a_later_one_that_succeeded() {
+    fn data_lost_by_failed_fsync_stays_lost() {
         // "abc" became "Abc", which an fsync lost, then "AbC" under an fsync that succeeded.
         let (_directory, file) = must_have(b"AbC");
         let records = [written(0, b"a", b"A", 3), Record::Lost, written(2, b"c", b"C", 3), Record::Synced];

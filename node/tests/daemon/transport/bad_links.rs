@@ -53,7 +53,7 @@ async fn a_large_request_to_a_silent_peer_fails_at_its_deadline() {
 }
 
 #[tokio::test]
-async fn a_node_is_found_behind_a_nat_that_keeps_sending_the_first_port_elsewhere() {
+async fn node_is_found_behind_nat_that_misroutes_first_port() {
     let world = World::start();
     let (nat, server) = (UdpSocket::bind("127.0.0.1:0").await.unwrap(), world.server.local_addr());
     world.set_address(1, nat.local_addr().unwrap().to_string());

@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn shares_of_any_seed_sign_under_its_public_key_whatever_the_sites_are_called() {
+    fn dealt_shares_sign_for_any_seed_or_site_ids() {
         let mut rng = ChaCha20Rng::seed_from_u64(1);
         for (numbers, threshold) in [(&[1, 2, 3][..], 2), (&[1, 2, 3, 4, 5], 3), (&[2, 7, 15], 2)] {
             let mut bytes = [0; 32];
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn a_trial_signature_under_another_public_key_stops_everything() {
+    fn trial_signature_under_another_key_aborts() {
         let mut rng = ChaCha20Rng::seed_from_u64(2);
         let (one, other) =
             (ImportSeed::parse(&[&[7; 31][..], &[8]].concat()), ImportSeed::parse(&[&[8; 31][..], &[7]].concat()));
@@ -272,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_that_make_no_threshold_scheme_are_refused() {
+    fn invalid_threshold_parameters_are_refused() {
         let mut rng = ChaCha20Rng::seed_from_u64(3);
         let seed = ImportSeed::parse(&[&[7; 31][..], &[8]].concat()).expect("a seed");
         for (numbers, threshold) in [(&[1, 2, 3][..], 1), (&[1, 2, 3], 4), (&[1], 2), (&[], 2), (&[1, 1, 2], 2)] {

@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn commitments_are_those_of_frost_core_with_witnesses() {
+    fn commitments_match_frost_core() {
         let mut rng = ChaCha20Rng::seed_from_u64(3);
         let hedge = NonceHedge::new(&mut rng);
         for _ in 0..8 {
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn no_witness_makes_a_commitment_of_a_point_outside_of_the_group() {
+    fn commitment_outside_the_group_has_no_witness() {
         let witness = ED25519_BASEPOINT_POINT * Scalar::from(7_u64);
         let good = witness.mul_by_cofactor();
         let with = |point: EdwardsPoint, witness: EdwardsPoint| {
@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_cut_or_has_another_header_is_no_commitment() {
+    fn truncated_or_foreign_commitment_is_refused() {
         let mut rng = ChaCha20Rng::seed_from_u64(4);
         let bytes = NonceHedge::new(&mut rng).draw(&mut rng).encoded_commitments();
         for length in 0..bytes.len() {

@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_seed_or_a_weak_one_is_refused_and_said_why() {
+    fn invalid_or_weak_seed_is_refused_with_its_cause() {
         type Is = fn(&SeedError) -> bool;
         let (length, weak, pkcs8_wrong): (Is, Is, Is) = (
             |error| matches!(error, SeedError::Length { .. }),

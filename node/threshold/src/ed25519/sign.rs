@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn shares_and_signatures_are_those_of_frost_core() {
+    fn signing_matches_frost_core() {
         for seed in 0..8 {
             let (keys, public, mut rng) = dealt(seed);
             let group_key = public.verifying_key().serialize().expect("serializes").try_into().expect("32 bytes");
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[test]
-    fn nonces_sign_only_among_signers_that_were_told_of_them() {
+    fn nonces_sign_only_with_their_commitments() {
         let (keys, _, mut rng) = dealt(9);
         let (hedge, group_key) = (NonceHedge::new(&mut rng), [0; POINT_BYTES]);
         let mut draw = || hedge.draw(&mut rng);

@@ -134,7 +134,7 @@ mod tests {
     use crate::rsa::{Members, SecretKey};
 
     #[test]
-    fn a_share_above_t_dealt_shares_is_refused_whatever_its_mark() {
+    fn oversized_share_is_refused_despite_its_mark() {
         let (size, mut rng) = (KeySize::Rsa2048, ChaCha20Rng::seed_from_u64(1));
         let members = Members::new(3, SiteSet::new(&[1, 2, 3, 4]).expect("sites")).expect("members");
         let dealt = SecretKey::generate(size, &mut rng).deal(members, &mut rng).order.check(1).expect("a key");

@@ -23,7 +23,7 @@ fn sets_are_in_the_order_of_their_lists() {
 }
 
 #[test]
-fn each_share_is_used_by_the_first_signer_that_has_it() {
+fn share_is_used_by_its_first_signer() {
     let members = members(3, 5);
     let signers = set(&[2, 4, 5]);
     let used: Vec<_> = signers.iter().flat_map(|site| members.share_sets_used_by(site, signers)).collect();
@@ -60,7 +60,7 @@ fn a_dealer_that_lies_to_all_sites_is_refused() {
 }
 
 #[test]
-fn a_dealer_that_lies_to_one_site_is_found_out_by_it() {
+fn lying_dealer_is_detected_by_its_victim() {
     let members = members(2, 3);
     let dealt = key(0).deal(members, &mut random(1));
     let state = dealt.order.check(1).unwrap();

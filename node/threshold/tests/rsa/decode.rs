@@ -30,7 +30,7 @@ fn decoders(cluster: &Cluster) -> Vec<Decoder<'_>> {
 }
 
 #[test]
-fn decoders_read_what_was_written_and_nothing_shorter_or_longer() {
+fn decoders_accept_only_the_exact_length() {
     let cluster = Cluster::import(key(0), members(2, 3), 1);
     for (place, (right, decode)) in decoders(&cluster).into_iter().enumerate() {
         assert_eq!(decode(&right).as_ref(), Some(&right), "decoder {place}");
@@ -42,7 +42,7 @@ fn decoders_read_what_was_written_and_nothing_shorter_or_longer() {
 }
 
 #[test]
-fn decoders_give_each_value_one_form_whatever_they_get() {
+fn decoders_accept_one_encoding_per_value() {
     let cluster = Cluster::import(key(0), members(2, 3), 1);
     let mut rng = random(6);
     for (place, (right, decode)) in decoders(&cluster).into_iter().enumerate() {
@@ -80,7 +80,7 @@ fn garbage_is_no_secret_key() {
 }
 
 #[test]
-fn a_modulus_that_is_not_held_is_refused_by_its_length() {
+fn unsupported_modulus_is_refused_by_length() {
     let right = key(0).public_key().modulus();
     assert_eq!(PublicKey::from_modulus(&[&[0], &right[..]].concat()).unwrap().id(), key(0).public_key().id());
     assert_eq!(PublicKey::from_modulus(&right[1..]).err(), Some(PublicKeyError::Length(bits(&right[1..]))));

@@ -131,7 +131,7 @@ fn assert_signs(cluster: &Cluster) {
 }
 
 #[test]
-fn every_round_has_the_bytes_of_the_separate_implementation() {
+fn rounds_match_the_reference_implementation() {
     for vector in vectors() {
         let run = Run::of_vector(&vector);
         let rounds = vector["rounds"].as_array().unwrap().iter();
@@ -168,7 +168,7 @@ fn assert_signs_after_repair_and_refresh(mut cluster: Cluster) {
 }
 
 #[test]
-fn only_the_rosters_and_sizes_that_the_refusal_names_are_served() {
+fn supported_rosters_match_the_refusal() {
     assert_eq!(Parameters::new(members(2, 3), KeySize::Rsa4096), Err(Unsupported::Size { bits: 4096 }));
     let mut most_sets = 0;
     for (threshold, sites) in (2..15).flat_map(|threshold| (3..=15).map(move |sites| (threshold, sites))) {
@@ -186,7 +186,7 @@ fn only_the_rosters_and_sizes_that_the_refusal_names_are_served() {
 
 #[test]
 #[ignore = "needs a release run"]
-fn a_generated_key_of_3072_bits_signs_also_after_a_repair_and_a_refresh() {
+fn generated_3072_bit_key_survives_repair_then_refresh() {
     // With this label, the first batch has a pair of primes.
     let run = Run::new(Parameters::new(members(2, 3), KeySize::Rsa3072).unwrap(), "9");
     assert_eq!((run.batches, run.made[&1].0.key().bits()), (1, 3072));
@@ -203,7 +203,7 @@ fn openssl(arguments: &[&str], input: &[u8]) -> String {
 
 #[test]
 #[ignore = "needs openssl"]
-fn openssl_accepts_the_primes_of_all_seeds_and_the_sum_of_all_shares_as_a_key() {
+fn openssl_accepts_the_reassembled_key() {
     let vector = &vectors()[0];
     let run = Run::of_vector(vector);
     let (order, cluster) = (&run.made[&1].0, run.stored());

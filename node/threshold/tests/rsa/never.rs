@@ -24,7 +24,7 @@ macro_rules! assert_has_none_of {
 }
 
 #[test]
-fn secrets_are_wiped_and_cannot_be_printed_or_copied() {
+fn secrets_are_wiped_unprintable_uncopyable() {
     fn is_wiped<T: ZeroizeOnDrop>() {}
     is_wiped::<SecretKey>();
     is_wiped::<Packet>();
@@ -38,7 +38,7 @@ fn secrets_are_wiped_and_cannot_be_printed_or_copied() {
 }
 
 #[test]
-fn a_site_raises_nothing_but_the_padded_hash_of_a_message() {
+fn site_raises_only_the_padded_hash() {
     let cluster = Cluster::import(key(0), members(2, 3), 1);
     let signers = set(&[1, 2]);
     let signature = cluster.sign(signers, b"m").unwrap();
@@ -109,7 +109,7 @@ fn nothing_that_does_not_verify_is_released() {
 }
 
 #[test]
-fn a_share_goes_to_its_holders_alone_and_only_when_they_lack_it() {
+fn share_goes_only_to_a_lacking_node_of_its_set() {
     let cluster = Cluster::import(key(0), members(3, 4), 1);
     let (own, share) = (&cluster.shares[&1], set(&[1, 2]));
     let asked = |lacking: &[u8], asking, share| own.for_repair(&cluster.state, set(lacking), asking, share).err();
@@ -165,7 +165,7 @@ impl RngCore for Stuck {
 impl CryptoRng for Stuck {}
 
 #[test]
-fn no_two_challenges_are_answered_with_one_secret_number() {
+fn proof_nonce_answers_one_challenge() {
     let cluster = Cluster::import(key(0), members(2, 3), 1);
     let commitment = |message: &[u8], signers: &[u8]| {
         let proof = cluster.shares[&2].proof(&cluster.state, set(signers), message, &mut Stuck).unwrap().encode();
@@ -183,7 +183,7 @@ fn no_two_challenges_are_answered_with_one_secret_number() {
 }
 
 #[test]
-fn no_site_alone_opens_a_key_and_no_lost_site_ends_it() {
+fn one_site_neither_opens_nor_loses_a_key() {
     for (threshold, count) in [(0, 3), (1, 3), (3, 3), (4, 3), (2, 2)] {
         let sites = set(&(1..=count).collect::<Vec<_>>());
         assert_eq!(
@@ -194,7 +194,7 @@ fn no_site_alone_opens_a_key_and_no_lost_site_ends_it() {
 }
 
 #[test]
-fn a_site_is_ready_only_when_the_disk_gave_all_its_shares_back() {
+fn site_is_ready_only_after_full_read_back() {
     let cluster = Cluster::import(key(0), members(2, 3), 4);
     let stored = cluster.shares[&2].encode();
     let (_, ready) = Shares::read_back(&stored, &cluster.state).unwrap();

@@ -86,7 +86,7 @@ const REMAINDER: usize = 148;
 const IMAGE: usize = 256;
 
 #[test]
-fn sites_leave_join_and_are_replaced_and_any_three_still_sign() {
+fn any_three_sites_sign_after_roster_changes() {
     let mut cluster = Cluster::import(key(0), members(3, 5), 1);
     let signature = cluster.sign(set(&[1, 2, 3]), b"m").unwrap();
     let changes: [(&[u8], &[u8]); 4] = [
@@ -118,7 +118,7 @@ fn shares_do_not_grow_over_many_epochs() {
 }
 
 #[test]
-fn one_attempt_serves_keys_of_different_epochs_and_members() {
+fn attempt_serves_keys_of_mixed_epochs_or_members() {
     let old = [Cluster::import(key(0), members(2, 3), 1), Cluster::import(key(1), members(2, 4), 5)];
     let attempt = attempt(6, 2, &[1, 3, 5], &[1, 3]);
     let dealt = Dealt::new(attempt, &[&old[0], &old[1]]);
@@ -148,7 +148,7 @@ fn seeds_of(dealing: &Dealing, site: u8) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn a_seed_goes_to_the_holders_of_its_share_and_to_nobody_else() {
+fn seed_goes_only_to_the_nodes_of_its_set() {
     let old = Cluster::import(key(0), members(3, 5), 1);
     let attempt = attempt(2, 3, &[2, 3, 4, 5, 6], &[2, 3, 4]);
     let dealing = dealing(attempt, 2, &[&old]).unwrap();
@@ -166,7 +166,7 @@ fn a_seed_goes_to_the_holders_of_its_share_and_to_nobody_else() {
 }
 
 #[test]
-fn a_random_source_that_repeats_itself_does_not_repeat_seeds() {
+fn repeating_random_source_repeats_no_seed() {
     let old = [0, 1].map(|place| Cluster::import(key(place), members(2, 3), 1));
     let seed = |attempt, key| seeds_of(&dealing(attempt, 1, &[key]).unwrap(), 1).remove(0);
     let first = seed(attempt(2, 2, &[1, 2, 3], &[1, 2]), &old[0]);
@@ -177,7 +177,7 @@ fn a_random_source_that_repeats_itself_does_not_repeat_seeds() {
 }
 
 #[test]
-fn wrong_seeds_name_their_dealer_and_are_not_kept() {
+fn wrong_seeds_are_refused_naming_their_dealer() {
     let old = Cluster::import(key(0), members(2, 3), 1);
     let (earlier, attempt) = (attempt(2, 2, &[1, 2, 3], &[1, 2]), attempt(3, 2, &[1, 2, 3], &[1, 2]));
     let [own, other, earlier] =
@@ -206,7 +206,7 @@ fn wrong_seeds_name_their_dealer_and_are_not_kept() {
 }
 
 #[test]
-fn a_dealer_gives_no_pieces_before_it_has_right_seeds_from_all() {
+fn dealer_gives_pieces_only_after_all_seeds() {
     let old = Cluster::import(key(0), members(2, 3), 1);
     let attempt = attempt(2, 2, &[1, 2, 3], &[1, 2]);
     let own = || dealing(attempt, 1, &[&old]).unwrap();
@@ -217,7 +217,7 @@ fn a_dealer_gives_no_pieces_before_it_has_right_seeds_from_all() {
 }
 
 #[test]
-fn nothing_is_dealt_for_an_attempt_that_does_not_fit_the_key() {
+fn unfit_attempt_deals_nothing() {
     let old = Cluster::import(key(0), members(2, 3), 4);
     let id = old.state.key().id();
     let right = attempt(5, 2, &[1, 2, 3], &[1, 2]);
@@ -241,7 +241,7 @@ fn nothing_is_dealt_for_an_attempt_that_does_not_fit_the_key() {
 }
 
 #[test]
-fn a_shifted_remainder_or_a_wrong_image_fails_at_every_member() {
+fn wrong_remainder_or_image_fails_everywhere() {
     let old = Cluster::import(key(0), members(3, 5), 1);
     let wrong = RefreshError::WrongKey(old.state.key().id());
     let mut dealt = Dealt::new(attempt(2, 3, &[1, 2, 3, 4, 5], &[1, 3, 5]), &[&old]);
@@ -264,7 +264,7 @@ fn a_shifted_remainder_or_a_wrong_image_fails_at_every_member() {
 
 /// The product is right, so only the nodes with the two shares can notice. That is why all members confirm.
 #[test]
-fn swapped_images_name_their_dealer_at_the_holders_of_those_shares() {
+fn swapped_images_name_their_dealer() {
     let old = Cluster::import(key(0), members(3, 5), 1);
     let mut dealt = Dealt::new(attempt(2, 3, &[1, 2, 3, 4, 5], &[1, 2, 3]), &[&old]);
     // Site 2 logs the images of {2, 3, 4}, {2, 3, 5} and {2, 4, 5}.
@@ -275,7 +275,7 @@ fn swapped_images_name_their_dealer_at_the_holders_of_those_shares() {
 }
 
 #[test]
-fn a_disk_that_gives_back_other_bytes_names_no_dealer() {
+fn faulty_disk_names_no_dealer() {
     let old = Cluster::import(key(0), members(2, 3), 1);
     let dealt = Dealt::new(attempt(2, 2, &[1, 2, 3], &[1, 2]), &[&old]);
     let (candidate, seeds) = (dealt.candidate(&old, 0).unwrap(), &dealt.seeds[&3]);
@@ -289,7 +289,7 @@ fn a_disk_that_gives_back_other_bytes_names_no_dealer() {
 }
 
 #[test]
-fn a_candidate_needs_one_piece_of_each_dealer_for_this_key_and_attempt() {
+fn candidate_needs_one_matching_piece_per_dealer() {
     let old = [0, 1].map(|place| Cluster::import(key(place), members(2, 3), 1));
     let [dealt, later] = [2, 3].map(|epoch| Dealt::new(attempt(epoch, 2, &[1, 2, 3], &[1, 2]), &[&old[0], &old[1]]));
     let (own, of_other_key, of_later) =
@@ -305,7 +305,7 @@ fn a_candidate_needs_one_piece_of_each_dealer_for_this_key_and_attempt() {
 }
 
 #[test]
-fn pieces_and_hashes_have_one_encoding() {
+fn logged_values_have_one_encoding() {
     let old = Cluster::import(key(0), members(2, 3), 1);
     let attempt = attempt(2, 2, &[1, 2, 3], &[1, 2]);
     let piece = Dealt::new(attempt, &[&old]).piece(2).clone();
@@ -320,7 +320,7 @@ fn pieces_and_hashes_have_one_encoding() {
 }
 
 #[test]
-fn an_attempt_takes_fewer_keys_the_longer_they_are_and_the_more_shares_they_have() {
+fn attempt_takes_fewer_keys_of_greater_weight() {
     assert_eq!(KeySize::ALL.map(|size| weight(size, members(3, 5))), [6, 21, 48]);
     assert_eq!([members(2, 3), members(4, 7)].map(|members| weight(KeySize::Rsa2048, members)), [2, 20]);
     assert_eq!(WEIGHT_MAX / weight(KeySize::Rsa2048, members(3, 5)), 64);

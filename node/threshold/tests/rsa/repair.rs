@@ -5,7 +5,7 @@ use warifu_threshold::rsa::{RepairError, RepairShare, Shares, SharesError, SignE
 use crate::cluster::{Cluster, key, members, set};
 
 #[test]
-fn a_member_that_lost_its_shares_gets_all_of_them_from_others_and_signs() {
+fn member_signs_after_repair_of_all_its_shares() {
     let mut cluster = Cluster::import(key(0), members(3, 5), 1);
     let mut repaired = Shares::empty(&cluster.state, 4).unwrap();
     let lacking = repaired.check(&cluster.state).unwrap();
@@ -21,7 +21,7 @@ fn a_member_that_lost_its_shares_gets_all_of_them_from_others_and_signs() {
 }
 
 #[test]
-fn a_wrong_share_is_not_taken_and_another_holder_is_asked() {
+fn wrong_share_is_replaced_from_another_helper() {
     let cluster = Cluster::import(key(0), members(2, 4), 1);
     let mut repaired = Shares::empty(&cluster.state, 1).unwrap();
     let (wanted, other) = (set(&[1, 2, 3]), set(&[1, 2, 4]));

@@ -49,7 +49,7 @@ fn refusal(p: &BoxedUint, q: &BoxedUint) -> Option<SecretKeyError> {
 }
 
 #[test]
-fn a_key_that_another_library_made_is_read_dealt_and_signs() {
+fn key_of_another_library_signs_after_dealing() {
     let theirs = KeyPair::generate(LibraryKeySize::Rsa2048).unwrap();
     let key = SecretKey::from_der(theirs.as_der().unwrap().as_ref()).unwrap();
     let cluster = Cluster::import(&key, members(2, 3), 1);
@@ -111,7 +111,7 @@ fn a_prime_of_the_infineon_library_is_refused() {
 }
 
 #[test]
-fn a_prime_that_another_key_has_too_is_found_among_many() {
+fn shared_prime_is_found_among_many_keys() {
     let [p, q] = primes();
     let key = SecretKey::from_primes(&p.to_be_bytes(), &q.to_be_bytes()).unwrap();
     let own = key.public_key().modulus();
@@ -145,7 +145,7 @@ fn file(p: &BoxedUint, q: &BoxedUint, modulus: &[u8], exponent: &[u8], more: boo
 }
 
 #[test]
-fn a_file_is_read_for_its_primes_and_must_not_contradict_them() {
+fn key_file_must_agree_with_its_primes() {
     let [p, q] = primes();
     let product = p.concatenating_mul(&q).to_be_bytes();
     let read =

@@ -17,7 +17,7 @@ fn verifies(cluster: &Cluster, message: &[u8], signature: &[u8]) -> bool {
 }
 
 #[test]
-fn any_t_sites_sign_and_the_signature_is_always_the_same() {
+fn any_t_sites_give_the_same_signature() {
     for (threshold, count) in [(2, 3), (2, 4), (3, 4), (3, 5), (4, 6)] {
         let cluster = Cluster::import(key(0), members(threshold, count), 1);
         let message = format!("{threshold} of {count}");
@@ -48,7 +48,7 @@ fn keys_of_each_length_sign() {
 }
 
 #[test]
-fn a_signature_verifies_for_its_message_and_key_alone() {
+fn signature_fails_for_another_message_or_key() {
     let cluster = Cluster::import(key(0), members(2, 3), 1);
     let own = cluster.state.key();
     let right = cluster.sign(set(&[1, 2]), b"m").unwrap();
@@ -77,7 +77,7 @@ fn sum(left: &[u8], right: &[u8]) -> Option<Vec<u8>> {
 }
 
 #[test]
-fn a_site_signs_only_with_t_members_of_which_it_is_one() {
+fn site_signs_only_among_t_members() {
     let cluster = Cluster::import(key(0), members(3, 4), 1);
     for signers in [&[][..], &[1], &[1, 2], &[1, 2, 3, 4], &[1, 2, 5]] {
         assert!(matches!(cluster.shares[&1].part(&cluster.state, set(signers), b"m"), Err(SignError::Signers(_))));
@@ -91,7 +91,7 @@ fn a_site_signs_only_with_t_members_of_which_it_is_one() {
 }
 
 #[test]
-fn a_coordinator_takes_the_first_part_of_each_signer_and_waits_for_all() {
+fn gathering_awaits_first_part_of_each_signer() {
     let cluster = Cluster::import(key(0), members(2, 3), 1);
     let (signers, parts) = (set(&[1, 3]), cluster.parts(set(&[1, 3]), b"m"));
     let mut gathering = Gathering::new(&cluster.state, signers, b"m").unwrap();
@@ -147,7 +147,7 @@ fn a_signer_whose_part_is_wrong_is_named() {
 }
 
 #[test]
-fn a_signer_without_a_proof_is_named_and_one_that_refuses_is_not() {
+fn missing_proof_is_blamed_unlike_a_refusal() {
     let mut quarrel = Dispute::new();
     assert_eq!(quarrel.blame(&[]), Blame::Key);
     quarrel.proofs.remove(&4);
@@ -159,7 +159,7 @@ fn a_signer_without_a_proof_is_named_and_one_that_refuses_is_not() {
 }
 
 #[test]
-fn a_signer_that_uses_other_shares_and_proves_it_is_named() {
+fn proof_for_other_shares_is_blamed() {
     let mut quarrel = Dispute::new();
     // Another dealing of the same key: all is consistent but for the marks.
     let dealt = key(0).deal(members(3, 5), &mut random(77));
@@ -171,7 +171,7 @@ fn a_signer_that_uses_other_shares_and_proves_it_is_named() {
 }
 
 #[test]
-fn a_part_has_one_form_though_its_negative_would_do_as_well() {
+fn part_has_one_encoding_despite_its_negative() {
     let cluster = Cluster::import(key(0), members(2, 3), 1);
     let own = cluster.state.key();
     let part = cluster.shares[&1].part(&cluster.state, set(&[1, 2]), b"m").unwrap().encode();
@@ -185,7 +185,7 @@ fn a_part_has_one_form_though_its_negative_would_do_as_well() {
 }
 
 #[test]
-fn parts_and_proofs_are_read_back_as_they_were() {
+fn encodings_round_trip() {
     let quarrel = Dispute::new();
     let own = quarrel.cluster.state.key();
     for (site, part) in &quarrel.parts {

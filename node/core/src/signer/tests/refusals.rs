@@ -342,7 +342,7 @@ fn an_epoch_is_over_once_only_a_later_one_signs() {
 }
 
 #[test]
-fn the_signers_are_t_different_holders_with_this_node_among_them() {
+fn signers_are_t_distinct_share_nodes_including_this_one() {
     let refusal = || Refusal::SignerSet { threshold: 3 };
     for numbers in [&[] as &[u8], &[1], &[1, 3], &[1, 2, 3, 4], &[1, 1, 3], &[1, 4, 3], &[3, 1, 4], &[2, 3, 4]] {
         assert_refused(verdict(|fixture, item| item.signers = fixture.signers(numbers)), refusal());

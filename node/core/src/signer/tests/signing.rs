@@ -108,7 +108,7 @@ fn a_pair_of_another_name_is_refused() {
 }
 
 #[test]
-fn made_up_commitments_of_the_others_give_a_share_that_is_good_for_nothing() {
+fn invented_commitments_give_a_useless_share() {
     let mut fixture = Fixture::new();
     let honest = fixture.good_item();
     let mut lied = honest.clone();

@@ -27,7 +27,7 @@ fn append(vote: openraft::alias::VoteOf<TypeConfig>) -> RaftRequest {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_cannot_speak_in_another_ones_name_nor_run_away_with_the_term() {
+async fn member_cannot_impersonate_or_inflate_the_term() {
     let cluster = Cluster::start(keep_leader).await;
     cluster.must_propose(node(1), b"command").await;
     cluster.must_agree_on(1).await;

@@ -94,7 +94,7 @@ mod tests {
     use crate::registry::CeremonyStep;
 
     #[test]
-    fn what_is_missing_is_counted_then_given_in_batches_until_it_is_under_way() {
+    fn missing_shares_are_counted_then_batched() {
         let mut cluster = Cluster::new(1);
         cluster.run_until(1, CeremonyStep::Done);
         let mut backlog = Backlog::new(node(2));

@@ -78,7 +78,7 @@ fn participants_are_more_than_t_nodes_of_the_roster() {
 }
 
 #[test]
-fn a_refresh_with_a_removed_node_is_forged_unless_all_its_keys_have_ended() {
+fn refresh_with_removed_node_is_forged_unless_keys_ended() {
     let mut cluster = generated();
     cluster.open_refresh(REFRESH);
     for number in 1..=5 {

@@ -356,7 +356,7 @@ fn a_confirmation_of_something_else_does_not_count() {
 }
 
 #[test]
-fn a_share_is_taken_only_for_an_import_that_the_node_can_verify_as_ordered() {
+fn import_share_needs_a_verified_order() {
     let (mut cluster, packets) = ordered(1);
     let kept = key(table::CEREMONY_ORDER, &[IMPORT.as_ref(), &[0]]);
     cluster.site(1).store.0.remove(&kept);

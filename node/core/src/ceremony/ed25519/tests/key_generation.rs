@@ -115,7 +115,7 @@ fn bad_round_1_package_excludes_sender() {
 }
 
 #[test]
-fn packages_that_are_not_those_in_the_log_are_held_against_their_sender() {
+fn packages_contradicting_the_log_blame_their_sender() {
     let mut cluster = Cluster::new(4);
     // Node 2 logs another hash than that of what it sends to node 3.
     cluster.mischief = Box::new(|who, mut effects| {
@@ -254,7 +254,7 @@ fn what_is_under_way_does_not_print_its_secrets() {
 }
 
 #[test]
-fn what_is_under_way_goes_on_when_ceremonies_with_smaller_ids_are_opened() {
+fn running_ceremony_survives_new_ones_with_smaller_ids() {
     let mut cluster = Cluster::new(14);
     cluster.run_until(1, CeremonyStep::Round2);
     let mut other = cluster.record(1);

@@ -72,7 +72,7 @@ fn retired(cluster: &Cluster) -> Vec<NodeId> {
 }
 
 #[test]
-fn the_old_epoch_ends_though_the_participant_whose_turn_it_is_says_nothing() {
+fn old_epoch_ends_despite_a_silent_participant() {
     let mut cluster = refreshing(107);
     cluster.mischief = withheld_by(&[1], |effect| matches!(effect, CeremonyEffect::Propose(Command::EpochRetired(_))));
     run_until(&mut cluster, CeremonyStep::Done);

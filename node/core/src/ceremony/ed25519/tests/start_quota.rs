@@ -35,7 +35,7 @@ fn what_has_begun_goes_on_at_a_node_that_may_begin_nothing_more() {
 }
 
 #[test]
-fn a_helper_that_may_begin_nothing_holds_a_repair_up_for_half_of_its_time() {
+fn helper_without_quota_delays_repair_by_half_its_time() {
     let mut cluster = Cluster::new(33);
     cluster.run_until(1, CeremonyStep::Done);
     assert_eq!(cluster.sites[&node(1)].store.ceremony(CEREMONY).unwrap().unwrap().attempt, 1);

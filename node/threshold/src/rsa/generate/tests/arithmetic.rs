@@ -11,7 +11,7 @@ use crate::rsa::generate::small_primes::has_small_factor;
 use crate::rsa::number::{add_product, expand};
 
 #[test]
-fn products_carry_and_wrap_as_those_of_crypto_bigint() {
+fn products_match_crypto_bigint() {
     for (width, left, right) in [(512, 256, 256), (768, 768, 256), (768, 256, 768), (256, 64, 256), (128, 256, 256)] {
         let [mut sum, left, right] = [width, left, right].map(BoxedUint::max);
         let expected = (&left).resize_unchecked(width).wrapping_mul(&right).wrapping_add(&sum);
@@ -21,13 +21,13 @@ fn products_carry_and_wrap_as_those_of_crypto_bigint() {
 }
 
 #[test]
-fn trial_division_finds_exactly_the_factors_below_65536() {
+fn trial_division_finds_factors_below_65536() {
     assert!((2..65_536).all(|factor| has_small_factor(&BoxedUint::from(factor * 65_537_u64))));
     assert!(!has_small_factor(&BoxedUint::from(65_539 * 65_537_u64)));
 }
 
 #[test]
-fn an_offset_leaves_room_for_the_largest_summands_of_64_sets() {
+fn offset_leaves_room_for_64_summands() {
     for byte in 0..32 {
         let largest = number(64 * STRIDE).shl(BITS / 2 - 24).wrapping_add(offset("gen-p0", &[byte; 32], SIZE, 64));
         assert_eq!(largest.bit_width(), BITS / 2);
@@ -54,7 +54,7 @@ fn jacobi_symbols_are_those_of_crypto_bigint() {
 }
 
 #[test]
-fn each_base_is_a_square_modulo_both_primes_or_neither() {
+fn bases_are_squares_modulo_both_primes_or_neither() {
     let outcome = play(parameters(2, 3), 0, &mut |_| ());
     let (Bases(bases), primes) = (Bases::of(outcome.made[&1].0.key()), outcome.factors.expect("a key"));
     assert_eq!(bases.len(), 128);

@@ -47,7 +47,7 @@ fn the_one_time_key_is_dropped_after_step_2() {
 }
 
 #[test]
-fn nothing_is_sealed_to_a_one_time_key_that_was_replaced_on_its_way() {
+fn replaced_one_time_key_gets_nothing_sealed() {
     let abort = abort(&mut |turn| {
         assert_ne!(turn.name, "seeds");
         if (turn.site, turn.name) == (1, "keys") {
@@ -79,7 +79,7 @@ fn a_bad_key_or_sealed_message_names_its_sender() {
 }
 
 #[test]
-fn each_attempt_sender_and_recipient_has_its_own_sealing_context() {
+fn sealing_contexts_are_distinct() {
     let mut contexts = BTreeSet::new();
     for seed in 0..2 {
         play(parameters(2, 3), seed, &mut |turn| {
@@ -92,7 +92,7 @@ fn each_attempt_sender_and_recipient_has_its_own_sealing_context() {
 }
 
 #[test]
-fn a_claim_beyond_its_list_aborts_even_after_a_valid_one() {
+fn claim_beyond_its_list_aborts() {
     let abort = abort(&mut |turn| match (turn.site, turn.name) {
         (1, "claim") => turn.send(Outgoing::Broadcast(vec![0])),
         (2, "claim") => turn.send(Outgoing::Broadcast(vec![64])),
@@ -133,7 +133,7 @@ fn the_last_base_is_checked_like_the_first() {
 }
 
 #[test]
-fn a_value_that_all_its_holders_falsify_gives_no_order() {
+fn value_falsified_by_its_whole_set_gives_no_order() {
     const SPLIT: usize = SIZE.share_bytes();
     type Edit = fn(&mut Vec<u8>);
     let cases: [(_, Edit); 5] = [

@@ -22,7 +22,7 @@ fn damage(kind: usize, body: &mut Vec<u8>, earlier: &[u8], rng: &mut ChaCha20Rng
 }
 
 #[test]
-fn no_damaged_or_replayed_message_causes_a_panic_or_a_bad_key() {
+fn damaged_or_replayed_message_gives_no_bad_key() {
     let parameters = parameters(2, 3);
     let (mut earlier, mut names) = (BTreeMap::new(), BTreeMap::new());
     play(parameters, 1, &mut |turn| earlier.extend([((turn.round, turn.site), turn.mail.clone())]));

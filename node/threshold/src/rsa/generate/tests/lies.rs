@@ -162,12 +162,12 @@ fn try_lies(parameters: Parameters, late_seed: u64) {
 }
 
 #[test]
-fn each_lie_of_one_site_in_three_is_stopped_or_harmless() {
+fn lies_of_one_site_in_three_do_no_harm() {
     try_lies(parameters(2, 3), 2);
 }
 
 #[test]
 #[ignore = "needs a release run"]
-fn each_lie_of_two_sites_in_five_is_stopped_or_harmless() {
+fn lies_of_two_sites_in_five_do_no_harm() {
     try_lies(parameters(3, 5), 7);
 }

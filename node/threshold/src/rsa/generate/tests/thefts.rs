@@ -172,7 +172,7 @@ fn assert_stolen_only_with(plan: Plan, mistake: &mut dyn FnMut(&mut Turn<'_>, &T
 }
 
 #[test]
-fn one_site_steals_the_key_only_if_the_product_is_not_checked() {
+fn theft_needs_an_unchecked_product() {
     assert_stolen_only_with(Plan::OwnPrimes, &mut |turn, _| {
         if let ("echo", Step::Sigma { chosen, expected }) = (turn.name, &mut turn.state.step) {
             let (members, bits) = (chosen.candidates.seat.members, chosen.ring_bits());
@@ -186,7 +186,7 @@ fn one_site_steals_the_key_only_if_the_product_is_not_checked() {
 }
 
 #[test]
-fn one_site_steals_the_key_only_if_the_challenge_is_fixed_before_the_triple() {
+fn theft_needs_a_challenge_before_the_triple() {
     let (mut early, mut terms) = ([0; 32], Vec::new());
     assert_stolen_only_with(Plan::OwnPrimesCovered, &mut |turn, _| match (turn.name, &mut turn.state.step) {
         ("triple", _) => early = turn.state.exchange.transcript,
@@ -201,7 +201,7 @@ fn one_site_steals_the_key_only_if_the_challenge_is_fixed_before_the_triple() {
 }
 
 #[test]
-fn one_site_steals_the_key_only_if_a_map_is_read_without_its_batch() {
+fn theft_needs_a_map_read_without_its_batch() {
     assert_stolen_only_with(Plan::LogarithmsThenTruth, &mut |turn, _| match turn.name {
         "list" => turn.batch().number = 0,
         "powers" => turn.batch().number = turn.state.batches - 1,
@@ -210,7 +210,7 @@ fn one_site_steals_the_key_only_if_a_map_is_read_without_its_batch() {
 }
 
 #[test]
-fn one_site_steals_the_key_only_if_another_modulus_than_the_listed_one_is_verified() {
+fn theft_needs_a_check_of_another_modulus() {
     assert_stolen_only_with(Plan::Logarithms, &mut |turn, thief| {
         if let (Step::Triple(chosen), Some(loot)) = (&mut turn.state.step, &thief.loot) {
             chosen.key = PublicKey::from_group(Group::new(SIZE, loot.modulus.to_odd().expect("odd")));
