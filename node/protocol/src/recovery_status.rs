@@ -82,7 +82,7 @@ impl RecoveryStatus {
     pub fn under_rules(backups: &Backups, checks: &SiteChecks, cluster: &ClusterRecord, is_strict: bool) -> Self {
         let needed = cluster.backup_quorum();
         let point = backups.complete.as_ref().or(backups.open.as_ref());
-        let mut light = Self { state: Recoverable::No, sites_needed: needed as u32, ..Self::default() };
+        let mut status = Self { state: Recoverable::No, sites_needed: needed as u32, ..Self::default() };
         let mut grades = Vec::new();
         for node in cluster.node_ids() {
             let check = checks.get(&node).map(|(_, check)| *check).unwrap_or_default();
@@ -90,22 +90,22 @@ impl RecoveryStatus {
             let reason = match check.grade(is_strict) {
                 Ok(grade) if has_point => {
                     grades.push(grade);
-                    light.count(node, check);
+                    status.count(node, check);
                     continue;
                 }
                 Err(fault) if has_point || fault != BackupFault::Unchecked => fault,
                 _ if point.is_some_and(|point| point.lost.contains(&node)) => BackupFault::PointLost,
                 _ => BackupFault::NotStored,
             };
-            light.lacking.push(LackingSite { node, reason });
+            status.lacking.push(LackingSite { node, reason });
         }
         // A recovery can take the best sites, so the worst of those decides.
         grades.sort_unstable();
         if let (Some(point), Some(grade)) = (&backups.complete, grades.iter().rev().nth(needed.saturating_sub(1))) {
-            light.state = *grade;
-            light.recoverable_from = Some(point.at);
+            status.state = *grade;
+            status.recoverable_from = Some(point.at);
         }
-        light
+        status
     }
 
     /// Returns true if a recovery would go back further than daily backups explain.

@@ -250,7 +250,7 @@ pub struct AdminService {
     /// Snapshots.
     pub raft: NodeRaft,
     /// The key-encryption key.
-    pub custodian: Arc<KekManager>,
+    pub kek_manager: Arc<KekManager>,
     /// Cosignatures.
     pub witness: Arc<WitnessService>,
     /// The audit archive.
@@ -439,7 +439,7 @@ impl AdminService {
                             .to_owned(),
                     );
                 }
-                self.custodian.rotate();
+                self.kek_manager.rotate();
                 self.kek_status().await
             }
             AdminRequest::PreviewConsent { order } => {
@@ -497,8 +497,8 @@ impl AdminService {
     }
 
     async fn kek_status(&self) -> AdminReply {
-        let custodian = Arc::clone(&self.custodian);
-        let status = move || match custodian.status() {
+        let kek_manager = Arc::clone(&self.kek_manager);
+        let status = move || match kek_manager.status() {
             Ok(status) => AdminReply::Kek(Box::new(status)),
             Err(error) => AdminReply::Error(error.to_string()),
         };

@@ -113,7 +113,7 @@ pub async fn run(config: NodeConfig, mut shutdown: watch::Receiver<bool>) -> any
 struct Node {
     config: NodeConfig,
     context: NodeContext,
-    custodian: Arc<KekManager>,
+    kek_manager: Arc<KekManager>,
     raft: NodeRaft,
     stale: Arc<StaleEntries>,
     orders: Arc<OrderService>,
@@ -210,7 +210,7 @@ impl Node {
         let source = config.kek_source().context("the key-encryption key")?;
         let kek = if source.directory().is_some() { "file" } else { "pkcs11" };
         let (settings, roster) = (config.clone(), Arc::clone(&current));
-        let custodian = Arc::new(KekManager::new(
+        let kek_manager = Arc::new(KekManager::new(
             id,
             genesis.cluster(),
             source,
@@ -218,7 +218,7 @@ impl Node {
             Arc::clone(&local),
             Arc::clone(&gate),
         ));
-        custodian.reach().await;
+        kek_manager.reach().await;
         let roster = current.peers();
         let peers = PeerClient::new(&keys.tls, Arc::clone(&roster) as _).context("the QUIC client")?;
         let reader = Arc::clone(&local);
@@ -345,7 +345,7 @@ impl Node {
         Ok(Self {
             config,
             context,
-            custodian,
+            kek_manager,
             raft,
             stale,
             orders,
@@ -392,7 +392,7 @@ impl Node {
             local: Arc::clone(&self.context.local),
             signing: Arc::clone(&self.signing),
             raft: self.raft.clone(),
-            custodian: Arc::clone(&self.custodian),
+            kek_manager: Arc::clone(&self.kek_manager),
             witness: Arc::clone(&self.witness),
             archiver: Arc::clone(&self.archiver),
             state: self.context.state.clone(),
@@ -461,14 +461,14 @@ impl Node {
         spawn(Arc::clone(&self.searched).run(state, thread, self.context.changes(), self.shutdown.subscribe()));
         spawn(Arc::clone(&self.backfill).run(self.shutdown.subscribe()));
         spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.shutdown.subscribe()));
-        let shred = ShredService::new(self.context.clone(), Arc::clone(&self.custodian));
+        let shred = ShredService::new(self.context.clone(), Arc::clone(&self.kek_manager));
         spawn(Arc::new(shred).run(self.shutdown.subscribe()));
         spawn(Arc::new(Retention::new(self.context.clone())).run(self.shutdown.subscribe()));
         spawn(census::run(self.context.state.clone(), self.shutdown.subscribe()));
         let (orders, state) = (Arc::clone(&self.orders), self.context.state.clone());
         spawn(inbox::run(orders, state, self.context.changes(), self.shutdown.subscribe()));
         spawn(directory::run(self.context.clone(), self.shutdown.subscribe()));
-        spawn(Arc::clone(&self.custodian).run(self.shutdown.subscribe()));
+        spawn(Arc::clone(&self.kek_manager).run(self.shutdown.subscribe()));
         spawn(Arc::clone(&self.backups).run(self.shutdown.subscribe()));
         Ok(())
     }

@@ -119,10 +119,10 @@ impl KekManager {
     /// Tries to reach the KEK once and to unlock the store with it. If it cannot, the gate is closed and says why,
     /// until [`Self::run`] finds the store unlocked.
     pub async fn reach(self: &Arc<Self>) -> bool {
-        let custodian = Arc::clone(self);
+        let manager = Arc::clone(self);
         let tried = blocking::run(move || {
-            let provider = custodian.provider()?;
-            custodian.local.unlock(provider)
+            let provider = manager.provider()?;
+            manager.local.unlock(provider)
         });
         let outcome = match tokio::time::timeout(KEK_DEADLINE, tried).await {
             Ok(Ok(outcome)) => outcome,
@@ -229,8 +229,8 @@ impl KekManager {
     }
 
     async fn ask_whether_due(self: &Arc<Self>) -> bool {
-        let custodian = Arc::clone(self);
-        blocking::run(move || custodian.is_due()).await.unwrap_or(false)
+        let manager = Arc::clone(self);
+        blocking::run(move || manager.is_due()).await.unwrap_or(false)
     }
 
     fn is_due(&self) -> bool {
@@ -301,7 +301,7 @@ mod tests {
         let boot = local.meta().boot;
         let gate = Arc::new(Gate::new(boot));
         assert!(gate.confirm(boot, Confirmed { index: 1, by: Vec::new() }) && gate.is_open());
-        let custodian = KekManager::new(
+        let manager = KekManager::new(
             node,
             cluster,
             KekSource::File(keys.clone()),
@@ -309,8 +309,8 @@ mod tests {
             Arc::clone(&local),
             Arc::clone(&gate),
         );
-        let custodian = Arc::new(custodian);
-        assert!(!custodian.reach().await && !gate.is_open(), "the KEK is away");
+        let manager = Arc::new(manager);
+        assert!(!manager.reach().await && !gate.is_open(), "the KEK is away");
 
         let answer = move || local.unlock(Arc::new(FileKek::init(&keys)?));
         blocking::run(answer).await.expect("no panic").expect("its own KEK");
@@ -320,9 +320,9 @@ mod tests {
             }
         };
         tokio::select! {
-            () = custodian.keep() => unreachable!("it has no end"),
+            () = manager.keep() => unreachable!("it has no end"),
             opened = tokio::time::timeout(Duration::from_secs(10), opened) => opened.expect("the gate opens"),
         }
-        assert_eq!(custodian.report.lock().trouble, None, "a rotation that fails for the same reason is news");
+        assert_eq!(manager.report.lock().trouble, None, "a rotation that fails for the same reason is news");
     }
 }

@@ -37,8 +37,8 @@ pub(crate) fn recoverable_point<S: StateStore>(
     is_strict: bool,
 ) -> Result<Option<u64>, StateStoreError> {
     let record = backups(state)?;
-    let light = RecoveryStatus::under_rules(&record, &site_checks(state)?, cluster, is_strict);
-    Ok(light.recoverable_from.and(record.complete).map(|point| point.index))
+    let status = RecoveryStatus::under_rules(&record, &site_checks(state)?, cluster, is_strict);
+    Ok(status.recoverable_from.and(record.complete).map(|point| point.index))
 }
 
 /// Returns true if the sites mean to be recoverable: one keeps a journal, or a point has been complete.

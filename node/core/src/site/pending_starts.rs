@@ -41,11 +41,11 @@ impl PendingStarts {
         if !earlier.contains(&logged) {
             return true;
         }
-        let is_rival = |first: &PendingStart| {
+        let is_competing = |first: &PendingStart| {
             let is_pending = first.after == logged && now.0.saturating_sub(first.heard.0) < PENDING_START_MILLIS;
             is_pending && first.boot != boot && !earlier.contains(&first.boot)
         };
-        if self.0.get(&node).is_some_and(is_rival) {
+        if self.0.get(&node).is_some_and(is_competing) {
             return false;
         }
         self.0.insert(node, PendingStart { after: logged, boot, heard: now });

@@ -355,8 +355,8 @@ impl BackupService {
         }
     }
 
-    /// Returns the cluster's light. This site's own check counts even while the log cannot take it.
-    fn light(&self, backups: &Backups) -> anyhow::Result<RecoveryStatus> {
+    /// Returns the cluster's recovery status. This site's own check counts even while the log cannot take it.
+    fn recovery_status(&self, backups: &Backups) -> anyhow::Result<RecoveryStatus> {
         let mut checks = registry::site_checks(&self.context.state.view()?)?;
         checks.extend(self.checker.found().map(|check| (self.context.identity.node(), (0, check))));
         Ok(RecoveryStatus::of(backups, &checks, &self.context.current.cluster()))
@@ -452,7 +452,7 @@ impl BackupService {
         let needs_check = !kek.rotating && !is_preparing && self.checker.needs_backup(stored.0 > 0);
         let wrong_time = local.why_time_is_wrong().map(str::to_owned);
         let need = need.or_else(|| needs_check.then_some(Need::Check)).filter(|_| wrong_time.is_none());
-        let recovery = self.light(&backups)?;
+        let recovery = self.recovery_status(&backups)?;
         let status = BackupStatus {
             store: Some(local.meta().store),
             recoverable_from: recovery.recoverable_from,
