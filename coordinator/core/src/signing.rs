@@ -466,16 +466,16 @@ impl Signing {
         }
     }
 
-    /// Returns true if an honest node contradicts the view, or too few of its share nodes are left in the cluster that do
-    /// not.
+    /// Returns true if an honest node contradicts the view, or if too few of its share nodes are in the cluster and
+    /// agree with it.
     fn is_contradicted(&self, fleet: &Fleet) -> bool {
         let share_nodes = self.job.key.share_nodes().iter();
         let left = share_nodes.filter(|node| fleet.has(**node) && !self.stale.contains(**node)).count();
         self.stale.len() > usize::from(self.rules.liars) || left < usize::from(self.rules.threshold.0)
     }
 
-    /// Share nodes by this view that have not contradicted it. Without t of them no set is left to ask, whatever the others
-    /// would say.
+    /// Counts the view's share nodes that have not contradicted it. Without t of them no set is left to ask, whatever
+    /// the others would say.
     fn share_nodes_left(&self) -> usize {
         self.job.key.share_nodes().iter().filter(|node| !self.stale.contains(**node)).count()
     }

@@ -113,7 +113,8 @@ impl LogEntry {
             return Err(LogEntryError::UnknownVersion { version, knows });
         }
         match postcard::take_from_bytes::<Self>(bytes) {
-            // What came later is to every program what it is to those of the entry's version.
+            // A command that is newer than the entry's version counts as malformed, because older programs cannot
+            // decode it and all must reach one verdict.
             Ok((entry, [])) if entry.command.since() <= version => Ok(entry),
             Ok(_) | Err(_) => Err(LogEntryError::Malformed),
         }

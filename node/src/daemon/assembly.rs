@@ -205,7 +205,7 @@ impl Node {
         }
         record_start(&local).await?;
         let metrics = NodeMetrics::register();
-        // Before the first nonce is made.
+        // The watch starts before the first nonce is made, so that no clone of this machine with nonces goes unnoticed.
         let generation = VmCloneWatch::start(config.node.vm_generation_id_file.clone())?;
         let source = config.kek_source().context("the key-encryption key")?;
         let kek = if source.directory().is_some() { "file" } else { "pkcs11" };
@@ -481,7 +481,7 @@ impl Node {
             self.context.metrics.vm_generations.with_label_values(&[sign]).inc();
             tracing::warn!(sign, "the VM generation has changed; dropping all nonces");
             self.signing.drop_nonces();
-            // That waits for the running round, and the next change must not.
+            // `forget` waits for the running round, which must not delay the handling of the next change.
             tokio::spawn(Arc::clone(&self.key_generation).forget());
         }
     }

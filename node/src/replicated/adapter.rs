@@ -383,7 +383,7 @@ impl ReplicatedState for NodeState {
         let installing = |error: &dyn std::fmt::Display| StateError::new("installing a snapshot", error.to_string());
         let (database, local, spool) = (self.database.clone(), Arc::clone(&self.local), self.spool.clone());
         let index = applied.position.map_or(0, |position| position.index);
-        // Before anything of it can be seen: what a snapshot says is one peer's word.
+        // The gate closes before the snapshot becomes visible, because the new state has yet to be confirmed.
         self.gate.unconfirm(draw_boot());
         blocking::run(move || {
             let position = postcard::to_vec(&applied).map_err(|error| installing(&error))?;

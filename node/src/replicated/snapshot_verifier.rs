@@ -123,7 +123,7 @@ impl SnapshotVerifier {
         trust: Arc<RosterTrust>,
     ) -> Self {
         let scratch = directory.join("snapshot-examined.redb");
-        // What a crash left. If it cannot be removed now, the next examination says so.
+        // A crash may have left this file. If it cannot be removed now, the next examination reports that.
         let _ = std::fs::remove_file(&scratch);
         Self { context, scratch, offers, trust, turn: Semaphore::new(1), forgers: Mutex::default() }
     }
@@ -238,7 +238,7 @@ impl SnapshotVerifier {
                 })
                 .collect();
             loop {
-                // Those that are still to answer may not be able to change it.
+                // The verdict may be certain before every node has answered.
                 match tally.verdict(answers.len()) {
                     Some(MarkVerdict::Vouched) => return Asked::Vouched,
                     Some(MarkVerdict::Contradicted { by }) => return Asked::Contradicted { by },

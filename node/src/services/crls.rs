@@ -108,7 +108,7 @@ impl KnownCrls {
         let active = CrlsOfCa::group(all.into_iter().map(|(_, crl)| crl));
         let known =
             Arc::new(CrlSummary { active, missing: crls_missing(state)?, pinned: pinned_subjects(&state.cluster()?) });
-        // Without a tally nobody could tell when that is outdated.
+        // The summary is cached only with a tally, which shows when it is outdated.
         *self.0.lock() = tally.map(|tally| (tally, Arc::clone(&known)));
         Ok(known)
     }

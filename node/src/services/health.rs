@@ -143,7 +143,7 @@ impl OrderService {
         let applied = raft.applied.map_or(0, |position| position.index);
         reasons.extend(self.peer_watch.reasons(applied).into_iter().map(other));
         let now = clock::now();
-        // By less it only puts documents off.
+        // A smaller lead of the log only delays documents, so it is not reported.
         if stored.log_time.is_some_and(|time| now.plus(LOG_AHEAD_MILLIS_MAX) < time) {
             reasons.push(Reason {
                 cause: Cause::ClockBehindLog,

@@ -136,7 +136,7 @@ impl Walk {
         stores: &StoreNumbers,
     ) -> Result<Vec<CredentialId>, StateStoreError> {
         if wanted.limit.is_none() && !self.counts {
-            // It asked before, and what it has counted since is a part.
+            // The scan was collecting a batch until now, so its count is partial and begins again.
             self.again();
         }
         let page = state.key_records(self.after, PAGE)?;

@@ -50,7 +50,7 @@ impl BulkThread {
         let (done, result) = oneshot::channel();
         let piece: Work = Box::new(move || {
             let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(work));
-            // Whoever asked may have gone.
+            // The caller may no longer wait for the outcome.
             let _ = done.send(outcome.ok());
         });
         if let Err(TrySendError::Full(piece)) = self.queue.try_send(piece) {

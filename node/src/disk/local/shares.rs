@@ -132,7 +132,7 @@ impl LocalStore {
             let shares = transaction.open_table(SHARES)?;
             for pair in transaction.open_table(DAMAGED)?.iter()? {
                 let key = pair?.0;
-                // One of an ended epoch was deleted since.
+                // The share may have been deleted since, with its epoch.
                 if shares.get(key.value())?.is_some() {
                     noted.extend(parse_share_key(key.value()));
                 }

@@ -82,7 +82,7 @@ fn apply_in(
     let (mut outcomes, mut all_evidence) = (Vec::with_capacity(entries.len()), BTreeMap::new());
     let mut events = Vec::with_capacity(entries.len());
     let mut marks = transaction.open_table(MARKS)?;
-    // Whoever applies has recorded what came before.
+    // The caller has already recorded the outcomes of the previous batch.
     transaction.delete_table(OUTCOMES)?;
     let mut recent = transaction.open_table(OUTCOMES)?;
     transaction.delete_table(EVIDENCE)?;

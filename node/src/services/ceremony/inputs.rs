@@ -83,7 +83,7 @@ pub(crate) fn share_status(
             ShareStatus::Destroyed(destruction_of(view, handle).map_err(failed)?)
         }
         Some(record) if !view.is_epoch_over(&record, epoch).map_err(failed)? => ShareStatus::Lives,
-        // Of a credential that is not there no key came: its key generation or import was given up.
+        // A credential is deleted if its key generation or import was abandoned.
         Some(_) | None => ShareStatus::Over,
     })
 }

@@ -4,7 +4,7 @@
 //!
 //! 1. The member finds which shares are missing or damaged ([`Shares::check`]), and reports the loss in the log.
 //! 2. It asks another node for them, and sends a one-time key.
-//! 3. The helper checks the epoch, the report, and that the member is in the share's set ([`Shares::for_repair`]). It seals the
+//! 3. The helper checks the epoch, the report, and the share's set ([`Shares::for_repair`]). It seals the
 //!    share to the one-time key.
 //! 4. The member accepts a value that is below t 2^m and matches the mark ([`Shares::repair`]).
 
@@ -82,7 +82,7 @@ impl Shares {
     /// nodes whose loss of shares the log records.
     ///
     /// # Errors
-    /// `asking` is not in the set of the share or is not in `lacking`, or this node does not have the share for `state`.
+    /// `asking` is not in `set` or not in `lacking`, or this node does not have the share for `state`.
     pub fn for_repair(
         &self,
         state: &KeyState,

@@ -325,7 +325,7 @@ impl<M: OneTimeKeys> RsaRepairs<M> {
                 continue;
             }
             weight_left = weight_left.saturating_sub(refresh::weight(public.key().size(), public.members()));
-            // What is whole on the disk need not be asked for.
+            // Shares that are intact on disk are not requested.
             let kept = kept.and_then(KeyShare::rsa).and_then(|mut kept| kept.check(&public).is_ok().then_some(kept));
             if let Some(shares) = kept.or_else(|| Shares::empty(&public, own.get()).ok()) {
                 self.partial

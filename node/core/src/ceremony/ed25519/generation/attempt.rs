@@ -276,7 +276,8 @@ impl Attempt {
                 None => self.contradicting.remove(&logged.node),
             };
             match (contradicting, context.record.credentials.first().copied()) {
-                // It signed one thing for this node and another for the log; which credential does not matter.
+                // The sender has signed packages that contradict its hash in the log, so any credential will do for the
+                // accusation.
                 (Some(message), Some(credential)) => {
                     self.accuse(
                         context,
@@ -404,7 +405,7 @@ impl Attempt {
             }
             effects.push(CeremonyEffect::Propose(command));
         }
-        // Whoever has confirmed has everybody's packages.
+        // A node that has confirmed has all packages, even if its acknowledgement was lost.
         self.outgoing.retain(|to| !record.confirmed.contains(&to));
         effects.extend(
             self.outgoing.due(context.now).into_iter().map(|(to, (message, terms))| CeremonyEffect::SendRound2 {

@@ -96,7 +96,8 @@ impl Dkg {
             let attempt = match self.attempts.entry(*ceremony) {
                 Entry::Occupied(attempt) => attempt.into_mut(),
                 Entry::Vacant(place) => {
-                    // What a restart cut off is told at once; that is no work.
+                    // An attempt that a restart has interrupted is only aborted. That costs no work, so it needs no
+                    // quota.
                     let is_new = !record.round1.contains(&self.identity.node());
                     if is_new && !self.quota.take(now, record.deadline, cluster.policy.ceremony_millis_max) {
                         continue;

@@ -131,7 +131,8 @@ impl Repairs {
                     Entry::Occupied(receiving) => receiving.into_mut(),
                     Entry::Vacant(place) => place.insert(Receiving::begin(&context, shares)?),
                 };
-                // What an earlier process of this node was sent is lost, and was acknowledged.
+                // Scalars that an earlier process of this node has acknowledged are lost, and no helper sends them
+                // again.
                 receiving.step(&context, record.attempt < first, &mut effects)?;
             } else if record.helpers.contains(&own) {
                 if !self.helping.contains_key(ceremony) {
@@ -179,7 +180,7 @@ impl Repairs {
         }
         let ceremony = body.ceremony;
         let record = match state.repair(ceremony)? {
-            // One that has ended is not known either; the sender hears of it from its own log.
+            // An ended repair is unknown too. The sender learns of its end from its own log.
             None => return Ok(CeremonyReply::NotYet),
             Some(record) if record.attempt < body.attempt => return Ok(CeremonyReply::NotYet),
             Some(record) if record.attempt > body.attempt => {

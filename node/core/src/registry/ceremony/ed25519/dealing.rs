@@ -114,7 +114,7 @@ pub(in crate::registry) fn abort<S: StateStore>(
         ImportFailure::Overdue if context.now < record.deadline => {
             return Err(Refusal::CeremonyNotOverdue { deadline: record.deadline }.into());
         }
-        // It has said that it can.
+        // This node has already confirmed that its packet is usable.
         ImportFailure::PacketUnusable if record.confirmed.contains(&node) => {
             return Err(Refusal::CeremonyDuplicate { node }.into());
         }

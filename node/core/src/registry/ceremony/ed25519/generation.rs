@@ -92,7 +92,7 @@ pub(in crate::registry) fn confirm<S: StateStore>(
         write(state, body.ceremony, &record);
         return Ok(Applied::Done);
     }
-    // One that confirms something else must not decide for the others, so all are heard before they are compared.
+    // Outcomes are compared only when all have confirmed, so that the first one does not decide for the others.
     if record.outcomes.iter().any(|other| *other != outcome) {
         let leaving = minority(&record);
         restart(state, context, body.ceremony, record, &leaving)?;

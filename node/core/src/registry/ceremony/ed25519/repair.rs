@@ -153,7 +153,7 @@ pub(in crate::registry) fn accuse<S: StateStore>(
     // The accused signed only hashes, so the accuser must show the very scalar that it got.
     let shown = part.body.hashes.get(place).is_some_and(|hash| *hash == Sha256::new(sha256(scalar)));
     let due = due_commitments(state, part.body.ceremony, &record, part.body.kind, accused, message.node)?;
-    // Without all commitments it cannot be told; no helper is asked to send before they are there.
+    // An accusation can be judged only against all commitments. No honest helper sends a scalar before they are logged.
     let Some(due) = due.and_then(|due| due.into_iter().nth(place)).filter(|_| shown) else {
         return Err(Refusal::CeremonyStep.into());
     };
