@@ -52,28 +52,40 @@ pub fn read(file: &[u8]) -> Result<Vec<Object>, ReadError> {
 /// As [`read`], but a damaged block does not hide the others.
 #[must_use]
 pub fn read_each(file: &[u8]) -> Vec<Result<Object, ReadError>> {
-    let whole = |der| vec![Ok(Object { label: None, der, encryption: None })];
-    // The tag of a sequence is also the digit 0, with which a comment may begin. A long length is no text.
-    if matches!(file, [SEQUENCE, 0x80..=0xff, ..]) {
-        return whole(Zeroizing::new(file.to_vec()));
+    let text = text_of(file);
+    if text.contains(BEGIN_IN_UTF_16) {
+        return vec![Err(ReadError::Utf16)];
     }
-    // PEM itself is ASCII, so it does not matter what becomes of a comment in another encoding.
-    let text = Zeroizing::new(UTF_8.decode(file).0.into_owned());
     let blocks = Vec::from_iter(text.split("-----BEGIN ").skip(1).filter_map(block).take(OBJECTS_MAX + 1));
-    vec![Err(match blocks.len() {
-        _ if text.contains(BEGIN_IN_UTF_16) => ReadError::Utf16,
-        0 if file.first() == Some(&SEQUENCE) => return whole(Zeroizing::new(file.to_vec())),
-        0 => match decode(&text).filter(|der| der.first() == Some(&SEQUENCE)) {
-            Some(der) => return whole(der),
-            None if file.starts_with(&JAVA_KEY_STORE) => ReadError::JavaKeyStore,
-            None if ["<html", "<HTML", "<!DOCTYPE", "<!doctype"].iter().any(|tag| text.contains(tag)) => {
-                ReadError::WebPage
-            }
-            None => ReadError::Unknown,
-        },
-        1..=OBJECTS_MAX => return blocks,
-        _ => ReadError::TooMany,
-    })]
+    match blocks.len() {
+        0 => vec![without_blocks(file, &text)],
+        1..=OBJECTS_MAX => blocks,
+        _ => vec![Err(ReadError::TooMany)],
+    }
+}
+
+/// Returns the text in which to look for PEM blocks. It is empty for a binary file, which may contain such blocks.
+fn text_of(file: &[u8]) -> Zeroizing<String> {
+    Zeroizing::new(match file {
+        // The tag of a sequence is also the digit 0, with which a comment may begin. A long length is no text.
+        [SEQUENCE, 0x80..=0xff, ..] => String::new(),
+        // PEM itself is ASCII, so it does not matter what becomes of a comment in another encoding.
+        _ => UTF_8.decode(file).0.into_owned(),
+    })
+}
+
+/// Reads a file without PEM blocks. It is DER if it begins with a sequence, as it is or after base64 decoding.
+fn without_blocks(file: &[u8], text: &str) -> Result<Object, ReadError> {
+    // The length is not checked, so that a damaged first object does not hide the objects behind it.
+    let forms = [Some(Zeroizing::new(file.to_vec())), decode(text)];
+    match forms.into_iter().flatten().find(|bytes| bytes.first() == Some(&SEQUENCE)) {
+        Some(der) => Ok(Object { label: None, der, encryption: None }),
+        None if file.starts_with(&JAVA_KEY_STORE) => Err(ReadError::JavaKeyStore),
+        None if ["<html", "<HTML", "<!DOCTYPE", "<!doctype"].iter().any(|tag| text.contains(tag)) => {
+            Err(ReadError::WebPage)
+        }
+        None => Err(ReadError::Unknown),
+    }
 }
 
 /// Reads the text after `-----BEGIN `. Returns `None` if that was no BEGIN line.
