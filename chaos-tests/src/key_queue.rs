@@ -6,7 +6,7 @@ use anyhow::{Context as _, ensure};
 use tokio::time::{Instant, sleep};
 use warifu_desk::inbox::{Inbox, Scope};
 use warifu_desk::orders::await_generated;
-use warifu_desk::{Desk, Request, Silent, StopWait};
+use warifu_desk::{Desk, NewKeys, Request, Silent, StopWait};
 use warifu_protocol::generation::GenerationStatus;
 use warifu_protocol::{CredentialId, Enrolment};
 use warifu_testkit::Wait;
@@ -62,7 +62,7 @@ impl OrderedKeys {
         let enrolments = (0..count).map(enrolment).collect::<anyhow::Result<Vec<_>>>()?;
         let desk = cluster.desk(CALL_DEADLINE).refreshed().await?;
         let seen = desk.sites()?.client().generation().await?.context("no node reports on key generation")?;
-        let mut plan = desk.plan(Request::RsaAtSites { enrolments: enrolments.clone(), size }, &Silent).await?;
+        let mut plan = desk.plan(Request::Enrol(enrolments.clone(), NewKeys::RsaAtSites(size)), &Silent).await?;
         for rule in cluster.genesis().body().policy.rules_for(plan.orders()[0].0.body.command.class()) {
             for officer in cluster.officers.of_role(rule.role, rule.count.into()) {
                 desk.approve(&mut plan, officer)?;

@@ -1,19 +1,24 @@
 //! The check before a command opens holders' whole keys, or a service takes PINs.
 
+use std::sync::LazyLock;
+
 use warifu_daemon::hardening::{self, Unprotected, WAIVER_VARIABLE};
 use warifu_desk::orders::OrderError;
 
 use crate::console::Console;
 use crate::error::CommandError;
 
-/// Hardens this process, and returns the reason why it must hold no whole key, if there is one.
-pub(crate) fn obstacle(console: Console) -> Option<String> {
-    unless_waived(&hardening::harden_for_keys().err()?, hardening::is_waived(), console)
+/// Hardens this process once, and returns the reason why it must hold no whole key, if there is one.
+pub(crate) fn obstacle() -> Option<String> {
+    static OBSTACLE: LazyLock<Option<String>> = LazyLock::new(|| {
+        unless_waived(&hardening::harden_for_keys().err()?, hardening::is_waived(), Console::new(false))
+    });
+    OBSTACLE.clone()
 }
 
 /// Hardens this process, and fails if it must hold no whole key.
-pub(crate) fn harden_for_keys(console: Console) -> Result<(), OrderError> {
-    obstacle(console).map_or(Ok(()), |reason| Err(OrderError::MemoryUnprotected { reason }))
+pub(crate) fn harden_for_keys() -> Result<(), OrderError> {
+    obstacle().map_or(Ok(()), |reason| Err(OrderError::MemoryUnprotected { reason }))
 }
 
 /// Hardens an agent, a gateway or a registrar, and fails if a debugger or a core dump could read its secrets.

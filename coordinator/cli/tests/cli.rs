@@ -236,7 +236,7 @@ fn files_that_are_not_what_they_should_be_are_refused_by_name() {
         ),
         ("officer approve --order empty --key op-1.key --genesis genesis.toml --yes", wrong_json),
         ("credential enrol --csv holders.csv --genesis genesis.toml", "line 2"),
-        ("credential enrol --csv empty --genesis genesis.toml", "0 holders"),
+        ("credential enrol --csv empty --genesis genesis.toml", "contains no holders"),
         (
             "credential enrol --holder h --common-name A --serial-number 1_2 --genesis genesis.toml",
             "the holder's subject is invalid",

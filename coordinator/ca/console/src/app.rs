@@ -79,7 +79,7 @@ impl App {
 
     /// As [`Self::inbox`], but a stop goes on under the known roster if the current one is missing or refused.
     pub(crate) async fn inbox_for(&self, is_stop: bool) -> Result<Inbox, Failure> {
-        if is_stop { Ok(Inbox::of(&self.known_desk().for_stop().await)?) } else { self.inbox().await }
+        if is_stop { Ok(Inbox::for_orders(&self.known_desk(), true).await?) } else { self.inbox().await }
     }
 
     /// Returns the desk with the current roster.

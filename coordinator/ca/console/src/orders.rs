@@ -1,21 +1,20 @@
-//! Orders as an officer reads them, and the way from a plan to her approval.
+//! Orders as an officer reads them, and their results.
 
 use std::collections::BTreeMap;
 
 use maud::{Markup, html};
-use warifu_client::keys::OfficerKey;
 use warifu_desk::directory::{self, HolderRow, Lookup};
-use warifu_desk::inbox::{Caveat, Inbox, InboxSubmission, Item};
-use warifu_desk::orders::{HolderLookup, OrderError, OrderFile, Review, awaits_backup};
+use warifu_desk::inbox::{Caveat, Item};
+use warifu_desk::orders::{HolderLookup, OrderFile, Review, awaits_backup};
 use warifu_desk::person::Retirement;
-use warifu_desk::{Desk, OrderPlan, Request, Silent, StopWait};
+use warifu_desk::{Approvers, Delivered, Desk, IfIncomplete, OrderPlan, Request, Silent, StopWait};
 use warifu_pages::{Explain as _, Language, Text, text};
 use warifu_protocol::description::{Description, NoSources};
 use warifu_protocol::{ApprovalRule, CredentialId, InboxState, Name, OrderCommand};
 
 use crate::app::App;
 use crate::failure::{Failure, Reply};
-use crate::jobs::{Done, Job};
+use crate::jobs::Done;
 use crate::offers::ApprovalOffer;
 use crate::page::{Page, Tab};
 use crate::widgets::{Tone, badge, banner, lines, plain, remarks, table};
@@ -35,6 +34,21 @@ pub(crate) struct ShownOrder {
 }
 
 impl ApprovalOffer {
+    /// Shows the orders of some requests, which the desk delivers once the officer has signed. If her role cannot approve
+    /// them, she asks those whose role can.
+    pub(crate) async fn requests(self, desk: &Desk, requests: Vec<Request>) -> Result<Self, Failure> {
+        let (desk, if_incomplete) = (desk.clone(), IfIncomplete::AskOthers);
+        let plan = desk.propose(requests, (1, if_incomplete), &Silent).await?;
+        Ok(self.orders(&desk, plan.orders()).await?.run(move |key, job| async move {
+            let officer = key.officer().id.clone();
+            match desk.deliver(plan, Approvers { keys: vec![key], if_incomplete }, StopWait::UntilDone, &job).await? {
+                Delivered::Posted(items) => Ok(signed(&officer, &items)),
+                Delivered::Submitted(plan, Ok(_)) => Ok(applied(&plan)),
+                Delivered::Submitted(_, Err(failure)) => Err((*failure).into()),
+            }
+        }))
+    }
+
     /// Shows the orders that the key will sign.
     pub(crate) async fn orders(mut self, desk: &Desk, orders: &[OrderFile]) -> Result<Self, Failure> {
         let is_final = |order: &OrderFile| order.0.body.command.stops().is_some_and(|(_, kind)| kind.may_destroy());
@@ -194,70 +208,19 @@ fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &Sh
     }
 }
 
-/// Offers one order for approval.
-pub(crate) async fn offer_order(app: &App, tab: Tab, command: OrderCommand) -> Reply {
-    offer_order_for(app, tab, command, None).await
+/// Offers one order for approval. A stop names the holder whom the officer saw, if there is one.
+pub(crate) async fn offer_order(app: &App, tab: Tab, command: OrderCommand, holder: Option<Name>) -> Reply {
+    let (offer, inbox) =
+        (ApprovalOffer::new(tab, words::kind(command.kind())), app.inbox_for(command.is_stopping()).await?);
+    Ok(app.offer(offer.requests(inbox.desk(), vec![Request::for_holder(command, holder, None)]).await?))
 }
 
-/// As [`offer_order`]. A stop names this holder.
-pub(crate) async fn offer_order_for(app: &App, tab: Tab, command: OrderCommand, holder: Option<Name>) -> Reply {
-    let title = words::kind(command.kind());
-    let inbox = app.inbox_for(command.is_stopping()).await?;
-    let request = match holder.filter(|_| command.is_stopping()) {
-        Some(holder) => Request::StopOfHolder { command, holder },
-        None => Request::order(command),
+/// Reports items that an officer has just signed. She is warned if she has dealt their keys.
+pub(crate) fn signed(officer: &Name, items: &[Item]) -> Done {
+    let has_dealt = |item: &Item| {
+        matches!(item.state, InboxState::Done { .. }) && item.order.iter().any(|order| order.is_dealt_by(officer))
     };
-    let plan = inbox.desk().plan(request, &Silent).await?;
-    Ok(app.offer(with_plan(ApprovalOffer::new(tab, title), inbox, plan).await?))
-}
-
-/// Adds a plan to an offer. The plan is submitted if this officer's approval completes it, and otherwise waits in the
-/// inbox.
-pub(crate) async fn with_plan(
-    offer: ApprovalOffer,
-    inbox: Inbox,
-    mut plan: OrderPlan,
-) -> Result<ApprovalOffer, Failure> {
-    Ok(offer.orders(inbox.desk(), plan.orders()).await?.run(move |key, job| async move {
-        match inbox.desk().approve(&mut plan, &key) {
-            // She may still ask those whose role it is.
-            Ok(()) | Err(OrderError::OfficerRole { .. }) => {}
-            Err(error) => return Err(error.into()),
-        }
-        if !plan.orders().iter().all(|order| inbox.is_complete(order)) {
-            let submission = inbox.sign_post(plan.orders(), &key)?;
-            return send(&inbox, (submission, plan.orders()), key, &job).await;
-        }
-        drop(key);
-        plan.submit(inbox.sites(), StopWait::UntilDone, &job).await?;
-        Ok(applied(&plan))
-    }))
-}
-
-/// Returns true if one of the orders names this officer as the dealer of its keys.
-pub(crate) fn is_dealer(officer: &Name, orders: &[OrderFile]) -> bool {
-    let mut commands = orders.iter().map(|order| &order.0.body.command);
-    commands.any(|command| matches!(command, OrderCommand::NewRsaKeys { dealer, .. } if dealer == officer))
-}
-
-/// Sends signed changes to the inbox. The key is dropped first, unless its officer may have to deal keys next.
-pub(crate) async fn send(
-    inbox: &Inbox,
-    (submission, orders): (InboxSubmission, &[OrderFile]),
-    key: OfficerKey,
-    job: &Job,
-) -> Result<Done, Failure> {
-    let key = is_dealer(&key.officer().id, orders).then_some(key);
-    let items = inbox.send(submission, StopWait::UntilDone, job).await?;
-    match key.filter(|key| items.iter().any(|item| item.may_deal(key.officer()))) {
-        Some(key) => deal(inbox, &items, key, job).await,
-        None => Ok(outcome(&items)),
-    }
-}
-
-/// Generates and deals the keys that wait for this officer.
-pub(crate) async fn deal(inbox: &Inbox, items: &[Item], key: OfficerKey, job: &Job) -> Result<Done, Failure> {
-    Ok(outcome(&inbox.deal(items, &key, job).await?).details(after_dealing))
+    if items.iter().any(has_dealt) { outcome(items).details(after_dealing) } else { outcome(items) }
 }
 
 /// Renders the warning that follows the generation of keys.

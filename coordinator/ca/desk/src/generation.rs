@@ -142,17 +142,16 @@ messages! {
 }
 
 impl OriginNote {
-    /// Verifies the origin of a key that is shown as generated. Returns `None` for a dealt, imported or Ed25519 key,
-    /// for which `sites` is not called.
-    pub async fn of<E>(view: &CredentialView, sites: impl FnOnce() -> Result<Sites, E>) -> Result<Option<Self>, E> {
+    /// Verifies the origin of a key that is shown as generated. Returns `None` for a dealt, imported or Ed25519 key.
+    pub(crate) async fn of(view: &CredentialView, sites: &Sites) -> Option<Self> {
         if view.origin != Origin::Generated {
-            return Ok(None);
+            return None;
         }
-        let Some(package) = &view.public_key_package else { return Ok(Some(Self::Pending)) };
+        let Some(package) = &view.public_key_package else { return Some(Self::Pending) };
         let Ok(public) = KeyState::decode(package.as_slice()) else {
-            return Ok((Suite::of(package.as_slice()) != Some(Suite::Ed25519)).then_some(Self::Contradicted));
+            return (Suite::of(package.as_slice()) != Some(Suite::Ed25519)).then_some(Self::Contradicted);
         };
-        let (sites, key) = (sites()?, Sha256::new(public.key().id().0));
+        let key = Sha256::new(public.key().id().0);
         let verify = async {
             let row = sites.credential(&CredentialRef::Credential(view.credential)).await?;
             Ok::<_, FactsError>(match sites.check_origin(&row).await?.provenance {
@@ -162,7 +161,7 @@ impl OriginNote {
                 _ => Self::Contradicted,
             })
         };
-        Ok(Some(verify.await.unwrap_or_else(|error| Self::Unproved { reason: error.text() })))
+        Some(verify.await.unwrap_or_else(|error| Self::Unproved { reason: error.text() }))
     }
 }
 

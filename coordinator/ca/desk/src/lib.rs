@@ -1,30 +1,33 @@
-//! The CA's desk, without a user interface: the command line, the trial cluster and any console call the same code.
+//! The CA's desk, without a user interface. The command line and the console only ask, show and open keys.
 //!
-//! Every change to a cluster is an order, which takes these steps:
+//! Every change to a cluster is an order, which takes one road:
 //!
-//! 1. [`Desk::plan`] turns a [`Request`] into a [`OrderPlan`]. A batch is a longer plan; a dry run stops here.
-//! 2. [`Desk::approve`] adds one officer's approval, after the officer has read [`Desk::review`].
-//! 3. [`OrderPlan::submit`] sends the orders, and returns an [`Outcome`] for each. Orders that lack approvals wait in the
-//!    [`inbox`] instead. A batch sends several orders at once, and reports on each.
+//! 1. [`Desk::propose`] turns [`Request`]s into an [`OrderPlan`]. [`Desk::plan_batch`] does so for a list, line by line. A
+//!    dry run stops here.
+//! 2. The officers read [`Desk::review`].
+//! 3. [`Desk::deliver`] adds their approvals, and sends the orders to the nodes or lets them wait in the [`inbox`].
+//!    [`batch::Batch::run`] does the same, and reports on each line.
 //!
 //! ```no_run
-//! # use warifu_desk::{Desk, Request, Silent, StopWait};
+//! # use warifu_desk::{Approvers, Desk, IfIncomplete, Request, Silent, StopWait};
 //! # async fn example(
 //! #     desk: Desk,
 //! #     credential: warifu_protocol::CredentialId,
 //! #     operator: warifu_client::keys::OfficerKey,
 //! # ) -> Result<(), Box<dyn std::error::Error>> {
-//! let mut plan = desk.plan(Request::order(warifu_protocol::OrderCommand::Suspend { credential }), &Silent).await?;
-//! desk.approve(&mut plan, &operator)?;
-//! let outcomes = plan.submit(desk.sites()?, StopWait::UntilDone, &Silent).await?;
+//! let request = Request::order(warifu_protocol::OrderCommand::Revoke { credential });
+//! let plan = desk.propose(vec![request], (1, IfIncomplete::Post), &Silent).await?;
+//! let approvers = Approvers { keys: vec![operator], if_incomplete: IfIncomplete::Post };
+//! let delivered = desk.deliver(plan, approvers, StopWait::UntilDone, &Silent).await?;
 //! # Ok(())
 //! # }
 //! ```
 //!
+//! Orders in files take the same steps one by one: [`Desk::plan`], [`Desk::approve`] and [`OrderPlan::submit`].
+//!
 //! Results are returned as values, and a long step reports through [`Progress`]. The other modules prepare requests:
-//! [`credential`], [`crl`] and [`roster`], from the files that [`warifu_sheet`] and [`rsa_keys`] read.
-//! [`directory`] finds holders, and [`batch`] makes one change for each line of a list. All of them act on
-//! [`facts`], and not on what a coordinator says.
+//! [`credential`], [`crl`] and [`roster`], from the files that [`warifu_sheet`] and [`rsa_keys`] read. All of them act on
+//! [`facts`], and not on what a coordinator says. [`directory`] finds holders, and [`person`] reads one.
 
 pub mod applications;
 pub mod audit;
@@ -49,7 +52,7 @@ pub mod rsa_keys;
 mod tests;
 pub mod work;
 
-pub use orders::{Desk, OrderPlan, Outcome, Request, StopWait};
+pub use orders::{Approvers, Delivered, Desk, IfIncomplete, NewKeys, OrderPlan, Outcome, Request, StopWait};
 pub use progress::{Progress, Silent};
 pub use remedy::Remedy;
 pub use warifu_facts as facts;

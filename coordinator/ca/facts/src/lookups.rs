@@ -8,7 +8,7 @@ use warifu_protocol::directory::{Annotation, CardStatus, FacilityRow, HolderRow,
 use warifu_protocol::facts::{Answer, ConversionStage, Question};
 use warifu_protocol::handover::{HANDOVER_NEWS_MAX, HandoverNews, Handovers};
 use warifu_protocol::wire::{ObjectRef, RevocationQuery, RevocationView};
-use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, SubjectFields, TerminalId, UnixMillis};
+use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, TerminalId, UnixMillis};
 
 use crate::directory::{CredentialRef, DirectoryError};
 use crate::error::FactsError;
@@ -16,8 +16,6 @@ use crate::sites::Sites;
 
 /// The time for the names that are shown beside a stop. The stop goes on without them.
 const NAMES_DEADLINE: Duration = Duration::from_millis(750);
-/// The time for the validity of cards. The page then says that it is unknown.
-const CARDS_DEADLINE: Duration = Duration::from_secs(5);
 
 /// A value that t nodes have signed. Only [`Sites`] makes one.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -49,11 +47,6 @@ impl Sites {
     pub async fn credential(&self, named: &CredentialRef) -> Result<Fact<HolderRow>, FactsError> {
         let found = self.look_up(&[named.lookup()]).await?.into_iter().flatten().next();
         Ok(found.ok_or_else(|| DirectoryError::Unknown { id: named.to_string() })?)
-    }
-
-    /// Returns a credential's subject.
-    pub async fn subject(&self, credential: CredentialId) -> Result<Fact<SubjectFields>, FactsError> {
-        Ok(Fact(self.credential(&CredentialRef::Credential(credential)).await?.0.subject))
     }
 
     /// Returns those of the credentials that exist.
@@ -101,11 +94,6 @@ impl Sites {
     pub async fn cards(&self, id: CredentialId) -> Result<Vec<CardStatus>, FactsError> {
         let cards = |answer| if let Answer::Cards(found) = answer { Some(found.cards) } else { None };
         Ok(self.typed(&[id], Question::Cards, cards).await?.concat())
-    }
-
-    /// As [`Self::cards`], for a page that shows them: it is empty without a prompt answer.
-    pub async fn cards_to_show(&self, id: CredentialId) -> Vec<CardStatus> {
-        tokio::time::timeout(CARDS_DEADLINE, self.cards(id)).await.ok().and_then(Result::ok).unwrap_or_default()
     }
 
     /// Returns the handovers of each credential.

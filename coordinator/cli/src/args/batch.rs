@@ -4,10 +4,10 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::error::ErrorKind;
 use warifu_client::files::{self, MODE_PERSONAL, MODE_SECRET};
+use warifu_desk::IfIncomplete;
 use warifu_desk::batch::{BatchError, BatchRequest, Line, List, Report, Status};
 use warifu_desk::directory::csv;
 use warifu_desk::inbox::{Caveat, Inbox};
-use warifu_desk::orders::OrderError;
 use warifu_desk::receipts::ReceiptsFile;
 use warifu_protocol::StopCommand;
 
@@ -76,11 +76,9 @@ impl BatchArgs {
         console: Console,
     ) -> Result<Vec<Line>, CommandError> {
         self.check_report_file()?;
-        let local = order.desk()?;
-        let inbox =
-            if request.is_stopping() { Inbox::of(&local.for_stop().await)? } else { Inbox::open(&local).await? };
+        let inbox = Inbox::for_orders(&order.desk()?, request.is_stopping()).await?;
         let desk = inbox.desk();
-        let mut batch = desk.plan_batch(request, &console).await?;
+        let batch = desk.plan_batch(request, &console).await?;
         if let Some(reading) = batch.reading.as_ref().filter(|_| batch.lines.iter().any(|line| line.line.is_some())) {
             console.print(format!("the list was read as {reading}"));
         }
@@ -99,18 +97,8 @@ impl BatchArgs {
         let receipts = order.stop.receipts.as_deref().map(|path| ReceiptsPlace::prepare(path, &planned)).transpose()?;
         announce_suspension(desk, batch.plan.orders(), console);
         console.confirm(&format!("Approve these {} change(s)?", planned.count(Status::Planned)), order.yes)?;
-        let mut last_officer = None;
-        for path in &order.approve_with {
-            let key = last_officer.insert(order.passphrase.open_key(path)?);
-            match batch.approve(desk, key) {
-                Err(OrderError::OfficerRole { .. }) if order.inbox => inbox.check_member(key)?,
-                approved => approved?,
-            }
-        }
-        if let Some(officer) = last_officer {
-            batch.post_incomplete(&inbox, &officer, order.stop.wait(), &console).await;
-        }
-        let report = batch.run(desk, order.stop.wait(), &console).await?;
+        let approvers = order.approvers(order.if_incomplete(IfIncomplete::Post))?;
+        let report = batch.run(desk, approvers, order.stop.wait(), &console).await?;
         let concluded = self.conclude(&report, console);
         receipts.map_or(Ok(()), |place| place.write(&report.receipts, console))?;
         concluded.map(|()| report.lines)

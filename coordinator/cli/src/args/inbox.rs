@@ -3,16 +3,13 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
-use warifu_client::keys::OfficerKey;
-use warifu_desk::inbox::{Caveat, Inbox, InboxState, Item, Reference, is_shown_in_full};
+use warifu_desk::inbox::{Caveat, InboxState, Item, Reference, is_shown_in_full};
 use warifu_desk::orders::awaits_backup;
-use warifu_desk::{OrderPlan, StopWait};
 use warifu_protocol::{OfficerEntry, printable};
 
 use super::order::NewCredential;
 use crate::console::Console;
 use crate::error::CommandError;
-use crate::hardening::harden_for_keys;
 
 /// The JSON output of a command about the inbox.
 #[derive(Serialize)]
@@ -36,36 +33,12 @@ struct Row<'a> {
     item: &'a Item,
 }
 
-/// Posts a plan in the name of the first key, and reports what it waits for.
-pub(crate) async fn post_to_inbox(
-    inbox: &Inbox,
-    plan: &OrderPlan,
-    keys: &[OfficerKey],
-    wait: StopWait,
-    console: Console,
-) -> Result<(), CommandError> {
-    let poster = keys.first().ok_or_else(|| CommandError::Usage("the inbox needs an officer's key".to_owned()))?;
-    let items = inbox.send(inbox.sign_post(plan.orders(), poster)?, wait, &console).await?;
-    conclude(inbox, items, keys, console).await
-}
-
-/// Deals the keys that wait for these officers, and prints the orders.
+/// Prints orders that were just signed, and what they wait for.
 ///
 /// # Errors
 /// [`CommandError::NotApplied`] if the nodes refuse one of the orders.
-pub(crate) async fn conclude(
-    inbox: &Inbox,
-    mut items: Vec<Item>,
-    keys: &[OfficerKey],
-    console: Console,
-) -> Result<(), CommandError> {
-    for key in keys {
-        if items.iter().any(|item| item.may_deal(key.officer())) {
-            harden_for_keys(console)?;
-            items = inbox.deal(&items, key, &console).await?;
-        }
-    }
-    print_items(&items, None, console);
+pub(crate) fn conclude(items: &[Item], console: Console) -> Result<(), CommandError> {
+    print_items(items, None, console);
     let mut steps: Vec<&str> = items.iter().filter_map(next_step).collect();
     steps.sort_unstable();
     steps.dedup();

@@ -17,7 +17,7 @@ mod verdict;
 pub(crate) use batch::{BatchArgs, ListArgs};
 pub(crate) use card::{CardArgs, CardKind, prompt_pin};
 pub(crate) use connection::{ConnectionArgs, OfficerConnectionArgs};
-pub(crate) use inbox::{conclude, post_to_inbox, print_items};
+pub(crate) use inbox::{conclude, print_items};
 pub(crate) use key_files::{RsaKeyArgs, key_passphrase};
 pub(crate) use order::{
     OrderArgs, announce_suspension, applied_text, approval_question, print_outcomes, print_review, reviews,

@@ -1,4 +1,4 @@
-//! The command line's side of an order: options, prompts and output around the desk's plan, approve and submit.
+//! The command line's side of an order: options, prompts and output around the desk's plan and delivery.
 
 use std::path::{Path, PathBuf};
 
@@ -7,15 +7,14 @@ use warifu_api::{OrderAnswer, ProblemCode};
 use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_desk::directory::CredentialRef;
-use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::{Attachment, HolderLookup, OrderError, OrderFile, Review, approvals_text};
 use warifu_desk::renewal::KeyNote;
-use warifu_desk::{Desk, OrderPlan, Outcome, Request};
+use warifu_desk::{Approvers, Delivered, Desk, IfIncomplete, OrderPlan, Outcome, Request};
 use warifu_protocol::limits::HOUR_MILLIS;
-use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Name, ObjectVersion, OrderCommand, OrderId, limits};
+use warifu_protocol::{ClusterRecord, CredentialId, Name, ObjectVersion, OrderCommand, OrderId, limits};
 
 use super::connection::ConnectionArgs;
-use super::inbox::post_to_inbox;
+use super::inbox::conclude;
 use super::passphrase::PassphraseArgs;
 use super::stop::StopArgs;
 use super::trust::RosterPinArg;
@@ -106,13 +105,10 @@ impl OrderArgs {
         Ok(desk)
     }
 
-    /// As [`Self::desk`], with the current roster.
+    /// As [`Self::desk`], with the current roster. Only the inbox cannot do without a coordinator.
     pub(crate) async fn current_desk(&self) -> Result<Desk, CommandError> {
-        Ok(self.desk()?.current().await?)
-    }
-
-    async fn desk_for(&self, is_stop: bool) -> Result<Desk, CommandError> {
-        if is_stop { Ok(self.desk()?.for_stop().await) } else { self.current_desk().await }
+        let desk = self.desk()?;
+        Ok(if self.inbox { desk.refreshed().await? } else { desk.current().await? })
     }
 
     /// As [`Self::run`], for one order about the credential that an argument names.
@@ -122,149 +118,82 @@ impl OrderArgs {
         command: impl Fn(CredentialId) -> OrderCommand,
         console: Console,
     ) -> Result<(), CommandError> {
-        let (desk, request) = self.request_for(named, command).await?;
+        let (desk, request) = self.desk()?.request_about(named, command, self.version()).await?;
         self.run(&desk, request, console).await
     }
 
-    /// Returns the desk and the request of [`Self::order_for`].
-    pub(crate) async fn request_for(
-        &self,
-        named: &CredentialRef,
-        command: impl Fn(CredentialId) -> OrderCommand,
-    ) -> Result<(Desk, Request), CommandError> {
-        let is_stop = command(CredentialId::new([0; CredentialId::LEN])).is_stopping();
-        let desk = self.desk_for(is_stop).await?;
-        let request = match named {
-            CredentialRef::Holder(holder) if is_stop => {
-                // The desk's client remembers which coordinator responds.
-                let credential = named.id_from(desk.sites()?.client()).await?;
-                Request::StopOfHolder { command: command(credential), holder: holder.clone() }
-            }
-            _ => self.request(command(desk.credential(named).await?)),
-        };
-        Ok((desk, request))
+    pub(crate) fn version(&self) -> Option<ObjectVersion> {
+        self.object_version.map(ObjectVersion)
     }
 
     /// The request for one order, with the object's version if the arguments give it.
     #[must_use]
     pub(crate) fn request(&self, command: OrderCommand) -> Request {
-        Request::Order { command, version: self.object_version.map(ObjectVersion) }
+        Request::Order { command, version: self.version() }
     }
 
     /// As [`Self::run`], for one order.
     pub(crate) async fn order(&self, command: OrderCommand, console: Console) -> Result<(), CommandError> {
-        let desk = self.desk_for(command.is_stopping()).await?;
+        let desk = if command.is_stopping() { self.desk()?.for_stop().await } else { self.current_desk().await? };
         self.run(&desk, self.request(command), console).await
     }
 
-    /// Plans a request and shows its orders. [`Self::finish`] does the rest.
+    /// As [`Self::run_all`], for one request.
     pub(crate) async fn run(&self, desk: &Desk, request: Request, console: Console) -> Result<(), CommandError> {
-        self.run_with(desk, request, Vec::new(), console).await
+        Box::pin(self.run_all(desk, vec![request], console)).await
     }
 
-    /// As [`Self::run`], with further orders that the same officers approve. They cannot follow an attachment.
-    pub(crate) async fn run_with(
+    /// Shows the orders of some requests. Then it writes them to files, or has them approved and delivered.
+    pub(crate) async fn run_all(
         &self,
         desk: &Desk,
-        request: Request,
-        further: Vec<OrderFile>,
+        requests: Vec<Request>,
         console: Console,
     ) -> Result<(), CommandError> {
-        let inbox = match &request {
-            _ if !self.inbox => None,
-            Request::Order { command, .. } | Request::StopOfHolder { command, .. } if command.is_stopping() => {
-                Some(Inbox::of(desk)?)
-            }
-            _ => Some(Inbox::open(desk).await?),
-        };
-        let desk = inbox.as_ref().map_or(desk, Inbox::desk);
-        let mut plan = Box::pin(desk.plan(request, &console)).await?;
-        if !further.is_empty() {
-            plan = OrderPlan::new([plan.orders(), &further].concat(), Attachment::None);
-        }
+        let if_incomplete = self.if_incomplete(IfIncomplete::Fail);
+        let plan = desk.propose(requests, (self.approve_with.len(), if_incomplete), &console).await?;
         self.show(desk, &plan, console).await?;
-        Box::pin(self.finish(desk, inbox.as_ref(), plan, console)).await
-    }
-
-    /// Writes a plan that was shown to files, or has it approved and then submits or posts it.
-    async fn finish(
-        &self,
-        desk: &Desk,
-        inbox: Option<&Inbox>,
-        mut plan: OrderPlan,
-        console: Console,
-    ) -> Result<(), CommandError> {
         if !self.submits() {
             return self.write(desk, plan.orders(), console);
         }
-        if let Some(inbox) = inbox {
-            return self.submit_or_post(inbox, plan, console).await;
-        }
-        if plan.orders().iter().any(|order| order.0.body.command.class().needs_consent()) {
-            let reason = "this order needs the consent of sites before it is submitted: add --inbox, or omit \
-                --approve-with and follow the printed steps";
-            return Err(CommandError::Usage(reason.to_owned()));
+        if !self.inbox {
+            if plan.orders().iter().any(|order| order.0.body.command.class().needs_consent()) {
+                let reason = "this order needs the consent of sites before it is submitted: add --inbox, or omit \
+                    --approve-with and follow the printed steps";
+                return Err(CommandError::Usage(reason.to_owned()));
+            }
+            self.stop.check(&plan)?;
         }
         desk.sites()?;
-        console.confirm(&approval_question(plan.orders().len()), self.yes)?;
-        for path in &self.approve_with {
-            desk.approve(&mut plan, &self.passphrase.open_key(path)?)?;
-        }
-        self.submit(desk, &plan, console).await
-    }
-
-    /// Has a plan that was shown approved, and submits it or lets it wait in the inbox.
-    pub(crate) async fn submit_or_post(
-        &self,
-        inbox: &Inbox,
-        mut plan: OrderPlan,
-        console: Console,
-    ) -> Result<(), CommandError> {
-        let desk = inbox.desk();
         announce_suspension(desk, plan.orders(), console);
         console.confirm(&approval_question(plan.orders().len()), self.yes)?;
-        let mut keys = Vec::new();
-        for path in &self.approve_with {
-            let key = self.passphrase.open_key(path)?;
-            let can_approve =
-                |order: &OrderFile| desk.cluster.role_approves(key.officer().role, order.0.body.command.class());
-            // An administrator may not use the inbox, but a CRL with her approval does not go there.
-            let is_crl = |order: &OrderFile| order.0.body.command.class() == CommandClass::UpdateCrl;
-            if !plan.orders().iter().all(|order| is_crl(order) && can_approve(order)) {
-                inbox.check_member(&key)?;
-            }
-            if !keys.is_empty() || plan.orders().iter().all(can_approve) {
-                match desk.approve(&mut plan, &key) {
-                    // The plan has an order that she posted before.
-                    Err(OrderError::ApprovedAlready { .. }) if keys.is_empty() => {}
-                    approved => approved?,
+        match desk.deliver(plan, self.approvers(if_incomplete)?, self.stop.wait(), &console).await? {
+            Delivered::Posted(items) => {
+                if self.stop.receipts.is_some() {
+                    console.warn("there are no receipts yet: get them later with `warifu officer submit --inbox REFERENCE --receipts FILE`");
                 }
+                conclude(&items, console)
             }
-            keys.push(key);
+            Delivered::Submitted(plan, result) => {
+                let outcomes = self.stop.conclude(&plan, result.map_err(|failure| *failure), console);
+                if outcomes.as_ref().is_err_and(may_be_submitted_again) {
+                    keep(&plan, console);
+                }
+                print_outcomes(console, plan.orders(), outcomes?);
+                Ok(())
+            }
         }
-        // New keys are dealt from the inbox, and a new store waits there for the sites' consents.
-        let is_ready = |order: &OrderFile| {
-            let command = &order.0.body.command;
-            inbox.is_complete(order) && !matches!(command, OrderCommand::NewRsaKeys { .. }) && !command.replaces_store()
-        };
-        if plan.orders().iter().all(is_ready) {
-            drop(keys);
-            return self.submit(desk, &plan, console).await;
-        }
-        if self.stop.receipts.is_some() {
-            console.warn("there are no receipts yet: get them later with `warifu officer submit --inbox REFERENCE --receipts FILE`");
-        }
-        post_to_inbox(inbox, &plan, &keys, self.stop.wait(), console).await
     }
 
-    async fn submit(&self, desk: &Desk, plan: &OrderPlan, console: Console) -> Result<(), CommandError> {
-        let outcomes = self.stop.submit(desk.sites()?, plan, console).await;
-        let lacks_consents = matches!(&outcomes, Err(CommandError::Order(OrderError::Api(error))) if error.is(ProblemCode::ConsentsMissing));
-        if lacks_consents || outcomes.as_ref().is_err_and(|error| error.exit() == Exit::Unknown) {
-            keep(plan, console);
-        }
-        print_outcomes(console, plan.orders(), outcomes?);
-        Ok(())
+    /// Returns what the desk does with an incomplete order. Without `--inbox`, that is `otherwise`.
+    pub(super) const fn if_incomplete(&self, otherwise: IfIncomplete) -> IfIncomplete {
+        if self.inbox { IfIncomplete::AskOthers } else { otherwise }
+    }
+
+    /// Opens the officers' keys.
+    pub(crate) fn approvers(&self, if_incomplete: IfIncomplete) -> Result<Approvers, CommandError> {
+        let keys = self.approve_with.iter().map(|path| self.passphrase.open_key(path)).collect::<Result<_, _>>()?;
+        Ok(Approvers { keys, if_incomplete })
     }
 
     /// Shows the orders of a plan, and the holders that they affect.
@@ -404,6 +333,14 @@ pub(crate) fn applied_text(Outcome { order, answer }: &Outcome) -> String {
         None => String::new(),
     };
     format!("order {order} was applied{place}")
+}
+
+fn may_be_submitted_again(error: &CommandError) -> bool {
+    match error {
+        CommandError::Order(OrderError::Api(error)) if error.is(ProblemCode::ConsentsMissing) => true,
+        CommandError::Order(OrderError::RevocationNotPosted { .. }) => false,
+        error => error.exit() == Exit::Unknown,
+    }
 }
 
 /// Saves approved orders, so that they can be resubmitted. After an unknown outcome, new orders could apply the change

@@ -1,9 +1,8 @@
-//! The submission of a plan, with the options for orders that stop signing.
+//! The options for orders that stop signing, and their receipts.
 
 use std::path::PathBuf;
 
 use warifu_client::files::{self, MODE_PERSONAL};
-use warifu_desk::facts::Sites;
 use warifu_desk::orders::{OrderError, SubmitError};
 use warifu_desk::receipts::ReceiptsFile;
 use warifu_desk::{OrderPlan, Outcome, StopWait};
@@ -31,20 +30,23 @@ impl StopArgs {
         if self.no_wait { StopWait::No } else { StopWait::UntilDone }
     }
 
-    /// Submits a plan, and writes the receipts of its stop, even of an incomplete one.
-    pub(crate) async fn submit(
+    /// Fails if the receipts of this plan could not be written.
+    pub(crate) fn check(&self, plan: &OrderPlan) -> Result<(), CommandError> {
+        if plan.orders().len() > 1 && self.receipts.is_some() {
+            let reason = "--receipts works with a single order only: submit that order separately";
+            return Err(CommandError::Usage(reason.to_owned()));
+        }
+        Ok(())
+    }
+
+    /// Writes the receipts of a submitted stop, even of an incomplete one.
+    pub(crate) fn conclude(
         &self,
-        sites: &Sites,
         plan: &OrderPlan,
+        result: Result<Vec<Outcome>, SubmitError>,
         console: Console,
     ) -> Result<Vec<Outcome>, CommandError> {
         let count = plan.orders().len();
-        if count > 1 && self.receipts.is_some() {
-            return Err(CommandError::Usage(
-                "--receipts works with a single order only: submit that order separately".to_owned(),
-            ));
-        }
-        let result = plan.submit(sites, self.wait(), &console).await;
         let report = match &result {
             Ok(outcomes) => outcomes.first().and_then(|outcome| outcome.answer.stop.as_ref()),
             Err(SubmitError { error: OrderError::StopIncomplete { answer, .. }, .. }) => answer.stop.as_ref(),

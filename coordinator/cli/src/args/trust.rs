@@ -36,7 +36,9 @@ impl RosterPinArg {
         connection: &ConnectionArgs,
     ) -> Result<Desk, CommandError> {
         let trust = Trust::load(genesis, roster, self.roster_pin)?;
-        Ok(Desk::new(trust, connection.connection(), asker(), limits::ORDER_MILLIS_MAX))
+        let mut desk = Desk::new(trust, connection.connection(), asker(), limits::ORDER_MILLIS_MAX);
+        desk.protect_memory = crate::hardening::obstacle;
+        Ok(desk)
     }
 }
 

@@ -53,8 +53,8 @@ pub(crate) async fn run(args: ConsoleArgs, console: Console) -> Result<(), Comma
     let mut desk = args.pin.desk(&args.genesis, args.roster.as_deref(), &args.connection)?;
     desk.order_life_millis = args.valid_hours * HOUR_MILLIS;
     let registrar = args.registrar.optional(&args.connection)?;
-    // The console may be asked to generate and deal holders' keys. All other work needs no such protection.
-    desk.unprotected_memory = crate::hardening::obstacle(console);
+    // The console may be asked to deal holders' keys, and is hardened from its start. Only a dealing fails without that.
+    crate::hardening::obstacle();
     let consoles =
         [start(ConsoleConfig { port: args.port.unwrap_or(0), desk, officer_key: args.officer, registrar }).await?];
     tokio::select! {

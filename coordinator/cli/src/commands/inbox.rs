@@ -5,17 +5,17 @@ use std::path::{Path, PathBuf};
 
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::keys::{OfficerKey, OfficerKeyFile};
+use warifu_desk::StopWait;
 use warifu_desk::applications::{hold_back_unchecked, hold_back_unverified};
 use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, Scope, is_shown_in_full, is_whole_batch};
-use warifu_desk::orders::{Attachment, OrderError, OrderFile};
-use warifu_desk::{OrderPlan, StopWait};
+use warifu_desk::orders::{OrderError, OrderFile};
 use warifu_pages::Text;
 use warifu_protocol::{Note, OfficerEntry};
 
 use super::officer::{are_stops, load_orders};
 use crate::args::{
     ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, RegistrarArgs, RosterPinArg, announce_suspension,
-    approval_question, conclude, post_to_inbox, print_items, print_review, required_genesis, reviews,
+    approval_question, conclude, print_items, print_review, required_genesis, reviews,
 };
 use crate::console::Console;
 use crate::error::CommandError;
@@ -109,7 +109,7 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
         Some(InboxAction::Post { order, .. }) => load_orders(order)?,
         _ => Vec::new(),
     };
-    let inbox = if are_stops(&to_post) { Inbox::of(&desk.for_stop().await)? } else { Inbox::open(&desk).await? };
+    let inbox = Inbox::for_orders(&desk, are_stops(&to_post)).await?;
     let mut applications = Applications {
         inbox: inbox.clone(),
         registrar,
@@ -139,9 +139,8 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
                 return applications.result();
             };
             applications.sift(&mut items, false, console).await;
-            let wait = if no_wait { StopWait::No } else { StopWait::UntilDone };
-            let items = inbox.approve(&items, &key, wait, &console).await?;
-            conclude(&inbox, items, &[key], console).await?;
+            let approval = inbox.sign_approval(&items, &key)?;
+            conclude(&inbox.send_and_deal(approval, vec![key], wait(no_wait), &console).await?, console)?;
         }
         Some(InboxAction::Decline { reference, reason, passphrase }) => {
             let (items, key) = (selected(&inbox, &reference, false).await?, passphrase.open_key(signer()?.0)?);
@@ -170,18 +169,22 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
                 return applications.result();
             };
             applications.sift(&mut items, false, console).await;
-            conclude(&inbox, items, &[key], console).await?;
+            conclude(&inbox.deal(&items, &key, &console).await?, console)?;
         }
         Some(InboxAction::Post { yes, no_wait, passphrase, .. }) => {
             let (path, _) = signer()?;
-            let plan = OrderPlan::new(to_post, Attachment::None);
-            review_to_sign(&inbox, plan.orders().to_vec(), console).await?;
-            console.confirm(&approval_question(plan.orders().len()), yes)?;
-            let wait = if no_wait { StopWait::No } else { StopWait::UntilDone };
-            post_to_inbox(&inbox, &plan, &[passphrase.open_key(path)?], wait, console).await?;
+            review_to_sign(&inbox, to_post.clone(), console).await?;
+            console.confirm(&approval_question(to_post.len()), yes)?;
+            let key = passphrase.open_key(path)?;
+            let posting = inbox.sign_post(&to_post, &key)?;
+            conclude(&inbox.send_and_deal(posting, vec![key], wait(no_wait), &console).await?, console)?;
         }
     }
     applications.result()
+}
+
+const fn wait(no_wait: bool) -> StopWait {
+    if no_wait { StopWait::No } else { StopWait::UntilDone }
 }
 
 /// The applications behind orders.

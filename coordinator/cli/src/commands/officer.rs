@@ -258,7 +258,7 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
                 Attachment::Packets(read_packets(&path)?)
             } else if let Some(desk) = desk.as_ref().filter(|_| !rsa_key.is_empty()) {
                 desk.check_orders(&orders, &console).await?;
-                harden_for_keys(console)?;
+                harden_for_keys()?;
                 let passphrase = key_passphrase(key_passphrase_file.as_deref());
                 let store = KeyStore::find(&rsa_key, key_list.as_deref(), passphrase, &wanted, &console)
                     .map_err(OrderError::from)?;
@@ -272,10 +272,13 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
                 Some(desk) => desk.sites()?.clone(),
                 None => trust.sites(&connection)?,
             };
-            let result = stop.submit(&sites, &OrderPlan::new(orders, attachment), console).await.map(|outcomes| {
-                let answers: Vec<_> = outcomes.iter().map(|outcome| &outcome.answer).collect();
-                console.data_all(&answers, outcomes.iter().map(applied_text));
-            });
+            let plan = OrderPlan::new(orders, attachment);
+            stop.check(&plan)?;
+            let result =
+                stop.conclude(&plan, plan.submit(&sites, stop.wait(), &console).await, console).map(|outcomes| {
+                    let answers: Vec<_> = outcomes.iter().map(|outcome| &outcome.answer).collect();
+                    console.data_all(&answers, outcomes.iter().map(applied_text));
+                });
             let Some((files, desk)) = imported.zip(desk) else { return result };
             report_import(result, &desk, &files, &BTreeSet::new(), console).await?;
         }

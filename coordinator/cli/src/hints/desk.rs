@@ -26,7 +26,7 @@ impl Hint for CredentialError {
         match self {
             Self::Card(error) => error.hint(),
             Self::Connection(error) => error.hint(),
-            Self::Lines { faults, .. } => faults.iter().find_map(Remedy::of_line)?.hint(),
+            Self::Lines { remedy, .. } => remedy.as_ref()?.hint(),
             Self::Facts(error) => error.hint(),
             Self::Order(error) => error.hint(),
             Self::RsaKeys(error) => error.hint(),

@@ -44,30 +44,50 @@ impl Browser {
         self.open(&path)
     }
 
-    /// Submits the form whose action begins like this, as the page has filled it in. A password field takes a click too.
+    /// Submits a form with the officer's passphrase, waits for its job, and opens the result.
+    pub(crate) async fn press(&mut self, action: &str, passphrase: &str) -> anyhow::Result<()> {
+        self.fill_in(action, &[("passphrase", passphrase)]).await
+    }
+
+    /// As [`Self::submit`], and then waits for the form's job and opens its result.
+    pub(crate) async fn fill_in(&mut self, action: &str, typed: &[(&str, &str)]) -> anyhow::Result<()> {
+        let next = self.submit(action, typed)?;
+        self.console.finish().await;
+        self.open(&next)?;
+        // A dry run leads on to its review.
+        match after(&self.page, "\nlocation: ") {
+            Ok(review) => self.open(&String::from(review)),
+            Err(_) => Ok(()),
+        }
+    }
+
+    /// Submits the form whose action begins like this, with what the page has filled in and what the officer types. A
+    /// password field takes a click too. Returns the address of the next page.
     ///
     /// The form is sent twice, as by a double click.
-    pub(crate) async fn press(&mut self, action: &str, passphrase: &str) -> anyhow::Result<()> {
+    pub(crate) fn submit(&mut self, action: &str, typed: &[(&str, &str)]) -> anyhow::Result<String> {
         let start = self.page.find(&format!("action=\"{action}")).with_context(|| self.page.clone())?;
         let (form, _) = self.page[start..].split_once("</form>").context("a whole form")?;
         ensure!(form.contains("<button"), "{form}");
-        let mut fields = Vec::new();
-        for (input, _) in form.split("<input").skip(1).filter_map(|rest| rest.split_once('>')) {
-            let name = after(input, "name=\"")?;
+        let is_offered = |name: &str| form.contains(&format!("name=\"{name}\""));
+        let mut fields = Vec::from_iter(typed.iter().copied().filter(|(name, _)| is_offered(name)));
+        let tags = form.split('<').filter(|tag| tag.starts_with("input") || tag.starts_with("button"));
+        for (input, _) in tags.filter_map(|rest| rest.split_once('>')) {
+            let Ok(name) = after(input, "name=\"") else { continue };
             if input.contains("type=\"password\"") {
                 self.clicks += 1;
                 self.passphrases += 1;
-                fields.push(format!("{name}={passphrase}"));
-            } else if !input.contains("type=\"checkbox\"") || input.contains(" checked") {
-                fields.push(format!("{name}={}", after(input, "value=\"")?));
+            }
+            let is_unticked = input.contains("type=\"checkbox\"") && !input.contains(" checked");
+            if !is_unticked && typed.iter().all(|(other, _)| *other != name) {
+                fields.push((name, after(input, "value=\"").unwrap_or_default()));
             }
         }
         self.clicks += 1;
         let request = format!("POST {}", after(form, "action=\"")?);
-        self.send(&request, &fields.join("&"))?;
-        let answer = self.send(&request, &fields.join("&"))?;
-        self.console.finish().await;
-        self.open(after(&answer, "location: ")?)
+        let body = Vec::from_iter(fields.iter().map(|(name, value)| format!("{name}={value}"))).join("&");
+        self.send(&request, &body)?;
+        Ok(after(&self.send(&request, &body)?, "location: ")?.to_owned())
     }
 
     fn send(&self, request: &str, form: &str) -> anyhow::Result<String> {

@@ -31,6 +31,7 @@ mod recovery;
 mod refresh;
 mod rogue_coordinator;
 mod rsa_keys;
+mod same_acts;
 mod sessions;
 mod setup;
 mod stopping;

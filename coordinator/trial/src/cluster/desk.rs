@@ -126,8 +126,11 @@ impl LocalCluster {
     ) -> Result<CredentialId, LocalClusterError> {
         let credential = CredentialId::new(rand::random());
         let enrolments = vec![Enrolment { credential, holder: holder.holder.clone(), subject: holder.subject.clone() }];
-        self.carry_out(Request::RsaAtSites { enrolments: enrolments.clone(), size: KeySize::Rsa2048 }, ORDER_DEADLINE)
-            .await?;
+        self.carry_out(
+            Request::Enrol(enrolments.clone(), warifu_desk::NewKeys::RsaAtSites(KeySize::Rsa2048)),
+            ORDER_DEADLINE,
+        )
+        .await?;
         await_generated(self.desk(ORDER_DEADLINE).sites().map_err(OrderError::from)?, &enrolments, progress).await?;
         Ok(credential)
     }

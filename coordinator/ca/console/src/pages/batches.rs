@@ -11,13 +11,13 @@ use parking_lot::Mutex;
 use warifu_client::files::json_bytes;
 use warifu_desk::batch::{self, BatchRequest, EnrolmentPlan, Holders, Input, List, Status};
 use warifu_desk::directory::Search;
-use warifu_desk::orders::{Attachment, OrderError, may_deal};
-use warifu_desk::{OrderPlan, Request, StopWait};
+use warifu_desk::orders::{OrderError, may_deal};
+use warifu_desk::{Approvers, IfIncomplete, NewKeys, StopWait};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::strict::Unconverted;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{ClusterRecord, CredentialId, Name, Note};
-use warifu_threshold::rsa::KeySize;
+use warifu_protocol::{ClusterRecord, CredentialId, Note};
+use warifu_threshold::Suite;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
@@ -26,10 +26,9 @@ use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::jobs::{Done, Job};
 use crate::offers::ApprovalOffer;
-use crate::orders::with_plan;
 use crate::page::{Page, Tab};
 use crate::posted_form::{PostedForm, no_file};
-use crate::widgets::{Tone, banner, english, select};
+use crate::widgets::{Tone, banner, english, remarks, select};
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/batches", get(choose)).route("/batches/{kind}", get(ask).post(upload))
@@ -238,9 +237,14 @@ pub(super) fn key_fields(page: &Page, cluster: &ClusterRecord) -> Markup {
 
 /// Starts the dry run of an enrolment, which leads to its review.
 pub(super) fn start_enrolment(app: &Arc<App>, tab: Tab, list: List, form: &PostedForm) -> Reply {
-    let (own, size) = (Arc::clone(app), key_size(form.text("suite"))?);
-    let dealer = (!form.text("dealer").is_empty()).then(|| app.officer.id.clone());
-    app.start(tab, Kind::of("enrol")?.title(), move |job| enrol(own, list, size, dealer, job))
+    let unchosen = |_| Failure::input(text!("鍵の種類を選択してください。", "Choose a suite."));
+    let keys = match form.text("suite").parse().map_err(unchosen)? {
+        Suite::Ed25519 => NewKeys::Ed25519,
+        Suite::Rsa(size) if form.text("dealer").is_empty() => NewKeys::RsaAtSites(size),
+        Suite::Rsa(size) => NewKeys::RsaByDealer(size, app.officer.id.clone()),
+    };
+    let own = Arc::clone(app);
+    app.start(tab, Kind::of("enrol")?.title(), move |job| enrol(own, list, keys, job))
 }
 
 pub(super) fn licence_field(page: &Page) -> Markup {
@@ -334,10 +338,8 @@ pub(super) fn prepare_for(
         let offer =
             preview(&job, batch.lines.clone(), batch.reading.clone()).orders(&desk, batch.plan.orders()).await?;
         let offer = offer.run(move |key, job| async move {
-            batch.approve(&desk, &key)?;
-            batch.post_incomplete(&inbox, &key, StopWait::UntilDone, &job).await;
-            drop(key);
-            let report = batch.run(&desk, StopWait::UntilDone, &job).await?;
+            let approvers = Approvers { keys: vec![key], if_incomplete: IfIncomplete::Post };
+            let report = batch.run(&desk, approvers, StopWait::UntilDone, &job).await?;
             let done = batch_lines::finished(report.lines);
             if report.receipts.is_empty() {
                 return Ok(done);
@@ -353,35 +355,18 @@ pub(super) fn prepare_for(
     })
 }
 
-async fn enrol(
-    app: Arc<App>,
-    list: List,
-    size: Option<KeySize>,
-    dealer: Option<Name>,
-    job: Job,
-) -> Result<Done, Failure> {
-    let inbox = app.inbox().await?;
-    let EnrolmentPlan { mut lines, enrolments, names, reading } =
-        batch::plan_enrolment(&app.sites, &list, size.is_some()).await?;
+async fn enrol(app: Arc<App>, list: List, keys: NewKeys, job: Job) -> Result<Done, Failure> {
+    let (desk, mut plan) = (app.desk().await?, EnrolmentPlan::read(&list)?);
+    plan.compare(&app.sites).await?;
+    let requests = plan.requests(keys);
+    let EnrolmentPlan { mut lines, reading, warnings, .. } = plan;
     batch_lines::simplify(job.tab, &mut lines);
     if let Some(result) = batch_lines::obstacle(&lines) {
         return Ok(result);
     }
-    let keys = (!enrolments.is_empty()).then(|| match (size, dealer) {
-        (Some(size), None) => Request::RsaAtSites { enrolments, size },
-        (Some(size), Some(dealer)) => Request::NewRsaKeys { enrolments, size, dealer },
-        (None, _) => Request::GenerateEd25519(enrolments),
-    });
-    let mut orders = Vec::new();
-    for request in keys.into_iter().chain(names.into_iter().map(Request::order)) {
-        orders.extend_from_slice(inbox.desk().plan(request, &job).await?.orders());
-    }
-    let offer = with_plan(
-        preview(&job, lines, (job.tab == Tab::Batches).then_some(reading)),
-        inbox,
-        OrderPlan::new(orders, Attachment::None),
-    )
-    .await?;
+    let offer = preview(&job, lines, (job.tab == Tab::Batches).then_some(reading))
+        .details(move |page| remarks(Tone::Warning, page.language, &warnings));
+    let offer = offer.requests(&desk, requests).await?;
     Ok(Done::forward(app.offers.add(offer).path()))
 }
 
@@ -440,16 +425,6 @@ pub(super) fn inputs(form: &PostedForm) -> Result<Vec<Input>, Failure> {
 /// Reads a free text that may be left empty.
 pub(super) fn note(form: &PostedForm, field: &str) -> Result<Option<Note>, Failure> {
     Ok(Some(form.text(field)).filter(|text| !text.is_empty()).map(str::parse).transpose()?)
-}
-
-fn key_size(suite: &str) -> Result<Option<KeySize>, Failure> {
-    match suite {
-        "rsa-2048" => Ok(Some(KeySize::Rsa2048)),
-        "rsa-3072" => Ok(Some(KeySize::Rsa3072)),
-        "rsa-4096" => Ok(Some(KeySize::Rsa4096)),
-        ED25519 => Ok(None),
-        _ => Err(Failure::input(text!("鍵の種類を選択してください。", "Choose a suite."))),
-    }
 }
 
 const ED25519: &str = "ed25519";

@@ -6,11 +6,10 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::routing::get;
 use maud::{Markup, html};
-use warifu_api::{CredentialEvent, CredentialView, Open};
-use warifu_desk::directory::{CardStatus, CredentialRef, HolderRow};
-use warifu_desk::generation::OriginNote;
-use warifu_desk::person::{PersonRecord, Related};
-use warifu_desk::renewal::{KeyNote, KeySummary};
+use warifu_api::{CredentialEvent, Open};
+use warifu_desk::directory::{CredentialRef, HolderRow};
+use warifu_desk::person::{CredentialDetails, PersonRecord, Related};
+use warifu_desk::renewal::KeyNote;
 use warifu_pages::{Localize as _, notes};
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
@@ -30,48 +29,32 @@ pub(super) fn routes() -> Router<Arc<App>> {
 /// What a holder's page shows.
 pub(super) struct Holder {
     pub(super) row: HolderRow,
-    pub(super) credential: CredentialView,
-    pub(super) origin: Option<OriginNote>,
-    pub(super) keys: KeySummary,
-    pub(super) validity: Vec<CardStatus>,
+    pub(super) details: CredentialDetails,
     pub(super) related: Related,
     pub(super) sessions: Vec<OpenSession>,
-    /// Absent if the sites have not signed for it.
-    pub(super) record: Option<PersonRecord>,
     pub(super) trail: Markup,
 }
 
 async fn holder(State(app): State<Arc<App>>, page: Page, Path(holder): Path<String>) -> Reply {
     let reference: CredentialRef = holder.parse().map_err(|_| Failure::not_found())?;
     let named = reference.row(&app.client).await?;
-    let (record, trail) =
-        tokio::join!(PersonRecord::ask(&app.sites, &named.holder), audit::trail_of(&app, &page, &named.holder));
-    let histories = record.as_ref().map(|record| record.credentials.as_slice()).unwrap_or_default();
-    let row = match histories.last().map(|history| &history.keys.holder) {
-        Some(latest) if named.state == CredentialState::Destroyed || latest.credential == named.credential => {
-            latest.clone()
-        }
-        Some(_) | None => named,
-    };
-    let (client, id) = (&app.client, row.credential);
-    let earlier = histories.iter().map(|history| history.keys.holder.credential).filter(|one| *one != id);
-    let credentials = Vec::from_iter(earlier.chain([id]));
-    let desk = app.known_desk();
-    let (keys, validity, credential, related, sessions) = tokio::join!(
-        KeySummary::ask(&app.sites, id),
-        app.sites.cards_to_show(id),
-        client.credential(id),
-        Related::ask(&desk, client, &row, &credentials),
-        client.open_sessions(id)
+    let (read, trail) = tokio::join!(
+        CredentialDetails::of_holder(&app.sites, named.clone()),
+        audit::trail_of(&app, &page, &named.holder)
     );
-    let credential = credential?;
-    let origin = OriginNote::of(&credential, || Ok::<_, Failure>(app.sites.clone())).await?;
-    let holder = Holder { row, credential, origin, keys, validity, related, sessions: sessions?, record, trail };
+    let (details, row) = read?;
+    let histories = details.person.iter().flat_map(|person| &person.credentials);
+    let earlier = histories.map(|history| history.keys.holder.credential).filter(|one| *one != row.credential);
+    let (credentials, desk) = (Vec::from_iter(earlier.chain([row.credential])), app.known_desk());
+    let (related, sessions) =
+        tokio::join!(Related::ask(&desk, &app.client, &row, &credentials), app.client.open_sessions(row.credential));
+    let holder = Holder { row, details, related, sessions: sessions?, trail };
     Ok(page.show(Tab::Holders, holder.row.name(), &view(&page, &holder)))
 }
 
 pub(super) fn view(page: &Page, holder: &Holder) -> Markup {
-    let Holder { row, credential, keys, related, sessions, record, trail, .. } = holder;
+    let Holder { row, details: CredentialDetails { credential, keys, person: record, .. }, related, sessions, trail } =
+        holder;
     // Whoever opens the page to resume her must read these first.
     let (stops, notes): (Vec<_>, Vec<_>) = keys.notes.iter().cloned().partition(|note| {
         matches!(note, KeyNote::StoppedFor { .. } | KeyNote::Leaked { .. } | KeyNote::UnknownKeyLeaked { .. })
@@ -146,8 +129,8 @@ fn similar(page: &Page, others: &[HolderRow]) -> Markup {
 }
 
 /// Warns that signatures still carry the name from before a change.
-fn outdated_name(page: &Page, Holder { row, credential, .. }: &Holder) -> Markup {
-    let certificate = credential.certificate.as_ref().and_then(|der| Certificate::parse(der.as_slice()).ok());
+fn outdated_name(page: &Page, Holder { row, details, .. }: &Holder) -> Markup {
+    let certificate = details.credential.certificate.as_ref().and_then(|der| Certificate::parse(der.as_slice()).ok());
     let certified = certificate.as_ref().and_then(|certificate| certificate.subject().common_name());
     let has_ended = matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed);
     let Some(name) = certified.filter(|name| *name != row.subject.common_name() && !has_ended) else { return html! {} };
@@ -158,7 +141,8 @@ fn outdated_name(page: &Page, Holder { row, credential, .. }: &Holder) -> Markup
     banner(Tone::Warning, &plain(&text))
 }
 
-fn summary(page: &Page, Holder { row, credential: view, origin: note, record, .. }: &Holder) -> Markup {
+fn summary(page: &Page, Holder { row, details, .. }: &Holder) -> Markup {
+    let CredentialDetails { credential: view, origin: note, person: record, .. } = details;
     let certificate = match view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice())) {
         None => html! { (page.t("未登録", "None")) },
         Some(Err(error)) => badge(Tone::Bad, page.t("証明書を読めません", &error.to_string())),
@@ -201,7 +185,8 @@ fn summary(page: &Page, Holder { row, credential: view, origin: note, record, ..
     ])
 }
 
-fn cards(page: &Page, Holder { row, credential: view, validity, record, .. }: &Holder) -> Markup {
+fn cards(page: &Page, Holder { row, details, .. }: &Holder) -> Markup {
+    let CredentialDetails { credential: view, person: record, .. } = details;
     let ended = record.as_ref().map(|record| holder_record::ended_cards(page, record)).unwrap_or_default();
     if view.authenticators.is_empty() && view.pending.is_empty() && ended.is_empty() {
         return empty(page.t("ひも付けられたカードはありません。", "No card is bound."));
@@ -214,7 +199,7 @@ fn cards(page: &Page, Holder { row, credential: view, validity, record, .. }: &H
     let button =
         |action, card, label| holder_actions::card_button(page, (row.credential, &row.holder), action, card, label);
     let bound = view.authenticators.iter().map(|card| {
-        let status = validity.iter().find(|status| status.card == card.card);
+        let status = details.cards().iter().find(|status| status.card == card.card);
         let (state, actions) = match card.suspended {
             false if status.is_some_and(|status| status.has_ended(page.now)) => (
                 words::card_validity(page.language, status, page.now),

@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use warifu_desk::batch::{BatchRequest, Holders};
 use warifu_desk::directory::{CredentialRef, HolderRow};
 use warifu_desk::person::Retirement;
-use warifu_desk::renewal::{KeySummary, Unmarked, withdrawal};
+use warifu_desk::renewal::{KeySummary, Unmarked};
 use warifu_desk::{Request, Silent};
 use warifu_pages::Explain as _;
 use warifu_protocol::stop_reason::StopReason;
@@ -25,7 +25,7 @@ use crate::failure::{Failure, Reply};
 use crate::fields::{Fields, encode};
 use crate::jobs::Download;
 use crate::offers::ApprovalOffer;
-use crate::orders::{offer_order, offer_order_for, with_plan};
+use crate::orders::offer_order;
 use crate::page::{Page, Tab};
 use crate::posted_form::PostedForm;
 use crate::widgets::{Tone, banner, shortened};
@@ -73,8 +73,8 @@ async fn act(
         "rename" => return person::rename(&app, credential, &form).await,
         "destroy" => return destroy(&app, credential, holder, reasons::chosen(&form)?).await,
         "withdraw-mark" => {
-            let (stops, key) = (app.sites.stops(&[credential]).await?.remove(&credential), form.required("key")?);
-            stops.and_then(|stops| withdrawal(credential, &stops, key)).ok_or_else(Failure::not_found)?
+            let (named, key) = (CredentialRef::Credential(credential), form.required("key")?);
+            app.known_desk().withdrawal(&named, Some(key)).await?.ok_or_else(Failure::not_found)?
         }
         "resume" => OrderCommand::Resume { credential },
         "note" => OrderCommand::Annotate { credential, note: form.text("note").parse()? },
@@ -83,20 +83,15 @@ async fn act(
         "unbind" => OrderCommand::UnbindAuthenticator { credential, card: form.required("card")? },
         _ => return Err(Failure::not_found()),
     };
-    offer_order_for(&app, Tab::Holders, command, holder).await
+    offer_order(&app, Tab::Holders, command, holder).await
 }
 
 async fn destroy(app: &App, credential: CredentialId, holder: Option<Name>, reason: StopReason) -> Reply {
     let command = OrderCommand::Destroy { credential };
     let (offer, inbox) = (ApprovalOffer::new(Tab::Holders, words::kind(command.kind())), app.inbox_for(true).await?);
-    let request = match holder {
-        Some(holder) => Request::StopOfHolder { command, holder },
-        None => Request::order(command),
-    };
-    let request = Box::pin(inbox.desk().give_reason(request, reason, &Silent)).await;
-    let plan = inbox.desk().plan(request, &Silent).await?;
-    let is_marked = plan.orders().iter().any(|order| order.0.body.command.leaked_key().is_some());
-    let mut offer = with_plan(offer, inbox, plan).await?;
+    let request = Box::pin(inbox.desk().give_reason(Request::for_holder(command, holder, None), reason, &Silent)).await;
+    let is_marked = request.command().is_some_and(|command| command.leaked_key().is_some());
+    let mut offer = offer.requests(inbox.desk(), vec![request]).await?;
     if reason == StopReason::Leak && !is_marked {
         offer = offer.details(|page| banner(Tone::Warning, &page.say(&Unmarked::VersionUnknown.text())));
     }
@@ -104,7 +99,7 @@ async fn destroy(app: &App, credential: CredentialId, holder: Option<Name>, reas
 }
 
 async fn close_session(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
-    offer_order(&app, Tab::Lists, OrderCommand::CloseSession { session: form.required("session")? }).await
+    offer_order(&app, Tab::Lists, OrderCommand::CloseSession { session: form.required("session")? }, None).await
 }
 
 /// Renders the actions that the holder's state allows.

@@ -11,11 +11,11 @@ use maud::{Markup, html};
 use warifu_application::Dossier;
 use warifu_application::RegistrarClient;
 use warifu_core::directory::has_words;
-use warifu_desk::Silent;
 use warifu_desk::applications::{hold_back, hold_back_unverified};
 use warifu_desk::directory::HolderRow;
 use warifu_desk::inbox::{Inbox, Item, is_whole_batch};
 use warifu_desk::orders::OrderFile;
+use warifu_desk::{Silent, StopWait};
 use warifu_pages::{Explain as _, Language, Localize as _, Text, notes, text};
 use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, Reference, Sha256};
 
@@ -23,7 +23,7 @@ use super::{application, review};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::offers::ApprovalOffer;
-use crate::orders::{self, deal, holders_of, is_dealer, outcome, send};
+use crate::orders::{self, after_dealing, holders_of, outcome, signed};
 use crate::page::{Page, Tab};
 use crate::posted_form::PostedForm;
 use crate::widgets::{
@@ -226,11 +226,15 @@ async fn offer(
         let orders = orders_of(&to_approve);
         let offer = offer.orders(inbox.desk(), &orders).await?;
         // The dealer's approval may be the last, and then she deals at once.
-        let offer = if is_dealer(&officer.id, &orders) { offer.details(dealing_notice) } else { offer };
+        let offer = if orders.iter().any(|order| order.is_dealt_by(&officer.id)) {
+            offer.details(dealing_notice)
+        } else {
+            offer
+        };
         return Ok(offer.run(move |key, job| async move {
             check_again(registrar, &to_approve).await?;
-            let submission = inbox.sign_approval(&to_approve, &key)?;
-            send(&inbox, (submission, &orders), key, &job).await
+            let (officer, approval) = (key.officer().id.clone(), inbox.sign_approval(&to_approve, &key)?);
+            Ok(signed(&officer, &inbox.send_and_deal(approval, vec![key], StopWait::UntilDone, &job).await?))
         }));
     }
     if to_deal.is_empty() {
@@ -239,7 +243,7 @@ async fn offer(
     let offer = offer.orders_to_read(inbox.desk(), &orders_of(&to_deal)).await?.details(dealing_notice);
     Ok(offer.button(text!("鍵を生成して配布する", "Generate and deal the keys")).run(move |key, job| async move {
         check_again(registrar, &to_deal).await?;
-        deal(&inbox, &to_deal, key, &job).await
+        Ok(outcome(&inbox.deal(&to_deal, &key, &job).await?).details(after_dealing))
     }))
 }
 

@@ -53,7 +53,7 @@ async fn end(State(app): State<Arc<App>>, Path(list): Path<String>, form: Posted
             prepare(&app, Tab::Lists, words::kind("facility-ended"), BatchRequest::EndFacility(form.required("id")?))
         }
         "terminals" => {
-            offer_order(&app, Tab::Lists, OrderCommand::RetireTerminal { terminal: form.required("id")? }).await
+            offer_order(&app, Tab::Lists, OrderCommand::RetireTerminal { terminal: form.required("id")? }, None).await
         }
         _ => Err(Failure::not_found()),
     }

@@ -7,8 +7,8 @@ use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
 use warifu_core::officer_reserve;
+use warifu_desk::Request;
 use warifu_desk::roster::{self, Change};
-use warifu_desk::{Request, Silent};
 use warifu_pages::{Localize as _, text};
 use warifu_protocol::{ClusterRecord, OfficerEntry, OfficerRole};
 
@@ -17,7 +17,6 @@ use super::runbooks;
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::offers::ApprovalOffer;
-use crate::orders::with_plan;
 use crate::page::{Page, Tab};
 use crate::posted_form::PostedForm;
 use crate::widgets::{Tone, badge, banner, lines, select, table};
@@ -59,8 +58,9 @@ async fn change(State(app): State<Arc<App>>, form: PostedForm) -> Reply {
     // It refuses what every node would, before anybody approves it.
     roster::preview(desk, &command).await?;
     let version = desk.cluster.version_for(&command);
-    let plan = desk.plan(Request::Order { command, version }, &Silent).await?;
-    Ok(app.offer(with_plan(ApprovalOffer::new(Tab::Officers, title), inbox, plan).await?))
+    Ok(app.offer(
+        ApprovalOffer::new(Tab::Officers, title).requests(desk, vec![Request::Order { command, version }]).await?,
+    ))
 }
 
 pub(super) fn view(page: &Page, cluster: &ClusterRecord) -> Markup {

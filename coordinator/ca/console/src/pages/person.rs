@@ -6,20 +6,17 @@ use axum::Router;
 use axum::extract::State;
 use axum::routing::get;
 use maud::{Markup, html};
+use warifu_desk::Request;
 use warifu_desk::batch::{Input, List};
+use warifu_desk::credential::NewNames;
 use warifu_desk::directory::{CredentialRef, HolderRow, Tabular, csv};
-use warifu_desk::orders::Attachment;
-use warifu_desk::{OrderPlan, Request, Silent};
 use warifu_pages::{Explain as _, Text, text};
-use warifu_pki::folding::half_width;
-use warifu_protocol::directory::Naming;
-use warifu_protocol::{CredentialId, Note, OrderCommand, SubjectFields, SubjectFieldsError, printable};
+use warifu_protocol::{CredentialId, SubjectFieldsError, printable};
 
 use super::batches::{key_fields, note, start_enrolment};
 use crate::app::App;
 use crate::failure::{Failure, Reply};
 use crate::offers::ApprovalOffer;
-use crate::orders::with_plan;
 use crate::page::{Page, Tab};
 use crate::posted_form::PostedForm;
 use crate::widgets::{Tone, remarks};
@@ -68,24 +65,14 @@ pub(super) fn names(page: &Page, row: Option<&HolderRow>) -> Markup {
 /// Offers the orders for the names that the form changes.
 pub(super) async fn rename(app: &App, credential: CredentialId, form: &PostedForm) -> Reply {
     let (inbox, row) = (app.inbox().await?, app.sites.credential(&CredentialRef::Credential(credential)).await?);
-    let (old, latin): (_, String) = (&row.subject, form.text("common_name").chars().map(half_width).collect());
     let wrong = |error: SubjectFieldsError| {
         Failure::input(Text::new(error.japanese(), "Check the Latin name.")).because(&error)
     };
-    let subject = SubjectFields::new(old.country(), old.organization().map(str::to_owned), latin, old.serial_number())
-        .map_err(wrong)?;
-    let (kanji, kana) = (note(form, "kanji")?, note(form, "kana")?);
-    let is_new =
-        |new: &Option<Note>, old: &Option<String>| new.as_ref().is_some_and(|new| Some(new.as_str()) != old.as_deref());
-    let names = (is_new(&kanji, &row.kanji) || is_new(&kana, &row.kana)).then(|| OrderCommand::RecordNames {
-        names: vec![Naming::Holder { credential, kanji, kana }],
-        with_keys: false,
-    });
-    let mut orders = Vec::new();
-    for command in (subject != *old).then_some(OrderCommand::Rename { credential, subject }).into_iter().chain(names) {
-        orders.extend_from_slice(inbox.desk().plan(Request::order(command), &Silent).await?.orders());
-    }
-    if orders.is_empty() {
+    let (common_name, kanji, kana) =
+        (Some(form.text("common_name").to_owned()), note(form, "kanji")?, note(form, "kana")?);
+    let commands =
+        NewNames { common_name, kanji, kana, ..NewNames::default() }.commands(credential, Some(&row)).map_err(wrong)?;
+    if commands.is_empty() {
         return Err(Failure::input(text!("氏名が変更されていません。", "No name was changed.")));
     }
     let advice = [text!(
@@ -94,5 +81,5 @@ pub(super) async fn rename(app: &App, credential: CredentialId, form: &PostedFor
     )];
     let offer = ApprovalOffer::new(Tab::Holders, text!("氏名の変更", "Rename"))
         .details(move |page| remarks(Tone::Info, page.language, &advice));
-    Ok(app.offer(with_plan(offer, inbox, OrderPlan::new(orders, Attachment::None)).await?))
+    Ok(app.offer(offer.requests(inbox.desk(), commands.into_iter().map(Request::order).collect()).await?))
 }

@@ -23,7 +23,7 @@ use warifu_desk::directory::{FacilityRow, HolderPage, HolderRow, PendingRow, Per
 use warifu_desk::facts::Assessment;
 use warifu_desk::generation::{OriginNote, QueueNote};
 use warifu_desk::inbox::Item;
-use warifu_desk::person::{PersonRecord, Related};
+use warifu_desk::person::{CredentialDetails, PersonRecord, Related};
 use warifu_desk::renewal::{CountNote, KeyNote, KeySummary};
 use warifu_pages::{Language, Text, notes, text};
 use warifu_protocol::audit_query::Labels;
@@ -192,12 +192,13 @@ fn holder_of(rows: usize) -> Holder {
         }
     };
     Holder {
-        record: PersonRecord::of(vec![person_page::history(row.clone())], NOW),
-        validity: Vec::new(),
-        keys: KeySummary { is_known: true, ..KeySummary::default() },
-        origin: Some(OriginNote::Proved { nodes: "1, 2, 3".to_owned() }),
+        details: CredentialDetails {
+            credential,
+            origin: Some(OriginNote::Proved { nodes: "1, 2, 3".to_owned() }),
+            keys: KeySummary { is_known: true, ..KeySummary::default() },
+            person: PersonRecord::of(vec![person_page::history(row.clone())], NOW),
+        },
         row,
-        credential,
         related: Related {
             open_orders: (0..rows.min(2)).map(item).collect(),
             similar: (1..rows.min(3)).map(self::row).collect(),
@@ -553,8 +554,8 @@ fn a_holders_page_offers_the_next_step_of_a_change_of_key() {
         [(None, [true, false, false]), (Some(queued), [false, true, false]), (Some(generated), [false, true, true])]
     {
         let mut shown = holder_of(0);
-        shown.keys.next = next;
-        shown.keys.notes = vec![KeyNote::OwesRevocation, KeyNote::Past2030];
+        shown.details.keys.next = next;
+        shown.details.keys.notes = vec![KeyNote::OwesRevocation, KeyNote::Past2030];
         let text = holder::view(&page(Language::Japanese, ""), &shown).0;
         assert_eq!(["/next-key?", "/cancel-next-key?", "/next-csr?"].map(|action| text.contains(action)), expected);
         assert!(japanese_text(&text).contains("superseded"), "{text}");

@@ -6,7 +6,7 @@ use std::num::NonZeroUsize;
 use warifu_application::{Dossier, Doubt, OfficerVerdict, ReceiptNumber, RegistrarClient, Stage};
 use warifu_facts::applications::{Need, Obstacle};
 use warifu_pages::{Text, text};
-use warifu_protocol::{Note, OfficerEntry, OrderCommand, Sha256};
+use warifu_protocol::{Note, OfficerEntry, Sha256};
 
 use super::checks::{change, is_accepted};
 use super::duplicates::moot;
@@ -287,8 +287,7 @@ impl ApprovalBatch {
     /// Returns true if this process may generate private keys for this officer.
     #[must_use]
     pub fn may_deal(&self, officer: &OfficerEntry) -> bool {
-        let names = |order: &OrderFile| matches!(&order.0.body.command, OrderCommand::NewRsaKeys { dealer, .. } if *dealer == officer.id);
-        self.orders().iter().any(names)
+        self.orders().iter().any(|order| order.is_dealt_by(&officer.id))
     }
 
     /// Describes the applications that wait for somebody else, one line for each reason.

@@ -8,10 +8,10 @@
 //! facts. It has only the registrar's word for the licence register's answer, for the signature certificate's
 //! revocation, and for the absence of a refusal.
 
+mod agenda_sender;
 mod approval_batch;
 mod checks;
 mod choice;
-mod delivery;
 mod duplicates;
 mod error;
 mod grounds;

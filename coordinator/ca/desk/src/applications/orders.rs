@@ -12,9 +12,8 @@ use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    CredentialId, Enrolment, InboxState, Name, Note, ObjectVersion, OfficerEntry, OrderCommand, Reference, Sha256,
+    CredentialId, Enrolment, InboxState, Note, ObjectVersion, OfficerEntry, OrderCommand, Reference, Sha256,
 };
-use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
 
 use super::error::ApplicationError;
@@ -24,7 +23,7 @@ use crate::credential::CardPosition;
 use crate::directory::HolderRow;
 use crate::facts::{Fact, Sites};
 use crate::inbox::{Inbox, Item};
-use crate::orders::{Desk, OrderError, OrderFile, Request, RequestFault, may_deal};
+use crate::orders::{Desk, NewKeys, OrderError, OrderFile, Request, RequestFault, may_deal};
 use crate::progress::Silent;
 
 /// What one officer can do for some applications now.
@@ -34,8 +33,8 @@ pub(super) struct Agenda {
     pub(super) new: Vec<OrderFile>,
     /// Items of the inbox that the officer can approve or deal.
     pub(super) own: Vec<Item>,
-    /// The terms of new orders for keys, and the officer who writes them.
-    terms: Option<(Terms, Name)>,
+    /// The keys that its new enrolments ask for.
+    new_keys: Option<NewKeys>,
     /// Items to decline, with the reason.
     pub(super) declined: BTreeMap<Sha256, (Item, &'static str)>,
     /// One line for each application that was accepted earlier or has doubts.
@@ -78,9 +77,9 @@ impl Agenda {
                 if let Some(size) = KeySize::from_bits((*bits).into()).filter(|_| !keys.is_empty()) {
                     self.new.extend_from_slice(desk.plan(Request::NextKeys { keys, size }, &Silent).await?.orders());
                 }
-            } else if let Some((all, (terms, officer))) = command.ordered_keys().zip(self.terms.as_ref()) {
+            } else if let Some((all, keys)) = command.ordered_keys().zip(self.new_keys.clone()) {
                 let others = all.iter().filter(|one| !credentials.contains(&one.credential)).cloned().collect();
-                self.new.extend_from_slice(desk.plan(key_request(others, terms, officer), &Silent).await?.orders());
+                self.new.extend_from_slice(desk.plan(Request::Enrol(others, keys), &Silent).await?.orders());
             }
         }
         Ok(())
@@ -138,16 +137,6 @@ pub(crate) fn may_be_replayed(dossier: &Dossier, need: &Need, items: &[&Item]) -
     matches!(need, Need::Orders(Changes { bind: true, annotate: false, .. }))
         && dossier.application.handover.is_none()
         && !is_under_way
-}
-
-fn key_request(enrolments: Vec<Enrolment>, terms: &Terms, officer: &Name) -> Request {
-    match terms.suite {
-        Suite::Ed25519 => Request::GenerateEd25519(enrolments),
-        Suite::Rsa(size) if terms.at_sites => Request::RsaAtSites { enrolments, size },
-        Suite::Rsa(size) => {
-            Request::NewRsaKeys { enrolments, size, dealer: terms.dealer.as_ref().unwrap_or(officer).clone() }
-        }
-    }
 }
 
 impl<'a> Planner<'a> {
@@ -363,14 +352,14 @@ impl<'a> Planner<'a> {
         if enrolments.is_empty() {
             return Ok(());
         }
-        let request = key_request(enrolments, terms, officer);
-        if let Request::NewRsaKeys { dealer, .. } = &request
+        let keys = terms.new_keys(officer);
+        if let NewKeys::RsaByDealer(_, dealer) = &keys
             && !may_deal(cluster, dealer)
         {
             return Err(ApplicationError::Dealer { dealer: dealer.clone() });
         }
-        self.agenda.terms = Some((terms.clone(), officer.clone()));
-        let plan = self.desk.plan(request, &Silent).await?;
+        self.agenda.new_keys = Some(keys.clone());
+        let plan = self.desk.plan(Request::Enrol(enrolments, keys), &Silent).await?;
         self.agenda.new.extend_from_slice(plan.orders());
         Ok(())
     }

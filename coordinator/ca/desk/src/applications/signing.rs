@@ -9,8 +9,8 @@ use warifu_facts::applications::{Need, credentials_of};
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{CredentialId, Sha256};
 
+use super::agenda_sender::{AgendaSender, SentAgenda};
 use super::approval_batch::{ApprovalBatch, checked_again};
-use super::delivery::{Delivered, Delivery};
 use super::error::ApplicationError;
 use super::outcome::{LeftOut, Outcome, Row, RowState, about};
 use super::survey::withdrawals;
@@ -23,14 +23,14 @@ impl ApprovalBatch {
     /// that wait for this officer. An application that fails a check holds up no other.
     pub async fn run(mut self, key: &OfficerKey, progress: &dyn Progress) -> Result<Outcome, ApplicationError> {
         let inbox = self.inbox.clone();
-        let delivery = Delivery { inbox: &inbox, key, progress, wait: StopWait::No, isolates: self.isolates };
+        let sender = AgendaSender { inbox: &inbox, key, progress, wait: StopWait::No, isolates: self.isolates };
         let mut outcome = Outcome::default();
         // Batches go first, because one may be a stop, which must not wait for the registrar.
-        let done = Delivery { wait: StopWait::UntilDone, ..delivery }.send(&mut self.batches).await?;
+        let done = AgendaSender { wait: StopWait::UntilDone, ..sender }.send(&mut self.batches).await?;
         self.note_batches(&done);
         outcome.items = done.items;
         if let Some(registrar) = self.registrar.clone()
-            && let Err(error) = self.advance(&registrar, delivery, &mut outcome).await
+            && let Err(error) = self.advance(&registrar, sender, &mut outcome).await
         {
             if !self.isolates {
                 return Err(error);
@@ -45,7 +45,7 @@ impl ApprovalBatch {
     async fn advance(
         &mut self,
         registrar: &RegistrarClient,
-        delivery: Delivery<'_>,
+        sender: AgendaSender<'_>,
         outcome: &mut Outcome,
     ) -> Result<(), ApplicationError> {
         // The registrar itself repeats the checks of an acceptance, and takes none without the officer's word if it finds a doubt.
@@ -55,10 +55,10 @@ impl ApprovalBatch {
         let due = Vec::from_iter(self.dossiers.iter().filter(is_due).cloned());
         let (_, changed) = checked_again(registrar, &due).await?;
         self.leave_out(changed).await?;
-        let rejected = self.record(registrar, delivery.key, delivery.progress).await?;
+        let rejected = self.record(registrar, sender.key, sender.progress).await?;
         self.leave_out(rejected).await?;
         outcome.decided = self.decided().iter().map(Dossier::id).collect();
-        let done = delivery.send(&mut self.agenda).await?;
+        let done = sender.send(&mut self.agenda).await?;
         self.note_applications(&done);
         let touched = BTreeSet::from_iter(done.items.iter().flat_map(Item::credentials));
         outcome.items.extend(done.items);
@@ -72,7 +72,7 @@ impl ApprovalBatch {
         self.rows.entry(id).and_modify(change);
     }
 
-    fn note_batches(&mut self, done: &Delivered) {
+    fn note_batches(&mut self, done: &SentAgenda) {
         let read = self.batches.own.iter().chain(self.batches.declined.values().map(|(item, _)| item));
         let batch_of = BTreeMap::from_iter(read.map(|item| (item.digest, item.batch)));
         for item in &done.items {
@@ -84,7 +84,7 @@ impl ApprovalBatch {
         }
     }
 
-    fn note_applications(&mut self, done: &Delivered) {
+    fn note_applications(&mut self, done: &SentAgenda) {
         // A refusal that waits for the CA can share its credential with a later application, whose orders these then are.
         let mut oldest_first = Vec::from_iter(&self.dossiers);
         oldest_first.sort_by_key(|one| one.status.received_at);

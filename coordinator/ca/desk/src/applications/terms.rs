@@ -3,7 +3,7 @@
 use warifu_protocol::{ClusterRecord, Name, OrderCommand};
 use warifu_threshold::Suite;
 
-use crate::orders::may_deal;
+use crate::orders::{NewKeys, may_deal};
 
 /// The suite and the dealer of new keys.
 #[derive(Clone)]
@@ -29,6 +29,15 @@ pub(super) enum TermsFault {
 }
 
 impl Terms {
+    /// Returns the keys that this officer orders. She deals them herself, unless the terms name another.
+    pub(super) fn new_keys(&self, officer: &Name) -> NewKeys {
+        match self.suite {
+            Suite::Ed25519 => NewKeys::Ed25519,
+            Suite::Rsa(size) if self.at_sites => NewKeys::RsaAtSites(size),
+            Suite::Rsa(size) => NewKeys::RsaByDealer(size, self.dealer.as_ref().unwrap_or(officer).clone()),
+        }
+    }
+
     /// Says how an order for keys departs from the terms.
     pub(super) fn departure(&self, command: &OrderCommand, cluster: &ClusterRecord) -> Option<TermsFault> {
         let dealer = match (command, self.suite) {

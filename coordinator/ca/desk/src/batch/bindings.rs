@@ -19,7 +19,7 @@ use crate::facts::{FactsError, Sites};
 use crate::orders::OrderFile;
 
 /// An order that ends sooner may expire while officers read the batch, so it is written again.
-pub(super) const REMAINING_MILLIS_MIN: u64 = 10 * 60 * 1000;
+pub(crate) const REMAINING_MILLIS_MIN: u64 = 10 * 60 * 1000;
 
 pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input]) -> Result<(), BatchError> {
     let orders: Vec<Result<(OrderFile, Binding), Reason>> =

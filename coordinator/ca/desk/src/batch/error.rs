@@ -8,7 +8,6 @@ use warifu_pages::Explain;
 use warifu_sheet::ListError;
 
 use super::licences::LicenceNote;
-use super::reason::Reason;
 use crate::directory::DirectoryError;
 use crate::facts::FactsError;
 use crate::orders::OrderError;
@@ -31,8 +30,6 @@ pub enum BatchError {
     NoHolderColumn { name: String, line: usize, found: String },
     #[error("`{name}` contains no {what}")]
     Empty { name: String, what: String },
-    #[error("line {line} of the list is invalid: {reason}")]
-    Name { line: usize, reason: Reason },
     #[error("the batch has more than {max} lines: split it")]
     TooLong { max: usize },
     #[error("{}", .0.refusal().en)]
@@ -62,7 +59,6 @@ impl Explain for BatchError {
                  physician-123456 のような ID の列を追加してください。"
             ),
             Self::Empty { name, .. } => format!("「{name}」には、処理できる内容がありません。"),
-            Self::Name { line, reason } => format!("{line} 行目に誤りがあります。{}", reason.japanese()),
             Self::TooLong { max } => format!("{max} 行を超えています。ファイルを分けてください。"),
             Self::Licence(note) => note.refusal().ja,
             Self::File(error) => error.japanese(),
@@ -87,7 +83,6 @@ impl BatchError {
             | Self::List { .. }
             | Self::NoHolderColumn { .. }
             | Self::Empty { .. }
-            | Self::Name { .. }
             | Self::TooLong { .. } => ErrorKind::Refused,
         }
     }

@@ -72,7 +72,7 @@ impl InstalledRoles {
 
 impl Desk {
     /// Compares a certificate's licence with that of the credential's installed one.
-    pub async fn licence_change(&self, credential: CredentialId, new: &Certificate) -> Option<LicenceNote> {
+    pub(crate) async fn licence_change(&self, credential: CredentialId, new: &Certificate) -> Option<LicenceNote> {
         let Ok(sites) = self.sites() else { return Some(LicenceNote::Unknown) };
         let Ok(rows) = sites.by_id(&[credential]).await else { return Some(LicenceNote::Unknown) };
         let row = rows.get(&credential).filter(|row| row.certificate.is_some())?;

@@ -1,5 +1,6 @@
 //! The report of a batch, line by line.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Serialize;
@@ -90,6 +91,13 @@ impl Line {
         self.line.map_or_else(|| self.source.clone(), |line| line.to_string())
     }
 
+    /// Has the lines follow the orders that have taken the place of theirs.
+    pub(super) fn replace_orders(lines: &mut [Self], replaced: &BTreeMap<OrderId, OrderId>) {
+        for id in lines.iter_mut().flat_map(|line| &mut line.orders) {
+            *id = replaced.get(id).copied().unwrap_or(*id);
+        }
+    }
+
     /// Names the line in the message of another.
     pub(super) fn mention(&self) -> Mention {
         match self.line {
@@ -164,7 +172,7 @@ impl Report {
     /// Returns the number of lines with each status, such as `15 line(s): 14 done, 1 already done`.
     #[must_use]
     pub fn summary(&self) -> String {
-        let present: std::collections::BTreeSet<Status> = self.lines.iter().map(|line| line.status).collect();
+        let present: BTreeSet<Status> = self.lines.iter().map(|line| line.status).collect();
         let counts: Vec<String> =
             present.into_iter().map(|status| format!("{} {status}", self.count(status))).collect();
         if counts.is_empty() {

@@ -25,10 +25,10 @@ mod selection;
 mod stops;
 #[cfg(test)]
 mod tests;
-mod waiting;
 
+pub(crate) use bindings::REMAINING_MILLIS_MIN;
 pub use csrs::{fetch_csrs, fetch_next_csrs, plan_csrs, plan_next_csrs};
-pub use enrolment::{EnrolmentPlan, name_orders, namesakes, plan_enrolment};
+pub use enrolment::EnrolmentPlan;
 pub use error::BatchError;
 pub use input::{CERTIFICATE_EXTENSIONS, Input, List, read_inputs};
 pub use licences::LicenceNote;

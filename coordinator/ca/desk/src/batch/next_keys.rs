@@ -34,7 +34,7 @@ pub(super) async fn plan(
     size: Option<KeySize>,
 ) -> Result<(), BatchError> {
     if let Some(size) = size {
-        draft.desk.check_at_sites(size)?;
+        draft.desk.check_new_keys(&crate::NewKeys::RsaAtSites(size))?;
     }
     let (selected, reading) = holders.select_keys(sites).await?;
     draft.reading = reading;

@@ -42,9 +42,12 @@ messages! {
         State { state: CredentialState } =>
             "加入者の状態は「{state}」です。",
             "the credential is {state}";
-        Enrolled { subject: String, state: CredentialState } =>
-            "この加入者は登録済みです（{subject}、{state}）。",
-            "the holder has a credential already: {subject}, {state}";
+        NamesakesUnchecked { reason: Text } =>
+            "氏名と番号が同じ加入者がいるかは、未確認です。{reason}",
+            "duplicate names were not checked: {reason}";
+        NameLeftOut { reason: Text } =>
+            "漢字とかなの氏名は記録しません。登録の後に記録してください。{reason}",
+            "the name in kanji and kana is not recorded, so record it after the enrolment: {reason}";
         Namesake { holder: Name, other: Name } =>
             "加入者 {holder} は、加入者 {other} と氏名と番号が同じです。別人であることを確認してください。",
             "holder {holder} has the same name and serial number as holder {other}: check that they are different people";

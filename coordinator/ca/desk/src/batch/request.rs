@@ -1,7 +1,5 @@
 //! The first step of a batch: a request becomes lines and orders.
 
-use std::collections::BTreeMap;
-
 use warifu_pages::text;
 use warifu_protocol::{Blob, Name, Note};
 use warifu_threshold::rsa::KeySize;
@@ -9,11 +7,12 @@ use warifu_threshold::rsa::KeySize;
 use super::draft::Draft;
 use super::error::BatchError;
 use super::input::{Input, LINES_MAX, List};
+use super::line::Line;
 use super::run::Batch;
 use super::selection::Holders;
 use super::stops::{self, Stop};
-use super::{bindings, certificates, names, next_keys, places, waiting};
-use crate::orders::{Attachment, OrderError};
+use super::{bindings, certificates, names, next_keys, places};
+use crate::orders::{Attachment, OrderError, join_waiting};
 use crate::progress::Activity;
 use crate::{Desk, OrderPlan, Progress};
 
@@ -84,7 +83,7 @@ impl Desk {
         }
         let (reading, repeats) = (draft.reading.take(), std::mem::take(&mut draft.repeats));
         let (mut lines, mut orders) = draft.finish();
-        waiting::adopt(self, &mut lines, &mut orders).await?;
-        Ok(Batch { lines, plan: OrderPlan::new(orders, Attachment::None), reading, repeats, results: BTreeMap::new() })
+        Line::replace_orders(&mut lines, &join_waiting(self, &mut orders).await?);
+        Ok(Batch { lines, plan: OrderPlan::new(orders, Attachment::None), reading, repeats })
     }
 }

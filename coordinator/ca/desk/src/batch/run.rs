@@ -1,12 +1,11 @@
-//! The approval and submission of a batch.
+//! The delivery of a batch, and the result of each line.
 
 use std::collections::BTreeMap;
 
 use warifu_api::StopReportState;
 use warifu_client::error::ErrorKind;
-use warifu_client::keys::OfficerKey;
 use warifu_core::describe;
-use warifu_pages::{Explain as _, Text};
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::{OrderId, StopCommand};
 
 use super::draft::Repeat;
@@ -14,7 +13,8 @@ use super::error::BatchError;
 use super::line::{Line, Report, Status};
 use super::reason::Reason;
 use crate::facts::{Claim, Sites};
-use crate::orders::{Attachment, OrderError, Pace, Sent, SentStop, approvals_text, stop_text};
+use crate::inbox::{Caveat, InboxState, Item, Reference};
+use crate::orders::{Approvers, Delivery, OrderError, Pace, Sent, SentStop, awaits_backup, stop_text};
 use crate::receipts::ReceiptsFile;
 use crate::{Desk, OrderPlan, Progress, StopWait};
 
@@ -27,8 +27,6 @@ pub struct Batch {
     /// A description of the list's format, if the batch has a list.
     pub reading: Option<String>,
     pub(super) repeats: Vec<Repeat>,
-    /// The status of each order that is settled, with the reason.
-    pub(super) results: BTreeMap<OrderId, (Status, Text)>,
 }
 
 impl Batch {
@@ -38,77 +36,64 @@ impl Batch {
         self.plan.orders().iter().flat_map(|order| describe::order(&order.0.body)).collect()
     }
 
-    /// Adds an officer's approval to every order that the officer's role may approve.
-    ///
-    /// # Errors
-    /// As [`Desk::approve`]. The role is an error only if it fits no order.
-    pub fn approve(&mut self, desk: &Desk, key: &OfficerKey) -> Result<(), OrderError> {
-        let (mut orders, mut unfit, mut fits_any) = (Vec::new(), None, false);
-        for order in self.plan.orders() {
-            let mut one = OrderPlan::new(vec![order.clone()], Attachment::None);
-            match desk.approve(&mut one, key) {
-                Ok(()) | Err(OrderError::ApprovedAlready { .. }) => fits_any = true,
-                Err(error @ OrderError::OfficerRole { .. }) => unfit = Some(error),
-                Err(error) => return Err(error),
-            }
-            orders.extend_from_slice(one.orders());
-        }
-        self.plan = OrderPlan::new(orders, Attachment::None);
-        unfit.filter(|_| !fits_any).map_or(Ok(()), Err)
-    }
-
-    /// Submits the orders that [`Self::post_incomplete`] has not taken, and then waits for all stops together. A refused order does
-    /// not affect the others. If the cluster becomes unavailable, the remaining orders are not sent.
+    /// Delivers the orders as [`Desk::deliver`] does, but each by itself: a refused order does not affect the others, and
+    /// all stops are waited for together. If the cluster becomes unavailable, the remaining orders are not sent.
     ///
     /// # Errors
     /// Only if nothing was sent. Every later failure is in the report.
-    pub async fn run(self, desk: &Desk, wait: StopWait, progress: &dyn Progress) -> Result<Report, BatchError> {
+    pub async fn run(
+        self,
+        desk: &Desk,
+        approvers: Approvers,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Result<Report, BatchError> {
         let sites = desk.sites()?;
-        let Self { mut lines, plan, mut results, repeats, .. } = self;
-        let mut ready = Vec::new();
-        for order in plan.orders() {
-            let id = order.0.body.id;
-            if results.contains_key(&id) {
-                continue;
-            }
-            match desk.check_approvals(order) {
-                Ok(()) => ready.push(order.clone()),
-                Err(refusal) => {
-                    results.insert(
-                        id,
-                        (
-                            Status::Failed,
-                            Text::new(
-                                refusal.japanese(),
-                                format!("{refusal}; it has {}", approvals_text(&desk.cluster, order)),
-                            ),
-                        ),
-                    );
-                }
-            }
-        }
-        let repeated = repeats.iter().filter_map(|repeat| lines[repeat.line].orders.first().copied()).collect();
-        let plan = OrderPlan::new(ready, Attachment::None);
-        let sent = plan.deliver(sites, Pace::Together { repeated: &repeated }, wait, progress).await;
-        let (mut done, mut receipts) = (Vec::new(), Vec::new());
-        for (order, sent) in plan.orders().iter().zip(sent) {
-            let result = result_of(&sent, wait);
-            done.extend((result.0 == Status::Done).then_some(order));
-            results.insert(order.0.body.id, result);
+        let Self { mut lines, mut plan, repeats, .. } = self;
+        plan.repeated = repeats.iter().filter_map(|repeat| lines[repeat.line].orders.first().copied()).collect();
+        let Delivery { direct, sent, posted, items, replaced } =
+            Box::pin(desk.deliver_at(Pace::Together, plan, approvers, wait, progress)).await?;
+        Line::replace_orders(&mut lines, &replaced);
+
+        // The id of an item that has ended is the coordinator's word, so the results are matched by position.
+        let ids = posted.iter().map(|order| order.0.body.id);
+        let mut results: BTreeMap<_, _> = match items {
+            Ok(items) => ids.zip(&items).map(|(id, item)| (id, result_in_inbox(item))).collect(),
+            Err(error) => ids.map(|id| (id, failure(&error))).collect(),
+        };
+        let mut receipts = Vec::new();
+        for (order, sent) in direct.orders().iter().zip(sent) {
+            results.insert(order.0.body.id, result_of(&sent, wait));
             if let Ok(Sent { stop: Some(SentStop { report, .. }), .. }) = sent {
                 let stop = StopCommand::Order(order.0.clone());
                 receipts.push(ReceiptsFile { stop, receipts: report.receipts, gone: report.gone });
             }
         }
-        for (place, error) in plan.unconfirmed(sites, &done).await {
-            results.insert(done[place].0.body.id, (Status::Unknown, error.text()));
-        }
         lines.iter_mut().for_each(|line| conclude(line, &results));
         conclude_repeats(sites, repeats, &mut lines).await;
-        done.retain(|order| !repeated.contains(&order.0.body.id));
-        crate::orders::report_journals(sites, &done, progress).await;
         Ok(Report { lines, receipts })
     }
+}
+
+fn result_in_inbox(item: &Item) -> (Status, Text) {
+    let status = match item.state {
+        InboxState::Done { .. } => return (Status::Done, Text::default()),
+        InboxState::Waiting | InboxState::Submitting => Status::InInbox,
+        _ if awaits_backup(&item.state) => Status::AwaitsBackup,
+        _ => Status::Failed,
+    };
+    let status = match &item.caveat {
+        None => status,
+        Some(Caveat::Suspended) => status.max(Status::Suspended),
+        Some(caveat) if caveat.kind() == ErrorKind::Unknown => Status::Unknown,
+        Some(_) => Status::Failed,
+    };
+    let (Text { ja, en }, reference) = (item.order_status().text(), Reference::of(item.batch));
+    (status, text!("{ja}（参照番号 {reference}）", "{en} (reference {reference})"))
+}
+
+fn failure(error: &OrderError) -> (Status, Text) {
+    (if error.kind() == ErrorKind::Unknown { Status::Unknown } else { Status::Failed }, error.text())
 }
 
 /// Returns the status of an order that was sent. The report of a stop whose wait failed is still incomplete or draining.
@@ -121,9 +106,9 @@ fn result_of(sent: &Result<Sent, OrderError>, wait: StopWait) -> (Status, Text) 
             let is_enough = report.state == StopReportState::Draining && wait == StopWait::No;
             (if is_enough { Status::Done } else { Status::Unknown }, stop_text(report))
         }
+        Ok(Sent { doubt: Some(doubt), .. }) => (Status::Unknown, doubt.text()),
         Ok(_) => (Status::Done, Text::default()),
-        Err(error) if error.kind() == ErrorKind::Unknown => (Status::Unknown, error.text()),
-        Err(error) => (Status::Failed, error.text()),
+        Err(error) => failure(error),
     }
 }
 

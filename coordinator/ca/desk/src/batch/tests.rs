@@ -20,9 +20,9 @@ use super::certificates::{self, Issuers};
 use super::draft::{Changes, Draft};
 use super::selection::{Selected, settle};
 use super::stops::{self, Stop};
-use super::{BatchRequest, Holders, Input, Line, List, Reason, Status, bindings, name_orders, places, run};
+use super::{BatchRequest, Holders, Input, Line, List, Reason, Status, bindings, places, run};
 use crate::facts::{Asker, key_id};
-use crate::{Desk, Silent, StopWait};
+use crate::{Approvers, Desk, IfIncomplete, Silent, StopWait};
 
 fn desk_of(world: &World) -> Desk {
     let connection =
@@ -36,7 +36,7 @@ fn ask(world: &World, query: &DirectoryQuery) -> DirectoryAnswer {
     answer(&world.store, &HolderIndex::default(), query).expect("read").expect("within limits")
 }
 
-fn row_of(world: &World, credential: CredentialId) -> HolderRow {
+pub(super) fn row_of(world: &World, credential: CredentialId) -> HolderRow {
     match ask(world, &DirectoryQuery::LookUp(vec![Lookup::Credential(credential)])) {
         DirectoryAnswer::Found(mut found) => found.remove(0).remove(0),
         other => panic!("{other:?}"),
@@ -182,29 +182,6 @@ fn terminal_needs_enrolled_facility_with_unchanged_key() {
 }
 
 #[test]
-fn only_japanese_names_of_a_holder_list_are_recorded() {
-    let (_, [physician, _]) = World::generated();
-    let enrolments = [warifu_protocol::Enrolment { holder: name("dr-1"), ..physician.enrolment() }];
-    for (text, expected) in [
-        (
-            "ID,氏名,フリガナ,ローマ字,番号\ndr-1,髙橋　花子,タカハシ,Hanako,1\ndr-2,山田,,Yamada,2",
-            Some(": 髙橋 花子, タカハシ"),
-        ),
-        ("ID,氏名,番号\ndr-1,Ｈａｎａｋｏ,1", None),
-        ("dr-1,Hanako,1", None),
-    ] {
-        let list = List { input: Input { name: "list".to_owned(), bytes: text.into() }, as_written: false };
-        match (name_orders(&list, &enrolments, true).expect(text).as_slice(), expected) {
-            ([OrderCommand::RecordNames { names, with_keys: true }], Some(expected)) if names.len() == 1 => {
-                assert_says(&names[0].to_string(), expected);
-            }
-            ([], None) => {}
-            (orders, _) => panic!("{text}: {orders:?}"),
-        }
-    }
-}
-
-#[test]
 fn a_line_is_done_only_if_all_its_orders_are() {
     let [stop, note] = [1, 2].map(|byte| OrderId::new([byte; 16]));
     for (of_stop, of_note, expected, says) in [
@@ -232,10 +209,11 @@ async fn a_batch_can_run_as_a_task_of_its_own() {
         let client = desk.connection.client()?;
         let lines = super::plan_csrs(desk.sites()?, Holders::Named(Vec::new()), &[]).await?;
         super::fetch_csrs(desk.sites()?, lines, &|_| Ok(()), &Silent).await?;
-        super::namesakes(&client, &[]).await?;
+        let list = List { input: Input { name: String::new(), bytes: b"dr-1,Hanako,1".into() }, as_written: true };
+        super::EnrolmentPlan::read(&list)?.compare(desk.sites()?).await?;
         crate::directory::sessions(&client, None).await?;
         crate::directory::terminals(&client, None).await?;
-        batch.run(&desk, StopWait::No, &Silent).await
+        batch.run(&desk, Approvers { keys: Vec::new(), if_incomplete: IfIncomplete::Post }, StopWait::No, &Silent).await
     });
     assert!(matches!(task.await.expect("no panic"), Err(super::BatchError::Connection(_))));
 }

@@ -11,8 +11,8 @@ use warifu_client::files::FileError;
 use warifu_core::import::{PrepareError, SeedError};
 use warifu_pki::CertificateError;
 use warifu_protocol::{CertificateHash, SubjectFieldsError};
-use warifu_sheet::{LineFault, ListError, RowFault};
 
+use crate::Remedy;
 use crate::directory::DirectoryError;
 use crate::facts::FactsError;
 use crate::orders::OrderError;
@@ -25,19 +25,15 @@ pub enum CredentialError {
     File(#[from] FileError),
     #[error(transparent)]
     Facts(#[from] FactsError),
-    /// A holder list that cannot be read.
-    #[error("the holder list `{}` is refused", path.display())]
-    List {
-        path: PathBuf,
-        #[source]
-        source: ListError,
-    },
     /// A holder list with invalid lines.
     #[error(
         "`{}` has {} invalid line(s), so none of its holders is enrolled:\n  {}",
-        path.display(), faults.len(), in_lines(faults)
+        path.display(), lines.len(), in_lines(lines)
     )]
-    Lines { path: PathBuf, faults: Vec<LineFault> },
+    Lines { path: PathBuf, lines: Vec<(usize, String)>, remedy: Option<Remedy> },
+    /// The one holder of an enrolment has a credential.
+    #[error("{0}")]
+    Enrolled(String),
     #[error("the holder's subject is invalid")]
     Subject(#[from] SubjectFieldsError),
     #[error(transparent)]
@@ -47,8 +43,6 @@ pub enum CredentialError {
          `warifu status` shows that the sites are ready"
     )]
     CrlsUnchecked(#[source] FactsError),
-    #[error("0 holders: there is nobody to enrol")]
-    NoHolders,
     /// A certificate to install or bind.
     #[error("the certificate is refused")]
     Certificate {
@@ -101,10 +95,10 @@ impl CredentialError {
 }
 
 /// Formats one line for each reason, with the line numbers that it applies to.
-fn in_lines(faults: &[LineFault]) -> String {
-    let (mut places, mut reasons) = (BTreeMap::new(), Vec::<(&RowFault, Vec<(usize, usize)>)>::new());
-    for LineFault { line, reason } in faults {
-        let place = *places.entry(reason.to_string()).or_insert_with(|| {
+fn in_lines(faults: &[(usize, String)]) -> String {
+    let (mut places, mut reasons) = (BTreeMap::new(), Vec::<(&String, Vec<(usize, usize)>)>::new());
+    for (line, reason) in faults {
+        let place = *places.entry(reason).or_insert_with(|| {
             reasons.push((reason, Vec::new()));
             reasons.len() - 1
         });
@@ -129,10 +123,7 @@ mod tests {
 
     #[test]
     fn lines_with_the_same_fault_are_named_together() {
-        let fault = |line, reason: &str| LineFault {
-            line,
-            reason: RowFault::Missing { column: warifu_pages::Text::alike(reason.to_owned()) },
-        };
+        let fault = |line, reason: &str| (line, format!("the {reason} is missing"));
         let faults =
             [fault(1, "a"), fault(2, "a"), fault(3, "b"), fault(4, "a"), fault(9, "c"), fault(10, "a"), fault(11, "a")];
         assert_eq!(

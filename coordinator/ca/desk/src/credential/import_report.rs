@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{KeyToDeal, Name, Sha256};
 
-use super::enrol::{Enrolled, find_enrolled};
+use super::requests::find_enrolled;
+use crate::directory::HolderRow;
 use crate::facts::{FactsError, Sites};
 use crate::orders::Desk;
 use crate::rsa_keys::{KeyStore, KeyToImport};
@@ -70,7 +71,7 @@ impl ImportedFile {
     }
 
     /// Nodes record an RSA key only after all of them have reported their shares, and its test signature has verified.
-    fn status(&self, enrolled: Option<&Enrolled>) -> ImportStatus {
+    fn status(&self, enrolled: Option<&HolderRow>) -> ImportStatus {
         match enrolled.filter(|one| one.key == Some(self.key)).map(|one| one.state) {
             None => ImportStatus::NotHeld,
             Some(CredentialState::Certified | CredentialState::Active) => ImportStatus::NotBackedUp,
@@ -112,7 +113,7 @@ pub async fn statuses(desk: &Desk, files: &[ImportedFile], were_dealt: bool) -> 
 async fn mark_former(
     sites: &Sites,
     files: &[ImportedFile],
-    known: &BTreeMap<Name, Enrolled>,
+    known: &BTreeMap<Name, HolderRow>,
     statuses: &mut [ImportStatus],
 ) -> Result<(), FactsError> {
     let credential = |file: &ImportedFile| {

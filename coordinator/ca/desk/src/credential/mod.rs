@@ -1,17 +1,17 @@
 //! Requests about credentials: enrolment, import of keys, and binding of cards.
 
 mod binding;
-mod enrol;
+mod dealing;
 mod error;
 mod import_checks;
 mod import_report;
 mod import_rsa;
 mod known_keys;
+mod requests;
 mod seed;
 
 pub use binding::{CardPosition, agree, bind_command, card_of, with_notice};
-pub(crate) use enrol::is_same_enrolment;
-pub use enrol::{Enrolled, Selection, enrolments, find_enrolled, read_holder_list, select};
+pub use dealing::Dealing;
 pub use error::CredentialError;
 #[cfg(all(test, unix))]
 pub(crate) use import_checks::check_certificate;
@@ -19,4 +19,6 @@ pub use import_report::{ImportStatus, ImportedFile, statuses};
 pub use import_rsa::{ClusterCheck, Examination, check_crls_again, examine};
 #[cfg(test)]
 pub(crate) use known_keys::KnownKeys;
+pub use requests::NewNames;
+pub(crate) use requests::find_enrolled;
 pub use seed::{SEED_FILE_BYTES_MAX, SplitKey, split_seed};

@@ -160,7 +160,9 @@ impl Inbox {
             if self.is_complete_stop(&order) {
                 submission.stops.push(order.clone());
             }
-            submission.suspensions.add(&self.desk, &order, officer);
+            if self.desk.to_suspend(&order).is_some() {
+                submission.suspensions.add(&self.desk, &order, officer);
+            }
             let arrival = if approves { Arrival::ApprovedBy(entry.id.clone()) } else { Arrival::Listed };
             submission.expected.push(Expected { digest, arrival, order: Some(order.clone()) });
             let size = order.0.body.message().len();
@@ -196,7 +198,9 @@ impl Inbox {
                 return Err(OrderError::NotWaiting { reference, officer, status: item.order_status().into() });
             };
             let order = self.approved(order, officer)?;
-            suspensions.add(&self.desk, &order, officer);
+            if self.desk.to_suspend(&order).is_some() {
+                suspensions.add(&self.desk, &order, officer);
+            }
             let digest = order.0.body.digest();
             expected.push(Expected {
                 digest,
@@ -241,6 +245,25 @@ impl Inbox {
             }
         }
         self.mark_unfinished(&mut items).await;
+        Ok(items)
+    }
+
+    /// As [`Self::send`], and then deals the keys that wait for these officers. The other officers' keys are dropped first.
+    pub async fn send_and_deal(
+        &self,
+        submission: InboxSubmission,
+        mut keys: Vec<OfficerKey>,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Result<Vec<Item>, OrderError> {
+        let orders = || submission.expected.iter().flat_map(|one| &one.order);
+        keys.retain(|key| orders().any(|order| order.is_dealt_by(&key.officer().id)));
+        let mut items = self.send(submission, wait, progress).await?;
+        for key in keys {
+            if items.iter().any(|item| item.may_deal(key.officer())) {
+                items = Box::pin(self.deal(&items, &key, progress)).await?;
+            }
+        }
         Ok(items)
     }
 
@@ -294,9 +317,9 @@ impl Inbox {
 
     /// Sends complete stops, and verifies their receipts. All of them begin before the first is waited for.
     async fn stop(&self, stops: &[OrderFile], wait: StopWait, progress: &dyn Progress) -> Result<(), OrderError> {
-        let (plan, repeated) = (OrderPlan::new(stops.to_vec(), Attachment::None), &BTreeSet::new());
-        let sent = plan.send_all(&self.sites, Pace::Together { repeated }, wait, progress).await;
-        sent.map(drop).map_err(|failure| failure.error)
+        let plan = OrderPlan::new(stops.to_vec(), Attachment::None);
+        let sent = plan.send_each(&self.sites, Pace::Together, wait, progress).await;
+        plan.outcomes(sent, progress).map(drop).map_err(|failure| failure.error)
     }
 
     async fn settle(&self, expected: &[Expected], progress: &dyn Progress) -> Result<Vec<Item>, OrderError> {
@@ -342,9 +365,9 @@ impl Inbox {
     }
 
     fn approved(&self, order: &OrderFile, officer: &OfficerKey) -> Result<OrderFile, OrderError> {
-        let mut plan = OrderPlan::new(vec![order.clone()], Attachment::None);
-        self.desk.approve(&mut plan, officer)?;
-        Ok(plan.orders().first().expect("approving keeps the order").clone())
+        let mut order = order.clone();
+        self.desk.approve_one(&mut order, officer)?;
+        Ok(order)
     }
 
     fn is_complete_stop(&self, order: &OrderFile) -> bool {

@@ -14,4 +14,5 @@ pub use crate::orders::Caveat;
 pub use changes::InboxSubmission;
 pub use item::{Item, is_shown_in_full, is_whole_batch};
 pub use reads::{Inbox, Scope};
+pub(crate) use suspensions::Suspensions;
 pub use warifu_protocol::{InboxState, Objection, Reference};

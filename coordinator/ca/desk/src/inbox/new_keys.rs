@@ -119,7 +119,8 @@ impl Inbox {
         dealing.approve(officer, now())?;
         let attachment = Attachment::RsaKeys { source: RsaKeys::InMemory(secrets), cluster: cluster.clone() };
         let plan = OrderPlan::new(vec![dealing], attachment);
-        plan.send_all(&self.sites, Pace::InSequence, StopWait::No, progress).await.map_err(|failure| failure.error)?;
+        let sent = plan.send_each(&self.sites, Pace::InSequence, StopWait::No, progress).await;
+        plan.outcomes(sent, progress).map_err(|failure| failure.error)?;
         progress.note(&Text::new(
             format!("新しい鍵を {count} 本配布しました"),
             format!("{count} new key(s) of order {} were dealt", item.id),

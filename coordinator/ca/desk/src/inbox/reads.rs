@@ -42,6 +42,11 @@ impl Inbox {
         Ok(Self { sites: desk.sites()?.clone(), desk: desk.clone() })
     }
 
+    /// As [`Self::open`], but stops go on under the known roster if the current one is missing or refused.
+    pub async fn for_orders(desk: &Desk, are_stops: bool) -> Result<Self, OrderError> {
+        if are_stops { Self::of(&desk.for_stop().await) } else { Self::open(desk).await }
+    }
+
     #[must_use]
     pub const fn sites(&self) -> &Sites {
         &self.sites

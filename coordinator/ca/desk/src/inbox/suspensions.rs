@@ -1,24 +1,22 @@
 //! The suspensions that stand in for revocations while those wait for a second officer.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKey;
 use warifu_pages::{Explain as _, text};
 use warifu_protocol::stop_reason::CredentialStop;
-use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, ObjectVersion, Sha256};
 
 use super::Caveat;
-use super::reads::Inbox;
 use crate::facts::Sites;
 use crate::orders::{Attachment, OrderError, OrderFile, Pace, RequestFault};
 use crate::{Desk, OrderPlan, Progress, Silent, StopWait};
 
 /// Signed suspensions, by the digest of their revocation.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Suspensions {
+pub(crate) struct Suspensions {
     signed: Vec<(Sha256, OrderFile)>,
     /// The results so far.
     caveats: BTreeMap<Sha256, Caveat>,
@@ -32,35 +30,24 @@ impl Desk {
         (!self.is_complete(order)).then_some(credential)
     }
 
-    /// Signs the suspension for such a revocation. It names the same holder and reason, so a leaked key is marked at once.
+    /// Signs the suspension for a revocation. It names the same holder and reason, so a leaked key is marked at once.
     pub(crate) fn suspension(&self, revocation: &OrderFile, key: &OfficerKey) -> Result<Option<OrderFile>, OrderError> {
-        let Some(credential) = self.to_suspend(revocation) else { return Ok(None) };
+        let Some(credential) = revocation.0.body.command.credential() else { return Ok(None) };
         let command = CredentialStop::Suspend.order(credential, revocation.0.body.command.stop_reason());
         let mut order =
             OrderFile::draft(revocation.0.body.cluster, command, ObjectVersion(0), now(), self.life_millis());
         if let Some(holder) = &revocation.1 {
             order = order.naming(holder.clone());
         }
-        let mut plan = OrderPlan::new(vec![order], Attachment::None);
-        self.approve(&mut plan, key)?;
-        let order = plan.orders()[0].clone();
+        self.approve_one(&mut order, key)?;
         self.check_approvals(&order).map_err(|refusal| RequestFault::Refused(refusal.into()))?;
         Ok(Some(order))
     }
 }
 
-impl Inbox {
-    /// Returns those of the credentials that the sites sign at once as revoked or destroyed.
-    pub async fn ended(&self, credentials: &[CredentialId]) -> BTreeSet<CredentialId> {
-        let mut rows = self.sites.by_id_at_once(credentials).await;
-        rows.retain(|_, row| matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed));
-        rows.into_keys().collect()
-    }
-}
-
 impl Suspensions {
-    /// Adds the suspension that an order needs, if any. An officer who cannot suspend may still post the revocation.
-    pub(super) fn add(&mut self, desk: &Desk, order: &OrderFile, key: &OfficerKey) {
+    /// Adds the suspension for a revocation. An officer who cannot suspend may still post the revocation.
+    pub(crate) fn add(&mut self, desk: &Desk, order: &OrderFile, key: &OfficerKey) {
         match desk.suspension(order, key) {
             Ok(signed) => self.signed.extend(signed.map(|signed| (order.0.body.digest(), signed))),
             Err(error) => {
@@ -70,13 +57,16 @@ impl Suspensions {
         }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.signed.is_empty() && self.caveats.is_empty()
+    }
+
     /// Sends the suspensions, and returns the result for each revocation.
-    pub(super) async fn send(self, sites: &Sites, wait: StopWait, progress: &dyn Progress) -> BTreeMap<Sha256, Caveat> {
+    pub(crate) async fn send(self, sites: &Sites, wait: StopWait, progress: &dyn Progress) -> BTreeMap<Sha256, Caveat> {
         let Self { signed, mut caveats } = self;
         let (revocations, orders): (Vec<_>, Vec<_>) = signed.into_iter().unzip();
         let plan = OrderPlan::new(orders, Attachment::None);
-        let repeated = &BTreeSet::new();
-        let mut results = plan.deliver(sites, Pace::Together { repeated }, wait, progress).await.into_iter();
+        let mut results = plan.send_each(sites, Pace::Together, wait, progress).await.into_iter();
         let notes: &dyn Progress = if revocations.len() == 1 { progress } else { &Silent };
         for revocation in revocations {
             let caveat = match results.next().map(|sent| sent?.into_answer(notes)) {

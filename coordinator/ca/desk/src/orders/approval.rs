@@ -79,6 +79,11 @@ impl Desk {
         self.cluster.check_approvals(order, class)
     }
 
+    /// Counts the officers whom the policy requires for an order.
+    pub(super) fn approvals_needed(&self, order: &OrderFile) -> usize {
+        self.cluster.policy.rules_for(order.0.body.command.class()).iter().map(|rule| usize::from(rule.count)).sum()
+    }
+
     pub(crate) fn is_complete(&self, order: &OrderFile) -> bool {
         if order.0.body.command.is_stopping() {
             self.check_approvals(order).is_ok()
@@ -109,17 +114,18 @@ impl Desk {
     /// The first order that has expired, is for another cluster, has this approval already, or needs another role.
     pub fn approve(&self, plan: &mut OrderPlan, key: &OfficerKey) -> Result<(), OrderError> {
         let mut orders = plan.orders.clone();
-        for order in &mut orders {
-            match check_officer(&self.cluster, key, order) {
-                Err(OrderError::OfficerUnknown { .. }) if self.lacks_roster() && order.0.body.command.is_stopping() => {
-                }
-                checked => checked?,
-            }
-            self.check_command(&order.0.body.command)?;
-            order.approve(key, now())?;
-        }
+        orders.iter_mut().try_for_each(|order| self.approve_one(order, key))?;
         plan.orders = orders;
         Ok(())
+    }
+
+    pub(crate) fn approve_one(&self, order: &mut OrderFile, key: &OfficerKey) -> Result<(), OrderError> {
+        match check_officer(&self.cluster, key, order) {
+            Err(OrderError::OfficerUnknown { .. }) if self.lacks_roster() && order.0.body.command.is_stopping() => {}
+            checked => checked?,
+        }
+        self.check_command(&order.0.body.command)?;
+        order.approve(key, now())
     }
 }
 
@@ -182,7 +188,7 @@ mod tests {
 
     use super::*;
     use crate::facts::Asker;
-    use crate::{Request, Silent};
+    use crate::{NewKeys, Request, Silent};
 
     /// A desk without a coordinator, whose roster has this officer.
     fn offline_desk(officer: &OfficerKey) -> Desk {
@@ -220,7 +226,7 @@ mod tests {
             holder: name(&format!("dr-{number}")),
             subject: SubjectFields::new("JP", None, "Hanako Iryo", "1").expect("a subject"),
         };
-        let request = Request::GenerateEd25519((0..=CEREMONY_CREDENTIALS_MAX).map(enrolment).collect());
+        let request = Request::Enrol((0..=CEREMONY_CREDENTIALS_MAX).map(enrolment).collect(), NewKeys::Ed25519);
         let mut plan = desk.plan(request, &Silent).await.expect("a plan");
         assert!(plan.orders[0].0.body.not_after <= now().plus(desk.cluster.policy.order_millis_max));
         assert!(matches!(desk.approve(&mut plan, &stranger), Err(OrderError::OfficerUnknown { .. })));

@@ -1,192 +1,258 @@
-//! The loop that sends orders, verifies the receipts of stops and waits for them. Commands, batches and the inbox use it.
+//! The delivery of a plan. Only this file decides whether an order goes straight to the nodes, waits in the inbox, or
+//! has a suspension sent in its place.
 
-use std::collections::BTreeSet;
-use std::time::{Duration, Instant};
+use std::collections::{BTreeMap, BTreeSet};
 
-use futures::future::join_all;
-use warifu_api::{ApiClient, OrderAnswer};
-use warifu_client::error::ErrorKind;
+use warifu_api::ProblemCode;
+use warifu_client::keys::OfficerKey;
 use warifu_pages::text;
-use warifu_protocol::wire::Applied;
-use warifu_protocol::{CeremonyId, OrderId};
+use warifu_protocol::wire::CredentialState;
+use warifu_protocol::{CommandClass, OrderCommand, OrderId};
 
-use super::detour::send_to_current_cluster;
-use super::error::OrderError;
-use super::file::OrderFile;
-use super::plan::{Attachment, OrderPlan};
-use super::send::repeat_stop;
-use super::stop::{SentStop, StopVerifier, StopWait, await_stops, confirm_journals};
-use crate::facts::Sites;
-use crate::progress::{Activity, Counter, Progress, Silent};
+use super::joining::join_waiting;
+use super::sending::{Pace, Sent};
+use super::{Attachment, Desk, OrderError, OrderFile, OrderPlan, Outcome, Request, StopWait, SubmitError};
+use crate::Progress;
+use crate::inbox::{Inbox, Item, Suspensions};
 
-/// Requests in flight at once: enough to share the nodes' disk writes, and few beside signing.
-pub(crate) const AT_ONCE: usize = 8;
-
-/// How the orders of a plan follow each other.
-#[derive(Clone, Copy)]
-pub(crate) enum Pace<'a> {
-    /// Each order waits for the one before it, and a failure ends the run. Adjacent stops are waited for together.
-    InSequence,
-    /// Adjacent orders of one kind are sent concurrently, and all stops are waited for at the end. The run ends early
-    /// only if the cluster is unavailable.
-    Together {
-        /// The stops whose credentials are stopped already.
-        repeated: &'a BTreeSet<OrderId>,
-    },
+/// What becomes of an order that the officers who are present cannot complete.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum IfIncomplete {
+    /// It is sent all the same, and the nodes refuse it. A revocation is an exception: it is asked for as by
+    /// [`Self::AskOthers`], because its holder must be suspended meanwhile.
+    Fail,
+    /// It waits in the inbox.
+    Post,
+    /// It waits in the inbox, even if the role of its poster cannot approve it.
+    AskOthers,
 }
 
-/// An order that a coordinator has accepted.
-pub(crate) struct Sent {
-    /// The response, without the coordinator's unverified report of a stop.
-    answer: OrderAnswer,
-    pub(crate) stop: Option<SentStop>,
+/// The officers who are present, and have read a plan.
+pub struct Approvers {
+    /// The first officer posts the orders that must wait.
+    pub keys: Vec<OfficerKey>,
+    pub if_incomplete: IfIncomplete,
 }
 
-impl Sent {
-    async fn verify(
-        verifier: &mut StopVerifier<'_>,
-        order: &OrderFile,
-        answer: Result<OrderAnswer, OrderError>,
-    ) -> Result<Self, OrderError> {
-        let mut answer = answer?;
-        let claimed = answer.stop.take();
-        let stop = if order.0.body.command.is_stopping() { Some(verifier.verify(order, claimed).await?) } else { None };
-        Ok(Self { answer, stop })
-    }
+/// What has become of a plan.
+pub enum Delivered {
+    /// Its orders were sent to the nodes. The plan has their approvals, so that it can be submitted again.
+    Submitted(Box<OrderPlan>, Result<Vec<Outcome>, Box<SubmitError>>),
+    /// Its orders went to the inbox, which has applied those that are complete.
+    Posted(Vec<Item>),
+}
 
-    /// Returns the response, with the verified receipts if the order is a stop.
-    pub(crate) fn into_answer(self, progress: &dyn Progress) -> Result<OrderAnswer, OrderError> {
-        match self.stop {
-            Some(stop) => stop.into_answer(self.answer, progress),
-            None => Ok(self.answer),
-        }
+/// The result of each order of a plan.
+pub(crate) struct Delivery {
+    /// The orders that went straight to the nodes, and the results of those that were sent.
+    pub(crate) direct: OrderPlan,
+    pub(crate) sent: Vec<Result<Sent, OrderError>>,
+    /// The orders that went to the inbox, and their items.
+    pub(crate) posted: Vec<OrderFile>,
+    pub(crate) items: Result<Vec<Item>, OrderError>,
+    /// The identifier of each suspension that was sent in place of a revocation.
+    pub(crate) replaced: BTreeMap<OrderId, OrderId>,
+}
+
+impl IfIncomplete {
+    fn for_orders(self, orders: &[OrderFile]) -> Self {
+        if self == Self::Fail && orders.iter().any(OrderFile::is_revocation) { Self::AskOthers } else { self }
     }
 }
 
-impl OrderPlan {
-    /// Sends the orders, and returns their results in sequence. Orders beyond the last result were not sent. The caller
-    /// must have the sites confirm the orders that are no stops.
-    pub(crate) async fn deliver(
+impl Desk {
+    /// Drafts one plan for requests that this many officers are about to approve. If they are too few, the plan joins
+    /// equal orders that wait in the inbox. A request with an attachment must be the only one.
+    pub async fn propose(
         &self,
-        sites: &Sites,
-        pace: Pace<'_>,
+        requests: Vec<Request>,
+        (officers, if_incomplete): (usize, IfIncomplete),
+        progress: &dyn Progress,
+    ) -> Result<OrderPlan, OrderError> {
+        let mut plan = OrderPlan::new(Vec::new(), Attachment::None);
+        for request in requests {
+            let part = Box::pin(self.plan(request, progress)).await?;
+            plan.orders.extend(part.orders);
+            plan.attachment = part.attachment;
+        }
+        let may_post = officers > 0 && if_incomplete.for_orders(&plan.orders) != IfIncomplete::Fail;
+        if may_post && plan.orders.iter().any(|order| self.approvals_needed(order) > officers) {
+            Box::pin(join_waiting(self, &mut plan.orders)).await?;
+        }
+        Ok(plan)
+    }
+
+    /// Adds the officers' approvals to a plan, and submits it or lets it wait in the inbox. An officer who is the dealer of
+    /// its keys deals them if the plan is complete.
+    ///
+    /// # Errors
+    /// If an officer cannot approve the plan, or the inbox does not take it.
+    pub async fn deliver(
+        &self,
+        plan: OrderPlan,
+        approvers: Approvers,
         wait: StopWait,
         progress: &dyn Progress,
-    ) -> Vec<Result<Sent, OrderError>> {
-        let send = |sites: Sites| Box::pin(async move { self.send_in_turn(&sites, pace, wait, progress).await });
-        match self.orders.iter().find(|order| order.0.body.command.is_stopping()) {
-            Some(stop) => Box::pin(send_to_current_cluster(sites, stop.0.body.cluster, send)).await,
-            None => send(sites.clone()).await,
+    ) -> Result<Delivered, OrderError> {
+        let delivery = Box::pin(self.deliver_at(Pace::InSequence, plan, approvers, wait, progress)).await?;
+        if !delivery.posted.is_empty() {
+            return delivery.items.map(Delivered::Posted);
         }
+        if !delivery.replaced.is_empty() {
+            progress.note(&text!(
+                "すでに永久停止されているため、一時停止の受領証で確認します。",
+                "the credential is revoked already, so the receipts are those of a suspension"
+            ));
+        }
+        let outcomes = delivery.direct.outcomes(delivery.sent, progress).map_err(Box::new);
+        Ok(Delivered::Submitted(Box::new(delivery.direct), outcomes))
     }
 
-    async fn send_in_turn(
+    /// As [`Self::deliver`], with the result of each order. It fails only if nothing was sent.
+    pub(crate) async fn deliver_at(
         &self,
-        sites: &Sites,
-        pace: Pace<'_>,
+        pace: Pace,
+        mut plan: OrderPlan,
+        Approvers { mut keys, if_incomplete }: Approvers,
         wait: StopWait,
         progress: &dyn Progress,
-    ) -> Vec<Result<Sent, OrderError>> {
-        let is_together = matches!(pace, Pace::Together { .. });
-        let kinds = self.orders.chunk_by(|one, other| one.0.body.command.kind() == other.0.body.command.kind());
-        let parts: Vec<_> = kinds.flat_map(|kind| kind.chunks(if is_together { AT_ONCE } else { 1 })).collect();
-        let mut counter = (is_together && !parts.is_empty())
-            .then(|| Counter::start(progress, text!("指示を送りました", "orders sent"), self.orders.len()));
-        let (mut verifier, mut awaited) = (StopVerifier::new(sites), 0);
-        let mut results: Vec<Result<Sent, OrderError>> = Vec::new();
-        for part in parts {
-            let previous = results.last().and_then(|last| Some(&last.as_ref().ok()?.answer.applied));
-            let calls: Vec<_> =
-                part.iter().map(|order| self.send_after(previous, sites, order, pace, progress)).collect();
-            let answers = join_all(calls).await;
-            let is_unavailable =
-                answers.iter().all(|answer| answer.as_ref().is_err_and(|error| error.kind() == ErrorKind::Unknown));
-            for (order, answer) in part.iter().zip(answers) {
-                results.push(Sent::verify(&mut verifier, order, answer).await);
-            }
-            if let Some(counter) = &mut counter {
-                counter.add(part.len());
-            }
-            let next = self.orders.get(results.len());
-            let is_next_a_stop = next.is_some_and(|next| next.0.body.command.is_stopping());
-            let goes_on = match results.last() {
-                _ if is_together => next.is_some() && !is_unavailable,
-                // A site that is away must not keep the next stop from the others.
-                Some(Ok(last)) => last.stop.is_some() && is_next_a_stop,
-                // The stop has left, and so must the next one.
-                Some(Err(OrderError::StopUncounted { .. })) if is_next_a_stop => true,
-                Some(Err(_)) | None => break,
-            };
-            if goes_on {
-                continue;
-            }
-            let stops = stops_of(&mut results[awaited..]);
-            if wait == StopWait::UntilDone && !stops.is_empty() {
-                await_stops(sites, stops, progress).await;
-            }
-            confirm_journals(sites, stops_of(&mut results[awaited..]), progress).await;
-            if is_unavailable
-                || results[awaited..].iter().flatten().flat_map(|sent| &sent.stop).any(SentStop::has_failed)
-            {
-                break;
-            }
-            awaited = results.len();
-        }
-        results
-    }
+    ) -> Result<Delivery, OrderError> {
+        let (inbox, if_incomplete) = (Inbox::of(self)?, if_incomplete.for_orders(&plan.orders));
+        self.approve_with(&inbox, &mut plan.orders, &keys, if_incomplete)?;
 
-    async fn send_after(
-        &self,
-        previous: Option<&Applied>,
-        sites: &Sites,
-        order: &OrderFile,
-        pace: Pace<'_>,
-        progress: &dyn Progress,
-    ) -> Result<OrderAnswer, OrderError> {
-        // Only a stop leaves a machine that could not verify the result.
-        if !order.0.body.command.is_stopping() {
-            sites.required_trust()?;
+        let (mut replaced, mut posted, mut post) = (BTreeMap::new(), Vec::new(), None);
+        if let Some(poster) = keys.first().filter(|_| if_incomplete != IfIncomplete::Fail) {
+            replaced = self.replace_ended_revocations(&inbox, &mut plan, poster).await;
+            posted = self.take_waiting(&inbox, &mut plan.orders, pace).await;
+            post = (!posted.is_empty()).then(|| inbox.sign_post(&posted, poster));
         }
-        let progress = match pace {
-            Pace::Together { repeated } if repeated.contains(&order.0.body.id) => {
-                return Ok(repeat_stop(sites.client(), order).await?);
-            }
-            Pace::Together { .. } => &Silent,
-            Pace::InSequence => {
-                // Ceremonies that queue behind each other would run out of time.
-                if let (Some(Applied::CeremonyStarted(ceremony)), Attachment::None) = (previous, self.attachment()) {
-                    await_keys(sites.client(), *ceremony, progress).await?;
-                }
-                progress
-            }
+
+        // A key stays open only while it may have more to sign.
+        let suspends = plan.orders.iter().any(OrderFile::is_revocation) && !keys.is_empty();
+        let suspender = suspends.then(|| keys.remove(0));
+        keys.retain(|key| posted.iter().any(|order| order.is_dealt_by(&key.officer().id)));
+
+        let items = match post {
+            None => Ok(Vec::new()),
+            Some(Ok(submission)) => Box::pin(inbox.send_and_deal(submission, keys, wait, progress)).await,
+            Some(Err(error)) => Err(error),
         };
-        self.send(sites, order, progress).await
-    }
-}
-
-fn stops_of(results: &mut [Result<Sent, OrderError>]) -> Vec<&mut SentStop> {
-    results.iter_mut().flatten().filter_map(|sent| sent.stop.as_mut()).collect()
-}
-
-/// Waits until a ceremony has finished. Failed queries are retried until the deadline.
-async fn await_keys(client: &ApiClient, ceremony: CeremonyId, progress: &dyn Progress) -> Result<(), OrderError> {
-    let _activity = Activity::start(
-        progress,
-        &text!("前の指示の鍵を生成しています", "the nodes are generating the keys of the previous order"),
-    );
-    let until = Instant::now() + KEYS_DEADLINE;
-    loop {
-        match client.ceremony(ceremony).await {
-            Ok(view) if view.failed => return Err(OrderError::KeysNotMade { ceremony }),
-            Ok(view) if view.done => break,
-            Err(error) if Instant::now() >= until => return Err(error.into()),
-            Ok(_) | Err(_) => tokio::time::sleep(KEYS_PAUSE).await,
+        let mut sent = Box::pin(plan.send_and_confirm(inbox.sites(), pace, wait, progress)).await;
+        if let Some(key) = suspender {
+            sent = Box::pin(self.suspend_instead(&inbox, plan.orders.iter().zip(sent).collect(), key, wait, progress))
+                .await;
         }
+        Ok(Delivery { direct: plan, sent, posted, items, replaced })
     }
-    Ok(())
-}
 
-/// Longer than an election and a restart take. A ceremony always finishes, because the cluster abandons it after
-/// several attempts.
-const KEYS_DEADLINE: Duration = Duration::from_secs(120);
-const KEYS_PAUSE: Duration = Duration::from_millis(500);
+    /// Adds each officer's approval to the orders that her role can approve. Her role must fit one of them, unless she only
+    /// asks others.
+    fn approve_with(
+        &self,
+        inbox: &Inbox,
+        orders: &mut [OrderFile],
+        keys: &[OfficerKey],
+        if_incomplete: IfIncomplete,
+    ) -> Result<(), OrderError> {
+        let (asks_others, mut seen) = (if_incomplete == IfIncomplete::AskOthers, BTreeSet::new());
+        for (place, key) in keys.iter().enumerate() {
+            let officer = key.officer();
+            if !seen.insert(&officer.id) {
+                return Err(OrderError::ApprovedAlready { officer: officer.id.clone() });
+            }
+            // An administrator may not use the inbox, but a CRL with her approval does not go there.
+            let loads_crls = self.cluster.role_approves(officer.role, CommandClass::UpdateCrl)
+                && orders.iter().all(|order| order.0.body.command.class() == CommandClass::UpdateCrl);
+            if asks_others && !loads_crls {
+                inbox.check_member(key)?;
+            }
+            let (mut wrong_role, mut is_accepted) = (None, asks_others && place == 0);
+            for order in orders.iter_mut() {
+                match self.approve_one(order, key) {
+                    // An order that was joined in the inbox may have her approval.
+                    Ok(()) | Err(OrderError::ApprovedAlready { .. }) => is_accepted = true,
+                    Err(error @ OrderError::OfficerRole { .. }) => wrong_role = Some(error),
+                    Err(error) => return Err(error),
+                }
+            }
+            wrong_role.filter(|_| !is_accepted).map_or(Ok(()), Err)?;
+        }
+        Ok(())
+    }
+
+    /// Removes the orders that must wait in the inbox, and returns them. Orders in sequence depend on each other, so they
+    /// all go there if one does.
+    async fn take_waiting(&self, inbox: &Inbox, orders: &mut Vec<OrderFile>, pace: Pace) -> Vec<OrderFile> {
+        // Without facts no switch is held back, and the nodes refuse those that come before their backup.
+        let switched = Vec::from_iter(orders.iter().filter_map(OrderFile::switched));
+        let rows = inbox.sites().keys(&switched).await.unwrap_or_default();
+        let must_wait = |order: &OrderFile| {
+            let command = &order.0.body.command;
+            let switched = order.switched().and_then(|credential| rows.get(&credential));
+            // New keys are dealt from the inbox, and a new store waits there for the sites' consents.
+            !self.is_complete(order)
+                || matches!(command, OrderCommand::NewRsaKeys { .. })
+                || command.replaces_store()
+                || switched.is_some_and(|row| row.is_next_backed_up == Some(false))
+        };
+        let all_wait = pace == Pace::InSequence && orders.iter().any(must_wait);
+        orders.extract_if(.., |order| all_wait || must_wait(order)).collect()
+    }
+
+    /// One officer cannot repeat a revocation. If the sites sign that its credential has ended, a suspension takes its
+    /// place, so that the result still rests on receipts.
+    async fn replace_ended_revocations(
+        &self,
+        inbox: &Inbox,
+        plan: &mut OrderPlan,
+        key: &OfficerKey,
+    ) -> BTreeMap<OrderId, OrderId> {
+        let credentials = Vec::from_iter(plan.orders.iter().filter_map(|order| self.to_suspend(order)));
+        let rows = inbox.sites().by_id_at_once(&credentials).await;
+        let mut replaced = BTreeMap::new();
+        for order in &mut plan.orders {
+            if let Some(row) = self.to_suspend(order).and_then(|credential| rows.get(&credential))
+                && matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed)
+                && let Ok(Some(suspension)) = self.suspension(order, key)
+            {
+                replaced.insert(order.0.body.id, suspension.0.body.id);
+                plan.repeated.insert(suspension.0.body.id);
+                *order = suspension;
+            }
+        }
+        replaced
+    }
+
+    /// Suspends the credential of each revocation for which the nodes want more approvals than this desk knew of. That
+    /// happens after a conversion or a change of policy that it could not fetch.
+    async fn suspend_instead(
+        &self,
+        inbox: &Inbox,
+        results: Vec<(&OrderFile, Result<Sent, OrderError>)>,
+        key: OfficerKey,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Vec<Result<Sent, OrderError>> {
+        let mut suspensions = Suspensions::default();
+        for (order, result) in &results {
+            if let Err(OrderError::Api(error)) = result
+                && error.is(ProblemCode::RevocationIncomplete)
+            {
+                suspensions.add(self, order, &key);
+            }
+        }
+        drop(key);
+        if !suspensions.is_empty() {
+            progress.warn(&text!(
+                "永久停止には承認が足りないため、代わりに一時停止を送ります。",
+                "NOT REVOKED: the nodes need more approvals, so a suspension is sent instead"
+            ));
+        }
+        let mut caveats = suspensions.send(inbox.sites(), wait, progress).await;
+        let mut explain = |order: &OrderFile, error: OrderError| match caveats.remove(&order.0.body.digest()) {
+            Some(caveat) => OrderError::RevocationNotPosted { caveat, source: error.into() },
+            None => error,
+        };
+        results.into_iter().map(|(order, result)| result.map_err(|error| explain(order, error))).collect()
+    }
+}

@@ -6,10 +6,11 @@ use warifu_client::files::{self, FileError, MODE_PERSONAL, MODE_PUBLIC};
 use warifu_client::keys::OfficerKey;
 use warifu_protocol::directory::HolderRow;
 use warifu_protocol::renewal::NextKeyOrder;
+use warifu_protocol::stop_reason::CredentialStop;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    ClusterId, ClusterRecord, Enrolment, KeyToDeal, NamedHolder, ObjectVersion, Order, OrderBody, OrderCommand,
-    OrderDocument, OrderId, UnixMillis, limits,
+    ClusterId, ClusterRecord, CredentialId, Enrolment, KeyToDeal, Name, NamedHolder, ObjectVersion, Order, OrderBody,
+    OrderCommand, OrderDocument, OrderId, UnixMillis, limits,
 };
 use warifu_threshold::rsa::generate::Unsupported;
 
@@ -99,6 +100,21 @@ impl OrderFile {
     #[must_use]
     pub fn keys_to_deal(&self) -> &[KeyToDeal] {
         if let OrderCommand::DealKeys { keys } = &self.0.body.command { keys } else { &[] }
+    }
+
+    /// Returns the credential that the order switches to its next key, if it does.
+    pub(super) const fn switched(&self) -> Option<CredentialId> {
+        if let OrderCommand::SwitchKey { credential, .. } = self.0.body.command { Some(credential) } else { None }
+    }
+
+    pub(super) fn is_revocation(&self) -> bool {
+        self.0.body.command.is_stop(CredentialStop::Revoke)
+    }
+
+    /// Returns true if the order names this officer as the dealer of its keys.
+    #[must_use]
+    pub fn is_dealt_by(&self, officer: &Name) -> bool {
+        matches!(&self.0.body.command, OrderCommand::NewRsaKeys { dealer, .. } if dealer == officer)
     }
 
     /// Drafts an order for next keys that this roster's nodes generate.

@@ -2,9 +2,10 @@
 
 use warifu_protocol::{ClusterRecord, CommandClass, KeyRule, Name, OrderCommand};
 
-use super::desk::{Desk, Request};
+use super::desk::Desk;
 use super::error::OrderError;
 use super::faults::RequestFault;
+use super::request::{NewKeys, Request};
 
 impl Desk {
     /// Fails if the cluster takes no keys in this way.
@@ -22,7 +23,7 @@ impl Desk {
     }
 
     pub(crate) fn check_memory(&self) -> Result<(), OrderError> {
-        self.unprotected_memory.clone().map_or(Ok(()), |reason| Err(OrderError::MemoryUnprotected { reason }))
+        (self.protect_memory)().map_or(Ok(()), |reason| Err(OrderError::MemoryUnprotected { reason }))
     }
 
     /// A dealer sees whole keys, so she must be one whom the policy trusts to approve them.
@@ -34,17 +35,31 @@ impl Desk {
         }
     }
 
+    /// Fails if the cluster takes no such keys, or its sites cannot generate them.
+    pub fn check_new_keys(&self, keys: &NewKeys) -> Result<(), OrderError> {
+        match keys {
+            NewKeys::RsaAtSites(size) => {
+                self.cluster.check_converted()?;
+                Ok(warifu_core::origin::parameters(&self.cluster, size.bits() as u16).map(drop)?)
+            }
+            NewKeys::RsaByDealer(_, dealer) => {
+                self.check_key_rule(KeyRule::Dealers).and_then(|()| self.check_dealer(dealer))
+            }
+            NewKeys::RsaHere(_) => self.check_key_rule(KeyRule::Dealers),
+            NewKeys::Ed25519 => self.check_key_rule(KeyRule::Ed25519),
+        }
+    }
+
     pub(super) fn check_request(&self, request: &Request) -> Result<(), OrderError> {
         match request {
             Request::Order { command, .. } => self.check_command(command),
-            Request::GenerateEd25519(_) => self.check_key_rule(KeyRule::Ed25519),
+            Request::Enrol(_, keys @ NewKeys::RsaHere(_)) => {
+                self.check_new_keys(keys).and_then(|()| self.check_memory())
+            }
+            Request::Enrol(_, keys) => self.check_new_keys(keys),
             Request::ImportEd25519 { .. } => self.check_key_rule(KeyRule::Imports),
             Request::ImportRsa { keys, .. } => self.check_command(&OrderCommand::DealKeys { keys: keys.clone() }),
-            Request::GenerateRsa { .. } => self.check_key_rule(KeyRule::Dealers).and_then(|()| self.check_memory()),
-            Request::NewRsaKeys { dealer, .. } => {
-                self.check_key_rule(KeyRule::Dealers).and_then(|()| self.check_dealer(dealer))
-            }
-            Request::RsaAtSites { .. } | Request::NextKeys { .. } => Ok(self.cluster.check_converted()?),
+            Request::NextKeys { .. } => Ok(self.cluster.check_converted()?),
             Request::StopOfHolder { .. } | Request::Crls { .. } => Ok(()),
         }
     }

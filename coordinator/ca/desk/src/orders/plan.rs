@@ -1,29 +1,31 @@
-//! A plan, and the last step of its orders: submission.
+//! A plan: orders that are approved together, and the data that is sent after them.
+
+use std::collections::BTreeSet;
 
 use warifu_api::OrderAnswer;
-use warifu_pages::{Text, text};
+use warifu_pages::Text;
 use warifu_pki::Crl;
 use warifu_protocol::{ClusterRecord, CrlSet, ImportPacket, OrderCommand, OrderId, Sha256};
 
-use super::conversion::{ConversionFault, is_unfinished};
 use super::crl_set::submit_set;
 use super::dealing::submit_dealing;
-use super::delivery::Pace;
 use super::error::{AttachmentKind, OrderError};
 use super::file::OrderFile;
 use super::import::submit_import;
-use super::resumption::caveat_after;
 use super::send::{send_order, submit_crl};
+use super::sending::{Pace, Sent};
 use super::stop::StopWait;
 use crate::facts::{Claim, FactsError, Sites};
-use crate::progress::{Activity, Progress};
+use crate::progress::Progress;
 use crate::rsa_keys::{KeyStore, KeysInMemory};
 
 /// Orders that are approved together and submitted in sequence.
 #[derive(Debug)]
 pub struct OrderPlan {
     pub(super) orders: Vec<OrderFile>,
-    attachment: Attachment,
+    pub(super) attachment: Attachment,
+    /// The stops whose credentials are stopped already. They are sent for their receipts.
+    pub(crate) repeated: BTreeSet<OrderId>,
 }
 
 /// Data that an order names by its hash, and that is sent after it.
@@ -77,7 +79,7 @@ impl OrderPlan {
     /// A plan of existing orders, for instance those that officers approved in files.
     #[must_use]
     pub const fn new(orders: Vec<OrderFile>, attachment: Attachment) -> Self {
-        Self { orders, attachment }
+        Self { orders, attachment, repeated: BTreeSet::new() }
     }
 
     #[must_use]
@@ -100,38 +102,11 @@ impl OrderPlan {
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Result<Vec<Outcome>, SubmitError> {
-        let (mut applied, failure) = match self.send_all(sites, Pace::InSequence, wait, progress).await {
-            Ok(applied) => (applied, None),
-            Err(SubmitError { applied, order, error }) => (applied, Some((order, error))),
-        };
-        let _activity =
-            Activity::start(progress, &text!("拠点の確認を待っています", "waiting for the sites to confirm"));
-        let unconfirmed = self.unconfirmed(sites, &Vec::from_iter(&self.orders[..applied.len()])).await;
-        let unconfirmed = unconfirmed.into_iter().next().map(|(place, error)| {
-            applied.truncate(place);
-            (self.orders[place].0.body.id, error.into())
-        });
-        super::report_journals(sites, &Vec::from_iter(&self.orders[..applied.len()]), progress).await;
-        let mut failure = failure.or(unconfirmed);
-        for order in &self.orders[..applied.len()] {
-            if failure.is_none() && is_unfinished(sites, order).await {
-                failure = Some((order.0.body.id, ConversionFault::Unfinished.into()));
-            }
-            if failure.is_none() {
-                failure = caveat_after(sites, order).await.map(|one| (order.0.body.id, OrderError::Ineffective(one)));
-            }
-            if failure.is_none() && matches!(order.0.body.command, OrderCommand::Resume { .. }) {
-                progress.note(&text!("ログインし直すと、署名できます。", "she can sign once she has logged in again"));
-            }
-        }
-        match failure {
-            None => Ok(applied),
-            Some((order, error)) => Err(SubmitError { applied, order, error }),
-        }
+        self.outcomes(self.send_and_confirm(sites, Pace::InSequence, wait, progress).await, progress)
     }
 
     /// Asks the sites about orders that a coordinator reports as applied, and returns the index of each that they do not confirm.
-    pub(crate) async fn unconfirmed(&self, sites: &Sites, orders: &[&OrderFile]) -> Vec<(usize, FactsError)> {
+    pub(super) async fn unconfirmed(&self, sites: &Sites, orders: &[&OrderFile]) -> Vec<(usize, FactsError)> {
         let (mut places, mut claims) = (Vec::new(), Vec::new());
         for (place, order) in orders.iter().enumerate() {
             claims.extend(self.claims(order));
@@ -161,17 +136,15 @@ impl OrderPlan {
         claims
     }
 
-    /// As [`Self::submit`], but the caller must have the sites confirm the result.
+    /// Returns the outcomes of orders that were sent, or the first failure.
     #[expect(clippy::result_large_err, reason = "a plan fails once at most")]
-    pub(crate) async fn send_all(
+    pub(crate) fn outcomes(
         &self,
-        sites: &Sites,
-        pace: Pace<'_>,
-        wait: StopWait,
+        results: Vec<Result<Sent, OrderError>>,
         progress: &dyn Progress,
     ) -> Result<Vec<Outcome>, SubmitError> {
         let mut applied = Vec::new();
-        for (order, sent) in self.orders.iter().zip(self.deliver(sites, pace, wait, progress).await) {
+        for (order, sent) in self.orders.iter().zip(results) {
             let order = order.0.body.id;
             match sent.and_then(|sent| sent.into_answer(progress)) {
                 Ok(answer) => applied.push(Outcome { order, answer }),

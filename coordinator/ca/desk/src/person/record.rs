@@ -8,7 +8,7 @@ use warifu_client::clock::now;
 use warifu_pages::{Text, text};
 use warifu_protocol::credential_history::{CertificateRow, CredentialHistory, CrlListing, FormerName, NameKind};
 use warifu_protocol::renewal::KeyHandle;
-use warifu_protocol::{Name, Sha256, UnixMillis};
+use warifu_protocol::{CredentialId, Name, Sha256, UnixMillis};
 
 use super::retirement::Retirement;
 use crate::crl_block::CrlBlock;
@@ -49,6 +49,10 @@ impl PersonRecord {
     #[must_use]
     pub fn of(credentials: Vec<CredentialHistory>, now: UnixMillis) -> Option<Self> {
         (!credentials.is_empty()).then(|| Self { retirement: Retirement::of(&credentials, now), credentials })
+    }
+
+    pub(super) fn history_of(&self, credential: CredentialId) -> Option<&CredentialHistory> {
+        self.credentials.iter().find(|history| history.keys.holder.credential == credential)
     }
 
     /// Lists her certificates, the latest first.

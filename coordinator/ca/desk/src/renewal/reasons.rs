@@ -1,9 +1,9 @@
-//! The reason of a stop as staff write it, and the orders that set and withdraw the mark of a leaked key.
+//! The reason of a stop as staff write it, and the mark of a leaked key that it may set.
 
 use warifu_client::clock::now;
 use warifu_pages::{Explain as _, messages};
-use warifu_protocol::stop_reason::{LeakedKey, OrderedReason, StopReason, StopRecord};
-use warifu_protocol::{CredentialId, OrderCommand, Sha256};
+use warifu_protocol::stop_reason::{LeakedKey, OrderedReason, StopReason};
+use warifu_protocol::{CredentialId, Sha256};
 
 use crate::facts::Sites;
 use crate::{Desk, Progress, Request};
@@ -95,12 +95,6 @@ impl Desk {
 
 async fn key_in_use(sites: &Sites, credential: CredentialId) -> Option<Sha256> {
     sites.by_id_at_once(&[credential]).await.get(&credential)?.key
-}
-
-/// Returns the order that withdraws a key's marks, or `None` if it has none.
-#[must_use]
-pub fn withdrawal(credential: CredentialId, stops: &StopRecord, key: Sha256) -> Option<OrderCommand> {
-    stops.marks_of(key).next().map(|_| OrderCommand::WithdrawMark { credential, key, entries: stops.entries_of(key) })
 }
 
 #[cfg(test)]

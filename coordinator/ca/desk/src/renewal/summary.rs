@@ -18,7 +18,7 @@ use warifu_report::japan_time;
 use super::notes::{KeyNote, origin_name, suite_name};
 use crate::facts::{Fact, Sites};
 
-/// The time for the keys, and again for their receipts. The summary then says that they are unknown.
+/// The time for the stops, and again for the receipts. The summary then says that the keys are unknown.
 const SUMMARY_DEADLINE: Duration = Duration::from_secs(5);
 
 /// The keys of a credential beside the one in use.
@@ -48,11 +48,11 @@ pub struct FormerSummary {
 }
 
 impl KeySummary {
-    /// Asks the sites. A failure is part of the summary, so that the rest of a page is still shown.
-    pub async fn ask(sites: &Sites, credential: CredentialId) -> Self {
-        let credentials = [credential];
-        let both = async { tokio::try_join!(sites.keys_of(credential), sites.stops(&credentials)) };
-        let Ok(Ok((row, mut stops))) = timeout(SUMMARY_DEADLINE, both).await else {
+    /// Completes the row that the sites have signed for a credential. A failure is part of the summary, so that the rest of a
+    /// page is still shown.
+    pub(crate) async fn of(sites: &Sites, credential: CredentialId, row: Option<&KeysRow>) -> Self {
+        let stops = async { Some((row?, timeout(SUMMARY_DEADLINE, sites.stops(&[credential])).await.ok()?.ok()?)) };
+        let Some((row, mut stops)) = stops.await else {
             return Self { notes: vec![KeyNote::Unchecked { credential }], ..Self::default() };
         };
         let stops = stops.remove(&credential).map(Fact::into_inner).unwrap_or_default();
@@ -63,7 +63,7 @@ impl KeySummary {
             is_known: true,
             next: row.keys.next,
             is_next_backed_up: row.is_next_backed_up,
-            notes: notes(&row, &stops),
+            notes: notes(row, &stops),
             stops,
         }
     }

@@ -11,13 +11,13 @@ use super::coordinator::{Coordinator, desk};
 use super::origins::holder;
 use crate::generation::QueueNote;
 use crate::inbox::{Inbox, Scope};
-use crate::{Request, Silent};
+use crate::{NewKeys, Request, Silent};
 
 #[tokio::test]
 async fn the_tail_of_a_list_is_no_single_order() {
     let desk = desk(&World::founded(), &MockTls::default(), &[]);
     for (count, expected) in [(1, vec![true]), (17, vec![false, false])] {
-        let request = Request::RsaAtSites { enrolments: (1..=count).map(holder).collect(), size: KeySize::Rsa2048 };
+        let request = Request::Enrol((1..=count).map(holder).collect(), NewKeys::RsaAtSites(KeySize::Rsa2048));
         let plan = desk.plan(request, &Silent).await.expect("a plan");
         assert_eq!(Vec::from_iter(plan.orders().iter().map(|order| order.0.body.is_single())), expected);
     }

@@ -10,7 +10,7 @@ use rcgen::{PublicKeyData as _, SigningKey as _};
 use warifu_api::{CsrAnswer, paths};
 use warifu_client::clock::now;
 use warifu_client::files::{MODE_SECRET, replace};
-use warifu_client::keys::OfficerKey;
+use warifu_client::keys::OfficerKeyFile;
 use warifu_core::registry::{KeyReads as _, backups};
 use warifu_pki::{Certificate, CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
@@ -24,7 +24,7 @@ use warifu_threshold::rsa::KeySize::{self, Rsa2048, Rsa3072, Rsa4096};
 
 use super::coordinator::{Coordinator, desk};
 use super::origins::{holder, holders};
-use super::results::{approved, operator_key};
+use super::results::{approved, by, officer_file, open};
 use crate::batch::Status::{self, AlreadyDone, AwaitsBackup, Done, InInbox, Invalid, NotSent, Planned, Unknown};
 use crate::batch::{
     BatchRequest, Holders, Input, LicenceNote, Line, List, await_ordered_keys, fetch_next_csrs, plan_csrs,
@@ -35,6 +35,7 @@ use crate::directory::Tabular as _;
 use crate::facts::Sites;
 use crate::inbox::{Inbox, Scope};
 use crate::orders::{HolderLookup, OrderError, OrderFile, await_next_keys};
+use crate::person::CredentialDetails;
 use crate::renewal::{CountNote, KeyNote, KeySummary, OwedRevocation, counts_to_show};
 use crate::rsa_keys::{KeyFiles, KeyPassphrase};
 use crate::{Desk, Silent, StopWait};
@@ -43,7 +44,7 @@ use crate::{Desk, Silent, StopWait};
 struct Office {
     world: World,
     ca: Ca,
-    operator: OfficerKey,
+    operator: OfficerKeyFile,
     coordinator: Coordinator,
     desk: Desk,
     tls: MockTls,
@@ -83,13 +84,13 @@ fn assert_lines(lines: &[Line], expected: &[(Status, &str)]) {
 impl Office {
     fn open() -> Self {
         let ca = Ca::at(AnchorKind::HpkiSigning, "Present CA", now());
-        let operator = operator_key();
+        let operator = officer_file(warifu_protocol::OfficerRole::Operator);
         let mut world = World::founded();
         let mut body = world.genesis.body().clone();
         body.anchors[0] = ca.anchor();
-        body.officers.insert(0, operator.officer().clone());
+        body.officers.insert(0, operator.officer.clone());
         let mut document = world.officers.sign_genesis(body);
-        document.signatures.insert(0, operator.sign_genesis(&document.genesis).expect("signs"));
+        document.signatures.insert(0, open(&operator).sign_genesis(&document.genesis).expect("signs"));
         world.genesis = Genesis::new(document).expect("a genesis");
         world.store = founded_store(&world.genesis);
         world.now = now();
@@ -194,15 +195,17 @@ impl Office {
     /// Runs a batch with all its approvals.
     async fn run(&self, request: BatchRequest) -> Vec<Line> {
         let batch = approved(&self.world, &self.desk, request).await;
-        batch.run(&self.desk, StopWait::No, &Silent).await.expect("a report").lines
+        batch.run(&self.desk, by(Vec::new()), StopWait::No, &Silent).await.expect("a report").lines
     }
 
     /// Runs a batch with the operator's key alone.
     async fn post(&self, request: BatchRequest) -> Vec<Line> {
-        let mut batch = self.desk.plan_batch(request, &Silent).await.expect("a plan");
-        assert!(matches!(batch.approve(&self.desk, &self.operator), Ok(()) | Err(OrderError::OfficerRole { .. })));
-        batch.post_incomplete(&Inbox::of(&self.desk).expect("an inbox"), &self.operator, StopWait::No, &Silent).await;
-        batch.run(&self.desk, StopWait::No, &Silent).await.expect("a report").lines
+        let batch = self.desk.plan_batch(request, &Silent).await.expect("a plan");
+        batch.run(&self.desk, by(vec![open(&self.operator)]), StopWait::No, &Silent).await.expect("a report").lines
+    }
+
+    async fn summary(&self, number: u8) -> KeySummary {
+        CredentialDetails::of_credential(self.sites(), id(number)).await.expect("a view").keys
     }
 
     async fn open_orders(&self) -> usize {
@@ -349,7 +352,7 @@ async fn only_the_next_keys_certificate_switches() {
     office.sites().csr_of(id(1)).await.expect("the key in use is certified again");
     let long = office.certificate_until(1, 4, RSA_2048_ENDS.max(now()).plus(2 * DAY));
     assert_lines(&office.run(install(&long)).await, &[(Done, "past 2030")]);
-    assert!(KeySummary::ask(office.sites(), id(1)).await.notes.contains(&KeyNote::Past2030));
+    assert!(office.summary(1).await.notes.contains(&KeyNote::Past2030));
     for bits in [2048, 3072] {
         let keys = vec![NextKeyOrder { credential: id(1), holder: holder(1).holder, key: handle(5) }];
         let text = office.review(OrderCommand::GenerateNextKeys { keys, bits }).await;
@@ -371,7 +374,7 @@ async fn a_switch_waits_in_the_inbox_for_a_backup() {
         assert_lines(&office.post(install(&certificate)).await, &[(AwaitsBackup, "the nodes switch once")]);
         assert_eq!((office.open_orders().await, office.keys(2).in_use), (1, id(2)));
     }
-    assert!(KeySummary::ask(office.sites(), id(2)).await.notes.contains(&KeyNote::NotBackedUp));
+    assert!(office.summary(2).await.notes.contains(&KeyNote::NotBackedUp));
     office.back_up();
     assert_lines(&office.post(install(&certificate)).await, &[(Done, "")]);
     assert_eq!((office.open_orders().await, office.keys(2).in_use), (0, handle(3)));
@@ -428,7 +431,7 @@ async fn the_ca_owes_a_revocation_unless_the_switch_was_routine() {
     let counts = CountNote::all_of(&counts_to_show(office.sites().client()).await.expect("counts"));
     assert_eq!(counts[0].to_string(), "keys by size: 2 × rsa-2048 (0 imported or dealt)");
     assert!(counts.contains(&CountNote::Revocations { count: 2 }), "{counts:?}");
-    let [_, certificate, shares] = KeySummary::ask(office.sites(), id(1)).await.former[0].lines();
+    let [_, certificate, shares] = office.summary(1).await.former[0].lines();
     assert!(certificate.en.contains("MUST REVOKE") && shares.en.contains("no receipt"), "{certificate:?} {shares:?}");
 
     let crl = office.ca.crl(2, now().plus(1000), &[1]);

@@ -13,7 +13,7 @@ use crate::batch::{Holders, fetch_csrs, plan_csrs};
 use crate::directory::CredentialRef;
 use crate::facts::{FactsError, Provenance};
 use crate::orders::{OrderError, await_generated};
-use crate::{Request, Silent};
+use crate::{NewKeys, Request, Silent};
 
 pub(super) fn holder(number: u8) -> Enrolment {
     let subject = SubjectFields::new("JP", None, "Hanako Iryo", number.to_string()).expect("a subject");
@@ -81,7 +81,7 @@ async fn proof_of_origin_falls_back_to_next_coordinator() {
 async fn unserved_roster_or_size_gets_no_order() {
     for (threshold, size) in [(3, KeySize::Rsa4096), (4, KeySize::Rsa2048)] {
         let desk = desk(&World::founded_with(|body| body.threshold = Threshold(threshold)), &MockTls::default(), &[]);
-        let plan = desk.plan(Request::RsaAtSites { enrolments: vec![holder(1)], size }, &Silent).await;
+        let plan = desk.plan(Request::Enrol(vec![holder(1)], NewKeys::RsaAtSites(size)), &Silent).await;
         assert!(matches!(plan, Err(OrderError::NotAtSites(_))), "{plan:?}");
     }
 }

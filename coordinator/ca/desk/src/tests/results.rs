@@ -15,28 +15,37 @@ use crate::batch::{Batch, BatchRequest, Holders, Input, Line, List, Status};
 use crate::credential::{ImportStatus, ImportedFile, statuses};
 use crate::directory::CredentialRef;
 use crate::facts::{Asker, Claim, FactsError, Sites, key_id};
-use crate::inbox::Inbox;
 use crate::orders::resumption::obstacle;
 use crate::orders::{Attachment, OrderError, OrderFile, Pace};
-use crate::{Desk, OrderPlan, Silent, StopWait};
+use crate::{Approvers, Desk, IfIncomplete, OrderPlan, Silent, StopWait};
 
 pub(super) async fn run(world: &World, desk: &Desk, request: BatchRequest) -> Vec<Line> {
-    approved(world, desk, request).await.run(desk, StopWait::No, &Silent).await.expect("a report").lines
+    approved(world, desk, request).await.run(desk, by(Vec::new()), StopWait::No, &Silent).await.expect("a report").lines
+}
+
+/// The officers with these keys, who may ask others for the approvals that they cannot give.
+pub(super) const fn by(keys: Vec<OfficerKey>) -> Approvers {
+    Approvers { keys, if_incomplete: IfIncomplete::AskOthers }
 }
 
 pub(super) fn operator_key() -> OfficerKey {
+    open(&officer_file(OfficerRole::Operator))
+}
+
+pub(super) fn officer_file(role: OfficerRole) -> OfficerKeyFile {
     let directory = tempfile::tempdir().expect("a directory");
-    let (path, passphrase) =
-        (directory.path().join("key"), Passphrase::new("correct horse".to_owned()).expect("valid"));
-    OfficerKeyFile::create_with(
-        warifu_client::keys::Kdf::Cheap,
-        &path,
-        name("desk-1"),
-        OfficerRole::Operator,
-        &passphrase,
-    )
-    .expect("a key");
-    OfficerKeyFile::read(&path).and_then(|file| file.open(&passphrase)).expect("a key")
+    let path = directory.path().join("key");
+    OfficerKeyFile::create_with(warifu_client::keys::Kdf::Cheap, &path, name("desk-1"), role, &passphrase())
+        .expect("a key");
+    OfficerKeyFile::read(&path).expect("a key")
+}
+
+pub(super) fn open(file: &OfficerKeyFile) -> OfficerKey {
+    file.open(&passphrase()).expect("a key")
+}
+
+fn passphrase() -> Passphrase {
+    Passphrase::new("correct horse".to_owned()).expect("valid")
 }
 
 pub(super) async fn approved(world: &World, desk: &Desk, request: BatchRequest) -> Batch {
@@ -141,7 +150,8 @@ async fn coordinator_cannot_move_a_result_to_another_order() {
     use axum::routing::{get, post};
     use axum::{Json, Router};
 
-    let (tls, mut world, key) = (MockTls::default(), World::founded(), operator_key());
+    let (tls, mut world, key) =
+        (MockTls::default(), World::founded(), open(&officer_file(OfficerRole::SecurityOfficer)));
     let mut founding = world.genesis.body().clone();
     founding.officers.push(key.officer().clone());
     let mut document = world.officers.sign_genesis(founding);
@@ -151,7 +161,7 @@ async fn coordinator_cannot_move_a_result_to_another_order() {
     let mut liar = Coordinator::of(&world, &tls);
     let list = List { input: Input { name: "list".to_owned(), bytes: b"1310000001".into() }, as_written: true };
     let planner = desk(&world, &tls, &[&liar]);
-    let mut batch = planner.plan_batch(BatchRequest::Facilities(list), &Silent).await.expect("a plan");
+    let batch = planner.plan_batch(BatchRequest::Facilities(list), &Silent).await.expect("a plan");
     let digest = batch.plan.orders()[0].0.body.digest();
     let entry = InboxEntry {
         digest,
@@ -175,8 +185,7 @@ async fn coordinator_cannot_move_a_result_to_another_order() {
         .route(paths::INBOX_LOOKUP, post(move || std::future::ready(page.clone())));
     liar.url = tls.serve(routes);
     let desk = desk(&world, &tls, &[&liar]);
-    batch.post_incomplete(&Inbox::open(&desk).await.expect("an inbox"), &key, StopWait::No, &Silent).await;
-    let line = batch.run(&desk, StopWait::No, &Silent).await.expect("a report").lines.remove(0);
+    let line = batch.run(&desk, by(vec![key]), StopWait::No, &Silent).await.expect("a report").lines.remove(0);
     assert!(line.status == Status::Failed && line.detail.en.starts_with("expired"), "{line:?}");
 }
 
@@ -186,10 +195,11 @@ async fn an_unproved_stop_ends_a_sequence_but_not_a_batch() {
     let [first, second] = holders.map(|holder| holder.credential);
     let commands = [OrderCommand::Suspend { credential: first }, OrderCommand::Revoke { credential: second }];
     let plan = OrderPlan::new(commands.map(|command| world.order(command).into()).into(), Attachment::None);
-    for (pace, calls) in [(Pace::InSequence, 1), (Pace::Together { repeated: &[].into() }, 2)] {
+    for (pace, calls) in [(Pace::InSequence, 1), (Pace::Together, 2)] {
         let liar = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(3));
         let desk = desk(&world, &tls, &[&liar]);
-        let sent = plan.send_all(desk.sites().expect("a client"), pace, StopWait::No, &Silent).await;
+        let sent =
+            plan.outcomes(plan.send_each(desk.sites().expect("a client"), pace, StopWait::No, &Silent).await, &Silent);
         assert_eq!((sent.expect_err("unproved").applied.len(), liar.calls(paths::ORDERS)), (0, calls));
     }
 }

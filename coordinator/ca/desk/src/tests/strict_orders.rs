@@ -23,7 +23,7 @@ use crate::facts::Asker;
 use crate::inbox::{Caveat, Inbox};
 use crate::orders::conversion::{ConversionFault, command};
 use crate::orders::{Attachment, OrderError, OrderFile, RequestFault};
-use crate::{Desk, OrderPlan, Request, Silent, StopWait};
+use crate::{Desk, NewKeys, OrderPlan, Request, Silent, StopWait};
 
 fn open_point(world: &mut World) -> u64 {
     let latest = |world: &World| backups(&world.store).expect("a state").latest().map_or(0, |point| point.index);
@@ -96,9 +96,9 @@ async fn legacy_cluster_refuses_keys_but_accepts_stops() {
     let (desk, key, coordinator) = office_of(&World::unconverted(), &tls, OfficerRole::Operator);
     let (enrolments, size) = (|| vec![holder(1)], KeySize::Rsa2048);
     for request in [
-        Request::RsaAtSites { enrolments: enrolments(), size },
-        Request::GenerateRsa { enrolments: enrolments(), size },
-        Request::GenerateEd25519(enrolments()),
+        Request::Enrol(enrolments(), NewKeys::RsaAtSites(size)),
+        Request::Enrol(enrolments(), NewKeys::RsaHere(size)),
+        Request::Enrol(enrolments(), NewKeys::Ed25519),
         Request::NextKeys { keys: Vec::new(), size },
     ] {
         let text = desk.plan(request, &Silent).await.expect_err("a key").text();
@@ -134,7 +134,8 @@ async fn only_an_officer_who_approves_keys_is_a_dealer() {
     let (desk, ..) = office_of(&world, &MockTls::default(), OfficerRole::Operator);
     for officer in &desk.cluster.officers {
         let (enrolments, dealer) = (vec![holder(1)], officer.id.clone());
-        let planned = desk.plan(Request::NewRsaKeys { enrolments, size: KeySize::Rsa2048, dealer }, &Silent).await;
+        let planned =
+            desk.plan(Request::Enrol(enrolments, NewKeys::RsaByDealer(KeySize::Rsa2048, dealer)), &Silent).await;
         match planned {
             Ok(_) => assert_eq!(officer.role, OfficerRole::SecurityOfficer),
             Err(OrderError::Unfit(RequestFault::NoDealer { .. })) => {
@@ -211,9 +212,9 @@ async fn forbidden_keys_are_not_planned() {
     let (desk, ..) = office(&MockTls::default(), OfficerRole::Operator);
     let size = KeySize::Rsa2048;
     for (request, rule) in [
-        (Request::GenerateEd25519(Vec::new()), "ed25519"),
-        (Request::GenerateRsa { enrolments: Vec::new(), size }, "dealers"),
-        (Request::NewRsaKeys { enrolments: Vec::new(), size, dealer: name("desk-1") }, "dealers"),
+        (Request::Enrol(Vec::new(), NewKeys::Ed25519), "ed25519"),
+        (Request::Enrol(Vec::new(), NewKeys::RsaHere(size)), "dealers"),
+        (Request::Enrol(Vec::new(), NewKeys::RsaByDealer(size, name("desk-1"))), "dealers"),
     ] {
         let text = desk.plan(request, &Silent).await.expect_err(rule).text();
         assert!(text.ja.contains(rule) && text.en.contains(rule), "{text:?}");
@@ -225,8 +226,8 @@ async fn a_process_with_unprotected_memory_generates_no_key() {
     let dealers = KeyRules { dealers: true, ..Default::default() };
     let world = World::strict(dealers);
     let (mut desk, ..) = office_of(&world, &MockTls::default(), OfficerRole::SecurityOfficer);
-    desk.unprotected_memory = Some("it swaps".to_owned());
-    let request = Request::GenerateRsa { enrolments: vec![holder(1)], size: KeySize::Rsa2048 };
+    desk.protect_memory = || Some("it swaps".to_owned());
+    let request = Request::Enrol(vec![holder(1)], NewKeys::RsaHere(KeySize::Rsa2048));
     let text = desk.plan(request, &Silent).await.expect_err("a key").text();
     assert!(text.ja.contains("スワップ") && text.en.contains("it swaps"), "{text:?}");
 }

@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use warifu_api::ProblemCode;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PERSONAL};
@@ -14,11 +13,9 @@ use warifu_desk::batch::{
 use warifu_desk::credential::CredentialError;
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::facts::Sites;
-use warifu_desk::inbox::{Caveat, Inbox};
-use warifu_desk::orders::OrderError;
-use warifu_desk::renewal::{KeyNote, installation, named_reason};
+use warifu_desk::renewal::{NewCertificate, named_reason};
 use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, StopReason};
-use warifu_protocol::{Blob, CommandClass, Name, Note, OrderCommand};
+use warifu_protocol::{Blob, Name, Note};
 use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
 
@@ -106,106 +103,48 @@ pub(super) fn rsa_size(suite: Option<Suite>) -> Result<Option<KeySize>, CommandE
 }
 
 pub(super) async fn install(args: &InstallArgs, console: Console) -> Result<(), CommandError> {
-    let mut intermediates = read_authorities(&args.intermediates)?;
-    let change_licence = args.change_licence;
-    let (Some(credential), Some(certificate)) = (&args.credential, &args.certificate) else {
-        let files = read_inputs(&args.from, CERTIFICATE_EXTENSIONS)?;
-        return args
-            .batch
-            .run(BatchRequest::Certificates { files, intermediates, change_licence }, &args.order, console)
-            .await;
+    let (mut intermediates, change_licence) = (read_authorities(&args.intermediates)?, args.change_licence);
+    let files = if let (Some(credential), Some(path)) = (&args.credential, &args.certificate) {
+        // A pipe can be read only once.
+        let beside = if path.is_file() { files::read_certificates(path)? } else { Vec::new() };
+        let certificate = files::read_holders_certificate(path)?;
+        let desk = args.order.current_desk().await?;
+        if intermediates.is_empty() {
+            let issuer = beside.iter().find(|one| one.is_ca() && warifu_pki::path::names_issuer(&certificate, one));
+            let is_unpinned = |der: &Blob| desk.cluster.anchors.iter().all(|anchor| anchor.certificate != *der);
+            intermediates.extend(issuer.map(|one| Blob::from(one.der())).filter(is_unpinned));
+        }
+        let new = NewCertificate { certificate, intermediates: intermediates.clone(), change_licence };
+        let credential = desk.credential(credential).await?;
+        if let Some(request) = desk.request_installation(credential, &new, args.order.version(), &console).await? {
+            return args.order.run(&desk, request, console).await;
+        }
+        vec![Input { name: path.display().to_string(), bytes: new.certificate.der().to_vec() }]
+    } else {
+        read_inputs(&args.from, CERTIFICATE_EXTENSIONS)?
     };
-    let name = certificate.display().to_string();
-    // A pipe can be read only once.
-    let beside = if certificate.is_file() { files::read_certificates(certificate)? } else { Vec::new() };
-    let certificate = files::read_holders_certificate(certificate)?;
-    let desk = args.order.current_desk().await?;
-    if intermediates.is_empty() {
-        let issuer = beside.iter().find(|one| one.is_ca() && warifu_pki::path::names_issuer(&certificate, one));
-        let is_unpinned = |der: &Blob| desk.cluster.anchors.iter().all(|anchor| anchor.certificate != *der);
-        intermediates.extend(issuer.map(|one| Blob::from(one.der())).filter(is_unpinned));
-    }
-    let credential = desk.credential(credential).await?;
-    let keys = match async { desk.sites()?.keys(&[credential]).await }.await {
-        Ok(mut rows) => rows.remove(&credential),
-        Err(error) if args.order.object_version.is_some() => {
-            console.warn(format!("the order is for the present key, because a next one is unknown: {}", chain(&error)));
-            None
-        }
-        Err(error) => return Err(OrderError::from(error).into()),
-    };
-    if let Some(row) = keys.filter(|row| row.keys.handles().count() > 1) {
-        let command = installation(&row, &certificate, Vec::new()).map_err(OrderError::from)?;
-        // A batch lets a switch wait for its backup, and knows one that was made before.
-        if matches!(command, OrderCommand::SwitchKey { .. }) || row.holder.certificate == Some(certificate.hash()) {
-            let files = vec![Input { name, bytes: certificate.der().to_vec() }];
-            return args
-                .batch
-                .run(BatchRequest::Certificates { files, intermediates, change_licence }, &args.order, console)
-                .await;
-        }
-        if row.keys.next.is_some() {
-            console.warn(KeyNote::KeepsPresentKey.to_string());
-        }
-    }
-    match desk.licence_change(credential, &certificate).await {
-        None => {}
-        Some(note) if change_licence => console.warn(note.to_string()),
-        Some(note) => return Err(BatchError::Licence(note).into()),
-    }
-    let command = OrderCommand::InstallCertificate { credential, certificate: certificate.der().into(), intermediates };
-    args.order.run(&desk, args.order.request(command), console).await
-}
-
-pub(super) async fn suspend(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
-    if let Some(holder) = &args.holder {
-        return Box::pin(args.write_for(holder, CredentialStop::Suspend, console)).await;
-    }
-    match args.single() {
-        Some(one) => args.order.order_for(one, |credential| OrderCommand::Suspend { credential }, console).await,
-        None => {
-            let request = BatchRequest::Suspend { holders: args.holders()?, reason: args.reason.clone() };
-            args.batch.run(request, &args.order, console).await
-        }
-    }
-}
-
-pub(super) async fn revoke(args: &StopCredentialsArgs, console: Console) -> Result<(), CommandError> {
-    if let Some(holder) = &args.holder {
-        return Box::pin(args.write_for(holder, CredentialStop::Revoke, console)).await;
-    }
-    let order = &args.order;
-    if let Some(one) = args.single() {
-        let (desk, request) = order.request_for(one, |credential| OrderCommand::Revoke { credential }).await?;
-        let needed = usize::from(desk.cluster.policy.approvals_for(CommandClass::Revoke).count);
-        if !order.submits() || order.approve_with.len() >= needed {
-            return match order.run(&desk, request, console).await {
-                // The nodes know of a conversion or a policy that this machine could not fetch.
-                Err(CommandError::Order(OrderError::Api(error))) if error.is(ProblemCode::RevocationIncomplete) => {
-                    // An error of the suspension would otherwise read as one of the revocation.
-                    console.warn("NOT REVOKED: the nodes need more approvals, so a suspension is sent instead");
-                    Box::pin(order.order_for(one, |credential| OrderCommand::Suspend { credential }, console)).await?;
-                    let source = Box::new(OrderError::Api(error));
-                    Err(OrderError::RevocationNotPosted { caveat: Caveat::Suspended, source }.into())
-                }
-                result => result,
-            };
-        }
-        let inbox = Inbox::of(&desk)?;
-        let orders = desk.plan(request, &console).await?.orders().to_vec();
-        let credentials = Vec::from_iter(orders.iter().filter_map(|order| desk.to_suspend(order)));
-        // A batch proves and reports a revocation that was made before.
-        if inbox.ended(&credentials).await.is_empty() {
-            let plan = desk.join_waiting(orders).await?;
-            order.show(&desk, &plan, console).await?;
-            return Box::pin(order.submit_or_post(&inbox, plan, console)).await;
-        }
-    }
-    let request = BatchRequest::Revoke { holders: args.holders()?, reason: args.reason.clone() };
-    args.batch.run(request, order, console).await
+    args.batch.run(BatchRequest::Certificates { files, intermediates, change_licence }, &args.order, console).await
 }
 
 impl StopCredentialsArgs {
+    /// Suspends or revokes. One credential without a reason is a single order, which can be written without a coordinator.
+    pub(super) async fn run(&self, stop: CredentialStop, console: Console) -> Result<(), CommandError> {
+        if let Some(holder) = &self.holder {
+            return Box::pin(self.write_for(holder, stop, console)).await;
+        }
+        if let ([one], None, false) = (&self.credentials[..], &self.reason, self.batch.is_given()) {
+            return self.order.order_for(one, |credential| stop.order(credential, None), console).await;
+        }
+        let holders = self.list.read()?.map_or_else(|| Holders::Named(self.credentials.clone()), Holders::List);
+        let reason = self.reason.clone();
+        let request = if stop == CredentialStop::Revoke {
+            BatchRequest::Revoke { holders, reason }
+        } else {
+            BatchRequest::Suspend { holders, reason }
+        };
+        self.batch.run(request, &self.order, console).await
+    }
+
     /// Writes a stop that names its holder, so that nobody need trust the site that looked up the credential.
     async fn write_for(&self, holder: &Name, stop: CredentialStop, console: Console) -> Result<(), CommandError> {
         let ([CredentialRef::Credential(credential)], false) = (&self.credentials[..], self.batch.is_given()) else {
@@ -218,17 +157,6 @@ impl StopCredentialsArgs {
         let reason = reason.and_then(|reason| reason.ordered(LeakedKey::InUseAt(now())));
         let request = Request::StopOfHolder { command: stop.order(*credential, reason), holder: holder.clone() };
         self.order.run(&self.order.desk()?.for_stop().await, request, console).await
-    }
-
-    /// Returns the credential if one plain order does it. Such an order can be written without a coordinator.
-    fn single(&self) -> Option<&CredentialRef> {
-        self.credentials
-            .first()
-            .filter(|_| self.credentials.len() == 1 && self.reason.is_none() && !self.batch.is_given())
-    }
-
-    fn holders(&self) -> Result<Holders, BatchError> {
-        Ok(self.list.read()?.map_or_else(|| Holders::Named(self.credentials.clone()), Holders::List))
     }
 }
 

@@ -1,30 +1,22 @@
 //! `warifu credential enrol`: enrolling one holder or a holder list.
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use serde::Serialize;
 use warifu_client::error::chain;
 use warifu_client::keys::OfficerKeyFile;
-use warifu_desk::batch::{List, name_orders, namesakes};
-use warifu_desk::credential::{
-    CredentialError, Enrolled, Selection, enrolments, find_enrolled, read_holder_list, select,
-};
-use warifu_desk::directory::DirectoryError;
+use warifu_desk::batch::{EnrolmentPlan, Line, List, Status};
+use warifu_desk::credential::{CredentialError, Dealing};
 use warifu_desk::generation::QueueNote;
-use warifu_desk::orders::{Attachment, LOOKUP_SECONDS, OrderError, OrderFile, await_generated};
-use warifu_desk::{Desk, OrderPlan, Request};
-use warifu_protocol::generation::ORDER_KEYS_MAX;
-use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
-use warifu_protocol::{Enrolment, KeyRule, Name, SubjectFields};
-use warifu_sheet::{COUNTRY, LineFault, ListedHolder};
+use warifu_desk::orders::await_generated;
+use warifu_desk::{Desk, IfIncomplete, NewKeys, Request};
+use warifu_protocol::{Enrolment, Name, SubjectFields};
+use warifu_sheet::COUNTRY;
 use warifu_threshold::Suite;
-use warifu_threshold::rsa::KeySize;
 
-use crate::args::{ConnectionArgs, OrderArgs, approval_question, print_outcomes};
+use crate::args::{OrderArgs, approval_question, print_outcomes};
 use crate::console::{Console, table};
 use crate::error::CommandError;
-use crate::hardening::harden_for_keys;
 
 #[derive(clap::Args, Debug)]
 pub(crate) struct EnrolArgs {
@@ -85,117 +77,139 @@ struct Preview<'a> {
 
 #[derive(Serialize)]
 struct PreviewLine<'a> {
-    line: usize,
+    line: Option<usize>,
     holder: &'a Name,
     subject: &'a SubjectFields,
 }
 
 impl EnrolArgs {
-    /// Returns true if the sites generate RSA keys. Fails if the cluster takes no such keys.
-    fn is_at_sites(&self, desk: Option<&Desk>) -> Result<bool, CommandError> {
-        let is_rsa = self.suite != Suite::Ed25519;
-        if !is_rsa && (self.at_sites || self.deal) {
-            let option = if self.deal { "--deal" } else { "--at-sites" };
-            return Err(CommandError::Usage(format!("{option} is for RSA keys: pass `--suite rsa-2048`")));
-        }
-        let at_sites = is_rsa && !self.deal;
-        if self.wait && !at_sites {
+    fn new_keys(&self) -> Result<NewKeys, CommandError> {
+        let keys = match (self.suite, self.order.approve_with.first()) {
+            (Suite::Ed25519, _) if self.at_sites || self.deal => {
+                let option = if self.deal { "--deal" } else { "--at-sites" };
+                return Err(CommandError::Usage(format!("{option} is for RSA keys: pass `--suite rsa-2048`")));
+            }
+            (Suite::Ed25519, _) => NewKeys::Ed25519,
+            (Suite::Rsa(size), _) if !self.deal => return Ok(NewKeys::RsaAtSites(size)),
+            (Suite::Rsa(size), Some(poster)) if self.order.inbox => {
+                NewKeys::RsaByDealer(size, OfficerKeyFile::read(poster)?.officer.id)
+            }
+            (Suite::Rsa(size), _) => NewKeys::RsaHere(size),
+        };
+        if self.wait {
             return Err(CommandError::Usage("--wait is only for RSA keys that the sites generate".to_owned()));
         }
-        match desk {
-            Some(desk) if at_sites => desk.cluster.check_converted().map_err(OrderError::from)?,
-            Some(desk) => desk.check_key_rule(if is_rsa { KeyRule::Dealers } else { KeyRule::Ed25519 })?,
-            None => {}
+        Ok(keys)
+    }
+
+    /// Reads the holders, compares them with the cluster, and fails on any invalid line.
+    async fn plan(&self, desk: Result<&Desk, &CommandError>, console: Console) -> Result<EnrolmentPlan, CommandError> {
+        let mut plan = match (&self.csv, &self.holder, &self.common_name, &self.serial_number) {
+            (None, Some(holder), Some(name), Some(number)) => {
+                let subject = SubjectFields::new(&*self.country, self.organization.clone(), &**name, &**number)?;
+                EnrolmentPlan::of_one(holder.clone(), subject)
+            }
+            (path, ..) => {
+                let path = path.as_deref().expect("the parser requires a list or a holder");
+                let plan = EnrolmentPlan::read(&List::read(path, self.as_written)?)?;
+                console.print(format!("{}: {}", path.display(), plan.reading));
+                plan
+            }
+        };
+        let unchecked = match desk {
+            Ok(desk) => match async { plan.compare(desk.sites()?).await }.await {
+                // An order that is only written to a file can do without the cluster.
+                Err(error) if !self.order.submits() && !self.skip_existing => Some(chain(&error)),
+                compared => compared.map(|()| None)?,
+            },
+            Err(error) => Some(chain(error)),
+        };
+        if let Some(reason) = unchecked {
+            console.print(format!("NOT CHECKED whether any listed holder already has a credential: {reason}"));
         }
-        Ok(at_sites)
+        if !self.skip_existing {
+            plan.refuse_skipped();
+        }
+        let lines = Vec::from_iter(with_status(&plan, Status::Invalid));
+        match (&self.csv, lines.first()) {
+            (_, None) => Ok(plan),
+            (None, Some((_, reason))) => Err(CredentialError::Enrolled(reason.clone()).into()),
+            (Some(path), _) => Err(CredentialError::Lines { path: path.clone(), lines, remedy: plan.remedy }.into()),
+        }
     }
 }
 
+/// Returns the number and the remark of each line with this status.
+fn with_status(plan: &EnrolmentPlan, status: Status) -> impl Iterator<Item = (usize, String)> {
+    let lines = plan.lines.iter().filter(move |line| line.status == status && !line.detail.en.is_empty());
+    lines.map(|line| (line.line.unwrap_or_default(), line.detail.en.clone()))
+}
+
 pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), CommandError> {
-    // A dry run works without a genesis.
-    let mut desk = match args.order.desk() {
+    let (keys, order) = (args.new_keys()?, &args.order);
+    // A dry run works without a genesis. An order for the sites names the roster's version, so only one that is written
+    // to a file may rest on the local roster.
+    let desk = match order.desk() {
+        Ok(local) if order.submits() => Ok(local.refreshed().await?),
         Ok(local) => Ok(local.current().await?),
         unread => unread,
     };
-    let (suite, at_sites) = (args.suite, args.is_at_sites(desk.as_ref().ok())?);
-    if let (Ok(desk), Suite::Rsa(size), true) = (&mut desk, suite, at_sites) {
-        // The order names the roster's version. Without a coordinator, the local roster must do.
-        match desk.refreshed().await {
-            Err(error) if error.is_offline() && !args.order.submits() => {}
-            current => *desk = current?,
-        }
-        desk.check_at_sites(size)?;
-    }
-    let Selection { holders, left_out } = match &args.csv {
-        Some(path) => {
-            let list = read_holder_list(path, args.as_written)?;
-            console.print(format!("{}: {}", path.display(), list.reading));
-            let known = match &desk {
-                Ok(desk) => enrolled(args, desk, &list.holders, console).await?,
-                Err(error) => unchecked(error, console),
-            };
-            select(list, &known, args.skip_existing)
-                .map_err(|faults| CredentialError::Lines { path: path.clone(), faults })?
-        }
-        None => Selection { holders: one(args)?, left_out: Vec::new() },
-    };
-    left_out.iter().for_each(|left| console.print(format!("skipped: {left}")));
-    if holders.is_empty() && left_out.is_empty() {
-        return Err(CredentialError::NoHolders.into());
-    }
-    let has_directory = warn_of_namesakes(args, &holders, console).await;
-    let per_order = match suite {
-        Suite::Ed25519 => CEREMONY_CREDENTIALS_MAX,
-        Suite::Rsa(_) if at_sites => ORDER_KEYS_MAX,
-        Suite::Rsa(_) => DEALING_KEYS_MAX,
-    };
-    let deals = args.deal && !args.order.inbox;
+    desk.iter().try_for_each(|desk| desk.check_new_keys(&keys))?;
+    let plan = Box::pin(args.plan(desk.as_ref(), console)).await?;
+    let skipped =
+        Vec::from_iter(with_status(&plan, Status::AlreadyDone).map(|(line, why)| format!("line {line}: {why}")));
+    skipped.iter().for_each(|line| console.print(format!("skipped: {line}")));
+    plan.warnings.iter().for_each(|warning| console.warn(&warning.en));
+    with_status(&plan, Status::Planned).for_each(|(line, warning)| console.warn(format!("line {line}: {warning}")));
+
+    let (enrolments, deals) = (plan.enrolments(), matches!(keys, NewKeys::RsaHere(_)));
     if let Ok(desk) = &desk
         && deals
-        && !holders.is_empty()
-        && (args.dry_run || args.order.submits())
+        && !enrolments.is_empty()
+        && (args.dry_run || order.submits())
     {
         desk.check_all_present().await?;
     }
     if args.dry_run {
-        preview(&holders, &left_out, per_order, console);
+        preview(&plan, skipped, keys.per_order(), console);
         return Ok(());
     }
-    if holders.is_empty() {
-        console.data(&[(); 0], || format!("no holders to enrol: {} were skipped", left_out.len()));
+    if enrolments.is_empty() {
+        console.data(&[(); 0], || format!("no holders to enrol: {} were skipped", skipped.len()));
         return Ok(());
     }
-    let poster = args.order.approve_with.first().filter(|_| args.deal && args.order.inbox);
-    let dealer = poster.map(|key| OfficerKeyFile::read(key)).transpose()?.map(|file| file.officer.id);
-    if args.deal && !args.order.submits() {
+    if deals && !order.submits() {
         return Err(CommandError::KeysNotKept);
     }
-    let (desk, enrolments) = (desk?, enrolments(holders));
+    let desk = desk?;
     if !console.is_json() {
         for one in &enrolments {
             console.print(format!("holder {} gets credential {}", one.holder, one.credential));
         }
     }
-    let count = enrolments.len();
-    let names = names(args, &desk, &enrolments, suite, has_directory, console).await?;
-    let outcome = match (suite, dealer) {
-        (Suite::Rsa(size), _) if at_sites => {
-            let request = Request::RsaAtSites { enrolments: enrolments.clone(), size };
-            match args.order.run_with(&desk, request, names, console).await {
-                Ok(()) => return follow_queue(args, &desk, &enrolments, console).await,
-                failed => failed,
-            }
+    let names = plan.name_requests(&keys);
+    let outcome = if deals {
+        Box::pin(deal(
+            order,
+            &desk,
+            Dealing::plan(&desk, enrolments.clone(), keys.clone(), names, &console).await?,
+            console,
+        ))
+        .await
+    } else if order.submits() {
+        Box::pin(order.run_all(&desk, plan.requests(keys.clone()), console)).await
+    } else {
+        // Further order files would change the name of the enrolment's file.
+        if !names.is_empty() {
+            console.warn("the names in kanji and kana are not recorded (run `warifu credential names` afterwards)");
         }
-        (Suite::Rsa(size), Some(dealer)) => {
-            args.order.run_with(&desk, Request::NewRsaKeys { enrolments, size, dealer }, names, console).await
-        }
-        (Suite::Rsa(size), None) => enrol_rsa(&args.order, &desk, &enrolments, size, names, console).await,
-        (Suite::Ed25519, _) => args.order.run_with(&desk, Request::GenerateEd25519(enrolments), names, console).await,
+        order.run(&desk, Request::Enrol(enrolments.clone(), keys.clone()), console).await
     };
-    if outcome.is_err() && count > per_order && args.order.submits() {
+    if outcome.is_err() && enrolments.len() > keys.per_order() && order.submits() {
         console.print("to enrol the remaining holders, run the same command with --skip-existing");
     }
-    outcome
+    outcome?;
+    if matches!(keys, NewKeys::RsaAtSites(_)) { follow_queue(args, &desk, &enrolments, console).await } else { Ok(()) }
 }
 
 /// Waits for keys that the sites generate, or says what they will wait for.
@@ -222,137 +236,32 @@ async fn follow_queue(
     Ok(())
 }
 
-/// Generates, deals and zeroizes the keys of one order at a time. An order names its keys, so later orders do not exist
-/// yet when the officers are asked: they read the first order, and the holders of the others.
-async fn enrol_rsa(
-    order: &OrderArgs,
-    desk: &Desk,
-    enrolments: &[Enrolment],
-    size: KeySize,
-    names: Vec<OrderFile>,
-    console: Console,
-) -> Result<(), CommandError> {
-    let sites = desk.sites()?;
-    harden_for_keys(console)?;
-    let mut names = OrderPlan::new(names, Attachment::None);
-    let (mut officers, mut orders, mut outcomes) = (Vec::new(), Vec::new(), Vec::new());
-    for part in enrolments.chunks(DEALING_KEYS_MAX) {
-        let mut plan = desk.plan(Request::GenerateRsa { enrolments: part.to_vec(), size }, &console).await?;
-        order.show(desk, &plan, console).await?;
-        if outcomes.is_empty() {
-            for Enrolment { holder, subject, .. } in enrolments.iter().skip(part.len()) {
-                console.print(format!("a later order of the same kind enrols holder {holder}, {subject}"));
-            }
-            order.show(desk, &names, console).await?;
-            let count = enrolments.len().div_ceil(DEALING_KEYS_MAX) + names.orders().len();
-            console.confirm(&approval_question(count), order.yes)?;
-            officers =
-                order.approve_with.iter().map(|path| order.passphrase.open_key(path)).collect::<Result<_, _>>()?;
-        }
-        for officer in &officers {
-            desk.approve(&mut plan, officer)?;
-        }
-        outcomes.extend(plan.submit(sites, order.stop.wait(), &console).await.map_err(|failure| failure.error)?);
-        orders.extend_from_slice(plan.orders());
-        // The names follow the first keys, so that they are recorded also if a later order fails.
-        if orders.len() == plan.orders().len() {
-            officers.iter().try_for_each(|officer| desk.approve(&mut names, officer))?;
-            if let Err(failure) = names.submit(sites, order.stop.wait(), &console).await {
-                console.warn(format!("{NAMES_LEFT}: {}", chain(&failure.error)));
-            }
-        }
+async fn deal(order: &OrderArgs, desk: &Desk, dealing: Dealing, console: Console) -> Result<(), CommandError> {
+    order.show(desk, &dealing.first, console).await?;
+    for Enrolment { holder, subject, .. } in &dealing.later {
+        console.print(format!("a later order of the same kind enrols holder {holder}, {subject}"));
     }
+    order.show(desk, &dealing.names, console).await?;
+    console.confirm(&approval_question(dealing.order_count()), order.yes)?;
+    let (orders, outcomes) = dealing.run(desk, &order.approvers(IfIncomplete::Fail)?.keys, &console).await?;
     print_outcomes(console, &orders, outcomes);
     Ok(())
 }
 
-/// Warns of holders who seem to be enrolled under another identifier. Returns false if the cluster cannot be searched.
-async fn warn_of_namesakes(args: &EnrolArgs, holders: &[ListedHolder], console: Console) -> bool {
-    let quick = ConnectionArgs { timeout: LOOKUP_SECONDS, ..args.order.connection.clone() };
-    let Ok(client) = quick.client() else {
-        return false;
-    };
-    let found = namesakes(&client, holders).await;
-    match &found {
-        Ok(warnings) => warnings.values().for_each(|warning| console.warn(warning.to_string())),
-        Err(error @ DirectoryError::Indexing) => console.warn(format!("duplicate names were not checked: {error}")),
-        Err(_) => {}
-    }
-    matches!(found, Ok(_) | Err(DirectoryError::Indexing))
-}
-
-/// Drafts the orders that record the list's names in kanji and kana. A problem with them does not stop an enrolment.
-async fn names(
-    args: &EnrolArgs,
-    desk: &Desk,
-    enrolments: &[Enrolment],
-    suite: Suite,
-    has_directory: bool,
-    console: Console,
-) -> Result<Vec<OrderFile>, CommandError> {
-    let (Some(path), mut orders) = (&args.csv, Vec::new()) else { return Ok(Vec::new()) };
-    let is_rsa = suite != Suite::Ed25519;
-    match List::read(path, args.as_written).and_then(|list| name_orders(&list, enrolments, is_rsa)) {
-        Err(error) => console.warn(format!("{NAMES_LEFT}: {}", chain(&error))),
-        // Further order files would change the name of the enrolment's file.
-        Ok(commands) if !(commands.is_empty() || (has_directory && args.order.submits())) => console.warn(NAMES_LEFT),
-        Ok(commands) => {
-            for command in commands {
-                orders.extend_from_slice(desk.plan(Request::order(command), &console).await?.orders());
-            }
-        }
-    }
-    Ok(orders)
-}
-
-const NAMES_LEFT: &str = "the names in kanji and kana are not recorded (run `warifu credential names` afterwards)";
-
-fn one(args: &EnrolArgs) -> Result<Vec<ListedHolder>, CredentialError> {
-    let (Some(holder), Some(name), Some(number)) = (&args.holder, &args.common_name, &args.serial_number) else {
-        return Ok(Vec::new());
-    };
-    let subject = SubjectFields::new(args.country.as_str(), args.organization.clone(), name.as_str(), number.as_str())?;
-    Ok(vec![ListedHolder { line: 1, holder: holder.clone(), subject }])
-}
-
-/// Looks up the existing credentials of the listed holders. If the order is only written to a file, a failed lookup is
-/// reported and ignored.
-async fn enrolled(
-    args: &EnrolArgs,
-    desk: &Desk,
-    listed: &[ListedHolder],
-    console: Console,
-) -> Result<BTreeMap<Name, Enrolled>, CredentialError> {
-    if listed.is_empty() {
-        return Ok(BTreeMap::new());
-    }
-    Console::spin(Some("checking for existing credentials"));
-    let found = async { Ok(find_enrolled(desk.sites()?, listed.iter().map(|one| &one.holder)).await?) };
-    let found = found.await;
-    Console::spin(None);
-    match found {
-        Err(error) if !args.order.submits() && !args.skip_existing => Ok(unchecked(&error, console)),
-        other => other,
-    }
-}
-
-fn unchecked(error: &dyn std::error::Error, console: Console) -> BTreeMap<Name, Enrolled> {
-    console.print(format!("NOT CHECKED whether any listed holder already has a credential: {}", chain(error)));
-    BTreeMap::new()
-}
-
-fn preview(holders: &[ListedHolder], left_out: &[LineFault], per_order: usize, console: Console) {
-    let orders = holders.len().div_ceil(per_order);
-    let lines = holders.iter().map(|one| PreviewLine { line: one.line, holder: &one.holder, subject: &one.subject });
-    let left_out: Vec<String> = left_out.iter().map(ToString::to_string).collect();
-    let count = format!("{} holders would be enrolled by {orders} order(s), {} skipped", holders.len(), left_out.len());
-    console.data(&Preview { holders: lines.collect(), left_out, orders }, || {
-        let rows = holders.iter().map(|one| [one.line.to_string(), one.holder.to_string(), one.subject.to_string()]);
-        let shown = if holders.is_empty() {
-            String::new()
-        } else {
-            format!("{}\n", table(["line", "holder", "subject"], rows))
-        };
-        format!("{shown}{count}; nothing was written")
+fn preview(plan: &EnrolmentPlan, left_out: Vec<String>, per_order: usize, console: Console) {
+    let (count, skipped) = (plan.new_holders().len(), left_out.len());
+    let orders = count.div_ceil(per_order);
+    let holders = plan.new_holders().map(|(line, one)| PreviewLine {
+        line: line.line,
+        holder: &one.holder,
+        subject: &one.subject,
+    });
+    console.data(&Preview { holders: holders.collect(), left_out, orders }, || {
+        let row = |(line, one): (&Line, &Enrolment)| [line.place(), one.holder.to_string(), one.subject.to_string()];
+        let shown = (count > 0).then(|| table(["line", "holder", "subject"], plan.new_holders().map(row)) + "\n");
+        format!(
+            "{}{count} holders would be enrolled by {orders} order(s), {skipped} skipped; nothing was written",
+            shown.unwrap_or_default()
+        )
     });
 }

@@ -51,7 +51,7 @@ pub(crate) struct ImportArgs {
 }
 
 pub(super) async fn import(args: &ImportArgs, console: Console) -> Result<(), CommandError> {
-    harden_for_keys(console)?;
+    harden_for_keys()?;
     let subject = match (&args.common_name, &args.serial_number) {
         (Some(name), Some(number)) => {
             Some(SubjectFields::new(args.country.as_str(), args.organization.clone(), name.as_str(), number.as_str())?)

@@ -17,15 +17,13 @@ use warifu_core::describe;
 use warifu_desk::batch::{BatchRequest, List, read_inputs};
 use warifu_desk::credential::{CardPosition, CredentialError, agree, bind_command, card_of};
 use warifu_desk::directory::{CredentialRef, ending_cards, pending_bindings};
-use warifu_desk::generation::OriginNote;
 use warifu_desk::orders::OrderFile;
-use warifu_desk::person::PersonRecord;
-use warifu_desk::renewal::KeySummary;
+use warifu_desk::person::CredentialDetails;
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
-use warifu_protocol::stop_reason::StopReason;
+use warifu_protocol::stop_reason::{CredentialStop, StopReason};
 use warifu_protocol::{CertificateHash, CredentialId, NodeId, Note, OrderCommand, Sha256, UnixMillis};
 
-use self::batches::{InstallArgs, StopCredentialsArgs, install, read_authorities, revoke, suspend};
+use self::batches::{InstallArgs, StopCredentialsArgs, install, read_authorities};
 use self::enrol::{EnrolArgs, enrol};
 use self::find::{FindArgs, find};
 use self::import::{ImportArgs, import};
@@ -468,19 +466,25 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
                 .order_for(&credential, |credential| OrderCommand::ResumeBinding { credential, card: bound }, console)
                 .await
         }
-        CredentialCommand::Suspend(args) => suspend(&args, console).await,
+        CredentialCommand::Suspend(args) => args.run(CredentialStop::Suspend, console).await,
         CredentialCommand::Resume(args) => {
             args.order.order_for(&args.credential, |credential| OrderCommand::Resume { credential }, console).await
         }
         CredentialCommand::Destroy { reason, args } => {
+            let destroy = |credential| OrderCommand::Destroy { credential };
             let (desk, request) =
-                args.order.request_for(&args.credential, |credential| OrderCommand::Destroy { credential }).await?;
+                args.order.desk()?.request_about(&args.credential, destroy, args.order.version()).await?;
             args.order.run(&desk, Box::pin(desk.give_reason(request, reason, &console)).await, console).await
         }
         CredentialCommand::WithdrawMark { former_key, args } => {
-            Box::pin(next_key::withdraw_mark(&args.credential, former_key, &args.order, console)).await
+            let desk = args.order.current_desk().await?;
+            let unmarked = "that key is not marked as leaked; `warifu credential show` lists the marks, and --former-key \
+                names another";
+            let command = desk.withdrawal(&args.credential, former_key).await?;
+            let command = command.ok_or_else(|| CommandError::Usage(unmarked.to_owned()))?;
+            args.order.run(&desk, args.order.request(command), console).await
         }
-        CredentialCommand::Revoke(args) => revoke(&args, console).await,
+        CredentialCommand::Revoke(args) => args.run(CredentialStop::Revoke, console).await,
         CredentialCommand::Refresh { credentials: named, order } => {
             let (desk, mut credentials) = (order.current_desk().await?, Vec::new());
             for one in &named {
@@ -503,23 +507,10 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
         }
         CredentialCommand::Show { credential, trust, connection } => {
             let credential = credential.id(&connection.connection()).await?;
-            let client = connection.client()?;
-            let (credential, history) = (client.credential(credential).await?, client.history(credential).await?);
-            let origin = OriginNote::of(&credential, || trust.sites(&connection)).await?;
-            let cards =
-                match (!console.is_json() && !credential.authenticators.is_empty()).then(|| trust.sites(&connection)) {
-                    Some(Ok(sites)) => sites.cards_to_show(credential.credential).await,
-                    Some(Err(_)) | None => Vec::new(),
-                };
-            let (keys, person) = match trust.sites(&connection) {
-                Ok(sites) => tokio::join!(
-                    KeySummary::ask(&sites, credential.credential),
-                    PersonRecord::ask(&sites, &credential.holder)
-                ),
-                Err(_) => (KeySummary::default(), None),
-            };
-            let details = view::Details { credential, history, origin, keys, person };
-            console.data(&details, || view::details(&details, &cards));
+            let sites = trust.sites(&connection)?;
+            let details = Box::pin(CredentialDetails::of_credential(&sites, credential)).await?;
+            let history = sites.client().history(credential).await?;
+            console.data(&view::Json::of(&details, &history), || view::details(&details, &history));
             Ok(())
         }
     }

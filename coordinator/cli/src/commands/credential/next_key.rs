@@ -1,11 +1,11 @@
-//! `warifu credential next-key`, `cancel-next-key`, `withdraw-mark` and `revocations`.
+//! `warifu credential next-key`, `cancel-next-key` and `revocations`.
 
 use warifu_client::error::ErrorKind;
 use warifu_desk::batch::{BatchRequest, Holders, Status, await_ordered_keys};
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::generation::QueueNote;
-use warifu_desk::renewal::{OwedRevocation, withdrawal};
-use warifu_protocol::{Sha256, UnixMillis};
+use warifu_desk::renewal::OwedRevocation;
+use warifu_protocol::UnixMillis;
 use warifu_threshold::Suite;
 
 use super::batches::{HolderBatchArgs, rsa_size};
@@ -75,25 +75,6 @@ pub(super) async fn order(args: &NextKeyArgs, console: Console) -> Result<(), Co
 
 pub(super) async fn cancel(args: &HolderBatchArgs, console: Console) -> Result<(), CommandError> {
     args.run(BatchRequest::CancelNextKeys, console).await
-}
-
-pub(super) async fn withdraw_mark(
-    named: &CredentialRef,
-    key: Option<Sha256>,
-    order: &OrderArgs,
-    console: Console,
-) -> Result<(), CommandError> {
-    let desk = order.current_desk().await?;
-    let sites = desk.sites()?;
-    let row = sites.credential(named).await?;
-    let stops = sites.stops(&[row.credential]).await?.remove(&row.credential);
-    let command = stops.zip(key.or(row.key)).and_then(|(stops, key)| withdrawal(row.credential, &stops, key));
-    let command = command.ok_or_else(|| {
-        let reason =
-            "that key is not marked as leaked; `warifu credential show` lists the marks, and --former-key names another";
-        CommandError::Usage(reason.to_owned())
-    })?;
-    order.run(&desk, order.request(command), console).await
 }
 
 pub(super) async fn revocations(

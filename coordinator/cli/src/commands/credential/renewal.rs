@@ -6,8 +6,9 @@ use warifu_api::CsrAnswer;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::batch::Holders;
+use warifu_desk::credential::NewNames;
 use warifu_desk::directory::{CredentialRef, Search};
-use warifu_protocol::{CredentialId, OrderCommand, SubjectFields, UnixMillis};
+use warifu_protocol::{CredentialId, UnixMillis};
 
 use super::batches::write_csrs;
 use crate::args::{BatchArgs, ConnectionArgs, ListArgs, OrderArgs, TrustArgs, start_time};
@@ -149,72 +150,31 @@ fn place(out: &Path, credential: CredentialId, is_one: bool) -> Result<PathBuf, 
 pub(super) async fn rename(args: &RenameArgs, console: Console) -> Result<(), CommandError> {
     let desk = args.order.current_desk().await?;
     let credential = desk.credential(&args.credential).await?;
-    let is_complete = (args.organization.is_some() || args.without_organization)
-        && args.common_name.is_some()
-        && args.serial_number.is_some()
-        && args.country.is_some();
-    // With every field given, the order can be written offline.
-    let before = if is_complete { None } else { Some(desk.sites()?.subject(credential).await?.into_inner()) };
-    let subject = args.subject(before.as_ref())?;
-    if let Some(before) = before {
-        if before == subject {
+    let names = NewNames {
+        country: args.country.clone(),
+        organization: (args.organization.is_some() || args.without_organization).then(|| args.organization.clone()),
+        common_name: args.common_name.clone(),
+        serial_number: args.serial_number.clone(),
+        ..NewNames::default()
+    };
+    let named = CredentialRef::Credential(credential);
+    let row = if names.is_whole_subject() { None } else { Some(desk.sites()?.credential(&named).await?) };
+    let requests =
+        Vec::from_iter(names.commands(credential, row.as_deref())?.into_iter().map(|one| args.order.request(one)));
+    if let Some(before) = row.map(|row| row.into_inner().subject) {
+        if requests.is_empty() {
             let reason =
                 format!("the holder's name is already {before}: pass a new value, for example with --common-name");
             return Err(CommandError::Usage(reason));
         }
         console.print(format!("the holder's current name is {before}"));
     }
-    args.order.run(&desk, args.order.request(OrderCommand::Rename { credential, subject }), console).await
-}
-
-impl RenameArgs {
-    fn subject(&self, before: Option<&SubjectFields>) -> Result<SubjectFields, CommandError> {
-        let field = |new: &Option<String>, old: fn(&SubjectFields) -> &str| {
-            new.clone().or_else(|| before.map(|before| old(before).to_owned())).unwrap_or_default()
-        };
-        let organization = match (&self.organization, self.without_organization) {
-            (_, true) => None,
-            (Some(organization), false) => Some(organization.clone()),
-            (None, false) => before.and_then(|before| before.organization().map(str::to_owned)),
-        };
-        Ok(SubjectFields::new(
-            field(&self.country, SubjectFields::country),
-            organization,
-            field(&self.common_name, SubjectFields::common_name),
-            field(&self.serial_number, SubjectFields::serial_number),
-        )?)
-    }
+    args.order.run_all(&desk, requests, console).await
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::Parser;
-
     use super::*;
-
-    #[derive(Parser, Debug)]
-    struct Command {
-        #[command(flatten)]
-        rename: RenameArgs,
-    }
-
-    fn subject(arguments: &[&str]) -> String {
-        let fixed = ["test", "00000000000000000000000000000001", "--genesis", "genesis.toml"];
-        let parsed = Command::try_parse_from(fixed.iter().chain(arguments)).expect("valid arguments").rename;
-        let before = SubjectFields::new("JP", Some("Trial Clinic".to_owned()), "Hanako Iryo", "1").expect("a subject");
-        parsed.subject(Some(&before)).expect("a subject").to_string()
-    }
-
-    #[test]
-    fn omitted_fields_keep_their_values() {
-        assert_eq!(
-            subject(&["--common-name", "Hanako Yakuzai"]),
-            "C=JP, O=Trial Clinic, CN=Hanako Yakuzai, serialNumber=1"
-        );
-        assert_eq!(subject(&["--organization", "Ward"]), "C=JP, O=Ward, CN=Hanako Iryo, serialNumber=1");
-        assert_eq!(subject(&["--without-organization"]), "C=JP, CN=Hanako Iryo, serialNumber=1");
-        assert_eq!(subject(&["--serial-number", "2"]), "C=JP, O=Trial Clinic, CN=Hanako Iryo, serialNumber=2");
-    }
 
     #[test]
     fn multiple_requests_get_one_file_each() {

@@ -5,7 +5,7 @@ use warifu_api::{CredentialEvent, CredentialView, Open, PendingView};
 use warifu_client::clock::now;
 use warifu_desk::directory::{CardState, CardStatus};
 use warifu_desk::generation::OriginNote;
-use warifu_desk::person::PersonRecord;
+use warifu_desk::person::{CredentialDetails, PersonRecord};
 use warifu_desk::renewal::{KeyNote, KeySummary};
 use warifu_pki::Certificate;
 use warifu_protocol::wire::CredentialState;
@@ -35,43 +35,44 @@ fn suite(view: &CredentialView) -> String {
     suite.map_or_else(|| "-".to_owned(), |suite| suite.to_string())
 }
 
-/// A credential with its history.
-#[derive(Debug, Serialize)]
-pub(super) struct Details {
-    pub(super) credential: CredentialView,
+/// The JSON output of `credential show`.
+#[derive(Serialize)]
+pub(super) struct Json<'a> {
+    credential: &'a CredentialView,
     /// Oldest event first.
-    pub(super) history: Vec<CredentialEvent>,
-    /// In JSON, only a generated RSA key has it.
-    #[serde(rename = "origin_proved", serialize_with = "as_proved", skip_serializing_if = "has_no_proof")]
-    pub(super) origin: Option<OriginNote>,
-    pub(super) keys: KeySummary,
+    history: &'a [CredentialEvent],
+    /// Only a generated RSA key has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    origin_proved: Option<bool>,
+    keys: &'a KeySummary,
     /// All credentials of the holder; absent if the sites have not signed for them.
-    pub(super) person: Option<PersonRecord>,
+    person: Option<&'a PersonRecord>,
 }
 
-const fn has_no_proof(note: &Option<OriginNote>) -> bool {
-    matches!(note, None | Some(OriginNote::Pending))
+impl<'a> Json<'a> {
+    pub(super) fn of(details: &'a CredentialDetails, history: &'a [CredentialEvent]) -> Self {
+        let CredentialDetails { credential, origin, keys, person } = details;
+        let origin = origin.as_ref().filter(|note| !matches!(note, OriginNote::Pending));
+        let origin_proved = origin.map(|note| matches!(note, OriginNote::Proved { .. }));
+        Self { credential, history, origin_proved, keys, person: person.as_ref() }
+    }
 }
 
-fn as_proved<S: serde::Serializer>(note: &Option<OriginNote>, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_bool(matches!(note, Some(OriginNote::Proved { .. })))
-}
-
-pub(super) fn details(details: &Details, cards: &[CardStatus]) -> String {
-    let rows = details.history.iter().map(|event| {
+pub(super) fn details(details: &CredentialDetails, history: &[CredentialEvent]) -> String {
+    let rows = history.iter().map(|event| {
         let order = event.order.map(|order| order.to_string()).unwrap_or_default();
         [event.at.to_string(), event.index.to_string(), describe_change(&event.change), names(&event.officers), order]
     });
     format!(
         "{}\n\n{}\n\n{}",
-        summary(&details.credential, details.origin.as_ref(), &details.keys, cards),
+        summary(&details.credential, details.origin.as_ref(), &details.keys, details.cards()),
         person(details),
         table(["time", "log index", "event", "approved by", "order"], rows)
     )
 }
 
 /// Describes what the holder has had with any of her credentials.
-fn person(details: &Details) -> String {
+fn person(details: &CredentialDetails) -> String {
     let Some(person) = &details.person else {
         return "The holder's former names, certificates and cards are unknown: the sites have not signed for them."
             .to_owned();

@@ -155,7 +155,7 @@ impl OfficerArgs {
         );
         console.confirm(&question, self.yes)?;
         if approval_batch.may_deal(officer) {
-            harden_for_keys(console)?;
+            harden_for_keys()?;
         }
         Ok(approval_batch.run(&self.passphrase.open_key(&self.approve_with)?, &console).await?)
     }

@@ -11,7 +11,7 @@ use warifu_console::ConsoleConfig;
 use warifu_desk::applications::{ApprovalBatch, Choice, RowState};
 use warifu_desk::inbox::{Item, Scope};
 use warifu_desk::orders::OrderFile;
-use warifu_desk::{Progress, Request, Silent};
+use warifu_desk::{NewKeys, Progress, Request, Silent};
 use warifu_pages::Text;
 use warifu_protocol::{Enrolment, ObjectVersion, OrderCommand, Reference, Sha256, SubjectFields};
 use warifu_testkit::{HOUR, ensure_contains, ensure_eq, ensure_matches, eventually, until};
@@ -78,7 +78,7 @@ impl Office {
         let (inbox, _) = self.parts().await?;
         let subject = SubjectFields::new("JP", None, "Taro", format!("90{number}"))?;
         let enrolment = Enrolment { credential: [number; 16].into(), holder: format!("dr-{number}").parse()?, subject };
-        let plan = inbox.desk().plan(Request::GenerateEd25519(vec![enrolment]), &Silent).await?;
+        let plan = inbox.desk().plan(Request::Enrol(vec![enrolment], NewKeys::Ed25519), &Silent).await?;
         Ok(inbox.post(plan.orders(), self.key_of(officer), &Silent).await?[0].batch)
     }
 

@@ -14,7 +14,7 @@ use warifu_console::ConsoleConfig;
 use warifu_desk::applications::{ApprovalBatch, hold_back, hold_back_unverified};
 use warifu_desk::inbox::Inbox;
 use warifu_desk::work::{Extent, WorkList};
-use warifu_desk::{Request, Silent, StopWait};
+use warifu_desk::{NewKeys, Request, Silent, StopWait};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::{Blob, Enrolment, Fault, InboxState, OfficerRole, OrderCommand, SubjectFields};
 use warifu_registrar::Config;
@@ -301,7 +301,7 @@ async fn other_dealers(office: &Office, believed: &mut Believed) -> anyhow::Resu
         (2048, "operator-2", "posted by operator-1, names operator-2 as the dealer instead of security-2"),
     ] {
         let (signed, size) = (office.apply(&[]).await?, KeySize::from_bits(bits).context("a size")?);
-        let request = Request::NewRsaKeys { enrolments: vec![enrolment(&signed)?], size, dealer: dealer.parse()? };
+        let request = Request::Enrol(vec![enrolment(&signed)?], NewKeys::RsaByDealer(size, dealer.parse()?));
         let plan = desk.plan(request, &Silent).await?;
         Inbox::of(&desk)?.post(plan.orders(), office.officer(Step::Install), &Silent).await?;
         let approved = office.sit(Step::Accept, &signed).await?;

@@ -46,7 +46,8 @@ pub(super) fn history(holder: HolderRow) -> CredentialHistory {
 }
 
 fn shown(credentials: Vec<CredentialHistory>) -> String {
-    let person = Holder { record: PersonRecord::of(credentials, NOW), ..holder_of(0) };
+    let mut person = holder_of(0);
+    person.details.person = PersonRecord::of(credentials, NOW);
     holder::view(&page(Language::Japanese, ""), &person).0
 }
 
@@ -102,7 +103,8 @@ fn a_persons_page_has_what_her_earlier_credentials_had() {
 fn a_persons_page_warns_while_the_certificate_has_her_former_name() {
     let (world, [her, _]) = World::certified();
     let mut person = holder_of(0);
-    person.credential.certificate = world.credential(her.credential).certificate.map(|certificate| certificate.der);
+    person.details.credential.certificate =
+        world.credential(her.credential).certificate.map(|certificate| certificate.der);
     let warns =
         |person: &Holder| holder::view(&page(Language::English, ""), person).0.contains("still names Hanako Iryo");
     assert!(warns(&person));
@@ -141,7 +143,8 @@ fn page_links_open_orders_with_similar_holders() {
 #[test]
 fn her_history_names_a_key_as_the_table_of_keys_does() {
     let her = HolderRow { key: Some(id(8)), ..row(0) };
-    let mut person = Holder { record: PersonRecord::of(vec![history(her.clone())], NOW), ..holder_of(0) };
+    let mut person = holder_of(0);
+    person.details.person = PersonRecord::of(vec![history(her.clone())], NOW);
     person.related.history[0].change = CredentialChange::KeySwitched { from: id(9), to: her.credential }.into();
     let text = holder::view(&page(Language::English, ""), &person).0;
     assert_eq!(text.matches(&short(&her.key.expect("a key")).0).count(), 2);

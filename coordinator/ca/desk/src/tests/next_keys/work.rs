@@ -15,7 +15,7 @@ use crate::batch::{BatchRequest, Holders};
 use crate::directory::Tabular as _;
 use crate::inbox::Inbox;
 use crate::orders::OrderFile;
-use crate::renewal::{KeyNote, KeySummary, OwedRevocation};
+use crate::renewal::{KeyNote, OwedRevocation};
 use crate::tests::coordinator::Facts;
 use crate::work::{Extent, Gap, Party, Topic, WorkList};
 
@@ -60,7 +60,7 @@ async fn leak_calls_for_next_key_with_immediate_revocation() {
     let mut owed = office.owed_to_first().await;
     owed.sort();
     assert_eq!(owed, ["certificate-end: security officer", "revocation: the CA"]);
-    let notes = KeySummary::ask(office.sites(), id(1)).await.notes;
+    let notes = office.summary(1).await.notes;
     assert!(matches!(notes[..], [KeyNote::StoppedFor { .. }, KeyNote::Leaked { .. }]), "{notes:?}");
     let resumption = office.review(OrderCommand::Resume { credential: id(1) }).await;
     assert!(resumption.contains("suspension: leak") && resumption.contains("HAS LEAKED"), "{resumption}");
@@ -137,7 +137,7 @@ async fn a_stop_goes_ahead_of_a_registrar_that_hangs() {
     let inbox = Inbox::of(&office.desk).expect("an inbox");
     let stop =
         OrderFile::draft(cluster.cluster, OrderCommand::Destroy { credential: id(1) }, ObjectVersion(0), now(), DAY);
-    let batch = inbox.post(&[stop], &office.operator, &Silent).await.expect("an item")[0].batch;
+    let batch = inbox.post(&[stop], &super::open(&office.operator), &Silent).await.expect("an item")[0].batch;
     let url = Some(office.tls.serve(axum::Router::new().fallback(std::future::pending::<()>)));
     let client = RegistrarClient::new(&Connection { url, ..office.desk.connection.clone() }).expect("a client");
     let choice = Choice { applications: [Sha256::new([1; 32])].into(), batches: [batch].into() };

@@ -1,4 +1,5 @@
-//! Sends what an officer has agreed to sign, while other officers may be doing the same.
+//! Sends what an officer has agreed to sign, while other officers may be doing the same. Every order of an application
+//! goes to the inbox, even a complete one, because the next approval batch looks for it there.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +19,7 @@ use crate::progress::Progress;
 
 /// The means of sending an [`Agenda`].
 #[derive(Clone, Copy)]
-pub(super) struct Delivery<'a> {
+pub(super) struct AgendaSender<'a> {
     pub(super) inbox: &'a Inbox,
     pub(super) key: &'a OfficerKey,
     pub(super) progress: &'a dyn Progress,
@@ -29,7 +30,7 @@ pub(super) struct Delivery<'a> {
 
 /// What has become of an agenda's orders.
 #[derive(Default)]
-pub(super) struct Delivered {
+pub(super) struct SentAgenda {
     pub(super) items: Vec<Item>,
     pub(super) failed: Vec<(OrderFile, ErrorKind, Text)>,
     /// Orders that were posted first and stand in for new ones, but that the officer does not approve.
@@ -66,10 +67,10 @@ impl Change<'_> {
     }
 }
 
-impl Delivery<'_> {
+impl AgendaSender<'_> {
     /// Declines, approves and posts the orders, and then deals the keys that wait for this officer.
-    pub(super) async fn send(self, agenda: &mut Agenda) -> Result<Delivered, ApplicationError> {
-        let mut done = Delivered::default();
+    pub(super) async fn send(self, agenda: &mut Agenda) -> Result<SentAgenda, ApplicationError> {
+        let mut done = SentAgenda::default();
         let read = RequestedChanges::of(&agenda.new);
         if !agenda.new.is_empty() {
             self.give_way(agenda, &read, &mut done).await?;
@@ -114,7 +115,7 @@ impl Delivery<'_> {
         self,
         agenda: &mut Agenda,
         read: &RequestedChanges,
-        done: &mut Delivered,
+        done: &mut SentAgenda,
     ) -> Result<(), ApplicationError> {
         let commands = agenda.new.iter().map(|order| &order.0.body.command);
         let keyless = BTreeSet::from_iter(commands.filter(|command| asks_for_keys(command)).flat_map(credentials_of));
@@ -137,7 +138,7 @@ impl Delivery<'_> {
         self,
         agenda: &Agenda,
         read: &RequestedChanges,
-        done: &mut Delivered,
+        done: &mut SentAgenda,
     ) -> Result<(), OrderError> {
         let own = BTreeSet::from_iter(agenda.new.iter().map(|order| order.0.body.digest()));
         let mut competing = self.competing(agenda, &own).await;
@@ -155,14 +156,14 @@ impl Delivery<'_> {
     }
 
     /// Returns the competing orders that need the officer's approval and ask for nothing but what she has read.
-    fn join(self, mut competing: Vec<Item>, read: &RequestedChanges, done: &mut Delivered) -> Vec<Item> {
+    fn join(self, mut competing: Vec<Item>, read: &RequestedChanges, done: &mut SentAgenda) -> Vec<Item> {
         done.competing
             .extend(competing.extract_if(.., |item| !item.may_approve(self.key.officer()) || !is_covered(item, read)));
         competing
     }
 
     /// Nodes refuse a whole change for one order, so each order of a refused change is sent again on its own.
-    async fn change(self, change: Change<'_>, done: &mut Delivered) -> Result<(), OrderError> {
+    async fn change(self, change: Change<'_>, done: &mut SentAgenda) -> Result<(), OrderError> {
         let mut left = vec![change];
         while let Some(change) = left.pop() {
             let singles = change.singles();

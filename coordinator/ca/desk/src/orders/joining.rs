@@ -1,0 +1,81 @@
+//! Joining an equal order that waits in the inbox, instead of posting a second one.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use warifu_client::clock::now;
+use warifu_protocol::{OrderBody, OrderCommand, OrderId, Sha256, UnixMillis};
+
+use super::{Desk, OrderError, OrderFile, awaits_backup};
+use crate::batch::REMAINING_MILLIS_MIN;
+use crate::inbox::{Inbox, InboxState, Item, Scope};
+
+/// The time for which stops wait to learn of equal orders. After it they are posted anew.
+const STOPS_PATIENCE: Duration = Duration::from_secs(5);
+
+/// Replaces each order by an equal one that waits in the inbox, with its approvals. A request that is made again, by the
+/// same officer or by the next, then adds nothing to the inbox. Returns the new identifier of each replaced order.
+pub(crate) async fn join_waiting(
+    desk: &Desk,
+    orders: &mut [OrderFile],
+) -> Result<BTreeMap<OrderId, OrderId>, OrderError> {
+    let mut may_wait = orders.iter().filter(|order| desk.approvals_needed(order) > 1 || order.switched().is_some());
+    let Some(first) = may_wait.next() else { return Ok(BTreeMap::new()) };
+    let items = if first.0.body.command.is_stopping() {
+        let inbox = Inbox::of(desk)?;
+        tokio::time::timeout(STOPS_PATIENCE, inbox.list(Scope::Open))
+            .await
+            .ok()
+            .and_then(Result::ok)
+            .unwrap_or_default()
+    } else {
+        Inbox::open(desk).await?.list(Scope::Open).await?
+    };
+    let until = now().plus(REMAINING_MILLIS_MIN);
+    let waiting = items
+        .into_iter()
+        .filter(|item| item.state == InboxState::Waiting || is_approved_switch(item))
+        .filter(|item| item.not_after > until);
+    let waiting = waiting.filter_map(|item| item.order);
+    let waiting = waiting
+        .filter(|order| order.0.body.dealing_roster().is_none_or(|roster| roster == desk.cluster.roster_version));
+    let mut waiting: BTreeMap<Sha256, OrderFile> = waiting.map(|order| (content(&order), order)).collect();
+    let mut replaced = BTreeMap::new();
+    for order in orders {
+        // Only the holder that a stop names keeps it from another's credential.
+        let names = |equal: &OrderFile| order.1.as_ref().is_none_or(|holder| equal.0.body.names(holder));
+        let fits =
+            |equal: &OrderFile| names(equal) || !(equal.0.body.command.is_stopping() || equal.0.body.names_holder());
+        let marks = |one: &OrderFile| one.0.body.command.leaked_key().is_some();
+        let keeps_mark = |equal: &OrderFile| marks(equal) || !marks(order);
+        if let Some(mut equal) = waiting.remove(&content(order)).filter(fits).filter(keeps_mark) {
+            equal.1 = order.1.clone().filter(|holder| equal.0.body.names(holder));
+            if equal.0.body == order.0.body {
+                let mut more = std::mem::take(&mut order.0.approvals);
+                more.retain(|approval| equal.0.approvals.iter().all(|known| known.officer != approval.officer));
+                equal.0.approvals.extend(more);
+            }
+            replaced.insert(order.0.body.id, equal.0.body.id);
+            *order = equal;
+        }
+    }
+    Ok(replaced)
+}
+
+fn is_approved_switch(item: &Item) -> bool {
+    item.order.as_ref().and_then(OrderFile::switched).is_some()
+        && (awaits_backup(&item.state) || item.state == InboxState::Submitting)
+}
+
+/// The hash of an order without its identifier, its expiry, the random handles of its next keys, and the reason of a stop,
+/// which the second officer need not repeat.
+fn content(OrderFile(order, _): &OrderFile) -> Sha256 {
+    let mut body = OrderBody { id: OrderId::new([0; OrderId::LEN]), not_after: UnixMillis(0), ..order.body.clone() };
+    if let OrderCommand::GenerateNextKeys { keys, .. } = &mut body.command {
+        keys.iter_mut().for_each(|one| one.key = one.credential);
+    }
+    if let Some((credential, stop)) = body.command.credential_stop() {
+        body.command = stop.order(credential, None);
+    }
+    body.digest()
+}
