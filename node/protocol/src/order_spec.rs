@@ -2,19 +2,18 @@
 //! names, the object that it stops, the version that introduced it, and what a recovery does with it.
 //! [`crate::description`] has its words.
 
-use crate::description::{Description, NoSources};
+use crate::description::{Description, NoSources, OrderKind};
 use crate::language::Language;
 use crate::versions::LOG_ENTRY_VERSION_FIRST;
 use crate::wire::ObjectRef;
 use crate::{
-    AuthenticatorKind, Blob, BoundCardApproval, CommandClass, CredentialId, Enrolment, OrderCommand, StopKind,
-    StopObject,
+    AuthenticatorKind, Blob, BoundCardApproval, CertificateHash, CommandClass, CredentialId, Enrolment, OrderCommand,
+    StopKind, StopObject,
 };
 
 /// The specification of an order.
 pub struct OrderSpec<'a> {
-    /// Name of its kind, as audit entries and metrics show it.
-    pub kind: &'static str,
+    pub kind: OrderKind,
     /// The version of log entries since which there is such an order.
     pub since: u16,
     /// The row of the approval table.
@@ -81,6 +80,7 @@ impl OrderCommand {
     /// Returns the specification of this order.
     #[must_use]
     pub fn spec(&self) -> OrderSpec<'_> {
+        use OrderKind as Kind;
         use OrderObject::Unversioned;
         use RecoveryFate::{Applied, Chained, Lost, Superseded};
 
@@ -96,15 +96,15 @@ impl OrderCommand {
             words: Box::new(move || Description::of(self, &NoSources).lines(Language::English)),
         };
         match self {
-            Self::Enrol { .. } => spec("enrol", first, CommandClass::Enrol, Unversioned, Lost),
+            Self::Enrol { .. } => spec(Kind::Enrol, first, CommandClass::Enrol, Unversioned, Lost),
             Self::InstallCertificate { credential, certificate, intermediates } => {
-                spec("certificate-installed", first, CommandClass::InstallCertificate, of(*credential), Lost)
+                spec(Kind::CertificateInstalled, first, CommandClass::InstallCertificate, of(*credential), Lost)
                     .with_certificates(OrderCertificates::Holder { certificate, intermediates })
             }
             Self::BindAuthenticator { binding, certificate, intermediates, bound_card, .. } => {
                 // Whether the credential is one that the row fits is checked when it is applied.
                 let class = if bound_card.is_none() { CommandClass::BindFirst } else { CommandClass::BindFurther };
-                spec("authenticator-bound", first, class, of(binding.credential), Lost).with_certificates(
+                spec(Kind::AuthenticatorBound, first, class, of(binding.credential), Lost).with_certificates(
                     OrderCertificates::Card {
                         kind: binding.kind,
                         certificate,
@@ -114,7 +114,7 @@ impl OrderCommand {
                 )
             }
             Self::BindWithNotice { binding, certificate, intermediates, .. } => {
-                spec("authenticator-pending", first, CommandClass::BindWithNotice, of(binding.credential), Lost)
+                spec(Kind::AuthenticatorPending, first, CommandClass::BindWithNotice, of(binding.credential), Lost)
                     .with_certificates(OrderCertificates::Card {
                         kind: binding.kind,
                         certificate,
@@ -124,53 +124,53 @@ impl OrderCommand {
             }
             Self::BindByHandover { binding, certificate, intermediates, .. } => {
                 let card = OrderCertificates::Card { kind: binding.kind, certificate, intermediates, bound_card: None };
-                spec("authenticator-handed-over", 5, CommandClass::BindFurther, of(binding.credential), Lost)
+                spec(Kind::AuthenticatorHandedOver, 5, CommandClass::BindFurther, of(binding.credential), Lost)
                     .with_certificates(card)
             }
             Self::UnbindAuthenticator { credential, .. } => {
-                spec("authenticator-unbound", first, CommandClass::Unbind, of(*credential), Applied)
+                spec(Kind::AuthenticatorUnbound, first, CommandClass::Unbind, of(*credential), Applied)
             }
             Self::SuspendBinding { credential, card } => {
-                spec("authenticator-suspended", first, CommandClass::Suspend, of(*credential), Applied)
+                spec(Kind::AuthenticatorSuspended, first, CommandClass::Suspend, of(*credential), Applied)
                     .that_stops(StopObject::Card { credential: *credential, card: *card }, StopKind::SuspendBinding)
             }
             Self::ResumeBinding { credential, .. } => {
-                spec("authenticator-resumed", first, CommandClass::Resume, of(*credential), Lost)
+                spec(Kind::AuthenticatorResumed, first, CommandClass::Resume, of(*credential), Lost)
             }
             Self::EnrolFacility { facility } => {
                 let object = OrderObject::New(ObjectRef::Facility(facility.clone()));
-                spec("facility-enrolled", first, CommandClass::Facility, object, Lost)
+                spec(Kind::FacilityEnrolled, first, CommandClass::Facility, object, Lost)
             }
             Self::EnrolTerminal { terminal, .. } => {
                 let object = OrderObject::New(ObjectRef::Terminal(*terminal));
-                spec("terminal-enrolled", first, CommandClass::Facility, object, Lost)
+                spec(Kind::TerminalEnrolled, first, CommandClass::Facility, object, Lost)
             }
             Self::EndFacility { facility } => {
                 let object = OrderObject::Existing(ObjectRef::Facility(facility.clone()));
-                spec("facility-ended", 3, CommandClass::Facility, object, Applied)
+                spec(Kind::FacilityEnded, 3, CommandClass::Facility, object, Applied)
             }
             Self::RecordNames { with_keys, .. } => {
                 let class = if *with_keys { CommandClass::Import } else { CommandClass::Enrol };
-                spec("names-recorded", 3, class, Unversioned, Lost)
+                spec(Kind::NamesRecorded, 3, class, Unversioned, Lost)
             }
-            Self::AnnotateAll { .. } => spec("credentials-annotated", 3, CommandClass::Enrol, Unversioned, Lost),
+            Self::AnnotateAll { .. } => spec(Kind::CredentialsAnnotated, 3, CommandClass::Enrol, Unversioned, Lost),
             Self::RetireTerminal { terminal } => {
                 let object = OrderObject::Existing(ObjectRef::Terminal(*terminal));
-                spec("terminal-retired", first, CommandClass::Facility, object, Applied)
+                spec(Kind::TerminalRetired, first, CommandClass::Facility, object, Applied)
             }
             Self::Suspend { credential } => {
-                spec("credential-suspended", first, CommandClass::Suspend, of(*credential), Applied)
+                spec(Kind::CredentialSuspended, first, CommandClass::Suspend, of(*credential), Applied)
                     .that_stops(StopObject::Credential(*credential), StopKind::Suspend)
             }
             Self::Resume { credential } => {
-                spec("credential-resumed", first, CommandClass::Resume, of(*credential), Lost)
+                spec(Kind::CredentialResumed, first, CommandClass::Resume, of(*credential), Lost)
             }
             Self::Revoke { credential } => {
-                spec("credential-revoked", first, CommandClass::Revoke, of(*credential), Applied)
+                spec(Kind::CredentialRevoked, first, CommandClass::Revoke, of(*credential), Applied)
                     .that_stops(StopObject::Credential(*credential), StopKind::Revoke)
             }
             Self::Destroy { credential } => {
-                spec("credential-destroyed", first, CommandClass::Destroy, of(*credential), Applied)
+                spec(Kind::CredentialDestroyed, first, CommandClass::Destroy, of(*credential), Applied)
                     .that_stops(StopObject::Credential(*credential), StopKind::Destroy)
             }
             Self::StopWithReason { credential, stop, .. } => {
@@ -179,73 +179,73 @@ impl OrderCommand {
             }
             // It needs those who could end the key anyway. A recovery that loses it leaves the key marked.
             Self::WithdrawMark { credential, .. } => {
-                spec("mark-withdrawn", 6, CommandClass::Destroy, of(*credential), Lost)
+                spec(Kind::MarkWithdrawn, 6, CommandClass::Destroy, of(*credential), Lost)
             }
             Self::CloseSession { session } => {
-                spec("session-closed-by-order", first, CommandClass::CloseSession, Unversioned, Superseded)
+                spec(Kind::SessionClosedByOrder, first, CommandClass::CloseSession, Unversioned, Superseded)
                     .that_stops(StopObject::Session(*session), StopKind::CloseSession)
             }
             // A series of lists is ordered by its own numbers.
-            Self::UpdateCrl { .. } => spec("crl-announced", first, CommandClass::UpdateCrl, Unversioned, Superseded),
+            Self::UpdateCrl { .. } => spec(Kind::CrlAnnounced, first, CommandClass::UpdateCrl, Unversioned, Superseded),
             Self::UpdatePolicy { .. } => {
                 let object = OrderObject::Existing(ObjectRef::Policy);
-                spec("policy-updated", first, CommandClass::Policy, object, Chained)
+                spec(Kind::PolicyUpdated, first, CommandClass::Policy, object, Chained)
             }
             Self::UpdateAnchors { anchors } => {
                 let since = if anchors.iter().any(|anchor| anchor.kind.is_for_applicants()) { 5 } else { first };
                 let object = OrderObject::Existing(ObjectRef::Anchors);
-                spec("anchors-updated", since, CommandClass::Anchors, object, Chained)
+                spec(Kind::AnchorsUpdated, since, CommandClass::Anchors, object, Chained)
             }
             Self::UpdateRoster { .. } => {
                 let object = OrderObject::Existing(ObjectRef::Roster);
-                spec("roster-updated", first, CommandClass::Roster, object, Chained)
+                spec(Kind::RosterUpdated, first, CommandClass::Roster, object, Chained)
             }
             Self::ReplaceStore { .. } => {
                 let object = OrderObject::Existing(ObjectRef::Roster);
-                spec("store-replaced", first, CommandClass::Repair, object, Chained)
+                spec(Kind::StoreReplaced, first, CommandClass::Repair, object, Chained)
             }
             // A refresh changes nothing that another order could be about.
-            Self::Refresh { .. } => spec("refresh-ordered", first, CommandClass::Refresh, Unversioned, Superseded),
+            Self::Refresh { .. } => spec(Kind::RefreshOrdered, first, CommandClass::Refresh, Unversioned, Superseded),
             Self::RefreshAll { .. } => {
-                spec("refresh-of-all-ordered", first, CommandClass::Refresh, Unversioned, Superseded)
+                spec(Kind::RefreshOfAllOrdered, first, CommandClass::Refresh, Unversioned, Superseded)
             }
             Self::Import { import } => {
                 let object = OrderObject::New(ObjectRef::Credential(import.enrolment.credential));
-                spec("import-ordered", first, CommandClass::Import, object, Lost)
+                spec(Kind::ImportOrdered, first, CommandClass::Import, object, Lost)
             }
-            Self::DealKeys { .. } => spec("dealing-ordered", 2, CommandClass::Import, Unversioned, Lost),
-            Self::NewRsaKeys { .. } => spec("new-keys-ordered", 3, CommandClass::Import, Unversioned, Lost),
-            Self::GenerateRsaKeys { .. } => spec("enrol-at-sites", 4, CommandClass::Import, Unversioned, Lost),
-            Self::GenerateNextKeys { .. } => spec("next-keys-ordered", 5, CommandClass::NextKey, Unversioned, Lost),
+            Self::DealKeys { .. } => spec(Kind::DealingOrdered, 2, CommandClass::Import, Unversioned, Lost),
+            Self::NewRsaKeys { .. } => spec(Kind::NewKeysOrdered, 3, CommandClass::Import, Unversioned, Lost),
+            Self::GenerateRsaKeys { .. } => spec(Kind::EnrolAtSites, 4, CommandClass::Import, Unversioned, Lost),
+            Self::GenerateNextKeys { .. } => spec(Kind::NextKeysOrdered, 5, CommandClass::NextKey, Unversioned, Lost),
             Self::CancelNextKey { credential, .. } => {
-                spec("next-key-cancelled", 5, CommandClass::Destroy, of(*credential), Applied)
+                spec(Kind::NextKeyCancelled, 5, CommandClass::Destroy, of(*credential), Applied)
             }
             Self::SwitchKey { credential, certificate, intermediates, .. } => {
-                spec("key-switched", 5, CommandClass::InstallCertificate, of(*credential), Applied)
+                spec(Kind::KeySwitched, 5, CommandClass::InstallCertificate, of(*credential), Applied)
                     .with_certificates(OrderCertificates::Holder { certificate, intermediates })
             }
             // The approvals of its class are on the order that it names.
-            Self::DealNewKeys { .. } => spec("new-keys-dealt", 3, CommandClass::Import, Unversioned, Lost),
+            Self::DealNewKeys { .. } => spec(Kind::NewKeysDealt, 3, CommandClass::Import, Unversioned, Lost),
             // Two operators vouch for who the holder is, as for a first card. The approval table is part of every
             // genesis and stored policy, whose encoding has no room for a row of its own.
             Self::Rename { credential, .. } => {
-                spec("credential-renamed", 2, CommandClass::BindFirst, of(*credential), Lost)
+                spec(Kind::CredentialRenamed, 2, CommandClass::BindFirst, of(*credential), Lost)
             }
             Self::SetMinorityThreshold { .. } => {
                 let object = OrderObject::Existing(ObjectRef::Roster);
-                spec("minority-threshold-set", 2, CommandClass::Roster, object, Chained)
+                spec(Kind::MinorityThresholdSet, 2, CommandClass::Roster, object, Chained)
             }
             Self::MakeStrict(_) => {
-                spec("made-strict", 5, CommandClass::Roster, OrderObject::Existing(ObjectRef::Roster), Chained)
+                spec(Kind::MadeStrict, 5, CommandClass::Roster, OrderObject::Existing(ObjectRef::Roster), Chained)
             }
             Self::SetKeyRules { .. } => {
-                spec("key-rules-set", 5, CommandClass::Policy, OrderObject::Existing(ObjectRef::Policy), Chained)
+                spec(Kind::KeyRulesSet, 5, CommandClass::Policy, OrderObject::Existing(ObjectRef::Policy), Chained)
             }
-            Self::UpdateCrls { .. } => spec("crl-set-announced", 2, CommandClass::UpdateCrl, Unversioned, Superseded),
+            Self::UpdateCrls { .. } => spec(Kind::CrlSetAnnounced, 2, CommandClass::UpdateCrl, Unversioned, Superseded),
             Self::Retention(order) => spec(order.kind(), 3, order.class(), Unversioned, Applied),
             // One operator, as for an enrolment, whose row it shares.
             Self::Annotate { credential, .. } => {
-                spec("credential-annotated", 2, CommandClass::Enrol, of(*credential), Lost)
+                spec(Kind::CredentialAnnotated, 2, CommandClass::Enrol, of(*credential), Lost)
             }
         }
     }
@@ -253,7 +253,7 @@ impl OrderCommand {
     /// Name of the order's kind, as audit entries and metrics show it.
     #[must_use]
     pub fn kind(&self) -> &'static str {
-        self.spec().kind
+        self.spec().kind.name()
     }
 
     /// The version of log entries since which there is such an order.
@@ -307,6 +307,20 @@ impl OrderCommand {
             Self::DealKeys { keys } | Self::DealNewKeys { keys, .. } => keys.iter().map(|key| &key.enrolment).collect(),
             Self::Import { import } => vec![&import.enrolment],
             other => other.ordered_keys().unwrap_or_default().iter().collect(),
+        }
+    }
+
+    /// The card that the order binds, unbinds, suspends or resumes.
+    #[must_use]
+    pub const fn card(&self) -> Option<CertificateHash> {
+        match self {
+            Self::BindAuthenticator { binding, .. }
+            | Self::BindWithNotice { binding, .. }
+            | Self::BindByHandover { binding, .. } => Some(binding.card),
+            Self::UnbindAuthenticator { card, .. }
+            | Self::SuspendBinding { card, .. }
+            | Self::ResumeBinding { card, .. } => Some(*card),
+            _ => None,
         }
     }
 

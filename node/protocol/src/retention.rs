@@ -6,6 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
+use crate::description::OrderKind;
 use crate::{Blob, CommandClass, Login, Refusal, UnixMillis};
 
 /// The longest retention that a rule may ask for.
@@ -132,11 +133,11 @@ pub enum RetentionOrder {
 }
 
 impl RetentionOrder {
-    pub(crate) const fn kind(self) -> &'static str {
+    pub(crate) const fn kind(self) -> OrderKind {
         match self {
-            Self::Set { .. } => "retention-set",
-            Self::EraseCards { .. } => "cards-erased",
-            Self::EraseLog { .. } => "log-erased",
+            Self::Set { .. } => OrderKind::RetentionSet,
+            Self::EraseCards { .. } => OrderKind::CardsErased,
+            Self::EraseLog { .. } => OrderKind::LogErased,
         }
     }
 

@@ -9,7 +9,7 @@ use warifu_desk::orders::{HolderLookup, OrderFile, Review, awaits_backup};
 use warifu_desk::person::Retirement;
 use warifu_desk::{Approvers, Delivered, Desk, IfIncomplete, OrderPlan, Request, Silent, StopWait};
 use warifu_pages::{Explain as _, Language, Text, text};
-use warifu_protocol::description::{Description, NoSources};
+use warifu_protocol::description::{Description, NoSources, OrderKind};
 use warifu_protocol::{ApprovalRule, CredentialId, InboxState, Name, OrderCommand};
 
 use crate::app::App;
@@ -22,7 +22,7 @@ use crate::{japanese, words};
 
 /// One order in words. All but `holder` and `review.holders` is derived on this machine from the bytes to be signed.
 pub(crate) struct ShownOrder {
-    pub(crate) kind: &'static str,
+    pub(crate) kind: OrderKind,
     pub(crate) caution: Option<Text>,
     pub(crate) review: Review,
     pub(crate) japanese: japanese::Reading,
@@ -97,7 +97,7 @@ impl ShownOrder {
             let rules = desk.cluster.policy.rules_for(command.class());
             let caution = Description::of(command, &NoSources).caution;
             shown.push(Self {
-                kind: command.kind(),
+                kind: command.spec().kind,
                 caution,
                 review,
                 japanese: reader.read(order),
@@ -137,7 +137,7 @@ pub(crate) async fn holders_of(desk: &Desk, credentials: &[CredentialId]) -> BTr
 
 /// Renders every order in full, after a summary by kind, so that none can hide in a long batch.
 pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Markup {
-    let mut kinds = BTreeMap::<(&str, String), usize>::new();
+    let mut kinds = BTreeMap::<(OrderKind, String), usize>::new();
     let mut cautions = BTreeMap::new();
     for order in orders {
         *kinds.entry((order.kind, words::needs(page.language, &order.rules, order.sites))).or_default() += 1;
@@ -146,7 +146,7 @@ pub(crate) fn view(page: &Page, orders: &[ShownOrder], is_to_sign: bool) -> Mark
         }
     }
     let totals = kinds.iter().map(|((kind, needs), count)| {
-        vec![html! { strong { (page.say(&words::kind(kind))) } }, html! { (count) }, html! { (needs) }]
+        vec![html! { strong { (page.say(&kind.title())) } }, html! { (count) }, html! { (needs) }]
     });
     html! {
         h2 #orders { @if is_to_sign { (page.t("あなたの鍵が署名する内容", "What your key will sign")) } @else { (page.t("指示の内容", "The orders")) } }
@@ -169,7 +169,7 @@ fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &Sh
     html! {
         section {
             h3 {
-                (page.say(&words::kind(kind)))
+                (page.say(&kind.title()))
                 @match holder {
                     Some((credential, Some((row, is_signed)))) => {
                         ": " a href={ "/holders/" (credential) } { (plain(row.name())) } " "
@@ -210,8 +210,8 @@ fn one_order(page: &Page, ShownOrder { kind, review, japanese, holder, .. }: &Sh
 
 /// Offers one order for approval. A stop names the holder whom the officer saw, if there is one.
 pub(crate) async fn offer_order(app: &App, tab: Tab, command: OrderCommand, holder: Option<Name>) -> Reply {
-    let (offer, inbox) =
-        (ApprovalOffer::new(tab, words::kind(command.kind())), app.inbox_for(command.is_stopping()).await?);
+    let offer = ApprovalOffer::new(tab, command.spec().kind.title());
+    let inbox = app.inbox_for(command.is_stopping()).await?;
     Ok(app.offer(offer.requests(inbox.desk(), vec![Request::for_holder(command, holder, None)]).await?))
 }
 
@@ -240,7 +240,7 @@ pub(crate) fn outcome(items: &[Item]) -> Done {
     };
     let is_unstopped = items.iter().any(is_open_stop);
     let text = match &worst.state {
-        InboxState::Waiting if items.iter().all(|item| item.kind == "credential-destroyed") => text!(
+        InboxState::Waiting if items.iter().all(|item| item.kind == OrderKind::CredentialDestroyed.name()) => text!(
             "まだ廃棄していません。残りの承認を待っています。停止していない鍵は、それまで署名できます。",
             "NOT DESTROYED YET: the order waits for the remaining approvals. A key that is not stopped signs until then.",
         ),

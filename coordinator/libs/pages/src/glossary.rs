@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use warifu_protocol::SubjectField;
-use warifu_protocol::description::order_kinds;
+use warifu_protocol::description::OrderKind;
 pub use warifu_protocol::description::terms::{card, needs, role};
 use warifu_protocol::wire::CredentialState;
 
@@ -93,12 +93,12 @@ pub const fn field(field: SubjectField) -> &'static str {
 #[must_use]
 pub fn kind(kind: &str) -> Text {
     let known = kinds().find(|(name, _)| *name == kind);
-    known.map_or_else(|| Text::alike(kind.to_owned()), |(_, title)| title.clone())
+    known.map_or_else(|| Text::alike(kind.to_owned()), |(_, title)| title)
 }
 
 /// Returns the kinds of audit entries and orders that have a title.
-pub fn kinds() -> impl Iterator<Item = &'static (&'static str, Text)> {
-    EVENT_KINDS.iter().chain(order_kinds())
+pub fn kinds() -> impl Iterator<Item = (&'static str, Text)> {
+    EVENT_KINDS.iter().cloned().chain(OrderKind::ALL.iter().map(|kind| (kind.name(), kind.title())))
 }
 
 static EVENT_KINDS: LazyLock<Vec<(&str, Text)>> = LazyLock::new(|| {

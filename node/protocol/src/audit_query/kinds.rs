@@ -1,6 +1,6 @@
 //! The names of the kinds of audit events.
 
-use crate::description::order_kinds;
+use crate::description::OrderKind;
 use crate::{AuditEvent, CallRefusal, Refusal, StopKind};
 
 /// The kind of a node's partial signature of a document.
@@ -63,7 +63,7 @@ pub const fn refusal_of(event: &AuditEvent) -> Option<&Refusal> {
 /// Returns true if an event of this version can have this kind.
 #[must_use]
 pub fn is_kind(name: &str) -> bool {
-    KINDS.split(' ').any(|kind| kind == name) || order_kinds().iter().any(|(kind, _)| *kind == name)
+    KINDS.split(' ').any(|kind| kind == name) || OrderKind::ALL.iter().any(|kind| kind.name() == name)
 }
 
 /// The kinds that are not those of orders.

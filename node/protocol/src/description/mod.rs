@@ -20,7 +20,7 @@ mod tests;
 
 pub use cluster::node_change;
 pub use legacy::legacy_notice;
-pub use orders::order_kinds;
+pub use orders::OrderKind;
 pub use sources::{CertificateFacts, KnownHolder, NoSources, Sources};
 
 use self::fact::{Fact, lines};

@@ -1,7 +1,5 @@
 //! The words of each kind of order: its title, and its description.
 
-use std::sync::LazyLock;
-
 use super::fact::Fact;
 use super::holders::{UNCHECKED, enrolment, people};
 use super::sources::Sources;
@@ -11,60 +9,82 @@ use crate::directory::Naming;
 use crate::language::{Language, Text, text};
 use crate::{Binding, Blob, KeyImport, KeyMaking, KeyToDeal, OrderCommand, RetentionOrder, RetentionRule, Sha256};
 
-/// Returns every [`OrderCommand::kind`] with its title.
-#[must_use]
-pub fn order_kinds() -> &'static [(&'static str, Text)] {
-    &KINDS
+/// Declares [`OrderKind`] from one row for each kind: its name, and its title in Japanese and English.
+macro_rules! order_kinds {
+    ($($kind:ident = $name:literal, $japanese:literal, $english:literal;)*) => {
+        /// A kind of order.
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+        pub enum OrderKind {
+            $(#[doc = $english] $kind,)*
+        }
+
+        impl OrderKind {
+            pub const ALL: &[Self] = &[$(Self::$kind),*];
+
+            /// Returns the name that audit entries, the inbox and metrics have.
+            #[must_use]
+            pub const fn name(self) -> &'static str {
+                match self {
+                    $(Self::$kind => $name,)*
+                }
+            }
+
+            #[must_use]
+            pub fn title(self) -> Text {
+                match self {
+                    $(Self::$kind => Text::new($japanese, $english),)*
+                }
+            }
+        }
+    };
 }
 
-static KINDS: LazyLock<Vec<(&str, Text)>> = LazyLock::new(|| {
-    vec![
-        ("session-closed-by-order", text!("セッションの終了", "Close session")),
-        ("enrol-at-sites", text!("加入者の登録（拠点で RSA 鍵を生成）", "Enrol with RSA keys generated at the sites")),
-        ("new-keys-ordered", text!("加入者の登録（新しい RSA 鍵）", "Enrol with new RSA keys")),
-        ("new-keys-dealt", text!("新しい RSA 鍵の配布", "Deal new RSA keys")),
-        ("dealing-ordered", text!("RSA 鍵の配布", "Deal RSA keys")),
-        ("enrol", text!("加入者の登録（Ed25519 鍵）", "Enrol with Ed25519 keys")),
-        ("import-ordered", text!("鍵のインポート", "Import key")),
-        ("certificate-installed", text!("証明書の登録", "Install certificate")),
-        ("next-keys-ordered", text!("次の鍵の生成", "Generate next keys")),
-        ("next-key-cancelled", text!("次の鍵の取り消し", "Cancel next key")),
-        ("key-switched", text!("次の鍵への切り替え", "Switch to next key")),
-        ("authenticator-bound", text!("カードのひも付け", "Bind card")),
-        ("authenticator-pending", text!("カードのひも付け（予告付き）", "Bind card with notice")),
-        ("authenticator-handed-over", text!("カードのひも付け（引き継ぎ）", "Bind card by handover")),
-        ("authenticator-unbound", text!("カードのひも付け解除", "Unbind card")),
-        ("authenticator-suspended", text!("カードの一時停止", "Suspend card")),
-        ("authenticator-resumed", text!("カードの再開", "Resume card")),
-        ("credential-suspended", text!("一時停止", "Suspend")),
-        ("credential-resumed", text!("再開", "Resume")),
-        ("credential-revoked", text!("永久停止", "Revoke")),
-        ("credential-destroyed", text!("鍵の廃棄", "Destroy key")),
-        ("mark-withdrawn", text!("漏えいの記録の撤回", "Withdraw the mark of a leak")),
-        ("credential-renamed", text!("氏名の変更", "Rename")),
-        ("credential-annotated", text!("メモの追加", "Add note")),
-        ("facility-enrolled", text!("施設の登録", "Enrol facility")),
-        ("credentials-annotated", text!("理由の記録", "Record reasons")),
-        ("names-recorded", text!("名前の記録", "Record names")),
-        ("facility-ended", text!("施設の廃止", "End facility")),
-        ("terminal-enrolled", text!("端末の登録", "Enrol terminal")),
-        ("terminal-retired", text!("端末の廃止", "Retire terminal")),
-        ("crl-announced", text!("CRL の更新", "Update CRL")),
-        ("crl-set-announced", text!("複数の CRL の更新", "Update CRLs")),
-        ("refresh-ordered", text!("シェアの更新", "Refresh shares")),
-        ("refresh-of-all-ordered", text!("全シェアの更新", "Refresh all shares")),
-        ("roster-updated", text!("構成情報の変更", "Change roster")),
-        ("policy-updated", text!("ポリシーの変更", "Change policy")),
-        ("anchors-updated", text!("信頼する認証局の変更", "Change pinned CAs")),
-        ("minority-threshold-set", text!("しきい値の条件の変更", "Change threshold rule")),
-        ("store-replaced", text!("ノードのストアの交換", "Replace a node's store")),
-        ("made-strict", text!("厳格クラスターへの移行", "Make the cluster strict")),
-        ("key-rules-set", text!("鍵の規則の変更", "Change key rules")),
-        ("retention-set", text!("保存規則の変更", "Change retention rule")),
-        ("cards-erased", text!("カード証明書の消去", "Erase cards' certificates")),
-        ("log-erased", text!("監査ログの消去", "Erase audit log")),
-    ]
-});
+order_kinds! {
+    SessionClosedByOrder = "session-closed-by-order", "セッションの終了", "Close session";
+    EnrolAtSites = "enrol-at-sites", "加入者の登録（拠点で RSA 鍵を生成）", "Enrol with RSA keys generated at the sites";
+    NewKeysOrdered = "new-keys-ordered", "加入者の登録（新しい RSA 鍵）", "Enrol with new RSA keys";
+    NewKeysDealt = "new-keys-dealt", "新しい RSA 鍵の配布", "Deal new RSA keys";
+    DealingOrdered = "dealing-ordered", "RSA 鍵の配布", "Deal RSA keys";
+    Enrol = "enrol", "加入者の登録（Ed25519 鍵）", "Enrol with Ed25519 keys";
+    ImportOrdered = "import-ordered", "鍵のインポート", "Import key";
+    CertificateInstalled = "certificate-installed", "証明書の登録", "Install certificate";
+    NextKeysOrdered = "next-keys-ordered", "次の鍵の生成", "Generate next keys";
+    NextKeyCancelled = "next-key-cancelled", "次の鍵の取り消し", "Cancel next key";
+    KeySwitched = "key-switched", "次の鍵への切り替え", "Switch to next key";
+    AuthenticatorBound = "authenticator-bound", "カードのひも付け", "Bind card";
+    AuthenticatorPending = "authenticator-pending", "カードのひも付け（予告付き）", "Bind card with notice";
+    AuthenticatorHandedOver = "authenticator-handed-over", "カードのひも付け（引き継ぎ）", "Bind card by handover";
+    AuthenticatorUnbound = "authenticator-unbound", "カードのひも付け解除", "Unbind card";
+    AuthenticatorSuspended = "authenticator-suspended", "カードの一時停止", "Suspend card";
+    AuthenticatorResumed = "authenticator-resumed", "カードの再開", "Resume card";
+    CredentialSuspended = "credential-suspended", "一時停止", "Suspend";
+    CredentialResumed = "credential-resumed", "再開", "Resume";
+    CredentialRevoked = "credential-revoked", "永久停止", "Revoke";
+    CredentialDestroyed = "credential-destroyed", "鍵の廃棄", "Destroy key";
+    MarkWithdrawn = "mark-withdrawn", "漏えいの記録の撤回", "Withdraw the mark of a leak";
+    CredentialRenamed = "credential-renamed", "氏名の変更", "Rename";
+    CredentialAnnotated = "credential-annotated", "メモの追加", "Add note";
+    FacilityEnrolled = "facility-enrolled", "施設の登録", "Enrol facility";
+    CredentialsAnnotated = "credentials-annotated", "理由の記録", "Record reasons";
+    NamesRecorded = "names-recorded", "名前の記録", "Record names";
+    FacilityEnded = "facility-ended", "施設の廃止", "End facility";
+    TerminalEnrolled = "terminal-enrolled", "端末の登録", "Enrol terminal";
+    TerminalRetired = "terminal-retired", "端末の廃止", "Retire terminal";
+    CrlAnnounced = "crl-announced", "CRL の更新", "Update CRL";
+    CrlSetAnnounced = "crl-set-announced", "複数の CRL の更新", "Update CRLs";
+    RefreshOrdered = "refresh-ordered", "シェアの更新", "Refresh shares";
+    RefreshOfAllOrdered = "refresh-of-all-ordered", "全シェアの更新", "Refresh all shares";
+    RosterUpdated = "roster-updated", "構成情報の変更", "Change roster";
+    PolicyUpdated = "policy-updated", "ポリシーの変更", "Change policy";
+    AnchorsUpdated = "anchors-updated", "信頼する認証局の変更", "Change pinned CAs";
+    MinorityThresholdSet = "minority-threshold-set", "しきい値の条件の変更", "Change threshold rule";
+    StoreReplaced = "store-replaced", "ノードのストアの交換", "Replace a node's store";
+    MadeStrict = "made-strict", "厳格クラスターへの移行", "Make the cluster strict";
+    KeyRulesSet = "key-rules-set", "鍵の規則の変更", "Change key rules";
+    RetentionSet = "retention-set", "保存規則の変更", "Change retention rule";
+    CardsErased = "cards-erased", "カード証明書の消去", "Erase cards' certificates";
+    LogErased = "log-erased", "監査ログの消去", "Erase audit log";
+}
 
 /// An officer must be able to decide from either language alone.
 pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Description {

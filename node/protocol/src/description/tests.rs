@@ -92,6 +92,6 @@ fn every_new_fact_is_in_both_languages() {
 #[test]
 fn every_kind_is_searchable_with_title() {
     let kinds = BTreeSet::from_iter(commands().iter().map(OrderCommand::kind));
-    assert_eq!(kinds, order_kinds().iter().map(|(kind, _)| *kind).collect());
+    assert_eq!(kinds, OrderKind::ALL.iter().map(|kind| kind.name()).collect());
     assert_eq!(kinds.iter().find(|kind| !is_kind(kind)), None);
 }

@@ -174,7 +174,8 @@ pub(super) fn show(page: &Page, content: &Markup) -> axum::response::Response {
 
 pub(super) fn view(page: &Page, found: &Result<Option<SearchResult>, Failure>, threshold: Threshold) -> Markup {
     let query = &page.query;
-    let kinds = words::kinds().map(|(kind, title)| ((*kind).to_owned(), title.get(page.language)));
+    let kinds = Vec::from_iter(words::kinds());
+    let kinds = kinds.iter().map(|(kind, title)| ((*kind).to_owned(), title.get(page.language)));
     html! {
         form.card.actions.grid role="search" action="/audit" {
             (input(page.t("加入者（ID、氏名、番号）", "Holder (ID, name or number)"), "text", "holder", query))

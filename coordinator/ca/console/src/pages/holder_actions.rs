@@ -13,6 +13,7 @@ use warifu_desk::person::Retirement;
 use warifu_desk::renewal::{KeySummary, Unmarked};
 use warifu_desk::{Request, Silent};
 use warifu_pages::Explain as _;
+use warifu_protocol::description::OrderKind;
 use warifu_protocol::stop_reason::StopReason;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CertificateHash, CredentialId, Name, OfficerRole, OrderCommand, SessionId};
@@ -29,7 +30,6 @@ use crate::orders::offer_order;
 use crate::page::{Page, Tab};
 use crate::posted_form::PostedForm;
 use crate::widgets::{Tone, banner, shortened};
-use crate::words;
 
 pub(super) fn routes() -> Router<Arc<App>> {
     Router::new().route("/holders/{holder}/{action}", post(act)).route("/sessions/close", post(close_session))
@@ -46,25 +46,33 @@ async fn act(
     let holder: Option<Name> = query.optional("holder")?;
     let holders =
         Holders::Named(vec![holder.clone().map_or(CredentialRef::Credential(credential), CredentialRef::Holder)]);
-    let batch = |kind, request| prepare(&app, Tab::Holders, words::kind(kind), request);
+    let batch = |kind: OrderKind, request| prepare(&app, Tab::Holders, kind.title(), request);
     let command = match action.as_str() {
         "suspend" => {
-            return batch("credential-suspended", BatchRequest::Suspend { holders, reason: reasons::written(&form)? });
+            return batch(
+                OrderKind::CredentialSuspended,
+                BatchRequest::Suspend { holders, reason: reasons::written(&form)? },
+            );
         }
         "revoke" => {
-            return batch("credential-revoked", BatchRequest::Revoke { holders, reason: reasons::written(&form)? });
+            return batch(
+                OrderKind::CredentialRevoked,
+                BatchRequest::Revoke { holders, reason: reasons::written(&form)? },
+            );
         }
         "certificate" => {
             let request = installation(&form)?;
-            return prepare_for(&app, Tab::Holders, words::kind("certificate-installed"), request, Some(credential));
+            return prepare_for(&app, Tab::Holders, OrderKind::CertificateInstalled.title(), request, Some(credential));
         }
         "csr" => {
             let row = app.sites.credential(&CredentialRef::Credential(credential)).await?;
             let (holder, bytes) = (&row.holder, app.sites.csr(&row).await?.pem.into());
             return Ok(download(Download { name: format!("{holder}.csr"), bytes }));
         }
-        "next-key" => return batch("next-keys-ordered", BatchRequest::NextKeys { holders, size: keys::size(&form)? }),
-        "cancel-next-key" => return batch("next-key-cancelled", BatchRequest::CancelNextKeys(holders)),
+        "next-key" => {
+            return batch(OrderKind::NextKeysOrdered, BatchRequest::NextKeys { holders, size: keys::size(&form)? });
+        }
+        "cancel-next-key" => return batch(OrderKind::NextKeyCancelled, BatchRequest::CancelNextKeys(holders)),
         "next-csr" => {
             let row = app.sites.keys_of(credential).await?;
             let bytes = app.sites.next_csr(&row).await?.pem.into();
@@ -88,7 +96,8 @@ async fn act(
 
 async fn destroy(app: &App, credential: CredentialId, holder: Option<Name>, reason: StopReason) -> Reply {
     let command = OrderCommand::Destroy { credential };
-    let (offer, inbox) = (ApprovalOffer::new(Tab::Holders, words::kind(command.kind())), app.inbox_for(true).await?);
+    let (offer, inbox) =
+        (ApprovalOffer::new(Tab::Holders, OrderKind::CredentialDestroyed.title()), app.inbox_for(true).await?);
     let request = Box::pin(inbox.desk().give_reason(Request::for_holder(command, holder, None), reason, &Silent)).await;
     let is_marked = request.command().is_some_and(|command| command.leaked_key().is_some());
     let mut offer = offer.requests(inbox.desk(), vec![request]).await?;

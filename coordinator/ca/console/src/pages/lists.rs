@@ -11,6 +11,7 @@ use warifu_desk::batch::BatchRequest;
 use warifu_desk::directory::{
     self, CARD_NOTICE_MILLIS, CardRow, FacilityRow, Listing, PendingRow, Person, SessionRow, Tabular, TerminalRow,
 };
+use warifu_protocol::description::OrderKind;
 use warifu_protocol::{Blob, OrderCommand};
 
 use super::batches::prepare;
@@ -50,7 +51,7 @@ async fn list(State(app): State<Arc<App>>, page: Page, Path(list): Path<String>)
 async fn end(State(app): State<Arc<App>>, Path(list): Path<String>, form: PostedForm) -> Reply {
     match list.as_str() {
         "facilities" => {
-            prepare(&app, Tab::Lists, words::kind("facility-ended"), BatchRequest::EndFacility(form.required("id")?))
+            prepare(&app, Tab::Lists, OrderKind::FacilityEnded.title(), BatchRequest::EndFacility(form.required("id")?))
         }
         "terminals" => {
             offer_order(&app, Tab::Lists, OrderCommand::RetireTerminal { terminal: form.required("id")? }, None).await

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use warifu_protocol::Threshold;
 use warifu_protocol::audit_query::KIND_SIGNATURE;
+use warifu_protocol::description::OrderKind;
 
 use super::search::EventRow;
 
@@ -11,18 +12,23 @@ use super::search::EventRow;
 const ACT_MILLIS: u64 = 60_000;
 
 const LOGIN: &str = "session-opened";
-const DESTRUCTION: &str = "credential-destroyed";
+const DESTRUCTION: &str = OrderKind::CredentialDestroyed.name();
 const STOPS: &[&str] = &[
-    "credential-suspended",
-    "credential-revoked",
+    OrderKind::CredentialSuspended.name(),
+    OrderKind::CredentialRevoked.name(),
     DESTRUCTION,
-    "authenticator-suspended",
+    OrderKind::AuthenticatorSuspended.name(),
     "session-closed",
     "session-closed-by-card",
-    "session-closed-by-order",
+    OrderKind::SessionClosedByOrder.name(),
 ];
-const KEY_ORDERS: &[&str] =
-    &["enrol-at-sites", "next-keys-ordered", "dealing-ordered", "new-keys-ordered", "new-keys-dealt"];
+const KEY_ORDERS: &[&str] = &[
+    OrderKind::EnrolAtSites.name(),
+    OrderKind::NextKeysOrdered.name(),
+    OrderKind::DealingOrdered.name(),
+    OrderKind::NewKeysOrdered.name(),
+    OrderKind::NewKeysDealt.name(),
+];
 
 /// Something that a person did, with the events that came with it. Those are matched by subject and time, which proves
 /// nothing, so they must stay within a reader's reach.

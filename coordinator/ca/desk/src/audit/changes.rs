@@ -86,12 +86,6 @@ fn of_order(command: &OrderCommand, her: CredentialId) -> Option<Text> {
         OrderCommand::BindByHandover { binding, old_card, .. } => {
             of_card(format!("{} → {}", digits(old_card), digits(&binding.card)))
         }
-        OrderCommand::BindAuthenticator { binding, .. } | OrderCommand::BindWithNotice { binding, .. } => {
-            of_card(digits(&binding.card))
-        }
-        OrderCommand::UnbindAuthenticator { card, .. }
-        | OrderCommand::SuspendBinding { card, .. }
-        | OrderCommand::ResumeBinding { card, .. } => of_card(digits(card)),
-        _ => return None,
+        other => of_card(digits(&other.card()?)),
     })
 }

@@ -10,8 +10,8 @@ use warifu_client::keys::OfficerKey;
 use warifu_pages::{Text, text};
 use warifu_protocol::limits::{INBOX_COMMAND_ORDERS_MAX, LOG_ENTRY_BYTES_MAX};
 use warifu_protocol::{
-    Declining, Endorsement, InboxCommand, InboxState, Name, Note, OfficerRole, OrderCommand, Posting, Reference,
-    Sha256, batch_of,
+    CommandClass, Declining, Endorsement, InboxCommand, InboxState, Name, Note, OfficerRole, OrderCommand, Posting,
+    Reference, Sha256, batch_of,
 };
 
 use super::Caveat;
@@ -288,8 +288,7 @@ impl Inbox {
         for (one, item) in expected.iter().zip(&mut items).filter(|(_, item)| item.order.is_none()) {
             item.order = one.order.clone().filter(|order| {
                 let command = &order.0.body.command;
-                command.conversion().is_some()
-                    || matches!(command, OrderCommand::Resume { .. } | OrderCommand::ResumeBinding { .. })
+                command.conversion().is_some() || command.class() == CommandClass::Resume
             });
         }
         let proved: BTreeSet<Sha256> = stops.iter().map(|stop| stop.0.body.digest()).collect();

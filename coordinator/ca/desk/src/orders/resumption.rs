@@ -5,7 +5,7 @@ use warifu_client::error::ErrorKind;
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::credential_history::CredentialHistory;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CertificateHash, OrderCommand, UnixMillis};
+use warifu_protocol::{CertificateHash, CommandClass, UnixMillis};
 
 use super::{Caveat, OrderFile};
 use crate::crl_block::CrlBlock;
@@ -13,11 +13,8 @@ use crate::facts::Sites;
 
 /// Returns a caveat if this applied order is a resumption, and the sites do not sign that it has worked.
 pub(crate) async fn caveat_after(sites: &Sites, applied: &OrderFile) -> Option<Caveat> {
-    let (credential, card) = match applied.0.body.command {
-        OrderCommand::Resume { credential } => (credential, None),
-        OrderCommand::ResumeBinding { credential, card } => (credential, Some(card)),
-        _ => return None,
-    };
+    let command = Some(&applied.0.body.command).filter(|command| command.class() == CommandClass::Resume)?;
+    let (credential, card) = (command.credential()?, command.card());
     match Box::pin(sites.histories(&[credential])).await {
         Ok(histories) => {
             let reason = histories.first().map_or_else(|| Some(ended()), |history| obstacle(history, card, now()))?;

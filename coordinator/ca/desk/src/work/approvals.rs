@@ -6,7 +6,7 @@ use warifu_pages::notes::{APPLICATION_HELD, APPLICATION_REFUSED};
 use warifu_pages::{Text, glossary, text};
 use warifu_protocol::credential_history::Duty;
 use warifu_protocol::stop_reason::CredentialStop;
-use warifu_protocol::{ClusterRecord, CredentialId, InboxState, Name, OrderCommand};
+use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, InboxState, Name, OrderCommand};
 
 use super::row::{Party, Row, Target};
 use super::topic::Topic;
@@ -86,12 +86,12 @@ pub(super) fn duties(item: &Item) -> &'static [Duty] {
         Some(OrderCommand::InstallCertificate { .. }) => &[Duty::FirstCertificate, Duty::CertificateEnd, Duty::Rename],
         Some(OrderCommand::SwitchKey { .. }) => &[Duty::NextKey, Duty::CertificateEnd, Duty::Rename],
         Some(OrderCommand::GenerateNextKeys { .. }) => &[Duty::NextKey, Duty::CertificateEnd],
-        Some(
-            OrderCommand::BindAuthenticator { .. }
-            | OrderCommand::BindWithNotice { .. }
-            | OrderCommand::BindByHandover { .. }
-            | OrderCommand::ResumeBinding { .. },
-        ) => &[Duty::NoCard],
+        // An order that takes no card away gives her one.
+        Some(command)
+            if command.card().is_some() && !matches!(command.class(), CommandClass::Unbind | CommandClass::Suspend) =>
+        {
+            &[Duty::NoCard]
+        }
         Some(OrderCommand::Resume { .. }) => &[Duty::Suspension],
         Some(command) if command.is_stop(CredentialStop::Revoke) => &[Duty::Suspension],
         Some(command) if command.is_stop(CredentialStop::Destroy) => &[Duty::Destruction],
