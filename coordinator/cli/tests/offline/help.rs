@@ -1,6 +1,6 @@
 //! Snapshots of every `--help` page. `UPDATE_EXPECT=1 cargo test -p warifu help` rewrites them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 use std::process::Command;
@@ -9,6 +9,8 @@ use expect_test::expect_file;
 
 /// The daemons, which `warifu` embeds as hidden commands.
 const DAEMONS: [&str; 2] = ["__node", "__coordinator"];
+/// The snapshot of the groups of options that several commands have.
+const SHARED: &str = "shared-options.txt";
 
 #[test]
 fn every_help_page_matches_its_snapshot() {
@@ -18,6 +20,8 @@ fn every_help_page_matches_its_snapshot() {
     for noun in subcommands(&top).chain(DAEMONS) {
         snapshots.push((format!("{}.txt", noun.trim_start_matches('_')), pages(&[noun])));
     }
+    let shared = take_shared_groups(&mut snapshots);
+    snapshots.push((SHARED.to_owned(), shared));
     for (name, text) in &snapshots {
         expect_file![directory.join(name)].assert_eq(text);
     }
@@ -36,6 +40,28 @@ fn every_command_is_in_one_group() {
     names.sort_unstable();
     listed.sort_unstable();
     assert_eq!(listed, names, "the groups are in src/help.rs");
+}
+
+/// Replaces each group of options that several pages show alike by a reference, and returns those groups. A change to such
+/// an option is then reviewed once.
+fn take_shared_groups(snapshots: &mut [(String, String)]) -> String {
+    let is_group = |part: &&str| {
+        part.lines().next().is_some_and(|heading| heading.ends_with(" options:") || heading.starts_with("Options for "))
+    };
+    let mut counts = BTreeMap::<String, usize>::new();
+    for group in snapshots.iter().flat_map(|(_, text)| text.split("\n\n")).filter(is_group) {
+        *counts.entry(group.to_owned()).or_default() += 1;
+    }
+    let (mut shared, mut variants) = (String::new(), BTreeMap::<&str, usize>::new());
+    for (group, _) in counts.iter().filter(|(_, count)| **count > 1) {
+        let (heading, options) = group.split_once('\n').expect("a group has options");
+        let variant = variants.entry(heading).and_modify(|number| *number += 1).or_insert(1);
+        shared += &format!("{heading} [{variant}]\n{options}\n\n");
+        for (_, text) in snapshots.iter_mut() {
+            *text = text.replace(&format!("\n{group}\n\n"), &format!("\n{heading} [{variant}] in {SHARED}\n\n"));
+        }
+    }
+    shared
 }
 
 /// The pages of a command and of all commands under it.
