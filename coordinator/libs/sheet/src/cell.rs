@@ -117,7 +117,7 @@ fn damaged_among(values: &[&str]) -> Vec<(usize, Damage)> {
 const FIXED_SPACES: [char; 2] = ['\u{a0}', '\u{202f}'];
 /// Digits of a number that Excel keeps.
 pub(crate) const EXCEL_DIGITS: usize = 15;
-/// Stands for a workbook's number whose format is not understood, before that format.
+/// Stands for a workbook's value whose format is not understood, before that format.
 pub(crate) const UNREAD_FORMAT: &str = "#FORMAT";
 
 /// Returns the places of a column's values that a spreadsheet seems to have changed, each with the symptom. Locales with

@@ -19,6 +19,9 @@ messages! {
         WorkbookTooLarge =>
             "ブックが大きすぎます。シートを「CSV UTF-8」で保存してください。",
             "the workbook is too large: save the sheet as `CSV UTF-8`";
+        FormulaWithoutResult { line: usize } =>
+            "{line} 行目の数式に計算結果がありません。ブックを Excel で開いて、保存し直してください。",
+            "a formula in line {line} has no result: open the workbook in Excel and save it again";
         SeveralSheets { first: String, second: String } =>
             "シート「{first}」と「{second}」の両方に値があります。使わないシートを非表示にするか、削除してください。",
             "both the sheets `{first}` and `{second}` have values: hide or delete those that are not the list";

@@ -5,7 +5,7 @@ use std::io::Cursor;
 use calamine::{DataRef, Reader as _, SheetType, SheetVisible, Xlsx, XlsxError};
 use warifu_pages::Detail;
 
-use crate::cell::{EXCEL_DIGITS, UNREAD_FORMAT};
+use crate::cell::{EXCEL_DIGITS, UNREAD_FORMAT, is_error};
 use crate::error::ListError;
 use crate::table::{COLUMNS_MAX, SHEET_LINES_MAX};
 
@@ -16,8 +16,12 @@ type Workbook<'a> = Xlsx<Cursor<&'a [u8]>>;
 
 /// Returns the name and the text of the only visible sheet that has values.
 pub(crate) fn only_sheet(bytes: &[u8]) -> Result<(String, String), ListError> {
+    only_sheet_within(bytes, UNPACKED_BYTES_MAX)
+}
+
+fn only_sheet_within(bytes: &[u8], bytes_max: usize) -> Result<(String, String), ListError> {
     let archive = zip::ZipArchive::new(Cursor::new(bytes)).map_err(XlsxError::Zip)?;
-    if archive.decompressed_size().is_some_and(|size| size > UNPACKED_BYTES_MAX as u128) {
+    if archive.decompressed_size().is_some_and(|size| size > bytes_max as u128) {
         return Err(ListError::WorkbookTooLarge);
     }
     let mut workbook = Workbook::new(Cursor::new(bytes))?;
@@ -26,7 +30,8 @@ pub(crate) fn only_sheet(bytes: &[u8]) -> Result<(String, String), ListError> {
         if (sheet.typ, sheet.visible) != (SheetType::WorkSheet, SheetVisible::Visible) {
             continue;
         }
-        let text = text_of(&mut workbook, &sheet.name)?;
+        require_results(&mut workbook, &sheet.name)?;
+        let text = text_of(&mut workbook, &sheet.name, bytes_max)?;
         let name = sheet.name.escape_debug().to_string();
         match found {
             _ if text.is_empty() => {}
@@ -43,8 +48,19 @@ impl From<XlsxError> for ListError {
     }
 }
 
+/// A program other than Excel may save a formula without its result. That cell would be read as empty.
+fn require_results(workbook: &mut Workbook<'_>, sheet: &str) -> Result<(), ListError> {
+    let mut cells = workbook.worksheet_cells_reader(sheet)?;
+    while let Some(cell) = cells.next_cell_with_formula_metadata()? {
+        if cell.formula.is_some() && cell.value == DataRef::Empty {
+            return Err(ListError::FormulaWithoutResult { line: cell.pos.0 as usize + 1 });
+        }
+    }
+    Ok(())
+}
+
 /// Each row gets the line with its number, so that messages name the row that Excel shows.
-fn text_of(workbook: &mut Workbook<'_>, sheet: &str) -> Result<String, ListError> {
+fn text_of(workbook: &mut Workbook<'_>, sheet: &str, bytes_max: usize) -> Result<String, ListError> {
     let mut cells = workbook.worksheet_cells_reader(sheet)?;
     let (mut text, mut last) = (String::new(), None);
     while let Some((cell, style)) = cells.next_cell_with_style_id()? {
@@ -57,7 +73,7 @@ fn text_of(workbook: &mut Workbook<'_>, sheet: &str) -> Result<String, ListError
         if last >= Some((row, column)) {
             return Err(XlsxError::Unexpected("its cells are not in order").into());
         }
-        if row >= SHEET_LINES_MAX || column >= COLUMNS_MAX || text.len() > UNPACKED_BYTES_MAX {
+        if row >= SHEET_LINES_MAX || column >= COLUMNS_MAX || text.len() > bytes_max {
             return Err(ListError::WorkbookTooLarge);
         }
         let (last_row, last_column) = last.replace((row, column)).unwrap_or_default();
@@ -75,10 +91,13 @@ fn text_of(workbook: &mut Workbook<'_>, sheet: &str) -> Result<String, ListError
 fn shown(value: &DataRef<'_>, format: &str) -> String {
     match value {
         DataRef::Empty => String::new(),
-        DataRef::SharedString(text) => (*text).to_owned(),
-        DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => text.clone(),
+        DataRef::SharedString(text) => shown_text(text, format),
+        DataRef::String(text) => shown_text(text, format),
+        DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => text.clone(),
         DataRef::Bool(value) => value.to_string().to_uppercase(),
-        DataRef::Error(error) => error.to_string(),
+        DataRef::Error(error) if is_error(&error.to_string()) => error.to_string(),
+        // An error of another name would be taken for a value, or for a comment that hides its row.
+        DataRef::Error(_) => "#VALUE!".to_owned(),
         DataRef::Int(number) => shown_number(&number.to_string(), format),
         DataRef::Float(number) => shown_number(&number.to_string(), format),
         DataRef::DateTime(time) => {
@@ -88,11 +107,32 @@ fn shown(value: &DataRef<'_>, format: &str) -> String {
     }
 }
 
+/// Removes each trailing `_x`, which only leaves the room of that character empty.
+fn without_trailing_room(mut section: &str) -> &str {
+    while let Some((before, _)) = section.rsplit_once('_').filter(|(_, after)| after.chars().count() == 1) {
+        section = before;
+    }
+    section
+}
+
+/// A format can add to a text too: `"H-"@` shows `12` as `H-12`.
+fn shown_text(text: &str, format: &str) -> String {
+    let section = format.split(';').nth(3).or_else(|| format.split(';').find(|section| section.contains('@')));
+    let is_room = |part: &str| without_trailing_room(part).is_empty();
+    let is_bare = |section: &str| section.split_once('@').is_some_and(|(left, right)| is_room(left) && is_room(right));
+    if text.is_empty() || section.is_none_or(is_bare) { text.to_owned() } else { format!("{UNREAD_FORMAT}({format})") }
+}
+
 /// A format can add digits and letters to an identifier, such as the zeros of `001234`. The bare number would then be
 /// another person's, so a format that is not understood makes the cell an error.
 fn shown_number(number: &str, format: &str) -> String {
-    // The first section is for positive numbers, and `_` leaves the room of the next character empty.
-    let digits = format.split([';', '_']).next().unwrap_or_default();
+    // Further sections are for negative numbers and zero, unless a condition such as `[>99]` chooses among them.
+    let takes_first = !["[<", "[>", "[="].iter().any(|condition| format.contains(condition))
+        && format
+            .split(';')
+            .nth(if number == "0" { 2 } else { 1 })
+            .is_none_or(|_| number != "0" && !number.starts_with('-'));
+    let digits = without_trailing_room(format.split(';').next().filter(|_| takes_first).unwrap_or_default());
     let is_whole = number.bytes().all(|byte| byte.is_ascii_digit());
     if is_whole && number.len() > EXCEL_DIGITS {
         // Excel has dropped the further digits.
@@ -177,6 +217,60 @@ mod tests {
             let list = read_holders(&workbook(&[("visible", &holder(1, "A", number, style))]), false).expect("a list");
             let [fault] = &list.faults[..] else { panic!("{number}: {list:?}") };
             assert!(fault.to_string().contains(says), "{fault}");
+        }
+    }
+
+    #[test]
+    fn only_formats_that_add_nothing_unknown_are_read() {
+        let (number, text) = (DataRef::Float, DataRef::SharedString);
+        for (value, format, read) in [
+            (number(12_345.0), "000000_ ", Some("012345")),
+            (number(12_345.0), "0_);[Red]\\(0\\)", Some("12345")),
+            (number(12_345.0), "000_ 000", None),
+            (number(12_345.0), "0_ \"A\"", None),
+            (number(12_345.0), "0;[>999]000000", None),
+            (number(0.0), "00;-00", Some("00")),
+            (number(0.0), "0;-0;\"none\"", None),
+            (number(-5.0), "General;General", None),
+            (text("12"), "000000", Some("12")),
+            (text("12"), "yyyy/m/d;@", Some("12")),
+            (text("12"), "0;-0;0;_(@_)", Some("12")),
+            (text("12"), "\"H-\"@", None),
+            (text("12"), "0;-0;0;\"same\"", None),
+        ] {
+            let expected = read.map_or_else(|| format!("#FORMAT({format})"), str::to_owned);
+            assert_eq!(shown(&value, format), expected, "{value:?} as {format}");
+        }
+    }
+
+    #[test]
+    fn an_unknown_error_does_not_hide_its_row() {
+        let row = holder(2, "B", "2", 0).replacen(r#"inlineStr"><is><t>h-2</t></is>"#, r#"e"><v>#CALC!</v>"#, 1);
+        let list = read_holders(&workbook(&[("visible", &(holder(1, "A", "1", 0) + &row))]), false).expect("a list");
+        assert_eq!(Vec::from_iter(list.faults.iter().map(|fault| fault.line)), [2]);
+    }
+
+    #[test]
+    fn a_formula_needs_its_result() {
+        let read = |cell: &str| only_sheet(&workbook(&[("visible", &format!(r#"<row r="2">{cell}</row>"#))]));
+        assert_eq!(read("<c><f>1+1</f><v/></c>"), Err(ListError::FormulaWithoutResult { line: 2 }));
+        assert_eq!(read("<c><f>1+1</f><v>2</v></c>").expect("a sheet").1.lines().last(), Some("2"));
+        assert_eq!(read(r#"<c t="str"><f>""</f><v></v></c>"#).expect("a sheet").1, "");
+    }
+
+    #[test]
+    fn a_workbook_beyond_a_limit_is_refused() {
+        const BYTES_MAX: usize = 4 * 1024 * 1024;
+        let cell = |column: &str, row: usize| format!(r#"<row r="{row}"><c r="{column}{row}"><v>1</v></c></row>"#);
+        let error = |rows: &str| only_sheet_within(&workbook(&[("visible", rows)]), BYTES_MAX).err();
+        assert_eq!(error(&cell("XFD", SHEET_LINES_MAX)), None);
+        // Each of these rows is short in XML, and has 16,383 commas as text.
+        let sparse = String::from_iter((1..=300).map(|row| cell("XFD", row)));
+        // A row or a cell without an address follows the one before.
+        let below = cell("A", SHEET_LINES_MAX) + "<row><c><v>1</v></c></row>";
+        let beside = cell("XFD", 1).replace("</row>", "<c><v>1</v></c></row>");
+        for rows in [below, beside, " ".repeat(BYTES_MAX), sparse] {
+            assert_eq!(error(&rows), Some(ListError::WorkbookTooLarge), "{rows:.60}");
         }
     }
 
