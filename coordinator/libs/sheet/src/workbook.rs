@@ -12,6 +12,8 @@ use crate::table::{COLUMNS_MAX, SHEET_LINES_MAX};
 /// A workbook that unpacks to more is refused. A licence register has some 60 MB as text, and several times that as XML.
 const UNPACKED_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
+const IN_MEMORY: &str = "writing to memory cannot fail";
+
 type Workbook<'a> = Xlsx<Cursor<&'a [u8]>>;
 
 /// Returns the name and the text of the only visible sheet that has values.
@@ -62,7 +64,8 @@ fn require_results(workbook: &mut Workbook<'_>, sheet: &str) -> Result<(), ListE
 /// Each row gets the line with its number, so that messages name the row that Excel shows.
 fn text_of(workbook: &mut Workbook<'_>, sheet: &str, bytes_max: usize) -> Result<String, ListError> {
     let mut cells = workbook.worksheet_cells_reader(sheet)?;
-    let (mut text, mut last) = (String::new(), None);
+    let mut writer = csv::WriterBuilder::new().flexible(true).from_writer(Vec::new());
+    let (mut record, mut last) = (Vec::new(), None);
     while let Some((cell, style)) = cells.next_cell_with_style_id()? {
         let format = cells.styles().get(style).and_then(|style| style.number_format.as_ref());
         let value = shown(cell.get_value(), format.map_or("General", |format| &format.format_code));
@@ -73,19 +76,23 @@ fn text_of(workbook: &mut Workbook<'_>, sheet: &str, bytes_max: usize) -> Result
         if last >= Some((row, column)) {
             return Err(XlsxError::Unexpected("its cells are not in order").into());
         }
-        if row >= SHEET_LINES_MAX || column >= COLUMNS_MAX || text.len() > bytes_max {
+        if row >= SHEET_LINES_MAX || column >= COLUMNS_MAX || writer.get_ref().len() > bytes_max {
             return Err(ListError::WorkbookTooLarge);
         }
-        let (last_row, last_column) = last.replace((row, column)).unwrap_or_default();
-        text += &"\n".repeat(row - last_row);
-        text += &",".repeat(if row == last_row { column - last_column } else { column });
+        let (last_row, _) = last.replace((row, column)).unwrap_or_default();
+        for _ in last_row..row {
+            writer.write_record(record.drain(..)).expect(IN_MEMORY);
+        }
         let value = value.replace('\r', "").replace('\0', "\u{fffd}");
-        // A comment begins with an unquoted `#`, and may contain commas.
-        let needs_quotes =
-            value.contains('\n') || (value.contains([',', '"']) && !(column == 0 && value.starts_with("# ")));
-        text += &if needs_quotes { format!("\"{}\"", value.replace('"', "\"\"")) } else { value };
+        // A comment begins with an unquoted `#`, so it must lose what would have it quoted.
+        let is_comment = column == 0 && value.starts_with("# ");
+        record.resize(column, String::new());
+        record.push(if is_comment { value.replace([',', '"'], " ") } else { value });
     }
-    Ok(text)
+    if last.is_some() {
+        writer.write_record(record).expect(IN_MEMORY);
+    }
+    Ok(String::from_utf8(writer.into_inner().expect(IN_MEMORY)).expect("the cells are text"))
 }
 
 fn shown(value: &DataRef<'_>, format: &str) -> String {
@@ -191,7 +198,10 @@ mod tests {
 
     #[test]
     fn numbers_are_read_as_excel_shows_them() {
-        let rows = holder(2, "Iryo, Hanako", "1234", 1) + &holder(5, "A;B", "123456", 0) + &holder(6, "C", "654321", 2);
+        let rows = r##"<row r="1"><c t="str"><v># new, "all"</v></c></row>"##.to_owned()
+            + &holder(2, "Iryo, Hanako", "1234", 1)
+            + &holder(5, "A;B", "123456", 0)
+            + &holder(6, "C", "654321", 2);
         let list = read_holders(&workbook(&[("hidden", &rows), ("visible", &rows), ("visible", "")]), false);
         let list = list.expect("a list");
         assert_eq!(list.faults, []);
