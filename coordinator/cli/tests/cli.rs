@@ -265,6 +265,8 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
         "facility enrol f1 --genesis genesis.toml --approve-with op-1.key --passphrase-file passphrase --yes {connection}"
     );
     desk.refuses(&status, 3, "cannot be reached");
+    let told = String::from_utf8(desk.run(&list).stderr).unwrap();
+    assert!(told.contains("no connection: ") && !told.contains("client error"), "only the causes are named: {told}");
     desk.refuses(&list, 3, "cannot be reached");
     desk.refuses(&format!("credential show dr-1 {connection}"), 3, "cannot be reached");
     desk.refuses(&order, 3, "cannot be reached");

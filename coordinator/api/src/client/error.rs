@@ -3,6 +3,8 @@
 use std::error::Error as _;
 use std::time::Duration;
 
+use warifu_protocol::printable::error_chain;
+
 use crate::{PROBLEM_TYPE_PREFIX, Problem, ProblemCode};
 
 /// A request that did not get the expected response.
@@ -56,10 +58,8 @@ pub(super) const NOT_CONNECTED: &str = "no connection: ";
 #[must_use]
 pub fn describe_failure(error: &reqwest::Error) -> String {
     // The error itself says only that a request failed.
-    let causes = std::iter::successors(Some(error.source().unwrap_or(error)), |error| (*error).source());
-    let mut parts = Vec::from_iter(causes.map(ToString::to_string));
-    parts.retain(|part| !part.starts_with("client error ("));
-    parts.join(": ")
+    let causes = error_chain(error.source().unwrap_or(error));
+    Vec::from_iter(causes.split(": ").filter(|part| !part.starts_with("client error ("))).join(": ")
 }
 
 impl ApiError {
