@@ -34,13 +34,12 @@ pub(super) async fn watch(args: &WatchArgs, console: Console) -> Result<(), Comm
     }
     order.desk()?;
     let every = Duration::from_secs(*every);
-    let retries = ExponentialBuilder::new().with_min_delay(RETRY_MIN).with_max_delay(every).without_max_times();
     let rounds = async {
-        let mut pauses = retries.build();
+        let mut pauses = retry_pauses(every);
         loop {
             let pause = match fetch(sources, order, console).await {
                 Ok(()) => {
-                    pauses = retries.build();
+                    pauses = retry_pauses(every);
                     every
                 }
                 Err(error) => {
@@ -58,6 +57,11 @@ pub(super) async fn watch(args: &WatchArgs, console: Console) -> Result<(), Comm
     }
 }
 
+/// Returns the pauses after consecutive failed rounds.
+fn retry_pauses(every: Duration) -> impl Iterator<Item = Duration> {
+    ExponentialBuilder::new().with_min_delay(RETRY_MIN).with_max_delay(every).without_max_times().build()
+}
+
 /// Four times a day: CAs issue CRLs daily, so two missed rounds still leave time to act.
 const EVERY_SECONDS: u64 = 6 * 60 * 60;
 /// More often would only load a CA that publishes daily.
@@ -66,3 +70,15 @@ const EVERY_SECONDS_MIN: u64 = 10;
 const EVERY_SECONDS_MAX: u64 = 24 * 60 * 60;
 /// The pause after the first failed round. It doubles up to the normal interval.
 const RETRY_MIN: Duration = Duration::from_secs(5);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_pause_doubles_up_to_the_interval() {
+        let pauses = || retry_pauses(Duration::from_secs(EVERY_SECONDS_MAX)).map(|pause| pause.as_secs());
+        assert_eq!(Vec::from_iter(pauses().take(4)), [5, 10, 20, 40]);
+        assert_eq!(pauses().nth(10_000), Some(EVERY_SECONDS_MAX));
+    }
+}
