@@ -130,6 +130,7 @@ fn a_reason_leads_to_its_runbook() {
     for (reason, runbook) in [
         ("this node is not confirmed since it started: see runbooks/lost-disk.md", "lost-disk"),
         ("this coordinator is stopping; use another one", "coordinator-down"),
+        ("this coordinator is drained, until a restart or `drain --cancel`; use another one", "README"),
         ("node 2 has a clock 40 s ahead of this coordinator's", "clock-behind"),
         ("this node lags 9 s behind the log; check its network link, disk and clock", "no-leader"),
         ("1 of 3 nodes are ready to sign; a signature needs 2: node 1 does not respond", "node-unconfirmed"),
