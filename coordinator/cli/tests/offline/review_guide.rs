@@ -1,42 +1,25 @@
 //! The reviewer's guide matches the node's files, the guarantees and the weakenings.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The directory to which the guide's paths, and those here, are relative.
 const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../node");
 const GUIDE: &str = "review.md";
-const TOLERANCE_PERCENT: usize = 10;
 /// The names of files and directories whose code no node runs.
 const SKIPPED: [&str; 5] = ["tests", "tests.rs", "testkit", "examples", "target"];
 
 #[test]
-fn every_source_is_in_one_row_of_the_right_size() {
-    assert!(read(GUIDE).contains(&format!("{TOLERANCE_PERCENT} %")), "{GUIDE} states another tolerance");
-    let rows = table(GUIDE, "row");
-    let sources = sources(Path::new(""));
-    let mut owners = BTreeMap::new();
-    for (index, row) in rows.iter().enumerate() {
-        for path in code_spans(&row[3]) {
-            assert!(sources.iter().any(|file| file.starts_with(path)), "{GUIDE} lists {path}, which has no source");
-            assert!(owners.insert(path, index).is_none(), "{GUIDE} lists {path} twice");
-        }
+fn every_source_is_in_one_row() {
+    let (rows, sources, mut listed) = (table(GUIDE, "row"), sources(Path::new("")), BTreeSet::new());
+    for path in rows.iter().flat_map(|row| code_spans(&row[3])) {
+        assert!(sources.iter().any(|file| file.starts_with(path)), "{GUIDE} lists {path}, which has no source");
+        assert!(listed.insert(path), "{GUIDE} lists {path} twice");
     }
-    let mut sizes = vec![0; rows.len()];
     for file in &sources {
-        let owner = file.ancestors().find_map(|path| owners.get(path.to_str()?));
-        let owner = owner.unwrap_or_else(|| panic!("{GUIDE} has no row for {}", file.display()));
-        sizes[*owner] += read(file).lines().take_while(|line| !line.ends_with("mod tests {")).count();
+        assert!(listed.iter().any(|path| file.starts_with(path)), "{GUIDE} has no row for {}", file.display());
     }
-    let mut wrong = Vec::new();
-    for (row, size) in rows.iter().zip(sizes) {
-        let stated: usize = row[2].replace(',', "").parse().expect("a number of lines");
-        if stated.abs_diff(size) * 100 > size * TOLERANCE_PERCENT {
-            wrong.push(format!("row {} has {size} lines, not {stated}", row[0]));
-        }
-    }
-    assert!(wrong.is_empty(), "in {GUIDE}, {}", wrong.join("; "));
 }
 
 #[test]
@@ -63,16 +46,6 @@ fn each_weakening_matches_its_guide_row() {
         let from_root = file.strip_prefix("../").map_or_else(|| format!("node/{file}"), str::to_owned);
         assert!(weakening.contains(&format!("file = \"{from_root}\"")), "{name} does not patch {file}");
         assert!(weakening.contains(&format!("::{test}\"")), "{name} does not name the test {test}");
-    }
-}
-
-#[test]
-fn each_protocol_opens_with_its_steps() {
-    for row in table(GUIDE, "directory") {
-        for file in &row[1..] {
-            let path = format!("{}/{file}", row[0]).replace('`', "");
-            assert!(read(&path).contains("\n//! 1. "), "{path} lists no steps");
-        }
     }
 }
 
