@@ -35,17 +35,10 @@ pub struct SheetRow<const N: usize> {
 /// Reads a list with a header that names its columns in any order, or without a header and with the columns in the
 /// given order. With `as_written`, identifiers that a spreadsheet seems to have damaged are accepted.
 ///
+/// It also returns the values of every other column that is of one of the `further` kinds.
+///
 /// # Errors
 /// [`ListError`] if the list as a whole cannot be read without a guess.
-pub fn read_sheet<const N: usize>(
-    bytes: &[u8],
-    columns: [&Column; N],
-    as_written: bool,
-) -> Result<Sheet<N>, ListError> {
-    read_sheet_with(bytes, columns, &[], as_written)
-}
-
-/// As [`read_sheet`]. It also returns the values of every other column that is of one of the `further` kinds.
 pub fn read_sheet_with<const N: usize>(
     bytes: &[u8],
     columns: [&Column; N],
@@ -69,7 +62,7 @@ pub fn read_sheet_with<const N: usize>(
     Ok(Sheet { rows, has_header: title.is_some(), reading })
 }
 
-/// As [`read_sheet`], for a list that is too long to keep: it hands on one row at a time, and compares no rows.
+/// As [`read_sheet_with`], for a list that is too long to keep: it hands on one row at a time, and compares no rows.
 pub fn scan_sheet<const N: usize>(
     bytes: Vec<u8>,
     columns: [&Column; N],
@@ -240,7 +233,7 @@ mod tests {
     const WHY: Column = Column { plain: &["reason", "理由"], vague: &[], is_required: false, is_identifier: false };
 
     fn read(list: impl AsRef<[u8]>) -> Vec<Result<[String; 2], String>> {
-        let rows = read_sheet(list.as_ref(), [&ID, &WHY], false).expect("a list").rows;
+        let rows = read_sheet_with(list.as_ref(), [&ID, &WHY], &[], false).expect("a list").rows;
         rows.into_iter().map(|row| row.fault.map_or(Ok(row.values), |fault| Err(fault.to_string()))).collect()
     }
 
@@ -269,7 +262,7 @@ mod tests {
         for (row, says) in rows[1..].iter().zip(expected) {
             assert!(row.as_ref().is_err_and(|fault| fault.contains(says)), "{says}: {row:?}");
         }
-        let refused = |text: &str| read_sheet(text.as_bytes(), [&ID, &WHY], false).expect_err(text);
+        let refused = |text: &str| read_sheet_with(text.as_bytes(), [&ID, &WHY], &[], false).expect_err(text);
         assert!(matches!(refused("id,理由,reason\n"), ListError::ColumnsAlike { field: "reason", .. }));
         assert!(matches!(refused("id,reason\nh-1,\"a\nh-2,b\n"), ListError::Quotation { line: 2 }));
     }
@@ -281,7 +274,7 @@ mod tests {
             (format!("h-1\n{}\n", ",".repeat(300_000)), ListError::RowTooLong { line: 2 }),
         ] {
             let bytes = format!("sep=,\n{text}\"").into_bytes();
-            assert_eq!(read_sheet(&bytes, [&ID, &WHY], false).err(), Some(error.clone()));
+            assert_eq!(read_sheet_with(&bytes, [&ID, &WHY], &[], false).err(), Some(error.clone()));
             assert_eq!(crate::read_holders(&bytes, false).err(), Some(error));
         }
         assert_eq!(scan_sheet(b"a\nb\n".into(), [&ID], 1, drop), Err(ListError::TooLong { max: 1 }));
@@ -289,7 +282,9 @@ mod tests {
 
     #[test]
     fn no_input_causes_a_panic() {
-        bolero::check!().with_iterations(2_000).for_each(|bytes: &[u8]| drop(read_sheet(bytes, [&ID, &WHY], false)));
+        bolero::check!()
+            .with_iterations(2_000)
+            .for_each(|bytes: &[u8]| drop(read_sheet_with(bytes, [&ID, &WHY], &[], false)));
     }
 
     proptest! {
@@ -297,7 +292,7 @@ mod tests {
 
         #[test]
         fn the_program_reads_its_own_files(rows in prop::collection::vec(["-?[01a]{2,14}", "[=@]?[a,;\"髙]{1,6}"], 1..5)) {
-            let sheet = read_sheet(&to_csv(&["holder", "reason"], &rows), [&ID, &WHY], true).expect("a list");
+            let sheet = read_sheet_with(&to_csv(&["holder", "reason"], &rows), [&ID, &WHY], &[], true).expect("a list");
             // The reader takes ="..." for a spreadsheet's way to write text.
             let is_quoted = |row: &[String; 2]| row[1].starts_with("=\"");
             prop_assume!(!rows.iter().any(is_quoted));
