@@ -4,9 +4,9 @@
 
 use std::fs;
 use std::net::TcpListener;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
-use std::process::{Command, Output};
+use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -16,6 +16,8 @@ use warifu_desk::genesis::AnchorArgument;
 use warifu_protocol::{AnchorKind, Genesis, GenesisBody, GenesisDocument, OfficerEntry, SubjectFields, Threshold};
 use warifu_testkit::{Ca, Officers};
 use warifu_trial::cluster::NODE_COMMAND;
+
+use crate::support::command::{Ended, Ends as _, Guarded, WARIFU, warifu, write_secret};
 
 const CREDENTIAL: &str = "00112233445566778899aabbccddeeff";
 
@@ -41,36 +43,32 @@ impl Desk {
         self.path(name)
     }
 
-    fn write_secret(&self, name: &str, content: &str) {
-        let path = self.write(name, content);
-        fs::set_permissions(path, fs::Permissions::from_mode(0o600)).unwrap();
+    fn write_secret(&self, name: &str, content: impl AsRef<[u8]>) {
+        write_secret(&self.path(name), content).unwrap();
     }
 
-    /// Runs `warifu` with words separated by spaces, in the directory.
-    fn run(&self, words: &str) -> Output {
-        Command::new(env!("CARGO_BIN_EXE_warifu"))
-            .args(words.split_whitespace())
-            .current_dir(self.directory.path())
-            .env_clear()
-            .envs(std::env::vars_os().filter(|(name, _)| name == "WARIFU_MUTANT"))
-            .env(warifu_daemon::hardening::WAIVER_VARIABLE, "1")
-            .stdin(std::process::Stdio::null())
-            .output()
-            .unwrap()
+    /// Returns `warifu` with words separated by spaces, in the directory.
+    fn command(&self, words: &str) -> Command {
+        let mut command = warifu(self.directory.path(), words);
+        command.env_clear().envs(std::env::vars_os().filter(|(name, _)| name == "WARIFU_MUTANT"));
+        command.env(warifu_daemon::hardening::WAIVER_VARIABLE, "1");
+        command
     }
 
+    #[track_caller]
+    fn ends(&self, words: &str, code: i32) -> Ended {
+        self.command(words).ends(code).unwrap()
+    }
+
+    #[track_caller]
     fn must(&self, words: &str) -> String {
-        let output = self.run(words);
-        assert!(output.status.success(), "{words}: {}", String::from_utf8_lossy(&output.stderr));
-        String::from_utf8(output.stdout).unwrap()
+        self.ends(words, 0).out
     }
 
     /// Asserts that the command exits with `code` and prints `says` to standard error.
     #[track_caller]
     fn refuses(&self, words: &str, code: i32, says: &str) {
-        let output = self.run(words);
-        let told = String::from_utf8_lossy(&output.stderr);
-        assert_eq!(output.status.code(), Some(code), "{words}: {told}");
+        let told = self.ends(words, code).err;
         assert!(told.contains(says), "{words}: `{says}` is not in: {told}");
         assert!(!told.contains("panicked"), "{words}: {told}");
     }
@@ -147,7 +145,7 @@ fn write_client(desk: &Desk) {
     let key = rcgen::KeyPair::generate().unwrap();
     let certificate = rcgen::CertificateParams::default().self_signed(&key).unwrap();
     desk.write("client.pem", certificate.pem());
-    desk.write_secret("client.key", &key.serialize_pem());
+    desk.write_secret("client.key", key.serialize_pem());
 }
 
 #[track_caller]
@@ -200,11 +198,9 @@ fn a_removed_command_or_option_names_its_step() {
 #[test]
 fn a_passphrase_in_the_environment_is_not_taken() {
     let desk = Desk::new();
-    let mut new_key = Command::new(env!("CARGO_BIN_EXE_warifu"));
-    new_key.args("officer new-key --id o --role operator --out o.key".split(' ')).current_dir(desk.directory.path());
-    let output = new_key.env("WARIFU_PASSPHRASE", "correct horse battery").output().unwrap();
-    assert_says(&String::from_utf8_lossy(&output.stderr), &["WARIFU_PASSPHRASE is not read"]);
-    assert!(!output.status.success() && !desk.path("o.key").exists());
+    let mut new_key = desk.command("officer new-key --id o --role operator --out o.key");
+    let told = new_key.env("WARIFU_PASSPHRASE", "correct horse battery").ends(1).unwrap().err;
+    assert!(told.contains("WARIFU_PASSPHRASE is not read") && !desk.path("o.key").exists(), "{told}");
 }
 
 #[test]
@@ -265,7 +261,7 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
         "facility enrol f1 --genesis genesis.toml --approve-with op-1.key --passphrase-file passphrase --yes {connection}"
     );
     desk.refuses(&status, 3, "cannot be reached");
-    let told = String::from_utf8(desk.run(&list).stderr).unwrap();
+    let told = desk.ends(&list, 3).err;
     assert!(told.contains("no connection: ") && !told.contains("client error"), "only the causes are named: {told}");
     desk.refuses(&list, 3, "cannot be reached");
     desk.refuses(&format!("credential show dr-1 {connection}"), 3, "cannot be reached");
@@ -413,36 +409,29 @@ fn an_offline_officer_reads_the_holder_from_the_order_or_from_an_rsa_import() {
     assert!(said.contains("is of holder dr-1, C=JP, CN=Ishi") && !said.contains("NOT CHECKED"), "{said}");
 }
 
+const DRY_IMPORT: &str = "credential import --rsa-key dr-1.key --holder dr-1 --common-name A --serial-number 1 \
+    --genesis genesis.toml --dry-run";
+
 #[test]
 fn the_dry_run_of_an_import_is_unknown_if_no_crl_was_checked() {
     let desk = Desk::founded();
-    let key = desk.write("dr-1.key", warifu_testkit::trial_key_der(2));
-    fs::set_permissions(key, fs::Permissions::from_mode(0o600)).unwrap();
-    let import = "credential import --rsa-key dr-1.key --holder dr-1 --common-name A --serial-number 1 \
-        --genesis genesis.toml --dry-run";
-    let output = desk.run(import);
-    assert_eq!(output.status.code(), Some(3));
+    desk.write_secret("dr-1.key", warifu_testkit::trial_key_der(2));
     let said = ["1 key(s) were read, an unknown number already", "0 problem(s); revocation is NOT CHECKED"];
-    assert_says(&String::from_utf8_lossy(&output.stdout), &said);
-    let preview: serde_json::Value = serde_json::from_slice(&desk.run(&format!("{import} --json")).stdout).unwrap();
-    assert_eq!(preview["crls_not_checked"], true);
+    assert_says(&desk.ends(DRY_IMPORT, 3).out, &said);
+    assert_eq!(desk.ends(&format!("{DRY_IMPORT} --json"), 3).json().unwrap()["crls_not_checked"], true);
 }
 
 #[test]
 fn an_import_warns_of_a_copy_of_the_key_that_others_can_read() {
-    let desk = Desk::founded();
-    for (name, mode) in [("dr-1.key", 0o600), ("dr-1.pem", 0o644)] {
-        let key = desk.write(name, warifu_testkit::trial_key_der(2));
-        fs::set_permissions(key, fs::Permissions::from_mode(mode)).unwrap();
-    }
-    let import = "credential import --rsa-key dr-1.key --holder dr-1 --common-name A --serial-number 1 \
-        --genesis genesis.toml --dry-run";
-    let output = desk.run(import);
-    let warnings =
-        ["`dr-1.pem` has a copy of the key in `dr-1.key`", "`dr-1.pem`: others can read the key (mode 0644)"];
-    assert_says(&String::from_utf8_lossy(&output.stderr), &warnings);
-    assert_says(&String::from_utf8_lossy(&output.stdout), &["0 problem(s)"]);
-    assert_eq!(output.status.code(), Some(3));
+    let (desk, key) = (Desk::founded(), warifu_testkit::trial_key_der(2));
+    desk.write_secret("dr-1.key", key);
+    fs::set_permissions(desk.write("dr-1.pem", key), fs::Permissions::from_mode(0o644)).unwrap();
+    let Ended { out, err, .. } = desk.ends(DRY_IMPORT, 3);
+    assert_says(
+        &err,
+        &["`dr-1.pem` has a copy of the key in `dr-1.key`", "`dr-1.pem`: others can read the key (mode 0644)"],
+    );
+    assert_says(&out, &["0 problem(s)"]);
 }
 
 #[test]
@@ -508,9 +497,8 @@ fn json_output_contains_only_json() {
 fn closed_pipe_is_tolerated_but_full_disk_reported() {
     let desk = Desk::founded();
     let run = |words: &str, output: std::process::Stdio| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
-        let output = command.args(words.split(' ')).current_dir(desk.directory.path()).stdout(output).output().unwrap();
-        (output.status.code(), String::from_utf8(output.stderr).unwrap())
+        let Ended { code, err, .. } = Ended::of(warifu(desk.directory.path(), words).stdout(output)).unwrap();
+        (code, err)
     };
     for (words, when_full) in [
         ("genesis check genesis.toml", 3),
@@ -624,11 +612,8 @@ fn role_without_reserve_officer_gets_warning() {
         desk.write(&format!("{id}.toml"), entry);
     }
     desk.write_genesis(officers);
-    let founded = desk.run("genesis show genesis.toml");
-    assert!(
-        founded.status.success() && !String::from_utf8_lossy(&founded.stderr).contains("officers have it"),
-        "{founded:?}"
-    );
+    let founded = desk.ends("genesis show genesis.toml", 0);
+    assert!(!founded.err.contains("officers have it"), "{founded:?}");
     for id in ["op-1", "op-2", "op-3", "so-1", "so-2", "so-3"] {
         desk.must(&format!("{} --yes", sign_genesis(id)));
     }
@@ -663,8 +648,8 @@ fn names_are_escaped_in_terminal_output() {
         format!("status {NAME}"),
         format!("{NODE_COMMAND} admin --socket {NAME} status"),
     ] {
-        let output = desk.run(&words);
-        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        let Ended { out, err, .. } = Ended::of(&mut desk.command(&words)).unwrap();
+        let said = out + &err;
         assert!(!said.contains(['\u{1b}', '\u{9b}', '\u{202e}']) && said.contains("202e"), "{words:?}: {said:?}");
     }
     let shown: serde_json::Value =
@@ -676,10 +661,8 @@ fn names_are_escaped_in_terminal_output() {
 fn signing_by_the_agent_ignores_the_variables_of_the_desk() {
     for variable in ["WARIFU_GENESIS", "WARIFU_ROSTER"] {
         let desk = Desk::new();
-        let mut sign = Command::new(env!("CARGO_BIN_EXE_warifu"));
-        sign.args("terminal sign in.csv out.xml --holder dr-1 --agent agent.toml".split(' '));
-        let output = sign.env_clear().env(variable, "file").current_dir(desk.directory.path()).output().unwrap();
-        assert_says(&String::from_utf8_lossy(&output.stderr), &["cannot read `in.csv`"]);
+        let mut sign = desk.command("terminal sign in.csv out.xml --holder dr-1 --agent agent.toml");
+        assert_says(&Ended::of(sign.env(variable, "file")).unwrap().err, &["cannot read `in.csv`"]);
     }
 }
 
@@ -697,20 +680,16 @@ fn proxy_comes_from_environment_or_setting() {
         let words = format!(
             "status --api https://coordinator.invalid --ca client.pem --cert client.pem --key client.key {more}"
         );
-        let mut status = Command::new(env!("CARGO_BIN_EXE_warifu"));
-        status.args(words.split_whitespace()).env_clear().env(variable, &address).current_dir(desk.directory.path());
-        let mut child = status.spawn().unwrap();
+        let mut child = Guarded(desk.command(&words).env(variable, &address).spawn().unwrap());
         proxy.set_nonblocking(true).unwrap();
         let stream = loop {
             match proxy.accept() {
                 Ok((stream, _)) => break stream,
-                Err(_) => assert!(child.try_wait().unwrap().is_none(), "{variable}: the proxy was not called"),
+                Err(_) => assert!(child.0.try_wait().unwrap().is_none(), "{variable}: the proxy was not called"),
             }
             std::thread::sleep(std::time::Duration::from_millis(10));
         };
         let request = BufReader::new(&stream).lines().next().unwrap().unwrap();
-        child.kill().unwrap();
-        child.wait().unwrap();
         assert_eq!(request, "CONNECT coordinator.invalid:443 HTTP/1.1", "{variable}");
     }
 }
@@ -736,7 +715,7 @@ fn a_command_that_reads_a_key_has_turned_core_dumps_off_before() {
     // From the highest limit that this process may set.
     let script = format!("ulimit -c \"$(ulimit -H -c)\"; exec \"$0\" {words}");
     let mut shell = Command::new("sh");
-    shell.args(["-c", &script, env!("CARGO_BIN_EXE_warifu")]).current_dir(desk.directory.path());
+    shell.args(["-c", &script, WARIFU]).current_dir(desk.directory.path());
     let mut child = shell.stdin(std::process::Stdio::piped()).stderr(std::process::Stdio::null()).spawn().unwrap();
     // More than a pipe holds: when this returns, the command is reading its genesis.
     child.stdin.as_mut().unwrap().write_all(&[b' '; 100_000]).unwrap();

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Output, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::Duration;
@@ -14,6 +14,7 @@ use std::time::Duration;
 use warifu_protocol::{Genesis, KeyRules};
 use warifu_testkit::{Wait, must_signal};
 
+use crate::support::command::{Ended, Ends as _, Guarded, WARIFU, warifu};
 use crate::support::independent::jdk_verdicts;
 
 /// Serializes the full runs: a small machine cannot do two at once.
@@ -23,7 +24,7 @@ fn alone() -> MutexGuard<'static, ()> {
 }
 
 fn quickstart(words: &[&str]) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
+    let mut command = Command::new(WARIFU);
     command.arg("quickstart").args(words).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     command
 }
@@ -61,30 +62,15 @@ fn wait_for(what: &str, mut done: impl FnMut() -> bool) {
     Wait::at_most(Duration::from_secs(60)).block_until(what, &mut || done().then_some(())).unwrap();
 }
 
-/// A child that does not outlive its test, however that ends. Its daemons end with it.
-struct Guarded(Option<Child>);
-
-impl Guarded {
-    fn child(&mut self) -> &mut Child {
-        self.0.as_mut().unwrap()
-    }
-
-    fn output(mut self) -> Output {
-        self.0.take().unwrap().wait_with_output().unwrap()
-    }
+/// Interrupts a quickstart, and returns its exit code and standard error.
+fn interrupt(mut parent: Guarded) -> (Option<i32>, String) {
+    must_signal("INT", parent.0.id());
+    let told = told(&mut parent);
+    (parent.0.wait().unwrap().code(), told)
 }
 
-impl Drop for Guarded {
-    fn drop(&mut self) {
-        if let Some(child) = &mut self.0 {
-            let _ = child.kill();
-            let _ = child.wait();
-        }
-    }
-}
-
-fn interrupt(parent: &Child) {
-    must_signal("INT", parent.id());
+fn told(parent: &mut Guarded) -> String {
+    io::read_to_string(parent.0.stderr.take().unwrap()).unwrap()
 }
 
 /// The document that a person brings: a prescription as a clinic's software makes it, without an id.
@@ -104,7 +90,7 @@ fn signers_key(xml: &str, signature: &str) -> Vec<u8> {
 }
 
 fn must_start(directory: &Path) -> Guarded {
-    let child = Guarded(Some(quickstart(&["--nodes", "3", "--dir", directory.to_str().unwrap()]).spawn().unwrap()));
+    let child = Guarded(quickstart(&["--nodes", "3", "--dir", directory.to_str().unwrap()]).spawn().unwrap());
     wait_for("three nodes and a coordinator run", || daemons(directory) == 4);
     child
 }
@@ -118,10 +104,8 @@ fn every_promise_of_quickstart_holds() {
     let own = directory.path().join("own.xml");
     fs::write(&own, OWN_DOCUMENT).unwrap();
     let [place_name, out, document] = [&place, &signed, &own].map(|path| path.to_str().unwrap());
-    let output = quickstart(&["--json", "--dir", place_name, "--out", out, "--document", document]).output().unwrap();
-    let told = String::from_utf8_lossy(&output.stderr);
-    let report: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert!(output.status.success(), "{told} {report:#}");
+    let ended = quickstart(&["--json", "--dir", place_name, "--out", out, "--document", document]).ends(0).unwrap();
+    let (report, told) = (ended.json().unwrap(), ended.err);
     assert_eq!(report["success"], true);
     assert!(told.contains("0 of 1 keys generated; searching batch "), "{told}");
     let steps: Vec<(&str, &str)> = report["steps"]
@@ -156,21 +140,13 @@ fn every_promise_of_quickstart_holds() {
     assert_eq!(daemons(&place), 0, "no process stays");
 
     for document in ["prescription", "dispensing"] {
-        let document = report[document].as_str().unwrap();
-        let verified = Command::new(env!("CARGO_BIN_EXE_warifu"))
-            .args(["verify", document, "--trust", report["trust"].as_str().unwrap()])
-            .args(["--policy", "1.2.392.100495.1.5.1.1.0.1", "--crl"])
-            .arg(place.join("signed/trial-hpki-ca.crl"))
-            .output()
-            .unwrap();
-        assert!(verified.status.success(), "{document}: {}", String::from_utf8_lossy(&verified.stdout));
+        let mut verify = warifu(&place, "verify --policy 1.2.392.100495.1.5.1.1.0.1 --crl signed/trial-hpki-ca.crl");
+        let [document, trust] = [document, "trust"].map(|field| report[field].as_str().unwrap());
+        verify.args(["--trust", trust, "--", document]).ends(0).unwrap();
     }
-    let [evidence, genesis] = ["prescription.evidence", "genesis.toml"].map(|name| place.join("signed").join(name));
-    let mut prove = Command::new(env!("CARGO_BIN_EXE_warifu"));
-    let proved =
-        prove.args(["audit", "verify", "--document", out, "--genesis"]).args([genesis, evidence]).output().unwrap();
-    let story = String::from_utf8_lossy(&proved.stdout);
-    assert!(proved.status.success() && story.lines().count() == 11 && story.contains("TRIAL Ishi"), "{proved:?}");
+    let mut prove = warifu(&place, "audit verify signed/prescription.evidence --genesis signed/genesis.toml");
+    let story = prove.args(["--document", out]).ends(0).unwrap().out;
+    assert!(story.lines().count() == 11 && story.contains("TRIAL Ishi"), "{story}");
     assert!(story.contains("the key was never whole"), "{story}");
     assert!(fs::read_dir(place.join("node-1/journal")).unwrap().next().is_some());
     assert!(fs::read_to_string(place.join("signed/report.html")).unwrap().contains("<svg"));
@@ -244,13 +220,12 @@ fn printed_commands_work_on_cluster_kept_after_failed_outage() {
     // With what a shell would take for something else.
     let place = directory.path().join("the cluster's $HOME");
     // Three of four sites cannot generate RSA keys, so this run imports them.
-    let mut parent = Guarded(Some(
-        quickstart(&["--strict", "--nodes", "4", "--keep", "--dir", place.to_str().unwrap()]).spawn().unwrap(),
-    ));
-    spoil_the_outage(parent.child(), &place);
-    let mut printed = BufReader::new(parent.child().stdout.take().unwrap()).lines().map(Result::unwrap);
+    let mut command = quickstart(&["--strict", "--nodes", "4", "--keep", "--dir", place.to_str().unwrap()]);
+    let mut parent = Guarded(command.spawn().unwrap());
+    spoil_the_outage(&mut parent.0, &place);
+    let mut printed = BufReader::new(parent.0.stdout.take().unwrap()).lines().map(Result::unwrap);
     let head = printed.by_ref().find(|line| line == "The cluster stays up until Ctrl-C.");
-    assert!(head.is_some(), "{:?}", parent.output());
+    assert!(head.is_some(), "{}", told(&mut parent));
     let said: Vec<String> = printed.by_ref().take_while(|line| !line.contains("everything lies in")).collect();
     assert_eq!(daemons(&place), 5);
     no_thread_yields_to_other_programs(&place);
@@ -258,14 +233,9 @@ fn printed_commands_work_on_cluster_kept_after_failed_outage() {
         said.iter().filter_map(|line| line.strip_prefix("  ")).partition(|line| line.contains("cloud_ehr.py"));
     the_cloud_ehr_leads_to_a_login(example[0]);
     for command in &commands {
-        let output = Command::new("sh")
-            .args(["-c", command])
-            .env("XDG_STATE_HOME", place.join("state"))
-            .stdin(Stdio::null())
-            .output()
-            .unwrap();
-        let (out, told) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-        assert!(output.status.success(), "{command}: {out} {told}");
+        let mut shell = Command::new("sh");
+        let Ended { out, err: told, .. } =
+            shell.args(["-c", command]).env("XDG_STATE_HOME", place.join("state")).ends(0).unwrap();
         assert!(!command.contains("--roster"), "{command}: {told}");
         if command.starts_with("curl ") {
             // curl ends well with any answer.
@@ -299,10 +269,8 @@ fn printed_commands_work_on_cluster_kept_after_failed_outage() {
     try_the_guides_lines(&place.join("agent"), &said);
     the_gateway_offers_the_pharmacist_a_login(&place.join("gateway"), &said);
     the_jdk_agrees(&place);
-    interrupt(parent.child());
-    let output = parent.output();
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(1) && told.contains("exited unexpectedly"), "the outage is told: {told}");
+    let (code, told) = interrupt(parent);
+    assert!(code == Some(1) && told.contains("exited unexpectedly"), "the outage is told: {told}");
     assert!(told.contains("this trial imports its keys"), "{told}");
     assert_eq!(daemons(&place), 0);
 }
@@ -324,8 +292,8 @@ fn no_thread_yields_to_other_programs(directory: &Path) {
 fn the_cloud_ehr_leads_to_a_login(command: &str) {
     // The shell must become Python, so that the guard stops it.
     let command = command.trim_matches(['(', ')']).replace("&& python3", "&& exec python3");
-    let mut server = Guarded(Some(Command::new("sh").args(["-c", &command]).stdout(Stdio::piped()).spawn().unwrap()));
-    let line = BufReader::new(server.child().stdout.take().unwrap()).lines().next().unwrap().unwrap();
+    let mut server = Guarded(Command::new("sh").args(["-c", &command]).stdout(Stdio::piped()).spawn().unwrap());
+    let line = BufReader::new(server.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
     let origin = line.trim_start_matches("Open ").trim_end_matches('/');
     let press = |from: &str| {
         let mut curl = Command::new("curl");
@@ -341,18 +309,8 @@ fn the_gateway_offers_the_pharmacist_a_login(folder: &Path, said: &[String]) {
     let url = said.iter().find_map(|line| line.strip_prefix("the gateway")).unwrap().trim();
     let token = format!("Authorization: Bearer {}", fs::read_to_string(folder.join("pharmacy.token")).unwrap());
     let mut curl = Command::new("curl");
-    curl.args([
-        "-sS",
-        "--noproxy",
-        "*",
-        "--cacert",
-        "ca.pem",
-        "-H",
-        &token,
-        &format!("{url}/v1/sessions/trial-pharmacist"),
-    ]);
-    let output = curl.current_dir(folder).output().unwrap();
-    assert!(String::from_utf8_lossy(&output.stdout).contains("login_url"), "{output:?}");
+    curl.current_dir(folder).args(["-sS", "--noproxy", "*", "--cacert", "ca.pem", "-H", &token]);
+    curl.arg(format!("{url}/v1/sessions/trial-pharmacist")).ends(0).unwrap().out_has("login_url").unwrap();
 }
 
 /// The lines of the guide for vendors also run as they stand in the agent's folder.
@@ -377,11 +335,7 @@ fn no_process_outlives_a_parent_that_is_killed() {
 #[test]
 fn interrupt_ends_every_process_with_failure() {
     let directory = warifu_testkit::cluster_directory().unwrap();
-    let mut parent = must_start(directory.path());
-    interrupt(parent.child());
-    let output = parent.output();
-    assert_eq!(output.status.code(), Some(1));
-    let told = String::from_utf8_lossy(&output.stderr);
-    assert!(told.contains("interrupted: all processes were stopped"), "{told}");
+    let (code, told) = interrupt(must_start(directory.path()));
+    assert!(code == Some(1) && told.contains("interrupted: all processes were stopped"), "{code:?}: {told}");
     assert_eq!(daemons(directory.path()), 0);
 }

@@ -11,6 +11,8 @@ use std::sync::{Mutex, PoisonError};
 use tempfile::TempDir;
 use warifu_testkit::released_command;
 
+use crate::support::command::Ends as _;
+
 /// The commit of the last release.
 const LAST: &str = "6e432e56";
 
@@ -49,13 +51,7 @@ pub(crate) fn must_run(script: &str, with: With) {
         With::Generation => command.env("GENERATE", "1"),
         With::LastRelease => command.env("RELEASED", unpack(LAST, &directory)),
     };
-    let output = command.output().unwrap();
-    let said = String::from_utf8_lossy(&output.stdout);
-    assert!(
-        output.status.success() && said.contains("opened, listed, signed, verified"),
-        "{said}{}",
-        String::from_utf8_lossy(&output.stderr)
-    );
+    command.ends(0).unwrap().out_has("opened, listed, signed, verified").unwrap();
 }
 
 #[test]

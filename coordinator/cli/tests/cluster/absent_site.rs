@@ -2,15 +2,13 @@
 
 use anyhow::ensure;
 use warifu_testkit::{eventually, node, until};
-use warifu_trial::cluster::LocalCluster;
 
 use crate::cluster::Running;
 use crate::cluster::commands::Desk;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stop_stays_open_until_absent_site_has_it() -> anyhow::Result<()> {
-    let (directory, options) = Running::options(3, 2)?;
-    let mut run = Running::start(LocalCluster::found(&options)?, directory).await?;
+    let mut run = crate::cluster::running().await?;
     run.holder("doctor", "Medical Doctor").await?;
     let suspend = |run: &Running, code| {
         Desk { run }.by("operator-1", code, "credential suspend doctor --no-wait --yes --approve-with")
@@ -29,7 +27,5 @@ async fn stop_stays_open_until_absent_site_has_it() -> anyhow::Result<()> {
 
     // One site cannot show that its roster is the current one.
     [2, 3].into_iter().for_each(|site| run.cluster.kill_node(node(site)));
-    Desk { run: &run }.ends(3, &["roster", "export", "--out", "unchecked.json"])?.err_has("NOT CHECKED")?;
-    run.cluster.stop();
-    Ok(())
+    Desk { run: &run }.ends(3, &["roster", "export", "--out", "unchecked.json"])?.err_has("NOT CHECKED")
 }

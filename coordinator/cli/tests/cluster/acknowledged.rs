@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use warifu_api::StopReportState;
-use warifu_client::keys::KeyKind;
 use warifu_client::terminal;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::{NONCE_LIFE_MILLIS, RSA_REQUEST_AGE_MILLIS_MAX};
@@ -115,8 +114,7 @@ impl Victim {
 }
 
 async fn log_in(run: &Running, holder: &Holder, file: &str) -> anyhow::Result<Arc<SharedSession>> {
-    let session = holder.log_in(&run.cluster, &run.directory.path().join(file), KeyKind::Ed25519, SIGNATURES).await?;
-    Ok(SharedSession::new(session))
+    Ok(SharedSession::new(run.log_in(holder, file, SIGNATURES).await?))
 }
 
 /// Two platforms with one session, each at a coordinator of its own.
@@ -251,6 +249,5 @@ async fn no_signature_after_completed_stop() -> anyhow::Result<()> {
             }
         }
     }
-    run.cluster.stop();
     Ok(())
 }

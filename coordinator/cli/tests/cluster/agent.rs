@@ -27,7 +27,7 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
@@ -41,48 +41,37 @@ use warifu_testkit::{Wait, ensure_contains, ensure_eq, ensure_lacks, http};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::cluster::{READY, Running, patient};
+use crate::support::command::{Guarded, WARIFU};
 
 /// A running `warifu terminal serve`, killed when it is dropped.
 pub(super) struct Agent {
-    child: Child,
+    child: Guarded,
     address: SocketAddr,
     config: PathBuf,
     token: String,
 }
 
-impl Drop for Agent {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
 impl Agent {
     /// Starts the agent. `clock` offsets its clock by that many seconds.
-    fn start(config: &Path, clock: Option<i32>) -> anyhow::Result<Self> {
+    pub(super) fn start(config: &Path, clock: Option<i32>) -> anyhow::Result<Self> {
         Self::start_with(config, "state", clock)
     }
 
     /// As [`Self::start`], with another state directory.
     fn start_with(config: &Path, state: &str, clock: Option<i32>) -> anyhow::Result<Self> {
-        Self::start_program(Path::new(env!("CARGO_BIN_EXE_warifu")), config, state, clock)
+        Self::start_program(Path::new(WARIFU), config, state, clock)
     }
 
-    pub(super) fn start_program(
-        program: &Path,
-        config: &Path,
-        state: &str,
-        clock: Option<i32>,
-    ) -> anyhow::Result<Self> {
+    fn start_program(program: &Path, config: &Path, state: &str, clock: Option<i32>) -> anyhow::Result<Self> {
         let mut command = Command::new(program);
         let log = config.with_extension("log");
         command.args(["terminal", "serve", "--config"]).arg(config).stdout(Stdio::piped()).stderr(File::create(&log)?);
         if let Some(seconds) = clock {
             command.env("LD_PRELOAD", faketime().context("no libfaketime")?).env("FAKETIME", format!("{seconds:+}s"));
         }
-        let mut child = command.spawn()?;
+        let mut child = Guarded(command.spawn()?);
         let mut output = String::new();
-        BufReader::new(child.stdout.take().context("its output")?).read_line(&mut output)?;
+        BufReader::new(child.0.stdout.take().context("its output")?).read_line(&mut output)?;
         let address = output
             .split("http://")
             .nth(1)
@@ -95,8 +84,8 @@ impl Agent {
 
     /// Kills it as a power cut would, and starts it again.
     fn kill_and_start(&mut self) -> anyhow::Result<()> {
-        self.child.kill()?;
-        self.child.wait()?;
+        self.child.0.kill()?;
+        self.child.0.wait()?;
         // As a copy or a restore leaves it.
         let state = self.config.with_file_name("state");
         std::fs::set_permissions(&state, std::os::unix::fs::PermissionsExt::from_mode(0o755))?;

@@ -8,7 +8,7 @@ use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
@@ -17,11 +17,10 @@ use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
 use serde_json::{Value, json};
 use warifu_agent::{AgentConfig, HolderConfig, RegistrarConfig};
 use warifu_api::ProblemCode;
-use warifu_application::{Applicant, Licence, RegistrarClient, Stage, Submission, cms};
-use warifu_client::card::{Card, CardAlgorithm, CardDescription, CardError, Pin};
+use warifu_application::{Applicant, Licence, RegistrarClient, RegistrarError, Stage, Submission, cms};
+use warifu_client::card::{Card, CardDescription, CardError, Pin};
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
-use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, DocumentKind};
 use warifu_registrar::Config;
@@ -31,6 +30,7 @@ use warifu_trial::pki::{Resident, list_times, signing_validity};
 
 use crate::cluster::commands::{Desk, Ended};
 use crate::cluster::{Running, running, running_legacy};
+use crate::support::command::{Ends as _, Guarded, WARIFU};
 
 const ADDRESS: &str = "東京都千代田区架空町一丁目2番3号";
 const BORN: &str = "1985-04-12";
@@ -47,24 +47,22 @@ pub(crate) fn born(number: usize) -> String {
 }
 
 /// Creates a registrar whose keys the second security officer deals, since a generation is dear.
-pub(crate) fn dealing_registrar(cluster: &LocalCluster, register: &str) -> anyhow::Result<TrialRegistrar> {
-    let files = TrialRegistrar::create(cluster, Path::new(env!("CARGO_BIN_EXE_warifu")), register)?;
+///
+/// Its register lists the dentists with the numbers 1 to `count`.
+pub(crate) fn dealing_registrar(cluster: &LocalCluster, count: usize) -> anyhow::Result<TrialRegistrar> {
+    let register: String =
+        (1..=count).map(|number| format!("dentist,{number},{NAME},{},2010-04-20,valid\n", born(number))).collect();
+    let files = TrialRegistrar::create(cluster, Path::new(WARIFU), &register)?;
     fs::write(&files.config_file, fs::read_to_string(&files.config_file)?.replace(AT_SITES, DEALT))?;
     Ok(files)
 }
 
 /// A cluster with a registrar, which is killed on drop.
 struct Office {
+    process: Option<Guarded>,
     run: Running,
     files: TrialRegistrar,
     desk: RegistrarClient,
-    process: Option<Child>,
-}
-
-impl Drop for Office {
-    fn drop(&mut self) {
-        self.kill();
-    }
 }
 
 impl Office {
@@ -74,9 +72,7 @@ impl Office {
     }
 
     async fn open_in(run: Running, count: usize) -> anyhow::Result<Self> {
-        let register: String =
-            (1..=count).map(|number| format!("dentist,{number},{NAME},{},2010-04-20,valid\n", born(number))).collect();
-        let files = dealing_registrar(&run.cluster, &register)?;
+        let files = dealing_registrar(&run.cluster, count)?;
         let desk = RegistrarClient::new(&files.connection(&run.cluster, LocalCluster::CLIENT_CA))?;
         let mut office = Self { run, files, desk, process: None };
         office.crash().await?;
@@ -84,9 +80,7 @@ impl Office {
     }
 
     fn kill(&mut self) {
-        if let Some(mut process) = self.process.take() {
-            let _ = (process.kill(), process.wait());
-        }
+        self.process = None;
     }
 
     /// Kills the registrar (SIGKILL) and starts it again.
@@ -94,12 +88,13 @@ impl Office {
         self.kill();
         let log = OpenOptions::new().create(true).append(true).open(self.files.directory.join("registrar.log"))?;
         let mut command = self.command("registrar serve --config");
-        self.process = Some(command.arg(&self.files.config_file).stdout(log.try_clone()?).stderr(log).spawn()?);
+        self.process =
+            Some(Guarded(command.arg(&self.files.config_file).stdout(log.try_clone()?).stderr(log).spawn()?));
         eventually(async || Ok(self.desk.key_terms().await.map(drop)?)).await
     }
 
     fn path(&self, file: &str) -> PathBuf {
-        self.run.directory.path().join(file)
+        self.run.path(file)
     }
 
     fn command(&self, line: &str) -> Command {
@@ -109,23 +104,18 @@ impl Office {
     }
 
     fn json(&self, line: &str) -> anyhow::Result<Value> {
-        let ended = Ended::of(self.command(line).arg("--json"))?;
-        ensure!(ended.code == Some(0), "{line}: {}{}", ended.out, ended.err);
-        ended.json()
+        self.command(line).arg("--json").ends(0)?.json()
     }
 
     /// Runs a command that must be refused with these words.
     fn refused(&self, line: &str, words: &[&str]) -> anyhow::Result<()> {
-        let Ended { code, err, .. } = Ended::of(&mut self.command(line))?;
-        ensure!(code == Some(1) && words.iter().all(|word| err.contains(word)), "{line}: {code:?} {err}");
-        Ok(())
+        let ended = self.command(line).ends(1)?;
+        words.iter().try_for_each(|word| ended.err_has(word))
     }
 
     /// Returns a subcommand of `registrar` with an officer's key.
     fn by(&self, officer: usize, line: &str) -> String {
-        let officers = &self.run.cluster.officers;
-        let (key, passphrase) = (officers.files[officer].display(), officers.passphrase_file.display());
-        format!("registrar {line} --approve-with {key} --passphrase-file {passphrase} --yes")
+        format!("registrar {line} +{officer}")
     }
 
     /// Has an officer sign, and returns the number of orders.
@@ -135,11 +125,7 @@ impl Office {
 
     /// Makes a trial card with a signature certificate in the directory `who`.
     fn card(&self, who: &str, name: &str, number: usize) -> anyhow::Result<Holder> {
-        let (cluster, terminal) = (&self.run.cluster, TerminalKey::load(&self.run.clinic)?);
-        let (facility, client, algorithm) =
-            (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC, CardAlgorithm::EcdsaP384Sha384);
-        let holder =
-            Holder::equip(cluster, &self.path(who), CredentialId::new([0; 16]), facility, client, algorithm, terminal)?;
+        let holder = self.run.equip(who, CredentialId::new([0; 16]))?;
         files::write_new(&self.path(who).join("password"), b"SIGN1234", MODE_SECRET)?;
         self.json(&format!(
             "card add-signature {who}/card.json --trial-ca cluster/registrar/trial-jpki-signature --name {name} \
@@ -190,11 +176,7 @@ async fn applicant_gets_a_generated_key() -> anyhow::Result<()> {
     let waiting = office.json(&office.by(SECURITY_OFFICERS[1], "continue"))?.to_string();
     ensure!(waiting.contains("but the sites are to generate the keys"), "{waiting}");
     let reference = waiting.split("order ").nth(1).and_then(|rest| rest.split(',').next()).context("a reference")?;
-    Desk { run: &office.run }.by(
-        "security-2",
-        0,
-        &format!("officer inbox decline {reference} --reason Dealt --key"),
-    )?;
+    office.run.desk().types(0, &format!("officer inbox decline {reference} --reason Dealt @3"))?;
 
     let dossier = office.desk.dossiers(&Stage::RUNNING).await?.remove(0);
     for officer in SECURITY_OFFICERS {
@@ -241,15 +223,10 @@ async fn the_inbox_waits_while_an_application_cannot_be_checked() -> anyhow::Res
         Ok(binding["reference"].as_str().context("a reference")?.to_owned())
     })
     .await?;
-    let officers = &office.run.cluster.officers;
-    let (key, passphrase) = (officers.files[OPERATORS[1]].display(), officers.passphrase_file.display());
-    let approve = format!("officer inbox approve {binding} --yes --key {key} --passphrase-file {passphrase}");
-
-    let unnamed = Ended::of(office.command(&approve).env_remove("WARIFU_REGISTRAR").env_remove("WARIFU_REGISTRAR_CA"))?;
-    ensure!(unnamed.code == Some(3) && unnamed.err.contains("names no registrar"), "{}", unnamed.err);
+    let approve = format!("officer inbox approve {binding} --yes @1");
+    office.run.desk().types(3, &approve)?.err_has("names no registrar")?;
     office.kill();
-    let silent = Ended::of(&mut office.command(&approve))?;
-    ensure!(silent.code == Some(3) && silent.err.contains("until the registrar can say"), "{}", silent.err);
+    office.command(&approve).ends(3)?.err_has("until the registrar can say")?;
     office.crash().await?;
     eventually(async || office.json(&approve)).await?;
     office.all_are_done().await
@@ -290,7 +267,7 @@ async fn registrar_runs_as_reloadable_service_with_health_check() -> anyhow::Res
     shows("/metrics", 200, r#"warifu_registrar_submissions_total{outcome="received"} 1"#).await?;
     shows("/metrics", 200, r#"warifu_registrar_open_applications{stage="review"} 1"#).await?;
 
-    let process = office.process.as_ref().context("it runs")?.id();
+    let process = office.process.as_ref().context("it runs")?.0.id();
     let reload = async |settings: &str, logged: &str| {
         fs::write(&file, settings)?;
         warifu_testkit::must_signal("HUP", process);
@@ -300,10 +277,7 @@ async fn registrar_runs_as_reloadable_service_with_health_check() -> anyhow::Res
     reload(&format!("log.filter = '=loud='\n{demoted}"), "the configuration is invalid").await?;
     office.desk.key_terms().await?;
     reload(&demoted.replace("keep_years = 10", "keep_years = 11"), "restart the registrar").await?;
-    ensure_contains!(
-        office.desk.key_terms().await.err().context("the desk is still served")?.to_string(),
-        "wrong-role"
-    );
+    ensure_matches!(office.desk.key_terms().await, Err(RegistrarError::Problem(problem)) if problem.code() == "wrong-role");
 
     fs::remove_file(office.files.directory.join("signature.crl"))?;
     // SQLite cannot create its journal where a directory is.
@@ -315,7 +289,7 @@ async fn registrar_runs_as_reloadable_service_with_health_check() -> anyhow::Res
     ensure_contains!(fs::read_to_string(&log)?, "the registrar is not ready");
     shows("/healthz", 200, "ok").await?;
     warifu_testkit::must_signal("TERM", process);
-    ensure!(office.process.as_mut().context("it runs")?.wait()?.success());
+    ensure!(office.process.as_mut().context("it runs")?.0.wait()?.success());
     fs::read_to_string(&log)?
         .lines()
         .try_for_each(|line| serde_json::from_str::<Value>(line).map(drop).context(line.to_owned()))
@@ -395,7 +369,7 @@ async fn dentist_applications_survive_registrar_crashes() -> anyhow::Result<()> 
     office.all_are_done().await?;
 
     let cluster = &office.run.cluster;
-    let mut session = first.log_in(cluster, &office.path("a/session.json"), KeyKind::Ed25519, 10).await?;
+    let mut session = office.run.log_in(&first, "a/session.json", 10).await?;
     let signed = session.sign(warifu_document::sample::new_prescription(), DocumentKind::Prescription).await?;
     ensure_eq!(signed.certificate.hc_roles()?, ["Dentist"]);
     ensure_eq!(signed.certificate.key().kind(), "RSA");
@@ -495,7 +469,7 @@ async fn refusals(office: &Office) -> anyhow::Result<()> {
 /// Revokes the authentication certificate of card `c`.
 async fn revocations(office: &Office) -> anyhow::Result<()> {
     let (from, until) = list_times(now());
-    office.load_crl(&office.run.cluster.jpki.crl(2, &[office.serial("c/card.json")?], from, until)?).await?;
+    office.run.load_crl(&office.run.cluster.jpki.crl(2, &[office.serial("c/card.json")?], from, until)?).await?;
     office.refused(&apply("c", 4, ""), &["card-refused", "revoked"])
 }
 
@@ -506,9 +480,9 @@ fn http(address: SocketAddr, request: &str, form: &str) -> anyhow::Result<String
 /// Searches the metrics and every file of the nodes, the coordinator, the agent and the registrar, but the register.
 fn search_for_the_address(office: &Office) -> anyhow::Result<()> {
     let cluster = &office.run.cluster;
-    let settings = fs::read_to_string(cluster.coordinator_directory(0).context("a coordinator")?.join("config.toml"))?;
-    let coordinator = settings.parse::<toml::Table>()?["metrics"].as_str().context("an address")?.parse()?;
-    for address in cluster.running().filter_map(|node| cluster.node_http(node)).chain([coordinator]) {
+    for address in
+        cluster.running().filter_map(|node| cluster.node_http(node)).chain([office.run.coordinator_http()?])
+    {
         let metrics = http(address, "GET /metrics", "")?;
         ensure!(metrics.contains("warifu_"), "{metrics}");
         fs::write(cluster.directory().join(format!("metrics-{}", address.port())), metrics)?;
@@ -526,13 +500,8 @@ fn search_for_the_address(office: &Office) -> anyhow::Result<()> {
     fs::write(&patterns, needles.join(&b'\n'))?;
     let hits = |directory: &Path| {
         let mut grep = Command::new("grep");
-        grep.env("LC_ALL", "C")
-            .args(["-rlaF", "-D", "skip", "--exclude"])
-            .arg(register)
-            .arg("-f")
-            .arg(&patterns)
-            .arg(directory);
-        Ended::of(&mut grep)
+        grep.env("LC_ALL", "C").args(["-rlaF", "-D", "skip", "--exclude"]).arg(register);
+        Ended::of(grep.arg("-f").arg(&patterns).arg(directory))
     };
     ensure_contains!(hits(&office.path("export"))?.out, ".cms", "the search finds the address where it is");
     ensure_contains!(hits(&office.path("a"))?.out, "card.signature.json", "and in base64");

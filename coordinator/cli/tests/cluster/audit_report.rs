@@ -4,17 +4,16 @@ use std::fs;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_protocol::{DocumentKind, Note, OrderCommand, Sha256};
 use warifu_report::facts::{EndingKind, Facts, KeyOrigin};
 use warifu_report::{ReportVerdict, SignedReport, Status, verify};
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, node, until};
-use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, document_id};
+use warifu_trial::cluster::{LocalCluster, document_id};
 
 use crate::cluster::Running;
-use crate::cluster::audit_search::{NAME, rsa_doctor};
-use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
+use crate::cluster::audit_search::{NAME, audit, rsa_doctor};
+use crate::cluster::commands::{Desk, until_all_applied, words};
 
 const APPLICATION: Sha256 = Sha256::new([0xa7; 32]);
 
@@ -45,8 +44,7 @@ async fn a_report_is_computed_from_the_sites() -> anyhow::Result<()> {
         (2, 2, "--from 2999-01 --to 2999-01 --out other.html", "in the future"),
         (1, 0, "--from today --to today --out other.html", "auditor"),
     ] {
-        let refused = audit(&run, code, officer, &format!("report {words}"))?.err;
-        ensure!(refused.contains(expected), "{refused}");
+        audit(&run, code, officer, &format!("report {words}"))?.err_has(expected)?;
     }
 
     let renewals = signed.report.facts.supplement.and_then(|more| more.renewals).context("renewals")?;
@@ -59,16 +57,15 @@ async fn a_report_is_computed_from_the_sites() -> anyhow::Result<()> {
     until_all_applied(&run.cluster).await?;
     ensure_lacks!(audit(&run, 0, 2, "report --from yesterday --to now --out listed.html --json")?.out, "the CA owes");
 
-    admin(&run, &["archive", "close"])?;
+    run.admin(1, "archive close")?;
     run.cluster.stop_node(node(3));
     let partial = audit(&run, 3, 2, "report --from yesterday --to now --out partial.json")?;
     let (signed, _) = SignedReport::read(&fs::read(run.directory.path().join("partial.json"))?)?;
     ensure!(partial.err.contains("node 3") && with_status(&signed, Status::Met) == "K6", "{}", partial.out);
 
     run.cluster.kill_all_nodes();
-    let archive = run.cluster.node_directory(node(1)).join("data/archive").display().to_string();
-    let words = ["audit", "report", "--from", "yesterday", "--to", "now", "--out", "copy.html", "--json", "--archive"];
-    let copied = Desk { run: &run }.ends(0, &[&words[..], &[&archive]].concat())?;
+    let line = "audit report --from yesterday --to now --out copy.html --json --archive cluster/node-1/data/archive";
+    let copied = run.desk().types(0, line)?;
     let (signed, _) = SignedReport::read(copied.out.as_bytes())?;
     ensure!(signed.report.facts.endings.len() == 2 && with_status(&signed, Status::Met).is_empty(), "{}", copied.out);
 
@@ -79,10 +76,7 @@ async fn a_report_is_computed_from_the_sites() -> anyhow::Result<()> {
             fs::copy(run.directory.path().join(file), std::path::Path::new(&directory).join(file))?;
         }
     }
-    let verified = Desk { run: &run }.ends(0, &["audit", "verify", "report.html"])?.out;
-    ensure!(verified.contains("for Trial ca; confirms"), "{verified}");
-    run.cluster.stop();
-    Ok(())
+    run.desk().types(0, "audit verify report.html")?.out_has("for Trial ca; confirms")
 }
 
 /// Signs with an RSA key, revokes and destroys it, backs up a node, and changes the policy.
@@ -91,7 +85,7 @@ async fn make_history(run: &Running) -> anyhow::Result<()> {
     let credential = doctor.credential;
     let note = Note::try_from(format!("application {APPLICATION} (jpki signature; licence: register)"))?;
     run.cluster.order(OrderCommand::Annotate { credential, note }, None).await?;
-    let mut session = doctor.log_in(&run.cluster, &run.directory.path().join("session"), KeyKind::Ed25519, 5).await?;
+    let mut session = run.log_in(&doctor, "session", 5).await?;
     for _ in 0..2 {
         session.sign(sample::prescription(document_id().as_str()), DocumentKind::Prescription).await?;
     }
@@ -103,9 +97,7 @@ async fn make_history(run: &Running) -> anyhow::Result<()> {
     let desk = Desk { run };
     fs::write(desk.path("policy.toml"), "session_signatures_max = 500\n")?;
     desk.json(&["policy", "set", "policy.toml", "--order-out", "policy.order"])?;
-    desk.approve("policy.order", &[2, 3])?;
-    desk.consent("policy.order", &[1, 2])?;
-    desk.json(&["officer", "submit", "--order", "policy.order"])?;
+    desk.submit_with_consents("policy.order", 0)?;
 
     let client = run.cluster.client(LocalCluster::CLIENT_OPERATIONS, Duration::from_secs(15))?;
     until("every node has destroyed its shares", async || Ok(client.stop(stop).await?.gone.len() == 3)).await
@@ -169,22 +161,6 @@ fn both_parties_attest(run: &Running) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Runs `warifu audit` with the key of the officer at this place.
-fn audit(run: &Running, code: i32, officer: usize, words: &str) -> anyhow::Result<Ended> {
-    let officers = &run.cluster.officers;
-    let [key, passphrase] =
-        [&officers.files[officer], &officers.passphrase_file].map(|path| path.display().to_string());
-    let words: Vec<&str> = words.split(' ').collect();
-    Desk { run }.ends(code, &[&["audit"], &words[..], &["--officer", &key, "--passphrase-file", &passphrase]].concat())
-}
-
-fn admin(run: &Running, words: &[&str]) -> anyhow::Result<()> {
-    let mut command = Desk { run }.command(&[NODE_COMMAND, "admin", "--socket"]);
-    let ended = Ended::of(command.arg(run.cluster.admin_socket(node(1))).args(words))?;
-    ensure!(ended.code == Some(0), "{}", ended.err);
-    Ok(())
-}
-
 fn with_status(signed: &SignedReport, status: Status) -> String {
     let chosen = signed.report.criteria.iter().filter(|criterion| criterion.status == status);
     chosen.map(|criterion| criterion.id.as_str()).collect::<Vec<_>>().join(" ")
@@ -195,33 +171,22 @@ async fn unpinned_ca_or_retired_terminal_loses_trust() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
     let desk = Desk { run: &run };
     let active = |name| {
-        anyhow::Ok(
-            audit(&run, 0, 2, &format!("report --from today --to now --json --out {name}"))?.json()?["report"]["facts"]
-                ["crls"]["active"]
-                .take(),
-        )
+        let report = audit(&run, 0, 2, &format!("report --from today --to now --json --out {name}"))?;
+        anyhow::Ok(report.json()?["report"]["facts"]["crls"]["active"].take())
     };
     until_all_applied(&run.cluster).await?;
     ensure!(active("before")? == 2);
     let new = warifu_trial::pki::TrialHpki::new(warifu_client::clock::now())?;
     fs::write(desk.path("new.der"), new.certificate_der())?;
     let old = warifu_pki::Certificate::parse(run.cluster.hpki.certificate_der())?.hash();
-    desk.change(
-        "anchors",
-        &words(&format!("anchors update --add hpki-signing:{}:new.der --remove {old}", new.anchor().policies[0])),
-    )?;
+    let policy = &new.anchor().policies[0];
+    desk.change("anchors", &words(&format!("anchors update --add hpki-signing:{policy}:new.der --remove {old}")))?;
     until_all_applied(&run.cluster).await?;
     ensure!(active("after")? == 1);
 
     let key = warifu_client::keys::TerminalKey::load(&run.clinic)?;
     run.cluster.order(OrderCommand::RetireTerminal { terminal: key.terminal }, None).await?;
-    let again = format!(
-        "terminal enrol --terminal {} --public-key {} --facility {} --yes --approve-with",
-        key.terminal,
-        key.public(),
-        LocalCluster::PHARMACY
-    );
-    let refused = desk.by("operator-1", 1, &again)?.err;
-    ensure!(refused.contains("needs a new key"), "{refused}");
-    Ok(())
+    let (id, key, pharmacy) = (key.terminal, key.public(), LocalCluster::PHARMACY);
+    let again = format!("terminal enrol --terminal {id} --public-key {key} --facility {pharmacy} +0");
+    desk.types(1, &again)?.err_has("needs a new key")
 }

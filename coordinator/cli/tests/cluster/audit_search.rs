@@ -7,10 +7,9 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_api::AuditBody;
-use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
-use warifu_client::keys::{KeyKind, LocalKey, TerminalKey};
+use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_desk::Silent;
 use warifu_desk::audit::Auditor;
 use warifu_document::sample;
@@ -21,10 +20,11 @@ use warifu_protocol::audit_query::{
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{AuditEvent, Blob, Challenge, DocumentKind, SubjectFields};
 use warifu_testkit::{ensure_eq, ensure_matches, node};
-use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder, document_id};
+use warifu_trial::cluster::{Holder, LocalCluster, NewHolder, document_id};
 
 use crate::cluster::commands::{Desk, Ended, words};
 use crate::cluster::{READY, Running};
+use crate::support::command::Ends as _;
 
 const CALL: Duration = Duration::from_secs(15);
 /// A site that lags behind the log answers "not yet" and logs that, so a search by document may find this kind too.
@@ -37,8 +37,7 @@ async fn signature_search_reports_unheard_sites() -> anyhow::Result<()> {
     let mut run = crate::cluster::running().await?;
     let (doctor, other) = (rsa_doctor(&run).await?, run.holder("suzuki", "Medical Doctor").await?);
     for (holder, count) in [(&other, 1), (&doctor, 2)] {
-        let file = run.directory.path().join(format!("{}.json", holder.credential));
-        let mut session = holder.log_in(&run.cluster, &file, KeyKind::Ed25519, 5).await?;
+        let mut session = run.log_in(holder, &format!("{}.json", holder.credential), 5).await?;
         for number in 0..count {
             let xml = sample::prescription(document_id().as_str()).replacen(
                 "</PrescriptionDocument>",
@@ -49,15 +48,10 @@ async fn signature_search_reports_unheard_sites() -> anyhow::Result<()> {
             std::fs::write(run.directory.path().join("signed.xml"), signed.xml)?;
         }
     }
-    let officers = &run.cluster.officers;
-    let [operator, security, passphrase] =
-        [&officers.files[0], &officers.files[2], &officers.passphrase_file].map(|path| path.display().to_string());
-    let search = |run: &Running, code: i32, key: &str, words: &str| {
-        let start = ["audit", "search", "--officer", key, "--passphrase-file", &passphrase];
-        Desk { run }.ends(code, &[&start[..], &words.split(' ').collect::<Vec<_>>()].concat())
-    };
+    let (operator, security) = (0, 2);
+    let search = |run: &Running, code, officer, words: &str| audit(run, code, officer, &format!("search {words}"));
 
-    let table = search(&run, 0, &security, "--holder sato --from yesterday --to today")?.out;
+    let table = search(&run, 0, security, "--holder sato --from yesterday --to today")?.out;
     let parts = [
         NAME,
         "dealing-ordered",
@@ -69,18 +63,17 @@ async fn signature_search_reports_unheard_sites() -> anyhow::Result<()> {
         "signature",
     ];
     ensure!(parts.iter().all(|part| table.contains(part)) && !table.contains("suzuki"), "{table}");
-    let csv = search(&run, 0, &security, "--facility 1310000001 --kind signature --csv")?.out;
+    let csv = search(&run, 0, security, "--facility 1310000001 --kind signature --csv")?.out;
     ensure!(csv.lines().count() == 4 && csv.matches(",signature,").count() == 3, "{csv}");
     ensure!(csv.matches(&format!("'{NAME}")).count() == 2, "{csv}");
-    let cut = search(&run, 3, &security, "--kind signature --limit 2 --json")?;
+    let cut = search(&run, 3, security, "--kind signature --limit 2 --json")?;
     // The limit applies to each log too, where a site that served a second signer set has one signature twice.
     let rows = signatures(&cut, &[])?;
     let sources = rows.first().and_then(|row| row["sources"].as_array()).context("no sources")?;
     let fills_a_log = sources.iter().any(|one| sources.iter().any(|other| other != one && other["log"] == one["log"]));
     ensure!(rows.len() == 2 || (rows.len() == 1 && fills_a_log), "{}", cut.out);
     ensure!(cut.json()?["complete"] == false && cut.err.contains("limit"), "{}", cut.err);
-    let refused = search(&run, 1, &operator, "--kind signature")?.err;
-    ensure!(refused.contains("needs the role auditor or security officer"), "{refused}");
+    search(&run, 1, operator, "--kind signature")?.err_has("needs the role auditor or security officer")?;
 
     let own = signatures(&by_card(&run, &doctor, &[])?, &[])?;
     ensure!(own.len() == 2 && own.iter().all(|row| row["holder"] == "sato"), "{own:?}");
@@ -90,9 +83,7 @@ async fn signature_search_reports_unheard_sites() -> anyhow::Result<()> {
     evidence_and_counts_are_served(&run).await?;
     a_call_is_answered_once(&mut run).await?;
 
-    let second = run.cluster.officers.files[3].display().to_string();
-    let approval = ["--approve-with", &security, &second, "--passphrase-file", &passphrase, "--yes"];
-    Desk { run: &run }.ends(0, &[&["credential", "destroy", "sato", "--no-wait"][..], &approval].concat())?;
+    run.desk().types(0, "credential destroy sato --no-wait +2 +3")?;
     let person = warifu_testkit::eventually(async || {
         let person = Desk { run: &run }.json(&["credential", "show", "sato"])?["person"].take();
         ensure_eq!(person["retirement"]["stage"], "awaits-ca");
@@ -101,53 +92,43 @@ async fn signature_search_reports_unheard_sites() -> anyhow::Result<()> {
     .await?;
     let serial = person["credentials"][0]["certificates"][0]["serial"].as_str().context("no serial")?;
     for known_by in ["1", "=SUM(1)<b>", serial] {
-        let found = search(&run, 0, &security, &format!("--holder {known_by} --kind signature --json"))?;
+        let found = search(&run, 0, security, &format!("--holder {known_by} --kind signature --json"))?;
         ensure_eq!(signatures(&found, &[])?.len(), 2, "a retired holder is found");
     }
-    search(&run, 2, &security, "--holder SU")?.err_has("several holders")?;
-    search(&run, 2, &security, "--holder sum")?.err_has("if you mean her")?;
-    search(&run, 3, &security, "--holder 987654")?.err_has("may be missing")?;
+    search(&run, 2, security, "--holder SU")?.err_has("several holders")?;
+    search(&run, 2, security, "--holder sum")?.err_has("if you mean her")?;
+    search(&run, 3, security, "--holder 987654")?.err_has("may be missing")?;
 
-    let data = |number| run.cluster.node_directory(node(number)).join("data");
-    let mut archives = ["audit", "search", "--document", "signed.xml", "--json"].map(str::to_owned).to_vec();
-    for number in [1, 2] {
-        let mut close = Desk { run: &run }.command(&[NODE_COMMAND, "admin", "--socket"]);
-        let closed = Ended::of(close.arg(run.cluster.admin_socket(node(number))).args(["archive", "close"]))?;
-        ensure!(closed.code == Some(0), "{}", closed.err);
-        archives.extend(["--archive".to_owned(), data(number).join("archive").display().to_string()]);
+    let mut archives = "audit search --document signed.xml --json".to_owned();
+    for site in [1, 2] {
+        run.admin(site, "archive close")?;
+        archives += &format!(" --archive cluster/node-{site}/data/archive");
     }
 
     run.cluster.stop_node(node(3));
     // One of the two other sites may be dishonest.
-    let enough = search(&run, 3, &security, "--document signed.xml --json")?;
+    let enough = search(&run, 3, security, "--document signed.xml --json")?;
     ensure!(signatures(&enough, &[DEFERRED])?.len() == 1, "{}", enough.out);
     ensure!(enough.err.contains("node 3 was not heard"), "{}", enough.err);
     run.cluster.stop_node(node(2));
-    let too_few = search(&run, 3, &security, "--kind call-refused,queried")?;
+    let too_few = search(&run, 3, security, "--kind call-refused,queried")?;
     ensure!(too_few.err.contains("signatures may be missing"), "{}", too_few.err);
-    ensure!(
-        ["officer security-1: search for holder sato", "answered this call before"]
-            .iter()
-            .all(|part| too_few.out.contains(part)),
-        "{}",
-        too_few.out
-    );
+    too_few.out_has("officer security-1: search for holder sato")?;
+    too_few.out_has("answered this call before")?;
 
     run.cluster.stop_node(node(1));
-    let (desk, archives) = (Desk { run: &run }, Vec::from_iter(archives.iter().map(String::as_str)));
+    let (desk, archives) = (Desk { run: &run }, words(&archives));
     let short = desk.ends(3, &archives)?;
     ensure!(short.json()?["complete"] == false && short.err.contains("--waive coverage"), "{}", short.err);
     let copied = desk.ends(0, &[&archives[..], &["--waive", "coverage"]].concat())?;
     ensure!(copied.json()?["complete"] == false && copied.json()?["waived"] == "coverage", "{}", copied.out);
     desk.ends(3, &words("audit search --archive cluster/node-1/data/archive --limit 1 --waive coverage"))?;
-    let unverified =
-        Ended::of(desk.command(&words("audit check cluster/node-1/data/archive")).env_remove("WARIFU_GENESIS"))?;
-    ensure!(unverified.code == Some(3) && unverified.out.contains("UNVERIFIED"), "{}", unverified.out);
+    let mut check = desk.command(&words("audit check cluster/node-1/data/archive"));
+    check.env_remove("WARIFU_GENESIS").ends(3)?.out_has("UNVERIFIED")?;
     ensure_eq!(std::fs::metadata(run.cluster.node_directory(node(1)).join("data"))?.permissions().mode() & 0o077, 0);
     let found = signatures(&copied, &[DEFERRED])?;
     ensure!(found.len() == 1 && found[0]["name"] == NAME && found[0]["facility"] == LocalCluster::CLINIC, "{found:?}");
     ensure!(copied.err.contains("its copy ends at") && !copied.err.contains("no cosigned"), "{}", copied.err);
-    run.cluster.stop();
     Ok(())
 }
 
@@ -155,12 +136,14 @@ pub(crate) async fn rsa_doctor(run: &Running) -> anyhow::Result<Holder> {
     let holder = NewHolder { holder: "sato".parse()?, subject: SubjectFields::new("JP", None, NAME, "1")? };
     let credential = run.cluster.import(&holder, run.unused_key()).await?;
     run.cluster.certify(credential, &["Medical Doctor"]).await?;
-    let (directory, terminal) = (run.directory.path().join("sato"), TerminalKey::load(&run.clinic)?);
-    let (facility, client, algorithm) =
-        (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC, CardAlgorithm::EcdsaP384Sha384);
-    let holder = Holder::equip(&run.cluster, &directory, credential, facility, client, algorithm, terminal)?;
-    run.cluster.bind(credential, &mut holder.card()?, &holder.pin()?).await?;
-    Ok(holder)
+    run.with_card("sato", credential).await
+}
+
+/// Runs `warifu audit` with the key of the officer at this place.
+pub(super) fn audit(run: &Running, code: i32, officer: usize, line: &str) -> anyhow::Result<Ended> {
+    let (officers, mut command) = (&run.cluster.officers, run.desk().command(&words(&format!("audit {line}"))));
+    command.arg("--officer").arg(&officers.files[officer]).arg("--passphrase-file").arg(&officers.passphrase_file);
+    command.ends(code)
 }
 
 /// Returns the signatures that a search found, and fails if any other row is not of an `allowed` kind.

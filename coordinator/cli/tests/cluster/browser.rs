@@ -4,6 +4,8 @@ use anyhow::{Context as _, ensure};
 use warifu_console::{ConsoleConfig, Serving};
 use warifu_testkit::http;
 
+pub(crate) const FORM: &str = "content-type: application/x-www-form-urlencoded";
+
 pub(crate) struct Browser {
     console: Serving,
     host: String,
@@ -19,14 +21,8 @@ impl Browser {
         let console = warifu_console::start(config).await?;
         let invitation = console.invite();
         let (host, entrance) = invitation.trim_start_matches("http://").split_once('/').context("an address")?;
-        let mut browser = Self {
-            console,
-            host: host.to_owned(),
-            cookie: String::new(),
-            page: String::new(),
-            clicks: 0,
-            passphrases: 0,
-        };
+        let (host, (cookie, page, clicks, passphrases)) = (host.to_owned(), Default::default());
+        let mut browser = Self { console, host, cookie, page, clicks, passphrases };
         browser.cookie = after(&browser.send(&format!("GET /{entrance}"), "")?, "set-cookie: ")?.to_owned();
         Ok(browser)
     }
@@ -91,14 +87,16 @@ impl Browser {
     }
 
     fn send(&self, request: &str, form: &str) -> anyhow::Result<String> {
-        let origin = format!("origin: http://{}", self.host);
-        let cookie = format!("cookie: {}", self.cookie);
-        let headers = [&origin, &cookie, "content-type: application/x-www-form-urlencoded"];
-        Ok(http::send(self.host.parse()?, request, &headers, form)?.text())
+        self.send_with(request, &[FORM], form)
+    }
+
+    pub(crate) fn send_with(&self, request: &str, headers: &[&str], body: &str) -> anyhow::Result<String> {
+        let (origin, cookie) = (format!("origin: http://{}", self.host), format!("cookie: {}", self.cookie));
+        Ok(http::send(self.host.parse()?, request, &[&[&*origin, &cookie], headers].concat(), body)?.text())
     }
 }
 
-fn after<'a>(text: &'a str, start: &str) -> anyhow::Result<&'a str> {
+pub(crate) fn after<'a>(text: &'a str, start: &str) -> anyhow::Result<&'a str> {
     let value = text.split(start).nth(1).and_then(|rest| rest.split([';', '"', '\r']).next());
     value.with_context(|| format!("no {start} in {text}"))
 }

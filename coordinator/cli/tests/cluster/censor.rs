@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
-use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{NodeId, OrderCommand};
 use warifu_testkit::Wait;
@@ -22,10 +21,7 @@ const CALL: Duration = Duration::from_secs(20);
 
 /// The leader as a node sees it.
 async fn leader(cluster: &LocalCluster, node: NodeId) -> Option<NodeId> {
-    match admin::ask(&cluster.admin_socket(node), &AdminRequest::Status).await.ok()? {
-        AdminReply::Status(status) => status.leader,
-        _ => None,
-    }
+    cluster.node_status(node).await?.leader
 }
 
 /// Makes this node the leader: every other one starts anew while it asks for votes already.

@@ -1,45 +1,44 @@
 //! The commands that people type, as processes against real daemons.
 
-use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::path::PathBuf;
+use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_protocol::NodeId;
-use warifu_testkit::{ensure_contains, ensure_eq, eventually};
+use warifu_testkit::{ensure_eq, eventually, until};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::cluster::Running;
+pub(crate) use crate::support::command::Ended;
+use crate::support::command::{Ends as _, warifu, write_secret};
 
-/// The exit code and output of a command.
-pub(crate) struct Ended {
-    pub(crate) code: Option<i32>,
-    pub(crate) out: String,
-    pub(crate) err: String,
-}
-
-impl Ended {
-    pub(crate) fn of(command: &mut Command) -> anyhow::Result<Self> {
-        let Output { status, stdout, stderr } = command.output()?;
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        Ok(Self { code: status.code(), out: text(&stdout), err: text(&stderr) })
+impl Running {
+    pub(crate) const fn desk(&self) -> Desk<'_> {
+        Desk { run: self }
     }
 
-    /// Fails unless standard output contains `text`.
-    pub(crate) fn out_has(&self, text: &str) -> anyhow::Result<()> {
-        ensure_contains!(self.out, text, "standard output");
-        Ok(())
+    /// Returns `warifu` with the words of a line, the genesis, and the connection of one of the cluster's clients.
+    pub(crate) fn command(&self, client: &str, line: &str) -> Command {
+        let (cluster, mut command) = (&self.cluster, warifu(self.directory.path(), line));
+        let files = &cluster.identity(client).files;
+        command
+            .env("WARIFU_API", cluster.url())
+            .env("WARIFU_CA", cluster.ca_file())
+            .env("WARIFU_CERT", &files.certificate)
+            .env("WARIFU_KEY", &files.key)
+            .env("WARIFU_GENESIS", cluster.genesis_file())
+            .env("XDG_STATE_HOME", self.path(format!("state-{client}")));
+        command
     }
 
-    /// Fails unless standard error contains `text`.
-    pub(crate) fn err_has(&self, text: &str) -> anyhow::Result<()> {
-        ensure_contains!(self.err, text, "standard error");
-        Ok(())
+    /// Runs a command at a site's admin socket.
+    pub(crate) fn admin_ends(&self, site: u8, code: i32, line: &str) -> anyhow::Result<Ended> {
+        self.desk().types(code, &format!("{NODE_COMMAND} admin --socket cluster/node-{site}/data/admin.sock {line}"))
     }
 
-    /// Standard output as the one JSON value that it must be.
-    pub(crate) fn json(&self) -> anyhow::Result<Value> {
-        serde_json::from_str(&self.out).with_context(|| format!("not one JSON value: {}", self.out))
+    pub(crate) fn admin(&self, site: u8, line: &str) -> anyhow::Result<Value> {
+        self.admin_ends(site, 0, line)?.json()
     }
 }
 
@@ -50,37 +49,39 @@ pub(crate) struct Desk<'a> {
 
 impl Desk<'_> {
     pub(crate) fn path(&self, file: &str) -> PathBuf {
-        self.run.directory.path().join(file)
+        self.run.path(file)
     }
 
-    /// `warifu` with the desk's connection, genesis and passphrase, and these arguments.
+    /// Returns `warifu` with the desk's connection and these arguments.
+    ///
+    /// `+N` is the approval of the officer at place N, and `@N` gives her key as `--key`. Either brings her passphrase.
+    /// The places 0 and 1 are operators, 2 and 3 security officers.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
-        let cluster = &self.run.cluster;
-        let identity = cluster.identity(LocalCluster::CLIENT_CA);
-        let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
-        command
-            .current_dir(self.run.directory.path())
-            .env("WARIFU_API", cluster.url())
-            .env("WARIFU_CA", cluster.ca_file())
-            .env("WARIFU_CERT", &identity.files.certificate)
-            .env("WARIFU_KEY", &identity.files.key)
-            .env("WARIFU_GENESIS", cluster.genesis_file())
-            .env("XDG_STATE_HOME", self.path("state"))
-            .args(arguments);
+        let (officers, mut command) = (&self.run.cluster.officers, self.run.command(LocalCluster::CLIENT_CA, ""));
+        let key = |word: &str, sign| Some(&officers.files[word.strip_prefix(sign)?.parse::<usize>().ok()?]);
+        for word in arguments {
+            match (key(word, '+'), key(word, '@')) {
+                (Some(file), _) => command.arg("--approve-with").arg(file),
+                (_, Some(file)) => command.arg("--key").arg(file),
+                _ => command.arg(word),
+            };
+        }
+        let has = |sign| arguments.iter().any(|word| key(word, sign).is_some());
+        if has('+') || has('@') {
+            command.arg("--passphrase-file").arg(&officers.passphrase_file).args(has('+').then_some("--yes"));
+        }
+        command.env("XDG_STATE_HOME", self.path("state"));
         command
     }
 
     /// Runs a command that must end with this exit code.
     pub(crate) fn ends(&self, code: i32, arguments: &[&str]) -> anyhow::Result<Ended> {
-        let ended = Ended::of(&mut self.command(arguments))?;
-        ensure!(
-            ended.code == Some(code),
-            "{arguments:?} ends with {:?}, not {code}: {}{}",
-            ended.code,
-            ended.out,
-            ended.err
-        );
-        Ok(ended)
+        self.command(arguments).ends(code)
+    }
+
+    /// As [`Self::ends`], for a line in which no argument has a space.
+    pub(crate) fn types(&self, code: i32, line: &str) -> anyhow::Result<Ended> {
+        self.ends(code, &words(line))
     }
 
     /// Runs a command with `--json` that must succeed.
@@ -90,40 +91,38 @@ impl Desk<'_> {
 
     /// As [`Self::json`], approved at once by the first operators.
     pub(crate) fn approved(&self, operators: usize, arguments: &[&str]) -> anyhow::Result<Value> {
-        let officers = &self.run.cluster.officers;
-        let keys: Vec<String> = officers.files.iter().take(operators).map(|path| path.display().to_string()).collect();
-        let passphrase = officers.passphrase_file.display().to_string();
-        let mut all = arguments.to_vec();
-        all.push("--approve-with");
-        all.extend(keys.iter().map(String::as_str));
-        all.extend(["--passphrase-file", &passphrase, "--yes"]);
-        self.json(&all)
+        self.json(&[arguments, &["+0", "+1"][..operators]].concat())
     }
 
-    /// Approves the order in a file by the officers at these places: 0 and 1 are operators, 2 and 3 security officers.
+    /// Approves the order in a file by the officers at these places.
     pub(crate) fn approve(&self, order: &str, officers: &[usize]) -> anyhow::Result<()> {
-        for place in officers {
-            let key = self.run.cluster.officers.files[*place].display().to_string();
-            let passphrase = self.run.cluster.officers.passphrase_file.display().to_string();
-            let files = vec![order, "--key", &key, "--passphrase-file", &passphrase];
-            self.json(&[words("officer approve --yes --order"), files].concat())?;
-        }
-        Ok(())
+        let approve = |place| self.json(&["officer", "approve", "--yes", "--order", order, &format!("@{place}")]);
+        officers.iter().try_for_each(|place| approve(place).map(drop))
     }
 
     /// Consents to the order in a file at these sites' own nodes.
     pub(crate) fn consent(&self, order: &str, sites: &[u8]) -> anyhow::Result<()> {
-        for site in sites {
-            let node = NodeId::new(*site).context("1 to 15")?;
-            let socket = self.run.cluster.admin_socket(node);
-            let ended = Ended::of(
-                self.command(&[NODE_COMMAND, "admin", "--socket"])
-                    .arg(socket)
-                    .args(["consent", "--order", order, "--yes"]),
-            )?;
-            ensure!(ended.code == Some(0), "site {site}: {}{}", ended.out, ended.err);
-        }
-        Ok(())
+        let line = format!("consent --order {order} --yes");
+        sites.iter().try_for_each(|site| self.run.admin_ends(*site, 0, &line).map(drop))
+    }
+
+    /// Submits the order in a file, once both security officers have approved it and sites 1 and 2 have consented.
+    pub(crate) fn submit_with_consents(&self, order: &str, code: i32) -> anyhow::Result<Ended> {
+        self.approve(order, &[2, 3])?;
+        self.consent(order, &[1, 2])?;
+        self.ends(code, &["officer", "submit", "--order", order, "--json"])
+    }
+
+    /// Returns the row of `credential list` for this holder.
+    pub(crate) fn credential_of(&self, holder: &str) -> anyhow::Result<Value> {
+        let page = self.json(&words("credential list"))?;
+        let found = page["credentials"].as_array().into_iter().flatten().find(|view| view["holder"] == holder);
+        found.cloned().with_context(|| format!("{holder} is not in {page}"))
+    }
+
+    /// Waits until `credential show` gives this state.
+    pub(crate) async fn until_state(&self, holder: &str, state: &str) -> anyhow::Result<()> {
+        until(state, async || Ok(self.json(&["credential", "show", holder])?["credential"]["state"] == state)).await
     }
 
     /// An order that changes the cluster, from its file to the roster that it makes.
@@ -178,30 +177,20 @@ pub(crate) fn words(line: &str) -> Vec<&str> {
     line.split(' ').collect()
 }
 
-fn read(path: &Path) -> anyhow::Result<Value> {
-    Ok(serde_json::from_slice(&std::fs::read(path)?)?)
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn ended_key_is_verifiable_offline() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
-    let session = doctor
-        .log_in(&run.cluster, &run.directory.path().join("session.json"), warifu_client::keys::KeyKind::Ed25519, 5)
-        .await?;
+    let session = run.log_in(&doctor, "session.json", 5).await?;
     let desk = Desk { run: &run };
     let (credential, session) = (doctor.credential.to_string(), session.session().to_string());
 
+    super::desk_reads::an_officer_sees_the_holder_before_stopping_a_key(&desk, &credential, &session)?;
     desk.approved(1, &["session", "close", &session, "--no-wait"])?;
     let suspended = desk.approved(1, &["credential", "suspend", &credential, "--no-wait"])?;
     ensure!(suspended["submitted"]["stop"]["state"] == "draining", "{suspended}");
     ensure_eq!(desk.json(&["credential", "show", &credential])?["credential"]["state"], "suspended");
-    let one = desk.run.cluster.officers.files[0].display().to_string();
-    let passphrase = desk.run.cluster.officers.passphrase_file.display().to_string();
-    let refused = desk.ends(
-        1,
-        &["credential", "resume", &credential, "--approve-with", &one, "--passphrase-file", &passphrase, "--yes"],
-    )?;
+    let refused = desk.ends(1, &["credential", "resume", &credential, "+0"])?;
     ensure!(refused.err.contains("approval"), "one operator resumes nothing: {}", refused.err);
     desk.approved(2, &["credential", "resume", &credential])?;
 
@@ -212,15 +201,14 @@ async fn ended_key_is_verifiable_offline() -> anyhow::Result<()> {
     let updated = desk.json(&["receipts", "update", "revoked.json"])?;
     ensure!(updated["receipts"].as_array().is_some_and(|receipts| receipts.len() == 3), "{updated}");
 
-    let mut few = read(&desk.path("revoked.json"))?;
+    let mut few: Value = serde_json::from_slice(&std::fs::read(desk.path("revoked.json"))?)?;
     few["receipts"].as_array_mut().context("receipts")?.truncate(1);
     std::fs::write(desk.path("few.json"), few.to_string())?;
     let unproved = desk.ends(1, &["receipts", "verify", "few.json", "--json"])?;
     ensure!(unproved.json()?["level"] == "nothing", "{}", unproved.out);
     few["receipts"][0]["body"]["held_since"] = Value::from(1);
     std::fs::write(desk.path("tampered.json"), few.to_string())?;
-    let tampered = desk.ends(1, &["receipts", "verify", "tampered.json"])?;
-    ensure!(tampered.err.contains("not signed by that node"), "{}", tampered.err);
+    desk.ends(1, &["receipts", "verify", "tampered.json"])?.err_has("not signed by that node")?;
     desk.ends(2, &["receipts", "verify"])?;
     desk.ends(2, &["receipts", "verify", "revoked.json", "--revision", "1"])?;
     desk.ends(1, &["receipts", "verify", "nowhere.json"])?;
@@ -231,29 +219,19 @@ async fn ended_key_is_verifiable_offline() -> anyhow::Result<()> {
     ensure!(refused.err.contains("approval"), "one security officer destroys nothing: {}", refused.err);
     desk.approve("destroy.json", &[3])?;
     desk.json(&["officer", "submit", "--order", "destroy.json", "--receipts", "destroyed.json"])?;
-    let mut proof = desk.json(&["receipts", "verify", "destroyed.json"])?;
-    for _ in 0..60 {
-        if proof["level"] == "gone" {
-            break;
-        }
-        tokio::time::sleep(std::time::Duration::from_secs(1)).await;
+    eventually(async || {
         desk.json(&["receipts", "update", "destroyed.json"])?;
-        proof = desk.json(&["receipts", "verify", "destroyed.json"])?;
-    }
-    ensure!(proof["level"] == "gone", "a KEK in files cannot prove more: {proof}");
+        let proof = desk.json(&["receipts", "verify", "destroyed.json"])?;
+        ensure!(proof["level"] == "gone", "a KEK in files cannot prove more: {proof}");
+        Ok(())
+    })
+    .await?;
     let details = desk.json(&["credential", "show", &credential])?;
-    ensure!(
-        details["credential"]["state"] == "destroyed"
-            && details["history"].as_array().is_some_and(|history| history.len() > 5),
-        "{details}"
-    );
+    ensure!(details["credential"]["state"] == "destroyed" && details["history"][5].is_object(), "{details}");
 
     let silent = std::net::TcpListener::bind("127.0.0.1:0")?;
     let mut lost = desk.command(&["credential", "show", &credential, "--timeout", "2"]);
-    let unreachable = Ended::of(lost.env("WARIFU_API", format!("https://{}", silent.local_addr()?)))?;
-    ensure!(unreachable.code == Some(3), "the cluster cannot be reached: {:?} {}", unreachable.code, unreachable.err);
-    run.cluster.stop();
-    Ok(())
+    lost.env("WARIFU_API", format!("https://{}", silent.local_addr()?)).ends(3).map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -297,24 +275,18 @@ async fn terminals_follow_cluster_configuration_changes() -> anyhow::Result<()> 
     ensure!(cluster["anchors"].as_array().is_some_and(|anchors| anchors.len() == 5), "{cluster}");
     run.cluster.hpki = ca;
     run.cluster.publish_crls(2).await?;
-    let (from, until) =
-        (warifu_client::clock::now().minus(60_000), warifu_client::clock::now().plus(24 * 60 * 60 * 1000));
-    let list = card_ca.crl(1, &[], from, until)?;
-    run.cluster.order(warifu_desk::crl::crl_command(&list, None)?, Some(&list)).await?;
+    let (from, until) = warifu_trial::pki::list_times(warifu_client::clock::now());
+    run.load_crl(&card_ca.crl(1, &[], from, until)?).await?;
     crate::cluster::terminal::follows_policy_and_anchors(&run).await?;
     let desk = Desk { run: &run };
 
-    let made =
-        Ended::of(desk.command(&[NODE_COMMAND]).args(words("init --dir keys-5 --id 5 --address 127.0.0.1:19999")))?;
-    ensure!(made.code == Some(0), "{}", made.err);
+    let made = desk.types(0, &format!("{NODE_COMMAND} init --dir keys-5 --id 5 --address 127.0.0.1:19999"))?;
     std::fs::write(desk.path("n5.toml"), made.out)?;
-    let refused = desk.ends(1, &["roster", "add-node", "policy.toml", "--order-out", "no.json"])?;
-    ensure!(refused.err.contains("node entry"), "{}", refused.err);
+    desk.ends(1, &["roster", "add-node", "policy.toml", "--order-out", "no.json"])?.err_has("node entry")?;
     let cluster = desk.change("add", &["roster", "add-node", "n5.toml"])?;
     ensure!(cluster["nodes"].as_array().is_some_and(|nodes| nodes.len() == 5), "{cluster}");
     let shown = desk.json(&["roster", "show", "--roster", "roster.json"])?;
     ensure!(shown == cluster, "what is exported is what is shown: {cluster} and {shown}");
-    run.cluster.stop();
     Ok(())
 }
 
@@ -324,17 +296,10 @@ async fn unapproved_card_needs_four_officers_plus_delay() -> anyhow::Result<()> 
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let desk = Desk { run: &run };
     let credential = doctor.credential.to_string();
-    std::fs::write(desk.path("pin-2"), "4711")?;
-    std::fs::set_permissions(desk.path("pin-2"), std::os::unix::fs::PermissionsExt::from_mode(0o600))?;
-    let jpki = run.cluster.directory().join("trial-jpki").display().to_string();
-    desk.ends(
-        0,
-        &[words("card new-trial --kind mnc --p384 --out card-2.json --pin-file pin-2 --trial-ca"), vec![&jpki]]
-            .concat(),
-    )?;
+    write_secret(&desk.path("pin-2"), "4711")?;
+    desk.types(0, "card new-trial --kind mnc --p384 --out card-2.json --pin-file pin-2 --trial-ca cluster/trial-jpki")?;
     let bind = format!("credential bind {credential} --kind mnc --card card-2.json --pin-file pin-2 --with-notice");
-    let bind = words(&bind);
-    desk.json(&[bind.as_slice(), &["--order-out", "bind.json"]].concat())?;
+    desk.json(&words(&format!("{bind} --order-out bind.json")))?;
     desk.approve("bind.json", &[0, 1, 2])?;
     let refused = desk.ends(1, &["officer", "submit", "--order", "bind.json"])?;
     ensure!(refused.err.contains("approval"), "three of four: {}", refused.err);
@@ -342,14 +307,11 @@ async fn unapproved_card_needs_four_officers_plus_delay() -> anyhow::Result<()> 
     desk.json(&["officer", "submit", "--order", "bind.json"])?;
     let shown = desk.json(&["credential", "show", &credential])?;
     let pending = shown["credential"]["pending"].as_array().context("pending cards")?;
-    ensure!(
-        pending.len() == 1 && shown["credential"]["authenticators"].as_array().is_some_and(|bound| bound.len() == 1),
-        "{shown}"
-    );
+    let bound = shown["credential"]["authenticators"].as_array().context("bound cards")?;
+    ensure!(pending.len() == 1 && bound.len() == 1, "{shown}");
     let card = pending[0]["card"].as_str().context("its hash")?.to_owned();
     desk.approved(1, &["credential", "suspend-card", &credential, "--bound", &card, "--no-wait"])?;
     let shown = desk.json(&["credential", "show", &credential])?;
     ensure!(shown["credential"]["pending"].as_array().is_some_and(Vec::is_empty), "one operator ends it: {shown}");
-    run.cluster.stop();
     Ok(())
 }

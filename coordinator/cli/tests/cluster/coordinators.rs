@@ -6,17 +6,15 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use tokio::time::sleep;
 use warifu_api::ApiClient;
-use warifu_client::keys::KeyKind;
 use warifu_client::terminal::{self, Prepared, SignedDocument, TerminalError};
 use warifu_document::sample;
 use warifu_pki::TrustAnchor;
-use warifu_protocol::DocumentKind;
+use warifu_protocol::{DocumentKind, Policy};
 use warifu_testkit::{ensure_eq, must_signal, until};
 use warifu_trial::cluster::LocalCluster;
 
-use crate::cluster::commands::Desk;
 use crate::cluster::hammer::{Hammer, SharedSession};
-use crate::cluster::{ALONE, NODES, Running, THRESHOLD};
+use crate::cluster::{ALONE, Running, running_with_coordinators};
 
 const COORDINATORS: u8 = 2;
 const SIGNATURES: u32 = 2_000;
@@ -56,10 +54,7 @@ pub(crate) async fn code(document: &Prepared, client: &ApiClient, anchors: &[Tru
 fn status_covers_both(run: &Running) -> anyhow::Result<()> {
     let urls = run.cluster.urls();
     // The command would outlast the test if it waited for this timeout.
-    let status = || {
-        let arguments = ["status", "--json", "--timeout", "600", "--api", &urls.join(",")];
-        Desk { run }.ends(0, &arguments)?.json()
-    };
+    let status = || run.desk().json(&["status", "--timeout", "600", "--api", &urls.join(",")]);
     let both = status()?["coordinators"].take();
     ensure!(both[0]["roster"].is_object() && both[0]["roster"] == both[1]["roster"], "{both}");
 
@@ -78,11 +73,9 @@ fn status_covers_both(run: &Running) -> anyhow::Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn second_coordinator_answers_alike_after_first_fails() -> anyhow::Result<()> {
     let _alone = ALONE.lock().await;
-    let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
-    let mut run = Running::start(LocalCluster::found_with_coordinators(&options, COORDINATORS)?, directory).await?;
+    let mut run = running_with_coordinators(COORDINATORS, Policy::default()).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
-    let session =
-        doctor.log_in(&run.cluster, &run.directory.path().join("session.json"), KeyKind::Ed25519, SIGNATURES).await?;
+    let session = run.log_in(&doctor, "session.json", SIGNATURES).await?;
     let (first, second) =
         (run.cluster.client_of(0, doctor.client, CALL)?, run.cluster.client_of(1, doctor.client, CALL)?);
     let anchors = session.anchors.clone();
@@ -125,13 +118,10 @@ async fn second_coordinator_answers_alike_after_first_fails() -> anyhow::Result<
     run.cluster.kill_coordinator(0);
     same(&run.cluster, &at_first, &last.sign(&second, &anchors).await?)?;
     load.sign_on(MORE).await?;
-    let asked = load.end().await;
-    let failed: Vec<&String> = asked.iter().filter_map(|asked| asked.outcome.as_ref().err()).collect();
-    ensure!(failed.is_empty(), "{} of {} documents failed: {failed:?}", failed.len(), asked.len());
+    load.end_without_failure().await?;
     let unsent = session.prepare(warifu_client::clock::now())?;
     ensure!(unsent.sign(&first, &anchors).await.is_err(), "the first coordinator is gone");
     second.close_session(&terminal::close(session.id(), key)?).await?;
     assert_eq!(code(&unsent, &second, &anchors).await, "session-closed");
-    run.cluster.stop();
     Ok(())
 }

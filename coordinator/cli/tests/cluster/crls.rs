@@ -1,6 +1,6 @@
 //! `warifu crl fetch` and `warifu crl watch` against a CA's web server.
 
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,12 +10,15 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
 use warifu_pki::Certificate;
 use warifu_protocol::limits::DAY_MILLIS;
-use warifu_testkit::Wait;
 use warifu_testkit::http::{self, Message};
+use warifu_testkit::{Wait, until};
 use warifu_trial::pki::{Revoked, list_times};
 
 use crate::cluster::commands::{Desk, Ended};
+use crate::support::command::Guarded;
 
+/// The approval of the key that may only load CRLs.
+const LOADER: &str = "+4";
 const PATIENCE: Duration = Duration::from_secs(90);
 
 /// Serves what it has now to whoever asks; nothing means that the CA is out of order.
@@ -33,16 +36,6 @@ async fn publish(list: Arc<Mutex<Option<Vec<u8>>>>) -> anyhow::Result<String> {
     Ok(address)
 }
 
-/// Ends with the test, whatever becomes of that.
-struct Watcher(Child);
-
-impl Drop for Watcher {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn crl_watcher_survives_ca_outage() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
@@ -51,12 +44,7 @@ async fn crl_watcher_survives_ca_outage() -> anyhow::Result<()> {
     let list = |number| run.cluster.jpki.crl(number, &[], now.minus(60_000), now.plus(DAY_MILLIS));
     let published = Arc::new(Mutex::new(Some(list(2)?)));
     let source = publish(Arc::clone(&published)).await?;
-    let (key, passphrase) = (
-        run.cluster.officers.files[4].display().to_string(),
-        run.cluster.officers.passphrase_file.display().to_string(),
-    );
-    let approval = ["--approve-with", &key, "--passphrase-file", &passphrase, "--yes"];
-    let fetch = [&["crl", "fetch", &source], approval.as_slice()].concat();
+    let fetch = ["crl", "fetch", &source, LOADER];
     // Waits for a number of the cards' CA: the other CA's list stays at 1.
     let has = |number: &str| -> anyhow::Result<bool> {
         let shown = desk.json(&["crl", "list"])?;
@@ -66,11 +54,9 @@ async fn crl_watcher_survives_ca_outage() -> anyhow::Result<()> {
     ensure!(!has("2")?, "nothing was fetched yet");
     desk.ends(0, &fetch)?;
     ensure!(has("2")?, "number 2 is active");
-    let again = desk.ends(0, &fetch)?;
-    ensure!(again.out.contains("is already active"), "{}", again.out);
+    desk.ends(0, &fetch)?.out_has("is already active")?;
     *published.lock() = Some(b"<html>".to_vec());
-    let refused = desk.ends(1, &fetch)?;
-    ensure!(refused.err.contains("is not used: it is a web page"), "{} {}", refused.out, refused.err);
+    desk.ends(1, &fetch)?.err_has("is not used: it is a web page")?;
     *published.lock() = None;
     let failed = Ended::of(&mut desk.command(&fetch))?;
     ensure!(failed.code != Some(0) && failed.err.contains("503"), "{:?} {}", failed.code, failed.err);
@@ -82,23 +68,19 @@ async fn crl_watcher_survives_ca_outage() -> anyhow::Result<()> {
     let foreign = warifu_trial::pki::TrialJpki::new(now)?.crl(9, &[], now.minus(60_000), now.plus(DAY_MILLIS))?;
     std::fs::write(desk.path("foreign.crl"), foreign)?;
     std::fs::write(desk.path("good.crl"), [vec![0x30, 0], list(3)?].concat())?;
-    desk.ends(1, &[&["crl", "update", "good.crl"], approval.as_slice()].concat())?.err_has("object 1 of")?;
-    let refused = desk.ends(1, &[&["crl", "fetch", "foreign.crl", "good.crl"], approval.as_slice()].concat())?;
+    desk.ends(1, &["crl", "update", "good.crl", LOADER])?.err_has("object 1 of")?;
+    let refused = desk.ends(1, &["crl", "fetch", "foreign.crl", "good.crl", LOADER])?;
     ensure!(has("3")?, "a list that is refused does not keep the next one out: {}{}", refused.out, refused.err);
     refused.out_has("FAILED: object 1 of `good.crl`")?;
 
-    let nobody = desk.ends(2, &["crl", "watch", &source])?;
-    ensure!(nobody.err.contains("--approve-with"), "{}", nobody.err);
+    desk.ends(2, &["crl", "watch", &source])?.err_has("--approve-with")?;
     *published.lock() = None;
-    let mut command = desk.command(&[&["crl", "watch", &source, "--every", "10"], approval.as_slice()].concat());
+    let mut command = desk.command(&["crl", "watch", &source, "--every", "10", LOADER]);
     let errors = desk.path("watcher.err");
     command.stderr(std::fs::File::create(&errors)?);
-    let mut watcher = Watcher(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn()?);
+    let mut watcher = Guarded(command.stdin(Stdio::null()).stdout(Stdio::null()).spawn()?);
     // By then it handles signals too.
-    warifu_testkit::until("the watcher meets the outage", async || {
-        Ok(std::fs::read_to_string(&errors)?.contains("503"))
-    })
-    .await?;
+    until("the watcher meets the outage", async || Ok(std::fs::read_to_string(&errors)?.contains("503"))).await?;
     // As a service it gets what logrotate sends.
     warifu_testkit::must_signal("HUP", watcher.0.id());
     for number in [4_u64, 5] {
@@ -116,11 +98,11 @@ async fn crl_watcher_survives_ca_outage() -> anyhow::Result<()> {
     for (file, number) in [("a.crl", 7), ("b.crl", 6), ("8.crl", 8), ("9.crl", 9)] {
         std::fs::write(desk.path("kept").join(file), list(number)?)?;
     }
-    desk.ends(0, &[&["crl", "update", "kept/a.crl", "kept/b.crl", "kept/a.crl"], approval.as_slice()].concat())?;
+    desk.ends(0, &["crl", "update", "kept/a.crl", "kept/b.crl", "kept/a.crl", LOADER])?;
     ensure!(has("7")?, "number 7 is active");
     let sources = ["crl", "fetch", "kept/8.crl", "kept/9.crl", "kept/9.crl"];
     desk.json(&[sources.as_slice(), &["--order-out", "both.json"]].concat())?;
-    desk.ends(0, &[sources.as_slice(), approval.as_slice()].concat())?;
+    desk.ends(0, &[sources.as_slice(), &[LOADER]].concat())?;
     ensure!(has("9")?, "number 9 is active");
 
     // The CA stops publishing, and the timer must fail.
@@ -128,7 +110,6 @@ async fn crl_watcher_survives_ca_outage() -> anyhow::Result<()> {
     *published.lock() = Some(run.cluster.jpki.crl(10, &[], now.minus(60_000), now.plus(10_000))?);
     Ended::of(&mut desk.command(&fetch))?;
     warifu_testkit::eventually(async || desk.ends(1, &fetch).map(drop)).await?;
-    run.cluster.stop();
     Ok(())
 }
 
@@ -148,6 +129,5 @@ async fn root_crl_is_loaded_before_intermediates() -> anyhow::Result<()> {
         let ended = desk.by("operator-1", code, &command)?;
         ensure!(ended.err.contains("its CA's certificate is revoked") == (code == 1), "{}", ended.err);
     }
-    run.cluster.stop();
     Ok(())
 }

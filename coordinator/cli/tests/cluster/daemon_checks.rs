@@ -1,19 +1,18 @@
 //! `warifu-node check` and `warifu-coordinator check`, on the files of a trial set-up.
 
 use std::fs;
-use std::process::Command;
 
-use anyhow::ensure;
-use serde_json::Value;
+use anyhow::{Context as _, ensure};
+use warifu_testkit::ensure_eq;
 use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
+
+use crate::support::command::{Ended, Ends as _, warifu};
 
 #[test]
 fn both_daemons_check_their_files_without_starting() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
-    let run = |arguments: &[&str]| {
-        Command::new(env!("CARGO_BIN_EXE_warifu")).current_dir(directory.path()).args(arguments).output()
-    };
-    let trial: Value = serde_json::from_slice(&run(&["setup", "--trial", "--out", ".", "--json"])?.stdout)?;
+    let run = |arguments: &[&str]| warifu(directory.path(), &arguments.join(" "));
+    let trial = run(&["setup", "--trial", "--out", ".", "--json"]).ends(0)?.json()?;
     let node = [NODE_COMMAND, "check", "--config", "site-1/node.toml"];
     let coordinator = [COORDINATOR_COMMAND, "check", "--config", "coordinator-1/coordinator.toml"];
     let read = |file: &str| fs::read_to_string(directory.path().join(file));
@@ -32,21 +31,16 @@ fn both_daemons_check_their_files_without_starting() -> anyhow::Result<()> {
     ] {
         let (path, intact) = (directory.path().join(file), read(file)?);
         fs::write(&path, content)?;
-        let refused = run(&check)?;
-        let said = String::from_utf8_lossy(&refused.stderr);
-        ensure!(refused.status.code() == Some(1) && said.contains(says), "{file}, {says}: {refused:?}");
+        run(&check).ends(1).and_then(|refused| refused.err_has(says)).context(file)?;
         fs::write(&path, intact)?;
     }
     for check in [node, coordinator] {
-        let passed = run(&check)?;
-        ensure!(passed.status.success(), "{passed:?}");
-        ensure!(serde_json::from_slice::<Value>(&passed.stdout)?["cluster"] == trial["cluster"], "{passed:?}");
+        ensure_eq!(run(&check).ends(0)?.json()?["cluster"], trial["cluster"]);
     }
     let nameless = rcgen::generate_simple_self_signed([])?;
     fs::write(directory.path().join("coordinator-1/https.crt"), nameless.cert.pem())?;
     fs::write(directory.path().join("coordinator-1/https.key"), nameless.signing_key.serialize_pem())?;
-    let said = String::from_utf8(run(&coordinator)?.stderr)?;
-    ensure!(said.contains("no subjectAltName"), "{said}");
+    Ended::of(&mut run(&coordinator))?.err_has("no subjectAltName")?;
     ensure!(!directory.path().join("site-1/data").exists());
     Ok(())
 }

@@ -6,35 +6,24 @@ use warifu_protocol::Policy;
 
 use crate::cluster::commands::{Desk, words};
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_officer_sees_the_holder_before_stopping_a_key() -> anyhow::Result<()> {
-    let run = crate::cluster::running().await?;
-    let doctor = run.holder("doctor", "Medical Doctor").await?;
-    let session = doctor
-        .log_in(&run.cluster, &run.directory.path().join("session.json"), warifu_client::keys::KeyKind::Ed25519, 5)
-        .await?;
-    let desk = Desk { run: &run };
-    let (credential, session) = (doctor.credential.to_string(), session.session().to_string());
-
-    let said = desk.ends(0, &["credential", "destroy", &credential, "--order-out", "destroy.json"])?.out;
+/// Writes stops for the holder `doctor` and her session, and submits none.
+pub(super) fn an_officer_sees_the_holder_before_stopping_a_key(
+    desk: &Desk<'_>,
+    credential: &str,
+    session: &str,
+) -> anyhow::Result<()> {
+    let said = desk.ends(0, &["credential", "destroy", credential, "--order-out", "unsent.json"])?.out;
     let claim = format!(
         "credential {credential} is of holder doctor, C=JP, CN=TRIAL doctor, serialNumber=doctor\n      active\n      certificate "
     );
     ensure!(said.contains(&claim) && said.contains("      card "), "{said}");
-    let officer = run.cluster.officers.files[2].display().to_string();
-    let passphrase = run.cluster.officers.passphrase_file.display().to_string();
-    let approve =
-        ["officer", "approve", "--order", "destroy.json", "--key", &officer, "--passphrase-file", &passphrase, "--yes"];
-    let said = desk.ends(0, &approve)?.out;
+    let said = desk.types(0, "officer approve --order unsent.json --yes @2")?.out;
     ensure!(said.contains(&claim) && !said.contains("NOT CHECKED"), "{said}");
 
-    let said = desk.ends(0, &["session", "close", &session, "--order-out", "close.json"])?.out;
-    ensure!(said.contains(&session), "{said}");
+    desk.ends(0, &["session", "close", session, "--order-out", "close.json"])?.out_has(session)?;
     let nobody = "00112233445566778899aabbccddeeff";
-    let said = desk.ends(0, &["credential", "revoke", nobody, "--order-out", "revoke.json"])?.out;
-    ensure!(said.contains(&format!("NO SOURCE IDENTIFIES credential {nobody}")), "{said}");
-    run.cluster.stop();
-    Ok(())
+    let revocation = desk.ends(0, &["credential", "revoke", nobody, "--order-out", "revoke.json"])?;
+    revocation.out_has(&format!("NO SOURCE IDENTIFIES credential {nobody}"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -49,13 +38,10 @@ async fn long_enrolment_list_flags_holders_with_keys() -> anyhow::Result<()> {
     std::fs::write(desk.path("many.csv"), format!("id,name,serial\n{}", list(260)))?;
     desk.approved(1, &words("credential enrol --suite ed25519 --csv few.csv"))?;
 
-    let refused = desk.ends(1, &words("credential enrol --suite ed25519 --csv many.csv --order-out many.json"))?.err;
-    ensure!(
-        refused.contains("2 invalid line(s)")
-            && refused.contains("line 2: holder h-1 has credential ")
-            && refused.contains("line 3: "),
-        "{refused}"
-    );
+    let refused = desk.ends(1, &words("credential enrol --suite ed25519 --csv many.csv --order-out many.json"))?;
+    ["2 invalid line(s)", "line 2: holder h-1 has credential ", "line 3: "]
+        .iter()
+        .try_for_each(|part| refused.err_has(part))?;
     let written = desk.approved(1, &words("credential enrol --suite ed25519 --csv many.csv --skip-existing"))?;
     ensure!(written.as_array().is_some_and(|orders| orders.len() == 2), "256 and 2: {written}");
     std::fs::write(desk.path("more.csv"), "h-300,A,300\n")?;
@@ -82,8 +68,5 @@ async fn long_enrolment_list_flags_holders_with_keys() -> anyhow::Result<()> {
 
     let listed = desk.json(&["credential", "list", "--limit", "1000"])?;
     ensure!(listed["credentials"].as_array().context("credentials")?.len() == 262, "{listed}");
-    let again = desk.ends(0, &words("credential enrol --suite ed25519 --csv many.csv --skip-existing"))?.out;
-    ensure!(again.contains("260 were skipped"), "{again}");
-    run.cluster.stop();
-    Ok(())
+    desk.ends(0, &words("credential enrol --suite ed25519 --csv many.csv --skip-existing"))?.out_has("260 were skipped")
 }

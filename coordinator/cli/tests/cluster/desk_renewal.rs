@@ -4,56 +4,39 @@ use std::fs;
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
-use warifu_console::{ConsoleConfig, Serving};
-use warifu_testkit::{ensure_contains, ensure_eq, eventually, http, until};
+use warifu_console::ConsoleConfig;
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, until};
 
+use super::browser::{Browser, FORM, after};
 use super::commands::{Desk, words};
 use super::generation::by_both;
 use super::{READY, Running, running_under_the_root};
 
-const FORM: &str = "application/x-www-form-urlencoded";
-
-/// An officer's console, and her browser.
-struct Browser {
-    _console: Serving,
-    host: String,
-    cookie: String,
+/// An officer who sends her console's forms directly.
+struct Officer {
+    browser: Browser,
     token: String,
     passphrase: String,
 }
 
-fn after(text: &str, start: &str) -> anyhow::Result<String> {
-    let value = text.split(start).nth(1).and_then(|rest| rest.split([';', '"', '\r']).next());
-    value.map(str::to_owned).with_context(|| format!("no {start} in {text}"))
-}
-
-impl Browser {
+impl Officer {
     async fn of(run: &Running, officer: usize) -> anyhow::Result<Self> {
         let officers = &run.cluster.officers;
         let officer_key = officers.files[officer].clone();
         let mut desk = run.cluster.desk(READY);
         // No command joins an order that is about to expire.
         desk.order_life_millis = warifu_testkit::DAY;
-        let config = ConsoleConfig { port: 0, desk, officer_key, registrar: None };
-        let console = warifu_console::start(config).await?;
-        let invitation = console.invite();
-        let (host, entrance) = invitation.trim_start_matches("http://").split_once('/').context("an address")?;
-        let cookie = after(&http::send(host.parse()?, &format!("GET /{entrance}"), &[], "")?.text(), "set-cookie: ")?;
-        let passphrase = fs::read_to_string(&officers.passphrase_file)?.trim().to_owned();
-        let mut browser = Self { _console: console, host: host.to_owned(), cookie, token: String::new(), passphrase };
-        browser.token = after(&browser.get("/batches")?, r#"name="token" value=""#)?;
-        Ok(browser)
+        let mut browser = Browser::enter(ConsoleConfig { port: 0, desk, officer_key, registrar: None }).await?;
+        browser.open("/batches")?;
+        let token = after(&browser.page, r#"name="token" value=""#)?.to_owned();
+        Ok(Self { browser, token, passphrase: fs::read_to_string(&officers.passphrase_file)?.trim().to_owned() })
     }
 
     /// Follows redirects, and waits for a job.
     fn send(&self, request: &str, kind: &str, body: &str) -> anyhow::Result<String> {
-        let origin = format!("origin: http://{}", self.host);
-        let cookie = format!("cookie: {}", self.cookie);
-        let content = format!("content-type: {kind}");
-        let text =
-            http::send(self.host.parse()?, request, &[&origin, &cookie, &content, "accept-language: ja"], body)?.text();
+        let text = self.browser.send_with(request, &[kind, "accept-language: ja"], body)?;
         match after(&text, "location: ") {
-            Ok(path) => self.get(&path),
+            Ok(path) => self.get(path),
             Err(_) if text.contains(r#"id="running""#) => self.send(request, kind, body),
             Err(_) => Ok(text),
         }
@@ -73,7 +56,7 @@ impl Browser {
         let body = format!(
             "{part}\"token\"\r\n\r\n{token}\r\n{part}\"files\"; filename=\"file\"\r\n\r\n{file}\r\n--part--\r\n"
         );
-        self.send(&format!("POST {path}"), "multipart/form-data; boundary=part", &body)
+        self.send(&format!("POST {path}"), "content-type: multipart/form-data; boundary=part", &body)
     }
 
     fn approve(&self, review: &str) -> anyhow::Result<String> {
@@ -89,8 +72,8 @@ async fn officers_take_a_holder_off_her_imported_key() -> anyhow::Result<()> {
     let page = format!("/holders/{}", run.certified("doctor", "Dentist").await?);
     run.certified("other", "Dentist").await?;
     let desk = Desk { run: &run };
-    let operator = Browser::of(&run, 0).await?;
-    let security = Browser::of(&run, 2).await?;
+    let operator = Officer::of(&run, 0).await?;
+    let security = Officer::of(&run, 2).await?;
     another_licence_must_be_asked_for(&desk, &operator)?;
     desk.ends(0, &words("credential next-key --origin imported --dry-run"))?.out_has("2 planned")?;
     desk.ends(1, &words("credential csr doctor --next"))?.err_has("next key")?;
@@ -108,15 +91,10 @@ async fn officers_take_a_holder_off_her_imported_key() -> anyhow::Result<()> {
     ensure!(operator.post(&format!("{page}/next-csr"), "")?.contains(&request));
     ensure_contains!(operator.post("/batches/next-requests", "")?, "requests.zip");
     for name in ["doctor", "other"] {
-        desk.ends(
-            0,
-            &words(&format!(
-                "trial-ca certify --dir cluster/trial-hpki --csr {name}.csr --role Dentist --chain --out {name}.pem"
-            )),
-        )?;
+        let certify = "trial-ca certify --dir cluster/trial-hpki --role Dentist --chain";
+        desk.types(0, &format!("{certify} --csr {name}.csr --out {name}.pem"))?;
     }
-    desk.ends(1, &words("credential install doctor --certificate other.pem"))?
-        .err_has("neither the present nor the next")?;
+    desk.types(1, "credential install doctor --certificate other.pem")?.err_has("neither the present nor the next")?;
     let review = operator.upload(&format!("{page}/certificate"), &fs::read_to_string(desk.path("doctor.pem"))?)?;
     ensure_contains!(review, "superseded");
     ensure_contains!(operator.approve(&review)?, "完了しました");
@@ -146,7 +124,7 @@ async fn officers_take_a_holder_off_her_imported_key() -> anyhow::Result<()> {
     Ok(())
 }
 
-fn another_licence_must_be_asked_for(desk: &Desk<'_>, operator: &Browser) -> anyhow::Result<()> {
+fn another_licence_must_be_asked_for(desk: &Desk<'_>, operator: &Officer) -> anyhow::Result<()> {
     desk.ends(0, &words("credential csr other --out role.req"))?;
     let certify = "trial-ca certify --dir cluster/trial-hpki --csr role.req --role Pharmacist --chain --out role.pem";
     desk.ends(0, &words(certify))?;

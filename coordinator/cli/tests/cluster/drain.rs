@@ -5,22 +5,20 @@ use std::path::Path;
 
 use anyhow::{Context as _, ensure};
 use warifu_client::clock::now;
-use warifu_client::keys::KeyKind;
 use warifu_client::terminal::{self, Prepared, TerminalError};
 use warifu_document::sample;
-use warifu_protocol::DocumentKind;
 use warifu_protocol::request_id::RequestId;
+use warifu_protocol::{DocumentKind, Policy};
 use warifu_testkit::{ensure_contains, eventually, node, until};
-use warifu_trial::cluster::{COORDINATOR_COMMAND, LocalCluster, NODE_COMMAND, OpenSession};
+use warifu_trial::cluster::{COORDINATOR_COMMAND, OpenSession};
 
 use crate::cluster::commands::words;
-use crate::cluster::{NODES, READY, Running, THRESHOLD};
+use crate::cluster::{NODES, READY, Running, running_with_coordinators};
 
 impl Running {
     /// Returns the command's errors.
     fn drain_node(&self, site: u8, code: i32, option: &str) -> anyhow::Result<String> {
-        let line = format!("{NODE_COMMAND} admin --socket cluster/node-{site}/data/admin.sock drain{option}");
-        Ok(self.desk().ends(code, &words(&line))?.err)
+        Ok(self.admin_ends(site, code, &format!("drain{option}"))?.err)
     }
 
     fn drain_coordinator(&self, place: usize, code: i32, option: &str) -> anyhow::Result<String> {
@@ -37,12 +35,11 @@ fn prepare(session: &OpenSession, seq: u32, name: &str) -> anyhow::Result<Prepar
 
 #[tokio::test(flavor = "multi_thread")]
 async fn drain_moves_work_away_unless_none_can_take_it() -> anyhow::Result<()> {
-    let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
-    let run = Running::start(LocalCluster::found_with_coordinators(&options, 2)?, directory).await?;
+    let run = running_with_coordinators(2, Policy::default()).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
-    let session = doctor.log_in(&run.cluster, &run.desk().path("session.json"), KeyKind::Ed25519, 100).await?;
+    let session = run.log_in(&doctor, "session.json", 100).await?;
     let colleague = run.holder("colleague", "Medical Doctor").await?;
-    let other = colleague.log_in(&run.cluster, &run.desk().path("other.json"), KeyKind::Ed25519, 1).await?;
+    let other = run.log_in(&colleague, "other.json", 1).await?;
     let first = run.cluster.client_of(0, doctor.client, READY)?;
     let second = run.cluster.client_of(1, doctor.client, READY)?;
 

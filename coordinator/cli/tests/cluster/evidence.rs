@@ -12,10 +12,12 @@ use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_node::replicated::raft::{AppliedPayload, entries_on_disk};
 use warifu_protocol::{AuditEvent, DocumentKind, LogEntry, NodeId, OrderCommand, SubjectFields};
 use warifu_testkit::{eventually, node};
-use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND, NewHolder};
+use warifu_trial::cluster::{Holder, LocalCluster, NewHolder};
 
+use crate::cluster::audit_search::{audit, rsa_doctor};
 use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
-use crate::cluster::{READY, Running};
+use crate::cluster::{READY, Running, edit_toml};
+use crate::support::command::Ends as _;
 
 /// Entries between two snapshots: so few that the Raft log soon loses the login.
 const SNAPSHOT_ENTRIES: i64 = 8;
@@ -25,10 +27,9 @@ async fn forgetful_cluster() -> anyhow::Result<Running> {
     let (directory, options) = Running::options(5, 3)?;
     let cluster = LocalCluster::found(&options)?;
     for id in (1..=5).map(node) {
-        let path = cluster.node_directory(id).join("config.toml");
-        let mut config: toml::Table = toml::from_str(&fs::read_to_string(&path)?)?;
-        config["raft"]["snapshot_entries"] = SNAPSHOT_ENTRIES.into();
-        fs::write(path, toml::to_string(&config)?)?;
+        edit_toml(&cluster.node_directory(id).join("config.toml"), |config| {
+            config["raft"]["snapshot_entries"] = SNAPSHOT_ENTRIES.into()
+        })?;
     }
     Running::start(cluster, directory).await
 }
@@ -72,10 +73,7 @@ async fn signature_stays_provable_across_lifecycle_events() -> anyhow::Result<()
     for name in ["signed.xml", "other.xml"] {
         fs::write(file(name), session.sign(sample::prescription(name), DocumentKind::Prescription).await?.xml)?;
     }
-    let (key, passphrase) = (&run.cluster.officers.files[2], &run.cluster.officers.passphrase_file);
-    let officer = format!("--officer {} --passphrase-file {}", key.display(), passphrase.display());
-    let fresh =
-        Desk { run: &run }.ends(0, &words(&format!("audit prove signed.xml --out fresh.evidence {officer}")))?;
+    let fresh = audit(&run, 0, 2, "prove signed.xml --out fresh.evidence")?;
     let sites = fresh.out.lines().find(|line| line.contains("logged a partial signature")).context("sites")?;
     let named = sites.split("logged").next().unwrap_or_default().chars().filter_map(|digit| digit.to_digit(10));
     let signers: Vec<NodeId> = named.map(|number| node(number as u8)).collect();
@@ -101,8 +99,7 @@ async fn signature_stays_provable_across_lifecycle_events() -> anyhow::Result<()
 
     // Two signers lose their disks. Of the first, a copy of the archive and its keys is left.
     let (lost, data) = (&signers[..2], run.cluster.node_directory(signers[0]).join("data"));
-    let socket = run.cluster.admin_socket(lost[0]).display().to_string();
-    Desk { run: &run }.ends(0, &[NODE_COMMAND, "admin", "--socket", &socket, "archive", "close"])?;
+    run.admin(lost[0].get(), "archive close")?;
     let mut copy = Command::new("cp");
     copy.arg("-r").args([data.join("archive"), data.join("archive-keys")]).arg(run.directory.path());
     ensure!(copy.status()?.success());
@@ -120,11 +117,10 @@ async fn signature_stays_provable_across_lifecycle_events() -> anyhow::Result<()
         let is_confirmed = async || run.cluster.node_status(*id).await.filter(|status| status.confirmed);
         eventually(async || is_confirmed().await.context("not confirmed")).await?;
     }
-    let prove = format!("audit prove signed.xml --out live.evidence {officer}");
     // The coordinator reconnects in its own time.
     eventually(async || {
         let _ = fs::remove_file(run.directory.path().join("live.evidence"));
-        Desk { run: &run }.ends(0, &words(&prove))
+        audit(&run, 0, 2, "prove signed.xml --out live.evidence")
     })
     .await?;
 
@@ -140,8 +136,7 @@ async fn signature_stays_provable_across_lifecycle_events() -> anyhow::Result<()
     }
     let sealed = ends(3, "audit prove signed.xml --out sealed.evidence --archive archive --json")?;
     ensure!(sealed.json()?["verdict"] == "incomplete" && sealed.err.contains("key"), "{}{}", sealed.out, sealed.err);
-    let other = ends(1, "audit verify live.evidence --document other.xml")?;
-    ensure!(other.out.contains("for another document"), "{}", other.out);
+    ends(1, "audit verify live.evidence --document other.xml")?.out_has("for another document")?;
     ends(2, "audit verify live.evidence")?;
     ends(1, "audit prove other.xml --out live.evidence --archive archive")?.err_has("exists")?;
     fs::write(desk.path("unsigned.xml"), sample::new_prescription())?;
@@ -154,20 +149,12 @@ async fn signature_stays_provable_across_lifecycle_events() -> anyhow::Result<()
 async fn each_signature_is_proved_separately_with_its_coverage() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
     let desk = Desk { run: &run };
-    let (doctor, pharmacist) =
-        (crate::cluster::audit_search::rsa_doctor(&run).await?, run.holder("ph", "Pharmacist").await?);
-    let mut session = doctor.log_in(&run.cluster, &desk.path("dr.session"), KeyKind::Ed25519, 5).await?;
+    let (doctor, pharmacist) = (rsa_doctor(&run).await?, run.holder("ph", "Pharmacist").await?);
+    let mut session = run.log_in(&doctor, "dr.session", 5).await?;
     let good = session.sign(sample::prescription("rx-1"), DocumentKind::Prescription).await?.xml;
-    pharmacist.log_in(&run.cluster, &desk.path("ph.session"), KeyKind::Ed25519, 5).await?;
-    let platform = &run.cluster.identity(pharmacist.client).files;
+    run.log_in(&pharmacist, "ph.session", 5).await?;
     fs::write(desk.path("record"), sample::dispensing(&good, "good")?)?;
-    let (certificate, key) = (platform.certificate.display(), platform.key.display());
-    desk.ends(
-        0,
-        &words(&format!(
-            "terminal sign record good --session ph.session --kind dispensing --cert {certificate} --key {key}"
-        )),
-    )?;
+    run.command(pharmacist.client, "terminal sign record good --session ph.session --kind dispensing").ends(0)?;
     desk.by("security-1", 0, "audit prove good --out good.outer --officer")?.out_has("Pharmacist")?;
     fs::write(desk.path("bad"), fs::read_to_string(desk.path("good"))?.replacen("SigningTime>2", "SigningTime>3", 1))?;
     for (name, code) in [("good", 0), ("bad", 1)] {
@@ -197,8 +184,7 @@ async fn a_thousand_equal_documents_hide_nothing_from_a_proof_or_a_sample() -> a
     run.cluster.wait_ready(READY).await?;
     let (desk, mut busy) = (Desk { run: &run }, None);
     for (doctor, documents) in doctors {
-        let file = desk.path(&format!("{documents}.session"));
-        let mut session = doctor.log_in(&run.cluster, &file, KeyKind::Ed25519, 2_000).await?;
+        let mut session = run.log_in(&doctor, &format!("{documents}.session"), 2_000).await?;
         for _ in 0..documents {
             let signed = session.sign(sample::prescription("rx-1"), DocumentKind::Prescription).await?;
             fs::write(desk.path("last.xml"), signed.xml)?;

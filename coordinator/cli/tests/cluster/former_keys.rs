@@ -6,7 +6,6 @@ use anyhow::Context as _;
 use rcgen::SigningKey as _;
 use serde_json::json;
 use warifu_client::clock::now;
-use warifu_client::keys::KeyKind;
 use warifu_document::{Embedding, canonical_digest, sample};
 use warifu_pki::Certificate;
 use warifu_prescription::{SignatureFields, render_with};
@@ -26,7 +25,7 @@ async fn switch(run: &Running) -> anyhow::Result<Certificate> {
     let doctor = run.holder("dr-1", DOCTOR).await?;
     let kind = DocumentKind::Prescription;
     let signing_time = UnixMillis(now().0.next_multiple_of(1000));
-    let mut session = doctor.log_in(&run.cluster, &desk.path("session"), KeyKind::Ed25519, 5).await?;
+    let mut session = run.log_in(&doctor, "session", 5).await?;
     fs::create_dir(desk.path("signed"))?;
     fs::write(desk.path("signed/old.xml"), session.sign(sample::prescription("rx-1"), kind).await?.xml)?;
     let fetch = words("receipts fetch dr-1 --out former.json");

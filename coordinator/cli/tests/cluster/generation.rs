@@ -6,12 +6,11 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
-use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_protocol::generation::GenerationFailure;
 use warifu_protocol::{DocumentKind, OrderCommand};
 use warifu_testkit::{ensure_contains, eventually, node, until};
-use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
+use warifu_trial::cluster::LocalCluster;
 
 use super::commands::{Desk, Ended, words};
 use super::{READY, Running, running};
@@ -37,8 +36,7 @@ pub(super) async fn generated(run: &Running, count: u64) -> anyhow::Result<()> {
 }
 
 pub(super) fn by_both(run: &Running, code: i32, line: &str) -> anyhow::Result<Ended> {
-    let desk = Desk { run };
-    desk.by("security-1", code, &format!("{line} --yes --approve-with {}", desk.key_of("security-2")))
+    run.desk().types(code, &format!("{line} --json +2 +3"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -74,7 +72,7 @@ async fn generation_waits_for_absent_site_then_proves_keys() -> anyhow::Result<(
     doctor.credential = serde_json::from_value(id("doctor")?)?;
     run.cluster.certify(doctor.credential, &["Medical Doctor"]).await?;
     run.cluster.bind(doctor.credential, &mut doctor.card()?, &doctor.pin()?).await?;
-    let mut session = doctor.log_in(&run.cluster, &desk.path("session.json"), KeyKind::Ed25519, 5).await?;
+    let mut session = run.log_in(&doctor, "session.json", 5).await?;
     fs::write(desk.path("signed.xml"), session.sign(sample::prescription("1"), DocumentKind::Prescription).await?.xml)?;
     // The evidence must get its proof from the second archive.
     damage(&proof_file(&desk, 1, &doctor.credential.to_string()))?;
@@ -88,10 +86,8 @@ async fn generation_waits_for_absent_site_then_proves_keys() -> anyhow::Result<(
     desk.ends(3, &words("credential csr dr-1"))?.err_has("proof of origin")?;
     desk.ends(0, &words("credential show dr-1"))?.out_has("NOT VERIFIED")?;
     desk.by("security-1", 0, "audit report --from yesterday --to now --out report.html --officer")?;
-    ensure_contains!(
-        fs::read_to_string(desk.path("report.html"))?,
-        "Of 2 RSA keys that are recorded as generated, 1 have"
-    );
+    let report = fs::read_to_string(desk.path("report.html"))?;
+    ensure_contains!(report, "Of 2 RSA keys that are recorded as generated, 1 have");
     fs::write(&files[1], &proof)?;
     run.cluster.stop_node(node(3));
     run.cluster.start_node(node(3))?;
@@ -113,8 +109,7 @@ fn evidence_has_the_origin(desk: &Desk<'_>) -> anyhow::Result<()> {
     desk.by("security-1", 0, "audit prove signed.xml --out live.evidence --officer")?;
     let mut copies = String::new();
     for site in [1, 2] {
-        let socket = desk.run.cluster.admin_socket(node(site)).display().to_string();
-        desk.ends(0, &[NODE_COMMAND, "admin", "--socket", &socket, "archive", "close"])?;
+        desk.run.admin(site, "archive close")?;
         copies += &format!(" --archive cluster/node-{site}/data/archive --keys cluster/node-{site}/data/archive-keys");
     }
     desk.ends(0, &words(&format!("audit prove signed.xml --out copy.evidence{copies}")))?;
@@ -129,8 +124,7 @@ fn evidence_has_the_origin(desk: &Desk<'_>) -> anyhow::Result<()> {
         ("false", 1, "did not confirm"),
         ("bare", 0, "dealt or imported"),
     ] {
-        let out = desk.ends(code, &words(&format!("audit verify {name}.evidence --document signed.xml --json")))?.out;
-        ensure!(out.contains(text), "{name}: {out}");
+        desk.types(code, &format!("audit verify {name}.evidence --document signed.xml --json"))?.out_has(text)?;
     }
     Ok(())
 }

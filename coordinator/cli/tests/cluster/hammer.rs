@@ -98,6 +98,13 @@ impl Hammer {
         self.0.iter().map(|platform| platform.count(is_refused)).sum()
     }
 
+    pub(crate) async fn end_without_failure(self) -> anyhow::Result<()> {
+        let asked = self.end().await;
+        let failed = Vec::from_iter(asked.iter().filter_map(|asked| asked.outcome.as_ref().err()));
+        anyhow::ensure!(failed.is_empty(), "{} of {} documents failed: {failed:?}", failed.len(), asked.len());
+        Ok(())
+    }
+
     /// Ends, with everything that was asked.
     pub(crate) async fn end(self) -> Vec<Asked> {
         self.0.iter().for_each(LoadGenerator::stop);

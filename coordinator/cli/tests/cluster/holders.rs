@@ -3,27 +3,27 @@
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
 use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_client::terminal::TerminalError;
 use warifu_document::sample;
 use warifu_pki::verify_csr;
 use warifu_protocol::limits::SESSIONS_OPEN_MAX;
-use warifu_protocol::{DocumentKind, OrderCommand};
+use warifu_protocol::{CredentialId, DocumentKind};
 use warifu_testkit::{ensure_contains, ensure_eq};
-use warifu_trial::cluster::{Holder, LocalCluster};
+use warifu_trial::cluster::{LocalCluster, LocalClusterError};
 
+use crate::cluster::Running;
 use crate::cluster::commands::{Desk, Ended};
-use crate::cluster::{Running, token};
+use crate::support::command::Ends as _;
 
 fn prescription(number: u32) -> String {
     sample::prescription(&format!("00000000-0000-4000-8000-{number:012}"))
 }
 
-/// `warifu terminal sessions` with the holder's card, at a platform that is not the session's.
-fn sessions(run: &Running, holder: &Holder, more: &[&str]) -> anyhow::Result<Ended> {
-    let mut command = token::warifu(&run.cluster, LocalCluster::CLIENT_PHARMACY);
-    command
-        .args(["terminal", "sessions", "--json", "--credential", &holder.credential.to_string(), "--card"])
-        .arg(&holder.card_file);
-    Ended::of(command.arg("--pin-file").arg(&holder.pin_file).args(more))
+/// Runs `warifu terminal sessions` with the card of `owner`, at a platform that is not the session's.
+fn sessions(run: &Running, credential: CredentialId, owner: &str, code: i32, more: &str) -> anyhow::Result<Ended> {
+    let card = format!("--card {owner}/card.json --pin-file {owner}/pin");
+    let line = format!("terminal sessions --json --credential {credential} {card} {more}");
+    run.command(LocalCluster::CLIENT_PHARMACY, &line).ends(code)
 }
 
 fn ids(sessions: &Value) -> Vec<String> {
@@ -35,12 +35,7 @@ async fn sessions_survive_terminal_crashes_until_closed_by_card() -> anyhow::Res
     let run = crate::cluster::running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let colleague = run.holder("colleague", "Medical Doctor").await?;
-    let path = |file: &str| run.directory.path().join(file);
-    let mut elsewhere = run.holder("both", "Medical Doctor").await?;
-    elsewhere.terminal = TerminalKey::generate(KeyKind::P256)?;
-    let (terminal, facility, key) =
-        (elsewhere.terminal.terminal, elsewhere.facility.clone(), elsewhere.terminal.public());
-    run.cluster.order(OrderCommand::EnrolTerminal { terminal, facility, key }, None).await?;
+    let path = |file: &str| run.path(file);
 
     let mut beside = colleague.log_in(&run.cluster, &path("colleague.json"), KeyKind::Ed25519, 5).await?;
     let mut last = doctor.log_in(&run.cluster, &path("0.json"), KeyKind::Ed25519, 5).await?;
@@ -57,53 +52,25 @@ async fn sessions_survive_terminal_crashes_until_closed_by_card() -> anyhow::Res
     );
 
     // Logged in at two terminals, and the file of one is lost.
-    let here = Holder { terminal: TerminalKey::load(&run.clinic)?, ..run_again(&elsewhere)? };
-    let mut kept = here.log_in(&run.cluster, &path("here.json"), KeyKind::Ed25519, 5).await?;
-    let mut left = elsewhere.log_in(&run.cluster, &path("left.json"), KeyKind::Ed25519, 5).await?;
+    let mut both = run.holder("both", "Medical Doctor").await?;
+    let mut kept = run.log_in(&both, "here.json", 5).await?;
+    both.terminal = TerminalKey::generate(KeyKind::P256)?;
+    run.cluster.enrol_terminal(&both.facility, both.terminal.terminal, both.terminal.public()).await?;
+    let mut left = run.log_in(&both, "left.json", 5).await?;
     kept.sign(prescription(3), DocumentKind::Prescription).await?;
-    let seen = sessions(&run, &elsewhere, &[])?;
-    ensure!(seen.code == Some(0) && ids(&seen.json()?).len() == 2, "{}{}", seen.out, seen.err);
-    let (lost, unknown) = (left.session().to_string(), "00".repeat(32));
-    let mistyped = sessions(&run, &elsewhere, &["--end", &unknown])?;
-    ensure!(
-        mistyped.code == Some(1) && mistyped.err.contains("not one of the holder's open sessions"),
-        "{}",
-        mistyped.err
-    );
-    let ended = sessions(&run, &elsewhere, &["--end", &lost])?;
-    ensure!(ended.code == Some(0), "{}{}", ended.out, ended.err);
-    let refused =
-        left.sign(prescription(4), DocumentKind::Prescription).await.err().context("a session that was ended signs")?;
-    ensure!(format!("{refused:?}").contains("session-closed"), "{refused:?}");
-    kept.sign(prescription(5), DocumentKind::Prescription).await?;
-    let all = sessions(&run, &elsewhere, &["--end-all"])?;
-    ensure!(
-        all.code == Some(0) && sessions(&run, &elsewhere, &[])?.json()? == Value::Array(Vec::new()),
-        "{}{}",
-        all.out,
-        all.err
-    );
-    let foreign = Holder {
-        card_file: colleague.card_file.clone(),
-        pin_file: colleague.pin_file.clone(),
-        ..run_again(&elsewhere)?
+    let by_her = |code, more: &str| sessions(&run, both.credential, "both", code, more);
+    ensure_eq!(ids(&by_her(0, "")?.json()?).len(), 2);
+    by_her(1, &format!("--end {}", "00".repeat(32)))?.err_has("not one of the holder's open sessions")?;
+    by_her(0, &format!("--end {}", left.session()))?;
+    let refused = left.sign(prescription(4), DocumentKind::Prescription).await.map(drop);
+    let Err(LocalClusterError::Terminal(TerminalError::Refused { problem })) = refused else {
+        anyhow::bail!("{refused:?}")
     };
-    let refused = sessions(&run, &foreign, &[])?;
-    ensure!(refused.code == Some(1) && refused.err.contains("not bound"), "{}", refused.err);
-    Ok(())
-}
-
-/// The same holder once more, for another terminal or card.
-fn run_again(holder: &Holder) -> anyhow::Result<Holder> {
-    Ok(Holder {
-        credential: holder.credential,
-        facility: holder.facility.clone(),
-        client: holder.client,
-        terminal: TerminalKey::load(&holder.terminal_file)?,
-        terminal_file: holder.terminal_file.clone(),
-        card_file: holder.card_file.clone(),
-        pin_file: holder.pin_file.clone(),
-    })
+    ensure_eq!(problem.code(), "session-closed");
+    kept.sign(prescription(5), DocumentKind::Prescription).await?;
+    by_her(0, "--end-all")?;
+    ensure_eq!(by_her(0, "")?.json()?, Value::Array(Vec::new()));
+    sessions(&run, both.credential, "colleague", 1, "")?.err_has("not bound")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -113,7 +80,7 @@ async fn signing_continues_through_renewal_or_name_change() -> anyhow::Result<()
     let other = run.holder("other", "Dentist").await?;
     let desk = Desk { run: &run };
     let id = doctor.credential.to_string();
-    let mut session = doctor.log_in(&run.cluster, &desk.path("session.json"), KeyKind::Ed25519, 9).await?;
+    let mut session = run.log_in(&doctor, "session.json", 9).await?;
     let signer = async |session: &mut warifu_trial::cluster::OpenSession, number| -> anyhow::Result<String> {
         let signed = session.sign(prescription(number), DocumentKind::Prescription).await?;
         Ok(signed.certificate.subject().to_string())
@@ -129,9 +96,8 @@ async fn signing_continues_through_renewal_or_name_change() -> anyhow::Result<()
     let again = desk.ends(1, &["credential", "csr", &id, "--out", "renewals"])?;
     ensure!(again.err.contains("exists"), "the request of last time is not written over: {}", again.err);
 
-    let same =
-        desk.ends(2, &["credential", "rename", &id, "--common-name", "TRIAL doctor", "--order-out", "same.json"])?;
-    ensure!(same.err.contains("already"), "{}", same.err);
+    desk.ends(2, &["credential", "rename", &id, "--common-name", "TRIAL doctor", "--order-out", "same.json"])?
+        .err_has("already")?;
     desk.json(&["credential", "rename", &id, "--common-name", "TRIAL Yakuzai", "--order-out", "rename.json"])?;
     desk.approve("rename.json", &[0])?;
     let refused = desk.ends(1, &["officer", "submit", "--order", "rename.json"])?;
@@ -153,13 +119,8 @@ async fn signing_continues_through_renewal_or_name_change() -> anyhow::Result<()
     let renamed =
         details["history"].as_array().into_iter().flatten().find(|event| event["change"]["renamed"].is_object());
     let renamed = renamed.context("the old name is in the history")?;
-    ensure!(
-        renamed["change"]["renamed"]["from"]["common_name"] == "TRIAL doctor"
-            && renamed["officers"].as_array().map(Vec::len) == Some(2),
-        "{renamed}"
-    );
+    ensure_eq!(renamed["change"]["renamed"]["from"]["common_name"], "TRIAL doctor");
+    ensure_eq!(renamed["officers"].as_array().map(Vec::len), Some(2));
     desk.approved(2, &["credential", "revoke", &id, "--no-wait"])?;
-    let over = desk.ends(1, &["credential", "csr", &id])?;
-    ensure!(over.err.contains("not revoked"), "{}", over.err);
-    Ok(())
+    desk.ends(1, &["credential", "csr", &id])?.err_has("not revoked")
 }

@@ -15,14 +15,8 @@ impl Desk<'_> {
     /// Imports a key for dr-1 from standard input, and returns her credential.
     fn import_through_a_pipe(&self) -> anyhow::Result<String> {
         self.run.cluster.deposit_second_key(&self.path(""), "dr-1")?;
-        let officers = &self.run.cluster.officers;
         let mut import =
-            self.command(&words("credential import --rsa-key /dev/stdin --holder dr-1 --certificate dr-1.crt --yes"));
-        import
-            .arg("--passphrase-file")
-            .arg(&officers.passphrase_file)
-            .arg("--approve-with")
-            .args(&officers.files[2..4]);
+            self.command(&words("credential import --rsa-key /dev/stdin --holder dr-1 --certificate dr-1.crt +2 +3"));
         let mut child = import.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?;
         child.stdin.take().context("a pipe")?.write_all(&std::fs::read(self.path("dr-1.pem"))?)?;
         let ended = child.wait_with_output()?;
@@ -133,7 +127,5 @@ async fn the_desk_is_told_what_to_do_after_each_kind_of_listing() -> anyhow::Res
     ensure!(report.contains("withdrew the mark of a leaked key of holder dr-1"), "the report omits the withdrawal");
 
     desk.approved(1, &words("credential suspend dr-1 --reason leak --no-wait"))?;
-    desk.ends(0, &words("credential show dr-1"))?.out_has("marked by an order")?;
-    run.cluster.stop();
-    Ok(())
+    desk.ends(0, &words("credential show dr-1"))?.out_has("marked by an order")
 }

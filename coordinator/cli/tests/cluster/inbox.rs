@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use serde_json::{Value, json};
-use warifu_protocol::{NodeId, OrderCommand};
+use warifu_protocol::OrderCommand;
 use warifu_testkit::{Wait, ensure_eq, eventually, node, until};
 use warifu_trial::cluster::NODE_COMMAND;
 
@@ -36,14 +36,7 @@ impl Desk<'_> {
     }
 
     fn at_site(&self, site: u8, line: &str) -> anyhow::Result<Value> {
-        let socket = self.run.cluster.admin_socket(NodeId::new(site).context("1 to 15")?).display().to_string();
-        Ok(self.ends(0, &[vec![NODE_COMMAND, "admin", "--socket", &socket], words(line)].concat())?.json()?["inbox"]
-            .take())
-    }
-
-    fn pin_at_site(&self, site: u8) -> anyhow::Result<String> {
-        let socket = self.run.cluster.admin_socket(node(site)).display().to_string();
-        text(&self.ends(0, &[NODE_COMMAND, "admin", "--socket", &socket, "roster-pin"])?.json()?["roster-pin"])
+        Ok(self.run.admin(site, line)?["inbox"].take())
     }
 
     /// Waits until the order is in this state, and returns it.
@@ -56,12 +49,6 @@ impl Desk<'_> {
             }
             wait.block().with_context(|| format!("not {state}: {order}"))?;
         }
-    }
-
-    fn credential_of(&self, holder: &str) -> anyhow::Result<Value> {
-        let page = self.json(&words("credential list"))?;
-        let found = page["credentials"].as_array().into_iter().flatten().find(|view| view["holder"] == holder);
-        found.cloned().with_context(|| format!("{holder} is not in {page}"))
     }
 }
 
@@ -92,13 +79,6 @@ async fn inbox_orders_need_no_file_exchange() -> anyhow::Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn replacement_waits_for_consents() -> anyhow::Result<()> {
     let mut run = running().await?;
-    let directory = run.cluster.directory().to_owned();
-    let settings = |site| directory.join(format!("node-{site}/config.toml"));
-    let set = |site, key: &str, value: toml::Value| {
-        let mut table: toml::Table = std::fs::read_to_string(settings(site))?.parse()?;
-        table["node"].as_table_mut().context("a table")?.insert(key.to_owned(), value);
-        anyhow::Ok(std::fs::write(settings(site), table.to_string())?)
-    };
     run.certified("doctor", "Medical Doctor").await?;
     Desk { run: &run }.approved(1, &words("credential suspend doctor --no-wait --receipts r.json"))?;
     let all_receipts = async |desk: &Desk<'_>| {
@@ -109,7 +89,7 @@ async fn replacement_waits_for_consents() -> anyhow::Result<()> {
     run.cluster.kill_node(node(3));
 
     let (desk, address) = (Desk { run: &run }, &run.cluster.genesis().body().nodes[2].address);
-    ["keys", "data"].iter().try_for_each(|name| std::fs::remove_dir_all(settings(3).with_file_name(name)))?;
+    ["keys", "data"].iter().try_for_each(|name| std::fs::remove_dir_all(run.path("cluster/node-3").join(name)))?;
     let init = format!(
         "{NODE_COMMAND} init --replace cluster/node-3/data --dir cluster/node-3/keys --genesis cluster/genesis.toml \
          --id 3 --address {address}"
@@ -121,24 +101,23 @@ async fn replacement_waits_for_consents() -> anyhow::Result<()> {
     let drafted = desk.ends(0, &words(replace))?;
     ensure!(drafted.err.contains("the 1 RSA key(s) in the queue then wait"), "{}", drafted.err);
     drafted.out_has("consent --order")?;
-    let direct = desk.by("security-1", 1, &format!("{replace} --yes --approve-with {}", desk.key_of("security-2")))?;
-    ensure!(direct.err.contains("the approved order was saved"), "{}", direct.err);
+    desk.by("security-1", 1, &format!("{replace} --yes --approve-with {}", desk.key_of("security-2")))?
+        .err_has("the approved order was saved")?;
     let reference = desk.posts("security-1", replace)?;
     desk.approves("security-2", &reference)?;
     for site in [1, 2] {
-        until(
-            "consents are counted",
-            async || Ok(desk.reaches(&reference, "waiting")?["consents_missing"] == 3 - site),
-        )
-        .await?;
+        let is_counted = async || Ok(desk.reaches(&reference, "waiting")?["consents_missing"] == 3 - site);
+        until("consents are counted", is_counted).await?;
         desk.at_site(site, &format!("inbox consent {reference} --yes"))?;
     }
     desk.reaches(&reference, "done")?;
     until_all_applied(&run.cluster).await?;
     approve_the_queue_again(&desk).await?;
     desk.json(&words("roster export --out cluster/roster.json"))?;
-    set(3, "roster", "../roster.json".into())?;
-    set(3, "roster_pin", desk.pin_at_site(1)?.into())?;
+    let pin = text(&run.admin(1, "roster-pin")?["roster-pin"])?.parse()?;
+    run.cluster.configure_node(node(3), |config| {
+        (config.node.roster, config.node.roster_pin) = (Some("../roster.json".into()), Some(pin))
+    })?;
     run.cluster.start_node(node(3))?;
     run.cluster.wait_ready(READY).await?;
 
@@ -170,8 +149,7 @@ async fn approve_the_queue_again(desk: &Desk<'_>) -> anyhow::Result<()> {
 async fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {
     let entry = desk.by(SUCCESSOR, 0, &format!("officer new-key --id {SUCCESSOR} --role operator --out"))?.json()?;
     let line = format!("roster replace-officer operator-2 --id {SUCCESSOR} --public-key {}", text(&entry["key"])?);
-    let without = desk.by("security-1", 2, &format!("{line} --yes --approve-with"))?;
-    ensure!(without.err.contains("--inbox"), "{}", without.err);
+    desk.by("security-1", 2, &format!("{line} --yes --approve-with"))?.err_has("--inbox")?;
     let reference = desk.posts("security-1", &line)?;
 
     let listed = |officer| desk.ends(0, &["officer", "inbox", "--key", &desk.key_of(officer)]).map(|ended| ended.out);
@@ -184,8 +162,7 @@ async fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {
     );
     let said = listed("security-1")?;
     ensure!(!said.contains("FOR YOU"), "{said}");
-    let unread = desk.by("security-2", 2, "officer inbox approve --yes --key")?;
-    ensure!(unread.err.contains("REFERENCE"), "{}", unread.err);
+    desk.by("security-2", 2, "officer inbox approve --yes --key")?.err_has("REFERENCE")?;
     desk.approves("security-2", &reference)?;
 
     // Each site lists its own state.
@@ -200,9 +177,8 @@ async fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {
     // No officer is connected: the nodes submit it.
     let done = desk.reaches(&reference, "done")?;
     ensure!(done["consented_by"] == json!([1, 2]) && done["objections"][0]["reason"] == "unannounced", "{done}");
-    let former = desk.by("operator-2", 1, "facility enrol 1310000009 --inbox --yes --approve-with")?;
-    ensure!(former.err.contains("does not list officer operator-2"), "{}", former.err);
-    Ok(())
+    desk.by("operator-2", 1, "facility enrol 1310000009 --inbox --yes --approve-with")?
+        .err_has("does not list officer operator-2")
 }
 
 /// A security officer asks for keys, and deals them after the other's approval. Returns one of the credentials.
@@ -229,13 +205,10 @@ fn import_a_key(desk: &Desk<'_>) -> anyhow::Result<()> {
     desk.run.cluster.deposit_second_key(&desk.path("keys"), "dr-3")?;
     let reference = desk.posts("security-1", "credential import --rsa-key keys")?;
     let submit = ["officer", "submit", "--inbox", &reference, "--rsa-key", "keys"];
-    let early = desk.ends(1, &submit)?;
-    ensure!(early.err.contains("waits for 1 approval"), "{}", early.err);
+    desk.ends(1, &submit)?.err_has("waits for 1 approval")?;
     let approved = desk.approves("security-2", &reference)?;
     ensure!(is_in(&approved["orders"][0], "needs-files"), "{approved}");
-    let said = desk.ends(0, &submit)?.out;
-    ensure!(said.contains("1 of 1 files hold a key that is in use"), "{said}");
-    Ok(())
+    desk.ends(0, &submit)?.out_has("1 of 1 files hold a key that is in use")
 }
 
 fn outdate_decline_and_destroy(desk: &Desk<'_>, credential: &str) -> anyhow::Result<()> {
@@ -247,14 +220,12 @@ fn outdate_decline_and_destroy(desk: &Desk<'_>, credential: &str) -> anyhow::Res
     desk.json(&words(&format!("officer submit --inbox {destruction} --no-wait --receipts receipts.json")))?;
     ensure!(desk.path("receipts.json").exists());
 
-    let late = desk.by(SUCCESSOR, 1, &format!("officer inbox approve {reference} --yes --key"))?;
-    ensure!(late.err.contains("its object has changed"), "{}", late.err);
+    desk.by(SUCCESSOR, 1, &format!("officer inbox approve {reference} --yes --key"))?
+        .err_has("its object has changed")?;
     let declined =
         desk.by(SUCCESSOR, 0, &format!("officer inbox decline {reference} --reason <b>gone --key"))?.json()?;
     ensure!(declined["orders"][0]["status"] == "declined by operator-3: <b>gone", "{declined}");
-    let unknown = desk.ends(1, &["officer", "inbox", "show", &"0".repeat(32)])?;
-    ensure!(unknown.err.contains("no order or batch"), "{}", unknown.err);
-    Ok(())
+    desk.ends(1, &["officer", "inbox", "show", &"0".repeat(32)])?.err_has("no order or batch")
 }
 
 fn approve_a_batch(desk: &Desk<'_>) -> anyhow::Result<()> {

@@ -41,10 +41,13 @@ mod token;
 mod versions;
 mod week;
 
-use std::path::PathBuf;
+use std::fs;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use anyhow::Context as _;
 use tokio::sync::Mutex;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::{KeyKind, TerminalKey};
@@ -53,8 +56,10 @@ use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{CredentialId, KeyRules, Policy, SubjectFields, Threshold};
 use warifu_testkit::{cluster_directory, trial_ca_keys, trial_key};
 use warifu_threshold::rsa::SecretKey;
-use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder};
+use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder, OpenSession};
 use warifu_trial::pki::CaKeys;
+
+use crate::support::command::WARIFU;
 
 /// Time for every process to start and be confirmed on a busy machine.
 const READY: Duration = Duration::from_secs(90);
@@ -113,15 +118,27 @@ fn patient() -> Policy {
 }
 
 async fn running_under(policy: Policy) -> anyhow::Result<Running> {
+    running_with_coordinators(1, policy).await
+}
+
+async fn running_with_coordinators(count: u8, policy: Policy) -> anyhow::Result<Running> {
     let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
-    Running::start(LocalCluster::found(&LocalClusterOptions { policy, ..options })?, directory).await
+    let options = LocalClusterOptions { policy, ..options };
+    Running::start(LocalCluster::found_with_coordinators(&options, count)?, directory).await
+}
+
+/// Changes a configuration file.
+fn edit_toml(path: &Path, change: impl FnOnce(&mut toml::Table)) -> anyhow::Result<()> {
+    let mut table = fs::read_to_string(path)?.parse()?;
+    change(&mut table);
+    Ok(fs::write(path, table.to_string())?)
 }
 
 impl Running {
     /// Returns a new directory and the options to found a cluster in it, which allows the cheap kinds of key.
     fn options(nodes: u8, threshold: u8) -> anyhow::Result<(tempfile::TempDir, LocalClusterOptions)> {
         let directory = cluster_directory()?;
-        let program = PathBuf::from(env!("CARGO_BIN_EXE_warifu"));
+        let program = PathBuf::from(WARIFU);
         let options = LocalClusterOptions::new(directory.path().join("cluster"), program, nodes, threshold);
         let options = LocalClusterOptions { ca_keys: CaKeys(trial_ca_keys()), ..options };
         Ok((directory, options.allowing(KeyRules::ALLOW_ALL)))
@@ -142,6 +159,30 @@ impl Running {
             cluster.enrol_facility(&facility.parse()?, terminal.terminal, terminal.public()).await?;
         }
         Ok(Self { cluster, directory, clinic, pharmacy, algorithm: KeyAlgorithm::Rsa, keys_used: AtomicUsize::new(0) })
+    }
+
+    fn path(&self, file: impl AsRef<Path>) -> PathBuf {
+        self.directory.path().join(file)
+    }
+
+    /// Returns a file of the first coordinator.
+    fn coordinator_file(&self, name: &str) -> PathBuf {
+        self.cluster.coordinator_directory(0).expect("a cluster has a coordinator").join(name)
+    }
+
+    /// Returns the address of the first coordinator's metrics and health pages.
+    fn coordinator_http(&self) -> anyhow::Result<SocketAddr> {
+        let config: toml::Table = fs::read_to_string(self.coordinator_file("config.toml"))?.parse()?;
+        Ok(config["metrics"].as_str().context("an address")?.parse()?)
+    }
+
+    async fn load_crl(&self, crl: &[u8]) -> anyhow::Result<()> {
+        Ok(self.cluster.order(warifu_desk::crl::crl_command(crl, None)?, Some(crl)).await.map(drop)?)
+    }
+
+    /// Opens a session, and keeps it in this file.
+    async fn log_in(&self, holder: &Holder, file: &str, signatures: u32) -> anyhow::Result<OpenSession> {
+        Ok(holder.log_in(&self.cluster, &self.path(file), KeyKind::Ed25519, signatures).await?)
     }
 
     fn unused_key(&self) -> SecretKey {
@@ -168,14 +209,33 @@ impl Running {
     /// Enrols, certifies and equips one holder with a bound trial card.
     async fn holder(&self, name: &str, role: &str) -> anyhow::Result<Holder> {
         let credential = self.certified(name, role).await?;
-        let (facility, client, terminal) = match role {
-            "Pharmacist" => (LocalCluster::PHARMACY, LocalCluster::CLIENT_PHARMACY, &self.pharmacy),
-            _ => (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC, &self.clinic),
-        };
-        let directory = self.directory.path().join(name);
-        let (algorithm, terminal) = (CardAlgorithm::EcdsaP384Sha384, TerminalKey::load(terminal)?);
-        let holder = Holder::equip(&self.cluster, &directory, credential, facility, client, algorithm, terminal)?;
-        self.cluster.bind(credential, &mut holder.card()?, &holder.pin()?).await?;
+        match role {
+            "Pharmacist" => self.bound(self.equip_at(LocalCluster::PHARMACY, name, credential)?).await,
+            _ => self.with_card(name, credential).await,
+        }
+    }
+
+    /// As [`Self::equip`], and binds the card.
+    async fn with_card(&self, directory: &str, credential: CredentialId) -> anyhow::Result<Holder> {
+        self.bound(self.equip(directory, credential)?).await
+    }
+
+    async fn bound(&self, holder: Holder) -> anyhow::Result<Holder> {
+        self.cluster.bind(holder.credential, &mut holder.card()?, &holder.pin()?).await?;
         Ok(holder)
+    }
+
+    /// Makes a trial card in this directory, for a holder at the clinic's terminal.
+    fn equip(&self, directory: &str, credential: CredentialId) -> anyhow::Result<Holder> {
+        self.equip_at(LocalCluster::CLINIC, directory, credential)
+    }
+
+    fn equip_at(&self, facility: &str, directory: &str, credential: CredentialId) -> anyhow::Result<Holder> {
+        let (client, terminal) = match facility {
+            LocalCluster::PHARMACY => (LocalCluster::CLIENT_PHARMACY, &self.pharmacy),
+            _ => (LocalCluster::CLIENT_CLINIC, &self.clinic),
+        };
+        let (algorithm, terminal) = (CardAlgorithm::EcdsaP384Sha384, TerminalKey::load(terminal)?);
+        Ok(Holder::equip(&self.cluster, &self.path(directory), credential, facility, client, algorithm, terminal)?)
     }
 }

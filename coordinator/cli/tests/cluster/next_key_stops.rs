@@ -1,9 +1,7 @@
 //! A suspension and a revocation in the middle of a change of key.
 
 use anyhow::{Context as _, ensure};
-use warifu_client::keys::KeyKind;
-use warifu_document::sample;
-use warifu_protocol::{DocumentKind, OrderCommand};
+use warifu_protocol::OrderCommand;
 use warifu_testkit::{ensure_contains, ensure_eq};
 use warifu_threshold::rsa::KeySize;
 
@@ -21,9 +19,7 @@ async fn stops_apply_across_key_switch() -> anyhow::Result<()> {
     let credential = doctor.credential;
     let sign = async |step: &str| {
         until_all_applied(cluster).await?;
-        let mut session = doctor.log_in(cluster, &run.directory.path().join(step), KeyKind::Ed25519, 1).await?;
-        session.sign(sample::prescription(step), DocumentKind::Prescription).await?;
-        anyhow::Ok(())
+        run.sign_as(&doctor, step).await
     };
     let is_refused = async |step: &str, state: &str| {
         let refusal = sign(step).await.err().with_context(|| format!("she signs at the step {step}"))?;

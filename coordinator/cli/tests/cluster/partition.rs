@@ -9,6 +9,8 @@ use warifu_protocol::NodeId;
 use warifu_testkit::proxy::{Faults, Mesh, Party};
 use warifu_trial::cluster::LocalCluster;
 
+use crate::cluster::edit_toml;
+
 /// The proxies around one node.
 pub(crate) struct Partition {
     mesh: Mesh,
@@ -50,9 +52,7 @@ impl Partition {
 }
 
 fn override_addresses(directory: &Path, table: &str, addresses: BTreeMap<NodeId, SocketAddr>) -> anyhow::Result<()> {
-    let path = directory.join("config.toml");
-    let mut config: toml::Table = toml::from_str(&std::fs::read_to_string(&path)?)?;
-    let addresses = BTreeMap::from_iter(addresses.iter().map(|(id, address)| (id.to_string(), address.to_string())));
-    config.insert(table.to_owned(), toml::Value::try_from(addresses)?);
-    Ok(std::fs::write(path, toml::to_string(&config)?)?)
+    let addresses = addresses.iter().map(|(id, address)| (id.to_string(), address.to_string().into()));
+    let addresses = toml::Value::Table(addresses.collect());
+    edit_toml(&directory.join("config.toml"), |config| drop(config.insert(table.to_owned(), addresses)))
 }

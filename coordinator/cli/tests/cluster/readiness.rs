@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use warifu_api::ApiError;
-use warifu_client::keys::KeyKind;
 use warifu_client::terminal::{Prepared, TerminalError};
 use warifu_document::sample;
 use warifu_protocol::limits::DAY_MILLIS;
@@ -21,10 +20,7 @@ const TOLD: Duration = Duration::from_secs(60);
 
 /// A page of the coordinator's operator.
 pub(super) async fn page(run: &Running, path: &str) -> anyhow::Result<String> {
-    let directory = run.cluster.coordinator_directory(0).context("a coordinator")?;
-    let config: toml::Table = toml::from_str(&std::fs::read_to_string(directory.join("config.toml"))?)?;
-    let address = config["metrics"].as_str().context("an address")?;
-    Ok(http::get(address.parse()?, path).await?.text())
+    Ok(http::get(run.coordinator_http()?, path).await?.text())
 }
 
 /// Waits until command, page and metrics all say whether documents are signed, and the command gives all `reasons`.
@@ -47,21 +43,14 @@ async fn until_all_say(run: &Running, possible: bool, reasons: &[&str]) -> anyho
         if is_told && ready.contains(status) && metrics.contains(&metric) {
             return Ok(());
         }
-        wait.pause().await.with_context(|| {
-            format!(
-                "possible: {possible} with {reasons:?}, but exit {:?}: {}{}\n{ready}",
-                told.code, told.out, told.err
-            )
-        })?;
+        wait.pause().await.with_context(|| format!("possible: {possible} with {reasons:?}, but {told:?}\n{ready}"))?;
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_coordinator_keeps_running_after_reloading_its_certificate() -> anyhow::Result<()> {
-    let mut run = running().await?;
+async fn a_coordinator_keeps_running_after_reloading_its_certificate(run: &mut Running) -> anyhow::Result<()> {
     let process = run.cluster.coordinator_process(0).context("it runs")?;
     warifu_testkit::must_signal("HUP", process);
-    let log = run.cluster.coordinator_directory(0).context("a coordinator")?.join("log");
+    let log = run.coordinator_file("log");
     until_some("the certificate is reloaded", async || {
         run.cluster.check_processes()?;
         Ok(std::fs::read_to_string(&log)?.contains("reloaded the HTTPS certificate").then_some(()))
@@ -69,23 +58,21 @@ async fn a_coordinator_keeps_running_after_reloading_its_certificate() -> anyhow
     .await?;
     let path = log.with_file_name("config.toml");
     let config = std::fs::read_to_string(&path)?;
-    let address = toml::from_str::<toml::Table>(&config)?["metrics"].as_str().context("an address")?.parse()?;
+    let address = run.coordinator_http()?;
     std::fs::File::options().write(true).open(&path)?.set_len(88 << 20)?;
     warifu_testkit::must_signal("HUP", process);
     let shown = "limit_used_percent{limit=\"configuration\"} 110";
     until("a refused file's size is shown", async || Ok(http::get(address, "/metrics").await?.body.contains(shown)))
         .await?;
-    std::fs::write(path, config)?;
-    until_all_say(&run, true, &[]).await?;
-    run.cluster.stop();
-    Ok(())
+    Ok(std::fs::write(path, config)?)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn status_outputs_agree_on_signing_readiness() -> anyhow::Result<()> {
     let mut run = running().await?;
+    a_coordinator_keeps_running_after_reloading_its_certificate(&mut run).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
-    let session = doctor.log_in(&run.cluster, &run.directory.path().join("session.json"), KeyKind::Ed25519, 9).await?;
+    let session = run.log_in(&doctor, "session.json", 9).await?;
     let signs = async |seq: u32| -> anyhow::Result<String> {
         let document = sample::prescription(&format!("1439e0c5-7c1d-4512-861d-{seq:012}"));
         let (kind, key) = (DocumentKind::Prescription, &session.file.secret.key);
@@ -102,9 +89,7 @@ async fn status_outputs_agree_on_signing_readiness() -> anyhow::Result<()> {
 
     let bring = async |run: &Running, number: u64, millis: u64| -> anyhow::Result<()> {
         let now = warifu_client::clock::now();
-        let list = run.cluster.hpki.crl(number, &[], now.minus(60_000), now.plus(millis))?;
-        run.cluster.order(warifu_desk::crl::crl_command(&list, None)?, Some(&list)).await?;
-        Ok(())
+        run.load_crl(&run.cluster.hpki.crl(number, &[], now.minus(60_000), now.plus(millis))?).await
     };
     let mut brought = Ok(());
     for millis in SHORT_MILLIS {
@@ -127,6 +112,5 @@ async fn status_outputs_agree_on_signing_readiness() -> anyhow::Result<()> {
     }
     until_all_say(&run, false, &["a signature needs 2", "node 3 does not respond"]).await?;
     ensure_eq!(signs(4).await?, "signers-unavailable");
-    run.cluster.stop();
     Ok(())
 }

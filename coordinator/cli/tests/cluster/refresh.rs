@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use tokio::time::Instant;
-use warifu_client::keys::KeyKind;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{Epoch, OrderCommand, Policy};
 use warifu_testkit::{for_both_algorithms, until, until_some};
@@ -29,8 +28,7 @@ async fn a_leader_that_is_killed_during_a_refresh_costs_no_request_and_the_refre
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let other = run.certified("doctor-2", "Dentist").await?;
     let client = run.cluster.client(LocalCluster::CLIENT_OPERATIONS, Duration::from_secs(10))?;
-    let session =
-        doctor.log_in(&run.cluster, &run.directory.path().join("doctor.json"), KeyKind::Ed25519, 2_000).await?;
+    let session = run.log_in(&doctor, "doctor.json", 2_000).await?;
     let load = Load::start(session)?;
     until("the load runs", async || Ok(load.ended() >= 10)).await?;
 

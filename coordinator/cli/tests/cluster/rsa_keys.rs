@@ -2,23 +2,18 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::Command;
 
-use anyhow::Context as _;
-use serde_json::Value;
-use warifu_client::card::CardAlgorithm;
+use anyhow::{Context as _, ensure};
 use warifu_client::files::read_holders_certificate;
-use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_client::terminal::Draft;
-use warifu_desk::crl::crl_command;
+use warifu_protocol::DocumentKind;
 use warifu_protocol::limits::RSA_REQUEST_AGE_MILLIS_MAX;
-use warifu_protocol::{CredentialId, DocumentKind};
-use warifu_trial::cluster::{Holder, LocalCluster};
+use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::list_times;
 
 use crate::cluster::commands::{Ended, words};
-use crate::cluster::token::{must_run, warifu};
 use crate::cluster::{Running, running};
+use crate::support::command::Ends as _;
 
 /// The report's words for a key that signs in a cluster without journals.
 const IN_USE: &str = ": the key is in use, but the sites make no backup points";
@@ -35,116 +30,58 @@ pub(super) fn deposit(run: &Running, directory: &Path, holder: &str) -> anyhow::
     Ok(run.cluster.deposit_second_key(directory, holder)?)
 }
 
-/// With the keys of both security officers.
-fn approved<'a>(run: &Running, command: &'a mut Command) -> &'a mut Command {
-    let officers = &run.cluster.officers;
-    command.arg("--yes").arg("--passphrase-file").arg(&officers.passphrase_file).arg("--approve-with");
-    command.args(officers.files.iter().filter(|file| file.to_string_lossy().contains("security")))
-}
-
-/// Has both security officers approve an order in its file.
-fn approve(run: &Running, order: &Path) -> anyhow::Result<()> {
-    for officer in run.cluster.officers.files.iter().filter(|file| file.to_string_lossy().contains("security")) {
-        let mut approve = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-        approve.args(["officer", "approve", "--yes", "--order"]).arg(order).arg("--key").arg(officer);
-        must_run(approve.arg("--passphrase-file").arg(&run.cluster.officers.passphrase_file))?;
-    }
-    Ok(())
-}
-
-fn listed(run: &Running, holder: &str) -> anyhow::Result<Value> {
-    let mut list = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-    let page: Value = serde_json::from_slice(&must_run(list.args(["credential", "list", "--json"]))?)?;
-    let found = page["credentials"].as_array().into_iter().flatten().find(|view| view["holder"] == holder);
-    Ok(found.context("it is listed")?.clone())
-}
-
 async fn signs(run: &Running, holder: &str) -> anyhow::Result<()> {
-    let credential: CredentialId = listed(run, holder)?["credential"].as_str().context("an id")?.parse()?;
-    let (facility, platform) = (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC);
-    let (algorithm, terminal) = (CardAlgorithm::EcdsaP384Sha384, TerminalKey::load(&run.clinic)?);
-    let directory = run.directory.path().join(format!("desk-{holder}"));
-    let at_desk = Holder::equip(&run.cluster, &directory, credential, facility, platform, algorithm, terminal)?;
-    run.cluster.bind(credential, &mut at_desk.card()?, &at_desk.pin()?).await?;
-    let mut session = at_desk.log_in(&run.cluster, &directory.join("session.json"), KeyKind::Ed25519, 3).await?;
+    let credential = run.desk().credential_of(holder)?["credential"].as_str().context("an id")?.parse()?;
+    let doctor = run.with_card(holder, credential).await?;
+    let mut session = run.log_in(&doctor, &format!("{holder}/session.json"), 3).await?;
     session.sign(warifu_document::sample::new_prescription(), DocumentKind::Prescription).await?;
 
     // A request without an answer, too old for an RSA key and not for the policy, is replaced within one command.
-    let (xml, document) = (warifu_document::sample::new_prescription(), directory.join("unanswered.xml"));
-    std::fs::write(&document, &xml)?;
+    let xml = warifu_document::sample::new_prescription();
+    std::fs::write(run.path("unanswered.xml"), &xml)?;
     let sent = warifu_client::clock::now().minus(RSA_REQUEST_AGE_MILLIS_MAX + 1_000);
     session.file.prepare(Draft::new(xml, DocumentKind::Prescription), sent)?;
     drop(session.file);
-    let mut sign = warifu(&run.cluster, platform);
-    sign.args(words("terminal sign --kind prescription --session")).args([
-        session.path,
-        document,
-        directory.join("out"),
-    ]);
-    let said = String::from_utf8(must_run(&mut sign)?)?;
-    anyhow::ensure!(said.contains("too old to resend it") && said.contains("as request 3"), "{said}");
-    Ok(())
+    let sign = format!("terminal sign --kind prescription --session {holder}/session.json unanswered.xml {holder}/out");
+    let signed = run.command(doctor.client, &sign).ends(0)?;
+    signed.out_has("too old to resend it")?;
+    signed.out_has("as request 3")
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
 async fn repeated_directory_import_takes_only_new_keys() -> anyhow::Result<()> {
     let run = running().await?;
-    let keys = run.directory.path().join("second-keys");
+    let (desk, keys) = (run.desk(), run.path("second-keys"));
     deposit(&run, &keys, "dr-1")?;
     deposit(&run, &keys, "dr-2")?;
-    let import = |run: &Running| {
-        let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-        command.args(["credential", "import", "--rsa-key"]).arg(&keys);
-        String::from_utf8(must_run(approved(run, &mut command))?).map_err(anyhow::Error::from)
-    };
-    let said = import(&run)?;
-    anyhow::ensure!(
-        said.contains("EXISTED AS COMPLETE PRIVATE KEYS") && said.contains("dr-1") && said.contains("dr-2"),
-        "{said}"
-    );
-    let view = listed(&run, "dr-1")?;
-    anyhow::ensure!(
-        view["origin"]["imported"]["officers"][1] == "security-2" && view["certificate"].is_string(),
-        "{view}"
-    );
+    let import = |code| desk.types(code, "credential import --rsa-key second-keys +2 +3");
+    let first = import(0)?;
+    ["EXISTED AS COMPLETE PRIVATE KEYS", "dr-1", "dr-2"].iter().try_for_each(|part| first.out_has(part))?;
+    let view = desk.credential_of("dr-1")?;
+    ensure!(view["origin"]["imported"]["officers"][1] == "security-2" && view["certificate"].is_string(), "{view}");
     signs(&run, "dr-1").await?;
 
     deposit(&run, &keys, "dr-3")?;
-    let said = import(&run)?;
-    anyhow::ensure!(said.contains("2 of 3 keys") && !said.contains("holder dr-1 gets"), "{said}");
+    let said = import(0)?.out;
+    ensure!(said.contains("2 of 3 keys") && !said.contains("holder dr-1 gets"), "{said}");
     signs(&run, "dr-3").await?;
-    let said = import(&run)?;
-    anyhow::ensure!(said.contains("all of these keys are in use already"), "{said}");
+    import(0)?.out_has("all of these keys are in use already")?;
 
     // The officers approve elsewhere, and the keys come with the order.
-    deposit(&run, &run.directory.path().join("later"), "dr-4")?;
-    let (order, later) = (run.directory.path().join("deal.json"), run.directory.path().join("later"));
-    let mut write = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-    must_run(write.args(["credential", "import", "--rsa-key"]).arg(&later).arg("--order-out").arg(&order))?;
-    approve(&run, &order)?;
-    let submit = || {
-        let mut submit = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-        submit.args(["officer", "submit", "--order"]).arg(&order);
-        submit
-    };
-    let alone = submit().output()?;
-    let said = String::from_utf8_lossy(&alone.stderr).into_owned();
-    anyhow::ensure!(alone.status.code() == Some(2) && said.contains("--rsa-key"), "{said}");
-    let said = String::from_utf8(must_run(submit().arg("--rsa-key").arg(&later))?)?;
-    anyhow::ensure!(said.contains(IN_USE) && said.contains("1 of 1 files"), "{said}");
-    anyhow::ensure!(!said.contains("destroy"), "no backup has the key: {said}");
+    deposit(&run, &run.path("later"), "dr-4")?;
+    desk.types(0, "credential import --rsa-key later --order-out deal.json")?;
+    desk.approve("deal.json", &[2, 3])?;
+    desk.types(2, "officer submit --order deal.json")?.err_has("--rsa-key")?;
+    let said = desk.types(0, "officer submit --order deal.json --rsa-key later")?.out;
+    ensure!(said.contains(IN_USE) && said.contains("1 of 1 files"), "{said}");
+    ensure!(!said.contains("destroy"), "no backup has the key: {said}");
     signs(&run, "dr-4").await?;
 
     // Another key for a holder who has one.
     deposit(&run, &keys, "dr-2")?;
-    let mut again = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-    let refused = approved(&run, again.args(["credential", "import", "--rsa-key"]).arg(&keys)).output()?;
-    let said = String::from_utf8_lossy(&refused.stderr).into_owned();
-    anyhow::ensure!(
-        refused.status.code() == Some(1) && said.contains("dr-2") && said.contains("another key"),
-        "{said}"
-    );
+    let said = import(1)?.err;
+    ensure!(said.contains("dr-2") && said.contains("another key"), "{said}");
     bad_files_are_named_at_once_and_can_be_skipped(&run, &keys).await
 }
 
@@ -156,62 +93,55 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
     let revoke = async |holder: &str, directory: &Path, number| {
         let certificate = read_holders_certificate(&directory.join(format!("{holder}.crt")))?;
         let (from, until) = list_times(warifu_client::clock::now());
-        let list = run.cluster.hpki.crl(number, std::slice::from_ref(certificate.serial()), from, until)?;
-        anyhow::Ok(run.cluster.order(crl_command(&list, None)?, Some(&list)).await?)
+        run.load_crl(&run.cluster.hpki.crl(number, &[*certificate.serial()], from, until)?).await
     };
     revoke("dr-5", keys, 2).await?;
     std::fs::write(keys.join("dr-6.pem"), "cut off")?;
     for ending in ["pem", "crt"] {
         std::fs::rename(keys.join(format!("dr-3.{ending}")), keys.join(format!("dr-8.{ending}")))?;
     }
-    let import = |keys: &Path| {
-        let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-        command.current_dir(keys).args(words("credential import --rsa-key ."));
-        command
+    let desk = run.desk();
+    let import = |keys: &Path, more: &str| {
+        Ended::of(desk.command(&words(&format!("credential import --rsa-key . {more}"))).current_dir(keys))
     };
-    let dry = Ended::of(import(keys).args(["--dry-run", "--json"]))?;
+    let dry = import(keys, "--dry-run --json")?;
     let preview = dry.json()?;
-    anyhow::ensure!(dry.code == Some(1) && preview["to_import"].as_array().map(Vec::len) == Some(1), "{preview}");
-    anyhow::ensure!(preview.get("crls_not_checked").is_none(), "{preview}");
+    ensure!(dry.code == Some(1) && preview["to_import"].as_array().map(Vec::len) == Some(1), "{preview}");
+    ensure!(preview.get("crls_not_checked").is_none(), "{preview}");
     for says in [
         "dr-2.pem`: holder dr-2 has credential",
         "dr-5.pem`: its certificate is revoked",
         "dr-6.pem`: no key",
         "dr-8.pem`: its key already belongs to credential",
     ] {
-        anyhow::ensure!(dry.err.contains(says), "{says}: {}", dry.err);
+        ensure!(dry.err.contains(says), "{says}: {}", dry.err);
     }
-    let said = String::from_utf8(must_run(approved(run, import(keys).arg("--skip-bad")))?)?;
+    let Ended { code, out: said, err } = import(keys, "--skip-bad +2 +3")?;
+    ensure!(code == Some(0), "{said}{err}");
     let in_use: Vec<&str> = said.lines().filter_map(|line| Some(line.split_once(IN_USE)?.0)).collect();
-    anyhow::ensure!(in_use == ["KEEP `./dr-1.pem`", "KEEP `./dr-7.pem`"], "{said}");
-    anyhow::ensure!(said.contains("KEEP `./dr-5.pem`") && said.contains("2 of 6 files"), "{said}");
-    anyhow::ensure!(listed(run, "dr-5").is_err());
-    let list =
-        String::from_utf8(must_run(warifu(&run.cluster, LocalCluster::CLIENT_CA).args(["credential", "list"]))?)?;
-    anyhow::ensure!(list.contains("rsa-2048"), "{list}");
+    ensure!(in_use == ["KEEP `./dr-1.pem`", "KEEP `./dr-7.pem`"], "{said}");
+    ensure!(said.contains("KEEP `./dr-5.pem`") && said.contains("2 of 6 files"), "{said}");
+    ensure!(desk.credential_of("dr-5").is_err());
+    desk.types(0, "credential list")?.out_has("rsa-2048")?;
 
     // A key whose certificate is revoked while its order waits is not dealt.
     let late = run.directory.path().join("late");
     deposit(run, &late, "dr-9")?;
-    must_run(import(&late).args(["--order-out", ".order.json"]))?;
+    desk.types(0, "credential import --rsa-key late --order-out late/.order.json")?;
     revoke("dr-9", &late, 3).await?;
-    let order = late.join(".order.json");
-    approve(run, &order)?;
-    anyhow::ensure!(std::fs::metadata(&order)?.permissions().mode() & 0o077 == 0, "the order names a holder");
-    let submit = || {
-        let mut submit = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-        Ended::of(submit.args(["officer", "submit", "--order"]).arg(&order).arg("--rsa-key").arg(&late))
-    };
+    desk.approve("late/.order.json", &[2, 3])?;
+    ensure!(late.join(".order.json").metadata()?.permissions().mode() & 0o077 == 0, "the order names a holder");
+    let submit = || Ended::of(&mut desk.command(&words("officer submit --order late/.order.json --rsa-key late")));
     let ended = submit()?;
-    let is_refused = ended.err.contains("dr-9.pem`: its certificate is revoked") && listed(run, "dr-9").is_err();
-    anyhow::ensure!(ended.code == Some(1) && is_refused, "{}{}", ended.out, ended.err);
+    ensure!(ended.code == Some(1) && desk.credential_of("dr-9").is_err(), "{ended:?}");
+    ended.err_has("dr-9.pem`: its certificate is revoked")?;
     ended.err_has("--skip-bad")?;
 
     // A dry run names a key whose certificate was revoked after its import, and no key that is in use.
     revoke("dr-7", keys, 4).await?;
-    let dry = Ended::of(import(keys).arg("--dry-run"))?;
+    let dry = import(keys, "--dry-run")?;
     dry.out_has("KEEP `./dr-7.pem`: the credential of holder dr-7 is suspended")?;
-    anyhow::ensure!(!dry.out.contains("dr-1.pem"), "{}", dry.out);
+    ensure!(!dry.out.contains("dr-1.pem"), "{}", dry.out);
 
     // That CRL no longer lists dr-9. Once the key is in the cluster, a repeated command always gives its report.
     submit()?.out_has(IN_USE)?;
@@ -223,11 +153,8 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
 fn a_file_is_kept_until_its_certificate_is_installed(run: &Running) -> anyhow::Result<()> {
     let keys = run.directory.path().join("uncertified");
     deposit(run, &keys, "dr-10")?;
-    let import = || {
-        let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-        command.current_dir(&keys).args(words("credential import --rsa-key dr-10.pem --holder dr-10"));
-        Ended::of(approved(run, command.args(["--common-name", "TRIAL dr-10", "--serial-number", "dr-10"])))
-    };
+    let line = words("credential import --rsa-key dr-10.pem --holder dr-10 --serial-number dr-10 +2 +3");
+    let import = || Ended::of(run.desk().command(&line).args(["--common-name", "TRIAL dr-10"]).current_dir(&keys));
     let (beside, away) = (keys.join("dr-10.crt"), run.directory.path().join("dr-10.crt"));
     std::fs::rename(&beside, &away)?;
     let ended = import()?;
@@ -236,28 +163,20 @@ fn a_file_is_kept_until_its_certificate_is_installed(run: &Running) -> anyhow::R
     std::fs::rename(&away, &beside)?;
     let ended = import()?;
     let is_kept = ended.out.contains("certificate is not installed") && !ended.out.contains("destroy");
-    anyhow::ensure!(ended.code == Some(1) && is_kept, "{}{}", ended.out, ended.err);
+    ensure!(ended.code == Some(1) && is_kept, "{}{}", ended.out, ended.err);
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dealt_rsa_key_is_forgotten_after_dealing() -> anyhow::Result<()> {
     let run = running().await?;
-    let enrol = |run: &Running| {
-        let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-        command
-            .args(words("credential enrol --deal --suite rsa-3072 --holder dr-1 --serial-number 1 --common-name Ishi"));
-        command
-    };
-    let alone = enrol(&run).output()?;
-    let said = String::from_utf8_lossy(&alone.stderr).into_owned();
-    anyhow::ensure!(alone.status.code() == Some(1) && said.contains("--approve-with"), "{said}");
-    must_run(approved(&run, &mut enrol(&run)))?;
-    let status = warifu(&run.cluster, LocalCluster::CLIENT_OPERATIONS).arg("status").output()?;
-    let said = String::from_utf8_lossy(&status.stderr).into_owned();
-    anyhow::ensure!(said.contains("warning: the role security officer has no reserve"), "{said}");
-    let view = listed(&run, "dr-1")?;
-    anyhow::ensure!(view["origin"]["dealt"]["officers"][0] == "security-1", "{view}");
+    let enrol = "credential enrol --deal --suite rsa-3072 --holder dr-1 --serial-number 1 --common-name Ishi";
+    run.desk().types(1, enrol)?.err_has("--approve-with")?;
+    run.desk().types(0, &format!("{enrol} +2 +3"))?;
+    let status = Ended::of(&mut run.command(LocalCluster::CLIENT_OPERATIONS, "status"))?;
+    status.err_has("warning: the role security officer has no reserve")?;
+    let view = run.desk().credential_of("dr-1")?;
+    ensure!(view["origin"]["dealt"]["officers"][0] == "security-1", "{view}");
     run.cluster.certify(view["credential"].as_str().context("an id")?.parse()?, &["Medical Doctor"]).await?;
     signs(&run, "dr-1").await
 }

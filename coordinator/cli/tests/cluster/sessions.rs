@@ -3,12 +3,12 @@
 use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_client::terminal::Prepared;
 use warifu_document::sample;
+use warifu_protocol::DocumentKind;
 use warifu_protocol::limits::HOUR_MILLIS;
-use warifu_protocol::{DocumentKind, UnixMillis};
-use warifu_trial::cluster::LocalCluster;
+use warifu_trial::cluster::{LocalCluster, OpenSession};
 
 use crate::cluster::coordinators::code;
-use crate::cluster::{running, running_under};
+use crate::cluster::{Running, running_under};
 
 /// A document with an id of its own.
 fn prescription(number: u32) -> String {
@@ -34,8 +34,7 @@ async fn session_signs_only_within_its_scope() -> anyhow::Result<()> {
     assert_eq!(code(&same, &session.client, &anchors).await, "signed");
     assert_eq!(code(&same, &session.client, &anchors).await, "signed", "the same request again is the same document");
 
-    let prepared =
-        |xml, kind, session, seq, key: &LocalKey, now: UnixMillis| Prepared::new(xml, kind, session, seq, key, now);
+    let prepared = Prepared::new;
     let dispensing = sample::dispensing(&signed.xml, "2439e0c5-7c1d-4512-861d-263de48417bf")?;
     let mut moved_digest = prepared(prescription(3), kind, id, 3, key, now)?;
     // Another byte of the signed element, the same id.
@@ -69,28 +68,17 @@ async fn session_signs_only_within_its_scope() -> anyhow::Result<()> {
     session.log_out().await?;
     assert_eq!(code(&after, &client, &anchors).await, "session-closed");
     assert_eq!(code(&same, &client, &anchors).await, "session-closed", "not even what was signed before");
-    Ok(())
+    repeated_close_is_not_logged(&run, &other).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn repeated_session_close_is_not_logged() -> anyhow::Result<()> {
+async fn repeated_close_is_not_logged(run: &Running, session: &OpenSession) -> anyhow::Result<()> {
     const AGAIN: u64 = 300;
-    let run = running().await?;
-    let doctor = run.holder("doctor", "Medical Doctor").await?;
-    let session = doctor.log_in(&run.cluster, &run.directory.path().join("doctor.json"), KeyKind::P256, 5).await?;
     let closing = warifu_client::terminal::close(session.session(), &session.file.secret.key)?;
     session.client.close_session(&closing).await?;
     let client = run.cluster.client(LocalCluster::CLIENT_OPERATIONS, std::time::Duration::from_secs(15))?;
     let last = async || -> anyhow::Result<u64> {
-        Ok(client
-            .status()
-            .await?
-            .nodes
-            .iter()
-            .filter_map(|node| node.status.as_ref())
-            .map(|node| node.last_log)
-            .max()
-            .unwrap_or(0))
+        let nodes = client.status().await?.nodes.into_iter().filter_map(|node| node.status);
+        Ok(nodes.map(|node| node.last_log).max().unwrap_or(0))
     };
     let before = last().await?;
     for _ in 0..AGAIN {

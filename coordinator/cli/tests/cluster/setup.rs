@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
@@ -10,17 +9,7 @@ use warifu_agent::AgentConfig;
 use warifu_testkit::ensure_eq;
 use warifu_trial::cluster::{COORDINATOR_COMMAND, EXIT_WITH_STDIN, NODE_COMMAND, Process, free_addresses};
 
-use super::token::must_run;
-
-const WARIFU: &str = env!("CARGO_BIN_EXE_warifu");
-
-/// Runs `warifu setup`, which must exit with `code`. Returns its output, or its errors if it fails.
-fn setup(directory: &Path, arguments: &str, code: i32) -> anyhow::Result<String> {
-    let output = Command::new(WARIFU).current_dir(directory).arg("setup").args(arguments.split(' ')).output()?;
-    let errors = String::from_utf8(output.stderr)?;
-    ensure!(output.status.code() == Some(code), "{arguments}: {}: {errors}", output.status);
-    Ok(if code == 0 { String::from_utf8(output.stdout)? } else { errors })
-}
+use crate::support::command::{Ends as _, WARIFU, warifu};
 
 #[test]
 fn repeatable_trial_setup_signs_with_rsa() -> anyhow::Result<()> {
@@ -29,6 +18,7 @@ fn repeatable_trial_setup_signs_with_rsa() -> anyhow::Result<()> {
     let addresses = free_addresses(10)?;
     let machines: Vec<String> =
         addresses.chunks(2).map(|pair| format!("{{ address = \"{}\", metrics = \"{}\" }}", pair[0], pair[1])).collect();
+    let setup = |line: &str, code| warifu(here, &format!("setup {line}")).ends(code);
     let file = |threshold: u8| {
         format!(
             "name = 'trial'\nthreshold = {threshold}\nsites = {{ 1 = {}, 2 = {}, 3 = {} }}\n\
@@ -39,13 +29,12 @@ fn repeatable_trial_setup_signs_with_rsa() -> anyhow::Result<()> {
         )
     };
     fs::write(here.join("setup.toml"), file(3))?;
-    let error = setup(here, "--trial setup.toml --out trial", 1)?;
+    let error = setup("--trial setup.toml --out trial", 1)?.err;
     ensure!(error.contains("`setup.toml`, field `threshold`") && !trial.exists(), "{error}");
-    let error = setup(here, "sign-sample .", 1)?;
-    ensure!(error.contains("holds no trial set-up"), "{error}");
+    setup("sign-sample .", 1)?.err_has("holds no trial set-up")?;
 
     fs::write(here.join("setup.toml"), file(2))?;
-    let first: Value = setup(here, "--trial setup.toml --out trial --json", 0)?.parse()?;
+    let first: Value = setup("--trial setup.toml --out trial --json", 0)?.json()?;
     ensure!(first["stage"] == "signed" && first["strict"] == true, "{first}");
     let keys = || -> anyhow::Result<Vec<Vec<u8>>> {
         let files =
@@ -53,12 +42,11 @@ fn repeatable_trial_setup_signs_with_rsa() -> anyhow::Result<()> {
         files.iter().map(|file| fs::read(trial.join(file)).context(*file)).collect()
     };
     let before = keys()?;
-    let again: Value = setup(here, "--trial --strict --out trial --json", 0)?.parse()?;
+    let again: Value = setup("--trial --strict --out trial --json", 0)?.json()?;
     ensure_eq!(again["cluster"], first["cluster"]);
     ensure_eq!(again["written"], serde_json::json!([]));
     ensure!(keys()? == before);
-    let error = setup(here, "sign-sample trial --wait 0", 3)?;
-    ensure!(error.contains("start its daemons"), "{error}");
+    setup("sign-sample trial --wait 0", 3)?.err_has("start its daemons")?;
 
     let start = |member: &str, command: &str, config: &str| {
         let (config, log) = (trial.join(member).join(config), trial.join(member).join("log"));
@@ -67,23 +55,20 @@ fn repeatable_trial_setup_signs_with_rsa() -> anyhow::Result<()> {
     };
     let mut daemons = vec![start("up", COORDINATOR_COMMAND, "coordinator.toml")?];
     for site in ["site-1", "site-2", "site-3"] {
-        let found = [NODE_COMMAND, "found", "--config", "node.toml"];
-        must_run(Command::new(WARIFU).current_dir(trial.join(site)).args(found))?;
+        warifu(&trial.join(site), &format!("{NODE_COMMAND} found --config node.toml")).ends(0)?;
         daemons.push(start(site, NODE_COMMAND, "node.toml")?);
     }
-    let sample: Value = setup(here, "sign-sample trial --json", 0)?.parse()?;
+    let sample: Value = setup("sign-sample trial --json", 0)?.json()?;
     ensure!(sample["suite"] == "rsa-2048", "{sample}");
     let signed = fs::read(trial.join("doctor/prescription.xml"))?;
-    let repeated: Value = setup(here, "sign-sample trial --json", 0)?.parse()?;
+    let repeated: Value = setup("sign-sample trial --json", 0)?.json()?;
     ensure!(repeated == sample);
     ensure!(fs::read(trial.join("doctor/prescription.xml"))? != signed);
 
     let checklist = fs::read_to_string(trial.join("checklist.md"))?;
     let backup =
         checklist.lines().find_map(|line| line.trim().strip_prefix("warifu-node backup ")).context("a backup")?;
-    let done =
-        Command::new(WARIFU).current_dir(&trial).args([NODE_COMMAND, "backup"]).args(backup.split(' ')).output()?;
-    ensure!(done.status.success(), "{done:?}");
+    warifu(&trial, &format!("{NODE_COMMAND} backup {backup}")).ends(0)?;
     ensure!(fs::read_dir(trial.join("site-1/journal"))?.next().is_some(), "the node has written no journal");
 
     let agent = AgentConfig::load(&trial.join("doctor/agent.toml"))?;

@@ -4,16 +4,15 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use warifu_api::{ApiClient, SignBody, SignDocument, SignResult};
-use warifu_client::keys::KeyKind;
 use warifu_node::base::blocking;
 use warifu_node::disk::local::LocalStore;
 use warifu_node::disk::store::{Database, DatabaseOptions};
-use warifu_protocol::{AuditEntry, AuditEvent, NodeId};
+use warifu_protocol::{AuditEntry, AuditEvent, NodeId, Policy};
 use warifu_trial::cluster::LocalCluster;
 
 use crate::cluster::hammer::{Hammer, SharedSession};
 use crate::cluster::readiness::page;
-use crate::cluster::{ALONE, NODES, Running, THRESHOLD};
+use crate::cluster::{ALONE, NODES, running_with_coordinators};
 
 const COORDINATORS: u8 = 2;
 /// Documents of one call: so many that it is still being worked on when the coordinator is told to stop.
@@ -67,11 +66,9 @@ async fn sign_together(batch: &SignBody, client: &ApiClient) -> anyhow::Result<(
 #[tokio::test(flavor = "multi_thread")]
 async fn graceful_shutdown_under_load_fails_no_document() -> anyhow::Result<()> {
     let _alone = ALONE.lock().await;
-    let (directory, options) = Running::options(NODES, THRESHOLD.0)?;
-    let mut run = Running::start(LocalCluster::found_with_coordinators(&options, COORDINATORS)?, directory).await?;
+    let mut run = running_with_coordinators(COORDINATORS, Policy::default()).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
-    let session =
-        doctor.log_in(&run.cluster, &run.directory.path().join("load.json"), KeyKind::Ed25519, SIGNATURES).await?;
+    let session = run.log_in(&doctor, "load.json", SIGNATURES).await?;
     let (stopping, staying) =
         (run.cluster.client_of(0, doctor.client, CALL)?, run.cluster.client_of(1, doctor.client, CALL)?);
     let anchors = session.anchors.clone();
@@ -115,9 +112,5 @@ async fn graceful_shutdown_under_load_fails_no_document() -> anyhow::Result<()> 
     ensure!(ended.success(), "the coordinator: {ended}");
     load.sign_on(MORE).await?;
 
-    let asked = load.end().await;
-    let failed: Vec<&String> = asked.iter().filter_map(|asked| asked.outcome.as_ref().err()).collect();
-    ensure!(failed.is_empty(), "{} of {} documents failed: {failed:?}", failed.len(), asked.len());
-    run.cluster.stop();
-    Ok(())
+    load.end_without_failure().await
 }

@@ -6,47 +6,41 @@ use std::process::Command;
 use anyhow::ensure;
 use serde_json::{Value, json};
 use warifu_api::paths;
-use warifu_client::keys::TerminalKey;
 use warifu_document::sample;
-use warifu_testkit::{ensure_eq, until};
-use warifu_trial::cluster::{Holder, LocalCluster};
+use warifu_protocol::CredentialId;
+use warifu_testkit::{ensure_eq, ensure_lacks, until};
+use warifu_trial::cluster::LocalCluster;
 
-use crate::cluster::commands::{Desk, Ended};
+use crate::cluster::commands::{Ended, words};
 use crate::cluster::lies::relay::Relay;
-use crate::cluster::token::warifu;
 use crate::cluster::{READY, Running};
+use crate::support::command::{Ends as _, write_secret};
 
 /// Exit code of a command that does not reach the cluster.
 const UNREACHABLE: i32 = 3;
 /// Longest name of a file under Linux.
 const FILE_NAME_BYTES_MAX: usize = 255;
 
+const AT_CLINIC: &str = "--facility 1310000001 --terminal-key clinic-terminal.key --card doctor/card.json";
+
 /// The clinic's terminal, in the run's directory.
 struct Terminal<'a>(&'a Running);
 
 impl Terminal<'_> {
-    fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = warifu(&self.0.cluster, LocalCluster::CLIENT_CLINIC);
-        command.current_dir(self.0.directory.path()).arg("terminal").args(arguments);
-        command
+    fn command(&self, line: &str) -> Command {
+        self.0.command(LocalCluster::CLIENT_CLINIC, &format!("terminal {line}"))
     }
 
     /// Runs a command with `--json` that must succeed.
-    fn json(&self, arguments: &[&str]) -> anyhow::Result<Value> {
-        let ended = Ended::of(self.command(arguments).arg("--json"))?;
-        ensure!(ended.code == Some(0), "{arguments:?} ends with {:?}: {}{}", ended.code, ended.out, ended.err);
-        ended.json()
+    fn json(&self, line: &str) -> anyhow::Result<Value> {
+        self.command(line).arg("--json").ends(0)?.json()
     }
 
-    fn log_in(&self, holder: &Holder, more: &[&str]) -> anyhow::Result<Value> {
-        let text = |path: &std::path::Path| path.display().to_string();
-        let (credential, terminal) = (holder.credential.to_string(), text(&holder.terminal_file));
-        let (card, pin) = (text(&holder.card_file), text(&holder.pin_file));
-        let who = ["--credential", &credential, "--facility", LocalCluster::CLINIC, "--terminal-key", &terminal];
-        self.json(
-            &[&["login"], who.as_slice(), &["--card", &card, "--pin-file", &pin, "--out", "session.json"], more]
-                .concat(),
-        )
+    /// Logs in with the card and the PIN in the directory `doctor`.
+    fn log_in(&self, credential: CredentialId, more: &str) -> anyhow::Result<Value> {
+        self.json(&format!(
+            "login --credential {credential} {AT_CLINIC} --pin-file doctor/pin --out session.json {more}"
+        ))
     }
 
     /// What the session's file holds.
@@ -56,33 +50,21 @@ impl Terminal<'_> {
 }
 
 /// The arguments that have `prescription.xml` signed to this file.
-fn sign_to(out: &str) -> [&str; 8] {
-    ["sign", "prescription.xml", "--session", "session.json", "--kind", "prescription", "--out", out]
+fn sign_to(out: &str) -> String {
+    format!("sign prescription.xml --session session.json --kind prescription --out {out}")
 }
 
-/// A doctor with an HPKI card of the CA in `card-ca`, bound by two operators.
-async fn with_hpki_card(run: &Running) -> anyhow::Result<Holder> {
-    let desk = Desk { run };
+/// Enrols a doctor with an HPKI card of the CA in `card-ca`, bound by two operators.
+async fn with_hpki_card(run: &Running) -> anyhow::Result<CredentialId> {
     let credential = run.certified("doctor", "Medical Doctor").await?;
-    let (card_file, pin_file) = (desk.path("hpki-card.json"), desk.path("hpki-pin"));
-    warifu_client::files::write_new(&pin_file, b"471147", warifu_client::files::MODE_SECRET)?;
-    let (card, pin) = (card_file.display().to_string(), pin_file.display().to_string());
+    std::fs::create_dir(run.path("doctor"))?;
+    write_secret(&run.path("doctor/pin"), "471147")?;
     let subject = ["--common-name", "TRIAL doctor", "--serial-number", "doctor", "--role", "Medical Doctor"];
-    let made =
-        ["card", "new-trial", "--kind", "hpki_card", "--trial-ca", "card-ca", "--out", &card, "--pin-file", &pin];
-    desk.json(&[made.as_slice(), &subject].concat())?;
-    let bind =
-        ["credential", "bind", &credential.to_string(), "--kind", "hpki_card", "--card", &card, "--pin-file", &pin];
-    desk.approved(2, &bind)?;
-    Ok(Holder {
-        credential,
-        facility: LocalCluster::CLINIC.parse()?,
-        client: LocalCluster::CLIENT_CLINIC,
-        terminal: TerminalKey::load(&run.clinic)?,
-        terminal_file: run.clinic.clone(),
-        card_file,
-        pin_file,
-    })
+    let made = words("card new-trial --kind hpki_card --trial-ca card-ca --out doctor/card.json --pin-file doctor/pin");
+    run.desk().json(&[made.as_slice(), &subject].concat())?;
+    let bind = format!("credential bind {credential} --kind hpki_card --card doctor/card.json --pin-file doctor/pin");
+    run.desk().approved(2, &words(&bind))?;
+    Ok(credential)
 }
 
 /// A doctor with an HPKI card under CAs that `roster.json` pins and the genesis does not, where the roster's policy
@@ -90,46 +72,36 @@ async fn with_hpki_card(run: &Running) -> anyhow::Result<Holder> {
 pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<()> {
     let doctor = with_hpki_card(run).await?;
     let terminal = Terminal(run);
-    std::fs::write(
-        run.directory.path().join("prescription.xml"),
-        sample::prescription("1439e0c5-7c1d-4512-861d-263de48417bf"),
-    )?;
+    std::fs::write(run.path("prescription.xml"), sample::new_prescription())?;
     // This coordinator withholds the roster, so only a file brings it.
     let relay = Relay::for_client(&run.cluster, LocalCluster::CLIENT_CLINIC)?;
     relay.behave(|request, forward| forward(request).filter(|_| !request.path.starts_with(paths::ROSTER)));
-    let url = relay.url();
-    let refused = terminal.log_in(&doctor, &["--api", &url]).err().map(|error| error.to_string()).unwrap_or_default();
+    let relayed = format!("--api {}", relay.url());
+    let refused = terminal.log_in(doctor, &relayed).err().map(|error| error.to_string()).unwrap_or_default();
     ensure!(refused.contains("signatures"), "as many as the genesis allows: {refused}");
-    terminal.log_in(&doctor, &["--api", &url, "--max", "5"])?;
-    let unknown = Ended::of(&mut terminal.command(&[sign_to("signed.xml").as_slice(), &["--api", &url]].concat()))?;
-    ensure!(
-        unknown.code == Some(1) && unknown.err.contains("--roster"),
-        "the CA is not known: {}{}",
-        unknown.out,
-        unknown.err
-    );
+    terminal.log_in(doctor, &format!("{relayed} --max 5"))?;
+    // The session does not know the CA.
+    terminal.command(&format!("{} {relayed}", sign_to("signed.xml"))).ends(1)?.err_has("--roster")?;
     let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
     let follows = async || Ok(client.roster_head().await?.revision == client.roster().await?.len() as u64);
     until("the coordinator follows the roster", follows).await?;
     let before = terminal.session()?.to_string();
     ensure_eq!(terminal.json(&sign_to("proved.xml"))?["seq"], 1, "the nodes prove the roster to an open session");
     std::fs::write(run.directory.path().join("session.json"), before)?;
-    let signed =
-        terminal.json(&[sign_to("signed.xml").as_slice(), &["--api", &url, "--roster", "roster.json"]].concat())?;
+    let signed = terminal.json(&format!("{} {relayed} --roster roster.json", sign_to("signed.xml")))?;
     ensure!(signed["seq"] == 1, "the number is not lost: {signed}");
     ensure_eq!(terminal.json(&sign_to("again.xml"))?["seq"], 2, "the session knows the CA from then on");
-    terminal.json(&["logout", "--session", "session.json"])?;
+    terminal.json("logout --session session.json")?;
 
-    let opened = terminal.log_in(&doctor, &["--api", &url, "--roster", "roster.json"])?;
+    let opened = terminal.log_in(doctor, &format!("{relayed} --roster roster.json"))?;
     ensure!(opened["max_signatures"] == 77, "as many as the policy allows by now: {opened}");
     ensure_eq!(terminal.json(&sign_to("later.xml"))?["seq"], 1, "the session knows the CA from its login");
-    terminal.json(&["logout", "--session", "session.json"])?;
+    terminal.json("logout --session session.json")?;
 
-    ensure_eq!(terminal.log_in(&doctor, &[])?["max_signatures"], 77, "an honest coordinator makes the file needless");
+    ensure_eq!(terminal.log_in(doctor, "")?["max_signatures"], 77, "an honest coordinator makes the file needless");
     terminal.json(&sign_to("fetched.xml"))?;
 
-    let mut handover = terminal.command(&["handover", "--facility", LocalCluster::CLINIC, "--terminal-key"]);
-    let refused = Ended::of(handover.arg(&doctor.terminal_file).arg("--card").arg(&doctor.card_file))?;
+    let refused = Ended::of(&mut terminal.command(&format!("handover {AT_CLINIC}")))?;
     ensure!(refused.err.contains("My Number Card"), "an HPKI card is refused before its PIN: {}", refused.err);
     Ok(())
 }
@@ -139,25 +111,19 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
     let run = crate::cluster::running_under(crate::cluster::patient()).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let terminal = Terminal(&run);
-    terminal.log_in(&doctor, &[])?;
-    std::fs::write(
-        run.directory.path().join("prescription.xml"),
-        sample::prescription("1439e0c5-7c1d-4512-861d-263de48417bf"),
-    )?;
+    terminal.log_in(doctor.credential, "")?;
+    std::fs::write(run.path("prescription.xml"), sample::new_prescription())?;
 
     // Hangs up on whoever calls.
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let nobody = format!("https://{}", listener.local_addr()?);
     std::thread::spawn(move || drop(listener.accept()));
-    let unsent = Ended::of(terminal.command(&sign_to("signed.xml")).env("WARIFU_API", nobody))?;
-    ensure!(unsent.code == Some(UNREACHABLE), "{:?} {}", unsent.code, unsent.err);
+    terminal.command(&sign_to("signed.xml")).env("WARIFU_API", nobody).ends(UNREACHABLE)?;
     let pending = terminal.session()?["pending"][0].clone();
     ensure!(pending["request"]["seq"] == 1, "{pending}");
-    let nowhere = Ended::of(&mut terminal.command(&sign_to("nowhere/signed.xml")))?;
-    ensure!(nowhere.code == Some(1) && !nowhere.out.contains("no definite response"), "{}{}", nowhere.out, nowhere.err);
+    ensure_lacks!(terminal.command(&sign_to("nowhere/signed.xml")).ends(1)?.out, "no definite response");
     // Signed by the cluster, and then it cannot be put where it was to go.
-    let unkept = Ended::of(&mut terminal.command(&sign_to(&"s".repeat(FILE_NAME_BYTES_MAX + 1))))?;
-    ensure!(unkept.code == Some(1) && unkept.out.contains("Request 1, sent at"), "{}{}", unkept.out, unkept.err);
+    terminal.command(&sign_to(&"s".repeat(FILE_NAME_BYTES_MAX + 1))).ends(1)?.out_has("Request 1, sent at")?;
     ensure_eq!(terminal.session()?["pending"], json!([pending]), "it is not known to be signed");
     let signed = terminal.json(&sign_to("signed.xml"))?;
     ensure!(
@@ -171,43 +137,37 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
     ensure_eq!(session["next_seq"], 2, "one number is used");
     ensure_eq!(session["pending"], json!([]));
     run.cluster.write_trust_anchor(&run.directory.path().join("ca.pem"))?;
-    let over = |ca| [sign_to("again.xml").as_slice(), &["--intermediate", ca]].concat();
-    let unread = Ended::of(&mut terminal.command(&over("prescription.xml")))?;
-    ensure!(unread.code == Some(1) && unread.err.contains("neither DER nor PEM"), "{}", unread.err);
+    let over = |ca| format!("{} --intermediate {ca}", sign_to("again.xml"));
+    terminal.command(&over("prescription.xml")).ends(1)?.err_has("neither DER nor PEM")?;
     ensure_eq!(terminal.session()?["next_seq"], 2, "no number is spent on it");
     ensure_eq!(
         terminal.json(&over("ca.pem"))?["seq"],
         2,
         "a document with its answer may be signed again, as another one"
     );
-    terminal.json(&["logout", "--session", "session.json"])?;
+    terminal.json("logout --session session.json")?;
     ensure!(!run.directory.path().join("session.json").exists(), "its key is gone");
-    run.cluster.stop();
-    Ok(())
+
+    std::fs::remove_file(run.path("signed.xml"))?;
+    terminal.log_in(doctor.credential, "")?;
+    clinic_document_is_signed_under_own_reference(&run)
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn clinic_document_is_signed_under_own_reference() -> anyhow::Result<()> {
-    let run = crate::cluster::running_under(crate::cluster::patient()).await?;
-    let doctor = run.holder("doctor", "Medical Doctor").await?;
-    let terminal = Terminal(&run);
-    terminal.log_in(&doctor, &[])?;
+fn clinic_document_is_signed_under_own_reference(run: &Running) -> anyhow::Result<()> {
+    let (terminal, path) = (Terminal(run), |file| run.path(file));
     let own = include_str!("../documents/prescription-as-an-ehr-makes-it.xml");
-    let path = |file: &str| run.directory.path().join(file);
     std::fs::write(path("prescription.xml"), own)?;
     let made = terminal.json(&sign_to("signed.xml"))?["reference"].clone();
     ensure!(made.as_str().is_some_and(|made| made.len() == 32), "one is made: {made}");
-    let named = terminal.json(&[sign_to("named.xml").as_slice(), &["--reference", "visit-0001-1"]].concat())?;
+    let named = terminal.json(&format!("{} --reference visit-0001-1", sign_to("named.xml")))?;
     ensure!(named["reference"] == "visit-0001-1" && named["seq"] == 2, "{named}");
     let signed = std::fs::read_to_string(path("signed.xml"))?;
     ensure!(run.cluster.verdict(signed.as_bytes())?.valid, "{signed}");
 
     // A double click: with the same file for the result, and with the result itself.
-    let again = Ended::of(&mut terminal.command(&sign_to("signed.xml")))?;
-    ensure!(again.code == Some(1) && again.err.contains("already holds this document, signed"), "{}", again.err);
+    terminal.command(&sign_to("signed.xml")).ends(1)?.err_has("already holds this document, signed")?;
     std::fs::write(path("other.xml"), "another document")?;
-    let taken = Ended::of(&mut terminal.command(&sign_to("other.xml")))?;
-    ensure!(taken.code == Some(1) && taken.err.contains("was not overwritten"), "{}", taken.err);
+    terminal.command(&sign_to("other.xml")).ends(1)?.err_has("was not overwritten")?;
     let refused = [
         (signed, "the document is already signed"),
         (
@@ -218,18 +178,13 @@ async fn clinic_document_is_signed_under_own_reference() -> anyhow::Result<()> {
     ];
     for (xml, reason) in refused {
         std::fs::write(path("prescription.xml"), xml)?;
-        let ended = Ended::of(&mut terminal.command(&sign_to("refused.xml")))?;
-        ensure!(
-            ended.code == Some(1) && ended.err.contains(reason) && ended.err.lines().count() == 1,
-            "{reason}: {}",
-            ended.err
-        );
+        let said = terminal.command(&sign_to("refused.xml")).ends(1)?.err;
+        ensure!(said.contains(reason) && said.lines().count() == 1, "{reason}: {said}");
     }
     let session = terminal.session()?;
     ensure!(
         session["next_seq"] == 3 && session["pending"] == json!([]),
         "no number is spent, nothing is pending: {session}"
     );
-    run.cluster.stop();
     Ok(())
 }

@@ -6,7 +6,6 @@ use std::fs;
 use std::time::Instant;
 
 use anyhow::{Context as _, ensure};
-use serde_json::Value;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_client::files::read_der;
@@ -17,22 +16,16 @@ use warifu_trial::cluster::{Holder, LocalCluster};
 use warifu_trial::pki::signing_validity;
 
 use crate::cluster::commands::{Desk, Ended, words};
+use crate::support::command::Ends as _;
 
-/// Runs a command that the officers at these places approve: 0 and 1 are operators, 2 and 3 security officers.
-fn approved(desk: &Desk<'_>, places: &[usize], command: &str) -> anyhow::Result<Ended> {
-    let officers = &desk.run.cluster.officers;
-    let mut command = desk.command(&words(command));
-    command.args(["--json", "--yes", "--passphrase-file"]).arg(&officers.passphrase_file).arg("--approve-with");
-    Ended::of(command.args(places.iter().map(|place| &officers.files[*place])))
-}
-
-/// Checks the exit code of a batch and the status of each line.
-fn must_report(ended: &Ended, code: i32, statuses: &[&str]) -> anyhow::Result<Value> {
-    let report = ended.json().with_context(|| ended.err.clone())?;
+/// Runs a batch, and checks its exit code and the status of each line.
+fn must_report(desk: &Desk<'_>, line: &str, code: i32, statuses: &[&str]) -> anyhow::Result<Ended> {
+    let ended = desk.types(code, &format!("{line} --json"))?;
+    let report = ended.json()?;
     let found =
         Vec::from_iter(report["lines"].as_array().into_iter().flatten().filter_map(|line| line["status"].as_str()));
-    ensure!(ended.code == Some(code) && found == statuses, "exit code {:?}: {report:#}{}", ended.code, ended.err);
-    Ok(report)
+    ensure!(found == statuses, "{report:#}{}", ended.err);
+    Ok(ended)
 }
 
 fn found(desk: &Desk<'_>, arguments: &str) -> anyhow::Result<Vec<String>> {
@@ -51,7 +44,6 @@ async fn weekly_work_takes_one_command_per_batch() -> anyhow::Result<()> {
     find_doctors(&desk, doctors)?;
     bind_and_log_in(&desk).await?;
     revoke(&desk, revoked, is_full)?;
-    run.cluster.stop();
     Ok(())
 }
 
@@ -67,16 +59,10 @@ fn enrol_and_certify(desk: &Desk<'_>, doctors: usize) -> anyhow::Result<()> {
     );
     fs::write(desk.path("new.csv"), encoding_rs::SHIFT_JIS.encode(&list).0)?;
 
-    let enrolled = approved(desk, &[2, 3], "credential enrol --deal --suite rsa-2048 --csv new.csv")?;
-    let credentials = enrolled.json().with_context(|| enrolled.err.clone())?["credentials"].clone();
-    ensure!(
-        enrolled.code == Some(0) && credentials[doctors - 1]["credential"].is_string(),
-        "{}{}",
-        enrolled.out,
-        enrolled.err
-    );
-    let requests = words("credential csr --list new.csv --out requests --json");
-    must_report(&desk.ends(0, &requests)?, 0, &vec!["done"; doctors])?;
+    let enrolled = desk.json(&words("credential enrol --deal --suite rsa-2048 --csv new.csv +2 +3"))?;
+    ensure!(enrolled["credentials"][doctors - 1]["credential"].is_string(), "{enrolled}");
+    let requests = "credential csr --list new.csv --out requests";
+    must_report(desk, requests, 0, &vec!["done"; doctors])?;
     fs::create_dir(desk.path("issued"))?;
     for number in 1..=doctors {
         let csr = read_der(&desk.path(&format!("requests/dr-{number:02}.csr")), "CSR", "CERTIFICATE REQUEST", 1 << 14)?;
@@ -84,19 +70,21 @@ fn enrol_and_certify(desk: &Desk<'_>, doctors: usize) -> anyhow::Result<()> {
             desk.run.cluster.hpki.issue_signing_certificate(&csr, &["Medical Doctor"], signing_validity(now()))?;
         fs::write(desk.path(&format!("issued/{}.CER", 100 - number)), issued)?;
     }
-    must_report(&approved(desk, &[0], "credential install --from issued")?, 0, &vec!["done"; doctors])?;
+    must_report(desk, "credential install --from issued +0", 0, &vec!["done"; doctors])?;
 
-    must_report(&desk.ends(0, &requests)?, 0, &vec!["already-done"; doctors])?;
+    must_report(desk, requests, 0, &vec!["already-done"; doctors])?;
     pem::parse(desk.ends(0, &words("credential csr dr-01"))?.out)?;
     fs::write(desk.path("issued/cut.pem"), "-----BEGIN CERTIFICATE-----\nMIIB")?;
-    let again = desk.ends(1, &words("credential install --from issued --json"))?;
-    must_report(&again, 1, &[vec!["already-done"; doctors], vec!["invalid"]].concat())?;
+    must_report(
+        desk,
+        "credential install --from issued",
+        1,
+        &[vec!["already-done"; doctors], vec!["invalid"]].concat(),
+    )?;
 
     let twin =
         ["credential", "enrol", "--holder", "other", "--common-name", "TAKAHASHI Hanako", "--serial-number", "600001"];
-    let warned = desk.ends(0, &[&twin[..], &["--dry-run"]].concat())?.err;
-    ensure!(warned.contains("the same name and serial number as holder dr-01"), "{warned}");
-    Ok(())
+    desk.ends(0, &[&twin[..], &["--dry-run"]].concat())?.err_has("the same name and serial number as holder dr-01")
 }
 
 fn find_doctors(desk: &Desk<'_>, doctors: usize) -> anyhow::Result<()> {
@@ -109,11 +97,7 @@ fn find_doctors(desk: &Desk<'_>, doctors: usize) -> anyhow::Result<()> {
     let csv = desk.ends(0, &words("credential find --csv"))?.out;
     ensure!(csv.starts_with("\u{feff}holder,kanji,") && csv.contains("\r\ndr-02,'=医療<b>,イリョウ,"), "{csv}");
 
-    let platform = &desk.run.cluster.identity(LocalCluster::CLIENT_CLINIC).files;
-    let mut command = desk.command(&words("credential find"));
-    let refused = Ended::of(command.env("WARIFU_CERT", &platform.certificate).env("WARIFU_KEY", &platform.key))?;
-    ensure!(refused.code == Some(1) && refused.err.contains("wrong-role"), "{}", refused.err);
-    Ok(())
+    desk.run.command(LocalCluster::CLIENT_CLINIC, "credential find").ends(1)?.err_has("wrong-role")
 }
 
 async fn bind_and_log_in(desk: &Desk<'_>) -> anyhow::Result<()> {
@@ -123,7 +107,7 @@ async fn bind_and_log_in(desk: &Desk<'_>) -> anyhow::Result<()> {
         desk.path("terminals.csv"),
         format!("端末名;端末ID;公開鍵;医療機関コード\n第1診察室;{id};{key};{clinic}\nx;1;2;3\n"),
     )?;
-    must_report(&approved(desk, &[0], "terminal enrol --list terminals.csv --skip-invalid")?, 1, &["done", "invalid"])?;
+    must_report(desk, "terminal enrol --list terminals.csv --skip-invalid +0", 1, &["done", "invalid"])?;
 
     let shown = desk.json(&words("credential show dr-01"))?;
     let credential = shown["credential"]["credential"].as_str().context("an identifier")?.parse()?;
@@ -135,51 +119,43 @@ async fn bind_and_log_in(desk: &Desk<'_>) -> anyhow::Result<()> {
         "credential bind dr-01 --kind mnc --card dr-01/card.json --pin-file dr-01/pin --order-out cards/1.json",
     ))?;
     // The second operator's run finds the first one's approval in the inbox.
-    must_report(&approved(desk, &[0], "credential bind-collected cards")?, 0, &["in-inbox"])?;
-    must_report(&approved(desk, &[1], "credential bind-collected cards")?, 0, &["done"])?;
+    must_report(desk, "credential bind-collected cards +0", 0, &["in-inbox"])?;
+    must_report(desk, "credential bind-collected cards +1", 0, &["done"])?;
     desk.json(&words(
         "credential bind dr-02 --kind mnc --card dr-01/card.json --pin-file dr-01/pin --order-out cards/2.json",
     ))?;
-    let taken = approved(desk, &[0], "credential bind-collected cards --dry-run")?;
-    must_report(&taken, 1, &["already-done", "invalid"])?;
-    ensure!(taken.out.contains("bound to another credential"), "{}", taken.out);
+    let taken = must_report(desk, "credential bind-collected cards --dry-run +0", 1, &["already-done", "invalid"])?;
+    taken.out_has("bound to another credential")?;
 
     doctor.log_in(cluster, &directory.join("session.json"), KeyKind::Ed25519, 5).await?;
-    let platform = &cluster.identity(LocalCluster::CLIENT_CLINIC).files;
-    let mut other = desk.command(&words("terminal sessions --credential dr-02 --card dr-01/card.json"));
-    let refused = Ended::of(other.env("WARIFU_CERT", &platform.certificate).env("WARIFU_KEY", &platform.key))?.err;
-    ensure!(refused.contains("this card belongs to holder dr-01"), "{refused}");
+    let mut other = desk.run.command(doctor.client, "terminal sessions --credential dr-02 --card dr-01/card.json");
+    Ended::of(&mut other)?.err_has("this card belongs to holder dr-01")?;
     let sessions = desk.ends(0, &words("session list --csv"))?.out;
     ensure!(sessions.contains("dr-01,髙橋 花子,") && sessions.contains("第1診察室"), "{sessions}");
-    must_report(&approved(desk, &[0], &format!("facility end {clinic}"))?, 0, &["done"])?;
+    must_report(desk, &format!("facility end {clinic} +0"), 0, &["done"])?;
     let open = desk.json(&words("session list"))?;
     ensure!(open == serde_json::json!([]), "{open}");
-    desk.ends(0, &words("terminal list --csv"))?.out_has("第1診察室,facility ended")?;
-    Ok(())
+    desk.ends(0, &words("terminal list --csv"))?.out_has("第1診察室,facility ended")
 }
 
 fn revoke(desk: &Desk<'_>, revoked: usize, waits: bool) -> anyhow::Result<()> {
     let rows = String::from_iter((1..=revoked).map(|number| format!("DR-{number:02},退職\n")));
     fs::write(desk.path("wrong.csv"), format!("holder,reason\nnobody,x\n{rows}dr-01,another\n"))?;
     let expected = [vec!["invalid"], vec!["planned"; revoked], vec!["invalid"]].concat();
-    must_report(&approved(desk, &[0, 1], "credential revoke --list wrong.csv")?, 1, &expected)?;
+    must_report(desk, "credential revoke --list wrong.csv +0 +1", 1, &expected)?;
     fs::write(desk.path("left.csv"), format!("holder,reason\n{rows}"))?;
-    must_report(
-        &approved(desk, &[0, 1], "credential revoke --list left.csv --dry-run")?,
-        0,
-        &vec!["planned"; revoked],
-    )?;
+    must_report(desk, "credential revoke --list left.csv --dry-run +0 +1", 0, &vec!["planned"; revoked])?;
     desk.ends(1, &words("credential revoke --list left.csv --report left.csv"))?;
     ensure_matches!(found(desk, "--state revoked")?[..], [], "nothing was revoked so far");
 
     let (wait, started) = (if waits { "" } else { " --no-wait" }, Instant::now());
-    let command = format!("credential revoke --list left.csv --receipts receipts --report report.csv{wait}");
-    must_report(&approved(desk, &[0, 1], &command)?, 0, &vec!["done"; revoked])?;
+    let command = format!("credential revoke --list left.csv --receipts receipts --report report.csv{wait} +0 +1");
+    must_report(desk, &command, 0, &vec!["done"; revoked])?;
     let waited = started.elapsed().as_millis() / u128::from(NONCE_LIFE_MILLIS);
     ensure!(!waits || waited == 1, "the revocations took {waited} times the life of a nonce");
     ensure!(found(desk, "--state revoked")?.len() == revoked);
     ensure!(fs::read_dir(desk.path("receipts"))?.count() == revoked);
     desk.ends(0, &words("credential show dr-02"))?.out_has("revocation ordered: 退職")?;
-    must_report(&approved(desk, &[0, 1], &command)?, 0, &vec!["already-done"; revoked])?;
+    must_report(desk, &command, 0, &vec!["already-done"; revoked])?;
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, PackageId};
+use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package, PackageId};
 
 /// The directories of the crates under `coordinator`.
 pub(super) const CRATES: &[&str] = &[
@@ -42,6 +42,10 @@ fn host() -> String {
     printed.lines().find_map(|line| line.strip_prefix("host: ")).expect("cargo names its host").to_owned()
 }
 
+fn package<'a>(metadata: &'a Metadata, name: &str) -> &'a Package {
+    metadata.packages.iter().find(|package| package.name.as_str() == name).expect("the crate exists")
+}
+
 /// Names of the packages that a package builds with, directly or not; build and test dependencies of others are left
 /// out.
 fn closure(metadata: &Metadata, root: &str) -> BTreeSet<String> {
@@ -57,7 +61,7 @@ fn closure(metadata: &Metadata, root: &str) -> BTreeSet<String> {
             (&node.id, normal.map(|dep| &dep.pkg).collect())
         })
         .collect();
-    let start = metadata.packages.iter().find(|package| package.name.as_str() == root).expect("the crate exists");
+    let start = package(metadata, root);
     let mut found = BTreeSet::new();
     let mut waiting = vec![&start.id];
     let mut seen = BTreeSet::new();
@@ -129,7 +133,7 @@ fn only_cli_or_test_clusters_link_node() {
             package.dependencies.iter().any(|dep| dep.name == "warifu-node" && dep.kind == DependencyKind::Normal);
         assert!(!links || ["warifu-trial", "warifu", "warifu-chaos"].contains(&name), "{name} links warifu-node");
     }
-    let command_line = metadata.packages.iter().find(|package| package.name.as_str() == "warifu").expect("the CLI");
+    let command_line = package(&metadata, "warifu");
     let node = command_line.dependencies.iter().find(|dep| dep.name == "warifu-node").expect("linked for quickstart");
     assert!(node.optional, "the node is behind the feature `embedded`");
 }
@@ -183,19 +187,15 @@ fn cores_have_no_io() {
         "warifu-prescription",
         "warifu-document",
     ] {
-        let package = metadata.packages.iter().find(|package| package.name.as_str() == core).expect("the core exists");
-        for dependency in package.dependencies.iter().filter(|dep| dep.kind == DependencyKind::Normal) {
+        for dependency in package(&metadata, core).dependencies.iter().filter(|dep| dep.kind == DependencyKind::Normal)
+        {
             assert!(!banned.contains(&dependency.name.as_str()), "{core} depends on {}", dependency.name);
             let with_transport = dependency.name == "warifu-protocol"
                 && dependency.features.iter().any(|feature| feature == "transport");
             assert!(!with_transport, "{core} turns on the transport");
         }
     }
-    let protocol = metadata
-        .packages
-        .iter()
-        .find(|package| package.name.as_str() == "warifu-protocol")
-        .expect("the protocol exists");
+    let protocol = package(&metadata, "warifu-protocol");
     for dependency in protocol.dependencies.iter().filter(|dep| banned.contains(&dep.name.as_str())) {
         assert!(dependency.optional, "warifu-protocol takes {} without its feature", dependency.name);
     }

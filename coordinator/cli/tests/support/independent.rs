@@ -5,18 +5,15 @@
 use std::path::Path;
 use std::process::Command;
 
+use crate::support::command::Ends as _;
+
 /// Returns the JDK's verdicts on these files in `directory`: a line `FILE valid SIGNATURES` or `FILE invalid` for each.
 pub(crate) fn jdk_verdicts(directory: &Path, files: &[&str]) -> String {
-    let output = Command::new("java")
-        // The run is too short for the optimizing compiler to pay.
-        .args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"])
-        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/jdk/VerifyXmlSignature.java"))
-        .args(files)
-        .current_dir(directory)
-        .output()
-        .expect("java");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    String::from_utf8_lossy(&output.stdout).replace("\r\n", "\n")
+    let mut java = Command::new("java");
+    // The run is too short for the optimizing compiler to pay.
+    java.current_dir(directory).args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]);
+    java.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/jdk/VerifyXmlSignature.java")).args(files);
+    java.ends(0).expect("java runs").out.replace("\r\n", "\n")
 }
 
 /// Returns whether all these signatures, each given by its id and its Ed25519 or RSA key (SubjectPublicKeyInfo), verify

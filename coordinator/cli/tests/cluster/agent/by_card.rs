@@ -3,7 +3,6 @@
 use std::fs;
 
 use warifu_agent::AgentConfig;
-use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_testkit::ensure_contains;
 
 use super::*;
@@ -12,9 +11,7 @@ pub(super) async fn at_an_agent(run: &Running, sato: &Holder, colleague: &Holder
     let directory = run.directory.path().join("by-card");
     let [path, reader, key] = ["agent.toml", "reader.json", "terminal.key"].map(|name| directory.join(name));
     fs::create_dir_all(&directory)?;
-    let terminal = TerminalKey::generate(KeyKind::Ed25519)?;
-    terminal.save(&key)?;
-    run.cluster.enrol_terminal(&LocalCluster::CLINIC.parse()?, terminal.terminal, terminal.public()).await?;
+    run.cluster.new_terminal(&LocalCluster::CLINIC.parse()?, &key).await?;
     let usual = run.cluster.agent_config(&directory, &key, Vec::new());
     let by_card = AgentConfig { holders_by_card: true, cards: vec![reader.clone()], ..usual };
     let start = |config: &AgentConfig| {

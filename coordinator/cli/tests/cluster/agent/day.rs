@@ -4,9 +4,7 @@ use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
-    let (directory, options) = Running::options(crate::cluster::NODES, crate::cluster::THRESHOLD.0)?;
-    let options = warifu_trial::cluster::LocalClusterOptions { policy: patient(), ..options };
-    let mut run = Running::start(LocalCluster::found_with_coordinators(&options, 2)?, directory).await?;
+    let mut run = crate::cluster::running_with_coordinators(2, patient()).await?;
     let (first, second) = (run.holder("dr-1", "Medical Doctor").await?, run.holder("dr-2", "Medical Doctor").await?);
     let config = configure(&run, "machine", &run.clinic, &[(&first, true), (&second, false)])?;
     let mut agent = Agent::start(&config, None)?;
@@ -117,10 +115,8 @@ async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
     ensure_lacks!(login("dr-1", "https://evil.example/")?, "evil", "another page is no way back");
 
     // The same doctor at a second machine.
-    let terminal = warifu_client::keys::TerminalKey::generate(warifu_client::keys::KeyKind::Ed25519)?;
-    let terminal_file = run.directory.path().join("second-terminal.key");
-    terminal.save(&terminal_file)?;
-    run.cluster.enrol_terminal(&LocalCluster::CLINIC.parse()?, terminal.terminal, terminal.public()).await?;
+    let terminal_file = run.path("second-terminal.key");
+    run.cluster.new_terminal(&LocalCluster::CLINIC.parse()?, &terminal_file).await?;
     let config = configure(&run, "second-machine", &terminal_file, &[(&first, true)])?;
     let other_machine = Agent::start(&config, None)?;
     for machine in [&agent, &other_machine] {

@@ -227,7 +227,7 @@ impl<'a> Subject<'a> {
 
     fn restart(&mut self) -> anyhow::Result<()> {
         self.served = None;
-        let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
+        let mut command = Command::new(WARIFU);
         command.envs(self.disk.environment());
         self.served = Some(Served::start_as(command, self.noun, &self.config)?);
         Ok(())

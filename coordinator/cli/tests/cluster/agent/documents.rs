@@ -34,7 +34,7 @@ async fn every_interface_signs_documents_or_explains_refusal() -> anyhow::Result
     std::fs::write(file("in.csv"), sample::prescription_data())?;
     std::fs::write(file("bad.csv"), "\u{feff}SJ1\n")?;
     let sign = |from: &str, to: &str, more: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
+        let mut command = Command::new(WARIFU);
         command.current_dir(run.directory.path()).env("WARIFU_AGENT", config_of(&agent));
         command.args(["terminal", "sign", from, to, "--holder", "dr-1"]).args(more).output()
     };
@@ -51,7 +51,7 @@ async fn every_interface_signs_documents_or_explains_refusal() -> anyhow::Result
     let sign_with_room = |from: &str, blocks: u8| {
         let mut command = Command::new("sh");
         command.arg("-c").arg(format!("trap '' XFSZ; ulimit -f {blocks}; exec \"$0\" \"$@\""));
-        command.args([env!("CARGO_BIN_EXE_warifu"), "terminal", "sign", from, "half.xml", "--holder", "dr-1"]);
+        command.args([WARIFU, "terminal", "sign", from, "half.xml", "--holder", "dr-1"]);
         command.current_dir(run.directory.path()).env("WARIFU_AGENT", config_of(&agent)).output()
     };
     let full = sign_with_room("in.csv", 1)?;

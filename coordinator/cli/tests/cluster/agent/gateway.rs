@@ -12,6 +12,7 @@ use super::hospital::{CLINIC, FROM_EHR, Hospital, PHARMACY, Served, stalling_lin
 use super::web::Browser;
 use super::*;
 use crate::cluster::audit_search::rsa_doctor;
+use crate::support::command::Ends as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gateway_signs_only_for_logged_in_holders() -> anyhow::Result<()> {
@@ -102,17 +103,11 @@ async fn gateway_signs_only_for_logged_in_holders() -> anyhow::Result<()> {
 fn checks_read_every_file_and_write_none(hospital: &Hospital) -> anyhow::Result<()> {
     for (noun, config, file) in [("gateway", "gateway.toml", "https.key"), ("terminal", "agent.toml", "ca.pem")] {
         let [config, file, away] = [config, file, "away"].map(|name| hospital.directory.join(name));
-        let check = || {
-            Command::new(env!("CARGO_BIN_EXE_warifu"))
-                .args([noun, "serve", "--check", "--config"])
-                .arg(&config)
-                .output()
-        };
+        let check = |code| Command::new(WARIFU).args([noun, "serve", "--check", "--config"]).arg(&config).ends(code);
         fs::rename(&file, &away)?;
-        let refused = check()?;
+        check(1)?.err_has(&file.to_string_lossy())?;
         fs::rename(&away, &file)?;
-        let names_it = String::from_utf8_lossy(&refused.stderr).contains(&*file.to_string_lossy());
-        ensure!(refused.status.code() == Some(1) && names_it && check()?.status.success(), "{refused:?}");
+        check(0)?;
     }
     ensure!(!hospital.directory.join("state").exists());
     Ok(())
@@ -271,10 +266,10 @@ fn signals_reload_and_stop(hospital: &Hospital, mut gateway: Served, finish: &st
     warifu_trial::pki::create_https(&["127.0.0.1".to_owned()], &ca, &certificate, &key)?;
     let (browser, url) = (Browser::new(&ca, None)?, format!("{}/style.css", hospital.url));
     ensure!(browser.clone().get(&url).is_err(), "the old certificate");
-    kill_process(Pid::from_child(&gateway.child), Signal::HUP)?;
+    kill_process(Pid::from_child(&gateway.child.0), Signal::HUP)?;
     wait_for("the new certificate is in use", || browser.clone().get(&url).ok())?;
-    kill_process(Pid::from_child(&gateway.child), Signal::TERM)?;
-    ensure!(gateway.child.wait()?.success());
+    kill_process(Pid::from_child(&gateway.child.0), Signal::TERM)?;
+    ensure!(gateway.child.0.wait()?.success());
     let log = fs::read_to_string(hospital.directory.join("gateway.log"))?;
     let token = fs::read_to_string(hospital.directory.join("state/tokens/ehr.token"))?;
     ensure!(log.lines().any(|line| line.contains(CLINIC) && line.contains("visit-1")), "{log}");

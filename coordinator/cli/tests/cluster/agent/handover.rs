@@ -6,7 +6,6 @@ use warifu_api::ProblemCode;
 use warifu_client::card::{Card as _, CardAlgorithm, SoftwareCard};
 use warifu_client::clock::now;
 use warifu_client::handover::{HandoverCode, HandoverDraft, HandoverPlace, HandoverRequest, read_handovers};
-use warifu_client::keys::TerminalKey;
 use warifu_desk::credential::bind_command;
 use warifu_protocol::facts::{FactQuery, Question};
 use warifu_protocol::{AuthenticatorKind, OrderCommand, PublicKey, RosterChain};
@@ -17,7 +16,7 @@ use super::hospital::{CLINIC, Hospital, contents, wrong_pin};
 use super::web::{Browser, Page};
 use super::*;
 use crate::cluster::commands::Ended;
-use crate::cluster::token::warifu;
+use crate::support::command::Ends as _;
 
 const REMINDER: &str = "make sure that you have a handover code";
 
@@ -69,7 +68,7 @@ async fn holder_can_cancel_pending_card_shown_at_login() -> anyhow::Result<()> {
 
     let card = waiting_card(&run, &doctor, "first.json").await?;
     let typed = |words: &[&str]| {
-        let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CLINIC);
+        let mut command = run.command(LocalCluster::CLIENT_CLINIC, "");
         command.arg("terminal").args(words).args(["--facility", CLINIC, "--terminal-key"]).arg(&doctor.terminal_file);
         Ended::of(command.arg("--card").arg(&doctor.card_file).arg("--pin-file").arg(&doctor.pin_file))
     };
@@ -122,10 +121,7 @@ async fn waiting_card(run: &Running, doctor: &Holder, file: &str) -> anyhow::Res
 async fn holder_whose_card_ends_soon(run: &Running) -> anyhow::Result<Holder> {
     let credential = run.certified("dr-1", "Medical Doctor").await?;
     let algorithm = CardAlgorithm::EcdsaP384Sha384;
-    let directory = run.directory.path().join("dr-1");
-    let terminal = TerminalKey::load(&run.clinic)?;
-    let holder =
-        Holder::equip(&run.cluster, &directory, credential, CLINIC, LocalCluster::CLIENT_CLINIC, algorithm, terminal)?;
+    let holder = run.equip("dr-1", credential)?;
     let usual = Certificate::parse(&holder.card()?.certificate()?)?;
     fs::remove_file(&holder.card_file)?;
     let spki = SoftwareCard::create(&holder.card_file, AuthenticatorKind::MyNumberCard, algorithm, &holder.pin()?)?;
@@ -153,11 +149,9 @@ async fn platforms_stay_within_their_facilities(run: &Running, doctor: &Holder) 
 
 async fn at_the_command_line(run: &Running, doctor: &Holder) -> anyhow::Result<HandoverCode> {
     let handover = |flag: &str| {
-        let mut command = warifu(&run.cluster, LocalCluster::CLIENT_CLINIC);
+        let mut command = run.command(LocalCluster::CLIENT_CLINIC, "");
         command.args(["terminal", "handover", flag, "--facility", CLINIC, "--terminal-key"]).arg(&doctor.terminal_file);
-        let ended = Ended::of(command.arg("--card").arg(&doctor.card_file).arg("--pin-file").arg(&doctor.pin_file))?;
-        ensure!(ended.code == Some(0), "{}", ended.err);
-        anyhow::Ok(ended)
+        command.arg("--card").arg(&doctor.card_file).arg("--pin-file").arg(&doctor.pin_file).ends(0)
     };
     let code: HandoverCode = handover("--json")?.json()?["code"].as_str().context("a code")?.parse()?;
     ensure_eq!(holding(run, doctor).await?, Some(code.public()));

@@ -18,27 +18,27 @@ pub(super) const FROM_RIVAL: &str = "referer: https://rival.example/";
 
 /// A `warifu … serve` that has started. It is killed when it is dropped.
 pub(crate) struct Served {
-    pub(super) child: Child,
+    pub(super) child: Guarded,
     pub(super) line: String,
 }
 
 impl Served {
     pub(super) fn start(noun: &str, config: &Path) -> anyhow::Result<Self> {
-        Self::start_as(Command::new(env!("CARGO_BIN_EXE_warifu")), noun, config)
+        Self::start_as(Command::new(WARIFU), noun, config)
     }
 
     pub(crate) fn start_as(mut command: Command, noun: &str, config: &Path) -> anyhow::Result<Self> {
         let log = config.with_extension("log");
         command.args([noun, "serve", "--config"]).arg(config).stdin(Stdio::null()).stdout(Stdio::piped());
         let child = command.stderr(File::options().create(true).append(true).open(&log)?).spawn()?;
-        let mut served = Self { child, line: String::new() };
-        BufReader::new(served.child.stdout.take().context("its output")?).read_line(&mut served.line)?;
+        let mut served = Self { child: Guarded(child), line: String::new() };
+        BufReader::new(served.child.0.stdout.take().context("its output")?).read_line(&mut served.line)?;
         ensure!(!served.line.is_empty(), "{}", fs::read_to_string(log)?);
         Ok(served)
     }
 
     pub(super) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
-        Ok(kill_process(Pid::from_child(&self.child), signal)?)
+        Ok(kill_process(Pid::from_child(&self.child.0), signal)?)
     }
 
     /// Waits until a page of its plain HTTP listener has this status and text.
@@ -53,13 +53,6 @@ impl Served {
     pub(crate) fn http(&self) -> anyhow::Result<String> {
         let address = self.line.split("http://").nth(1).and_then(|rest| rest.split('/').next());
         Ok(format!("http://{}", address.context("an address")?))
-    }
-}
-
-impl Drop for Served {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

@@ -11,7 +11,7 @@ pub(super) fn steps_are_refused(hospital: &Hospital, colleague: &Holder) -> anyh
     let [clock, next] = ["clock", "next-clock"].map(|name| hospital.directory.join(name));
     let set_ahead = |seconds: u32| fs::write(&next, format!("+{seconds}\n")).and_then(|()| fs::rename(&next, &clock));
     set_ahead(0)?;
-    let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
+    let mut command = Command::new(WARIFU);
     command.env("LD_PRELOAD", library.with_file_name("libfaketimeMT.so.1")).env("FAKETIME_TIMESTAMP_FILE", &clock);
     command.envs([("FAKETIME_NO_CACHE", "1"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")]);
     let _gateway = Served::start_as(command, "gateway", &hospital.directory.join("gateway.toml"))?;

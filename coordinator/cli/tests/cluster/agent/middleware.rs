@@ -23,7 +23,7 @@ async fn cards_work_through_real_middleware() -> anyhow::Result<()> {
         return Ok(());
     }
     let run = crate::cluster::running_under(patient()).await?;
-    let (desk, program) = (Desk { run: &run }, env!("CARGO_BIN_EXE_warifu"));
+    let (desk, program) = (Desk { run: &run }, WARIFU);
     let registrar = TrialRegistrar::create(
         &run.cluster,
         Path::new(program),
@@ -122,7 +122,7 @@ fn apply(desk: &Desk<'_>, hospital: &Hospital, agent: &Served) -> anyhow::Result
 fn insert(desk: &Desk<'_>, card: &str, options: &str) -> anyhow::Result<Served> {
     let mut command = Command::new("python3");
     command.arg(format!("{CARDS}/virtual_card.py")).arg(desk.path(card)).args(words(options)).stderr(Stdio::null());
-    Ok(Served { child: command.spawn()?, line: String::new() })
+    Ok(Served { child: Guarded(command.spawn()?), line: String::new() })
 }
 
 fn tries(desk: &Desk<'_>, pin: &str) -> String {

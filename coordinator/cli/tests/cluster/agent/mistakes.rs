@@ -5,14 +5,11 @@ use std::net::{Shutdown, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use warifu_client::card::CardAlgorithm;
-use warifu_client::keys::TerminalKey;
 use warifu_protocol::Policy;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually};
 
 use super::*;
-use crate::cluster::token::{must_run, warifu};
 
 /// Signatures of a session; the page warns at the last one.
 const SIGNATURES: u32 = 20;
@@ -90,21 +87,10 @@ impl Agent {
 
 /// A doctor with an imported RSA key, whose certificate is of `TRIAL dr-1`.
 async fn rsa_doctor(run: &Running) -> anyhow::Result<Holder> {
-    let (keys, officers) = (run.directory.path().join("keys"), &run.cluster.officers);
-    fs::create_dir_all(&keys)?;
-    run.cluster.deposit_second_key(&keys, "dr-1")?;
-    let mut import = warifu(&run.cluster, LocalCluster::CLIENT_CA);
-    import.args(["credential", "import", "--yes", "--rsa-key"]).arg(&keys);
-    import.arg("--passphrase-file").arg(&officers.passphrase_file).arg("--approve-with");
-    must_run(import.args(officers.files.iter().filter(|file| file.to_string_lossy().contains("security"))))?;
+    crate::cluster::rsa_keys::deposit(run, &run.path("keys"), "dr-1")?;
+    run.desk().types(0, "credential import --rsa-key keys +2 +3")?;
     let listed = run.cluster.client(LocalCluster::CLIENT_CA, READY)?.credentials(None, 1).await?;
-    let credential = listed.credentials.first().context("the imported key")?.credential;
-    let (directory, terminal) = (run.directory.path().join("dr-1"), TerminalKey::load(&run.clinic)?);
-    let (facility, client) = (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC);
-    let algorithm = CardAlgorithm::EcdsaP384Sha384;
-    let doctor = Holder::equip(&run.cluster, &directory, credential, facility, client, algorithm, terminal)?;
-    run.cluster.bind(credential, &mut doctor.card()?, &doctor.pin()?).await?;
-    Ok(doctor)
+    run.with_card("dr-1", listed.credentials.first().context("the imported key")?.credential).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -366,7 +352,7 @@ async fn clock_too_far_off_for_rsa_is_reported() -> anyhow::Result<()> {
     ensure_eq!(ahead.log_in("dr-2")?.0, 200, "an Ed25519 key goes by the policy");
     ahead.page_when_well().await?;
     must_fail_with(&ahead.log_in("dr-1")?, "clock-wrong", "same")?;
-    let mut without_agent = warifu(&run.cluster, LocalCluster::CLIENT_CLINIC);
+    let mut without_agent = run.command(LocalCluster::CLIENT_CLINIC, "");
     without_agent.env("LD_PRELOAD", faketime().context("no libfaketime")?).env("FAKETIME", "+15s");
     without_agent.args(["terminal", "login", "--facility", LocalCluster::CLINIC, "--terminal-key"]).arg(&run.clinic);
     without_agent.arg("--card").arg(&doctor.card_file).arg("--out").arg(run.directory.path().join("session.json"));

@@ -60,11 +60,7 @@ async fn recertify(run: &Running, doctor: &Holder, ca: &TrialHpki) -> anyhow::Re
         ca.issue_production_certificate(csr.as_slice(), &[DOCTOR], signing_validity(now()))?,
     )?;
     fs::write(desk.path("ca.der"), ca.certificate_der())?;
-    desk.by(
-        "operator-1",
-        0,
-        "credential install dr-1 --certificate own.der --intermediate ca.der --yes --approve-with",
-    )?;
+    desk.types(0, "credential install dr-1 --certificate own.der --intermediate ca.der +0")?;
     until_all_applied(&run.cluster).await
 }
 
@@ -73,7 +69,7 @@ async fn pinned_root_needs_no_ca_setting() -> anyhow::Result<()> {
     let run = running().await?;
     let desk = Desk { run: &run };
     let mut doctor = run.holder("dr-1", DOCTOR).await?;
-    drop(doctor.log_in(&run.cluster, &desk.path("session.json"), warifu_client::keys::KeyKind::Ed25519, 5).await?);
+    drop(run.log_in(&doctor, "session.json", 5).await?);
     recertify(&run, &doctor, &under_a_new_root(&run).await?).await?;
     fs::write(desk.path("in.xml"), sample::prescription("1"))?;
     let files = &run.cluster.identity(LocalCluster::CLIENT_CLINIC).files;
@@ -126,9 +122,7 @@ async fn ca_beyond_unconsented_replacement_needs_roster_file() -> anyhow::Result
     run.complete_point(&[1, 2]).await?;
     let desk = Desk { run: &run };
     eventually(async || desk.json(&words("roster make-strict --order-out strict.json"))).await?;
-    desk.approve("strict.json", &[2, 3])?;
-    desk.consent("strict.json", &[1, 2])?;
-    desk.ends(3, &words("officer submit --order strict.json"))?;
+    desk.submit_with_consents("strict.json", 3)?;
     until_all_applied(&run.cluster).await?;
     let doctor = run.holder("dr-1", DOCTOR).await?;
     let config = configure(&run, "clinic", &run.clinic, &[(&doctor, true)])?;

@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use warifu_api::Problem;
 use warifu_client::clock::now;
 use warifu_client::files::files_in;
-use warifu_client::keys::KeyKind;
 use warifu_protocol::directory::Naming;
 use warifu_protocol::{DocumentKind, Fault, OrderCommand, UnixMillis};
 use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, eventually, http, set_validity};
@@ -49,7 +48,7 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
 
     let doctor = run.holder("dr-2", "Medical Doctor").await?;
     let desk = Desk { run: &run };
-    let mut session = doctor.log_in(&run.cluster, &desk.path("dr.session"), KeyKind::Ed25519, 5).await?;
+    let mut session = run.log_in(&doctor, "dr.session", 5).await?;
     let revoked = session.sign(sample::new_prescription_on(now()), DocumentKind::Prescription).await?;
     let stamped = timestamps.stamp(&revoked.xml, now())?;
     // Only the cluster has this CA's CRLs.
@@ -58,11 +57,11 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
         (3, now().minus(HOUR), "failed prescription-unverified", "failed prescription-unverified"),
     ] {
         let crl = run.cluster.hpki.crl(number, &[*revoked.certificate.serial()], since, now().plus(DAY))?;
-        run.cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;
+        run.load_crl(&crl).await?;
         eventually(async || hospital.must_judge(&stamped, with_timestamp)).await?;
         eventually(async || hospital.must_judge(&revoked.xml, without)).await?;
     }
-    pharmacist.log_in(&run.cluster, &desk.path("ph.session"), KeyKind::Ed25519, 5).await?;
+    run.log_in(&pharmacist, "ph.session", 5).await?;
     fs::write(desk.path("record"), sample::new_dispensing(&revoked.xml)?)?;
     let files = &run.cluster.identity(pharmacist.client).files;
     let (certificate, key) = (files.certificate.display(), files.key.display());

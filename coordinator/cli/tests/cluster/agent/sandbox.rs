@@ -8,12 +8,10 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::*;
 
-const WARIFU: &str = env!("CARGO_BIN_EXE_warifu");
-
 /// A sandbox on free ports. It is killed when it is dropped.
 pub(super) struct Sandbox {
     pub(super) directory: PathBuf,
-    child: Child,
+    child: Guarded,
     summary: Value,
     days_ahead: u32,
 }
@@ -25,8 +23,8 @@ impl Sandbox {
         let mut warifu = command(WARIFU, days_ahead)?;
         warifu.args(["sandbox", "--free-ports", "--json", "--dir"]).arg(&directory);
         let child = warifu.stdout(Stdio::piped()).stderr(File::create(&log)?).spawn()?;
-        let mut sandbox = Self { directory, child, summary: Value::Null, days_ahead };
-        let output = BufReader::new(sandbox.child.stdout.as_mut().context("its output")?);
+        let mut sandbox = Self { directory, child: Guarded(child), summary: Value::Null, days_ahead };
+        let output = BufReader::new(sandbox.child.0.stdout.as_mut().context("its output")?);
         let summary = serde_json::Deserializer::from_reader(output).into_iter::<Value>().next();
         sandbox.summary = summary.with_context(|| fs::read_to_string(log).unwrap_or_default())??;
         Ok(sandbox)
@@ -40,8 +38,8 @@ impl Sandbox {
 
     /// Sends a signal, and returns the exit code.
     pub(super) fn end(&mut self, signal: Signal) -> anyhow::Result<Option<i32>> {
-        kill_process(Pid::from_child(&self.child), signal)?;
-        Ok(self.child.wait()?.code())
+        kill_process(Pid::from_child(&self.child.0), signal)?;
+        Ok(self.child.0.wait()?.code())
     }
 
     /// Takes over the block that `warifu_daemon::ports` reserved for the first start, so that no other test gets it.
@@ -96,13 +94,6 @@ impl Sandbox {
             .output()?;
         ensure!(output.status.success(), "{program}: {output:?}");
         Ok(String::from_utf8(output.stdout)?)
-    }
-}
-
-impl Drop for Sandbox {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 

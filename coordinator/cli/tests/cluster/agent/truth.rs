@@ -32,7 +32,7 @@ async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
     a_holder_or_card_that_was_stopped(&run, &hospital, &doctor).await?;
 
     let stale = run.cluster.hpki.crl(2, &[], now().minus(1000), now().plus(5000))?;
-    run.cluster.order(warifu_desk::crl::crl_command(&stale, None)?, Some(&stale)).await?;
+    run.load_crl(&stale).await?;
     gateway.shows("/readyz", 503, "stale")?;
     must_fail_with(&hospital.sign("ehr", "dr-1", "stale")?, "refused", "paper")?;
     run.cluster.publish_crls(3).await?;
@@ -194,7 +194,7 @@ async fn a_holder_or_card_that_was_stopped(run: &Running, hospital: &Hospital, d
     eventually(async || status_says("Log in to sign documents")).await?;
     eventually(async || hospital.pin_page("dr-2")?.1.must_say("the CA has suspended the card")).await?;
     let crl = run.cluster.jpki.crl(2, &[*card.serial()], now(), now().plus(DAY))?;
-    run.cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;
+    run.load_crl(&crl).await?;
 
     eventually(async || hospital.pin_page("dr-2")?.1.must_say("issuer has revoked it")).await?;
     hospital.insert(doctor).map(drop)

@@ -18,7 +18,7 @@ use warifu_testkit::{HOUR, ensure_contains, ensure_eq, ensure_matches, eventuall
 
 use super::{DEALT, OPERATORS, Office, SECURITY_OFFICERS, hand_in_many};
 use crate::cluster::browser::Browser;
-use crate::cluster::commands::Ended;
+use crate::support::command::Ends as _;
 
 const FIRST: usize = SECURITY_OFFICERS[0];
 const SECOND: usize = SECURITY_OFFICERS[1];
@@ -83,10 +83,8 @@ impl Office {
     }
 
     fn work(&self, officer: usize, rows: &str, code: i32) -> anyhow::Result<String> {
-        let ended = Ended::of(&mut self.command(&self.by(officer, rows).replacen("registrar", "work do", 1)))?;
-        let printed = ended.out + &ended.err;
-        ensure!(ended.code == Some(code), "exit {:?}: {printed}", ended.code);
-        Ok(printed)
+        let ended = self.command(&format!("work do {rows} +{officer}")).ends(code)?;
+        Ok(ended.out + &ended.err)
     }
 }
 

@@ -6,10 +6,8 @@ use anyhow::{Context as _, ensure};
 use warifu_application::{Dossier, Doubt, Leftover, Licence, OfficerVerdict, SignedDecision, Stage, Task};
 use warifu_client::card::{Card as _, SoftwareCard};
 use warifu_client::clock::now;
-use warifu_client::keys::KeyKind;
 use warifu_desk::Silent;
 use warifu_desk::applications::ApprovalBatch;
-use warifu_desk::crl::crl_command;
 use warifu_desk::inbox::Inbox;
 use warifu_pki::{Certificate, CertificateSerial};
 use warifu_protocol::{DocumentKind, OrderCommand};
@@ -18,7 +16,7 @@ use warifu_trial::cluster::Holder;
 use warifu_trial::pki::list_times;
 
 use super::{BORN, NAME, OPERATORS, Office, SECURITY_OFFICERS, apply, text};
-use crate::cluster::commands::{Desk, Ended};
+use crate::cluster::commands::{Desk, Ended, words};
 
 const MARRIED: &str = "鈴木花子";
 
@@ -89,11 +87,8 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
     office.withdraw(6)?;
     ensure!(!approval_batch.is_empty());
     ensure!(approval_batch.run(key, &Silent).await?.items.is_empty());
-    let approve = office.by(OPERATORS[1], &text(&listed["orders"][0], "batch_reference")?);
-    office.refused(
-        &approve.replacen("registrar", "officer inbox approve", 1).replace("--approve-with", "--key"),
-        &["1 order(s) were left out"],
-    )?;
+    let approve = format!("officer inbox approve {} --yes @1", text(&listed["orders"][0], "batch_reference")?);
+    office.refused(&approve, &["1 order(s) were left out"])?;
     office.reaches(&first, Stage::Done).await?;
     office.prescribe(&first).await?;
     ensure!(office.prescribe(&refused).await.is_err());
@@ -103,10 +98,7 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
     office.signs(SECURITY_OFFICERS[1], "continue")?;
     let left = office.reaches(&refused, Stage::Withdrawal).await?.findings.leftovers;
     let [Leftover::Certificate { serial }] = &left[..] else { anyhow::bail!("{left:?}") };
-    office.json(&format!(
-        "trial-ca crl --kind hpki --dir cluster/trial-hpki --number 2 --revoke {serial} --out hpki.crl"
-    ))?;
-    office.load_crl(pem::parse(fs::read(office.path("hpki.crl"))?)?.contents()).await?;
+    office.revoke_certificate(serial).await?;
     office.reaches(&refused, Stage::Refused).await?;
     ensure_eq!(office.json("credential find たかはし 高橋")?["total"], 1);
     ensure_matches!(office.json("registrar list --all タカハシ")?, serde_json::Value::Array(found) if found.len() == 1);
@@ -136,11 +128,8 @@ async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::
     office.prescribe(first).await?;
 
     // The desk has enrolled somebody else under the number 7.
-    let desk = Desk { run: &office.run };
-    let enrol = "credential enrol --holder other --common-name Hanako --serial-number 7 --deal --suite rsa-2048 --yes";
-    let enrolled = desk
-        .by("security-1", 0, &format!("{enrol} --approve-with {} --approve-with", desk.key_of("security-2")))?
-        .json()?;
+    let enrol = "credential enrol --holder other --common-name Hanako --serial-number 7 --deal --suite rsa-2048 +2 +3";
+    let enrolled = office.run.desk().json(&words(enrol))?;
     let other = text(&enrolled["credentials"][0], "credential")?.parse()?;
     office.run.cluster.certify(other, &["Dentist"]).await?;
     until("she is certified", async || {
@@ -216,7 +205,7 @@ async fn a_new_name_and_a_new_card(office: &Office, first: &Person) -> anyhow::R
     ensure_eq!(office.json("credential find 鈴木")?["total"], 1);
 
     let (from, until) = list_times(now());
-    office.load_crl(&office.run.cluster.jpki.crl(2, &[office.serial("a/card.json")?], from, until)?).await?;
+    office.run.load_crl(&office.run.cluster.jpki.crl(2, &[office.serial("a/card.json")?], from, until)?).await?;
     ensure_eq!(office.json(&format!("registrar status {}", first.id))?["hindrance"], "card-ended");
     Ended::of(&mut office.command("credential show dentist-1"))?.out_has("(revoked, until")?;
     let found = office.json("credential find 鈴木")?;
@@ -249,11 +238,7 @@ async fn the_register_against_the_holders(office: &Office, married: &Person) -> 
     };
     until("the work list begins with both", async || Ok(first_rows()? == 2)).await?;
     fs::write(office.path("withdrawn.csv"), found.out)?;
-    Desk { run: &office.run }.by(
-        "operator-1",
-        0,
-        "credential suspend --list withdrawn.csv --no-wait --yes --approve-with",
-    )?;
+    office.run.desk().json(&words("credential suspend --list withdrawn.csv --no-wait +0"))?;
     until("their rows have ended", async || Ok(first_rows()? == 0)).await?;
     ensure!(office.prescribe(married).await.is_err());
     // A stop holds at once, but the registrar sees it only when the log has it.
@@ -279,23 +264,14 @@ async fn the_register_against_the_holders(office: &Office, married: &Person) -> 
 fn lists_from_a_spreadsheet(office: &Office) -> anyhow::Result<()> {
     let desk = Desk { run: &office.run };
     fs::write(office.path("new.csv"), "holder,common_name,serial_number\n0771,Taro,A1\n771,Jiro,A2\n")?;
-    desk.by(
-        "security-1",
-        0,
-        &format!(
-            "credential enrol --csv new.csv --as-written --deal --suite rsa-2048 --yes --approve-with {} --approve-with",
-            desk.key_of("security-2")
-        ),
-    )?;
-    for (command, list, words) in [
+    desk.json(&words("credential enrol --csv new.csv --as-written --deal --suite rsa-2048 +2 +3"))?;
+    for (command, list, reason) in [
         ("credential revoke", "holder,氏名\ndentist-1,高橋花子\n", "does not fit holder dentist-1"),
         ("credential revoke", "holder\n771\n", "holder 0771 exists too"),
         ("facility enrol", "facility\n110000001\n", "lost a leading zero"),
     ] {
         fs::write(office.path("list.csv"), list)?;
-        let Ended { out, err, .. } =
-            desk.by("operator-1", 1, &format!("{command} --list list.csv --yes --approve-with"))?;
-        ensure!(out.contains(words) || err.contains(words), "{out}{err}");
+        desk.types(1, &format!("{command} --list list.csv --json +0"))?.says(reason)?;
     }
     Ok(())
 }
@@ -329,8 +305,7 @@ impl Office {
 
     /// Logs in and signs. Returns the signature's certificate.
     async fn prescribe(&self, person: &Person) -> anyhow::Result<Certificate> {
-        let file = self.path(&format!("session-{}.json", now().0));
-        let mut session = person.holder.log_in(&self.run.cluster, &file, KeyKind::Ed25519, 10).await?;
+        let mut session = self.run.log_in(&person.holder, &format!("session-{}.json", now().0), 10).await?;
         Ok(session.sign(warifu_document::sample::new_prescription(), DocumentKind::Prescription).await?.certificate)
     }
 
@@ -338,7 +313,11 @@ impl Office {
         Ok(*Certificate::parse(&SoftwareCard::open(&self.path(card))?.certificate()?)?.serial())
     }
 
-    pub(super) async fn load_crl(&self, crl: &[u8]) -> anyhow::Result<()> {
-        Ok(self.run.cluster.order(crl_command(crl, None)?, Some(crl)).await.map(drop)?)
+    /// Has the trial CA list a signing certificate, and loads that CRL.
+    pub(super) async fn revoke_certificate(&self, serial: impl std::fmt::Display) -> anyhow::Result<()> {
+        self.json(&format!(
+            "trial-ca crl --kind hpki --dir cluster/trial-hpki --number 2 --revoke {serial} --out crl"
+        ))?;
+        self.run.load_crl(pem::parse(fs::read(self.path("crl"))?)?.contents()).await
     }
 }

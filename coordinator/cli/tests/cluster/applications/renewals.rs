@@ -2,8 +2,7 @@
 
 use std::fs;
 use std::net::SocketAddr;
-use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
@@ -23,6 +22,7 @@ use crate::cluster::agent::{Agent, configure, document_of, signed};
 use crate::cluster::commands::Ended;
 use crate::cluster::generation::generated;
 use crate::cluster::recovery::sites::with_journals;
+use crate::support::command::Ends as _;
 
 impl Office {
     async fn with_next_keys() -> anyhow::Result<Self> {
@@ -49,7 +49,7 @@ impl Office {
         let (from, until) = list_times(now());
         let entry =
             Revoked { serial: self.serial("old/card.json")?, since: from, reason: RevocationReason::Superseded };
-        self.load_crl(&self.run.cluster.jpki.authority().dated_crl(None, 2, &[entry], from, until)?).await
+        self.run.load_crl(&self.run.cluster.jpki.authority().dated_crl(None, 2, &[entry], from, until)?).await
     }
 
     /// A start makes the registrar look at the cluster at once.
@@ -63,7 +63,7 @@ impl Office {
     fn agent(&self, holder: &Holder) -> anyhow::Result<Agent> {
         let config = configure(&self.run, "machine", &self.run.clinic, &[(holder, true)])?;
         crate::cluster::agent::reconfigure(&config, |config| config.holders[0].credential = Some(holder.credential))?;
-        Agent::start_program(Path::new(env!("CARGO_BIN_EXE_warifu")), &config, "state", None)
+        Agent::start(&config, None)
     }
 
     /// Configures a gateway, and a machine of it that takes applications.
@@ -146,8 +146,7 @@ async fn renewed_card_signs_after_crl_with_two_approvals() -> anyhow::Result<()>
     ensure_contains!(office.printed("credential show dentist-1")?, "handover used");
     office.card("thief", NAME, 1)?;
     let prompting = apply("thief", 1, "--handover");
-    let unasked = Ended::of(office.command(&prompting).stdin(Stdio::null()))?;
-    ensure!(unasked.code == Some(2) && unasked.err.contains("pass --handover-file"), "{}", unasked.err);
+    office.command(&prompting).ends(2)?.err_has("pass --handover-file")?;
     let screen = type_at_prompt(&office.command(&prompting), &code)?;
     ensure!(screen.contains("Handover code /") && screen.contains("handover-used"), "{screen}");
     ensure_lacks!(screen, code.as_str());
@@ -226,10 +225,7 @@ async fn cancelled_next_key_stays_on_work_list_until_revoked() -> anyhow::Result
     office.crash().await?;
     let is_listed = || anyhow::Ok(office.json("work")?.to_string().contains(&format!("{serial} (unused next key")));
     until("it is listed", async || is_listed()).await?;
-    office.json(&format!(
-        "trial-ca crl --kind hpki --dir cluster/trial-hpki --number 2 --revoke {serial} --out hpki.crl"
-    ))?;
-    office.load_crl(pem::parse(fs::read(office.path("hpki.crl"))?)?.contents()).await?;
+    office.revoke_certificate(&serial).await?;
     until("its row is gone", async || Ok(!is_listed()?)).await
 }
 

@@ -11,7 +11,7 @@ use anyhow::{Context as _, ensure};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde_json::{Value, json};
 use warifu_api::paths;
-use warifu_client::card::{Card as _, CardAlgorithm};
+use warifu_client::card::Card as _;
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{KeyKind, TerminalKey};
@@ -19,13 +19,13 @@ use warifu_desk::credential::card_of;
 use warifu_protocol::{InboxState, SubjectFields, UnixMillis};
 use warifu_testkit::eventually;
 use warifu_threshold::rsa::{KeySize, SecretKey};
-use warifu_trial::cluster::{Holder, LocalCluster, NewHolder};
+use warifu_trial::cluster::{LocalCluster, NewHolder};
 use warifu_trial::pki::list_times;
 
 use super::relay::{Answer, Exchange, Relay};
 use super::tamper::{LIE_DEADLINE, Lie, Trick, edit_at, tricks};
 use super::workflows::{CERTIFY, Given, Truth, WORKFLOWS, Workflow};
-use crate::cluster::commands::{Desk, Ended};
+use crate::cluster::commands::{Desk, Ended, words};
 use crate::cluster::{READY, Running, running};
 
 /// The coordinator's routes that no workflow calls, each with the reason why it needs no lies here.
@@ -97,7 +97,6 @@ async fn sampled_lies_on_every_route_mislead_no_command() -> anyhow::Result<()> 
     let described = description["paths"].as_object().context("paths")?.keys();
     let new = Vec::from_iter(described.filter(|path| !known.contains(&template(path))));
     ensure!(new.is_empty(), "cover these routes by a workflow, or name them as display only: {new:?}");
-    run.cluster.stop();
     Ok(())
 }
 
@@ -210,7 +209,6 @@ async fn another_holders_credential_is_neither_bound_nor_stopped() -> anyhow::Re
     let stopped = here.run(&run, "credential revoke {holder} --no-wait +0 +1", Some(&relay), READY).await?;
     let lacks_only_site_3 = stopped.code == Some(3) && stopped.err.contains("not complete: node 3");
     ensure!(lacks_only_site_3, "a stop needs no facts: {}", stopped.err);
-    run.cluster.stop();
     Ok(())
 }
 
@@ -254,10 +252,7 @@ async fn a_change_that_the_coordinator_only_lists_as_made_is_not_believed() -> a
         edit_at(body, "/crls/*/number", &|value| *value = json!("2"));
         edit_at(body, "/crls/*/this_update", &|value| *value = json!(this_update));
     });
-    let said = case.run(&run, "crl fetch cards.crl --dir crls +0", Some(&relay), READY).await?.out;
-    ensure!(said.contains("was applied"), "{said}");
-    run.cluster.stop();
-    Ok(())
+    case.run(&run, "crl fetch cards.crl --dir crls +0", Some(&relay), READY).await?.out_has("was applied")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -385,10 +380,8 @@ impl Case {
             values.insert("{credential}", credential.to_string());
             if given >= Given::Certificate {
                 cluster.certify(credential, &["Dentist"]).await?;
-                let (own, algorithm, terminal) =
-                    (directory.join("own"), CardAlgorithm::EcdsaP384Sha384, TerminalKey::load(&run.clinic)?);
-                let doctor =
-                    Holder::equip(cluster, &own, credential, clinic, LocalCluster::CLIENT_CLINIC, algorithm, terminal)?;
+                let own = directory.join("own");
+                let doctor = run.equip(&format!("{}/own", new.holder), credential)?;
                 values.insert("{card}", card_of(&doctor.card()?.certificate()?)?.to_string());
                 if given >= Given::Card {
                     cluster.bind(credential, &mut doctor.card()?, &doctor.pin()?).await?;
@@ -414,23 +407,11 @@ impl Case {
     }
 
     async fn run(&self, run: &Running, line: &str, relay: Option<&Relay>, deadline: Duration) -> anyhow::Result<Ended> {
-        let (officers, mut command) = (&run.cluster.officers, Desk { run }.command(&[]));
-        for word in self.fill(line).split(' ') {
-            match word.split_at(1) {
-                ("+", place) => command.arg("--approve-with").arg(&officers.files[place.parse::<usize>()?]),
-                ("@", place) => command.arg("--key").arg(&officers.files[place.parse::<usize>()?]),
-                _ => command.arg(word),
-            };
-        }
-        if line.contains(['+', '@']) {
-            command.arg("--passphrase-file").arg(&officers.passphrase_file).args(line.contains('+').then_some("--yes"));
-        }
+        let mut command = run.desk().command(&words(&self.fill(line)));
         let [out, err] = ["out", "err"].map(|file| self.directory.join(file));
         command.current_dir(&self.directory).envs(relay.map(|relay| ("WARIFU_API", relay.url())));
-        let (mut child, until) = (
-            command.stdout(fs::File::create(&out)?).stderr(fs::File::create(&err)?).spawn()?,
-            Instant::now() + deadline,
-        );
+        let mut child = command.stdout(fs::File::create(&out)?).stderr(fs::File::create(&err)?).spawn()?;
+        let until = Instant::now() + deadline;
         while child.try_wait()?.is_none() && Instant::now() < until {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
@@ -454,10 +435,8 @@ impl Case {
     async fn judge(&self, run: &Running, truth: &Truth) -> anyhow::Result<()> {
         match truth {
             Truth::Csr(file) => {
-                ensure!(
-                    fs::read(self.directory.join(self.fill(file)))? == fs::read(self.directory.join("true.csr"))?,
-                    "a false CSR"
-                );
+                let read = |file: &str| fs::read(self.directory.join(file));
+                ensure!(read(&self.fill(file))? == read("true.csr")?, "a false CSR");
             }
             Truth::Shown(command, text) | Truth::Gone(command, text) => {
                 let (shown, text) = (self.must(run, command).await?.out.replace([' ', '\n'], ""), self.fill(text));

@@ -79,10 +79,7 @@ impl Office {
     pub(super) async fn open() -> anyhow::Result<Self> {
         let run = running().await?;
         let cluster = &run.cluster;
-        let register: String = (1..=DENTISTS)
-            .map(|number| format!("dentist,{number},{NAME},{},2010-04-20,valid\n", born(number)))
-            .collect();
-        let files = dealing_registrar(cluster, &register)?;
+        let files = dealing_registrar(cluster, DENTISTS)?;
         let (desk_to_coordinator, registrar_to_coordinator) =
             (Relay::of_coordinator(cluster)?, Relay::of_coordinator(cluster)?);
         let desk_to_registrar = Relay::of_registrar(cluster, &files)?;
@@ -131,11 +128,8 @@ impl Office {
         let certificate = ca.issue(&self.key.subject_public_key_info(), &resident, signing_validity(now()))?;
         let file = application.to_bytes();
         let cms = Blob(cms::sign(&file, &mut Held(&self.key, certificate), &Pin::on_reader())?);
-        Ok(Signed {
-            id: Sha256::new(sha256(&file)),
-            application,
-            submission: Submission { cms, application: None, contact: None },
-        })
+        let submission = Submission { cms, application: None, contact: None };
+        Ok(Signed { id: Sha256::new(sha256(&file)), application, submission })
     }
 
     pub(super) async fn hand_in(&self, application: Application) -> anyhow::Result<Signed> {

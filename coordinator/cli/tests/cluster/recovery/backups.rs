@@ -10,7 +10,6 @@ use warifu_trial::cluster::LocalCluster;
 
 use super::clock::Clock;
 use super::conversion::convert;
-use super::says;
 use super::sites::start_with_journals;
 use crate::cluster::{READY, Running, found_legacy};
 
@@ -21,15 +20,8 @@ async fn key_changes_wait_for_recovery_point() -> anyhow::Result<()> {
     clock.set(0, 1)?;
     let (directory, options) = Running::options(3, 2)?;
     let mut run = start_with_journals(found_legacy(&options)?, directory).await?;
-    crate::cluster::rsa_keys::deposit(&run, &run.desk().path("deposit"), "dr-1")?;
-    let import = |run: &Running| {
-        let desk = run.desk();
-        desk.by(
-            "security-1",
-            0,
-            &format!("credential import --rsa-key deposit --yes --approve-with {}", desk.key_of("security-2")),
-        )
-    };
+    crate::cluster::rsa_keys::deposit(&run, &run.path("deposit"), "dr-1")?;
+    let import = |run: &Running| run.desk().types(0, "credential import --rsa-key deposit --json +2 +3");
     let is_recoverable = |run: &Running| anyhow::Ok(!run.admin(1, "backups")?["backups"]["recoverable_from"].is_null());
     // Site 3 saves its keys, but stores no point.
     fs::write(run.desk().path("vault-3/backup/archive"), "")?;
@@ -39,15 +31,13 @@ async fn key_changes_wait_for_recovery_point() -> anyhow::Result<()> {
     ensure!(!is_recoverable(&run)?, "one site is too few");
     run.complete_point(&[1, 2]).await?;
     let credential = convert(&run).await?;
-    says(&import(&run)?, "not backed up yet")?;
+    import(&run)?.says("not backed up yet")?;
 
     let stop = run.cluster.order(OrderCommand::Destroy { credential }, None).await?.stop.expect("a stop").stop;
     let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
     let attested =
         async || anyhow::Ok(Vec::from_iter(client.stop(stop).await?.gone.iter().map(|gone| gone.node.get())));
-    for site in [1, 2] {
-        until("a rotation waits", async || Ok(run.admin(site, "kek")?["kek"]["kek"]["retired"] == json!([1]))).await?;
-    }
+    run.until_retired(&[1, 2], &[1]).await?;
     until("site 3 waits for no point", async || Ok(run.admin(3, "kek")?["kek"]["kek"]["destroyed"] == json!([1])))
         .await?;
     let old_kek = run.files("vault-1/keys", "site-")?.remove(0).join("kek/kek-00000001");
@@ -66,15 +56,15 @@ async fn key_changes_wait_for_recovery_point() -> anyhow::Result<()> {
     let registries = run.files("vault-1/backup", ".registry")?;
     ensure!(!old_kek.exists(), "the old KEK is still saved");
     ensure!(registries.len() == 1, "{registries:?}");
-    says(&import(&run)?, "safe to destroy")?;
+    import(&run)?.says("safe to destroy")?;
 
     // The journal's volume goes away, and comes back.
     let desk = run.desk();
     let (journal, away) = (run.files("vault-1/journal", ".journal")?.remove(0), desk.path("away"));
     let suspend = |code| desk.by("operator-1", code, "credential suspend dr-1 --no-wait --yes --approve-with");
-    eventually(async || says(&suspend(0)?, "journalled: ")).await?;
+    eventually(async || suspend(0)?.says("journalled: ")).await?;
     fs::rename(&journal, &away)?;
-    eventually(async || says(&suspend(3)?, "node(s) 1 do not confirm that their journals")).await?;
+    eventually(async || suspend(3)?.says("node(s) 1 do not confirm that their journals")).await?;
     let backup = run.back_up(1)?;
     ensure!(backup.to_string().contains("DOES NOT COUNT"), "{backup}");
     fs::rename(&away, &journal)?;
@@ -91,9 +81,9 @@ async fn key_changes_wait_for_recovery_point() -> anyhow::Result<()> {
         Ok(())
     })
     .await?;
-    says(&run.recover_at(1, 1, "offer --drill")?, "GAP")?;
+    run.recover_at(1, 1, "offer --drill")?.says("GAP")?;
     run.complete_point(&[1, 2]).await?;
-    says(&run.recover_at(1, 0, "offer --drill")?, "1 of 1 keys\n")?;
+    run.recover_at(1, 0, "offer --drill")?.says("1 of 1 keys\n")?;
 
     run.cluster.order(OrderCommand::EnrolFacility { facility: "1310000009".parse()? }, None).await?;
     run.journalled(&[1], "1310000009").await?;

@@ -7,8 +7,8 @@ use warifu_protocol::OrderCommand;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, metric_value, node, until};
 use warifu_trial::cluster::LocalCluster;
 
+use super::DOCTOR;
 use super::sites::with_journals;
-use super::{DOCTOR, says};
 use crate::cluster::agent::faketime;
 use crate::cluster::{READY, Running};
 
@@ -60,7 +60,7 @@ async fn clocks_that_jump_cost_only_the_time_for_which_they_are_wrong() -> anyho
         run.until_page_says(site, DOUBT).await?;
     }
     let backup = format!("backup --to vault-{leader}/backup --keys-to vault-{leader}/keys");
-    says(&run.at(leader, 1, &backup)?, "no backup is made or deleted")?;
+    run.at(leader, 1, &backup)?.says("no backup is made or deleted")?;
     until("the sound node leads", async || Ok(run.leader_at(sound).await? == sound)).await?;
     run.cluster.order(OrderCommand::Suspend { credential: other }, None).await?;
     run.restart_with_own_clock(leader)?;
@@ -75,7 +75,7 @@ async fn clocks_that_jump_cost_only_the_time_for_which_they_are_wrong() -> anyho
     run.set_clocks(&[sound], "-1d")?;
     run.restart_with_own_clock(sound)?;
     run.until_page_says(sound, "clock is behind the log").await?;
-    says(&run.at(sound, 1, &backup.replace(&leader.to_string(), &sound.to_string()))?, "clock is behind the log")?;
+    run.at(sound, 1, &backup.replace(&leader.to_string(), &sound.to_string()))?.says("clock is behind the log")?;
     run.set_clocks(&[sound], "+0")?;
     run.until_page_says(sound, "\r\n\r\nready\n").await?;
 

@@ -16,9 +16,7 @@ pub(super) async fn convert(run: &Running) -> anyhow::Result<CredentialId> {
     ensure_contains!(format!("{refused:#}"), "roster make-strict");
     eventually(async || desk.json(&words("roster make-strict --order-out strict.json"))).await?;
     a_waiting_conversion_is_compared(&desk).await?;
-    desk.approve("strict.json", &[2, 3])?;
-    desk.consent("strict.json", &[1, 2])?;
-    desk.ends(3, &words("officer submit --order strict.json"))?;
+    desk.submit_with_consents("strict.json", 3)?;
     until_all_applied(&run.cluster).await?;
     let credential = run.certified("doctor", DOCTOR).await?;
     until_all_applied(&run.cluster).await?;
@@ -51,9 +49,5 @@ async fn a_desk_that_misses_the_conversion_still_suspends(desk: &Desk<'_>) -> an
     desk.ends(0, &words("roster forget --yes"))?;
     let revoke = format!("credential revoke doctor --roster-pin {} --no-wait --yes --approve-with", "7".repeat(64));
     desk.by("operator-1", 3, &revoke)?.err_has("NOT REVOKED")?;
-    eventually(async || {
-        ensure_eq!(desk.json(&words("credential show doctor"))?["credential"]["state"], "suspended");
-        Ok(())
-    })
-    .await
+    desk.until_state("doctor", "suspended").await
 }

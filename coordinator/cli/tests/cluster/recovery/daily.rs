@@ -13,9 +13,9 @@ use warifu_protocol::{CredentialId, OrderCommand, StopId};
 use warifu_testkit::{ensure_eq, eventually, until};
 use warifu_trial::cluster::LocalCluster;
 
+use super::DOCTOR;
 use super::clock::Clock;
 use super::sites::with_journals;
-use super::{DOCTOR, says};
 use crate::cluster::commands::{until_all_applied, words};
 use crate::cluster::{READY, Running};
 
@@ -59,7 +59,7 @@ async fn staggered_copies_recover_daily_point_despite_destructions() -> anyhow::
     run.lose(ALL)?;
     ALL.iter().try_for_each(|site| run.shell(&format!("rm -r vault-{site} && mv tape-{site} vault-{site}")))?;
     let drills = run.collect(&[1, 3, 5], "drill", "offer --drill")?;
-    says(&run.desk().ends(0, &words(&format!("recover plan --drill {drills} --out drill")))?, "NEWER points")?;
+    run.desk().ends(0, &words(&format!("recover plan --drill {drills} --out drill")))?.says("NEWER points")?;
     let plan = run.approved_plan("plan", &run.collect(ALL, "offer", "offer")?)?;
     ensure_eq!(plan["point"]["index"], daily);
     run.finish(ALL, "plan")?;
@@ -149,41 +149,42 @@ async fn clock_jump_across_restart_deletes_no_point_or_kek() -> anyhow::Result<(
     .await
 }
 
+fn offer_with_registries_of_site_1(run: &Running) -> anyhow::Result<String> {
+    let files = run.files("vault-1/backup", ".registry")?;
+    Ok(files.iter().fold("offer --drill --registry".to_owned(), |line, path| format!("{line} {}", path.display())))
+}
+
 /// Damages the backups of the stopped site 2 in ways that it can overcome, and puts them back with the daily points as one file only.
 pub(super) fn an_offer_names_each_way_that_is_left(run: &Running) -> anyhow::Result<()> {
     run.shell("cp -a vault-2 whole && chmod 755 vault-2/keys/site-*/kek/*")?;
-    says(&run.recover_at(2, 1, "offer --drill")?, "chmod -R go= vault-2/keys")?;
+    run.recover_at(2, 1, "offer --drill")?.says("chmod -R go= vault-2/keys")?;
     run.shell("chmod -R go= vault-2/keys && chmod 755 vault-2/keys/site-*/identity.key")?;
-    says(&run.recover_at(2, 1, "offer --drill")?, "file_mode=0600")?;
+    run.recover_at(2, 1, "offer --drill")?.says("file_mode=0600")?;
 
     run.shell(
         "chmod -R go= vault-2/keys && rm -f vault-2/backup/daily-* && truncate -s -100 vault-2/backup/*.registry",
     )?;
-    says(&run.recover_at(2, 1, "offer --drill")?, ".registry from another site")?;
-    let registries =
-        Vec::from_iter(run.files("vault-1/backup", ".registry")?.iter().map(|path| path.display().to_string()));
-    let borrowing = format!("offer --drill --registry {}", registries.join(" "));
-    says(&run.recover_at(2, 0, &borrowing)?, "2 of 2 keys")?;
+    run.recover_at(2, 1, "offer --drill")?.says(".registry from another site")?;
+    let borrowing = offer_with_registries_of_site_1(run)?;
+    run.recover_at(2, 0, &borrowing)?.says("2 of 2 keys")?;
     run.shell(&format!("sed -i '1s/^[0-9a-f]*/{}/' vault-2/backup/*.sha256", "0".repeat(64)))?;
-    says(&run.recover_at(2, 1, &borrowing)?, "is not used")?;
+    run.recover_at(2, 1, &borrowing)?.says("is not used")?;
     run.shell("rm -r vault-2/backup/*.sha256 vault-2/backup/archive")?;
     let offered = run.recover_at(2, 0, &borrowing)?;
-    says(&offered, "NO CHECKSUM")?;
-    says(&offered, "NO AUDIT ARCHIVE")?;
+    offered.says("NO CHECKSUM")?;
+    offered.says("NO AUDIT ARCHIVE")?;
 
     run.shell("cd vault-2/keys/site-*/kek && mv kek-00000001 kek-00000002")?;
-    says(&run.recover_at(2, 1, &borrowing)?, "that was taken with it")?;
+    run.recover_at(2, 1, &borrowing)?.says("that was taken with it")?;
     run.shell("rm -r vault-2 && mv whole vault-2")?;
     run.shell("cd vault-2/backup && for file in daily-*; do rm -f point-*-$(echo $file | cut -d- -f4).*; done")
 }
 
 /// Checks that site 2 takes no roster from a registry that it cannot confirm. The cluster has been recovered before.
 pub(super) fn a_borrowed_registry_is_no_pin(run: &Running) -> anyhow::Result<()> {
-    let registries =
-        Vec::from_iter(run.files("vault-1/backup", ".registry")?.iter().map(|path| path.display().to_string()));
-    let borrowing = format!("offer --drill --registry {}", registries.join(" "));
+    let borrowing = offer_with_registries_of_site_1(run)?;
     run.shell("cp -a vault-2 whole && cd vault-2 && rm -f journal/*.journal backup/daily-* backup/*.registry")?;
-    says(&run.recover_at(2, 1, &borrowing)?, "site 2 offers point")?;
+    run.recover_at(2, 1, &borrowing)?.says("site 2 offers point")?;
     run.shell("rm vault-2/backup/*.sha256")?;
     let unconfirmed = run.recover_at(2, 1, &borrowing)?;
     ensure!(!unconfirmed.out.contains("replace-store"), "{}", unconfirmed.out);
@@ -222,16 +223,19 @@ impl Running {
             .await
     }
 
-    /// Destroys a key, and waits until these sites have retired exactly these KEK generations.
+    /// Waits until these sites have retired exactly these KEK generations.
+    pub(super) async fn until_retired(&self, sites: &[u8], retired: &[u32]) -> anyhow::Result<()> {
+        for site in sites {
+            let is_retired = async || Ok(self.admin(*site, "kek")?["kek"]["kek"]["retired"] == json!(retired));
+            until("a rotation waits", is_retired).await?;
+        }
+        Ok(())
+    }
+
+    /// Destroys a key, and waits for its rotation.
     async fn destroy(&self, credential: CredentialId, sites: &[u8], retired: &[u32]) -> anyhow::Result<StopId> {
         let answer = self.cluster.order(OrderCommand::Destroy { credential }, None).await?;
-        for site in sites {
-            until(
-                "a rotation waits",
-                async || Ok(self.admin(*site, "kek")?["kek"]["kek"]["retired"] == json!(retired)),
-            )
-            .await?;
-        }
+        self.until_retired(sites, retired).await?;
         Ok(answer.stop.context("a destruction is a stop")?.stop)
     }
 

@@ -3,11 +3,11 @@
 use anyhow::ensure;
 use warifu_client::clock::now;
 use warifu_protocol::{OrderCommand, UnixMillis};
-use warifu_testkit::{ensure_eq, node};
+use warifu_testkit::ensure_eq;
 
+use super::DOCTOR;
 use super::clock::Clock;
 use super::sites::with_journals;
-use super::{DOCTOR, says};
 use crate::cluster::commands::words;
 use crate::cluster::{READY, Running};
 
@@ -26,18 +26,14 @@ async fn recovery_returns_future_cluster_to_true_time() -> anyhow::Result<()> {
 
     // The only points are made in the future, so the plan must set one back.
     run.stop_and_set(&clock, 20, 1)?;
-    for site in ALL {
-        run.cluster.start_node(node(*site))?;
-    }
-    run.cluster.start_coordinator(0)?;
-    run.cluster.wait_ready(READY).await?;
+    run.cluster.revive(READY).await?;
     run.complete_point(ALL).await?;
     run.cluster.order(OrderCommand::Suspend { credential: during }, None).await?;
     run.journalled(ALL, "credential-suspended").await?;
 
     run.stop_and_set(&clock, 0, 2)?;
     let offers = run.collect(ALL, "offer", "offer")?;
-    says(&run.desk().ends(1, &words(&format!("recover plan {offers} --out refused")))?, "--accept-future-time 1 2 3")?;
+    run.desk().ends(1, &words(&format!("recover plan {offers} --out refused")))?.says("--accept-future-time 1 2 3")?;
     let plan = run.approved_plan("plan", &format!("{offers} --accept-future-time 1 2 3"))?;
     let point_time: UnixMillis = serde_json::from_value(plan["point"]["at"].clone())?;
     ensure!(point_time > now() && !plan["future_time"].is_null(), "{plan}");

@@ -3,11 +3,11 @@
 use std::ffi::OsString;
 use std::fs;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use warifu_testkit::{ensure_contains, eventually, node};
 
+use super::DOCTOR;
 use super::sites::with_journals;
-use super::{DOCTOR, says};
 use crate::cluster::{READY, Running};
 
 const SITES: [u8; 3] = [1, 2, 3];
@@ -24,15 +24,6 @@ fn rename_disks(run: &mut Running, from: &str, to: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn until_waiting(run: &Running, site: u8, reason: &str) -> anyhow::Result<()> {
-    eventually(async || {
-        let status = run.admin(site, "status")?["status"].take();
-        ensure!(status["confirmed"] == false && status["reasons"].to_string().contains(reason), "{status}");
-        Ok(())
-    })
-    .await
-}
-
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
 async fn machines_whose_journals_were_moved_stay_unconfirmed_after_two_recoveries() -> anyhow::Result<()> {
@@ -42,7 +33,7 @@ async fn machines_whose_journals_were_moved_stay_unconfirmed_after_two_recoverie
     rename_disks(&mut run, "", "-founded")?;
     run.approved_plan("first", &run.collect(&SITES, "offer", "offer")?)?;
     run.recover_at(1, 0, "consent --yes --plan first --old-machine disconnected")?;
-    says(&run.recover_at(2, 0, "consent --yes --plan first")?, "--old-machine")?;
+    run.recover_at(2, 0, "consent --yes --plan first")?.says("--old-machine")?;
     run.finish(&SITES, "first")?;
     run.come_back(&SITES).await?;
     run.sign_as(&doctor, "recovered").await?;
@@ -72,7 +63,7 @@ async fn machines_whose_journals_were_moved_stay_unconfirmed_after_two_recoverie
             run.cluster.start_node(node(site))?;
         }
         for (site, reason) in SITES.into_iter().zip(["is missing", "has only 0", "no longer set"]) {
-            until_waiting(&run, site, reason).await?;
+            run.until_unconfirmed(site, reason).await?;
         }
         rename_disks(&mut run, "", disks)?;
     }
@@ -100,9 +91,5 @@ async fn site_with_hanging_journal_signs_after_restart() -> anyhow::Result<()> {
     run.cluster.stop_node(node(2));
     run.cluster.wait_ready(READY).await?;
     run.sign_as(&doctor, "hanging").await?;
-    eventually(async || {
-        ensure_contains!(run.admin(1, "backups")?.to_string(), "does not respond");
-        Ok(())
-    })
-    .await
+    eventually(async || run.admin_ends(1, 0, "backups")?.out_has("does not respond")).await
 }

@@ -7,7 +7,6 @@ use serde_json::json;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, http, node};
 use warifu_trial::cluster::LocalCluster;
 
-use super::says;
 use crate::cluster::Running;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -16,8 +15,8 @@ async fn one_light_follows_the_checks_of_the_sites() -> anyhow::Result<()> {
     let run = start(other_device.path()).await?;
     let desk = run.desk();
     crate::cluster::rsa_keys::deposit(&run, &desk.path("deposit"), "dr-1")?;
-    let import = format!("credential import --rsa-key deposit --yes --approve-with {}", desk.key_of("security-2"));
-    says(&desk.by("security-1", 0, &import)?, "not backed up yet")?;
+    let import = || desk.types(0, "credential import --rsa-key deposit --json +2 +3");
+    import()?.says("not backed up yet")?;
 
     // Site 3 has only its point on the data disk, and then only its keys.
     fs::create_dir(desk.path("local"))?;
@@ -27,17 +26,17 @@ async fn one_light_follows_the_checks_of_the_sites() -> anyhow::Result<()> {
     }
     run.complete_point(&[1, 2]).await?;
     shows(&run, "yes", 3, "on-data-disk").await?;
-    let imported = desk.by("security-1", 0, &import)?;
-    says(&imported, "safe to destroy")?;
+    let imported = import()?;
+    imported.says("safe to destroy")?;
 
     fs::rename(desk.path("vault-2/backup"), desk.path("vault-2/away"))?;
     run.at(2, 1, "backup --to vault-2/backup --keys-to vault-2/keys")?;
     shows(&run, "no", 2, "files-missing").await?;
-    let imported = desk.by("security-1", 0, &import)?;
-    says(&imported, "not backed up yet")?;
+    let imported = import()?;
+    imported.says("not backed up yet")?;
     // On a busy machine the light may be unknown once.
-    if says(&imported, "A RECOVERY IS NOT ASSURED").is_err() {
-        says(&imported, "It is UNKNOWN")?;
+    if imported.says("A RECOVERY IS NOT ASSURED").is_err() {
+        imported.says("It is UNKNOWN")?;
     }
     Ok(())
 }
@@ -66,11 +65,10 @@ async fn start(vaults: &std::path::Path) -> anyhow::Result<Running> {
             fs::create_dir_all(vaults.join(&vault).join(part))?;
         }
         std::os::unix::fs::symlink(vaults.join(&vault), directory.path().join(&vault))?;
-        let path = cluster.node_directory(node(site)).join("config.toml");
-        let mut config = warifu_node::disk::config::NodeConfig::from_toml(&fs::read_to_string(&path)?)?;
-        config.node.journal = Some(vaults.join(vault).join("journal"));
-        config.node.allow_backups_on_data_disk = None;
-        fs::write(path, toml::to_string(&config)?)?;
+        cluster.configure_node(node(site), |config| {
+            config.node.journal = Some(vaults.join(vault).join("journal"));
+            config.node.allow_backups_on_data_disk = None;
+        })?;
     }
     Running::start(cluster, directory).await
 }

@@ -17,7 +17,6 @@ mod switch;
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
 
 use anyhow::ensure;
 use serde_json::json;
@@ -28,14 +27,9 @@ use warifu_testkit::{ensure_contains, ensure_eq, eventually, node, until};
 use self::sites::with_journals;
 use super::agent::hospital::Hospital;
 use super::agent::{Agent, configure, signed};
-use super::commands::{Ended, words};
+use super::commands::words;
 
 const DOCTOR: &str = "Medical Doctor";
-
-fn says(ended: &Ended, text: &str) -> anyhow::Result<()> {
-    ensure!(ended.err.contains(text) || ended.out.contains(text), "no `{text}` in {}{}", ended.out, ended.err);
-    Ok(())
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_of_three_sites_recover_only_unrevoked_keys() -> anyhow::Result<()> {
@@ -53,52 +47,48 @@ async fn two_of_three_sites_recover_only_unrevoked_keys() -> anyhow::Result<()> 
     run.journalled(&[1, 2], "crls").await?;
 
     let drills = run.collect(&[1, 2], "drill", "offer --drill")?;
-    says(
-        &run.desk().ends(0, &words(&format!("recover plan --drill {drills} --out drill")))?,
-        "all 2 key(s) at 2 sites; 1 later",
-    )?;
+    run.desk()
+        .ends(0, &words(&format!("recover plan --drill {drills} --out drill")))?
+        .says("all 2 key(s) at 2 sites; 1 later")?;
     run.at(1, 0, "recover record-drill --plan drill")?;
-    says(&run.at(3, 1, "recover record-drill --plan drill")?, "does not show")?;
+    run.at(3, 1, "recover record-drill --plan drill")?.says("does not show")?;
     run.desk().by("security-1", 0, "audit report --from yesterday --to now --out report.html --officer")?;
     ensure_contains!(fs::read_to_string(run.desk().path("report.html"))?, "1 of 3 sites have recorded");
-    says(&run.recover_at(1, 1, "offer")?, "stop the node")?;
+    run.recover_at(1, 1, "offer")?.says("stop the node")?;
 
     // Site 1 survives, and site 3 has kept its key files.
     run.lose(&[2])?;
-    says(&run.recover_at(1, 0, "offer")?, "archived the last")?;
+    run.recover_at(1, 0, "offer")?.says("archived the last")?;
     ensure_eq!(run.at(1, 0, "recover archive")?.json()?["new_entries"], 0);
     daily::an_offer_names_each_way_that_is_left(&run)?;
     fs::remove_dir_all(run.desk().path("cluster/node-3/data"))?;
     for path in [run.files("vault-3/backup", ".shares")?, run.files("vault-3/backup", "daily-")?].concat() {
         fs::File::options().write(true).open(path)?.set_len(200)?;
     }
-    says(&run.recover_at(3, 0, "offer")?, "no usable point")?;
+    run.recover_at(3, 0, "offer")?.says("no usable point")?;
     let offers = run.collect(&[1, 2, 3], "offer", "offer")?;
-    says(
-        &run.desk().ends(1, &words("recover plan offer-1.json offer-3.json --out few"))?,
-        "site 3 has no usable point",
-    )?;
+    run.desk().types(1, "recover plan offer-1.json offer-3.json --out few")?.says("site 3 has no usable point")?;
 
     run.desk().json(&words(&format!("recover plan {offers} --out unapproved")))?;
-    says(&run.recover_at(1, 1, "consent --yes --plan unapproved")?, "approvals")?;
+    run.recover_at(1, 1, "consent --yes --plan unapproved")?.says("approvals")?;
     let first = run.approved_plan("first", "offer-1.json offer-2.json")?;
     ensure!(
         first["lost"][0] == "dealing-ordered: late" && first["lost"][1] == "certificate-installed: late",
         "{first}"
     );
     run.finish(&[1, 2], "first")?;
-    says(&run.at(1, 1, "--exit-with-stdin")?, "has retired")?;
-    says(&run.at(1, 1, "backup --to vault-1/backup --keys-to vault-1/keys")?, "has retired")?;
+    run.at(1, 1, "--exit-with-stdin")?.says("has retired")?;
+    run.at(1, 1, "backup --to vault-1/backup --keys-to vault-1/keys")?.says("has retired")?;
     run.approved_plan("rival", &offers)?;
-    says(&run.recover_at(1, 1, "consent --yes --plan rival")?, "--replaces")?;
+    run.recover_at(1, 1, "consent --yes --plan rival")?.says("--replaces")?;
     run.approved_plan("second", &format!("{offers} --replaces {}", first["plan"].as_str().unwrap_or_default()))?;
     run.recover_at(1, 0, "consent --yes --plan second")?;
-    says(&run.recover_at(1, 1, "apply --plan final.json")?, "applies no other")?;
+    run.recover_at(1, 1, "apply --plan final.json")?.says("applies no other")?;
     for plan in ["second", "final.json"] {
         ensure!(fs::metadata(run.directory.path().join(plan))?.mode() & 0o077 == 0, "others can read {plan}");
     }
     // The desk remembers the first plan, which it has finished.
-    says(&run.desk().ends(0, &words("roster forget --yes"))?, "is forgotten")?;
+    run.desk().ends(0, &words("roster forget --yes"))?.says("is forgotten")?;
     run.finish(&[1, 2, 3], "second")?;
 
     // The command is interrupted after it has set the old store aside.
@@ -121,12 +111,12 @@ async fn two_of_three_sites_recover_only_unrevoked_keys() -> anyhow::Result<()> 
         run.desk().by("security-1", 3, "audit report --from yesterday --to now --out recovered.json --officer")?;
     ensure_eq!(report.out.matches("Sites whose consent was verified: 1, 2, 3.").count(), 3);
     ensure_contains!(fs::read_to_string(run.desk().path("recovered.json"))?.replace(' ', ""), r#""kind":"revocation""#);
-    says(&run.desk().by("security-1", 3, "audit search --holder revoked --officer")?, "carried over by a recovery")?;
-    says(&run.desk().ends(1, &words("officer submit --order lost.json"))?, "lost in the recovery")?;
+    run.desk().by("security-1", 3, "audit search --holder revoked --officer")?.says("carried over by a recovery")?;
+    run.desk().ends(1, &words("officer submit --order lost.json"))?.says("lost in the recovery")?;
     // The new store's journal continues the old point's.
     let offered = run.recover_at(1, 0, "offer --drill")?;
     ensure!(!offered.err.contains("GAP"), "{}", offered.err);
-    says(&run.desk().by("security-1", 3, "audit search --holder doctor --officer")?, "and the recovery at")?;
+    run.desk().by("security-1", 3, "audit search --holder doctor --officer")?.says("and the recovery at")?;
     run.desk().by("security-1", 3, "audit prove unrecorded --out nothing --officer")?;
     run.complete_point(&[1, 2, 3]).await?;
 
@@ -136,9 +126,9 @@ async fn two_of_three_sites_recover_only_unrevoked_keys() -> anyhow::Result<()> 
     fs::rename(run.desk().path("final.json"), run.desk().path("earlier.json"))?;
     run.approved_plan("third", &run.collect(&[1, 2], "offer", "offer")?)?;
     run.finish(&[1, 2], "third")?;
-    says(&run.recover_at(1, 1, "apply --plan earlier.json")?, "an earlier recovery")?;
+    run.recover_at(1, 1, "apply --plan earlier.json")?.says("an earlier recovery")?;
     run.come_back(&[1, 2]).await?;
-    says(&run.desk().ends(1, &words("officer submit --order lost.json"))?, "lost in the recovery")?;
+    run.desk().ends(1, &words("officer submit --order lost.json"))?.says("lost in the recovery")?;
     run.bring_back(3, &[1, 2]).await?;
     run.cluster.stop_node(node(1));
     eventually(async || run.desk().json(&words("credential csr doctor")).map(drop)).await
@@ -149,18 +139,16 @@ async fn two_of_three_sites_recover_only_unrevoked_keys() -> anyhow::Result<()> 
 async fn recovery_from_disk_losses_during_refresh() -> anyhow::Result<()> {
     const ALL: &[u8] = &[1, 2, 3, 4, 5];
     let mut run = with_journals(5, 3).await?;
-    let both = format!("--yes --approve-with {}", run.desk().key_of("security-2"));
     let mut holders = vec![run.holder("dr-1", DOCTOR).await?];
     for (name, how) in [("dealt", " --deal"), ("joint", " --wait")] {
         // An imported key makes way, so that its card serves the new one.
         let mut holder = run.holder(name, DOCTOR).await?;
         run.cluster.order(OrderCommand::Destroy { credential: holder.credential }, None).await?;
         let line = format!(
-            "credential enrol --holder {name} --common-name {name} --serial-number {name} --suite rsa-2048{how} {both}"
+            "credential enrol --holder {name} --common-name {name} --serial-number {name} --suite rsa-2048{how} +2 +3"
         );
-        holder.credential = serde_json::from_value(
-            run.desk().by("security-1", 0, &line)?.json()?["credentials"][0]["credential"].take(),
-        )?;
+        let mut enrolled = run.desk().json(&words(&line))?;
+        holder.credential = serde_json::from_value(enrolled["credentials"][0]["credential"].take())?;
         run.cluster.certify(holder.credential, &[DOCTOR]).await?;
         run.cluster.bind(holder.credential, &mut holder.card()?, &holder.pin()?).await?;
         holders.push(holder);
@@ -171,7 +159,7 @@ async fn recovery_from_disk_losses_during_refresh() -> anyhow::Result<()> {
     holders.push(run.holder("frost", DOCTOR).await?);
     run.sign_as(&holders[2], "before").await?;
     let config = configure(&run, "agent", &run.clinic, &[(&holders[0], true)])?;
-    let agent = Agent::start_program(Path::new(env!("CARGO_BIN_EXE_warifu")), &config, "state", None)?;
+    let agent = Agent::start(&config, None)?;
     agent.log_in("dr-1")?;
     signed(&agent.sign("dr-1", "before")?)?;
     let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;
@@ -193,13 +181,9 @@ async fn recovery_from_disk_losses_during_refresh() -> anyhow::Result<()> {
     run.cluster.start_node(node(5))?;
     run.cluster.wait_ready(super::READY).await?;
     let key = run.desk().by("new", 0, "officer new-key --id new --role operator --out")?.json()?["key"].take();
-    run.desk().change(
-        "officer",
-        &words(&format!(
-            "roster replace-officer operator-2 --id new --public-key {}",
-            key.as_str().unwrap_or_default()
-        )),
-    )?;
+    let replace =
+        format!("roster replace-officer operator-2 --id new --public-key {}", key.as_str().unwrap_or_default());
+    run.desk().change("officer", &words(&replace))?;
     run.journalled(ALL, "update-roster").await?;
     until("a rotation waits", async || Ok(run.admin(2, "kek")?["kek"]["kek"]["retired"] != json!([]))).await?;
     run.cluster.order(OrderCommand::RefreshAll { held_by: None }, None).await?;
@@ -230,12 +214,7 @@ async fn recovery_from_disk_losses_during_refresh() -> anyhow::Result<()> {
         run.desk().json(&words("credential csr joint"))?;
         if round == 1 {
             run.cluster.start_node(node(4))?;
-            eventually(async || {
-                let status = run.admin(4, "status")?["status"].take();
-                ensure!(status["confirmed"] == false && status["reasons"].to_string().contains("replaced"), "{status}");
-                Ok(())
-            })
-            .await?;
+            run.until_unconfirmed(4, "replaced").await?;
         }
     }
 
@@ -250,7 +229,7 @@ async fn recovery_from_disk_losses_during_refresh() -> anyhow::Result<()> {
     run.lose(ALL)?;
     let point = run.approved_plan("plan-3", &run.collect(ALL, "offer", "offer")?)?["point"]["index"].take();
     run.finish(ALL, "plan-3")?;
-    says(&run.recover_at(5, 1, "apply --plan final.json")?, "--registry")?;
+    run.recover_at(5, 1, "apply --plan final.json")?.says("--registry")?;
     let registry = run.files("vault-1/backup", &format!("-{point}.registry"))?.remove(0);
     run.recover_at(5, 0, &format!("apply --plan final.json --registry {}", registry.display()))?;
     run.come_back(ALL).await?;

@@ -1,16 +1,14 @@
 //! The runbook for a new coordinator, after the only one was lost with the sites.
 
 use std::fs;
-use std::path::Path;
 
 use anyhow::Context as _;
-use warifu_testkit::{ensure_contains, ensure_eq, eventually, node};
-use warifu_trial::cluster::NODE_COMMAND;
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, node, until};
 
 use super::sites::with_journals;
 use crate::cluster::agent::{Agent, configure, signed};
 use crate::cluster::commands::{Ended, words};
-use crate::cluster::{READY, Running};
+use crate::cluster::{READY, Running, edit_toml};
 
 /// The options with which a desk writes an order without a coordinator.
 const OFFLINE: &str = "--roster roster.json --order-out";
@@ -18,8 +16,7 @@ const OFFLINE: &str = "--roster roster.json --order-out";
 impl Running {
     /// Repeats a submission at site 1 until it ends with this code.
     async fn submit_at_socket(&self, code: i32, arguments: &str) -> anyhow::Result<Ended> {
-        let line = format!("{NODE_COMMAND} admin --socket cluster/node-1/data/admin.sock submit --order {arguments}");
-        eventually(async || self.desk().ends(code, &words(&line))).await
+        eventually(async || self.admin_ends(1, code, &format!("submit --order {arguments}"))).await
     }
 
     fn save_roster(&self) -> anyhow::Result<()> {
@@ -60,14 +57,12 @@ async fn found_coordinator(run: &mut Running) -> anyhow::Result<()> {
     run.submit_at_socket(0, "put.json").await?;
     run.save_roster()?;
 
-    let path = run.cluster.coordinator_directory(0).context("a coordinator")?.join("config.toml");
-    let mut config: toml::Table = toml::from_str(&fs::read_to_string(&path)?)?;
-    config.extend(toml::toml! {
+    let spare = toml::toml! {
         name = "spare"
         roster = "../../roster.json"
         identity = { certificate = "../../spare/identity.pem", key = "../../spare/identity.key" }
-    });
-    fs::write(path, toml::to_string(&config)?)?;
+    };
+    edit_toml(&run.coordinator_file("config.toml"), |config| config.extend(spare))?;
     run.cluster.start_coordinator(0)?;
     Ok(run.cluster.wait_ready(READY).await?)
 }
@@ -80,7 +75,7 @@ async fn sites_recover_without_coordinator() -> anyhow::Result<()> {
     eventually(async || run.desk().ends(0, &["status"])?.err_has("only one coordinator")).await?;
     run.complete_point(&[1, 2, 3]).await?;
     let config = configure(&run, "agent", &run.clinic, &[(&doctor, true)])?;
-    let agent = Agent::start_program(Path::new(env!("CARGO_BIN_EXE_warifu")), &config, "state", None)?;
+    let agent = Agent::start(&config, None)?;
     let unused = agent.log_in("dr-1")?.1["remaining"].take();
     signed(&agent.sign("dr-1", "before")?)?;
 
@@ -99,11 +94,7 @@ async fn sites_recover_without_coordinator() -> anyhow::Result<()> {
     run.cluster.publish_crls(1).await?;
 
     // The point does not have the agent's session, and no signature has told the agent so.
-    eventually(async || {
-        ensure_eq!(agent.log_in("dr-1")?.1["remaining"], unused);
-        Ok(())
-    })
-    .await?;
+    until("she has a new session", async || Ok(agent.log_in("dr-1")?.1["remaining"] == unused)).await?;
     signed(&agent.sign("dr-1", "after")?)?;
     ensure_eq!(run.desk().json(&words("credential show leaver"))?["credential"]["state"], "revoked");
 

@@ -3,16 +3,16 @@
 use std::fs;
 use std::process::Command;
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use warifu_client::clock::now;
 use warifu_protocol::{FinishedPlan, PlanProof};
-use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, eventually, node};
+use warifu_testkit::{DAY, HOUR, eventually, node, until};
 use warifu_trial::cluster::LocalCluster;
 
+use super::DOCTOR;
 use super::sites::with_journals;
-use super::{DOCTOR, says};
 use crate::cluster::commands::words;
-use crate::cluster::{READY, Running};
+use crate::cluster::{READY, Running, edit_toml};
 
 const MACHINES: [&str; 6] = ["cluster/node-1", "cluster/node-2", "cluster/node-3", "vault-1", "vault-2", "vault-3"];
 const LOAD_CRL: &str = "crl update new.crl --yes --approve-with";
@@ -34,15 +34,13 @@ async fn old_machines_stop_at_the_first_contact_with_a_crl_loader() -> anyhow::R
     fs::write(run.desk().path("new.crl"), run.cluster.jpki.crl(2, &[], now().minus(HOUR), now().plus(DAY))?)?;
     run.desk().by("operator-1", 0, LOAD_CRL)?;
     crate::cluster::rsa_keys::deposit(&run, &run.desk().path("deposit"), "dr-1")?;
-    let import =
-        format!("credential import --rsa-key deposit --yes --approve-with {}", run.desk().key_of("security-2"));
-    run.desk().by("security-1", 0, &import)?;
+    run.desk().types(0, "credential import --rsa-key deposit +2 +3")?;
 
     // A round without a new CRL needs the plans too.
     let kept = run.files("state/warifu", ".plans.json")?.remove(0);
     let plans = fs::read(&kept)?;
     fs::write(&kept, "[")?;
-    says(&run.desk().by("operator-1", 1, "crl fetch new.crl --yes --approve-with")?, "plans.json")?;
+    run.desk().by("operator-1", 1, "crl fetch new.crl --yes --approve-with")?.says("plans.json")?;
     fs::write(&kept, &plans)?;
 
     switch_on_old_machines(&mut run).await?;
@@ -50,12 +48,12 @@ async fn old_machines_stop_at_the_first_contact_with_a_crl_loader() -> anyhow::R
     unfinished.proof.consents.pop();
     ensure!(run.cluster.client(LocalCluster::CLIENT_CA, READY)?.show_plan(&unfinished).await?.stopped.is_empty());
     run.sign_as(&doctor, "old").await?;
-    says(&run.desk().by("operator-1", 1, LOAD_CRL)?, "RETIRED")?;
+    run.desk().by("operator-1", 1, LOAD_CRL)?.says("RETIRED")?;
     eventually(async || has_stopped(&run, 1).and_then(|()| has_stopped(&run, 2))).await?;
 
     // A node without peers has no leader, and is not confirmed.
     run.cluster.kill_all_nodes();
-    says(&run.at(1, 1, "--exit-with-stdin")?, "stopped for good")?;
+    run.at(1, 1, "--exit-with-stdin")?.says("stopped for good")?;
     run.cluster.start_node(node(3))?;
     eventually(async || {
         run.desk().command(&words("status")).output()?;
@@ -75,11 +73,8 @@ async fn recover_twice(run: &mut Running) -> anyhow::Result<()> {
     }
     run.bring_back(3, &[1, 2]).await?;
     let fetched = run.desk().path("cluster/node-3/data/finished-plans-3.json");
-    eventually(async || {
-        ensure_eq!(serde_json::from_slice::<Vec<PlanProof>>(&fs::read(&fetched)?)?.len(), 2);
-        Ok(())
-    })
-    .await
+    let count = || anyhow::Ok(serde_json::from_slice::<Vec<PlanProof>>(&fs::read(&fetched)?)?.len());
+    until("site 3 has both plans", async || Ok(count()? == 2)).await
 }
 
 async fn switch_on_old_machines(run: &mut Running) -> anyhow::Result<()> {
@@ -89,10 +84,7 @@ async fn switch_on_old_machines(run: &mut Running) -> anyhow::Result<()> {
         fs::rename(&path, path.with_extension("recovered"))?;
         fs::rename(path.with_extension("old"), path)?;
     }
-    let path = run.cluster.coordinator_directory(0).context("a coordinator")?.join("config.toml");
-    let mut config: toml::Table = toml::from_str(&fs::read_to_string(&path)?)?;
-    config.remove("roster");
-    fs::write(path, toml::to_string(&config)?)?;
+    edit_toml(&run.coordinator_file("config.toml"), |config| drop(config.remove("roster")))?;
     run.cluster.start_node(node(1))?;
     run.cluster.start_node(node(2))?;
     run.cluster.start_coordinator(0)?;
@@ -100,6 +92,5 @@ async fn switch_on_old_machines(run: &mut Running) -> anyhow::Result<()> {
 }
 
 fn has_stopped(run: &Running, site: u8) -> anyhow::Result<()> {
-    ensure_contains!(run.admin(site, "status")?.to_string(), "showed it the finished plan");
-    Ok(())
+    run.admin_ends(site, 0, "status")?.out_has("showed it the finished plan")
 }

@@ -2,11 +2,10 @@
 
 use std::fs;
 
-use anyhow::ensure;
 use warifu_testkit::{ensure_eq, eventually, node, until};
 use warifu_trial::cluster::NODE_COMMAND;
 
-use super::{DOCTOR, says};
+use super::DOCTOR;
 use crate::cluster::commands::{Ended, words};
 use crate::cluster::{READY, running};
 
@@ -19,14 +18,9 @@ async fn moving_nodes_reports_what_is_missing() -> anyhow::Result<()> {
     let entry =
         desk.ends(0, &["genesis", "new-coordinator", "--id", genesis.coordinators[0].id.as_str(), "--dir", "new"])?;
     fs::write(desk.path("new.toml"), entry.out)?;
-    says(&desk.ends(2, &words("roster put-coordinator new.toml --order-out new.json"))?, "the only coordinator")?;
-    let entry = desk.ends(
-        0,
-        &words(&format!(
-            "{NODE_COMMAND} entry --dir cluster/node-1/keys --id 1 --address {}",
-            genesis.nodes[0].address
-        )),
-    )?;
+    desk.ends(2, &words("roster put-coordinator new.toml --order-out new.json"))?.says("the only coordinator")?;
+    let address = &genesis.nodes[0].address;
+    let entry = desk.types(0, &format!("{NODE_COMMAND} entry --dir cluster/node-1/keys --id 1 --address {address}"))?;
     ensure_eq!(genesis.nodes[0], toml::from_str(&entry.out)?);
     run.admin(3, "archive close")?;
 
@@ -38,11 +32,11 @@ async fn moving_nodes_reports_what_is_missing() -> anyhow::Result<()> {
         let path = run.cluster.node_directory(node(site)).join("config.toml");
         fs::write(&path, fs::read_to_string(&path)?.replacen(old, &new, 1))?;
         if site == 3 {
-            eventually(async || says(&Ended::of(&mut run.desk().command(&["status"]))?, "no RSA key can be enrolled"))
+            eventually(async || Ended::of(&mut run.desk().command(&["status"]))?.says("no RSA key can be enrolled"))
                 .await?;
             let enrol =
                 "credential enrol --holder dr-2 --common-name Iryo --serial-number 2 --deal --suite rsa-2048 --dry-run";
-            says(&run.desk().ends(3, &words(enrol))?, "node 3 does not respond")?;
+            run.desk().ends(3, &words(enrol))?.says("node 3 does not respond")?;
             fs::remove_dir_all(run.desk().path("cluster/node-3/data/archive"))?;
         }
         run.cluster.start_node(node(site))?;
@@ -50,11 +44,9 @@ async fn moving_nodes_reports_what_is_missing() -> anyhow::Result<()> {
     }
     until("the archive is missed", async || Ok(run.admin(3, "archive status")?["archive"]["damage"][0].is_string()))
         .await?;
-    says(&run.desk().ends(0, &["status"])?, "roster file is outdated")?;
-    ensure!(
-        run.admin(1, "roster")?
-            == serde_json::from_slice::<serde_json::Value>(&fs::read(run.desk().path("roster.json"))?)?
-    );
+    run.desk().ends(0, &["status"])?.says("roster file is outdated")?;
+    let exported: serde_json::Value = serde_json::from_slice(&fs::read(run.path("roster.json"))?)?;
+    ensure_eq!(run.admin(1, "roster")?, exported);
     run.cluster.stop_node(node(1));
     run.cluster.wait_ready(READY).await?;
     run.sign_as(&doctor, "moved").await

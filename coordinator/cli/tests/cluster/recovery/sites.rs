@@ -4,15 +4,14 @@ use std::fs;
 
 use anyhow::{Context as _, ensure};
 use serde_json::Value;
-use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_node::daemon::admin::{AdminReply, AdminRequest, ask};
 use warifu_protocol::DocumentKind;
 use warifu_testkit::{eventually, http, metric_value, node, until};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND};
 
-use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
-use crate::cluster::{READY, Running};
+use crate::cluster::commands::{Ended, until_all_applied, words};
+use crate::cluster::{READY, Running, edit_toml};
 
 /// Starts a cluster whose sites have their journals and backups in `vault-N`.
 pub(crate) async fn with_journals(nodes: u8, threshold: u8) -> anyhow::Result<Running> {
@@ -38,18 +37,17 @@ pub(crate) async fn start_with_journals(
 }
 
 impl Running {
-    pub(crate) const fn desk(&self) -> Desk<'_> {
-        Desk { run: self }
-    }
-
     pub(super) fn at(&self, site: u8, code: i32, line: &str) -> anyhow::Result<Ended> {
         self.desk().ends(code, &words(&format!("{NODE_COMMAND} {line} --config cluster/node-{site}/config.toml")))
     }
 
-    pub(super) fn admin(&self, site: u8, line: &str) -> anyhow::Result<Value> {
-        self.desk()
-            .ends(0, &words(&format!("{NODE_COMMAND} admin --socket cluster/node-{site}/data/admin.sock {line}")))?
-            .json()
+    pub(super) async fn until_unconfirmed(&self, site: u8, reason: &str) -> anyhow::Result<()> {
+        eventually(async || {
+            let status = self.admin(site, "status")?["status"].take();
+            ensure!(status["confirmed"] == false && status["reasons"].to_string().contains(reason), "{status}");
+            Ok(())
+        })
+        .await
     }
 
     pub(super) async fn page(&self, site: u8, path: &str) -> anyhow::Result<String> {
@@ -148,10 +146,9 @@ impl Running {
             self.recover_at(*site, 0, "apply --plan final.json")?;
             self.cluster.start_node(node(*site))?;
         }
-        let path = self.cluster.coordinator_directory(0).expect("a coordinator").join("config.toml");
-        let mut config: toml::Table = toml::from_str(&fs::read_to_string(&path)?)?;
-        config.insert("roster".to_owned(), "../../roster.json".into());
-        fs::write(path, toml::to_string(&config)?)?;
+        edit_toml(&self.coordinator_file("config.toml"), |config| {
+            drop(config.insert("roster".to_owned(), "../../roster.json".into()))
+        })?;
         self.cluster.kill_coordinator(0);
         self.cluster.start_coordinator(0)?;
         self.cluster.wait_ready(READY).await?;
@@ -160,10 +157,8 @@ impl Running {
 
     /// Brings an absent site back as after a lost disk.
     pub(super) async fn bring_back(&mut self, site: u8, consenting: &[u8]) -> anyhow::Result<()> {
-        let (address, place) = (
-            self.cluster.genesis().body().nodes[usize::from(site) - 1].address.clone(),
-            format!("cluster/node-{site}"),
-        );
+        let address = self.cluster.genesis().body().nodes[usize::from(site) - 1].address.clone();
+        let place = format!("cluster/node-{site}");
         let init = format!(
             "{NODE_COMMAND} init --replace {place}/data --genesis cluster/genesis.toml --dir {place}/keys --id {site} --address {address}"
         );
@@ -189,20 +184,16 @@ impl Running {
             }
         };
         tokio::time::timeout(2 * READY, repaired).await.context("the site is not repaired")?;
-        let page = http::get(self.cluster.node_http(node(site)).context("an address")?, "/metrics").await?.text();
-        let stored = metric_value(&page, "warifu_node_shares_stored");
+        let stored = metric_value(&self.page(site, "/metrics").await?, "warifu_node_shares_stored");
         ensure!(stored >= Some(1.0), "the site says that it misses no share, and has {stored:?}");
         Ok(self.cluster.wait_ready(READY).await?)
     }
 
     /// Has a holder log in and sign, and saves the document under this name.
     pub(crate) async fn sign_as(&self, holder: &Holder, name: &str) -> anyhow::Result<()> {
-        let mut session =
-            holder.log_in(&self.cluster, &self.desk().path(&format!("{name}.session")), KeyKind::Ed25519, 5).await?;
-        Ok(fs::write(
-            self.desk().path(name),
-            session.sign(sample::prescription(name), DocumentKind::Prescription).await?.xml,
-        )?)
+        let mut session = self.log_in(holder, &format!("{name}.session"), 5).await?;
+        let signed = session.sign(sample::prescription(name), DocumentKind::Prescription).await?;
+        Ok(fs::write(self.path(name), signed.xml)?)
     }
 
     /// Has the cluster prove a document, and verifies that the evidence is complete.

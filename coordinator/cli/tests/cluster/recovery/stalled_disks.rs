@@ -1,10 +1,11 @@
 //! Disks that hang under running nodes.
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
+use warifu_desk::orders::OrderError;
 use warifu_protocol::OrderCommand;
 use warifu_testkit::disk::{Disk, Fault, Occasion, Shim};
-use warifu_testkit::{ensure_contains, ensure_eq, eventually, metric_value, node, until};
-use warifu_trial::cluster::LocalCluster;
+use warifu_testkit::{ensure_contains, ensure_matches, eventually, metric_value, node, until};
+use warifu_trial::cluster::{LocalCluster, LocalClusterError};
 
 use super::DOCTOR;
 use super::sites::with_journals;
@@ -21,12 +22,8 @@ async fn hanging_disk_costs_leadership_except_for_journal() -> anyhow::Result<()
     let (shim, mut disks) = (Shim::build(outside.path())?, Vec::new());
     run.cluster.kill_all_nodes();
     for site in 1..=3 {
-        let disk = Disk::new(
-            &shim,
-            run.directory.path(),
-            &format!("cluster/node-{site}/log"),
-            &outside.path().join(site.to_string()),
-        )?;
+        let (log, control) = (format!("cluster/node-{site}/log"), outside.path().join(site.to_string()));
+        let disk = Disk::new(&shim, run.directory.path(), &log, &control)?;
         run.cluster.set_node_environment(node(site), disk.environment());
         run.cluster.start_node(node(site))?;
         disks.push(disk);
@@ -38,15 +35,11 @@ async fn hanging_disk_costs_leadership_except_for_journal() -> anyhow::Result<()
     let leader = run.leader_at(1).await?;
     hang(leader, ".journal")?;
     let stop = run.cluster.order(OrderCommand::Suspend { credential: other }, None).await;
-    ensure_contains!(stop.err().context("a journal lacks the stop")?.to_string(), "in force, but NOT DONE");
+    ensure_matches!(stop, Err(LocalClusterError::Order(OrderError::StopUnjournalled { .. })));
     let desk = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
     run.until_page_says(leader, "a write to the journal has waited").await?;
     run.sign_as(&doctor, "beside-the-journal").await?;
-    eventually(async || {
-        ensure_eq!(desk.status().await?.signers_ready, 3);
-        Ok(())
-    })
-    .await?;
+    until("all three sites sign", async || Ok(desk.status().await?.signers_ready == 3)).await?;
 
     // The followers apply its entries, so that nothing but its own watch would replace it.
     let (leader, follower) = (run.leader_at(leader).await?, leader % 3 + 1);

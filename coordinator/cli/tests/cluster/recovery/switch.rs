@@ -3,12 +3,12 @@
 use anyhow::{Context as _, ensure};
 use serde_json::json;
 use warifu_protocol::OrderCommand;
-use warifu_testkit::{ensure_contains, ensure_eq, eventually, http, metric_value, node, until};
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, until};
 use warifu_threshold::rsa::KeySize;
 
+use super::DOCTOR;
 use super::clock::Clock;
 use super::sites::with_journals;
-use super::{DOCTOR, says};
 use crate::cluster::commands::{until_all_applied, words};
 use crate::cluster::{READY, Running};
 
@@ -41,9 +41,7 @@ async fn key_switch_survives_recovery_from_earlier_backup() -> anyhow::Result<()
 
     run.complete_point(ALL).await?;
     until_shares(&run, 1.0).await?;
-    for site in ALL {
-        until("a rotation waits", async || Ok(run.admin(*site, "kek")?["kek"]["kek"]["retired"] == json!([1]))).await?;
-    }
+    run.until_retired(ALL, &[1]).await?;
     let desk = run.cluster.desk(READY);
     ensure!(desk.sites()?.key_receipts(credential, former.handle).await?.is_empty(), "the daily point has the key");
     run.jump(&clock, 1, 0).await?;
@@ -70,7 +68,7 @@ async fn key_switch_survives_recovery_from_earlier_backup() -> anyhow::Result<()
     run.lose(ALL)?;
     copy_backups(&run, "early", "vault")?;
     let offers = run.collect(ALL, "offer", "offer")?;
-    says(&run.desk().ends(0, &words(&format!("recover plan {offers} --out without-key")))?, "she has LOST it")?;
+    run.desk().ends(0, &words(&format!("recover plan {offers} --out without-key")))?.says("she has LOST it")?;
     copy_backups(&run, "late", "vault")?;
     let plan = run.approved_plan("plan", &run.collect(ALL, "offer", "offer")?)?;
     ensure_eq!(plan["restrictions"], json!(["key-switched: doctor"]));
@@ -99,13 +97,7 @@ fn copy_backups(run: &Running, from: &str, to: &str) -> anyhow::Result<()> {
 
 async fn until_shares(run: &Running, count: f64) -> anyhow::Result<()> {
     for site in ALL {
-        let address = run.cluster.node_http(node(*site)).context("an address")?;
-        eventually(async || {
-            let page = http::get(address, "/metrics").await?.text();
-            ensure_eq!(metric_value(&page, "warifu_node_shares_stored"), Some(count));
-            Ok(())
-        })
-        .await?;
+        run.until_metric(*site, "warifu_node_shares_stored", count).await?;
     }
     Ok(())
 }

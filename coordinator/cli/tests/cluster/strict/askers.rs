@@ -6,7 +6,7 @@ use anyhow::ensure;
 use warifu_client::cluster::ChainMemory;
 use warifu_client::files::json_bytes;
 use warifu_protocol::RosterFile;
-use warifu_testkit::{ensure_eq, eventually};
+use warifu_testkit::eventually;
 
 use crate::cluster::commands::{Desk, until_all_applied, words};
 use crate::cluster::running;
@@ -53,9 +53,5 @@ async fn new_officer_can_stop_without_roster_file_or_memory() -> anyhow::Result<
     desk.by("operator-1", 3, "credential revoke doctor --no-wait --yes --approve-with")?
         .err_has("NOT PROVED to be suspended")?;
     ends(0, "roster forget --yes")?;
-    eventually(async || {
-        ensure_eq!(desk.json(&words("credential show doctor"))?["credential"]["state"], "suspended");
-        Ok(())
-    })
-    .await
+    desk.until_state("doctor", "suspended").await
 }

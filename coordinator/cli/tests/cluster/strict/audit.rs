@@ -3,9 +3,6 @@
 use std::fs;
 
 use anyhow::{Context as _, ensure};
-use warifu_client::keys::KeyKind;
-use warifu_document::sample;
-use warifu_protocol::DocumentKind;
 use warifu_report::{Outcome, SignedReport};
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually, node};
 use warifu_trial::cluster::NODE_COMMAND;
@@ -24,15 +21,8 @@ async fn replace_store(run: &mut Running) -> anyhow::Result<()> {
     );
     fs::write(desk.path("new.toml"), desk.ends(0, &words(&init))?.out)?;
     desk.json(&words("roster replace-store new.toml --order-out replace.json"))?;
-    desk.approve("replace.json", &[2, 3])?;
-    desk.consent("replace.json", &[1, 2])?;
-    desk.json(&words("officer submit --order replace.json"))?;
+    desk.submit_with_consents("replace.json", 0)?;
     until_all_applied(&run.cluster).await
-}
-
-fn close_archive(desk: &Desk<'_>, site: u8) -> anyhow::Result<()> {
-    let socket = desk.run.cluster.admin_socket(node(site)).display().to_string();
-    desk.ends(0, &[NODE_COMMAND, "admin", "--socket", &socket, "archive", "close"]).map(drop)
 }
 
 fn outcome_of_replacement(signed: &SignedReport) -> anyhow::Result<Outcome> {
@@ -45,9 +35,7 @@ fn outcome_of_replacement(signed: &SignedReport) -> anyhow::Result<Outcome> {
 async fn a_strict_clusters_files_verify_from_the_genesis_after_a_replacement() -> anyhow::Result<()> {
     let mut run = running().await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
-    let mut session = doctor.log_in(&run.cluster, &run.directory.path().join("session"), KeyKind::Ed25519, 5).await?;
-    let signed = session.sign(sample::prescription("rx-1"), DocumentKind::Prescription).await?;
-    fs::write(run.directory.path().join("signed.xml"), signed.xml)?;
+    run.sign_as(&doctor, "signed.xml").await?;
     Desk { run: &run }.by("security-1", 0, "audit prove signed.xml --out old.evidence --officer")?;
     replace_store(&mut run).await?;
 
@@ -59,7 +47,7 @@ async fn a_strict_clusters_files_verify_from_the_genesis_after_a_replacement() -
     let mut prove = "audit prove signed.xml --out copy.evidence".to_owned();
     for site in [1, 2] {
         let archive = format!("cluster/node-{site}/data/archive");
-        close_archive(&desk, site)?;
+        run.admin(site, "archive close")?;
         ensure_lacks!(ends(0, &format!("audit check {archive}"))?.err, "consent");
         prove += &format!(" --archive {archive} --keys {archive}-keys");
     }

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use anyhow::ensure;
 use warifu_protocol::genesis::FORMAT_LEGACY;
@@ -10,31 +9,20 @@ use warifu_protocol::{GenesisDocument, KeyRules};
 use warifu_testkit::{ensure_eq, eventually, until};
 use warifu_trial::cluster::{COORDINATOR_COMMAND, EXIT_WITH_STDIN, NODE_COMMAND, Process, free_addresses};
 
-const WARIFU: &str = env!("CARGO_BIN_EXE_warifu");
+use crate::support::command::{Ended, Ends as _, WARIFU, warifu};
 
 /// A shell in this directory, with these variables and no others.
 struct Shell<'a>(&'a Path, &'a [(&'a str, &'a str)]);
 
-struct Said {
-    output: String,
-    errors: String,
-}
-
 impl Shell<'_> {
     /// Runs `warifu`, which must exit with `code`.
-    fn run(&self, line: &str, code: i32) -> anyhow::Result<Said> {
-        let mut command = Command::new(WARIFU);
-        command.current_dir(self.0).env_clear().env("XDG_STATE_HOME", self.0.join("state"));
-        let done = command.envs(self.1.iter().copied()).args(line.split_whitespace()).output()?;
-        let said = Said { output: String::from_utf8(done.stdout)?, errors: String::from_utf8(done.stderr)? };
-        ensure!(done.status.code() == Some(code), "{line}: {}: {}{}", done.status, said.output, said.errors);
-        Ok(said)
+    fn run(&self, line: &str, code: i32) -> anyhow::Result<Ended> {
+        let mut command = warifu(self.0, line);
+        command.env_clear().env("XDG_STATE_HOME", self.0.join("state")).envs(self.1.iter().copied()).ends(code)
     }
 
     fn fails(&self, line: &str, code: i32, words: &str) -> anyhow::Result<()> {
-        let errors = self.run(line, code)?.errors;
-        ensure!(errors.contains(words), "{line}: {errors}");
-        Ok(())
+        self.run(line, code)?.err_has(words)
     }
 }
 
@@ -45,7 +33,7 @@ fn trial_is_strict_with_legacy_drafts_refused() -> anyhow::Result<()> {
     shell.run("setup --trial --out .", 0)?;
     let mut document = GenesisDocument::from_toml(&fs::read_to_string(&file)?)?;
     ensure_eq!(document.genesis.key_rules, Some(KeyRules::default()));
-    let shown = shell.run("genesis show genesis.toml", 0)?.output;
+    let shown = shell.run("genesis show genesis.toml", 0)?.out;
     for row in [
         ["strict cluster", "consent"],
         ["imports", "allowed"],
@@ -105,13 +93,8 @@ async fn officers_cannot_replace_late_sites_store_alone() -> anyhow::Result<()> 
         let path = here.join(file);
         let arguments: Vec<&Path> = words.iter().map(Path::new).chain([path.as_path()]).collect();
         let state = [("XDG_STATE_HOME".into(), here.join("state").into())];
-        anyhow::Ok(Process::start_in(
-            file.to_owned(),
-            Path::new(WARIFU),
-            &arguments,
-            &path.with_file_name("log"),
-            &state,
-        )?)
+        let log = path.with_file_name("log");
+        anyhow::Ok(Process::start_in(file.to_owned(), Path::new(WARIFU), &arguments, &log, &state)?)
     };
     let mut processes = vec![start(&[COORDINATOR_COMMAND, EXIT_WITH_STDIN, "--config"], "up/coordinator.toml")?];
     for file in ["site-1/node.toml", "site-2/node.toml"] {
@@ -126,7 +109,7 @@ async fn officers_cannot_replace_late_sites_store_alone() -> anyhow::Result<()> 
     let elsewhere = addresses[8].to_string();
     let init =
         format!("{NODE_COMMAND} init --replace data --dir keys --genesis genesis.toml --id 3 --address {elsewhere}");
-    fs::write(here.join("new.toml"), shell.run(&init, 0)?.output)?;
+    fs::write(here.join("new.toml"), shell.run(&init, 0)?.out)?;
     eventually(async || shell.run("roster replace-store new.toml --order-out order --connection c/connection.toml", 0))
         .await?;
     for officer in ["c", "d"] {
@@ -140,10 +123,10 @@ async fn officers_cannot_replace_late_sites_store_alone() -> anyhow::Result<()> 
         shell.run(&format!("{NODE_COMMAND} admin --socket site-{site}/data/admin.sock {words}"), 0)
     };
     for site in [1, 2] {
-        ensure!(!admin(site, "roster")?.output.contains(&elsewhere));
+        ensure!(!admin(site, "roster")?.out.contains(&elsewhere));
         admin(site, "consent --order order --yes")?;
     }
     eventually(async || shell.run("officer submit --order order --connection c/connection.toml", 0)).await?;
-    until("the consents suffice", async || Ok(admin(1, "roster")?.output.contains(&elsewhere))).await?;
+    until("the consents suffice", async || Ok(admin(1, "roster")?.out.contains(&elsewhere))).await?;
     Ok(processes.iter_mut().try_for_each(Process::check)?)
 }

@@ -102,9 +102,7 @@ fn choose_keys(desk: &Desk<'_>) -> anyhow::Result<()> {
 async fn change_the_rules(desk: &Desk<'_>) -> anyhow::Result<()> {
     desk.ends(2, &words("policy keys --allow imports --forbid imports"))?;
     desk.json(&words("policy keys --forbid imports --allow ed25519 --order-out rules.json"))?;
-    desk.approve("rules.json", &[2, 3])?;
-    desk.consent("rules.json", &[1, 2])?;
-    desk.json(&words("officer submit --order rules.json"))?;
+    desk.submit_with_consents("rules.json", 0)?;
     until_all_applied(&desk.run.cluster).await?;
     ensure_eq!(
         desk.json(&words("policy show"))?["key_rules"],

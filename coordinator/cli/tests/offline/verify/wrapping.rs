@@ -92,7 +92,7 @@ fn third_party_signatures_are_dispensed_unless_over_comment() {
         if signed.contains("<!-- kept -->") {
             let record = sample::new_dispensing(&signed).unwrap();
             let refusal = SignaturePlace::Dispensing.signed_element(&parse(&record)).expect_err(name);
-            assert!(refusal.to_string().contains("comment"), "{refusal}");
+            assert!(matches!(refusal, warifu_document::DocumentError::CommentInSignedElement { .. }), "{refusal}");
         } else {
             must_dispense(&signed, &pharmacist);
         }
