@@ -158,6 +158,7 @@ mod tests {
     use std::io::Write as _;
 
     use super::*;
+    use crate::error::{Damage, RowFault};
     use crate::read_holders;
 
     /// The formats of the styles 1 to 4.
@@ -218,16 +219,16 @@ mod tests {
 
     #[test]
     fn a_number_that_excel_has_changed_is_no_identifier() {
-        for (number, style, says) in [
-            ("1234567", 3, "#FORMAT(000"),
-            ("1.5", 1, "#FORMAT(000000)"),
-            ("46000", 4, "converted to a date"),
-            ("1234567890123456", 0, "shortened"),
-        ] {
-            let list = read_holders(&workbook(&[("visible", &holder(1, "A", number, style))]), false).expect("a list");
-            let [fault] = &list.faults[..] else { panic!("{number}: {list:?}") };
-            assert!(fault.to_string().contains(says), "{fault}");
-        }
+        let fault = |number, style| {
+            let mut list =
+                read_holders(&workbook(&[("visible", &holder(1, "A", number, style))]), false).expect("a list");
+            assert_eq!(list.faults.len(), 1, "{number}: {list:?}");
+            list.faults.remove(0).reason
+        };
+        assert!(fault("1234567", 3).to_string().contains("#FORMAT(000"));
+        assert!(fault("1.5", 1).to_string().contains("#FORMAT(000000)"));
+        assert!(matches!(fault("46000", 4), RowFault::Damaged { damage: Damage::Date, .. }));
+        assert!(matches!(fault("1234567890123456", 0), RowFault::Damaged { damage: Damage::Shortened, .. }));
     }
 
     #[test]
