@@ -1,10 +1,12 @@
 //! Runs `warifu` and `warifu-node` as a user does: as processes, judged by exit code and output.
 
 use std::path::{Path, PathBuf};
-use std::process::{Output, Stdio};
+use std::process::{ExitStatus, Output, Stdio};
+use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use tokio::process::Command;
+use warifu_measure::Memory;
 use warifu_protocol::OfficerRole;
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
@@ -13,7 +15,7 @@ use crate::command::WARIFU_COMMAND;
 /// A shell with the cluster's genesis and the CA desk's connection in its environment.
 #[derive(Debug, Clone)]
 pub(crate) struct Commands {
-    program: PathBuf,
+    pub(crate) program: PathBuf,
     environment: Vec<(&'static str, PathBuf)>,
     url: String,
     passphrase: PathBuf,
@@ -129,6 +131,31 @@ impl Commands {
         process.args(["-n", "19"]).arg(&self.program).args(command).args(arguments);
         process.envs(self.environment.iter().cloned()).env("WARIFU_API", &self.url);
         process.stdin(Stdio::null()).kill_on_drop(true).output().await.context("cannot start the command")
+    }
+}
+
+/// What a command took.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Cost {
+    pub(crate) seconds: f64,
+    pub(crate) peak_megabytes: f64,
+}
+
+/// Runs a command to its end. The peak memory is the larger of its own and that of the process that works for it.
+pub(crate) async fn watch(command: &mut Command, helper: Option<u32>) -> anyhow::Result<(ExitStatus, Cost)> {
+    const POLL: Duration = Duration::from_millis(10);
+    let (since, mut peak_bytes) = (Instant::now(), 0);
+    let mut child = command.stdin(Stdio::null()).kill_on_drop(true).spawn()?;
+    loop {
+        if let Some(status) = child.try_wait()? {
+            return Ok((
+                status,
+                Cost { seconds: since.elapsed().as_secs_f64(), peak_megabytes: peak_bytes as f64 / 1e6 },
+            ));
+        }
+        let memories = child.id().into_iter().chain(helper).flat_map(Memory::of);
+        peak_bytes = memories.fold(peak_bytes, |peak, memory| memory.peak_bytes.max(peak));
+        tokio::time::sleep(POLL).await;
     }
 }
 

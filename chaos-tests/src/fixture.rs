@@ -6,17 +6,16 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use warifu_client::card::{CardAlgorithm, Pin, SoftwareCard};
-use warifu_client::clock::now;
-use warifu_client::keys::{KeyKind, LocalKey, OfficerKey, OfficerKeyFile, Passphrase, TerminalKey};
-use warifu_client::terminal::{LoginTerms, prepare};
-use warifu_measure::Spent;
+use warifu_client::card::CardAlgorithm;
+use warifu_client::keys::{KeyKind, OfficerKey, OfficerKeyFile, Passphrase, TerminalKey};
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
-use warifu_protocol::{CredentialId, KeyRules, NodeId, OrderCommand, Policy, SessionOpening, SubjectFields};
+use warifu_protocol::{CredentialId, KeyRules, OrderCommand, Policy, SubjectFields};
+use warifu_testkit::proxy::Mesh;
 use warifu_threshold::rsa::{KeySize, SecretKey};
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder, OpenSession};
 
 use crate::command::Progress;
+use crate::load::{Load, Numbers};
 use crate::site::Bulk;
 
 pub(crate) const NODES: u8 = 5;
@@ -25,12 +24,18 @@ pub(crate) const THRESHOLD: u8 = 3;
 const READY_DEADLINE: Duration = Duration::from_secs(90);
 /// Open sessions of one physician, below what the policy allows.
 const SESSIONS_OF_ONE: u32 = 12;
+/// A load has request numbers for so long, as far as [`LOAD_SESSIONS_MAX`] go.
+const LOAD_SECONDS: u32 = 3_600;
+/// Sessions of 10,000 documents: at 50 a second, almost an hour.
+const LOAD_SESSIONS_MAX: u32 = 16;
 /// What the coordinator is told beside its usual configuration: its limit per client would be what is measured
 /// otherwise.
 const UNLIMITED: &str = "\n[limits]\nrequests_per_second = 100000\nrequests_burst = 100000\n";
 
 pub(crate) struct Fixture {
     pub(crate) cluster: LocalCluster,
+    /// The proxies between the daemons, if the fixture keeps them.
+    pub(crate) mesh: Option<Mesh>,
     doctor: Holder,
     sessions: u32,
     doctors: u32,
@@ -41,27 +46,11 @@ pub(crate) struct Fixture {
 }
 
 impl Fixture {
-    /// Founds and starts the cluster; enrols, certifies and binds.
-    pub(crate) async fn set(directory: &Path, program: &Path) -> anyhow::Result<Self> {
-        Self::open(Self::found(directory, program, 1).await?).await
-    }
-
-    /// Founds a cluster that pins the signing CA, as in the recorded figures. Its configurations
-    /// may be changed before [`Self::open`].
-    pub(crate) async fn found(directory: &Path, program: &Path, coordinators: u8) -> anyhow::Result<LocalCluster> {
-        Self::found_of(directory, program, coordinators, NODES, THRESHOLD).await
-    }
-
-    /// As [`Self::found`], with other n and t.
-    pub(crate) async fn found_of(
-        directory: &Path,
-        program: &Path,
-        coordinators: u8,
-        nodes: u8,
-        threshold: u8,
-    ) -> anyhow::Result<LocalCluster> {
-        let options = Self::options(directory, program, nodes, threshold);
-        Self::found_with(LocalClusterOptions { pins_root: false, ..options }, coordinators).await
+    /// Founds a cluster that pins the signing CA, as in the recorded figures, and in which a majority signs. Its
+    /// configurations may be changed before [`Self::open`].
+    pub(crate) async fn found(directory: &Path, program: &Path, nodes: u8) -> anyhow::Result<LocalCluster> {
+        let options = Self::options(directory, program, nodes, nodes / 2 + 1);
+        Self::found_with(LocalClusterOptions { pins_root: false, ..options }, 1).await
     }
 
     /// Returns the options for a cluster under HPKI's root that allows every kind of key.
@@ -91,8 +80,8 @@ impl Fixture {
         cluster.wait_ready(READY_DEADLINE).await?;
         cluster.publish_crls(1).await?;
         cluster.order(OrderCommand::EnrolFacility { facility: LocalCluster::CLINIC.parse()? }, None).await?;
-        let doctor = physician(&cluster, "doctor").await?;
-        Ok(Self { cluster, doctor, sessions: 0, doctors: 1, of_doctor: 0, rsa_size: None })
+        let doctor = physician(&cluster, "doctor", None).await?;
+        Ok(Self { cluster, mesh: None, doctor, sessions: 0, doctors: 1, of_doctor: 0, rsa_size: None })
     }
 
     /// From now on other physicians log in, who have RSA-2048 keys.
@@ -108,13 +97,8 @@ impl Fixture {
     async fn take_next_doctor(&mut self) -> anyhow::Result<()> {
         self.doctors += 1;
         let name = &format!("doctor-{}", self.doctors);
-        let credential = if let Some(size) = self.rsa_size {
-            let generate = move || SecretKey::generate(size, &mut rand::rngs::OsRng);
-            self.cluster.import(&new_holder(name)?, tokio::task::spawn_blocking(generate).await?).await?
-        } else {
-            enrol(&self.cluster, name).await?
-        };
-        self.take_doctor(name, credential).await
+        (self.doctor, self.of_doctor) = (physician(&self.cluster, name, self.rsa_size).await?, 0);
+        Ok(())
     }
 
     /// From now on the holder of this key logs in.
@@ -133,49 +117,37 @@ impl Fixture {
         self.doctor.credential
     }
 
-    /// What the cluster and this process have spent so far.
-    pub(crate) fn spent(&self) -> Spent {
-        let nodes: Vec<u32> =
-            (1..=NODES).filter_map(NodeId::new).filter_map(|node| self.cluster.node_process(node)).collect();
-        let coordinators: Vec<u32> = (0..).map_while(|place| self.cluster.coordinator_process(place)).collect();
-        Spent::read(&nodes, &coordinators, self.cluster.directory())
-    }
-
     /// A further physician of the same clinic, with a terminal and a card.
     pub(crate) async fn physician(&self, name: &str) -> anyhow::Result<Holder> {
-        physician(&self.cluster, name).await
+        physician(&self.cluster, name, None).await
     }
 
-    /// As [`Self::physician`], with something done to the card before it is bound.
-    pub(crate) async fn physician_with(
-        &self,
-        name: &str,
-        change: impl FnOnce(&LocalCluster, &Holder) -> anyhow::Result<()>,
-    ) -> anyhow::Result<Holder> {
-        let credential = enrol(&self.cluster, name).await?;
-        equip_with(&self.cluster, name, credential, change).await
-    }
-
-    /// Several sessions, for a load that is longer than one.
+    /// Several sessions, for a load that is longer than one. Another physician takes over once this one has had many,
+    /// because the cluster limits the open sessions of a credential.
     pub(crate) async fn log_in_often(&mut self, count: usize) -> anyhow::Result<Vec<OpenSession>> {
         let mut sessions = Vec::with_capacity(count);
         for _ in 0..count {
-            sessions.push(self.log_in_anew().await?);
+            if self.of_doctor >= SESSIONS_OF_ONE {
+                self.take_next_doctor().await?;
+            }
+            sessions.push(self.log_in().await?);
         }
         Ok(sessions)
     }
 
-    pub(crate) fn bulk(&self, progress: Progress, batch: u32, deadline: Duration) -> Bulk<'_> {
-        Bulk { cluster: &self.cluster, progress, batch: batch as usize, deadline }
+    /// The request numbers of so many new sessions.
+    pub(crate) async fn numbers(&mut self, sessions: usize) -> anyhow::Result<Numbers> {
+        Numbers::of(self.log_in_often(sessions).await?)
     }
 
-    /// As [`Self::log_in`], by another physician once this one has had many sessions: the cluster allows one credential
-    /// so many open ones.
-    pub(crate) async fn log_in_anew(&mut self) -> anyhow::Result<OpenSession> {
-        if self.of_doctor >= SESSIONS_OF_ONE {
-            self.take_next_doctor().await?;
-        }
-        self.log_in().await
+    /// Has the present physician sign so many documents a second.
+    pub(crate) async fn start_load(&mut self, rate: u32) -> anyhow::Result<Load> {
+        let sessions = (rate * LOAD_SECONDS).div_ceil(SESSION_SIGNATURES_MAX).min(LOAD_SESSIONS_MAX);
+        Ok(Load::start(self.numbers(sessions as usize).await?, rate))
+    }
+
+    pub(crate) fn bulk(&self, progress: Progress, batch: u32, deadline: Duration) -> Bulk<'_> {
+        Bulk { cluster: &self.cluster, progress, batch: batch as usize, deadline }
     }
 
     /// A fresh session for as many documents as a session may sign, at a terminal of its own: another at the same one
@@ -187,25 +159,6 @@ impl Fixture {
         let file = self.cluster.directory().join("doctor").join(format!("session-{}.json", self.sessions));
         Ok(self.doctor.log_in(&self.cluster, &file, KeyKind::Ed25519, SESSION_SIGNATURES_MAX).await?)
     }
-}
-
-/// A statement for a session of one signature, signed by the card.
-pub(crate) fn opening(
-    cluster: &LocalCluster,
-    doctor: &Holder,
-    card: &mut SoftwareCard,
-    pin: &Pin,
-) -> anyhow::Result<SessionOpening> {
-    let terms = LoginTerms {
-        cluster: cluster.genesis().cluster(),
-        credential: doctor.credential,
-        facility: doctor.facility.clone(),
-        not_before: now(),
-        life_millis: cluster.genesis().body().policy.session_millis_max,
-        max_signatures: 1,
-    };
-    let key = LocalKey::generate(KeyKind::Ed25519)?;
-    Ok(prepare(&terms, &doctor.terminal, &key, card, pin, Vec::new())?)
 }
 
 /// Opens the officers' keys once more, for a task that cannot borrow the cluster.
@@ -233,8 +186,14 @@ pub(crate) fn new_holder(name: &str) -> anyhow::Result<NewHolder> {
     Ok(NewHolder { holder: format!("trial-{name}").parse()?, subject })
 }
 
-async fn physician(cluster: &LocalCluster, name: &str) -> anyhow::Result<Holder> {
-    let credential = enrol(cluster, name).await?;
+/// Makes a physician who can log in, with an imported RSA key of this size, or else with an Ed25519 key.
+pub(crate) async fn physician(cluster: &LocalCluster, name: &str, rsa_size: Option<KeySize>) -> anyhow::Result<Holder> {
+    let credential = if let Some(size) = rsa_size {
+        let generate = move || SecretKey::generate(size, &mut rand::rngs::OsRng);
+        cluster.import(&new_holder(name)?, tokio::task::spawn_blocking(generate).await?).await?
+    } else {
+        enrol(cluster, name).await?
+    };
     equip(cluster, name, credential).await
 }
 
@@ -248,21 +207,11 @@ async fn enrol(cluster: &LocalCluster, name: &str) -> anyhow::Result<CredentialI
 
 /// Certifies a credential, and gives its holder a terminal and a card.
 async fn equip(cluster: &LocalCluster, name: &str, credential: CredentialId) -> anyhow::Result<Holder> {
-    equip_with(cluster, name, credential, |_, _| Ok(())).await
-}
-
-async fn equip_with(
-    cluster: &LocalCluster,
-    name: &str,
-    credential: CredentialId,
-    change: impl FnOnce(&LocalCluster, &Holder) -> anyhow::Result<()>,
-) -> anyhow::Result<Holder> {
     let terminal = enrol_terminal(cluster).await?;
     cluster.certify(credential, &["Medical Doctor"]).await?;
     let directory = cluster.directory().join(name);
     let (clinic, client) = (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC);
     let holder = Holder::equip(cluster, &directory, credential, clinic, client, CardAlgorithm::RsaSha256, terminal)?;
-    change(cluster, &holder)?;
     cluster.bind(credential, &mut holder.card()?, &holder.pin()?).await?;
     Ok(holder)
 }

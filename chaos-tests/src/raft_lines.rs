@@ -2,14 +2,12 @@
 //! Afterwards the cluster must recover, and all logs and states must agree. This is a run of [`crate::torment`] with
 //! link and disk faults.
 
-use std::fmt;
 use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Parser;
-use serde::Serialize;
 
-use crate::command::{ClusterOptions, CommonOptions, Outcome, Progress};
+use crate::command::{ClusterOptions, CommonOptions, Progress};
 use crate::fixture::{NODES, THRESHOLD};
 use crate::slow_links;
 use crate::torment::{Course, Nemesis, Report, plan};
@@ -24,40 +22,40 @@ use crate::torment::{Course, Nemesis, Report, plan};
 #[command(
     after_help = "Examples:\n  chaos raft-lines --seed 7 --seconds 300 --html raft-lines.html\n  chaos raft-lines --rounds 3 --json\n  chaos raft-lines --link slow --link lossy"
 )]
-pub struct Options {
+pub(crate) struct Options {
     /// Seed for the faults, their timing and their targets. Default: random, and printed.
     #[arg(long)]
-    pub seed: Option<u64>,
+    pub(crate) seed: Option<u64>,
     /// Seconds during which new rounds of faults start.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(1..=36_000))]
-    pub seconds: u64,
+    pub(crate) seconds: u64,
     /// Maximum number of rounds. Default: as many as fit into the time.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
-    pub rounds: Option<u64>,
+    pub(crate) rounds: Option<u64>,
     /// Longest duration of a round, in milliseconds. The shortest is a quarter of it.
     #[arg(long, default_value_t = 4_000, value_parser = clap::value_parser!(u64).range(200..=60_000))]
-    pub round_millis: u64,
+    pub(crate) round_millis: u64,
     /// Number of concurrent clients. Each sends its next order once it knows the result of the previous one.
     #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u8).range(1..=64))]
-    pub clients: u8,
+    pub(crate) clients: u8,
     /// Seconds allowed for recovery after the faults.
     #[arg(long, default_value_t = 60, value_parser = clap::value_parser!(u64).range(5..=600))]
-    pub heal: u64,
+    pub(crate) heal: u64,
     /// Write the report, with a timeline, to this HTML file.
     #[arg(long)]
-    pub html: Option<PathBuf>,
+    pub(crate) html: Option<PathBuf>,
     /// Keep the working directory, with all disks and logs.
     #[arg(long)]
-    pub keep: bool,
+    pub(crate) keep: bool,
     /// Inject no faults, and instead time each kind of transfer to a node behind this link. May be given twice.
     #[arg(long, value_enum, conflicts_with_all = ["seconds", "rounds", "round_millis", "clients", "heal", "html", "keep"])]
-    pub link: Vec<slow_links::Link>,
+    pub(crate) link: Vec<slow_links::Link>,
     /// Size of the CRLs that cross that link, in kilobytes.
     #[arg(long, default_value_t = 2_000, requires = "link", value_parser = clap::value_parser!(u32).range(1..=16_000))]
-    pub crl_kilobytes: u32,
+    pub(crate) crl_kilobytes: u32,
     /// Directory and output.
     #[command(flatten)]
-    pub common: CommonOptions,
+    pub(crate) common: CommonOptions,
 }
 
 /// Everything that lines do, and what may be wrong at one site meanwhile.
@@ -81,39 +79,10 @@ const KINDS: [Nemesis; 15] = [
 /// Documents a second: they show which sites are there.
 const RATE: u32 = 5;
 
-/// The report of either kind of run.
-#[derive(Debug, Serialize)]
-#[serde(untagged)]
-pub enum Ran {
-    Faults(Report),
-    Links(slow_links::Report),
-}
-
-impl fmt::Display for Ran {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Faults(report) => report.fmt(f),
-            Self::Links(report) => report.fmt(f),
-        }
-    }
-}
-
-impl Outcome for Ran {
-    fn passes(&self) -> bool {
-        match self {
-            Self::Faults(report) => report.passes(),
-            Self::Links(report) => report.passes(),
-        }
-    }
-}
-
-/// Founds, has clients write under faults, heals, checks; or times transfers, if links are named.
-pub async fn run(options: &Options) -> anyhow::Result<Ran> {
+/// Founds, has clients write under faults, heals, checks.
+pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
     let seed = options.seed.unwrap_or_else(rand::random);
     let cluster = &ClusterOptions { program: None, common: options.common.clone() };
-    if !options.link.is_empty() {
-        return slow_links::run(cluster, &options.link, options.crl_kilobytes * 1_000, seed).await.map(Ran::Links);
-    }
     let (length, heal) = (Duration::from_secs(options.seconds), Duration::from_secs(options.heal));
     let rounds = usize::try_from(options.rounds.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
     let course = Course {
@@ -139,5 +108,5 @@ pub async fn run(options: &Options) -> anyhow::Result<Ran> {
         keep: options.keep,
         html: options.html.as_deref(),
     };
-    course.run().await.map(Ran::Faults)
+    course.run().await
 }

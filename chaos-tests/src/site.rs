@@ -1,7 +1,7 @@
 //! Operations on nodes and their keys: bulk enrolment, loss and replacement of a disk, repair and refresh.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
@@ -10,20 +10,17 @@ use warifu_api::limits::CREDENTIALS_PAGE_MAX;
 use warifu_api::{ApiClient, ApiError, CredentialView};
 use warifu_client::clock::now;
 use warifu_desk::crl::crl_command;
-use warifu_measure::Memory;
 use warifu_node::daemon::admin::AdminReply;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, OrderCommand, SubjectFields};
-use warifu_testkit::http;
+use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, OfficerRole, OrderCommand, SubjectFields};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, NewHolder, Process};
 
 use crate::command::Progress;
 use crate::commands::{Commands, text};
+use crate::nodes::{POLL, metric};
 
-/// How often bulk work is looked at.
-const POLL: Duration = Duration::from_millis(200);
 /// How often all credentials are listed, once a node has counted what it lacks, and before.
 const LIST_PAUSE: Duration = Duration::from_secs(1);
 const LIST_PAUSE_UNCOUNTED: Duration = Duration::from_secs(5);
@@ -47,10 +44,10 @@ pub(crate) struct Bulk<'a> {
 }
 
 impl Bulk<'_> {
-    /// Enrols `count` holders, whose names continue after `first`, a few ceremonies at a time, and waits until the last
+    /// Enrols `count` holders, a few ceremonies at a time, and waits until the last
     /// credential of each has a key: all of one ceremony change at once.
-    pub(crate) async fn enrol(&self, first: u32, count: u32) -> anyhow::Result<Vec<CredentialId>> {
-        let all = (first..first + count).map(enrolment).collect::<anyhow::Result<Vec<_>>>()?;
+    pub(crate) async fn enrol(&self, count: u32) -> anyhow::Result<Vec<CredentialId>> {
+        let all = (0..count).map(enrolment).collect::<anyhow::Result<Vec<_>>>()?;
         let (client, end) = (self.client()?, Instant::now() + self.deadline);
         let (mut waiting, mut running) = (all.chunks(self.batch), Vec::<&[Enrolment]>::new());
         let (mut done, mut told) = (Vec::new(), Instant::now());
@@ -143,6 +140,23 @@ impl Bulk<'_> {
     fn client(&self) -> anyhow::Result<ApiClient> {
         Ok(self.cluster.client(LocalCluster::CLIENT_CA, ANSWER_DEADLINE)?)
     }
+}
+
+/// Makes RSA keys with certificates, and imports them with one command. Returns that command's keys per second.
+pub(crate) async fn import_rsa_keys(
+    cluster: &LocalCluster,
+    commands: &Commands,
+    name: &str,
+    keys: u32,
+) -> anyhow::Result<f64> {
+    let directory = cluster.directory().join(name);
+    std::fs::create_dir(&directory)?;
+    // One after the other, since the cluster may sign meanwhile.
+    let deposit = |number| anyhow::Ok(cluster.deposit_second_key(&directory, &format!("{name}-{number}"))?);
+    tokio::task::block_in_place(|| (0..keys).try_for_each(deposit))?;
+    let begun = Instant::now();
+    commands.approved(OfficerRole::SecurityOfficer, &["credential", "import", "--rsa-key", text(&directory)?]).await?;
+    Ok(f64::from(keys) / begun.elapsed().as_secs_f64())
 }
 
 /// Brings in a CRL of the cards' CA that has about this size and revokes no card in use.
@@ -258,7 +272,6 @@ pub(crate) struct OldDisk {
 pub(crate) async fn start_old_disk(
     cluster: &LocalCluster,
     commands: &Commands,
-    program: &Path,
     node: NodeId,
     time: Duration,
 ) -> anyhow::Result<OldDisk> {
@@ -272,7 +285,7 @@ pub(crate) async fn start_old_disk(
     std::fs::write(&config, old)?;
     let name = format!("node {node} on its old disk");
     let arguments = [NODE_COMMAND.as_ref(), "--config".as_ref(), config.as_path(), "--exit-with-stdin".as_ref()];
-    let mut process = Process::start(name, program, &arguments, &log)?;
+    let mut process = Process::start(name, &commands.program, &arguments, &log)?;
     let socket = directory.join(LOST).join("admin.sock");
     let status_arguments = ["admin", "--socket", text(&socket)?, "status"];
     let mut disk = OldDisk { words: String::new(), ended: false, shares_given: 0, confirmed: false };
@@ -348,36 +361,9 @@ fn enrolment(number: u32) -> anyhow::Result<Enrolment> {
     Ok(Enrolment { credential: CredentialId::new(rand::random()), holder, subject })
 }
 
-/// Returns the most memory that a running node has had.
-pub(crate) fn peak_bytes_of(cluster: &LocalCluster) -> anyhow::Result<u64> {
-    let mut processes = cluster.running().filter_map(|site| cluster.node_process(site));
-    processes.try_fold(0, |most, process| Ok(Memory::of(process)?.peak_bytes.max(most)))
-}
-
-/// A gauge or counter of a node, if it answers.
-pub(crate) async fn metric(cluster: &LocalCluster, node: NodeId, name: &str) -> Option<f64> {
-    value_of(&node_page(cluster, node, "/metrics").await?, name)
-}
-
-/// Returns the response, with its headers, to a `GET` at a node's HTTP address, or `None` if the node does not respond.
-pub async fn node_page(cluster: &LocalCluster, node: NodeId, path: &str) -> Option<String> {
-    Some(tokio::time::timeout(ANSWER_DEADLINE, http::get(cluster.node_http(node)?, path)).await.ok()?.ok()?.text())
-}
-
-pub(crate) fn value_of(metrics: &str, name: &str) -> Option<f64> {
-    metrics.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')?.trim().parse().ok())
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_metric_is_found_by_its_whole_name() {
-        let text = "# HELP a b\nwarifu_x_total 3\nwarifu_x 7\nwarifu_y{a=\"b\"} 1\n";
-        assert_eq!(value_of(text, "warifu_x"), Some(7.0));
-        assert_eq!(value_of(text, "warifu_z"), None);
-    }
 
     #[test]
     fn the_addresses_of_a_configuration_are_those_that_it_listens_on() {

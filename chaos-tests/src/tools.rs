@@ -10,8 +10,7 @@ use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
 use crate::command::{WARIFU_COMMAND, finish, run_until_interrupted};
 use crate::preload::{WRITER_COMMAND, run_writer};
 use crate::{
-    audit_scale, availability, counts, crl_lists, custody, disk_faults, gateway_holders, generation, ledger, memory,
-    mutants, nation, raft_lines, recovery, runbooks, sign_latency, torment, years,
+    availability, bench, counts, disk_faults, memory, mutants, raft_lines, runbooks, slow_links, torment, years,
 };
 use warifu_simulator::{ReplayError, ReplayOptions, harms};
 
@@ -31,14 +30,7 @@ enum Tool {
     Counts(counts::Options),
     Memory(memory::Options),
     Availability(availability::Options),
-    Nation(nation::Options),
-    SignLatency(sign_latency::Options),
-    GatewayHolders(gateway_holders::Options),
-    Custody(custody::Options),
-    Generation(generation::Options),
-    CrlLists(crl_lists::Options),
-    AuditScale(audit_scale::Options),
-    Recovery(recovery::Options),
+    Bench(bench::Options),
 }
 
 /// Runs the tool that the first argument names.
@@ -63,24 +55,17 @@ pub fn run_main() -> anyhow::Result<ExitCode> {
         Tool::Harms(options) => finish(&harms::run(&options)?, options.json),
         Tool::Mutants(options) => finish(&mutants::run(&options)?, options.json),
         Tool::Torment(options) => run_until_interrupted(&options.cluster.common, torment::run(&options)),
+        Tool::RaftLines(options) if !options.link.is_empty() => {
+            run_until_interrupted(&options.common, slow_links::run(&options))
+        }
         Tool::RaftLines(options) => run_until_interrupted(&options.common, raft_lines::run(&options)),
         Tool::DiskFaults(options) => run_until_interrupted(&options.cluster.common, disk_faults::run(&options)),
-        Tool::Years(years::Options { ledger: Some(extent), cluster, .. }) => {
-            run_until_interrupted(&cluster.common, ledger::run(&cluster, extent))
-        }
         Tool::Years(options) => run_until_interrupted(&options.cluster.common, years::run(&options)),
         Tool::Runbooks(options) => run_until_interrupted(&options.common, runbooks::run(&options)),
-        Tool::SignLatency(options) => run_until_interrupted(&options.cluster.common, sign_latency::run(&options)),
-        Tool::GatewayHolders(options) => run_until_interrupted(&options.cluster.common, gateway_holders::run(&options)),
         Tool::Counts(options) => run_until_interrupted(&options.cluster.common, counts::run(&options)),
         Tool::Memory(options) => run_until_interrupted(&options.cluster.common, memory::run(&options)),
         Tool::Availability(options) => run_until_interrupted(&options.common, availability::run(&options)),
-        Tool::Nation(options) => run_until_interrupted(&options.cluster.common, nation::run(&options)),
-        Tool::Custody(options) => run_until_interrupted(&options.cluster.common, custody::run(&options)),
-        Tool::Generation(options) => run_until_interrupted(&options.cluster.common, generation::run(&options)),
-        Tool::Recovery(options) => run_until_interrupted(&options.cluster.common, recovery::run(&options)),
-        Tool::CrlLists(options) => run_until_interrupted(&options.cluster.common, crl_lists::run(&options)),
-        Tool::AuditScale(options) => run_until_interrupted(&options.cluster.common, audit_scale::run(&options)),
+        Tool::Bench(options) => run_until_interrupted(&options.cluster.common, bench::run(&options)),
     }
 }
 

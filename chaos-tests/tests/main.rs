@@ -1,5 +1,6 @@
 //! The crate's integration tests. They are one program, which is compiled and linked once.
 
+mod bench;
 mod counts;
 mod ledger;
 mod preload;

@@ -45,10 +45,6 @@ impl Latencies {
         self.0.saturating_record(nanos(time).max(1));
     }
 
-    pub fn add(&mut self, other: &Self) {
-        self.0.add(&other.0).expect("all collections have the same bounds");
-    }
-
     /// The quantiles; all zero when nothing was collected.
     pub fn spread(&self) -> Spread {
         let micros = |nanos: u64| nanos as f64 / 1e3;
@@ -99,12 +95,10 @@ mod tests {
     #[test]
     fn quantiles_are_those_of_the_times_recorded() {
         let mut latencies = Latencies::default();
-        let mut more = Latencies::default();
         for millis in 1..=99 {
             latencies.record(Duration::from_millis(millis));
         }
-        more.record(Duration::from_secs(1));
-        latencies.add(&more);
+        latencies.record(Duration::from_secs(1));
         let spread = latencies.spread();
         let near = |value: f64, wanted: f64| (value - wanted).abs() <= wanted / 500.0;
         assert_eq!(spread.count, 100);

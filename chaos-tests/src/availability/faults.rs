@@ -12,11 +12,11 @@ use warifu_testkit::proxy::{Faults, Party};
 
 use super::backups::{back_up_all, point_files};
 use super::options::Options;
-use super::report::Backups;
 use super::restarts::restart_all;
 use super::rows::Fault;
 use super::stage::Stage;
 use crate::half_faults::{Part, Stall, Store, YEAR_SECONDS};
+use crate::nodes::leader_first;
 use crate::site::bring_large_crl;
 
 /// The load goes on for so long after a fault, since its end can cost requests too.
@@ -33,13 +33,14 @@ pub(super) struct Struck {
     pub(super) until: Instant,
     /// What the lights should name meanwhile.
     pub(super) parts: Vec<Part>,
-    pub(super) backups: Option<Backups>,
+    /// The files of backup points that the fault has deleted.
+    pub(super) lost_backups: usize,
     pub(super) notes: Vec<String>,
 }
 
 impl Struck {
     fn ended_now(parts: Vec<Part>) -> Self {
-        Self { until: Instant::now(), parts, backups: None, notes: Vec::new() }
+        Self { until: Instant::now(), parts, lost_backups: 0, notes: Vec::new() }
     }
 }
 
@@ -47,7 +48,7 @@ impl Struck {
 pub(super) async fn strike(stage: &mut Stage, fault: Fault, options: &Options) -> anyhow::Result<Struck> {
     let length = Duration::from_secs(options.seconds);
     let stall = options.slow.map_or(Stall::Hang, |millis| Stall::Slow(Duration::from_millis(millis)));
-    let nodes = stage.nodes_by_rank().await?;
+    let nodes = leader_first(&mut stage.fixture.cluster).await?;
     let struck = match fault {
         Fault::LeaderDisk(store) => stall_disk(stage, nodes[0], store, stall, length).await?,
         Fault::FollowerDisk(store) => stall_disk(stage, nodes[1], store, stall, length).await?,
@@ -125,8 +126,7 @@ async fn jump_clocks(stage: &Stage, nodes: &[NodeId], length: Duration) -> anyho
     notes.extend(back_up_all(stage).await?.first().map(|refusal| format!("afterwards, {refusal}")));
     let at_last = point_files(stage)?;
     let lost = before.iter().filter(|file| !after_jump.contains(file) || (file.is_daily() && !at_last.contains(file)));
-    let backups = Backups { files: before.len(), lost: lost.count() };
-    Ok(Struck { until, parts: nodes.iter().copied().map(Part::Clock).collect(), backups: Some(backups), notes })
+    Ok(Struck { until, parts: nodes.iter().copied().map(Part::Clock).collect(), lost_backups: lost.count(), notes })
 }
 
 /// Threads that compete for the cores until this is dropped.

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use tokio::time::sleep;
-use warifu_measure::processor_seconds;
 
+use super::goals::IdleCost;
 use super::programs::Programs;
-use super::report::{Idle, IdleCost};
 use super::stage::Stage;
+use crate::nodes::processor_time;
+use crate::report::Report;
 
 /// Time for the work of the founding to end.
 const SETTLE: Duration = Duration::from_secs(20);
@@ -20,7 +21,8 @@ pub(super) async fn measure(
     programs: &Programs,
     baseline: Option<&Programs>,
     length: Duration,
-) -> anyhow::Result<Idle> {
+    report: &mut Report,
+) -> anyhow::Result<()> {
     let stage = Stage::set(&directory.join("idle"), programs, None).await?;
     let other = match baseline {
         Some(programs) => Some(Stage::set(&directory.join("idle-baseline"), programs, None).await?),
@@ -34,24 +36,20 @@ pub(super) async fn measure(
         }
     };
     let (cost, baseline) = tokio::try_join!(cost(&stage, length), of_other)?;
-    Ok(Idle { seconds: length.as_secs(), cost, baseline })
+    cost.judge(baseline, report);
+    Ok(())
 }
 
 async fn cost(stage: &Stage, length: Duration) -> anyhow::Result<IdleCost> {
-    let (entries, seconds) = (audit_entries(stage).await?, seconds_spent(stage)?);
+    let (entries, seconds) = (audit_entries(stage).await?, processor_time(stage.cluster())?);
     sleep(length).await;
-    let seconds = seconds_spent(stage)? - seconds;
+    let seconds = processor_time(stage.cluster())? - seconds;
     let entries = audit_entries(stage).await? - entries;
     let nodes = stage.nodes().len() as f64;
     Ok(IdleCost {
         processor_millis_per_second: 1e3 * seconds / nodes / length.as_secs_f64(),
         audit_entries: entries as f64 / nodes,
     })
-}
-
-fn seconds_spent(stage: &Stage) -> anyhow::Result<f64> {
-    let of_node = |node| stage.cluster().node_process(node).and_then(processor_seconds).context("a node has ended");
-    stage.nodes().into_iter().map(of_node).sum()
 }
 
 async fn audit_entries(stage: &Stage) -> anyhow::Result<u64> {

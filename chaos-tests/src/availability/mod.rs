@@ -3,10 +3,10 @@
 mod backups;
 mod clinic;
 mod faults;
+mod goals;
 mod idle;
 mod options;
 mod programs;
-mod report;
 mod restarts;
 mod rows;
 mod run;

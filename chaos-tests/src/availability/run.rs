@@ -5,18 +5,19 @@ use std::time::Duration;
 
 use clap::ValueEnum as _;
 use tokio::time::{Instant, sleep};
-use warifu_measure::load_average;
 
 use super::clinic::Clinic;
 use super::faults::{Struck, strike};
+use super::goals::{Measured, Requests};
 use super::options::Options;
 use super::programs::Programs;
-use super::report::{Measured, Report, Requests};
 use super::rows::{Fault, Row};
 use super::stage::Stage;
 use super::{backups, idle};
 use crate::command::Progress;
 use crate::half_faults::Reading;
+use crate::nodes::newest_status;
+use crate::report::Report;
 
 const PROGRESS: Progress = Progress("availability");
 /// The first requests make connections and fill caches, and are not counted.
@@ -38,77 +39,63 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
             Row::value_variants().iter().filter(is_selected).map(|row| (row.name(), row.fault())).collect()
         }
     };
-    let mut report = Report {
-        programs: options.programs.clone(),
-        rate: options.rate,
-        fault_seconds: options.seconds,
-        slow_millis: options.slow,
-        load_average: [load_average(), None],
-        kept: options.keep.then(|| directory.to_owned()),
-        ..Report::default()
-    };
-    for (number, (name, fault)) in (1..).zip(&rows) {
-        PROGRESS.tell(&format!("{name} ({number} of {}): founding a cluster", rows.len()))?;
-        let outcome = match fault {
-            Some(fault) => {
-                let measured = measure(name, *fault, &directory.join(name), &programs, options).await;
-                measured.map(|measured| report.rows.push(measured))
+    let work = async |report: &mut Report| {
+        for (name, fault) in &rows {
+            report.section(name);
+            let outcome = match fault {
+                Some(fault) => measure(*fault, &directory.join(name), &programs, options, report).await,
+                None => {
+                    let length = Duration::from_secs(options.idle_seconds);
+                    idle::measure(directory, &programs, baseline.as_ref(), length, report).await
+                }
+            };
+            // The other rows have clusters of their own.
+            if let Err(error) = outcome {
+                report.check(format!("{error:#}"), false);
             }
-            None => {
-                let length = Duration::from_secs(options.idle_seconds);
-                idle::measure(directory, &programs, baseline.as_ref(), length)
-                    .await
-                    .map(|idle| report.idle = Some(idle))
-            }
-        };
-        // The other rows have clusters of their own.
-        if let Err(error) = outcome {
-            PROGRESS.tell(&format!("{name}: {error:#}"))?;
-            report.unfinished.push(format!("{name}: {error:#}"));
         }
-    }
-    report.load_average[1] = load_average();
-    Ok(report)
+        if options.keep {
+            report.remark(format!("disks and logs: {}", directory.display()));
+        }
+        Ok(())
+    };
+    Ok(Report::of(PROGRESS, work).await)
 }
 
 async fn measure(
-    name: &str,
     fault: Fault,
     directory: &Path,
     programs: &Programs,
     options: &Options,
-) -> anyhow::Result<Measured> {
+    report: &mut Report,
+) -> anyhow::Result<()> {
     let mut stage = Stage::set(directory, programs, Some(fault)).await?;
     let clinic = Clinic::open(&stage, options.rate).await?;
     if fault == Fault::Clocks {
         backups::make_first(&stage).await?;
     }
     sleep(WARM_UP).await;
-    PROGRESS.tell(&format!("{name}: measuring"))?;
-    let term = stage.newest_status().await?.term;
+    let term = newest_status(stage.cluster()).await?.term;
     let (from, watch) = (Instant::now(), stage.lights.watch());
-    let Struck { until, parts, backups, notes } = strike(&mut stage, fault, options).await?;
+    let Struck { until, parts, lost_backups, notes } = strike(&mut stage, fault, options).await?;
     let readings = watch.finish().await?;
     let (documents, logins) = clinic.close().await?;
     stage.fixture.cluster.check_processes()?;
 
-    let names_all = |reading: &&Reading| !parts.is_empty() && parts.iter().all(|part| part.is_named_in(reading));
     let measured = Measured {
-        row: name.to_owned(),
         documents: Requests::of(&documents, from, until),
         logins: Requests::of(&logins, from, until),
-        elections: stage.newest_status().await?.term.saturating_sub(term),
-        readings: readings.len(),
+        elections: newest_status(stage.cluster()).await?.term.saturating_sub(term),
         red_readings: readings.iter().filter(|reading| !reading.complaints().is_empty()).count(),
-        named_after: readings.iter().find(names_all).map(|reading| (reading.at - from).as_secs_f64()),
-        complaints: first_complaints(&readings, from),
-        backups,
-        notes,
-        missed: Vec::new(),
+        lost_backups,
+    };
+    measured.judge(fault, report);
+    let names_all = |reading: &&Reading| !parts.is_empty() && parts.iter().all(|part| part.is_named_in(reading));
+    if let Some(reading) = readings.iter().find(names_all) {
+        report.note("the lights name every faulty part after", (reading.at - from).as_secs_f64(), "s");
     }
-    .judged(fault);
-    PROGRESS.tell(&format!("{name}: {}", measured.verdict()))?;
-    Ok(measured)
+    notes.into_iter().chain(first_complaints(&readings, from)).for_each(|text| report.remark(text));
+    Ok(())
 }
 
 /// Returns the first complaints that differ in more than their numbers, each with its time.

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use warifu_protocol::NodeId;
-use warifu_protocol::wire::NodeStatus;
 use warifu_testkit::Wait;
 use warifu_testkit::proxy::Mesh;
 use warifu_trial::cluster::LocalCluster;
@@ -15,6 +14,7 @@ use super::programs::Programs;
 use super::rows::Fault;
 use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::half_faults::{ClientLink, Lights, Machine};
+use crate::nodes::founders;
 use crate::torment::lay;
 
 pub(super) const COORDINATORS: u8 = 2;
@@ -65,7 +65,7 @@ impl Stage {
     }
 
     pub(super) fn nodes(&self) -> Vec<NodeId> {
-        self.cluster().genesis().body().nodes.iter().map(|entry| entry.id).collect()
+        founders(self.cluster())
     }
 
     pub(super) fn machine(&self, node: NodeId) -> anyhow::Result<&Machine> {
@@ -81,22 +81,5 @@ impl Stage {
             }
             wait.pause().await.with_context(|| complaints.join("; "))?;
         }
-    }
-
-    /// The status of a node that is in the newest term.
-    pub(super) async fn newest_status(&self) -> anyhow::Result<NodeStatus> {
-        let mut statuses = Vec::new();
-        for node in self.nodes() {
-            statuses.extend(self.cluster().node_status(node).await);
-        }
-        statuses.into_iter().max_by_key(|status| status.term).context("no node responds")
-    }
-
-    /// The leader, and then the followers.
-    pub(super) async fn nodes_by_rank(&self) -> anyhow::Result<Vec<NodeId>> {
-        let leader = self.newest_status().await?.leader.context("there is no leader")?;
-        let mut nodes = self.nodes();
-        nodes.sort_by_key(|node| *node != leader);
-        Ok(nodes)
     }
 }

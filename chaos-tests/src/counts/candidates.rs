@@ -11,8 +11,8 @@ use warifu_threshold::rsa::{KeySize, Members, SiteSet};
 
 use super::callgrind;
 use super::figures::Counts;
+use super::search::Run;
 use crate::fixture::{NODES, THRESHOLD};
-use crate::search_speed::Run;
 
 /// Hidden command that runs [`replay_batch`].
 pub(crate) const BATCH_COMMAND: &str = "__batch";
@@ -32,7 +32,7 @@ fn record() -> anyhow::Result<(Vec<Mail>, usize)> {
     loop {
         let received: Mail =
             run.sent.iter().filter_map(|(from, mail)| Some((*from, mail.get(&SITE)?.clone()))).collect();
-        run.round(&OneThread)?;
+        run.round()?;
         match run.sites.get(&SITE).context(FOUND)?.batches() {
             0 => {}
             1 => bytes += run.sent[&SITE].values().map(Vec::len).sum::<usize>(),

@@ -6,6 +6,7 @@ mod figures;
 mod options;
 mod probe;
 mod run;
+mod search;
 mod stepped;
 
 pub(crate) use candidates::{BATCH_COMMAND, replay_batch};

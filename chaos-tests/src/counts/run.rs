@@ -15,8 +15,9 @@ use super::probe::{self, Command};
 use super::stepped::{COORDINATOR, PATIENCE, Stepped};
 use super::{callgrind, candidates};
 use crate::command::Progress;
-use crate::fixture::{Fixture, THRESHOLD};
-use crate::sign_latency::{Physician, sign};
+use crate::fixture::{Fixture, NODES, THRESHOLD};
+use crate::load::request::sign;
+use crate::physician::Physician;
 use crate::torment::lay;
 
 const PROGRESS: Progress = Progress("counts");
@@ -85,13 +86,13 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
 async fn count_daemons(options: &Options, directory: &Path) -> anyhow::Result<Figures> {
     let library = probe::compile(directory)?;
     PROGRESS.tell("founding a cluster")?;
-    let mut cluster = Fixture::found(&directory.join("cluster"), &options.cluster.program()?, 1).await?;
+    let mut cluster = Fixture::found(&directory.join("cluster"), &options.cluster.program()?, NODES).await?;
     // Valgrind runs one thread at a time, so a starved one stops its daemon.
     cluster.share_the_machine()?;
     // Clear links draw no random numbers, so any seed will do.
     let mesh = lay(&mut cluster, 1, None, 0).await?;
     let mut fixture = Fixture::open(cluster).await?;
-    let physicians = Physician::enrol(&fixture.cluster, LOGINS.warm_up + LOGINS.counted).await?;
+    let physicians = Physician::enrol(&fixture.cluster, LOGINS.warm_up + LOGINS.counted, None).await?;
     let mut documents = Vec::new();
     for series in DOCUMENTS {
         if series.operation == Operation::Rsa {
@@ -169,12 +170,9 @@ impl Counter<'_> {
         let first =
             session.file.take_seqs((series.warm_up + series.counted) * series.each, warifu_client::clock::now())?;
         let request = async |number: u32| {
-            let signed = sign(&session, first + number * series.each, series.each).await;
+            let sets = sign(&session, first + number * series.each, series.each).await;
             // Nonces age in real time, so the first requests may meet expired ones.
-            ensure!(
-                number < series.warm_up || signed?.sets == 1,
-                "a document was tried twice: the machine is too busy"
-            );
+            ensure!(number < series.warm_up || sets? == 1, "a document was tried twice: the machine is too busy");
             anyhow::Ok(())
         };
         self.count(series, &[("coordinator", &[COORDINATOR]), ("signer", signers)], request).await

@@ -1,33 +1,15 @@
 //! The ledger and the audit, side by side.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use anyhow::ensure;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::book::Book;
-use crate::command::{Outcome, Progress};
+use crate::report::Report;
 
-pub(super) const PROGRESS: Progress = Progress("years");
 pub(super) const REPORT: &str = "report --from yesterday --to now --out out";
-
-#[derive(Debug, Default, Serialize)]
-pub struct Report {
-    rows: Vec<Row>,
-    #[serde(skip)]
-    phase: &'static str,
-}
-
-#[derive(Debug, Serialize)]
-struct Row {
-    phase: &'static str,
-    subject: &'static str,
-    ledger: Value,
-    audit: Value,
-    holds: bool,
-}
 
 fn items(array: &Value) -> impl Iterator<Item = &Value> {
     array.as_array().into_iter().flatten()
@@ -38,26 +20,20 @@ fn sum(array: &Value) -> usize {
 }
 
 impl Report {
-    pub(super) fn begin(&mut self, phase: &'static str) -> anyhow::Result<()> {
-        self.phase = phase;
-        PROGRESS.tell(phase)
-    }
-
-    pub(super) fn equal(&mut self, subject: &'static str, ledger: impl Serialize, audit: impl Serialize) {
+    pub(super) fn equal(&mut self, subject: &str, ledger: impl Serialize, audit: impl Serialize) {
         let (ledger, audit) = (json!(ledger), json!(audit));
-        self.rows.push(Row { phase: self.phase, subject, holds: ledger == audit, ledger, audit });
+        self.check(format!("{subject}: ledger {ledger}, audit {audit}"), ledger == audit);
     }
 
-    pub(super) fn within(&mut self, subject: &'static str, least: usize, most: usize, audit: usize) {
-        let (ledger, holds) = (format!("{least} to {most}").into(), (least..=most).contains(&audit));
-        self.rows.push(Row { phase: self.phase, subject, ledger, audit: audit.into(), holds });
+    pub(super) fn within(&mut self, subject: &str, least: usize, most: usize, audit: usize) {
+        self.check(format!("{subject}: ledger {least} to {most}, audit {audit}"), (least..=most).contains(&audit));
     }
 
     /// Compares the report, the searches and the evidence. `not_met` are the criteria that this history fails.
     pub(super) async fn compare(&mut self, book: &Book, not_met: &str) -> anyhow::Result<()> {
         let ((code, signed), ledger) = (book.audit(REPORT).await?, &book.ledger);
         ensure!(signed["report"].is_object(), "no report: {signed}");
-        std::fs::rename(book.path("out"), book.path(&format!("report-{}.html", self.rows.len())))?;
+        std::fs::rename(book.path("out"), book.path(&format!("report-{}.html", warifu_client::clock::now().0)))?;
         let (facts, mut keys) = (&signed["report"]["facts"], [BTreeMap::<_, u64>::new(), BTreeMap::new()]);
         for (origin, state) in ledger.keys.values() {
             *keys[0].entry(format!("{origin} {state}")).or_default() += 1;
@@ -143,7 +119,7 @@ impl Report {
         for number in (0..ledger.documents.len()).step_by(2) {
             match book.audit(&format!("prove documents/{number}.xml --out out")).await? {
                 (0, _) => proved += 1,
-                (_, said) => PROGRESS.tell(&format!("document {number}: {said}"))?,
+                (_, said) => self.remark(format!("document {number}: {said}")),
             }
         }
         self.equal("one document of each login proved", ledger.logins.len(), proved);
@@ -151,23 +127,5 @@ impl Report {
         let genuine = json!([counts["logged"], counts["unknown"]]);
         self.equal("documents that are not disowned", ledger.documents.len(), sum(&genuine));
         Ok(())
-    }
-}
-
-impl Outcome for Report {
-    fn passes(&self) -> bool {
-        self.rows.iter().all(|row| row.holds)
-    }
-}
-
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for rows in self.rows.chunk_by(|one, next| one.phase == next.phase) {
-            writeln!(f, "{}: ledger | audit", rows[0].phase)?;
-            for Row { subject, ledger, audit, holds, .. } in rows {
-                writeln!(f, "  {} {subject}: {ledger} | {audit}", if *holds { "ok  " } else { "FAIL" })?;
-            }
-        }
-        write!(f, "{}: {} comparisons", if self.passes() { "PASS" } else { "FAIL" }, self.rows.len())
     }
 }

@@ -5,5 +5,4 @@ mod comparison;
 mod outside;
 mod phases;
 
-pub use comparison::Report;
-pub use phases::{Extent, run};
+pub(crate) use phases::{Extent, run};

@@ -3,7 +3,6 @@
 use std::fs;
 use std::path::Path;
 
-use anyhow::ensure;
 use serde_json::json;
 use warifu_client::clock::now;
 use warifu_protocol::{OfficerRole, OrderCommand, UnixMillis};
@@ -11,11 +10,12 @@ use warifu_testkit::{DAY, HOUR, eventually, node};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use super::book::{Book, Ledger};
-use super::comparison::{PROGRESS, REPORT, Report};
-use crate::command::ClusterOptions;
+use super::comparison::REPORT;
+use crate::backups;
+use crate::command::Progress;
 use crate::commands::{Commands, text};
-use crate::fixture::{Fixture, THRESHOLD};
-use crate::recovery;
+use crate::fixture::{Fixture, NODES, THRESHOLD};
+use crate::report::Report;
 use crate::site::{self, Bulk, FOLLOW_DEADLINE};
 
 /// A trial cluster has no certified module and no auditor.
@@ -32,48 +32,41 @@ const SITE_UNHEARD: &str = "K4 K5 K7 K8 K9 R1 R2 R3 R4 R5 A1 A2 A3 A4 A5";
 const BACKED_UP: u8 = THRESHOLD + 1;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Extent {
+pub(crate) enum Extent {
     /// One imported key, and signatures that were made outside.
     Brief,
     /// Also ended keys, a site away, a lost disk, a replaced site and a recovery.
     Whole,
 }
 
-pub async fn run(options: &ClusterOptions, extent: Extent) -> anyhow::Result<Report> {
-    let (directory, program) = (options.common.working_directory(PROGRESS)?, options.program()?);
-    let mut cluster = Fixture::found(directory.path(), &program, 1).await?;
-    (1..=BACKED_UP).try_for_each(|site| recovery::give_journal(&cluster.node_directory(node(site))))?;
+pub(crate) async fn run(directory: &Path, program: &Path, extent: Extent, report: &mut Report) -> anyhow::Result<()> {
+    let mut cluster = Fixture::found(directory, program, NODES).await?;
+    (1..=BACKED_UP).try_for_each(|site| backups::give_journal(&cluster.node_directory(node(site))))?;
     cluster.start()?;
     cluster.wait_ready(FOLLOW_DEADLINE).await?;
     cluster.publish_crls(1).await?;
     cluster.order(OrderCommand::EnrolFacility { facility: LocalCluster::CLINIC.parse()? }, None).await?;
     let book = &mut Book {
-        commands: Commands::of(&cluster, &program),
+        commands: Commands::of(&cluster, program),
         cluster,
         ledger: Ledger { starts: 5, ..Ledger::default() },
     };
-    let mut report = Report::default();
-    let history = async {
-        let doctor = a_key_leaks(book, &mut report).await?;
-        if extent == Extent::Whole {
-            keys_end(book, &mut report).await?;
-            costs_grow(book, &mut report).await?;
-            sites_change(book, &mut report, &doctor).await?;
-            all_disks_are_lost(book, &mut report, &doctor, &program).await?;
-        }
-        anyhow::Ok(())
-    };
-    let failure = history.await.err().map(|error| format!("{error:#}"));
-    report.equal("failed step", (), failure);
-    Ok(report)
+    let doctor = a_key_leaks(book, report).await?;
+    if extent == Extent::Whole {
+        keys_end(book, report).await?;
+        costs_grow(book, report).await?;
+        sites_change(book, report, &doctor).await?;
+        all_disks_are_lost(book, report, &doctor).await?;
+    }
+    Ok(())
 }
 
 const fn bulk(book: &Book) -> Bulk<'_> {
-    Bulk { cluster: &book.cluster, progress: PROGRESS, batch: 50, deadline: FOLLOW_DEADLINE }
+    Bulk { cluster: &book.cluster, progress: Progress("years"), batch: 50, deadline: FOLLOW_DEADLINE }
 }
 
 async fn a_key_leaks(book: &mut Book, report: &mut Report) -> anyhow::Result<Holder> {
-    report.begin("an imported key leaks")?;
+    report.section("an imported key leaks");
     let doctor = book.import("doctor").await?;
     let over = now().minus(book.cluster.genesis().body().policy.clock_skew_millis_max);
     fs::create_dir(book.path("whole-stranger"))?;
@@ -116,7 +109,7 @@ async fn disowns(book: &Book, report: &mut Report, has_enough_logs: bool) -> any
 }
 
 async fn keys_end(book: &mut Book, report: &mut Report) -> anyhow::Result<()> {
-    report.begin("keys of each origin, and a destruction")?;
+    report.section("keys of each origin, and a destruction");
     let (dealt, generated) = (book.enrol("dealt").await?, book.enrol("generated").await?);
     book.work(&dealt).await?;
     book.work(&generated).await?;
@@ -124,7 +117,7 @@ async fn keys_end(book: &mut Book, report: &mut Report) -> anyhow::Result<()> {
     book.destroy(dealt.credential).await?;
     report.compare(book, SOUND).await?;
 
-    report.begin("a refresh, and a late CRL")?;
+    report.section("a refresh, and a late CRL");
     let epochs = bulk(book).epochs().await?;
     book.commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
     bulk(book).until_refreshed(&epochs, 5).await?;
@@ -148,8 +141,8 @@ async fn costs_grow(book: &mut Book, report: &mut Report) -> anyhow::Result<()> 
         let (before, (_, said)) = (book.search("--kind queried").await?.len(), book.audit(line).await?);
         Ok((book.search("--kind queried").await?.len() - before, said))
     }
-    report.begin("ten times the ended keys, and 10,000 documents")?;
-    let (mut keys, mut counts) = (bulk(book).enrol(0, 100 - book.ledger.revocations as u32).await?, Vec::new());
+    report.section("ten times the ended keys, and 10,000 documents");
+    let (mut keys, mut counts) = (bulk(book).enrol(100 - book.ledger.revocations as u32).await?, Vec::new());
     for ended in [10, 100] {
         while book.ledger.revocations < ended
             && let Some(credential) = keys.pop()
@@ -168,20 +161,20 @@ async fn costs_grow(book: &mut Book, report: &mut Report) -> anyhow::Result<()> 
 }
 
 async fn sites_change(book: &mut Book, report: &mut Report, doctor: &Holder) -> anyhow::Result<()> {
-    report.begin("a site is away")?;
+    report.section("a site is away");
     book.cluster.kill_node(node(5));
     book.ledger.starts -= 1;
     book.work(doctor).await?;
     report.compare(book, SITE_UNHEARD).await?;
     disowns(book, report, true).await?;
 
-    report.begin("it has caught up")?;
+    report.section("it has caught up");
     book.cluster.start_node(node(5))?;
     book.ledger.starts += 2;
     book.cluster.wait_ready(FOLLOW_DEADLINE).await?;
     report.compare(book, LATE_CRL).await?;
 
-    report.begin("a disk is lost")?;
+    report.section("a disk is lost");
     let epochs = bulk(book).epochs().await?;
     site::lose_disk(&mut book.cluster, node(4))?;
     site::replace_store(&mut book.cluster, &book.commands, node(4)).await?;
@@ -193,7 +186,7 @@ async fn sites_change(book: &mut Book, report: &mut Report, doctor: &Holder) -> 
     report.compare(book, RETIRED_STORE).await?;
     disowns(book, report, true).await?;
 
-    report.begin("a site is replaced, and hands over its archive")?;
+    report.section("a site is replaced, and hands over its archive");
     let (consenting, epochs) = ([1, 2, 3].map(node), bulk(book).epochs().await?);
     book.commands.node(&["admin", "--socket", text(&book.cluster.admin_socket(node(5)))?, "archive", "close"]).await?;
     site::remove_site(&mut book.cluster, &book.commands, node(5), &consenting).await?;
@@ -214,15 +207,10 @@ async fn sites_change(book: &mut Book, report: &mut Report, doctor: &Holder) -> 
     disowns(book, report, false).await
 }
 
-async fn all_disks_are_lost(
-    book: &mut Book,
-    report: &mut Report,
-    doctor: &Holder,
-    program: &Path,
-) -> anyhow::Result<()> {
-    report.begin("three sites recover the cluster from their backups")?;
+async fn all_disks_are_lost(book: &mut Book, report: &mut Report, doctor: &Holder) -> anyhow::Result<()> {
+    report.section("three sites recover the cluster from their backups");
     eventually(async || {
-        recovery::back_up(&book.cluster, program, BACKED_UP).await?;
+        backups::back_up(&book.cluster, &book.commands, BACKED_UP).await?;
         // The fourth site does not return, nor does its log.
         for site in 1..=THRESHOLD {
             let files = fs::read_dir(book.path(&format!("node-{site}/backup")))?.flatten();
@@ -230,12 +218,10 @@ async fn all_disks_are_lost(
                 files.filter(|file| file.file_name().to_string_lossy().contains("shares")).map(|file| file.path()),
             );
         }
-        let last: serde_json::Value = serde_json::from_slice(&fs::read(book.path("node-4/backup.json"))?)?;
-        ensure!(!last["recoverable_from"].is_null(), "{last}");
-        Ok(())
+        backups::check_recoverable(&book.cluster, BACKED_UP)
     })
     .await?;
-    recovery::recover(&mut book.cluster, &book.commands, program, THRESHOLD).await?;
+    backups::recover(&mut book.cluster, &book.commands, THRESHOLD).await?;
     book.ledger.changes += 5;
     (book.ledger.restores, book.ledger.starts) = (3, 2 * 3);
     site::bring_large_crl(&book.cluster, 0).await?;

@@ -1,7 +1,7 @@
 //! `memory`: searches the memory of running nodes for secrets that must be gone.
 
+mod finds;
 mod process;
-mod report;
 mod run;
 mod search;
 mod secrets;

@@ -9,12 +9,13 @@ use warifu_protocol::{CredentialId, NodeId, OrderCommand};
 use warifu_testkit::until;
 use warifu_trial::cluster::{LocalCluster, OpenSession};
 
-use super::report::Report;
+use super::finds::report_finds;
 use super::secrets::{Secret, Stored, keks, pause};
 use super::seeds::PossibleSeeds;
 use crate::command::{ClusterOptions, Progress};
 use crate::fixture::{Fixture, new_holder};
-use crate::sign_latency::sign;
+use crate::load::request::sign;
+use crate::report::Report;
 
 const PROGRESS: Progress = Progress("memory");
 const NODES: u8 = 3;
@@ -39,13 +40,17 @@ pub(crate) struct Options {
 }
 
 pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
+    Ok(Report::of(PROGRESS, async |report| live(options, report).await).await)
+}
+
+async fn live(options: &Options, report: &mut Report) -> anyhow::Result<()> {
     let directory = options.cluster.common.working_directory(PROGRESS)?;
     PROGRESS.tell("founding a cluster")?;
     let program = options.cluster.program()?;
     let founding = Fixture::options(&directory.path().join("cluster"), &program, NODES, THRESHOLD);
     let mut cluster = Fixture::found_with(founding, 1).await?;
     cluster.share_the_machine()?;
-    let mut searcher = Searcher { secrets: vec![plant(&mut cluster)], report: Report::default() };
+    let mut searcher = Searcher { secrets: vec![plant(&mut cluster)], report };
     let mut fixture = Fixture::open(cluster).await?;
     let ed25519 = fixture.credential();
 
@@ -74,8 +79,7 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
         cluster.order(OrderCommand::Destroy { credential }, None).await?;
     }
     searcher.await_shredding(cluster).await?;
-    searcher.search(cluster, "the destruction").await?;
-    Ok(searcher.report)
+    searcher.search(cluster, "the destruction").await
 }
 
 /// Puts a random text into each node's environment, which is on its first stack. The search gets it reversed.
@@ -116,13 +120,13 @@ async fn sign_in_each(sessions: &mut [OpenSession]) -> anyhow::Result<()> {
     Ok(())
 }
 
-struct Searcher {
+struct Searcher<'a> {
     /// The planted control is the first.
     secrets: Vec<Secret>,
-    report: Report,
+    report: &'a mut Report,
 }
 
-impl Searcher {
+impl Searcher<'_> {
     async fn learn_shares(
         &mut self,
         cluster: &LocalCluster,
@@ -146,11 +150,11 @@ impl Searcher {
     }
 
     async fn search(&mut self, cluster: &LocalCluster, after: &'static str) -> anyhow::Result<()> {
-        PROGRESS.tell(&format!("searching after {after}"))?;
         tokio::time::sleep(SETTLING).await;
         for node in cluster.running() {
             let memory = pause(cluster, node)?.memory()?;
-            self.report.search(after, node, &memory, &self.secrets);
+            self.report.section(format!("node {node} after {after}"));
+            report_finds(node, &memory, &self.secrets, self.report);
         }
         Ok(())
     }

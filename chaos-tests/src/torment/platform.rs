@@ -17,7 +17,7 @@ use warifu_trial::cluster::{LocalCluster, OpenSession};
 
 use super::oracle::{Oracle, Outcome};
 use crate::fixture::document_id;
-use crate::open_loop::NotSigned;
+use crate::load::NotSigned;
 
 /// Longer than a coordinator tries.
 const CALL_DEADLINE: Duration = Duration::from_secs(8);

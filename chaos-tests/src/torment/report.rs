@@ -12,7 +12,7 @@ use warifu_testkit::proxy::Injected;
 use super::checker::Checked;
 use super::nemesis::{Away, MEANWHILE, NOT_DONE, Nemesis};
 use crate::command::{Again, Outcome};
-use crate::open_loop::Phase;
+use crate::load::Phase;
 
 /// Longest time without a signature while at most n - t nodes are away.
 const SIGNING_GAP_GOAL: Duration = Duration::from_secs(1);

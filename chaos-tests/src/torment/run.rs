@@ -35,10 +35,9 @@ use crate::command::{Again, ClusterOptions, Progress};
 use crate::commands::Commands;
 use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::half_faults::{ClientLink, Lights, Machine, Reading};
-use crate::numbers::Numbers;
-use crate::open_loop::{Attempts, Load};
+use crate::load::{Attempts, Load, NUMBERS_SPENT, Numbers};
+use crate::nodes::founders;
 use crate::renewal::Cardholder;
-use crate::scenario::NUMBERS_SPENT;
 
 /// Between rounds, and after the last: what was on its way is over.
 const SETTLE: Duration = Duration::from_secs(2);
@@ -191,7 +190,7 @@ impl Course<'_> {
         let commands = Commands::of(&fixture.cluster, &program);
         let sign = |numbers, rate| {
             let platform = platform.clone();
-            Load::start_with(numbers, (rate, 1), move |session, seq| {
+            Load::start_with(numbers, rate, move |session, seq| {
                 let platform = platform.clone();
                 async move { platform.sign(&session, seq).await }
             })
@@ -330,8 +329,7 @@ fn watched_disks(
         }
     };
     let mut disks = BTreeMap::new();
-    let nodes: Vec<NodeId> = cluster.genesis().body().nodes.iter().map(|entry| entry.id).collect();
-    for node in nodes {
+    for node in founders(cluster) {
         let disk = Disk::new(&shim, &cluster.node_directory(node), "log", &directory.join(format!("journal-{node}")))?;
         disks.insert(node, disk);
     }

@@ -9,7 +9,7 @@ use warifu_protocol::NodeId;
 use warifu_testkit::disk::{Fault, Loss, Occasion};
 
 use super::{Injection, NO_SHIM};
-use crate::site::node_page;
+use crate::nodes::node_page;
 use crate::torment::cluster::Cluster;
 
 /// How long an fsync takes on a slow disk, in milliseconds: longer than an election, shorter than what anybody would

@@ -10,7 +10,8 @@ use warifu_testkit::Wait;
 use warifu_testkit::proxy::{Faults, Flapping, Party, SLOW_BITS_PER_SECOND};
 
 use super::{Injection, named};
-use crate::site::{bring_large_crl, metric};
+use crate::nodes::metric;
+use crate::site::bring_large_crl;
 use crate::torment::cluster::Cluster;
 
 /// How long a flapping line is up and down.

@@ -1,0 +1,276 @@
+//! An open-loop load: documents are sent on schedule, whatever happens to earlier ones.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
+use warifu_api::ApiError;
+use warifu_client::clock::now;
+use warifu_client::terminal::{Prepared, TerminalError};
+use warifu_document::sample;
+use warifu_measure::{Latencies, Spread};
+use warifu_protocol::DocumentKind;
+use warifu_trial::cluster::{Call, LoadGenerator, OpenSession};
+
+use super::Numbers;
+use crate::fixture::document_id;
+use crate::report::Report;
+
+/// What is said of a run that was too long for its rate.
+pub(crate) const NUMBERS_SPENT: &str = "the sessions ran out of request numbers before the end; use a lower --rate";
+
+/// An open loop: each document comes at its instant, whether or not those before it are signed.
+#[derive(Debug)]
+pub(crate) struct Load(LoadGenerator<Result<u32, NotSigned>>);
+
+/// A document, with the sets of sites that the coordinator asked, or why it was not signed.
+type Attempt = Call<Result<u32, NotSigned>>;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) enum NotSigned {
+    /// Somebody said no.
+    Refused(String),
+    /// Nobody answered: it may be signed.
+    Unanswered(String),
+}
+
+impl From<&anyhow::Error> for NotSigned {
+    fn from(error: &anyhow::Error) -> Self {
+        let reason = format!("{error:#}");
+        match error.downcast_ref() {
+            Some(TerminalError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. })) => {
+                Self::Unanswered(reason)
+            }
+            _ => Self::Refused(reason),
+        }
+    }
+}
+
+impl NotSigned {
+    const fn reason(&self) -> &String {
+        let (Self::Refused(reason) | Self::Unanswered(reason)) = self;
+        reason
+    }
+}
+
+/// Signing in one stretch of the run, by the instants at which documents came.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Phase {
+    pub attempted: u64,
+    pub failed: u64,
+    /// Documents for which more than one set of sites was asked.
+    pub retried: u64,
+    /// From a document's instant to its checked answer.
+    pub call: Spread,
+    /// Why the first that was not signed was not.
+    pub first_failure: Option<String>,
+}
+
+impl Phase {
+    /// Requires that documents came, and that all were signed.
+    pub(crate) fn require_signed(&self, what: &str, report: &mut Report) {
+        report.check(format!("{what}: {self}"), self.attempted > 0 && self.failed == 0);
+    }
+}
+
+impl fmt::Display for Phase {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { attempted, failed, retried, call, first_failure } = self;
+        write!(f, "{call}  ({attempted} documents, {failed} not signed, {retried} needed a second signer set)")?;
+        match first_failure {
+            Some(reason) => write!(f, "; first failure: {reason}"),
+            None => Ok(()),
+        }
+    }
+}
+
+#[derive(Debug, Default, Clone)]
+pub(crate) struct Attempts(Vec<Attempt>);
+
+impl Load {
+    /// Begins: `rate` prescriptions a second, under the numbers of one session after the other, until [`Load::stop`] or
+    /// until all are spent.
+    pub(crate) fn start(numbers: Numbers, rate: u32) -> Self {
+        Self::start_with(numbers, rate, |session, seq| async move {
+            sign(&session, seq).await.map_err(|error| NotSigned::from(&error))
+        })
+    }
+
+    /// As [`Self::start`], with another way to have a document signed. That returns the sets of sites that were asked.
+    pub(crate) fn start_with<F>(
+        numbers: Numbers,
+        rate: u32,
+        sign: impl Fn(Arc<OpenSession>, u32) -> F + Send + 'static,
+    ) -> Self
+    where
+        F: Future<Output = Result<u32, NotSigned>> + Send + 'static,
+    {
+        Self(LoadGenerator::open_loop(Duration::from_secs(1) / rate, move || {
+            let (session, seq) = numbers.take(0, 1)?;
+            Some(sign(session, seq))
+        }))
+    }
+
+    /// Whether its sessions' numbers are spent, so that nothing comes any more.
+    pub(crate) fn is_spent(&self) -> bool {
+        self.0.is_finished()
+    }
+
+    /// Sends no more and waits for what is on its way.
+    pub(crate) async fn stop(self) -> anyhow::Result<Attempts> {
+        self.0.stop();
+        Ok(Attempts(self.0.join().await.context("the load's task panicked")?))
+    }
+}
+
+impl Attempts {
+    /// Those of two loads that ran beside each other.
+    pub(crate) fn and(mut self, other: Self) -> Self {
+        self.0.extend(other.0);
+        self
+    }
+
+    /// Those that came at this instant or later.
+    pub(crate) fn since(mut self, from: Instant) -> Self {
+        self.0.retain(|attempt| attempt.scheduled >= from);
+        self
+    }
+
+    /// The documents that came from `from` until before `until`.
+    pub(crate) fn between(&self, from: Instant, until: Instant) -> Phase {
+        let mut latencies = Latencies::default();
+        let mut phase = Phase { attempted: 0, failed: 0, retried: 0, call: latencies.spread(), first_failure: None };
+        for attempt in self.0.iter().filter(|attempt| attempt.scheduled >= from && attempt.scheduled < until) {
+            phase.attempted += 1;
+            match &attempt.outcome {
+                Ok(sets) => {
+                    phase.retried += u64::from(*sets > 1);
+                    latencies.record(attempt.ended - attempt.scheduled);
+                }
+                Err(reason) => {
+                    phase.failed += 1;
+                    phase.first_failure.get_or_insert_with(|| reason.reason().clone());
+                }
+            }
+        }
+        phase.call = latencies.spread();
+        phase
+    }
+
+    /// The longest time from `from` to `until` in which no document was signed.
+    pub(crate) fn longest_gap(&self, from: Instant, until: Instant) -> Duration {
+        let signed = self.0.iter().filter(|attempt| attempt.outcome.is_ok()).map(|attempt| attempt.ended);
+        let mut instants: Vec<Instant> = signed.filter(|ended| *ended > from && *ended < until).collect();
+        instants.extend([from, until]);
+        instants.sort_unstable();
+        instants.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or_default()
+    }
+
+    /// Documents that came from `from` until before `until` and got no answer at all.
+    pub(crate) fn unanswered(&self, from: Instant, until: Instant) -> u64 {
+        let came = self.0.iter().filter(|attempt| attempt.scheduled >= from && attempt.scheduled < until);
+        came.filter(|attempt| matches!(attempt.outcome, Err(NotSigned::Unanswered(_)))).count() as u64
+    }
+
+    /// Documents that came in one of these stretches and were signed before its end.
+    pub(crate) fn signed_within(&self, stretches: &[(Instant, Instant)]) -> usize {
+        let within = |attempt: &&Attempt| {
+            stretches.iter().any(|(from, until)| attempt.scheduled >= *from && attempt.ended < *until)
+        };
+        self.0.iter().filter(|attempt| attempt.outcome.is_ok()).filter(within).count()
+    }
+
+    /// Why documents were not signed that were on their way in none of these stretches.
+    pub(crate) fn failures_outside(&self, stretches: &[(Instant, Instant)]) -> impl Iterator<Item = (Instant, &str)> {
+        let outside = |attempt: &&Attempt| {
+            !stretches.iter().any(|(from, until)| attempt.scheduled < *until && attempt.ended > *from)
+        };
+        self.0
+            .iter()
+            .filter(outside)
+            .filter_map(|attempt| Some((attempt.scheduled, attempt.outcome.as_ref().err()?.reason().as_str())))
+    }
+
+    /// The documents since `start`, in slices by the instants at which they came.
+    pub(crate) fn over_time(&self, start: Instant, slice: Duration) -> Vec<Spread> {
+        let mut slices: Vec<Vec<Duration>> = Vec::new();
+        for attempt in self.0.iter().filter(|attempt| attempt.scheduled >= start && attempt.outcome.is_ok()) {
+            let place = ((attempt.scheduled - start).as_secs_f64() / slice.as_secs_f64()) as usize;
+            if slices.len() <= place {
+                slices.resize_with(place + 1, Vec::new);
+            }
+            slices[place].push(attempt.ended - attempt.scheduled);
+        }
+        let spread = |times: &Vec<Duration>| {
+            let mut latencies = Latencies::default();
+            times.iter().for_each(|time| latencies.record(*time));
+            latencies.spread()
+        };
+        slices.iter().map(spread).collect()
+    }
+}
+
+/// Has one document signed under this number; returns how many sets of sites the coordinator asked.
+async fn sign(session: &OpenSession, seq: u32) -> anyhow::Result<u32> {
+    let xml = sample::prescription(&document_id());
+    let prepared =
+        Prepared::new(xml, DocumentKind::Prescription, session.session(), seq, &session.file.secret.key, now())?;
+    Ok(prepared.sign(&session.client, &session.anchors).await?.attempts)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::{Outcome as _, Progress};
+
+    #[test]
+    fn phase_passes_only_with_every_document_signed() {
+        for (attempted, failed, passes) in [(9, 0, true), (9, 1, false), (0, 0, false)] {
+            let phase =
+                Phase { attempted, failed, retried: 0, call: Latencies::default().spread(), first_failure: None };
+            let mut report = Report::new(Progress("test"));
+            phase.require_signed("signing", &mut report);
+            assert_eq!(report.passes(), passes, "{report}");
+        }
+    }
+
+    #[test]
+    fn unanswered_request_differs_from_refused() {
+        let deadline = ApiError::Deadline { url: String::new(), deadline: Duration::ZERO };
+        let unanswered = NotSigned::from(&anyhow::Error::from(TerminalError::Api(deadline)));
+        assert!(matches!(unanswered, NotSigned::Unanswered(_)));
+        let refused = TerminalError::Answer { reason: "not the document that was sent".to_owned() };
+        assert!(matches!(NotSigned::from(&refused.into()), NotSigned::Refused(_)));
+    }
+
+    #[test]
+    fn a_phase_has_the_documents_that_came_in_it_whenever_they_were_signed() {
+        let start = Instant::now();
+        let at = |millis| start + Duration::from_millis(millis);
+        let attempt = |scheduled, ended, outcome| Attempt { scheduled: at(scheduled), ended: at(ended), outcome };
+        let attempts = Attempts(vec![
+            attempt(0, 10, Ok(1)),
+            attempt(100, 300, Ok(2)),
+            attempt(150, 160, Err(NotSigned::Refused("refused".to_owned()))),
+            attempt(200, 210, Ok(1)),
+        ]);
+        let phase = attempts.between(at(100), at(200));
+        assert_eq!((phase.attempted, phase.failed, phase.retried, phase.call.count), (2, 1, 1, 1));
+        assert_eq!(phase.first_failure.as_deref(), Some("refused"));
+        assert!((phase.call.max_us - 200_000.0).abs() < 1_000.0, "{phase:?}");
+        assert_eq!(attempts.between(at(300), at(400)).attempted, 0);
+        assert_eq!(attempts.unanswered(at(0), at(400)), 0);
+        let slices = attempts.over_time(start, Duration::from_millis(100));
+        assert_eq!(slices.iter().map(|slice| slice.count).collect::<Vec<_>>(), [1, 1, 1]);
+        assert_eq!(attempts.longest_gap(at(0), at(300)), Duration::from_millis(200), "from 10 to 210");
+        assert_eq!(
+            (attempts.signed_within(&[(at(90), at(301))]), attempts.signed_within(&[(at(90), at(300))])),
+            (2, 1)
+        );
+        assert_eq!(attempts.failures_outside(&[(at(0), at(150))]).count(), 1);
+        assert_eq!(attempts.failures_outside(&[(at(155), at(158))]).count(), 0, "it was on its way then");
+    }
+}
