@@ -26,6 +26,8 @@ use population::Population;
 const PEAK_MEGABYTES_MAX: f64 = 2_000.0;
 
 pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
+    ensure!(bench.sizes.size >= 10_000, "--size must be at least 10,000, or the repair ends before it is timed");
+    ensure!(bench.nodes() >= 5, "--nodes must be at least 5, because the repair is timed with one of them stopped");
     ensure!(
         bench.sizes.keys >= 128,
         "--keys must be at least 128, because a refresh refuses a batch with one key twice"
