@@ -3,6 +3,7 @@
 use std::error::Error as _;
 use std::time::Duration;
 
+use warifu_agent_core::failover::Severity;
 use warifu_protocol::printable::error_chain;
 
 use crate::{PROBLEM_TYPE_PREFIX, Problem, ProblemCode};
@@ -94,6 +95,18 @@ impl ApiError {
     #[must_use]
     pub fn is_transient(&self) -> bool {
         self.problem().is_none_or(|problem| problem.status >= 500 || problem.status == 429)
+    }
+
+    /// Returns what this failure shows of its request.
+    #[must_use]
+    pub fn severity(&self) -> Severity {
+        match self {
+            _ if self.was_never_sent() => Severity::NeverSent,
+            _ if self.is(ProblemCode::OrderReplayed) || self.is(ProblemCode::StatementUsed) => Severity::Replayed,
+            _ if !self.is_transient() => Severity::Refused,
+            _ if self.is_outcome_unknown() => Severity::Unknown,
+            _ => Severity::Unavailable,
+        }
     }
 
     /// Returns the problem document, if the coordinator sent one.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use http::StatusCode;
 use serde_json::Value;
 
-use crate::{ApiError, ProblemCode};
+use crate::ApiError;
 
 /// A successful response, or an error with the problem document as it was sent, if there was one.
 pub(super) type Outcome = Result<(StatusCode, Value), Failure>;
@@ -61,17 +61,8 @@ pub(super) async fn resend<A>(
     }
 }
 
-/// Chooses between the failures of two attempts at one request. The refusal of a replay ranks below every attempt that
-/// was sent, because that attempt may have executed the request.
 fn decisive(earlier: Failure, later: Failure) -> Failure {
-    let rank = |error: &ApiError| match error {
-        _ if error.was_never_sent() => 0,
-        _ if error.is(ProblemCode::OrderReplayed) || error.is(ProblemCode::StatementUsed) => 1,
-        _ if !error.is_transient() => 4,
-        _ if error.is_outcome_unknown() => 3,
-        _ => 2,
-    };
-    if rank(&later.0) > rank(&earlier.0) { later } else { earlier }
+    warifu_agent_core::failover::decisive(earlier, later, |(error, _)| error.severity())
 }
 
 #[cfg(test)]

@@ -16,6 +16,7 @@ use rustls::ClientConfig;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize as _, Serialize};
 use serde_json::Value;
+use warifu_agent_core::failover::Coordinators;
 use warifu_protocol::Fault;
 
 use super::error::{ApiError, NOT_CONNECTED};
@@ -183,21 +184,34 @@ impl ApiClient {
     /// responses, and must go on to the next coordinator after a false one.
     #[must_use]
     pub fn each(&self) -> Vec<Self> {
-        self.sequence_from(self.first.load(Ordering::Relaxed)).map(|index| self.only(index)).collect()
+        self.coordinators().in_order().map(|index| self.only(index)).collect()
+    }
+
+    /// Returns the order of the coordinators, for a caller who chooses among them with [`Self::once_at`].
+    #[must_use]
+    pub fn coordinators(&self) -> Coordinators {
+        Coordinators { first: self.first.load(Ordering::Relaxed), count: self.bases.len() }
+    }
+
+    /// Returns a client that sends each request once, to the coordinator with this index.
+    #[must_use]
+    pub fn once_at(&self, index: usize) -> Self {
+        Self { resend_after: None, ..self.only(index) }
     }
 
     fn only(&self, index: usize) -> Self {
         Self { bases: [self.bases[index].clone()].into(), first: Arc::default(), ..self.clone() }
     }
 
-    fn sequence_from(&self, start: usize) -> impl Iterator<Item = usize> + use<> {
-        (start..self.bases.len()).chain(0..start)
+    /// Tries the coordinator with this index first from now on.
+    pub fn prefer_index(&self, index: usize) {
+        self.first.store(index, Ordering::Relaxed);
     }
 
     /// Tries the coordinator of one of the clients from [`Self::each`] first from now on.
     pub fn prefer(&self, one: &Self) {
         if let Some(index) = self.bases.iter().position(|base| base == one.url()) {
-            self.first.store(index, Ordering::Relaxed);
+            self.prefer_index(index);
         }
     }
 
@@ -267,17 +281,17 @@ impl ApiClient {
     ) -> Result<A, Failure> {
         let ask = |index: usize| self.send_to(&self.bases[index], method.clone(), path, content_type, body.clone());
         let ask_from = |start: usize| async move {
-            let (responder, outcome) = ask_each(self.sequence_from(start), ask, read).await;
+            let coordinators = Coordinators { first: start, count: self.bases.len() };
+            let (responder, outcome) = ask_each(coordinators.in_order(), ask, read).await;
             if let Some(index) = responder {
-                let step = usize::from(outcome.as_ref().is_ok_and(has_failed));
-                self.first.store((index + step) % self.bases.len(), Ordering::Relaxed);
+                self.prefer_index(coordinators.first_after(index, outcome.as_ref().is_ok_and(has_failed)));
             }
             outcome
         };
         let first = self.first.load(Ordering::Relaxed);
         let Some(silence) = self.resend_after else { return ask_from(first).await };
         let again = async {
-            self.give_up_connections(first);
+            self.give_up_connections();
             ask_from(first + 1).await
         };
         resend(ask_from(first), silence, again).await
@@ -365,8 +379,9 @@ impl ApiClient {
         Ok((status, body))
     }
 
-    fn give_up_connections(&self, silent: usize) {
-        tracing::warn!(coordinator = self.bases[silent], "the connection was lost or is not responding; reconnecting");
+    /// Has further requests take new connections, after one was lost or stayed silent.
+    pub fn give_up_connections(&self) {
+        tracing::warn!(coordinator = self.url(), "the connection was lost or is not responding; reconnecting");
         self.drop_connections();
     }
 

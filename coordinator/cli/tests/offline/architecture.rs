@@ -18,6 +18,7 @@ pub(super) const CRATES: &[&str] = &[
     "libs/client",
     "ca/report",
     "ca/desk",
+    "facility/core",
     "facility/agent",
     "libs/application",
     "ca/registrar",
@@ -90,6 +91,7 @@ fn dependencies_point_downward_only() {
         "warifu-metrics",
         "warifu-node",
         "warifu-coordinator-core",
+        "warifu-agent-core",
         "warifu-api",
         "warifu-https",
         "warifu-pages",
@@ -184,6 +186,7 @@ fn cores_have_no_io() {
         "warifu-pki",
         "warifu-core",
         "warifu-coordinator-core",
+        "warifu-agent-core",
         "warifu-prescription",
         "warifu-document",
     ] {

@@ -2,8 +2,8 @@
 //! runs one agent for each facility on a server.
 //!
 //! The agent handles cards, PINs, session keys, sequence numbers, retries and TLS. An application submits a document
-//! over HTTP, through the CLI or in a watched folder, and receives it signed. All paths behave as [`Agent::sign`]
-//! describes.
+//! over HTTP, through the CLI or in a watched folder, and receives it signed. All paths go through
+//! `shared::signing`, and `warifu-agent-core` decides on sessions, numbers and retries for them.
 //!
 //! Read `shared` first. `agent` and `gateway` build on it, and neither uses the other.
 

@@ -6,7 +6,7 @@ use std::sync::{Arc, mpsc};
 
 use parking_lot::RwLock;
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_testkit::disk::{Disk, Fault, Occasion, Shim};
+use warifu_testkit::disk::{Disk, Fault, Loss, Occasion, Shim};
 use warifu_testkit::ensure_eq;
 
 use super::hospital::{CLINIC, Hospital, Served, contents, has_secrets};
@@ -88,6 +88,11 @@ async fn a_request_that_a_login_or_a_logout_overtakes_repeats_nothing() -> anyho
 
     // A session that a start had to skip must not return at the next one.
     agent.call("POST /v1/sessions", &json!({ "holder": "dr-1" }))?;
+    // A document that was handed out outlasts a power cut. Its request would be too old by the time the machine is back.
+    let xml = agent.sign("before-the-cut", 1999)?;
+    agent.served = None;
+    agent.disk.cut_power(Loss::All)?;
+    ensure!(contents(&agent.file("state")).contains(&xml), "a power cut lost a signed document");
     let file =
         warifu_client::files::files_in(&agent.file("state/sessions/of-dr-1"), &["json"])?.pop().context("a session")?;
     fs::set_permissions(file, std::os::unix::fs::PermissionsExt::from_mode(0o644))?;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use axum::extract::{Query, State};
 use http::HeaderMap;
 use maud::{Markup, html};
+use warifu_agent_core::Metadata;
 use warifu_client::clock::now;
 use warifu_pages::{Language, negotiate_language};
 use warifu_protocol::{DocumentId, DocumentKind, Name};
@@ -20,7 +21,6 @@ use crate::shared::error_texts::DISK;
 use crate::shared::layout::{localized, page};
 use crate::shared::messages::StatusResponse;
 use crate::shared::page_texts::Texts;
-use crate::shared::result_cache::Metadata;
 
 pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
     let language = negotiate_language(query.lang.as_deref(), &headers);
@@ -63,7 +63,7 @@ fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language
         problems.push(html! { (texts.cluster_problem) (for_support(&status.cluster.reasons.join("; "))) });
     }
     if status.clock_wrong {
-        problems.push(html! { (texts.clock) });
+        problems.push(html! { (language.pick("このパソコンの時計が合っていません。時計を合わせてください。", "This computer's clock is wrong. Correct it.")) });
     }
     for folder in &status.folders {
         if let Some(problem) = &folder.problem {
@@ -75,13 +75,16 @@ fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language
     problems.extend(to_release.flatten());
     for state in app.agent.holders() {
         let holder = &state.config.name;
-        let session = state.session();
-        let problem = match session.filter(|session| session.is_nearly_used_up()).map(|session| session.remaining()) {
+        let problem = match state.session(|session| session.is_nearly_used_up().then(|| session.remaining())).flatten()
+        {
             Some(0) => localized(language, &ErrorBody::session_used_up()),
             Some(remaining) => format!("{}{remaining}{}", texts.few_left[0], texts.few_left[1]),
-            None if waiting.iter().any(|(whose, _, wait)| *whose == holder && *wait == Wait::Login) => {
-                texts.files_wait.to_owned()
-            }
+            None if waiting.iter().any(|(whose, _, wait)| *whose == holder && *wait == Wait::Login) => language
+                .pick(
+                    "ログインを待っているファイルがあります。ログインしてください。",
+                    "Files are waiting to be signed. Log in.",
+                )
+                .to_owned(),
             None => continue,
         };
         problems.push(html! { (label(app, holder)) ": " (problem) });
@@ -107,7 +110,7 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
     let texts = Texts::of(language);
     let form = app.logouts.issue(());
     html! {
-        h2 { (texts.signers) }
+        h2 { (language.pick("署名者", "Signers")) }
         @for state in app.agent.holders() {
             @let holder = &state.config.name;
             @let session = status.sessions.iter().find(|session| session.holder == *holder);
@@ -118,10 +121,10 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
                     p.quiet {
                         @if let Some(session) = session {
                             (texts.logged_in_until[0]) (clock_time(session.not_after)) (texts.logged_in_until[1])
-                            @if session.renew { " " strong { (texts.ends_soon) } }
-                        } @else { (texts.not_logged_in) }
+                            @if session.renew { " " strong { (language.pick("まもなく終了します", "expires soon")) } }
+                        } @else { (language.pick("ログインしていません", "not logged in")) }
                         @if let Some(ends) = session.and_then(|session| session.certificate_ends).filter(|ends| *ends < now().plus(CERTIFICATE_NOTICE_MILLIS)) {
-                            " · " strong { (texts.certificate_ends) (day(ends)) }
+                            " · " strong { (language.pick("証明書の有効期限 ", "the certificate expires on ")) (day(ends)) }
                         }
                         @if let Some(failure) = no_card.filter(|_| session.is_none_or(|session| session.renew)) {
                             " · " (localized(language, failure))
@@ -134,10 +137,10 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
                 div.actions {
                     @if session.is_none_or(|session| session.renew) {
                         a.button href=(format!("/login?holder={holder}&lang={}", language.code())) {
-                            @if session.is_some() { (texts.renew) } @else { (texts.log_in) }
+                            @if session.is_some() { (language.pick("延長する", "Renew")) } @else { (texts.log_in) }
                         }
                     }
-                    @if state.session().is_some() {
+                    @if state.has_session() {
                         form method="post" action="/logout" {
                             input type="hidden" name="holder" value=(holder);
                             input type="hidden" name="lang" value=(language.code());
@@ -185,7 +188,7 @@ fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup 
     });
     html! {
         @if !refusals.is_empty() {
-            h2 { (texts.not_signed_today) }
+            h2 { (language.pick("本日署名されなかった文書", "Not signed today")) }
             table {
                 thead { tr { th { (texts.time) } th { (texts.signer) } th { (texts.reference) } th { (texts.reason) } } }
                 tbody {
@@ -206,9 +209,9 @@ fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup 
 fn today(app: &App, signed: &[Metadata], language: Language) -> Markup {
     let texts = Texts::of(language);
     html! {
-        h2 { (texts.signed_today) }
+        h2 { (language.pick("本日の署名", "Signed today")) }
         @if signed.is_empty() {
-            p.quiet { (texts.none_today) }
+            p.quiet { (language.pick("本日の署名はまだありません。", "No documents have been signed today.")) }
         } @else {
             table {
                 thead { tr { th { (texts.time) } th { (texts.document) } th { (texts.signer) } th { (texts.reference) } } }
@@ -217,8 +220,8 @@ fn today(app: &App, signed: &[Metadata], language: Language) -> Markup {
                         tr {
                             td { (clock_time(metadata.signing_time)) }
                             td { @match metadata.reference.kind {
-                                DocumentKind::Prescription => (texts.prescription),
-                                DocumentKind::Dispensing => (texts.dispensing),
+                                DocumentKind::Prescription => (language.pick("処方箋", "Prescription")),
+                                DocumentKind::Dispensing => (language.pick("調剤情報", "Dispensing")),
                             } }
                             td { (label(app, &metadata.reference.holder)) }
                             td { (metadata.reference.id) }

@@ -152,7 +152,9 @@ async fn handover(gateway: Arc<Gateway>, request: HandoverRequest) -> Result<Vec
 fn opened_by(facility: &Facility, card: Sha256) -> Vec<(Name, CardSession)> {
     let mut found = Vec::new();
     for state in facility.agent.holders() {
-        for open in state.sessions.lock().iter().filter(|open| open.card == Some(card) && !open.is_expired(now())) {
+        for open in
+            state.core.lock().sessions().iter().filter(|open| open.files.card == Some(card) && !open.is_expired(now()))
+        {
             let (facility, not_after) = (open.statement.facility.clone(), open.statement.not_after);
             found.push((state.config.name.clone(), CardSession { session: open.id, facility, not_after }));
         }

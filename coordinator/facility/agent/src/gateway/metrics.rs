@@ -155,7 +155,7 @@ impl Metrics {
             }
             for (agent, is_ready) in facilities {
                 let label = [agent.config.facility.as_str()];
-                let sessions = agent.holders().filter(|state| state.session().is_some()).count();
+                let sessions = agent.holders().filter(|state| state.has_session()).count();
                 self.facility_ready.with_label_values(&label).set(is_ready.into());
                 self.sessions.with_label_values(&label).set(whole(sessions));
                 self.unconfirmed_logouts.with_label_values(&label).set(whole(agent.stores.closings.count()));

@@ -122,7 +122,7 @@ impl Api {
         }
         run_to_completion(async move {
             let _permits = (body, admitted);
-            let mut outcomes = self.agent.sign_batch(documents).await;
+            let mut outcomes = self.agent.sign(documents).await;
             let Some(Extension(tenant)) = &caller else { return Ok(outcomes) };
             for (outcome, holder) in outcomes.iter_mut().zip(&holders) {
                 match outcome {

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use warifu_agent_core::Cause;
 use warifu_api::ApiClient;
 use warifu_client::clock::now;
 use warifu_client::error::chain;
@@ -13,7 +14,7 @@ use warifu_client::terminal::{SessionSecret, check_ended, close};
 use warifu_protocol::{SessionClosing, SessionId, UnixMillis};
 
 use crate::shared::disk::Disk;
-use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::error_body::cause_of;
 use crate::shared::session_state::Session;
 
 /// Signed requests to close sessions, which the cluster has not confirmed. They survive a restart, and hold no key.
@@ -45,8 +46,8 @@ impl Closings {
 
     /// Stores the request to close a session, and erases the session's key.
     pub(crate) fn end(&self, session: &Session, disk: &Disk) {
-        self.close(&session.file.lock().secret);
-        session.erase(disk);
+        self.close(&session.files.file.secret);
+        session.files.erase(disk);
     }
 
     /// Signs and stores the request to close a session.
@@ -73,8 +74,7 @@ impl Closings {
             let is_closed = *not_after < now()
                 || match send.await {
                     Ok(answer) => check_ended(request.session, &answer).is_ok(),
-                    // The cluster has no such open session.
-                    Err(error) => ErrorBody::from(&error).is(Code::LoginNeeded),
+                    Err(error) => error.problem().map(cause_of) == Some(Cause::SessionEnded),
                 };
             if is_closed {
                 self.settle(request.session);

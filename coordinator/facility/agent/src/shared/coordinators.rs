@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use warifu_agent_core::SILENCE;
 use warifu_api::{ApiClient, ApiClientConfig};
 use warifu_client::files;
 
@@ -18,11 +19,9 @@ impl CoordinatorsConfig {
             key_pem: files::read_secret(&self.key, "client key", PEM_BYTES_MAX)?.to_vec(),
             deadline: REQUEST_DEADLINE,
         };
-        Ok(ApiClient::with_proxy(&config, proxy_of(self.proxy.as_deref())?)?.resending_after(RECONNECT_AFTER))
+        Ok(ApiClient::with_proxy(&config, proxy_of(self.proxy.as_deref())?)?.resending_after(SILENCE))
     }
 }
 
 /// Longer than a coordinator's own deadline for signing.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(15);
-/// A healthy coordinator responds in a fraction of this time, and the status page waits longer.
-pub(crate) const RECONNECT_AFTER: Duration = Duration::from_secs(3);

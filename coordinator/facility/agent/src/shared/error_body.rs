@@ -7,6 +7,7 @@ use axum::response::{IntoResponse, Response};
 use http::StatusCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use warifu_agent_core::Cause;
 use warifu_api::{ApiError, Problem, ProblemCode};
 use warifu_application::Outlook;
 use warifu_client::card::{CardError, PinShape, TriesLeft};
@@ -228,42 +229,39 @@ impl From<&DocumentError> for ErrorBody {
     }
 }
 
+/// Returns what a problem means for a retry.
+pub(crate) fn cause_of(problem: &Problem) -> Cause {
+    use ProblemCode::*;
+    match (problem.known_code(), problem.fault) {
+        (Some(SigningTimeSkew | StatementTimes), _) => Cause::SigningTime,
+        (Some(SessionUnknown | SessionClosed | SessionNotValid | SeqOutOfRange), _) => Cause::SessionEnded,
+        // Only the CA or an operator can end this, so a retry would keep the patient waiting for nothing.
+        (Some(CrlStale | CrlMissing | ApiVersion | CertificateRevoked | CertificateNotValid), _) => Cause::Refused,
+        (_, Fault::Coordinator | Fault::Node | Fault::Cluster) => Cause::Unknown,
+        (_, Fault::Request | Fault::Card | Fault::Order) => Cause::Refused,
+    }
+}
+
 impl From<&Problem> for ErrorBody {
     fn from(problem: &Problem) -> Self {
-        let code = match problem.known_code() {
-            Some(ProblemCode::SigningTimeSkew | ProblemCode::StatementTimes) => Code::ClockWrong,
-            // Only the CA or an operator can end this, so a retry would keep the patient waiting for nothing.
-            Some(ProblemCode::CrlStale | ProblemCode::CrlMissing | ProblemCode::ApiVersion) => {
-                return Self::with_detail(Code::Refused, problem.detail.clone()).with_message(error_texts::OUTAGE);
-            }
+        use ProblemCode::*;
+        let of = |code| Self::with_detail(code, problem.detail.clone());
+        match (cause_of(problem), problem.known_code(), problem.fault) {
+            (Cause::SigningTime, ..) => of(Code::ClockWrong),
+            (Cause::SessionEnded, ..) => of(Code::LoginNeeded),
+            (Cause::Unknown, ..) => of(Code::OutcomeUnknown),
+            (_, Some(CrlStale | CrlMissing | ApiVersion), _) => of(Code::Refused).with_message(error_texts::OUTAGE),
             // This is the certificate of the escrowed key, so neither another card nor a new login helps.
-            Some(ProblemCode::CertificateRevoked | ProblemCode::CertificateNotValid) => {
-                return Self::with_detail(Code::Refused, problem.detail.clone())
-                    .with_message(error_texts::HOLDER_STOPPED);
+            (_, Some(CertificateRevoked | CertificateNotValid), _) => {
+                of(Code::Refused).with_message(error_texts::HOLDER_STOPPED)
             }
-            Some(ProblemCode::CardUnknown) => {
-                return Self::with_detail(Code::CardRefused, problem.detail.clone())
-                    .with_message(error_texts::CARD_UNKNOWN);
-            }
-            Some(ProblemCode::RoleMissing) => Code::WrongRole,
-            Some(
-                ProblemCode::SessionUnknown
-                | ProblemCode::SessionClosed
-                | ProblemCode::SessionNotValid
-                | ProblemCode::SeqOutOfRange,
-            ) => Code::LoginNeeded,
-            Some(ProblemCode::PrescriptionUnverified) => Code::PrescriptionUnverified,
-            _ => match problem.fault {
-                Fault::Card => Code::CardRefused,
-                Fault::Request if problem.status == 409 || problem.status == 403 || problem.status == 404 => {
-                    Code::Refused
-                }
-                Fault::Request => Code::DocumentRefused,
-                Fault::Order => Code::Refused,
-                Fault::Coordinator | Fault::Node | Fault::Cluster => Code::OutcomeUnknown,
-            },
-        };
-        Self::with_detail(code, problem.detail.clone())
+            (_, Some(CardUnknown), _) => of(Code::CardRefused).with_message(error_texts::CARD_UNKNOWN),
+            (_, Some(RoleMissing), _) => of(Code::WrongRole),
+            (_, Some(PrescriptionUnverified), _) => of(Code::PrescriptionUnverified),
+            (.., Fault::Card) => of(Code::CardRefused),
+            (.., Fault::Request) if ![403, 404, 409].contains(&problem.status) => of(Code::DocumentRefused),
+            _ => of(Code::Refused),
+        }
     }
 }
 

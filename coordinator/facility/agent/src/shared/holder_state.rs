@@ -1,16 +1,19 @@
-//! The state of one holder: credential, sessions and locks.
+//! The state of one holder: her credential, her part of the core, and her logins.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use tokio::sync::{RwLock, Semaphore, watch};
+use tokio::sync::{Semaphore, watch};
+use warifu_agent_core::{Holder, Place};
 use warifu_client::clock::now;
 use warifu_client::files::FileError;
+use warifu_client::terminal::CheckedDraft;
 use warifu_protocol::request_id::RequestId;
-use warifu_protocol::{ClusterRecord, Name};
+use warifu_protocol::{ClusterRecord, Name, SessionId};
 
 use crate::shared::closings::Closings;
 use crate::shared::config::HolderConfig;
@@ -19,7 +22,7 @@ use crate::shared::error_body::ErrorBody;
 use crate::shared::login_requests::LoginRequests;
 use crate::shared::messages::SessionResponse;
 use crate::shared::result_cache::ResultCache;
-use crate::shared::session_state::{Session, erase_drafts, erase_session, read_sessions};
+use crate::shared::session_state::{Session, SessionFiles, erase_drafts, erase_session, read_sessions};
 use crate::shared::signer::{Signer, SignerDetails, SignerFile};
 
 /// The parts of a state directory that a terminal's holders share.
@@ -38,6 +41,8 @@ impl Stores {
     }
 }
 
+pub(crate) type Core = Holder<SessionFiles, Arc<CheckedDraft>>;
+
 /// The state of a holder who signs at this terminal.
 #[derive(Debug)]
 pub(crate) struct HolderState {
@@ -45,23 +50,17 @@ pub(crate) struct HolderState {
     by_card: AtomicBool,
     /// At a gateway, the places for this holder's requests.
     pub(crate) places: Arc<Semaphore>,
-    /// At a gateway, held by the one request of this holder that is at the cluster. It has the end of the pause that
-    /// follows a refusal.
-    pub(crate) turn: tokio::sync::Mutex<Option<tokio::time::Instant>>,
     pub(crate) signer: SignerFile,
     /// Directory of the session files.
     pub(crate) directory: PathBuf,
-    /// Open sessions, newest last. There are several only if it is unknown whether the cluster opened the newest.
-    pub(crate) sessions: Mutex<Vec<Arc<Session>>>,
-    /// Held for reading while documents are signed, and for writing while a login replaces the session. A logout does
-    /// not wait for it.
-    pub(crate) signing: RwLock<()>,
+    /// Her sessions and documents. Their files are written under this lock, so a logout comes wholly before or after a write.
+    pub(crate) core: Mutex<Core>,
+    /// The places in the core that have nothing to do.
+    pub(crate) waiting: watch::Sender<BTreeSet<Place>>,
     /// One login at a time.
     pub(crate) login: tokio::sync::Mutex<()>,
     /// Announces each login.
     pub(crate) logins: watch::Sender<()>,
-    /// Announces each logout, while `sessions` is locked. Work that began before it must not take effect after it.
-    pub(crate) logouts: watch::Sender<()>,
     pub(crate) requests: Mutex<LoginRequests>,
     /// True once the holder was asked to renew the current session.
     pub(crate) was_asked: AtomicBool,
@@ -103,7 +102,7 @@ impl HolderState {
             closings.end(&foreign, disk);
         }
         for over in sessions.extract_if(.., |session| session.is_expired(now()) || closings.has(session.id)) {
-            over.erase(disk);
+            over.files.erase(disk);
         }
         if let Some(credential) = credential.filter(|credential| Some(*credential) != stored) {
             // Documents of other sessions may carry somebody else's signature.
@@ -111,14 +110,8 @@ impl HolderState {
             disk.erase_leftovers()?;
             signer.store(Signer::new(credential), SignerDetails::default())?;
         }
-        let sessions = Mutex::new(sessions.into_iter().map(Arc::new).collect());
-        Ok(Self {
-            by_card: by_card.into(),
-            signer,
-            sessions,
-            unusable: Mutex::new(unusable),
-            ..Self::new(config, state)
-        })
+        let (core, unusable) = (Mutex::new(Core::new(sessions)), Mutex::new(unusable));
+        Ok(Self { by_card: by_card.into(), signer, core, unusable, ..Self::new(config, state) })
     }
 
     /// Returns the state of a holder who is not listed and has never logged in. It touches no file.
@@ -126,15 +119,13 @@ impl HolderState {
         Self {
             by_card: true.into(),
             places: Arc::new(Semaphore::new(PLACES as usize)),
-            turn: tokio::sync::Mutex::new(None),
             signer: SignerFile::absent(signer_path(state, &config.name)),
             directory: sessions_directory(state, &config.name),
             config,
-            sessions: Mutex::default(),
-            signing: RwLock::new(()),
+            core: Mutex::new(Core::new(Vec::new())),
+            waiting: watch::Sender::default(),
             login: tokio::sync::Mutex::new(()),
             logins: watch::Sender::new(()),
-            logouts: watch::Sender::new(()),
             requests: Mutex::default(),
             was_asked: AtomicBool::new(false),
             refused_for_clock: Mutex::default(),
@@ -152,46 +143,64 @@ impl HolderState {
         self.by_card.store(by_card, Ordering::Relaxed);
     }
 
-    /// Returns the newest session unless it has expired. It may have no signatures left.
-    pub(crate) fn session(&self) -> Option<Arc<Session>> {
-        self.sessions.lock().last().filter(|session| !session.is_expired(now())).cloned()
+    /// Looks at the session that takes new documents. It may have no signatures left.
+    pub(crate) fn session<T>(&self, look: impl FnOnce(&Session) -> T) -> Option<T> {
+        self.core.lock().session(now()).map(look)
+    }
+
+    pub(crate) fn has_session(&self) -> bool {
+        self.session(|_| ()).is_some()
     }
 
     /// The state of [`Self::session`].
     pub(crate) fn report(&self) -> Option<SessionResponse> {
-        let session = self.session()?;
-        let not_after = session.statement.not_after;
-        let renew = session.is_nearly_used_up() || not_after < now().plus(RENEW_BEFORE_MILLIS);
-        Some(SessionResponse {
+        let SignerDetails { certificate_ends, card_ends, waiting_cards, .. } = self.signer.particulars();
+        let signer = self.signer.current();
+        self.session(|session| SessionResponse {
             holder: self.config.name.clone(),
-            not_after,
+            not_after: session.statement.not_after,
             remaining: session.remaining(),
-            renew,
-            certificate_ends: self.signer.particulars().certificate_ends,
-            card_ends: self.signer.particulars().card_ends,
-            waiting_cards: self.signer.particulars().waiting_cards,
-            signer: self.signer.current(),
+            renew: session.is_due_for_renewal(now()),
+            certificate_ends,
+            card_ends,
+            waiting_cards,
+            signer,
             request_id: Some(RequestId::of_login(session.id)),
             login_url: None,
         })
     }
 
-    /// Discards sessions that the cluster no longer accepts.
-    pub(crate) fn discard(&self, disk: &Disk, is_over: impl Fn(&Session) -> bool) {
-        self.sessions.lock().extract_if(.., |session| is_over(session)).for_each(|session| session.erase(disk));
+    /// Wakes the calls and logins that can go on after a change of the core.
+    pub(crate) fn wake(&self, core: &Core) {
+        self.waiting.send_replace(core.waiting());
+    }
+
+    /// Erases a session that the cluster no longer accepts.
+    pub(crate) fn discard(&self, session: SessionId, disk: &Disk) {
+        self.core.lock().discard(session).inspect(|session| session.files.erase(disk));
+    }
+
+    /// Writes the signed documents that the disk did not take before.
+    pub(crate) fn store_unwritten(&self, results: &ResultCache) -> Result<(), FileError> {
+        let mut core = self.core.lock();
+        while let Some(documents) = core.to_store() {
+            results.store(&documents)?;
+            core.stored();
+        }
+        Ok(())
     }
 
     /// Ends the holder's sessions, and erases their keys and documents.
     pub(crate) fn end(&self, Stores { disk, results, closings }: &Stores) {
-        let mut sessions = self.sessions.lock();
-        self.logouts.send_replace(());
+        let mut core = self.core.lock();
         // The keys go first: a session that came back without its documents would sign them again.
-        sessions.drain(..).for_each(|session| closings.end(&session, disk));
+        core.log_out().iter().for_each(|session| closings.end(session, disk));
         self.unusable.lock().drain(..).for_each(|path| erase_session(&path, disk));
         if let Ok(_no_login) = self.login.try_lock() {
             erase_drafts(&self.directory, disk);
         }
         results.remove_except(&self.config.name, &[]);
+        self.wake(&core);
     }
 
     /// Stores new details of the signer.
@@ -203,11 +212,6 @@ impl HolderState {
             tracing::warn!(holder = %self.config.name, error, "cannot store the holder's credential");
         }
     }
-}
-
-/// Returns true if the holder has logged out since this receiver subscribed.
-pub(crate) fn has_logged_out(logout: &watch::Receiver<()>) -> bool {
-    logout.has_changed().unwrap_or(true)
 }
 
 fn sessions_directory(state: &Path, name: &Name) -> PathBuf {
@@ -224,5 +228,3 @@ pub(crate) const SESSIONS_DIRECTORY: &str = "sessions";
 pub(crate) const SIGNERS_DIRECTORY: &str = "holders";
 /// Requests of one holder that a gateway keeps at once. Further ones get `busy`.
 pub(crate) const PLACES: u32 = 64;
-/// A session is due for renewal in its last half hour, which leaves time to fetch the card.
-const RENEW_BEFORE_MILLIS: u64 = 30 * 60 * 1000;

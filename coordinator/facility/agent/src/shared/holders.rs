@@ -88,7 +88,7 @@ impl Holders {
     /// Returns the listed holders, and the others who have a session.
     pub(crate) fn present(&self) -> Vec<Arc<HolderState>> {
         let mut states: Vec<_> = self.0.lock().states.values().cloned().collect();
-        states.retain(|state| !state.by_card() || !state.sessions.lock().is_empty());
+        states.retain(|state| !state.by_card() || !state.core.lock().sessions().is_empty());
         states
     }
 }

@@ -1,11 +1,10 @@
 //! Login: checking the card, choosing the session's length, and waiting for the PIN.
 
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use tokio::sync::watch;
 use tokio::task::block_in_place;
+use warifu_agent_core::{Outcome, Purpose};
 use warifu_api::{ApiError, CardShown, HolderCredential, Problem, ProblemCode};
 use warifu_client::card::{CardChoice, Pin};
 use warifu_client::clock::now;
@@ -23,13 +22,14 @@ use warifu_protocol::{Blob, CredentialId, Name, Policy, SessionOpening, Statemen
 use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
 use crate::shared::config::HolderConfig;
 use crate::shared::disk::{ROOM_BYTES, probe};
+use crate::shared::driver::Work;
 #[cfg(feature = "gateway")]
 use crate::shared::error_body::Code;
 use crate::shared::error_body::ErrorBody;
-use crate::shared::holder_state::{HolderState, has_logged_out};
+use crate::shared::holder_state::HolderState;
 use crate::shared::messages::{HOURS_DEFAULT, SessionResponse};
 use crate::shared::obstacles::answer;
-use crate::shared::session_state::{Session, card_path, erase_session};
+use crate::shared::session_state::{SessionFiles, card_path, erase_session};
 use crate::shared::sessions::Agent;
 use crate::shared::signer::{Signer, SignerDetails};
 
@@ -41,48 +41,31 @@ impl Agent {
     /// Fails if the card, PIN or clock is wrong, or if the cluster does not confirm the session.
     pub async fn log_in(&self, holder: &Name, hours: u64, pin: Option<Pin>) -> Result<(), ErrorBody> {
         let state = self.holder(holder)?;
-        let logout = state.logouts.subscribe();
-        let _one = state.login.lock().await;
-        self.log_in_locked(&state, hours, pin, logout).await
+        let (work, _one) = begin_login(&state).await;
+        self.complete(work, self.prepare_login(&state, hours, pin).await).await
     }
 
     /// Logs a trial card in with the PIN in its file, unless another call has done so meanwhile.
     pub(crate) async fn log_in_unattended(&self, state: &HolderState, hours: u64) -> Result<(), ErrorBody> {
-        let logout = state.logouts.subscribe();
-        let _one = state.login.lock().await;
+        let (work, _one) = begin_login(state).await;
         if state.report().is_some_and(|session| !session.renew) {
             return Ok(());
         }
-        self.log_in_locked(state, hours, None, logout).await
-    }
-
-    async fn log_in_locked(
-        &self,
-        state: &HolderState,
-        hours: u64,
-        pin: Option<Pin>,
-        logout: watch::Receiver<()>,
-    ) -> Result<(), ErrorBody> {
-        let login = self.prepare_login(state, hours, pin).await;
-        self.complete(state, login, logout).await
+        self.complete(work, self.prepare_login(state, hours, None).await).await
     }
 
     /// Activates a login that was signed, and logs the outcome.
-    async fn complete(
-        &self,
-        state: &HolderState,
-        login: Result<Login, ErrorBody>,
-        logout: watch::Receiver<()>,
-    ) -> Result<(), ErrorBody> {
+    async fn complete(&self, work: Work<'_>, login: Result<Login, ErrorBody>) -> Result<(), ErrorBody> {
+        let state = work.state;
         let outcome = match login {
-            Ok(login) => self.activate(state, login, logout).await,
+            Ok(login) => self.activate(work, login).await,
             Err(failure) => Err(failure),
         };
         let holder = &state.config.name;
         match &outcome {
             Ok(()) => {
                 let credential = state.signer.current().map(|signer| signer.credential.to_string());
-                let hours = state.session().map(|session| hours_of(&session.statement));
+                let hours = state.session(|session| hours_of(&session.statement));
                 tracing::info!(%holder, credential, hours, "logged in");
             }
             Err(failure) => {
@@ -215,8 +198,7 @@ impl Agent {
     #[cfg(feature = "gateway")]
     pub(crate) async fn accept(&self, holder: &Name, offer: LoginOffer, card_signature: Blob) -> Result<(), ErrorBody> {
         let state = self.holder(holder)?;
-        let logout = state.logouts.subscribe();
-        let _one = state.login.lock().await;
+        let (work, _one) = begin_login(&state).await;
         // A reload may have given the name to somebody else since the offer.
         let is_hers = if state.by_card() {
             offer.signer.holder.as_ref() == Some(holder)
@@ -226,7 +208,7 @@ impl Agent {
         if !is_hers {
             return Err(ErrorBody::with_detail(Code::CardRefused, "the name now belongs to another credential"));
         }
-        self.complete(&state, self.countersign(offer, card_signature), logout).await
+        self.complete(work, self.countersign(offer, card_signature)).await
     }
 
     /// Finds the card's credential, and refuses it unless it may sign under this name.
@@ -262,13 +244,13 @@ impl Agent {
     }
 
     /// Opens the session in the cluster, and replaces the holder's earlier sessions with it.
-    async fn activate(&self, state: &HolderState, login: Login, logout: watch::Receiver<()>) -> Result<(), ErrorBody> {
-        let Login { signer, particulars, secret, opening } = login;
-        // The new session ends the old one, so documents that are being signed must finish first.
-        let _alone = state.signing.write().await;
-        let earlier = state.sessions.lock().clone();
-        for session in &earlier {
-            self.finish_unanswered(state, session, &logout).await;
+    async fn activate(&self, mut work: Work<'_>, login: Login) -> Result<(), ErrorBody> {
+        let (Login { signer, particulars, secret, opening }, state) = (login, work.state);
+        for (outcome, request_id) in self.drive(&mut work, Vec::new()).await.outcomes {
+            if let Outcome::NotSigned(_, ErrorBody { code, .. }) = outcome {
+                let (holder, request_id) = (&state.config.name, request_id.map(tracing::field::display));
+                tracing::warn!(%holder, request_id, code, "a new login is replacing the session while a document's outcome is unknown");
+            }
         }
         let (path, opening) = (state.directory.join(format!("{}.json", secret.session())), &opening);
         files::make_directory(&state.directory).map_err(|error| self.disk_failed(&error))?;
@@ -288,30 +270,29 @@ impl Agent {
         }
         if state.signer.current().is_none_or(|own| own.credential != signer.credential) {
             // Documents under this name, such as those that release 0.1 left, may be another credential's.
+            state.core.lock().drop_documents();
             self.stores.results.remove_except(&state.config.name, &[]);
         }
         let stored = self.stores.disk.erase_leftovers().and_then(|()| state.signer.store(signer, particulars));
         let session = stored
             .map_err(TerminalError::File)
-            .and_then(|()| Session::open(path.clone(), self.roster.chain().cluster()));
-        let mut session = session.map_err(|error| {
+            .and_then(|()| SessionFiles::open(path.clone(), self.roster.chain().cluster()));
+        let session = session.map_err(|error| {
             // No logout would find this session, and the next start would resume it.
             self.stores.closings.close(&secret);
             erase_session(&path, &self.stores.disk);
             self.session_failed(&error)
         })?;
-        let mut sessions = state.sessions.lock();
-        if has_logged_out(&logout) {
-            drop(sessions);
-            self.stores.closings.end(&session, &self.stores.disk);
-            return Err(self.logged_out(&state.config.name));
+        let mut core = state.core.lock();
+        match core.open(work.place(), session, outcome.is_ok()) {
+            Ok(earlier) => earlier.iter().for_each(|earlier| earlier.files.erase(&self.stores.disk)),
+            Err(session) => {
+                drop(core);
+                self.stores.closings.end(&session, &self.stores.disk);
+                return Err(self.logged_out(&state.config.name));
+            }
         }
-        if outcome.is_ok() {
-            sessions.drain(..).for_each(|earlier| earlier.erase(&self.stores.disk));
-        }
-        session.is_confirmed = outcome.is_ok();
-        sessions.push(Arc::new(session));
-        drop(sessions);
+        drop(core);
         outcome?;
         if let Ok(mut status) = state.status.try_lock() {
             *status = None;
@@ -336,8 +317,8 @@ impl Agent {
     /// Returns the hours of the next login: those that an application requested, or else those of the current session.
     pub(crate) fn hours_of_next_login(&self, state: &HolderState) -> u64 {
         let asked = state.requests.lock().hours(Instant::now());
-        match (asked, state.session()) {
-            (None, Some(session)) => hours_of(&session.statement),
+        match (asked, state.session(|session| hours_of(&session.statement))) {
+            (None, Some(hours)) => hours,
             (asked, _) => self.life_millis(asked.unwrap_or(HOURS_DEFAULT)).div_ceil(HOUR_MILLIS),
         }
     }
@@ -360,7 +341,7 @@ impl Agent {
         let state = self.holder(holder)?;
         let mut login = state.logins.subscribe();
         self.check_holder_status(&state).await?;
-        let before = state.session().map(|session| session.id);
+        let before = state.session(|session| session.id);
         if state.config.trial_pin_file.is_some() {
             if renew { self.log_in(holder, hours, None).await? } else { self.log_in_unattended(&state, hours).await? }
         } else if renew || state.report().is_none_or(|session| session.renew) {
@@ -370,7 +351,7 @@ impl Agent {
             let _ = tokio::time::timeout(wait, login.changed()).await;
         }
         let mut session = self.session(holder)?;
-        if renew && state.session().map(|session| session.id) == before {
+        if renew && state.session(|session| session.id) == before {
             (session.renew, session.login_url) = (true, Some(self.login_url(holder)));
         }
         Ok(session)
@@ -400,6 +381,11 @@ struct Login {
     particulars: SignerDetails,
     secret: SessionSecret,
     opening: SessionOpening,
+}
+
+/// Waits for the holder's earlier logins. A logout from now on makes this one fail.
+async fn begin_login(state: &HolderState) -> (Work<'_>, tokio::sync::MutexGuard<'_, ()>) {
+    (Work::new(state, Purpose::LogIn, Vec::new()), state.login.lock().await)
 }
 
 /// Judges the lookup of a name. Only the answer that the holder is unknown shows that nobody has it.

@@ -2,11 +2,12 @@
 //!
 //! 1. Configuration and formats: `error` (startup errors), `config`, `error_texts`, `error_body` (request errors),
 //!    `signer`, `messages`, `login_steps` (a login at a gateway).
-//! 2. Building blocks: `keyed_lock`, `cards`, `coordinators`, `roster`, `trust`, `disk`, `result_cache` (signed
+//! 2. Building blocks: `cards`, `coordinators`, `roster`, `trust`, `disk`, `result_cache` (signed
 //!    documents), `activity`.
 //! 3. State: `session_state`, `closings`, `login_requests`, `holder_state`, `holders`, and `sessions`, which defines
 //!    [`Agent`](crate::Agent).
-//! 4. Operations: `obstacles`, `review`, `signing`, `login`, `logout`, `handover_steps`, `upkeep`.
+//! 4. Operations: `obstacles`, `review`, `driver` (the I/O of the core), `signing`, `login`, `logout`, `handover_steps`,
+//!    `upkeep`.
 //! 5. HTTP: `server`, `body`, `tokens`, `api`, `description` (OpenAPI), `page_texts`, `layout`.
 
 pub(crate) mod activity;
@@ -18,13 +19,13 @@ pub(crate) mod config;
 pub(crate) mod coordinators;
 pub(crate) mod description;
 pub(crate) mod disk;
+pub(crate) mod driver;
 pub(crate) mod error;
 pub(crate) mod error_body;
 pub(crate) mod error_texts;
 pub(crate) mod handover_steps;
 pub(crate) mod holder_state;
 pub(crate) mod holders;
-pub(crate) mod keyed_lock;
 pub(crate) mod layout;
 pub(crate) mod login;
 pub(crate) mod login_requests;

@@ -35,23 +35,23 @@ impl Agent {
             (found.credential == signer.credential).then_some(found)
         };
         let session = async {
-            let session = state.session()?;
-            let is_over = match timeout(CHECK_DEADLINE, self.coordinators.session(session.id)).await.ok()? {
+            let (id, began) = state.session(|session| (session.id, session.statement.not_before))?;
+            let is_over = match timeout(CHECK_DEADLINE, self.coordinators.session(id)).await.ok()? {
                 Ok(view) => view.closed,
                 // Nodes that lag do not know an open session either, so that answer alone ends none.
                 Err(error) if error.is(ProblemCode::SessionUnknown) => {
-                    (!session.is_confirmed && session.remaining() == session.statement.max_signatures)
-                        || self.has_recovered_since(session.statement.not_before).await
+                    state.core.lock().find(id).is_some_and(|session| session.may_be_unopened())
+                        || self.has_recovered_since(began).await
                 }
                 Err(_) => false,
             };
-            is_over.then_some(session.id)
+            is_over.then_some(id)
         };
         let (terminal, credential, session) = tokio::join!(self.check_terminal(), credential, session);
         // A login closes the earlier session a moment before it has replaced it here.
         if let Some(closed) = session.filter(|_| terminal.is_ok()) {
             let _no_login = state.login.lock().await;
-            state.discard(&self.stores.disk, |session| session.id == closed);
+            state.discard(closed, &self.stores.disk);
         }
         let outcome = match (terminal, credential) {
             (Ok(()), Some(found)) => self.check_holder(&found).await,
@@ -98,7 +98,7 @@ impl Agent {
 
     /// Checks the logged-in holder whose last check is the oldest. One at a time stays within the facility's rate.
     pub(crate) async fn check_next_session(&self) {
-        let logged_in = self.holders().filter(|state| state.session().is_some());
+        let logged_in = self.holders().filter(|state| state.has_session());
         let checked = logged_in.filter_map(|state| {
             let at = state.status.try_lock().ok()?.as_ref().map(|(at, _)| *at);
             Some((at, state))

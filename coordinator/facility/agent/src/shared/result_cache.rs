@@ -1,8 +1,6 @@
 //! A cache of signed documents. They stay until their session expires, so that a retry gets the same response.
 //!
-//! Each session has one file, in which each document follows a line of JSON metadata. Writes are not synced, so a power
-//! cut may lose the last documents. Their requests are then still pending in the session file, and the same requests
-//! are signed again.
+//! Each session has one file, in which each document follows a line of JSON metadata.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -11,34 +9,14 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Seek as _, SeekFrom, Wri
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
+use warifu_agent_core::{Metadata, Reference, Signed};
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::limits::DAY_MILLIS;
-use warifu_protocol::{DocumentId, DocumentKind, Name, SessionId, UnixMillis};
+use warifu_protocol::{Name, SessionId, UnixMillis};
 
 use crate::shared::disk::Disk;
-
-/// The key by which an application identifies a document.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
-pub(crate) struct Reference {
-    pub(crate) holder: Name,
-    pub(crate) kind: DocumentKind,
-    pub(crate) id: DocumentId,
-}
-
-/// The metadata of a signed document.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct Metadata {
-    #[serde(flatten)]
-    pub(crate) reference: Reference,
-    /// SHA-256 of the unsigned document, in hexadecimal.
-    pub(crate) content: String,
-    pub(crate) session: SessionId,
-    /// The session's expiry, until which the document is cached.
-    pub(crate) not_after: UnixMillis,
-    pub(crate) signing_time: UnixMillis,
-}
 
 /// The line before a document.
 #[derive(Serialize, Deserialize)]
@@ -63,8 +41,6 @@ struct Index {
     sessions: BTreeMap<SessionId, SessionLog>,
     /// The documents that were signed today, including those of holders who have logged out.
     today: Vec<Metadata>,
-    /// Signed documents that the disk did not take. They wait here, so that they are not signed again.
-    unwritten: Vec<(Metadata, String)>,
 }
 
 /// The position of a document in its session's file.
@@ -79,7 +55,7 @@ struct Location {
 #[derive(Debug)]
 struct SessionLog {
     path: PathBuf,
-    file: File,
+    file: Arc<File>,
     /// Offset of the next document.
     end: u64,
     holder: Name,
@@ -87,7 +63,7 @@ struct SessionLog {
 }
 
 impl ResultCache {
-    /// Loads the cache. A document that a power cut has damaged is dropped, and signed again on request.
+    /// Loads the cache. A document that a power cut has damaged was never handed out, and is dropped.
     pub(crate) fn open(directory: PathBuf, disk: Arc<Disk>, now: UnixMillis) -> Result<Self, FileError> {
         files::make_directory(&directory)?;
         let mut index = Index::default();
@@ -121,36 +97,32 @@ impl ResultCache {
         read.map_err(|source| files::system("read", &self.path(metadata.session), source))
     }
 
-    /// Writes a document. If that fails, it stays in memory for [`Self::flush`].
-    pub(crate) fn store(&self, metadata: Metadata, xml: &str) -> Result<(), FileError> {
-        let mut index = self.index.lock();
-        self.write(&mut index, metadata.clone(), xml).inspect_err(|_| index.unwritten.push((metadata, xml.to_owned())))
-    }
-
-    /// Writes the documents that the disk did not take before.
-    pub(crate) fn flush(&self) -> Result<(), FileError> {
-        let mut index = self.index.lock();
-        while let Some((metadata, xml)) = index.unwritten.last().cloned() {
-            self.write(&mut index, metadata, &xml)?;
-            index.unwritten.pop();
-        }
-        Ok(())
-    }
-
-    fn write(&self, index: &mut Index, metadata: Metadata, xml: &str) -> Result<(), FileError> {
-        let path = self.path(metadata.session);
-        let log = match index.sessions.entry(metadata.session) {
+    /// Writes documents of one session durably, all or none. A session has one writer at a time.
+    pub(crate) fn store(&self, documents: &[Signed]) -> Result<(), FileError> {
+        let Some(Signed { metadata: first, .. }) = documents.first() else { return Ok(()) };
+        let (path, mut index) = (self.path(first.session), self.index.lock());
+        let log = match index.sessions.entry(first.session) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(SessionLog::create(path.clone(), &metadata)?),
+            Entry::Vacant(new) => new.insert(SessionLog::create(path.clone(), first)?),
         };
-        let location = log.add(metadata, xml).map_err(|source| files::system("write", &path, source))?;
-        let metadata = location.metadata.clone();
-        // All entries are from the same day.
-        if index.today.last().is_some_and(|earlier| !is_same_day(earlier.signing_time, metadata.signing_time)) {
-            index.today.clear();
+        let (file, end) = (Arc::clone(&log.file), log.end);
+        let written: io::Result<Vec<_>> = documents.iter().map(|signed| log.add(signed)).collect();
+        // Other holders need not wait for the disk.
+        let synced = written.and_then(|all| MutexGuard::unlocked(&mut index, || file.sync_data()).map(|()| all));
+        // The session may have expired meanwhile.
+        let Some(log) = index.sessions.get_mut(&first.session) else { return Ok(()) };
+        if synced.is_err() {
+            log.end = end;
+            let _ = file.set_len(end);
         }
-        index.today.push(metadata);
-        index.insert(location);
+        for location in synced.map_err(|source| files::system("write", &path, source))? {
+            // All entries are from the same day.
+            if index.today.last().is_some_and(|one| !is_same_day(one.signing_time, location.metadata.signing_time)) {
+                index.today.clear();
+            }
+            index.today.push(location.metadata.clone());
+            index.insert(location);
+        }
         Ok(())
     }
 
@@ -166,7 +138,6 @@ impl ResultCache {
 
     fn remove(&self, is_over: impl Fn(&SessionId, &Name, UnixMillis) -> bool) {
         let mut index = self.index.lock();
-        index.unwritten.retain(|(one, _)| !is_over(&one.session, &one.reference.holder, one.not_after));
         let over: BTreeMap<SessionId, SessionLog> =
             index.sessions.extract_if(.., |session, log| is_over(session, &log.holder, log.not_after)).collect();
         if !over.is_empty() {
@@ -218,7 +189,7 @@ impl SessionLog {
     fn open(path: &Path) -> io::Result<Option<(SessionId, Self, Vec<Location>)>> {
         let file = open(path)?;
         let size = file.metadata()?.len();
-        let (mut reader, mut locations, mut end) = (BufReader::new(&file), Vec::new(), 0);
+        let (mut reader, mut locations, mut end) = (BufReader::new(&*file), Vec::new(), 0);
         loop {
             let mut line = Vec::new();
             reader.by_ref().take(METADATA_BYTES_MAX).read_until(b'\n', &mut line)?;
@@ -239,21 +210,20 @@ impl SessionLog {
         if end < size {
             file.set_len(end)?;
         }
+        // An earlier process may have died before it synced. A disk that fails must not keep the agent from starting.
+        let _ = file.sync_data();
         Ok(Some((session, Self { path: path.to_owned(), file, end, holder: reference.holder, not_after }, locations)))
     }
 
-    fn add(&mut self, metadata: Metadata, xml: &str) -> io::Result<Location> {
-        let line = Line { metadata, bytes: xml.len() as u64 };
+    fn add(&mut self, Signed { metadata, xml, .. }: &Signed) -> io::Result<Location> {
+        let line = Line { metadata: metadata.clone(), bytes: xml.len() as u64 };
         let mut content = serde_json::to_vec(&line).expect("a head serializes to JSON");
         content.push(b'\n');
         let Line { metadata, bytes } = line;
         let location = Location { metadata, start: self.end + content.len() as u64, bytes };
         content.extend_from_slice(xml.as_bytes());
-        let written = self.file.seek(SeekFrom::Start(self.end)).and_then(|_| self.file.write_all(&content));
-        if written.is_err() {
-            let _ = self.file.set_len(self.end);
-        }
-        written?;
+        self.file.seek(SeekFrom::Start(self.end))?;
+        self.file.write_all(&content)?;
         self.end = location.start + location.bytes;
         Ok(location)
     }
@@ -261,13 +231,13 @@ impl SessionLog {
     fn read(&mut self, location: &Location) -> io::Result<Vec<u8>> {
         self.file.seek(SeekFrom::Start(location.start))?;
         let mut document = Vec::new();
-        (&self.file).take(location.bytes).read_to_end(&mut document)?;
+        (&*self.file).take(location.bytes).read_to_end(&mut document)?;
         if document.len() as u64 == location.bytes { Ok(document) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 }
 
-fn open(path: &Path) -> io::Result<File> {
-    File::options().read(true).write(true).open(path)
+fn open(path: &Path) -> io::Result<Arc<File>> {
+    File::options().read(true).write(true).open(path).map(Arc::new)
 }
 
 pub(crate) fn is_same_day(one: UnixMillis, other: UnixMillis) -> bool {
@@ -284,6 +254,8 @@ const METADATA_BYTES_MAX: u64 = 4 * 1024;
 mod tests {
     use std::fs;
 
+    use warifu_protocol::DocumentKind;
+
     use super::*;
 
     fn metadata(id: &str, session: u8, signing_time: u64) -> Metadata {
@@ -297,6 +269,10 @@ mod tests {
         Metadata { reference, content: "ab".to_owned(), session, not_after, signing_time }
     }
 
+    fn must_store(cache: &ResultCache, metadata: &Metadata, xml: &str) {
+        cache.store(&[Signed { metadata: metadata.clone(), seq: 1, xml: xml.into() }]).expect("keeps");
+    }
+
     #[test]
     fn documents_are_there_after_a_restart_until_their_session_ends() {
         let directory = tempfile::tempdir().expect("a temporary directory");
@@ -306,8 +282,8 @@ mod tests {
         let cache = open(0);
         let (one, mut two) = (metadata("one", 1, 5), metadata("two", 2, 6));
         two.reference.holder = "dr-2".parse().expect("a name");
-        cache.store(one.clone(), "<a>\n</a>").expect("keeps");
-        cache.store(two.clone(), "<b/>").expect("keeps");
+        must_store(&cache, &one, "<a>\n</a>");
+        must_store(&cache, &two, "<b/>");
         // Windows keeps a removed file for as long as somebody has it open.
         drop(cache);
         let cache = open(10);
@@ -330,7 +306,7 @@ mod tests {
         let documents = ["one", "two", "three"].map(|id| metadata(id, 1, 5));
         let path = open().path(documents[0].session);
         let ends = documents.clone().map(|metadata| {
-            open().store(metadata, "<a>\n</a>").expect("keeps");
+            must_store(&open(), &metadata, "<a>\n</a>");
             fs::metadata(&path).expect("is there").len()
         });
         let whole = fs::read(&path).expect("is there");
@@ -339,7 +315,7 @@ mod tests {
             fs::write(&path, &whole[..length]).expect("writes");
             let (cache, expected) = (open(), ends.iter().filter(|end| **end <= length as u64).count());
             assert_eq!(found(&cache), expected, "{length} bytes");
-            cache.store(documents[2].clone(), "<b/>").expect("keeps");
+            must_store(&cache, &documents[2], "<b/>");
             assert_eq!(open().read(&documents[2]).expect("is there"), b"<b/>", "{length} bytes");
         }
         fs::write(&path, [whole.as_slice(), &[0; 9000]].concat()).expect("writes");
@@ -355,7 +331,7 @@ mod tests {
         let midnight = 1_798_729_200_000;
         let [before, after] = [midnight - 1, midnight].map(|at| {
             let metadata = metadata(&at.to_string(), 1, at);
-            cache.store(metadata.clone(), "<a/>").expect("keeps");
+            must_store(&cache, &metadata, "<a/>");
             metadata
         });
         assert_eq!(cache.signed_today(UnixMillis(midnight)), [after]);

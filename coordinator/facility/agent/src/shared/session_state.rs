@@ -1,70 +1,41 @@
-//! One open session: its key, its file, and the requests whose outcome is unknown.
+//! The files of a session.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use parking_lot::Mutex;
 use warifu_client::files::{self, FileError};
-use warifu_client::terminal::{Prepared, SessionFile, TerminalError, journal_path};
-use warifu_protocol::{ClusterRecord, SessionId, Statement, UnixMillis};
+use warifu_client::terminal::{SessionFile, TerminalError, journal_path};
+use warifu_protocol::ClusterRecord;
 
 use crate::shared::disk::Disk;
-use crate::shared::result_cache::Reference;
 
-/// An open session.
+pub(crate) type Session = warifu_agent_core::Session<SessionFiles>;
+
+/// What the disk has of an open session.
 #[derive(Debug)]
-pub(crate) struct Session {
+pub(crate) struct SessionFiles {
     path: PathBuf,
-    pub(crate) id: SessionId,
-    pub(crate) statement: Statement,
-    /// True if this process has seen the cluster open it. A file may be left of a login that never got there.
-    pub(crate) is_confirmed: bool,
     /// The hash of the certificate of the card that opened it, and can end it. Only a gateway records it.
     #[cfg(feature = "gateway")]
     pub(crate) card: Option<warifu_protocol::Sha256>,
-    pub(crate) file: Mutex<SessionFile>,
-    /// Documents that were sent and whose outcome is unknown.
-    pub(crate) unanswered: Mutex<BTreeMap<Reference, Unanswered>>,
+    pub(crate) file: SessionFile,
 }
 
-/// A document that was sent and whose outcome is unknown.
-#[derive(Debug)]
-pub(crate) struct Unanswered {
-    pub(crate) content: String,
-    pub(crate) prepared: Prepared,
-}
-
-impl Session {
-    pub(crate) fn open(path: PathBuf, cluster: &ClusterRecord) -> Result<Self, TerminalError> {
+impl SessionFiles {
+    pub(crate) fn open(path: PathBuf, cluster: &ClusterRecord) -> Result<Session, TerminalError> {
         let mut file = SessionFile::open(&path)?;
         file.secret.follow(cluster)?;
         file.keep_journal()?;
-        Ok(Self {
+        let (statement, numbers) = (file.secret.statement.clone(), file.secret.numbers.clone());
+        let files = Self {
             #[cfg(feature = "gateway")]
             card: files::read_json(&card_path(&path), "hash of a card's certificate", CARD_BYTES_MAX).ok(),
             path,
-            id: file.secret.session(),
-            is_confirmed: false,
-            statement: file.secret.statement.clone(),
-            file: Mutex::new(file),
-            unanswered: Mutex::default(),
-        })
+            file,
+        };
+        Ok(Session::new(statement, numbers, files))
     }
 
-    pub(crate) fn is_expired(&self, now: UnixMillis) -> bool {
-        self.statement.not_after < now
-    }
-
-    /// Returns the number of documents that it can still sign.
-    pub(crate) fn remaining(&self) -> u32 {
-        (self.statement.max_signatures + 1).saturating_sub(self.file.lock().secret.next_seq)
-    }
-
-    pub(crate) fn is_nearly_used_up(&self) -> bool {
-        self.remaining() <= self.statement.max_signatures / RENEW_AT_ONE_IN
-    }
-
-    /// Erases its key from the disk.
+    /// Erases the session's key from the disk.
     pub(crate) fn erase(&self, disk: &Disk) {
         erase_session(&self.path, disk);
     }
@@ -103,7 +74,7 @@ pub(crate) fn read_sessions(
     let (mut sessions, mut unusable) = (Vec::new(), Vec::new());
     let is_absent = matches!(directory.try_exists(), Ok(false));
     for path in if is_absent { Vec::new() } else { files::files_in(directory, &["json"])? } {
-        match Session::open(path.clone(), cluster) {
+        match SessionFiles::open(path.clone(), cluster) {
             Ok(session) => sessions.push(session),
             Err(error) => {
                 let error = warifu_client::error::chain(&error);
@@ -119,5 +90,3 @@ pub(crate) fn read_sessions(
 /// One hash.
 #[cfg(feature = "gateway")]
 const CARD_BYTES_MAX: usize = 1024;
-/// A session is due for renewal when one in this many of its signatures is left: 100 of 2,000.
-const RENEW_AT_ONE_IN: u32 = 20;

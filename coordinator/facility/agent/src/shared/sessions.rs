@@ -24,10 +24,9 @@ use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::error_texts::{DISK, GATEWAY_CLOCK, GATEWAY_DISK};
 use crate::shared::holder_state::{HolderState, Stores};
 use crate::shared::holders::Holders;
-use crate::shared::keyed_lock::KeyedLock;
 use crate::shared::messages::{CardReport, ClusterReport, FolderReport, RosterReport, SessionResponse, StatusResponse};
-use crate::shared::result_cache::Reference;
 use crate::shared::roster::Roster;
+use crate::shared::session_state::Session;
 use crate::shared::trust::Trust;
 
 /// The signing agent. It needs a multi-threaded runtime, because it blocks in place on cards and files.
@@ -45,8 +44,6 @@ pub struct Agent {
     pub(crate) folders: Vec<(FolderConfig, Mutex<FolderState>)>,
     // An agent with reloaded settings shares the following with the one that it succeeds.
     pub(crate) stores: Arc<Stores>,
-    /// Locks on the documents that are being signed.
-    pub(crate) in_flight: Arc<KeyedLock<Reference>>,
     pub(crate) refusals: Arc<Refusals>,
     holders: Arc<Holders>,
     /// Held as long as the agent lives.
@@ -95,7 +92,6 @@ impl Agent {
         Ok(Self {
             folders: config.folders.iter().map(|folder| (folder.clone(), Mutex::default())).collect(),
             is_in_outage: AtomicBool::new(false),
-            in_flight: earlier.map_or_else(|| Arc::new(KeyedLock::new()), |earlier| Arc::clone(&earlier.in_flight)),
             refusals: earlier.map(|earlier| Arc::clone(&earlier.refusals)).unwrap_or_default(),
             holders: earlier.map(|earlier| Arc::clone(&earlier.holders)).unwrap_or_default(),
             config,
@@ -148,8 +144,7 @@ impl Agent {
 
     /// Returns the error for a holder who has no session, or whose session has no signatures left.
     pub(crate) fn login_needed(&self, holder: &Name) -> ErrorBody {
-        let is_used_up =
-            self.holder(holder).ok().and_then(|state| state.session()).is_some_and(|session| session.remaining() == 0);
+        let is_used_up = self.holder(holder).is_ok_and(|state| state.session(Session::remaining) == Some(0));
         let failure = if is_used_up { ErrorBody::session_used_up() } else { ErrorBody::new(Code::LoginNeeded) };
         // At a gateway the URL depends on the application, so the API adds it.
         ErrorBody { login_url: (!self.at_gateway).then(|| self.login_url(holder).into()), ..failure }

@@ -31,7 +31,9 @@ impl Agent {
                 let Stores { disk, results, .. } = &*self.stores;
                 if disk.failure().is_some()
                     && let Err(error) = block_in_place(|| {
-                        disk.erase_leftovers().and_then(|()| results.flush()).and_then(|()| disk.recover())
+                        disk.erase_leftovers()?;
+                        self.holders().try_for_each(|state| state.store_unwritten(results))?;
+                        disk.recover()
                     })
                 {
                     disk.note(&error);
@@ -56,7 +58,7 @@ impl Agent {
         self.stores.results.remove_expired(now);
         for state in self.holders() {
             let state = &*state;
-            state.discard(&self.stores.disk, |session| session.is_expired(now));
+            state.core.lock().expire(now).iter().for_each(|session| session.files.erase(&self.stores.disk));
             let is_due = || !self.at_gateway && state.report().is_some_and(|session| session.renew);
             // Checked again after the card, because reading it takes long enough for a logout.
             if !is_due() || state.was_asked.load(Ordering::Relaxed) || !self.card(state).present || !is_due() {

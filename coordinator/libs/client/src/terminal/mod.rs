@@ -19,4 +19,4 @@ pub use login::{
 pub use roster::{FollowError, FollowFailure, FollowedRoster};
 pub use session_file::{Numbering, SessionFile, SessionSecret};
 pub use session_file::{check_ended, journal_path};
-pub use sign::{Draft, Prepared, SignedDocument, sign_all};
+pub use sign::{CheckedDraft, Draft, Prepared, SignedDocument, sign_all};

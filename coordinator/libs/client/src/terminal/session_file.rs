@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep};
+use warifu_agent_core::Numbers;
 use warifu_api::{OrderAnswer, StopReportState};
-use warifu_protocol::limits::{SESSION_SIGNATURES_MAX, SIGN_BATCH_MAX};
+use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{
     AnchorEntry, AnchorKind, ClusterRecord, CredentialId, Request, SessionId, SignedRequest, Statement, TerminalId,
     UnixMillis,
@@ -31,19 +32,11 @@ pub struct SessionSecret {
     /// The session's key.
     #[serde(with = "danger_plain")]
     pub key: LocalKey,
-    /// The number that no request has used yet; 1 at first.
-    pub next_seq: u32,
+    #[serde(flatten)]
+    pub numbers: Numbers,
     /// The CAs that holders' certificates must chain to, as the cluster was known at the login or
     /// [later](Self::follow).
     pub anchors: Vec<AnchorEntry>,
-    /// The greatest difference between a signing time and the nodes' clocks, by the policy known at that time. A file
-    /// without this field repeats no request.
-    #[serde(default)]
-    pub clock_skew_millis_max: u64,
-    /// Requests that were sent, or were about to be, and got no definite response. The oldest is first, and there are
-    /// at most `PENDING_MAX`.
-    #[serde(default)]
-    pub pending: Vec<SignedRequest>,
     /// The holder's name in Japanese, with which the command compares her documents.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
@@ -64,9 +57,6 @@ pub enum Numbering {
     },
 }
 
-/// A document that is ready to be sent, or the reason why it cannot be.
-pub(crate) type PreparedDraft = Result<(Prepared, Numbering), TerminalError>;
-
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 enum Format {
     #[serde(rename = "warifu-session-v1")]
@@ -77,18 +67,8 @@ impl SessionSecret {
     /// A session whose first request is number 1, with the CAs and the policy of this cluster.
     #[must_use]
     pub fn new(statement: Statement, key: LocalKey, cluster: &ClusterRecord) -> Self {
-        let anchors = signing_anchors(cluster);
-        let clock_skew_millis_max = cluster.policy.clock_skew_millis_max;
-        Self {
-            format: Format::V1,
-            statement,
-            key,
-            next_seq: 1,
-            anchors,
-            clock_skew_millis_max,
-            pending: Vec::new(),
-            name: None,
-        }
+        let (numbers, anchors) = (Numbers::new(cluster.policy.clock_skew_millis_max), signing_anchors(cluster));
+        Self { format: Format::V1, statement, key, numbers, anchors, name: None }
     }
 
     /// Updates the pinned CAs and the policy from the current cluster record.
@@ -104,7 +84,7 @@ impl SessionSecret {
             });
         }
         self.anchors = signing_anchors(cluster);
-        self.clock_skew_millis_max = cluster.policy.clock_skew_millis_max;
+        self.numbers.clock_skew_millis_max = cluster.policy.clock_skew_millis_max;
         Ok(())
     }
 
@@ -114,68 +94,20 @@ impl SessionSecret {
         self.statement.session()
     }
 
-    /// Takes the next `count` numbers.
-    ///
-    /// # Errors
-    /// [`TerminalError::SessionEnded`] after the session's expiry, [`TerminalError::SessionSpent`] past its last
-    /// number. No number is taken in either case.
-    pub fn take_seqs(&mut self, count: u32, now: UnixMillis) -> Result<u32, TerminalError> {
-        self.check_open(now)?;
-        let max = self.statement.max_signatures;
-        let spent = TerminalError::SessionSpent { session: self.session(), max };
-        let Some(next) = self.next_seq.checked_add(count).filter(|next| next - 1 <= max) else { return Err(spent) };
-        Ok(std::mem::replace(&mut self.next_seq, next))
-    }
-
-    fn check_open(&self, now: UnixMillis) -> Result<(), TerminalError> {
-        let not_after = self.statement.not_after;
-        if now > not_after { Err(TerminalError::SessionEnded { session: self.session(), not_after }) } else { Ok(()) }
-    }
-
-    /// The request for a document: the pending one again, or one under the next number, which is pending from now on.
-    fn prepare(&mut self, draft: Draft, now: UnixMillis) -> Result<(Prepared, Numbering), TerminalError> {
-        self.check_open(now)?;
-        // Refuses what cannot be signed before a number is spent on it.
-        let draft = Prepared::of(draft, self.session(), self.next_seq, &self.key, now)?;
-        let same = |pending: &&SignedRequest| is_for_same_document(&pending.request, &draft.request.request);
-        let earlier = self.pending.iter().rev().find(same).cloned();
-        let numbering = match earlier {
-            Some(request) if request.request.signing_time.distance(now) <= self.clock_skew_millis_max => {
-                return Ok((Prepared { request, ..draft }, Numbering::Again));
-            }
-            Some(request) => Numbering::InPlaceOf { seq: request.request.seq },
-            None => Numbering::New,
-        };
-        // The draft has the number that is taken here.
-        self.take_seqs(1, now)?;
-        self.pending.retain(|pending| !is_for_same_document(&pending.request, &draft.request.request));
-        self.remember(draft.request.clone());
-        Ok((draft, numbering))
-    }
-
-    /// Replaces the signature of a pending request.
-    fn replace(&mut self, signed: &SignedRequest) {
-        let same = |pending: &&mut SignedRequest| pending.request.seq == signed.request.seq;
-        if let Some(pending) = self.pending.iter_mut().rev().find(same) {
-            pending.clone_from(signed);
+    /// Returns the first of the next `count` numbers, if the session has them and has not expired.
+    fn free_seqs(&self, count: u32, now: UnixMillis) -> Result<u32, TerminalError> {
+        let (Statement { not_after, max_signatures: max, .. }, first) = (&self.statement, self.numbers.next_seq);
+        if now > *not_after {
+            return Err(TerminalError::SessionEnded { session: self.session(), not_after: *not_after });
         }
-    }
-
-    fn remember(&mut self, request: SignedRequest) {
-        if self.pending.len() == PENDING_MAX {
-            self.pending.remove(0);
-        }
-        self.pending.push(request);
+        let fits = first.checked_add(count).is_some_and(|next| next - 1 <= *max);
+        if fits { Ok(first) } else { Err(TerminalError::SessionSpent { session: self.session(), max: *max }) }
     }
 }
 
 /// The pinned CAs of signing certificates.
 fn signing_anchors(cluster: &ClusterRecord) -> Vec<AnchorEntry> {
     cluster.anchors.iter().filter(|anchor| anchor.kind == AnchorKind::HpkiSigning).cloned().collect()
-}
-
-fn is_for_same_document(one: &Request, other: &Request) -> bool {
-    (one.kind, &one.document_id, one.digest) == (other.kind, &other.document_id, other.digest)
 }
 
 /// A session's file, locked against other processes so that no sequence number is ever used for two documents.
@@ -254,35 +186,45 @@ impl SessionFile {
         if path.exists() {
             let text = files::read_text(&path, "journal of a session", JOURNAL_BYTES_MAX)?;
             // A line that a crash cut off was never sent.
-            for request in text.lines().map_while(|line| serde_json::from_str::<SignedRequest>(line).ok()) {
-                self.secret.next_seq = self.secret.next_seq.max(request.request.seq.saturating_add(1));
-                self.forget(&request);
-                self.secret.remember(request);
-            }
+            let requests = text.lines().map_while(|line| serde_json::from_str(line).ok());
+            requests.for_each(|request| self.secret.numbers.add(request));
         }
         // On a full disk the session must still open, or nobody could end it. Requests then go into the file itself.
         self.journal = self.save().and_then(|()| Journal::start(path)).ok();
         Ok(())
     }
 
-    /// Makes new requests durable.
-    fn record(&mut self, requests: &[&SignedRequest]) -> Result<(), FileError> {
-        let Some(journal) = &mut self.journal else { return self.save() };
-        let mut lines = Vec::new();
-        for request in requests {
-            serde_json::to_writer(&mut lines, request).expect("requests serialize to JSON");
-            lines.push(b'\n');
+    /// Signs new requests, and makes them durable with one write. They share one signature, so that a node verifies only
+    /// one.
+    ///
+    /// # Errors
+    /// [`TerminalError::File`] or [`TerminalError::Key`], after which nothing may be sent.
+    pub fn record(&mut self, requests: Vec<Request>) -> Result<Vec<SignedRequest>, TerminalError> {
+        let signed = SignedRequest::sign_all(requests, |message| self.secret.key.sign(message))?;
+        let mut before = None;
+        if let Some(journal) = &mut self.journal {
+            let line = |request| serde_json::to_string(request).expect("requests serialize to JSON") + "\n";
+            journal.append(signed.iter().map(line).collect::<String>().as_bytes())?;
+        } else {
+            before = Some(self.secret.numbers.clone());
         }
-        journal.append(&lines)
+        signed.iter().for_each(|request| self.secret.numbers.add(request.clone()));
+        if let Some(before) = before {
+            // A request that stayed pending would be sent at the next try, without a record of its number.
+            self.save().inspect_err(|_| self.secret.numbers = before)?;
+        }
+        Ok(signed)
     }
 
     /// Reserves the next `count` sequence numbers durably. They are not reused after a crash, because it is unknown
     /// what was sent under them.
     ///
     /// # Errors
-    /// As [`SessionSecret::take_seqs`], or [`TerminalError::File`].
+    /// [`TerminalError::SessionEnded`] after the session's expiry, [`TerminalError::SessionSpent`] past its last number, or
+    /// [`TerminalError::File`].
     pub fn take_seqs(&mut self, count: u32, now: UnixMillis) -> Result<u32, TerminalError> {
-        let first = self.secret.take_seqs(count, now)?;
+        let first = self.secret.free_seqs(count, now)?;
+        self.secret.numbers.next_seq += count;
         self.save()?;
         Ok(first)
     }
@@ -291,52 +233,28 @@ impl SessionFile {
     /// the same document gets the same request, as long as the cluster accepts its signing time.
     ///
     /// # Errors
-    /// As [`Prepared::of`] and [`SessionSecret::take_seqs`], or [`TerminalError::File`].
+    /// As [`Prepared::of`] and [`Self::take_seqs`].
     pub fn prepare(&mut self, draft: Draft, now: UnixMillis) -> Result<(Prepared, Numbering), TerminalError> {
-        self.prepare_all([draft], now)?.pop().expect("one for one")
-    }
-
-    /// As [`Self::prepare`], for several documents with one write. They are [signed together](Prepared::sign_together).
-    ///
-    /// # Errors
-    /// [`TerminalError::File`] or [`TerminalError::Key`], after which nothing may be sent. A problem with one document
-    /// is returned in that document's result.
-    pub fn prepare_all(
-        &mut self,
-        drafts: impl IntoIterator<Item = Draft>,
-        now: UnixMillis,
-    ) -> Result<Vec<PreparedDraft>, TerminalError> {
-        let first = self.secret.next_seq;
-        let mut prepared: Vec<_> = drafts.into_iter().map(|draft| self.secret.prepare(draft, now)).collect();
-        let is_new = |(_, numbering): &&mut (Prepared, Numbering)| *numbering != Numbering::Again;
-        let mut new: Vec<&mut Prepared> =
-            prepared.iter_mut().flatten().filter(is_new).map(|(prepared, _)| prepared).collect();
-        if new.len() > 1 {
-            Prepared::sign_together(&mut new, &self.secret.key)?;
-            new.iter().for_each(|prepared| self.secret.replace(&prepared.request));
-        }
-        let new: Vec<&SignedRequest> = new.iter().map(|prepared| &prepared.request).collect();
-        if !new.is_empty()
-            && let Err(error) = self.record(&new)
-        {
-            // A pending request would be sent at the next try, without a record of its number.
-            self.secret.pending.retain(|pending| pending.request.seq < first);
-            self.secret.next_seq = first;
-            return Err(error.into());
-        }
-        Ok(prepared)
+        self.secret.free_seqs(0, now)?;
+        // Refuses what cannot be signed before a number is spent on it.
+        let (draft, numbers) = (draft.check()?, &self.secret.numbers);
+        let earlier =
+            numbers.pending_under(draft.kind, &draft.document_id).find(|one| one.request.digest == draft.digest);
+        let numbering = match earlier.cloned() {
+            Some(earlier) if numbers.can_repeat(&earlier.request, now) => {
+                return Ok((draft.with_request(earlier), Numbering::Again));
+            }
+            Some(earlier) => Numbering::InPlaceOf { seq: earlier.request.seq },
+            None => Numbering::New,
+        };
+        let request = draft.request(self.secret.session(), self.secret.free_seqs(1, now)?, now);
+        Ok((draft.with_request(self.record(vec![request])?.remove(0)), numbering))
     }
 
     /// Forgets a request, durably: its document is signed and kept, or was refused.
     pub fn settle(&mut self, request: &SignedRequest) -> Result<(), FileError> {
-        self.forget(request);
+        self.secret.numbers.forget(request.request.seq);
         self.save()
-    }
-
-    /// As [`Self::settle`], but durable only with the next write. This is for callers that store the document or its
-    /// refusal themselves.
-    pub fn forget(&mut self, request: &SignedRequest) {
-        self.secret.pending.retain(|pending| pending.request.seq != request.request.seq);
     }
 
     /// Reads a session as [`Self::open`] does, waiting for a process that uses its file, since documents are signed in
@@ -383,10 +301,6 @@ const JOURNAL_BYTES_MAX: usize = SESSION_SIGNATURES_MAX as usize * 1024;
 /// The name of the file's content in messages.
 const WHAT: &str = "session file";
 
-/// Most requests without a definite response that are remembered; beyond that, the oldest is dropped. It allows three
-/// full batches at once and fits well within the file's size limit.
-const PENDING_MAX: usize = 3 * SIGN_BATCH_MAX;
-
 /// Longest wait for other processes that sign in the same session. Their requests time out sooner.
 const LOCK_WAIT: Duration = Duration::from_secs(30);
 
@@ -398,8 +312,10 @@ const SESSION_FILE_BYTES_MAX: usize = 512 * 1024;
 
 #[cfg(test)]
 mod tests {
+    use warifu_agent_core::PENDING_MAX;
     use warifu_api::StopReport;
     use warifu_document::sample;
+    use warifu_protocol::limits::SIGN_BATCH_MAX;
     use warifu_protocol::wire::Applied;
     use warifu_protocol::{ClusterId, DocumentKind, Policy, StopId, StopKind, StopObject};
     use warifu_testkit::Ca;
@@ -416,23 +332,31 @@ mod tests {
             format: Format::V1,
             statement,
             key,
-            next_seq: 1,
+            numbers: Numbers::new(SKEW),
             name: None,
             anchors: Vec::new(),
-            clock_skew_millis_max: SKEW,
-            pending: Vec::new(),
         }
     }
 
     /// Far less than the session's life.
     const SKEW: u64 = 100;
 
+    fn draft(id: &str) -> Draft {
+        Draft::new(sample::prescription(id), DocumentKind::Prescription)
+    }
+
+    /// Records requests for these documents with one write.
+    fn must_record(file: &mut SessionFile, ids: impl IntoIterator<Item = String>) -> Vec<SignedRequest> {
+        let (session, first) = (file.secret.session(), file.secret.numbers.next_seq);
+        let request =
+            |(id, seq): (String, _)| draft(&id).check().expect("a sample").request(session, seq, UnixMillis(1000));
+        file.record(ids.into_iter().zip(first..).map(request).collect()).expect("writes")
+    }
+
     /// A request for this document at this time, from the file opened afresh as another process would.
     fn must_prepare(path: &Path, document_id: &str, at: u64) -> (SignedRequest, Numbering) {
         let mut file = SessionFile::open(path).expect("reads");
-        let draft = Draft::new(sample::prescription(document_id), DocumentKind::Prescription);
-        let prepared = file.prepare(draft, UnixMillis(at));
-        let (prepared, numbering) = prepared.expect("within the bounds");
+        let (prepared, numbering) = file.prepare(draft(document_id), UnixMillis(at)).expect("within the bounds");
         (prepared.request, numbering)
     }
 
@@ -467,7 +391,7 @@ mod tests {
         );
         assert_eq!(must_prepare(&path, "b", 1000), (other, Numbering::Again), "that settled nothing else");
         let file = SessionFile::open(&path).expect("reads");
-        assert_eq!((file.secret.next_seq, file.secret.pending.len()), (5, 2));
+        assert_eq!((file.secret.numbers.next_seq, file.secret.numbers.pending.len()), (5, 2));
     }
 
     #[test]
@@ -482,20 +406,24 @@ mod tests {
         };
         assert!(matches!(secret.follow(&cluster), Err(TerminalError::WrongCluster { .. })));
         assert_eq!(
-            (secret.anchors.len(), secret.clock_skew_millis_max),
+            (secret.anchors.len(), secret.numbers.clock_skew_millis_max),
             (0, SKEW),
             "nothing of another cluster is taken"
         );
         cluster.cluster = secret.statement.cluster;
         secret.follow(&cluster).expect("its own");
-        assert_eq!((secret.anchors, secret.clock_skew_millis_max), (vec![ca], 7), "only CAs of signing certificates");
+        assert_eq!(
+            (secret.anchors, secret.numbers.clock_skew_millis_max),
+            (vec![ca], 7),
+            "only CAs of signing certificates"
+        );
     }
 
     #[test]
     fn unsignable_document_takes_no_sequence_number() {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("session.json");
-        SessionFile::create(&path, &SessionSecret { clock_skew_millis_max: 5000, ..must_secret(9) }).expect("writes");
+        SessionFile::create(&path, &SessionSecret { numbers: Numbers::new(5000), ..must_secret(9) }).expect("writes");
         let mut file = SessionFile::open(&path).expect("reads");
         let mut prepare = |kind, at| {
             file.prepare(Draft::new(sample::prescription("a"), kind), UnixMillis(at)).map(|(_, numbering)| numbering)
@@ -503,7 +431,7 @@ mod tests {
         assert!(matches!(prepare(DocumentKind::Dispensing, 1500), Err(TerminalError::Document(_))));
         assert!(matches!(prepare(DocumentKind::Prescription, 1500), Ok(Numbering::New)));
         assert!(matches!(prepare(DocumentKind::Prescription, 2001), Err(TerminalError::SessionEnded { .. })));
-        assert_eq!(file.secret.next_seq, 2, "only one was taken");
+        assert_eq!(file.secret.numbers.next_seq, 2, "only one was taken");
     }
 
     #[test]
@@ -512,19 +440,14 @@ mod tests {
         let path = directory.path().join("session.json");
         SessionFile::create(&path, &must_secret(500)).expect("writes");
         let mut file = SessionFile::open(&path).expect("reads");
-        let draft = |number| Draft::new(sample::prescription(&format!("{number:036}")), DocumentKind::Prescription);
-        let mut prepare = |numbers: std::ops::Range<usize>| -> Vec<_> {
-            let prepared = file.prepare_all(numbers.map(draft), UnixMillis(1000)).expect("writes");
-            prepared.into_iter().map(|one| one.expect("fits").1).collect()
-        };
+        let id = |number| format!("{number:036}");
         for first in (0..PENDING_MAX).step_by(SIGN_BATCH_MAX) {
-            assert_eq!(prepare(first..first + SIGN_BATCH_MAX), [Numbering::New; SIGN_BATCH_MAX]);
+            must_record(&mut file, (first..first + SIGN_BATCH_MAX).map(id));
         }
-        assert_eq!(prepare(PENDING_MAX..PENDING_MAX + 1), [Numbering::New]);
-        assert_eq!(prepare(1..2), [Numbering::Again]);
-        assert_eq!(prepare(0..1), [Numbering::New], "the oldest is forgotten");
         drop(file);
-        assert_eq!(SessionFile::open(&path).expect("fits the bound").secret.pending.len(), PENDING_MAX);
+        let numberings = [PENDING_MAX, 1, 0].map(|number| must_prepare(&path, &id(number), 1000).1);
+        assert_eq!(numberings, [Numbering::New, Numbering::Again, Numbering::New], "the oldest is forgotten");
+        assert_eq!(SessionFile::open(&path).expect("fits the bound").secret.numbers.pending.len(), PENDING_MAX);
     }
 
     #[test]
@@ -537,13 +460,10 @@ mod tests {
             file.keep_journal().expect("goes on");
             file
         };
-        let drafts = |ids: &[&str]| {
-            ids.iter().map(|id| Draft::new(sample::prescription(id), DocumentKind::Prescription)).collect::<Vec<_>>()
-        };
         let mut file = open();
-        let sent = file.prepare_all(drafts(&["a", "b"]), UnixMillis(1000)).expect("writes");
+        let sent = must_record(&mut file, ["a", "b"].map(String::from));
         let written = std::fs::read(&path).expect("reads");
-        file.prepare(drafts(&["c"]).remove(0), UnixMillis(1000)).expect("writes");
+        file.prepare(draft("c"), UnixMillis(1000)).expect("writes");
         assert_eq!(std::fs::read(&path).expect("reads"), written, "the file itself is as it was");
         drop(file);
         // The last line is cut off.
@@ -551,12 +471,10 @@ mod tests {
         let bytes = std::fs::read(&journal).expect("reads");
         std::fs::write(&journal, &bytes[..bytes.trim_ascii_end().len() - 9]).expect("writes");
         let mut file = open();
-        assert_eq!((file.secret.next_seq, file.secret.pending.len()), (3, 2));
-        let again = file.prepare_all(drafts(&["b", "c"]), UnixMillis(1000)).expect("writes");
-        let [(b, numbering), (c, _)] =
-            again.into_iter().map(|one| one.expect("fits")).collect::<Vec<_>>().try_into().expect("two");
+        assert_eq!((file.secret.numbers.next_seq, file.secret.numbers.pending.len()), (3, 2));
+        let [(b, numbering), (c, _)] = ["b", "c"].map(|id| file.prepare(draft(id), UnixMillis(1000)).expect("fits"));
         assert_eq!((numbering, c.request.request.seq), (Numbering::Again, 3));
-        assert_eq!(b.request, sent[1].as_ref().expect("was sent").0.request);
+        assert_eq!(b.request, sent[1]);
     }
 
     #[test]

@@ -1,15 +1,18 @@
 //! Signing documents in an open session.
 
+use warifu_agent_core::signing_time;
 use warifu_api::{ApiClient, DocumentToSign, DocumentsToSign, SignAnswerBody, SignResult};
 use warifu_document::signature::check_prescription_inside;
 use warifu_document::{Embedding, Gap};
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
-use warifu_protocol::{DocumentDigest, DocumentId, DocumentKind, Request, SessionId, SignedRequest, UnixMillis};
+use warifu_protocol::{
+    DocumentDigest, DocumentId, DocumentKind, Request, RequestHash, SessionId, SignedRequest, UnixMillis,
+};
 
 use super::answer::{check_in_place, parse_cached};
 use super::error::TerminalError;
-use crate::keys::{LocalKey, LocalKeyError};
+use crate::keys::LocalKey;
 
 /// A document to sign, with the caller's options.
 #[derive(Clone, Debug)]
@@ -31,6 +34,53 @@ impl Draft {
     pub const fn new(xml: String, kind: DocumentKind) -> Self {
         Self { xml, kind, reference: None, accept_unverified_prescription: false }
     }
+
+    /// Reads the document as it is shown, checks that it can take its signature, and computes its digest.
+    ///
+    /// # Errors
+    /// [`TerminalError::Document`], also when it is of another kind or signed already; [`TerminalError::Prescription`].
+    pub fn check(self) -> Result<CheckedDraft, TerminalError> {
+        let Self { xml, kind, reference, accept_unverified_prescription } = self;
+        let embedding = Embedding::new(xml, kind)?;
+        let digest = embedding.digest();
+        let document_id =
+            reference.or_else(|| embedding.document_id().cloned()).unwrap_or_else(|| derived_reference(digest));
+        // The request only names the signature's parts, and the coordinator checks again with the real one.
+        embedding.check(RequestHash::new([0; 32]))?;
+        // The coordinator checks whether the certificate's CA issued it.
+        if kind == DocumentKind::Dispensing
+            && let Err(problem) = check_prescription_inside(embedding.xml().as_bytes())
+            && !(accept_unverified_prescription && problem.can_be_waived())
+        {
+            return Err(TerminalError::Prescription { problem });
+        }
+        let (xml, gap) = embedding.into_parts();
+        Ok(CheckedDraft { xml, kind, document_id, digest, accept_unverified_prescription, gap })
+    }
+}
+
+/// A document that can be signed, and has no request yet.
+#[derive(Clone, Debug)]
+pub struct CheckedDraft {
+    xml: String,
+    pub kind: DocumentKind,
+    pub document_id: DocumentId,
+    pub digest: DocumentDigest,
+    accept_unverified_prescription: bool,
+    gap: Gap,
+}
+
+impl CheckedDraft {
+    pub(super) fn request(&self, session: SessionId, seq: u32, now: UnixMillis) -> Request {
+        let (kind, document_id, digest) = (self.kind, self.document_id.clone(), self.digest);
+        Request { session, seq, kind, document_id, digest, signing_time: signing_time(now) }
+    }
+
+    #[must_use]
+    pub fn with_request(self, request: SignedRequest) -> Prepared {
+        let Self { xml, accept_unverified_prescription, gap, .. } = self;
+        Prepared { xml, request, accept_unverified_prescription, gap }
+    }
 }
 
 /// A document with the request that the session's key signed for it.
@@ -43,7 +93,7 @@ pub struct Prepared {
     /// The pharmacist has waived a check of the doctor's signature.
     pub accept_unverified_prescription: bool,
     /// The position of the signature in the document.
-    pub(super) gap: Gap,
+    gap: Gap,
 }
 
 /// A document that came back signed and was checked.
@@ -70,12 +120,10 @@ impl Prepared {
         Self::of(Draft::new(xml, kind), session, seq, key, now)
     }
 
-    /// Reads the document as it is shown, checks that it can take its signature, computes its digest, and signs the
-    /// request for it.
+    /// Checks the document, and signs the request for it.
     ///
     /// # Errors
-    /// [`TerminalError::Document`], also when it is of another kind or signed already; [`TerminalError::Prescription`];
-    /// [`TerminalError::Key`].
+    /// As [`Draft::check`], or [`TerminalError::Key`].
     pub fn of(
         draft: Draft,
         session: SessionId,
@@ -83,33 +131,10 @@ impl Prepared {
         key: &LocalKey,
         now: UnixMillis,
     ) -> Result<Self, TerminalError> {
-        let Draft { xml, kind, reference, accept_unverified_prescription } = draft;
-        let embedding = Embedding::new(xml, kind)?;
-        let digest = embedding.digest();
-        let document_id =
-            reference.or_else(|| embedding.document_id().cloned()).unwrap_or_else(|| derived_reference(digest));
-        let signing_time = UnixMillis(now.0 - now.0 % MILLIS_PER_SECOND);
-        let request = Request { session, seq, kind, document_id, digest, signing_time };
-        embedding.check(request.hash())?;
-        // The coordinator checks whether the certificate's CA issued it.
-        if kind == DocumentKind::Dispensing
-            && let Err(problem) = check_prescription_inside(embedding.xml().as_bytes())
-            && !(accept_unverified_prescription && problem.can_be_waived())
-        {
-            return Err(TerminalError::Prescription { problem });
-        }
+        let draft = draft.check()?;
+        let request = draft.request(session, seq, now);
         let signature = key.sign(&request.message())?;
-        let (xml, gap) = embedding.into_parts();
-        Ok(Self { xml, request: SignedRequest { request, signature }, accept_unverified_prescription, gap })
-    }
-
-    /// Replaces the documents' individual session-key signatures with a single one, so that a node verifies only one.
-    /// Use it only if the coordinator's status reports that the nodes support it.
-    pub fn sign_together(documents: &mut [&mut Self], key: &LocalKey) -> Result<(), LocalKeyError> {
-        let requests = documents.iter().map(|document| document.request.request.clone()).collect();
-        let signed = SignedRequest::sign_all(requests, |message| key.sign(message))?;
-        documents.iter_mut().zip(signed).for_each(|(document, request)| document.request = request);
-        Ok(())
+        Ok(draft.with_request(SignedRequest { request, signature }))
     }
 
     /// As [`Self::sign_under`], with only the intermediates that the response brings.
@@ -182,6 +207,3 @@ fn derived_reference(digest: DocumentDigest) -> DocumentId {
 
 /// As many as a UUID has.
 const DERIVED_REFERENCE_BYTES: usize = 16;
-
-/// The SigningTime of a request is in whole seconds.
-const MILLIS_PER_SECOND: u64 = 1000;

@@ -3,13 +3,13 @@
 
 use std::path::Path;
 
+use warifu_agent_core::Reference;
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::DocumentId;
 use warifu_protocol::canonical::sha256;
 use zeroize::Zeroizing;
 
 use crate::shared::config::FolderConfig;
-use crate::shared::result_cache::Reference;
 use crate::shared::sessions::Agent;
 
 /// The key's file in the state directory. It outlives a restart, so that a file is never signed twice.

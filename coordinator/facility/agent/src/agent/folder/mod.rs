@@ -28,7 +28,7 @@ use self::writers::Writers;
 use crate::shared::activity::{FolderState, ListedFile, Wait};
 use crate::shared::config::FolderConfig;
 use crate::shared::error_body::{Code, ErrorBody, Retry};
-use crate::shared::messages::{DocumentRequest, SignedResponse};
+use crate::shared::messages::{DocumentRequest, SignedResponse, SigningOutcome};
 use crate::shared::sessions::Agent;
 
 /// Returns a warning if the folder's files would wait although their software renames them into place.
@@ -162,7 +162,7 @@ impl Watcher<'_> {
         });
         let outcome = match read {
             None => return Ok(Stage::Waiting(Wait::Writer)),
-            Some(Ok(call)) => self.agent.sign_one(call).await,
+            Some(Ok(call)) => SigningOutcome::only(self.agent.sign(vec![Ok(call)]).await),
             Some(Err(failure)) => {
                 self.agent.refusals.add(Some(&self.folder.holder), self.id(request).as_ref(), &failure, now());
                 Err(failure)
