@@ -127,7 +127,8 @@ impl World {
     ) -> Option<SessionOpening> {
         let (now, nonce) = (self.unix(), Challenge::new(self.workload.dice.bytes()));
         let is_brief = !self.is_quiet && self.workload.dice.permille(200);
-        let millis = if is_brief { self.workload.dice.within(SESSION_MILLIS_BRIEF) } else { SESSION_MILLIS };
+        let drawn = if is_brief { self.workload.dice.within(SESSION_MILLIS_BRIEF) } else { SESSION_MILLIS };
+        let millis = self.workload.session_millis.take().unwrap_or(drawn);
         let key = self.people.session(key_number);
         let statement = Statement {
             cluster: self.people.cluster(),

@@ -9,7 +9,9 @@
 //! After every event every promise in `invariants` is checked. Then
 //! faults end, and within bounded virtual time every node must sign again and every client must have its answer.
 //! Runs about `recovery` first lose the whole cluster once or twice. Runs about `outages` also check the coordinators' lights.
+//! Runs about the `agent` first crash its core at every step of a script.
 
+mod agent;
 mod attack;
 mod byzantine;
 mod cards;

@@ -151,6 +151,9 @@ pub enum Focus {
     /// Disks that hang, links that work in one direction and clocks that jump by a year, one at a time and among honest
     /// nodes. The coordinators' lights must show each lasting failure. No seed chooses it.
     Outages,
+    /// An agent that crashes at every step of a script of repeated calls, logins, lost messages and failing writes. One id
+    /// must never get two different signatures. No seed chooses it.
+    Agent,
 }
 
 impl Focus {
@@ -194,6 +197,7 @@ impl Focus {
                 faults.generation_struck = dice.between(300, 800) as u32;
             }
             Self::Outages => *faults = Faults { duplicate: faults.duplicate, ..Faults::none() },
+            Self::Agent => *faults = Faults::none(),
             Self::Renewal => {
                 // A next key needs every node, and a change of nodes sends its order back for approval.
                 faults.replace_every *= 2;
@@ -384,6 +388,15 @@ impl FaultPlan {
         Self { corrupt: BTreeMap::new(), origin: Origin::Current, coordinators: 2, holders: 4, ..plan }
     }
 
+    pub(super) fn has_agent(&self) -> bool {
+        self.focus == Some(Focus::Agent)
+    }
+
+    /// Makes it the smallest honest cluster, whose one holder has an RSA key, because its script is played many times.
+    fn for_agent(self, dice: &mut Dice) -> Self {
+        Self { origin: Origin::Current, coordinators: 2, holders: 1, rsa_holders: 1, ..self.with_liars(3, 2, dice) }
+    }
+
     /// Draws a run: about `focus`, or about what is drawn too.
     pub fn draw(seed: u64, safety_millis: u64, focus: Option<Focus>) -> Self {
         let tree = SeedTree::new(seed);
@@ -438,6 +451,7 @@ impl FaultPlan {
             Some(Focus::Recovery) => plan.for_recovery(&mut lens),
             Some(Focus::Renewal) => plan.for_renewal(&mut lens),
             Some(Focus::Outages) => plan.for_outages(&mut lens),
+            Some(Focus::Agent) => plan.for_agent(&mut lens),
             _ => plan,
         }
     }

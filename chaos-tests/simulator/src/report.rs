@@ -119,6 +119,9 @@ impl Report {
     pub(super) fn new(safety_millis: u64, focus: Option<Focus>, elapsed: Duration) -> Self {
         let (seconds, mut invariants) = (elapsed.as_secs_f64(), Invariants::names());
         invariants.extend((focus == Some(Focus::Outages)).then_some(crate::outages::LASTING_FAILURES_ARE_SHOWN));
+        if focus == Some(Focus::Agent) {
+            invariants.extend([crate::agent::ONE_SIGNATURE_PER_ID, crate::agent::DOCUMENTS_GET_SIGNED]);
+        }
         Self { safety_millis, focus, seconds, commit: commit(), invariants, ..Self::default() }
     }
 

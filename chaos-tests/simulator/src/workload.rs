@@ -101,6 +101,8 @@ pub(super) struct Workload {
     pub(super) imports: Vec<Importing>,
     /// RSA keys that are being dealt.
     pub(super) dealings: Vec<Dealing>,
+    /// The length of the next session, in place of one that is drawn.
+    pub(super) session_millis: Option<u64>,
     refreshed_at: u64,
     pub(super) last_signed_at: Option<u64>,
 }
@@ -210,6 +212,7 @@ impl Workload {
             desk: 0,
             imports: Vec::new(),
             dealings: Vec::new(),
+            session_millis: None,
             refreshed_at: 0,
             last_signed_at: None,
         })
@@ -500,7 +503,7 @@ impl World {
 
     /// The end of a certificate that is issued now: some are short-lived while there are faults.
     fn certificate_ends(&mut self) -> UnixMillis {
-        let brief = (!self.is_quiet && self.workload.dice.permille(150))
+        let brief = (!self.is_quiet && !self.plan.has_agent() && self.workload.dice.permille(150))
             .then(|| self.workload.dice.within(BRIEF_CERTIFICATE_MILLIS));
         brief.map_or_else(|| EPOCH.plus(YEAR), |millis| UnixMillis(self.unix().plus(millis).as_secs() * 1_000))
     }

@@ -6,6 +6,7 @@ use warifu_core::registry::{CredentialRecord, MemoryStore};
 use warifu_protocol::{CredentialId, NodeId, ObjectVersion, UnixMillis};
 use warifu_testkit::{Dice, SeedTree};
 
+use super::agent::Response;
 use super::attack::Adversary;
 use super::coordinator::Coordinator;
 use super::counters::Counters;
@@ -72,6 +73,8 @@ pub(super) struct World {
     pub(super) renewing: Renewing,
     pub(super) recovering: Recovering,
     pub(super) outage: Option<Outage>,
+    /// The jobs that an agent has given to coordinators, and how they ended.
+    pub(super) responses: BTreeMap<u64, Option<Response>>,
     pub(super) trace: Trace,
     invariants: Invariants,
     pub(super) violations: Vec<Violation>,
@@ -130,6 +133,7 @@ impl World {
             renewing: Renewing::default(),
             recovering: Recovering::default(),
             outage: None,
+            responses: BTreeMap::new(),
             trace: Trace::new(keep_facts),
             invariants: Invariants::all(),
             violations: Vec::new(),
@@ -181,6 +185,7 @@ impl World {
     pub(super) fn run(&mut self) {
         self.begin(self.plan.calm_millis());
         self.go_through_recoveries();
+        self.try_agent();
         let (began, end) = (self.now, self.now + self.plan.safety_millis);
         self.run_until(end, |_| false);
         self.timeline.phase("faults", began, self.now);

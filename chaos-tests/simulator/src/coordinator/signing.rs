@@ -29,12 +29,12 @@ const WITHHELD: u32 = 100;
 
 struct NoSignature {
     reason: String,
-    is_number_used: bool,
+    refusal: Option<Refusal>,
 }
 
 impl NoSignature {
     fn words(reason: &str) -> Self {
-        Self { reason: reason.to_owned(), is_number_used: false }
+        Self { reason: reason.to_owned(), refusal: None }
     }
 }
 
@@ -169,8 +169,9 @@ impl World {
                 self.read_view(number, job);
             }
             Err(failure) => {
-                let is_number_used = matches!(failure, SignFailure::Refused { refusal: Refusal::SeqUsed, .. });
-                self.job_over(number, job, Err(NoSignature { reason: failure.to_string(), is_number_used }));
+                let refusal =
+                    if let SignFailure::Refused { refusal, .. } = &failure { Some(refusal.clone()) } else { None };
+                self.job_over(number, job, Err(NoSignature { reason: failure.to_string(), refusal }));
             }
             Ok(signed) => {
                 let message = pursuit.signing.take().map(|(_, message)| message).unwrap_or_default();
@@ -185,6 +186,10 @@ impl World {
         let name = coordinator.name.clone();
         let request = wish.asked_for();
         let withholds = coordinator.lies && !self.is_quiet && coordinator.dice.permille(WITHHELD);
+        if let Some(response) = self.responses.get_mut(&job) {
+            *response =
+                Some(outcome.as_ref().map(|(_, signed)| signed.signature.clone()).map_err(|no| no.refusal.clone()));
+        }
         match outcome {
             Ok((message, signed)) => {
                 let released = Released {
@@ -202,7 +207,8 @@ impl World {
                 }
                 self.wish_over(job, Some(Ok((message, signed.signature))));
             }
-            Err(NoSignature { reason, is_number_used }) => {
+            Err(NoSignature { reason, refusal }) => {
+                let is_number_used = refusal == Some(Refusal::SeqUsed);
                 self.tell(Fact::NotSigned { request, reason: reason.clone(), is_number_used });
                 self.wish_over(job, Some(Err(reason)));
             }
