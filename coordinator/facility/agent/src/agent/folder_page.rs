@@ -122,12 +122,14 @@ pub(crate) async fn release(State(app): State<Arc<App>>, headers: HeaderMap, For
 }
 
 pub(crate) fn reason(wait: Wait, language: Language) -> &'static str {
-    let texts = Texts::of(language);
     match wait {
-        Wait::Writer => texts.waits_for_writer,
-        Wait::Completion => texts.waits_for_completion,
-        Wait::Login => texts.waits_for_login,
-        Wait::Retry => texts.waits_for_retry,
+        Wait::Writer => language.pick("書き込み中です。", "A program is still writing it."),
+        Wait::Completion => language.pick(
+            "書き込みの完了を確認できません（名前の変更も完了マーカーもありません）。",
+            "It may be incomplete: the agent has seen neither its renaming nor its marker file.",
+        ),
+        Wait::Login => language.pick("ログイン後に署名されます。", "It will be signed after the login."),
+        Wait::Retry => language.pick("再試行しています。", "The agent is trying again."),
     }
 }
 

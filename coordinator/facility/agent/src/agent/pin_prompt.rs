@@ -59,7 +59,7 @@ impl PinPrompt {
         let input = html! {
             p { @if on_reader { (texts.pin_on_reader) } @else if is_mnc { (texts.pin_help_mnc) } @else { (texts.pin_help) } }
             @if !on_reader {
-                label for="pin" { (texts.pin) }
+                label for="pin" { (language.pick("カードの暗証番号", "Card PIN")) }
                 input #pin type="password" name="pin" inputmode="numeric" autocomplete="off" maxlength="64" required[is_required] autofocus;
             }
             (tries_left(language, pin_state))
