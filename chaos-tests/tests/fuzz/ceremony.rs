@@ -39,14 +39,14 @@ pub(crate) struct Ceremony {
 impl Ceremony {
     /// From the log of a whole ceremony, the first one.
     pub(crate) fn begin(trial: &Trial) -> anyhow::Result<Self> {
-        let entries = &trial.entries;
+        let entries = &trial.world.entries;
         let commands: Vec<Command> =
             entries.iter().map(|entry| Ok(LogEntry::decode(entry)?.command)).collect::<anyhow::Result<_>>()?;
         let begun = commands
             .iter()
             .position(|command| matches!(command, Command::CeremonyRound1(_)))
             .context("a ceremony is in the log")?;
-        let mut state = founded_store(&trial.genesis);
+        let mut state = founded_store(&trial.world.genesis);
         for (entry, index) in entries.iter().take(begun).zip(1..) {
             apply_to(&mut state, index, entry);
         }
@@ -67,7 +67,7 @@ impl Ceremony {
             .collect();
         let first = others.first().context("others take part")?;
         let count = u16::try_from(trial.sites.len())?;
-        let threshold = u16::from(trial.genesis.body().threshold.0);
+        let threshold = u16::from(trial.world.genesis.body().threshold.0);
         let (secret, package) = dkg::part1(identifier(culprit.node()), count, threshold, OsRng)?;
         let mut packages = BTreeMap::new();
         for message in &others {

@@ -47,7 +47,7 @@ impl Ground {
     fn new() -> anyhow::Result<Self> {
         let mut trial = Trial::found()?;
         let life = live(&mut trial)?;
-        let pinned = trial.state.cluster()?.anchors;
+        let pinned = trial.world.store.cluster()?.anchors;
         let anchors = pinned.iter().map(TrustAnchor::from_entry).collect::<Result<_, _>>()?;
         let authorities =
             pinned.iter().map(|anchor| Certificate::parse(anchor.certificate.as_slice())).collect::<Result<_, _>>()?;
@@ -60,7 +60,7 @@ impl Ground {
         let database = StateDatabase::open(
             &directory.path().join("state.redb"),
             DatabaseOptions::default(),
-            Arc::new(trial.genesis.clone()),
+            Arc::new(trial.world.genesis.clone()),
         )?;
         let store = (directory, database);
         let ceremony = Ceremony::begin(&trial)?;
@@ -69,7 +69,7 @@ impl Ground {
 
     /// Where the log has its latest entry of a kind, and what that was applied to; its end for what is of no kind.
     pub(crate) fn before(&self, kind: &str) -> (u64, &MemoryStore) {
-        let end = (self.trial.entries.len() as u64 + 1, &self.trial.state);
+        let end = (self.trial.world.entries.len() as u64 + 1, &self.trial.world.store);
         self.trial.latest.get(kind).map_or(end, |moment| (moment.index, &moment.before))
     }
 }

@@ -34,7 +34,7 @@ fn begin_refresh(trial: &mut Trial, state: &KeyState, dealt: &Dealt, credential:
         |trial: &mut Trial, site, message| trial.testify(site, RsaRefresh { epoch, message }, Command::RsaRefresh);
     trial.order(OrderCommand::Refresh { credentials: vec![credential] })?;
     say(trial, sites[0], RsaRefreshMessage::Start { credentials: vec![credential] })?;
-    let record = trial.state.rsa_refresh()?.context("an attempt")?;
+    let record = trial.world.store.rsa_refresh()?.context("an attempt")?;
     let (attempt, mut dealings) = (record.attempt()?, Vec::new());
     for site in &sites {
         let mut seed_hashes = Blob::default();
@@ -73,7 +73,7 @@ pub(crate) fn deal(trial: &mut Trial) -> anyhow::Result<(CredentialId, Epoch)> {
     let keys = keys.collect::<anyhow::Result<Vec<_>>>()?;
     let (credential, again) = (keys[0].enrolment.credential, keys[1].clone());
     let order = OrderId::new(*trial.begin(OrderCommand::DealKeys { keys })?.as_bytes());
-    let record = trial.state.dealing(order)?.context("a dealing")?;
+    let record = trial.world.store.dealing(order)?.context("a dealing")?;
     let sites: Vec<NodeId> = record.nodes();
     for site in &sites {
         trial.testify(
@@ -92,11 +92,11 @@ pub(crate) fn deal(trial: &mut Trial) -> anyhow::Result<(CredentialId, Epoch)> {
     }
     trial.say(Command::KeyTested(TestedKey { order, credential, signature: first_signature(&state, &dealt)? }))?;
     begin_refresh(trial, &state, &dealt, credential)?;
-    trial.now = trial.now.plus(DEALING_MILLIS_MAX);
+    trial.world.now = trial.world.now.plus(DEALING_MILLIS_MAX);
     trial.testify(sites[0], DealingOverdue { order }, Command::DealingOverdue)?;
     let credential = again.enrolment.credential;
     let order = OrderId::new(*trial.begin(OrderCommand::DealKeys { keys: vec![again] })?.as_bytes());
     let dealing = Blob(left.deal(members, &mut rng).order.encode());
     trial.say(Command::KeyDealt(DealtKey { order, credential, dealing }))?;
-    Ok((credential, trial.state.dealing(order)?.context("a dealing")?.epoch))
+    Ok((credential, trial.world.store.dealing(order)?.context("a dealing")?.epoch))
 }

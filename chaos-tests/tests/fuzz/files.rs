@@ -81,7 +81,7 @@ impl Site {
 /// The store of a site that has lost its disk.
 fn empty_store() -> anyhow::Result<LocalStore> {
     let database = Database::open_backend(InMemoryBackend::new(), DatabaseOptions { cache_bytes: 1 << 20 })?;
-    Ok(LocalStore::open_locked(database, Ground::get().witness.node(), Ground::get().trial.genesis.cluster())?)
+    Ok(LocalStore::open_locked(database, Ground::get().witness.node(), Ground::get().trial.world.cluster())?)
 }
 
 /// A backup under its right digest, as somebody could have arranged it who can write where backups are kept.
@@ -119,7 +119,7 @@ pub(crate) fn roster_entries(ground: &Ground) -> Vec<Vec<u8>> {
     fn written(value: &impl Serialize) -> Vec<u8> {
         toml::to_string(value).expect("samples serialize").into_bytes()
     }
-    let body = ground.trial.genesis.body();
+    let body = ground.trial.world.genesis.body();
     vec![written(&body.nodes[0]), written(&body.coordinators[0]), written(&body.officers[0]), written(&body.policy)]
 }
 
@@ -167,7 +167,7 @@ pub(crate) fn key_files(ground: &Ground) -> anyhow::Result<Vec<Vec<u8>>> {
     let session = SessionSecret::new(
         opening(ground).statement,
         LocalKey::generate(KeyKind::P256)?,
-        &ground.trial.state.cluster()?,
+        &ground.trial.world.store.cluster()?,
     );
     let keys = &Site::get().keys;
     let others = [

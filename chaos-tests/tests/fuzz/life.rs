@@ -135,7 +135,7 @@ fn start(trial: &mut Trial, incarnation: u8, log_version: u16) -> anyhow::Result
             store: StoreId::new([site.get(); StoreId::LEN]),
             incarnation: incarnation.into(),
             boot: BootId::new([incarnation << 4 | site.get(); BootId::LEN]),
-            earlier: trial.state.node(site)?.iter().map(|record| record.boot).collect(),
+            earlier: trial.world.store.node(site)?.iter().map(|record| record.boot).collect(),
             audit_size: 3,
             raft_index: 1,
             log_version,
@@ -150,7 +150,7 @@ fn convert(trial: &mut Trial) -> anyhow::Result<()> {
     // The kept inputs depend on the draws of the later steps.
     let draws = std::mem::replace(&mut trial.rng, ChaCha20Rng::seed_from_u64(1));
     trial.order(OrderCommand::MakeStrict(Conversion {
-        chain: RosterChain::founded(&trial.genesis).hash(),
+        chain: RosterChain::founded(&trial.world.genesis).hash(),
         unconsented: Vec::new(),
         applicant_cas: Vec::new(),
         administrators: Vec::new(),
@@ -162,7 +162,7 @@ fn convert(trial: &mut Trial) -> anyhow::Result<()> {
 
 /// Those of this run come to those of the genesis, which issue nothing any more.
 fn pin_authorities(trial: &mut Trial) -> anyhow::Result<()> {
-    let pinned = trial.state.cluster()?.anchors;
+    let pinned = trial.world.store.cluster()?.anchors;
     let own = [trial.hpki.anchor(), trial.jpki.anchor()].into_iter().filter(|anchor| !pinned.contains(anchor));
     let anchors = pinned.iter().cloned().chain(own).collect();
     trial.order(OrderCommand::UpdateAnchors { anchors })?;
@@ -171,7 +171,7 @@ fn pin_authorities(trial: &mut Trial) -> anyhow::Result<()> {
 
 /// The revocation lists, without which nothing is certified or bound.
 fn load_lists(trial: &mut Trial) -> anyhow::Result<()> {
-    let (now, until) = (trial.now, trial.now.plus(24 * HOUR));
+    let (now, until) = (trial.world.now, trial.world.now.plus(24 * HOUR));
     for der in [trial.hpki.crl(1, &[], now, until)?, trial.jpki.crl(1, &[], now, until)?] {
         load_list(trial, der, 1)?;
     }
@@ -229,7 +229,7 @@ pub(crate) fn sign(key: &SigningKey, message: &[u8]) -> anyhow::Result<[u8; 64]>
 }
 
 fn certify(trial: &mut Trial, credential: CredentialId, key: &SigningKey) -> anyhow::Result<()> {
-    let record = trial.state.credential(credential)?.context("a credential")?;
+    let record = trial.world.store.credential(credential)?.context("a credential")?;
     let info =
         render_csr(&record.subject, &CertificateKey::Ed25519(record.key.context("a generated key")?.group_key)).info;
     let csr = assemble_csr(&info, &sign(key, &info)?)?;
@@ -249,10 +249,10 @@ fn open(
     card: &mut TrialCard,
 ) -> anyhow::Result<(SessionId, LocalKey)> {
     let terms = LoginTerms {
-        cluster: trial.genesis.cluster(),
+        cluster: trial.world.cluster(),
         credential,
         facility: CLINIC.parse()?,
-        not_before: trial.now,
+        not_before: trial.world.now,
         life_millis: HOUR,
         max_signatures: 10,
     };
@@ -266,7 +266,7 @@ fn open(
 
 /// A card is bound, used, stopped and found again; another one is on its way and comes to nothing.
 fn use_cards(trial: &mut Trial, credential: CredentialId, desk: &TerminalKey) -> anyhow::Result<TrialCard> {
-    let (cluster, kind) = (trial.genesis.cluster(), AuthenticatorKind::MyNumberCard);
+    let (cluster, kind) = (trial.world.cluster(), AuthenticatorKind::MyNumberCard);
     let (mut bound, mut further) = (TrialCard::issue(trial, 1)?, TrialCard::issue(trial, 2)?);
     trial.order(bind_command(cluster, credential, kind, Vec::new(), &mut bound, &pin()?)?)?;
     let (session, key) = open(trial, credential, desk, &mut bound)?;
@@ -296,8 +296,8 @@ fn hand_over(
     desk: &TerminalKey,
     mut old: TrialCard,
 ) -> anyhow::Result<TrialCard> {
-    let cluster = trial.genesis.cluster();
-    let at = trial.now;
+    let cluster = trial.world.cluster();
+    let at = trial.world.now;
     let code = HandoverCode::generate();
     let action = HandoverAction::Make { key: code.public(), not_after: at.plus(HOUR) };
     let statement =
@@ -340,7 +340,7 @@ fn generate_with_trouble(trial: &mut Trial) -> anyhow::Result<()> {
         CeremonyAbort { ceremony, attempt: 1, culprit: None, credential: None },
         Command::CeremonyAbort,
     )?;
-    trial.now = trial.now.plus(trial.genesis.body().policy.ceremony_millis_max);
+    trial.world.now = trial.world.now.plus(trial.world.genesis.body().policy.ceremony_millis_max);
     trial.testify(first, CeremonyOverdue { ceremony, attempt: 2 }, Command::CeremonyOverdue)?;
     trial.broadcast(ceremony)?;
     // Nothing is wrong with the package, so that the accuser is left out.
@@ -349,7 +349,7 @@ fn generate_with_trouble(trial: &mut Trial) -> anyhow::Result<()> {
     let key = SigningKey::new(&mut trial.rng);
     let shares = trial.finish(ceremony, &key)?;
 
-    let boot = trial.state.node(last)?.context("it has started")?.boot;
+    let boot = trial.world.store.node(last)?.context("it has started")?.boot;
     let repair = ceremony_of(trial.testify(
         last,
         RepairStart { boot, credentials: vec![credential] },
@@ -366,11 +366,13 @@ fn generate_with_trouble(trial: &mut Trial) -> anyhow::Result<()> {
     let attempt = trial.help(repair, &shares)?.attempt;
     trial.testify(last, RepairConfirm { ceremony: repair, attempt }, Command::RepairConfirmed)?;
 
-    let (number, shares) =
-        (trial.state.node(last)?.context("it has started")?.next_share_report_seq(), vec![(credential, Epoch(1))]);
+    let (number, shares) = (
+        trial.world.store.node(last)?.context("it has started")?.next_share_report_seq(),
+        vec![(credential, Epoch(1))],
+    );
     trial.testify(last, SharesLost { number, shares: shares.clone() }, Command::SharesLost)?;
     trial.testify(last, SharesFound { number: number + 1, shares }, Command::SharesFound)?;
-    let key = trial.state.credential(credential)?.and_then(|record| record.key_id()).context("it has a key")?;
+    let key = trial.world.store.credential(credential)?.and_then(|record| record.key_id()).context("it has a key")?;
     trial.order(CredentialStop::Suspend.order(credential, Some(OrderedReason::Leak(LeakedKey::Key(key)))))?;
     trial.order(OrderCommand::WithdrawMark { credential, key, entries: Vec::new() })?;
     trial.order(OrderCommand::Revoke { credential })?;
@@ -399,7 +401,7 @@ fn import(trial: &mut Trial) -> anyhow::Result<(KeyImport, ImportPacket, Vec<u8>
     let first = *sites.first().context("a site")?;
     let seed = ImportSeed::parse(hex::encode(sha256(b"a key that existed already")).as_bytes())?;
     let numbers: Vec<u8> = sites.iter().map(|site| site.get()).collect();
-    let dealt = seed.deal(trial.genesis.body().threshold.0, &numbers, &mut trial.rng)?;
+    let dealt = seed.deal(trial.world.genesis.body().threshold.0, &numbers, &mut trial.rng)?;
     let commitment = dealt.commitment.iter().copied().map(EncodedPoint::new).collect();
     let sealed = |site: NodeId| Blob(vec![site.get(); 40]);
     let packets = sites.iter().map(|site| (*site, Sha256::new(sha256(sealed(*site).as_slice())))).collect();
@@ -407,7 +409,7 @@ fn import(trial: &mut Trial) -> anyhow::Result<(KeyImport, ImportPacket, Vec<u8>
     let ceremony = trial.begin(OrderCommand::Import { import: import.clone() })?;
     trial.testify(first, ImportAbort { ceremony, cause: ImportFailure::PacketUnusable }, Command::ImportAborted)?;
     let ceremony = trial.begin(OrderCommand::Import { import: import.clone() })?;
-    let transcript = import.transcript(trial.genesis.cluster(), ceremony);
+    let transcript = import.transcript(trial.world.cluster(), ceremony);
     for site in sites {
         trial.testify(site, ImportConfirm { ceremony, transcript }, Command::ImportConfirmed)?;
     }
@@ -418,7 +420,7 @@ fn import(trial: &mut Trial) -> anyhow::Result<(KeyImport, ImportPacket, Vec<u8>
 
 /// The cluster itself is changed, and the last site loses its disk.
 fn revise(trial: &mut Trial) -> anyhow::Result<()> {
-    let cluster = trial.state.cluster()?;
+    let cluster = trial.world.store.cluster()?;
     let last = *trial.site_ids().last().context("a site")?;
     trial.order(OrderCommand::UpdatePolicy { policy: Policy { session_signatures_max: 100, ..cluster.policy } })?;
     let coordinators = [cluster.coordinators, vec![coordinator_entry(2)]].concat();

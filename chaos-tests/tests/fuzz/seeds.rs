@@ -69,11 +69,11 @@ const PRESCRIPTION: &str = "11111111-2222-4333-8444-555555555555";
 fn prepared(ground: &Ground) -> Prepared {
     let (session, key) = &ground.life.session;
     let xml = sample::prescription(PRESCRIPTION);
-    Prepared::new(xml, DocumentKind::Prescription, *session, 1, key, ground.trial.now).expect("a prescription")
+    Prepared::new(xml, DocumentKind::Prescription, *session, 1, key, ground.trial.world.now).expect("a prescription")
 }
 
 fn doctor(ground: &Ground) -> CredentialRecord {
-    ground.trial.state.credential(ground.life.doctor).expect("a store in memory").expect("the doctor is enrolled")
+    ground.trial.world.store.credential(ground.life.doctor).expect("a store in memory").expect("the doctor is enrolled")
 }
 
 /// The prescription as it was sent, with its signature, and in a dispensing.
@@ -84,7 +84,7 @@ fn documents(ground: &Ground, document: &Prepared) -> anyhow::Result<Vec<Vec<u8>
         kind,
         request: document.request.request.hash(),
         document: canonical_digest(document.xml.as_bytes(), kind)?,
-        signing_time: ground.trial.now,
+        signing_time: ground.trial.world.now,
         certificate: certificate.as_slice(),
     };
     let rendered = render(&fields)?;
@@ -153,7 +153,7 @@ fn next_csr(ground: &Ground) -> (SignWork, Epoch) {
 
 pub(crate) fn seeds() -> Seeds {
     let ground = Ground::get();
-    let genesis = &ground.trial.genesis;
+    let genesis = &ground.trial.world.genesis;
     let document = prepared(ground);
     let request = &document.request;
     let doctor = doctor(ground);
@@ -169,11 +169,11 @@ pub(crate) fn seeds() -> Seeds {
         genesis.body().anchors.iter().map(|anchor| anchor.certificate.as_slice().to_vec()).collect();
     let peer = TlsIdentity::generate().expect("an identity").certificate_pem();
     let pem = |label: &str, der: &[u8]| pem::encode(&pem::Pem::new(label, der)).into_bytes();
-    let crl = ground.trial.hpki.crl(3, &[], ground.trial.now, ground.trial.now.plus(HOUR)).expect("a list");
+    let crl = ground.trial.hpki.crl(3, &[], ground.trial.world.now, ground.trial.world.now.plus(HOUR)).expect("a list");
     let commands = commands(ground);
     let order_file = |command: &Command| if let Command::Order(order) = command { Some(json(order)) } else { None };
-    let revisions = ground.trial.state.roster_orders(0, usize::MAX).expect("a store in memory");
-    let consents = warifu_core::registry::applied_consents(&ground.trial.state).expect("a store in memory");
+    let revisions = ground.trial.world.store.roster_orders(0, usize::MAX).expect("a store in memory");
+    let consents = warifu_core::registry::applied_consents(&ground.trial.world.store).expect("a store in memory");
     let sealed = seal_packet(ground.sealing.public().as_slice(), CONTEXT, b"a share").expect("a packet");
     let stop = StopCommand::SessionClosing(closing(ground));
     let mut seeds = Seeds::from([

@@ -169,8 +169,9 @@ pub(crate) fn request(bytes: &[u8]) -> bool {
 pub(crate) fn sign_call(bytes: &[u8]) -> bool {
     let Some(call) = message::<SignCall>(bytes) else { return false };
     let SignCall::SignBatch { items, .. } = &call else { return true };
-    let Trial { sites, state, now, .. } = &Ground::get().trial;
-    let context = CheckContext::read(state, sites[0].node(), *now).expect("the cluster is founded");
+    let Trial { sites, world, .. } = &Ground::get().trial;
+    let state = &world.store;
+    let context = CheckContext::read(state, sites[0].node(), world.now).expect("the cluster is founded");
     // Only this state has a next key.
     let (_, renewing) = Ground::get().before("key-switched");
     items
@@ -373,7 +374,7 @@ impl OpenPacket for Opened<'_> {
 pub(crate) fn import_plaintext(bytes: &[u8]) -> bool {
     let ground = Ground::get();
     let (import, packet, _) = &ground.life.import;
-    open_packet(import, ground.trial.genesis.cluster(), packet, &Opened(bytes)).is_ok()
+    open_packet(import, ground.trial.world.cluster(), packet, &Opened(bytes)).is_ok()
 }
 
 /// A packet as it comes to its site.
@@ -409,12 +410,12 @@ pub(crate) fn share_record(bytes: &[u8]) -> bool {
 
 /// What a site or coordinator is given that was away or is new.
 pub(crate) fn roster_file(bytes: &[u8]) -> bool {
-    std::str::from_utf8(bytes).is_ok_and(|text| RosterFile::follow(text, &Ground::get().trial.genesis).is_ok())
+    std::str::from_utf8(bytes).is_ok_and(|text| RosterFile::follow(text, &Ground::get().trial.world.genesis).is_ok())
 }
 
 /// A checkpoint as another node signed it.
 pub(crate) fn checkpoint_note(bytes: &[u8]) -> bool {
-    let cluster = warifu_protocol::ClusterRecord::founded(&Ground::get().trial.genesis);
+    let cluster = warifu_protocol::ClusterRecord::founded(&Ground::get().trial.world.genesis);
     std::str::from_utf8(bytes).is_ok_and(|text| open_checkpoint(text, &cluster).is_ok())
 }
 

@@ -1,4 +1,4 @@
-//! A trial cluster with the keys of everybody in it, and the log that they write.
+//! A [`World`] whose genesis and identifiers are those of the kept inputs, and which remembers its states.
 
 use std::collections::BTreeMap;
 
@@ -10,13 +10,13 @@ use frost_ed25519::{Ed25519Sha512, Identifier};
 use rand_chacha::ChaCha20Rng;
 use rand_core::{RngCore as _, SeedableRng as _};
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{CeremonyRecord, MemoryStore, Registry as _, RepairRecord, log_version};
+use warifu_core::registry::{CeremonyRecord, MemoryStore, Registry as _, RepairRecord};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    AnchorEntry, Blob, CeremonyConfirm, CeremonyId, Command, Consent, Genesis, LogEntry, NodeId, NodeSigned,
-    NodeStatement, OrderBody, OrderCommand, OrderId, RepairCommitments, Round1, Round2Hashes, Sha256, UnixMillis,
+    AnchorEntry, Blob, CeremonyConfirm, CeremonyId, Command, Consent, NodeId, NodeSigned, NodeStatement, OrderBody,
+    OrderCommand, OrderId, RepairCommitments, Round1, Round2Hashes, Sha256,
 };
-use warifu_testkit::{HOUR, Officers, apply_to, founded_store, hashes_for, identity, make_legacy};
+use warifu_testkit::{HOUR, Officers, World, hashes_for, identity, make_legacy};
 use warifu_threshold::ed25519::identifier;
 use warifu_trial::pki::{TrialHpki, TrialJpki, Validity};
 
@@ -38,20 +38,15 @@ pub(crate) struct Moment {
 }
 
 pub(crate) struct Trial {
-    pub(crate) genesis: Genesis,
+    pub(crate) world: World,
     /// In the order of their numbers.
     pub(crate) sites: Vec<NodeIdentity>,
-    pub(crate) now: UnixMillis,
-    pub(crate) entries: Vec<Vec<u8>>,
-    /// The registry after all of them.
-    pub(crate) state: MemoryStore,
     /// The latest entry of each kind.
     pub(crate) latest: BTreeMap<&'static str, Moment>,
     pub(crate) hpki: TrialHpki,
     pub(crate) jpki: TrialJpki,
     /// What identifiers and shares are drawn from: the same ones in every run.
     pub(crate) rng: ChaCha20Rng,
-    pub(crate) officers: Officers,
 }
 
 /// The CAs that the genesis pins: those of the run that wrote the corpus, whose certificates are kept, so that the
@@ -74,26 +69,14 @@ impl Trial {
     /// With nothing in its log, and new trial CAs that are still to be pinned. The cluster is the same in every run.
     pub(crate) fn found() -> anyhow::Result<Self> {
         let (hpki, jpki) = (TrialHpki::new(NOW)?, TrialJpki::new(NOW)?);
-        let (officers, anchors) = (Officers::default(), pinned([hpki.anchor(), jpki.anchor()])?);
-        let genesis = officers.found(|body| {
+        let (mut world, anchors) = (World::founded(), pinned([hpki.anchor(), jpki.anchor()])?);
+        world.officers = Officers::default();
+        world.found_again(world.officers.found(|body| {
             make_legacy(body);
             body.anchors = anchors;
-        });
-        let sites = (1..=SITES).map(|number| identity(genesis.cluster(), number)).collect();
-        let state = founded_store(&genesis);
-        let rng = ChaCha20Rng::seed_from_u64(0);
-        Ok(Self {
-            genesis,
-            sites,
-            now: NOW,
-            entries: Vec::new(),
-            state,
-            latest: BTreeMap::new(),
-            hpki,
-            jpki,
-            rng,
-            officers,
-        })
+        }));
+        let sites = (1..=SITES).map(|number| identity(world.cluster(), number)).collect();
+        Ok(Self { world, sites, latest: BTreeMap::new(), hpki, jpki, rng: ChaCha20Rng::seed_from_u64(0) })
     }
 
     pub(crate) fn site_ids(&self) -> Vec<NodeId> {
@@ -102,17 +85,15 @@ impl Trial {
 
     /// For certificates.
     pub(crate) const fn validity(&self) -> Validity {
-        Validity { not_before: self.now.minus(HOUR), not_after: self.now.plus(1000 * HOUR) }
+        Validity { not_before: self.world.now.minus(HOUR), not_after: self.world.now.plus(1000 * HOUR) }
     }
 
     /// Brings a command into the log, which must take it.
     pub(crate) fn say(&mut self, command: Command) -> anyhow::Result<Applied> {
-        let (kind, index) = (kind_of(&command), self.entries.len() as u64 + 1);
-        let entry = LogEntry::for_log(self.now, command, log_version(&self.state)?).encode()?;
-        self.latest.insert(kind, Moment { index, entry: entry.clone(), before: self.state.clone() });
-        let verdict = apply_to(&mut self.state, index, &entry).verdict;
-        self.entries.push(entry);
-        verdict.outcome.with_context(|| format!("{kind} is refused"))
+        let (kind, index) = (kind_of(&command), self.world.entries.len() as u64 + 1);
+        let entry = self.world.entry(command);
+        self.latest.insert(kind, Moment { index, entry: entry.clone(), before: self.world.store.clone() });
+        self.world.apply_bytes(entry).verdict.outcome.with_context(|| format!("{kind} is refused"))
     }
 
     pub(crate) fn signed<T: NodeStatement>(&self, site: NodeId, body: T) -> anyhow::Result<NodeSigned<T>> {
@@ -134,19 +115,13 @@ impl Trial {
     pub(crate) fn order(&mut self, order: OrderCommand) -> anyhow::Result<Applied> {
         let mut id = [0; OrderId::LEN];
         self.rng.fill_bytes(&mut id);
-        let body = OrderBody {
-            cluster: self.genesis.cluster(),
-            id: OrderId::new(id),
-            not_after: self.now.plus(HOUR),
-            object_version: self.state.version_for(&order)?,
-            command: order,
-        };
+        let body = OrderBody { id: OrderId::new(id), ..self.world.order_body(order) };
         if body.command.replaces_store() {
             for site in self.site_ids().into_iter().take(THRESHOLD.into()) {
                 self.testify(site, Consent { order: body.digest() }, Command::ReplacementConsented)?;
             }
         }
-        self.say(Command::Order(self.officers.approve(body, &[1, 2, 3])))
+        self.say(Command::Order(self.world.officers.approve(body, &[1, 2, 3])))
     }
 
     /// An order that begins a ceremony.
@@ -156,7 +131,7 @@ impl Trial {
 
     /// Round 1 of a ceremony of one credential.
     pub(crate) fn broadcast(&mut self, ceremony: CeremonyId) -> anyhow::Result<CeremonyRecord> {
-        let record = self.state.ceremony(ceremony)?.context("a ceremony")?;
+        let record = self.world.store.ceremony(ceremony)?.context("a ceremony")?;
         let count = u16::try_from(record.participants.len())?;
         for site in &record.participants {
             let (_, package) = dkg::part1(identifier(*site), count, THRESHOLD.into(), &mut self.rng)?;
@@ -187,7 +162,7 @@ impl Trial {
 
     /// All helpers of a repair commit to their parts.
     pub(crate) fn help(&mut self, ceremony: CeremonyId, shares: &Shares) -> anyhow::Result<RepairRecord> {
-        let record = self.state.repair(ceremony)?.context("a repair")?;
+        let record = self.world.store.repair(ceremony)?.context("a repair")?;
         let helpers: Vec<Identifier> = record.helpers.iter().map(|helper| identifier(*helper)).collect();
         for helper in &record.helpers {
             let share = KeyPackage::try_from(shares.get(&identifier(*helper)).context("a share")?.clone())?;

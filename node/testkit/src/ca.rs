@@ -1,6 +1,6 @@
 //! Trial CAs whose certificates and CRLs can be made invalid in every part.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use const_oid::ObjectIdentifier;
 use der::asn1::BitString;
@@ -20,6 +20,11 @@ use x509_cert::ext::pkix::certpolicy::PolicyInformation;
 pub const NOW: UnixMillis = UnixMillis(1_767_225_600_000);
 const SUBJECT_DIRECTORY_ATTRIBUTES: [u64; 4] = [2, 5, 29, 9];
 const CERTIFICATE_POLICIES: [u64; 4] = [2, 5, 29, 32];
+
+/// The time of day, for tests of programs that read the clock.
+pub fn now() -> UnixMillis {
+    UnixMillis(UNIX_EPOCH.elapsed().unwrap().as_millis().try_into().unwrap())
+}
 
 /// rcgen does not re-export the type of its instants, so that no function can return one.
 macro_rules! instant {
@@ -47,6 +52,13 @@ pub struct Ca {
     pub der: Blob,
     pub params: CertificateParams,
     pub key: KeyPair,
+}
+
+impl Clone for Ca {
+    fn clone(&self) -> Self {
+        let key = KeyPair::from_pkcs8_der_and_sign_algo(&self.key.serialize_der().into(), self.key.algorithm());
+        Self { kind: self.kind, der: self.der.clone(), params: self.params.clone(), key: key.unwrap() }
+    }
 }
 
 impl Ca {

@@ -9,6 +9,7 @@ use warifu_pki::CertificateKey;
 use warifu_protocol::generation::{GenerationStep, OriginProof, RsaGeneration};
 use warifu_protocol::renewal::{KeyHandle, NextKeyOrder};
 use warifu_protocol::{Blob, Command, CredentialId, Enrolment, Epoch, Order, OrderBody, OrderCommand, OrderId};
+use warifu_threshold::rsa::Dealt;
 
 use crate::{Ca, World, identity, trial_key};
 
@@ -89,8 +90,11 @@ impl World {
     /// Makes a trial key the result for the first key of the queue.
     pub fn generate_queued(&mut self, key: usize) -> OriginProof {
         self.begin_generation();
-        self.all_nodes_log(&self.confirmation_of(key));
-        self.store.latest_origin_proof().unwrap().unwrap()
+        let dealt = deal(&self.store, key);
+        self.all_nodes_log(&confirmation(&self.store, &dealt));
+        let proof = self.store.latest_origin_proof().unwrap().unwrap();
+        self.generated.push((proof.clone(), dealt.into()));
+        proof
     }
 }
 
@@ -109,7 +113,15 @@ impl Ca {
 
 /// Returns the step with which every node confirms a trial key in the open attempt.
 pub fn trial_confirmation(state: &impl StateStore, key: usize) -> GenerationStep {
+    confirmation(state, &deal(state, key))
+}
+
+fn deal(state: &impl StateStore, key: usize) -> Dealt {
     let members = parameters(&state.cluster().unwrap(), 2048).unwrap().members();
-    let key = Blob(trial_key(key).deal(members, &mut ChaCha20Rng::seed_from_u64(1)).order.encode());
+    trial_key(key).deal(members, &mut ChaCha20Rng::seed_from_u64(1))
+}
+
+fn confirmation(state: &impl StateStore, dealt: &Dealt) -> GenerationStep {
+    let key = Blob(dealt.order.encode());
     GenerationStep::Confirm { context: state.generation().unwrap().attempt.unwrap().context, key }
 }

@@ -6,6 +6,8 @@
 //! | certificates and revocation lists, right or wrong | [`Ca`], [`Card`] |
 //! | a roster, a genesis, approved orders | [`cluster_record`], [`Officers`] |
 //! | a registry with holders, cards and sessions | [`World`] |
+//! | sites that sign and run ceremonies on its log | [`sites::Sites`] |
+//! | those sites behind a coordinator | `warifu_coordinator_testkit` |
 //! | a finished recovery plan | [`Recovery`] |
 //! | a token over PKCS#11 | [`with_softhsm`] |
 //! | an HTTPS server with scripted answers | [`MockTls`] |
@@ -50,6 +52,7 @@ mod rsa_keys;
 mod samples;
 mod seed;
 mod signer;
+pub mod sites;
 mod softhsm;
 mod status;
 mod strict;
@@ -57,7 +60,7 @@ mod waiting;
 mod world;
 
 pub use ca::{
-    Ca, DAY, HOUR, NOW, RawKey, card_params, hc_roles, japanese_name, policies, resign, resign_crl, revoked,
+    Ca, DAY, HOUR, NOW, RawKey, card_params, hc_roles, japanese_name, now, policies, resign, resign_crl, revoked,
     set_validity, signing_params,
 };
 pub use card::{Card, statement};
@@ -79,6 +82,6 @@ pub use status::node_status;
 pub use strict::make_legacy;
 pub use waiting::{Wait, eventually, until, until_some};
 pub use world::{
-    COUNTER, DESK, Holder, NODES, RETIRED, World, apply_to, bytes16, dealt, founded_store, hashes_for, rebuilt_root,
-    reload, session_key,
+    COUNTER, DESK, Holder, NODES, RETIRED, World, apply_to, bytes16, change, dealt, founded_store, hashes_for,
+    rebuilt_root, reload, session_key,
 };

@@ -10,6 +10,7 @@ use warifu_protocol::{
 use crate::{NOW, TestSigner, coordinator_entry, identity, name, node_entry};
 
 /// Officers with their keys.
+#[derive(Clone)]
 pub struct Officers(pub Vec<(&'static str, OfficerRole, TestSigner)>);
 
 impl Default for Officers {

@@ -1,5 +1,7 @@
 //! Keys of officers, terminals and sessions.
 
+use std::sync::Arc;
+
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{
     ECDSA_P256_SHA256_FIXED_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _,
@@ -8,10 +10,11 @@ use ed25519_dalek::{Signer as _, SigningKey};
 use warifu_protocol::{Blob, PublicKey};
 
 /// A key that signs as officers, terminals and sessions do.
+#[derive(Clone)]
 pub enum TestSigner {
     Ed25519(SigningKey),
-    P256(EcdsaKeyPair),
-    P384(EcdsaKeyPair),
+    P256(Arc<EcdsaKeyPair>),
+    P384(Arc<EcdsaKeyPair>),
 }
 
 impl TestSigner {
@@ -20,11 +23,11 @@ impl TestSigner {
     }
 
     pub fn p256() -> Self {
-        Self::P256(EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).unwrap())
+        Self::P256(EcdsaKeyPair::generate(&ECDSA_P256_SHA256_FIXED_SIGNING).unwrap().into())
     }
 
     pub fn p384() -> Self {
-        Self::P384(EcdsaKeyPair::generate(&ECDSA_P384_SHA384_FIXED_SIGNING).unwrap())
+        Self::P384(EcdsaKeyPair::generate(&ECDSA_P384_SHA384_FIXED_SIGNING).unwrap().into())
     }
 
     pub fn public(&self) -> PublicKey {

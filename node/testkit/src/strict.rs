@@ -1,8 +1,12 @@
 //! The kinds of cluster in a [`World`]: new ones, stored ones, and the conversion.
 
-use warifu_core::registry::{Registry as _, applied_consents};
+use warifu_core::registry::{Registry as _, applied_consents, encode, table};
+use warifu_protocol::cluster::follow_all;
 use warifu_protocol::genesis::{FORMAT_LEGACY, FORMAT_STRICT};
-use warifu_protocol::{CommandClass, Conversion, GenesisBody, KeyRules, LOG_ENTRY_VERSION, OrderCommand, RosterChain};
+use warifu_protocol::{
+    ClusterRecord, CommandClass, Consent, Conversion, GenesisBody, KeyRules, LOG_ENTRY_VERSION, NodeSigned, Order,
+    OrderCommand, RosterChain,
+};
 
 use crate::World;
 
@@ -42,8 +46,31 @@ impl World {
 
     /// Returns the applied roster chain.
     pub fn roster_chain(&self) -> RosterChain {
+        self.verified_chain().expect("the chain verifies")
+    }
+
+    /// As [`Self::roster_chain`], where the chain may be forged.
+    pub fn verified_chain(&self) -> Option<RosterChain> {
         let orders = self.store.roster_orders(0, usize::MAX).unwrap();
-        RosterChain::verify(&self.genesis, orders, &applied_consents(&self.store).unwrap()).unwrap()
+        RosterChain::verify(&self.genesis, orders, &applied_consents(&self.store).unwrap()).ok()
+    }
+
+    /// Returns a copy whose state has this roster chain in the place of the genesis' roster, whether a log could lead to
+    /// it or not.
+    #[must_use]
+    pub fn with_chain(&self, orders: &[Order], consents: &[NodeSigned<Consent>]) -> Self {
+        let mut world = self.clone();
+        for (revision, order) in (1_u64..).zip(orders) {
+            world.put(table::ROSTER_ORDER, &revision.to_be_bytes(), encode(order));
+            let own = Vec::from_iter(consents.iter().filter(|consent| consent.body.order == order.body.digest()));
+            if !own.is_empty() {
+                world.put(table::ROSTER_CONSENTS, &revision.to_be_bytes(), encode(&(revision, own)));
+            }
+        }
+        if let Ok(cluster) = follow_all(ClusterRecord::founded(&self.genesis), orders) {
+            world.put(table::CLUSTER, &[], encode(&cluster));
+        }
+        world
     }
 
     /// Returns a truthful conversion, without CAs or administrators.

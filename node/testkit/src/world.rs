@@ -1,14 +1,18 @@
 //! A trial cluster whose every change goes through the registry's apply.
 
+use std::sync::Arc;
+
 use frost_ed25519::keys::{IdentifierList, PublicKeyPackage, generate_with_dealer};
 use rand_chacha::ChaCha20Rng;
 use rand_chacha::rand_core::SeedableRng as _;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{
     CredentialRecord, EntryOutcome, MemoryStore, Overlay, Registry, SessionRecord, VerifiedLogin, apply_verified,
-    consent_rule, encode, found, key, log_version, state_root, table,
+    backups, consent_rule, encode, found, key, log_version, membership_applied, state_root, table,
 };
 use warifu_pki::CertificateKey;
+use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
+use warifu_protocol::generation::OriginProof;
 use warifu_protocol::limits::CRL_CHUNK_BYTES;
 use warifu_protocol::wire::{Applied, CredentialState, EntryVerdict};
 use warifu_protocol::{
@@ -17,8 +21,9 @@ use warifu_protocol::{
     OrderCommand, OrderId, Refusal, Round1, Round2Hashes, SessionId, SessionOpening, Sha256, Statement, StoreId,
     SubjectFields, TerminalId, UnixMillis,
 };
+use warifu_threshold::rsa::Dealt;
 
-use crate::{Ca, Card, HOUR, NOW, Officers, TestSigner, identity, name, statement};
+use crate::{Ca, Card, HOUR, NOW, Officers, TestSigner, identity, name, now, statement};
 
 pub const NODES: u8 = 5;
 /// The terminal at the clinic.
@@ -31,6 +36,7 @@ pub const COUNTER: TerminalId = TerminalId::new([0xd3; 16]);
 /// The trial keys of the physician and the pharmacist. Tests take lower numbers for theirs.
 const HOLDERS_KEYS: [usize; 2] = [14, 15];
 
+#[derive(Clone)]
 pub struct World {
     pub store: MemoryStore,
     pub now: UnixMillis,
@@ -41,6 +47,8 @@ pub struct World {
     /// Everything that was applied, refused or not.
     pub entries: Vec<Vec<u8>>,
     pub officers: Officers,
+    /// The trial keys that passed as generated, each with its proof of origin and the sites' shares.
+    pub generated: Vec<(OriginProof, Arc<Dealt>)>,
     fresh: u64,
 }
 
@@ -70,6 +78,20 @@ impl World {
 
     /// With another genesis.
     pub fn founded_with(edit: impl FnOnce(&mut GenesisBody)) -> Self {
+        Self::found(NOW, Ca::new, edit)
+    }
+
+    /// As [`Self::founded`] at the time of day, for tests of programs that read the clock.
+    pub fn present() -> Self {
+        Self::present_with(|_| {})
+    }
+
+    /// With another genesis.
+    pub fn present_with(edit: impl FnOnce(&mut GenesisBody)) -> Self {
+        Self::found(now(), |kind, name| Ca::at(kind, name, now()), edit)
+    }
+
+    fn found(now: UnixMillis, ca: fn(AnchorKind, &str) -> Ca, edit: impl FnOnce(&mut GenesisBody)) -> Self {
         let operator = |id, signer| (id, OfficerRole::Operator, signer);
         let officers = Officers(vec![
             operator("op-1", TestSigner::ed25519(0x01)),
@@ -78,15 +100,21 @@ impl World {
             ("so-1", OfficerRole::SecurityOfficer, TestSigner::ed25519(0x04)),
             ("so-2", OfficerRole::SecurityOfficer, TestSigner::ed25519(0x05)),
         ]);
-        let signing_ca = Ca::new(AnchorKind::HpkiSigning, "Trial HPKI Signing CA");
-        let card_ca = Ca::new(AnchorKind::JpkiUserAuthentication, "Trial JPKI CA");
-        let hpki_card_ca = Ca::new(AnchorKind::HpkiAuthentication, "Trial HPKI Authentication CA");
+        let signing_ca = ca(AnchorKind::HpkiSigning, "Trial HPKI Signing CA");
+        let card_ca = ca(AnchorKind::JpkiUserAuthentication, "Trial JPKI CA");
+        let hpki_card_ca = ca(AnchorKind::HpkiAuthentication, "Trial HPKI Authentication CA");
         let genesis = officers.found(|body| {
             body.anchors = vec![signing_ca.anchor(), card_ca.anchor(), hpki_card_ca.anchor()];
             edit(body);
         });
-        let store = founded_store(&genesis);
-        Self { store, now: NOW, genesis, signing_ca, card_ca, hpki_card_ca, entries: Vec::new(), officers, fresh: 0 }
+        let (store, entries, generated) = (founded_store(&genesis), Vec::new(), Vec::new());
+        Self { store, now, genesis, signing_ca, card_ca, hpki_card_ca, entries, officers, generated, fresh: 0 }
+    }
+
+    /// Puts another genesis in the place of its own, before the first entry.
+    pub fn found_again(&mut self, genesis: Genesis) {
+        assert!(self.entries.is_empty(), "the log has begun");
+        (self.store, self.genesis) = (founded_store(&genesis), genesis);
     }
 
     /// With an active list of every CA, a clinic and a pharmacy with their terminals.
@@ -318,14 +346,46 @@ impl World {
     #[track_caller]
     pub fn log_consents(&mut self, order: &Order) {
         if order.body.command.replaces_store() && consent_rule(&self.store).unwrap().holds {
-            let cluster = self.store.cluster().unwrap();
-            let sites = cluster.node_ids().into_iter().map(|node| identity(cluster.cluster, node.get()));
-            let has_first_store =
-                |site: &NodeIdentity| cluster.node(site.node()).unwrap().identity == site.public_key();
-            for site in sites.filter(has_first_store).take(cluster.threshold.0.into()) {
+            for site in self.first_stores().into_iter().take(self.store.cluster().unwrap().threshold.0.into()) {
                 self.must(Command::ReplacementConsented(site.sign(Consent { order: order.body.digest() })));
             }
         }
+    }
+
+    /// The sites of the roster that still have their first store.
+    fn first_stores(&self) -> Vec<NodeIdentity> {
+        let cluster = self.store.cluster().unwrap();
+        let sites = cluster.node_ids().into_iter().map(|node| identity(cluster.cluster, node.get()));
+        sites.filter(|site| cluster.node(site.node()).unwrap().identity == site.public_key()).collect()
+    }
+
+    /// Raft reaches the membership that the registry plans.
+    pub fn reach_plan(&mut self) {
+        let plan = self.store.membership_plans().unwrap().current;
+        change(&mut self.store, |state| membership_applied(state, &[plan.voters], &plan.nodes).unwrap());
+    }
+
+    /// A site opens a backup point. Returns its index.
+    pub fn open_point(&mut self, site: u8) -> u64 {
+        let latest = |world: &Self| backups(&world.store).unwrap().latest().map_or(0, |point| point.index);
+        self.must(Command::Backup(identity(self.cluster(), site).sign(BackupStep::Open { after: latest(self) })));
+        latest(self)
+    }
+
+    /// The sites pass their checks, and store a point.
+    pub fn store_point(&mut self, point: u64) {
+        let check = SiteCheck { fault: None, placement: Placement::Apart, needs_token: false };
+        for site in self.first_stores() {
+            // The log takes only a site's first.
+            self.apply(Command::Backup(site.sign(BackupStep::Checked { after: 0, check })));
+            self.must(Command::Backup(site.sign(BackupStep::Stored { point })));
+        }
+    }
+
+    /// Completes a backup point. From the first on, switches and destructions wait for one.
+    pub fn back_up(&mut self) {
+        let point = self.open_point(1);
+        self.store_point(point);
     }
 
     #[track_caller]
@@ -344,6 +404,14 @@ impl World {
     /// As if a log that nobody knows had led to this record.
     pub fn put_credential(&mut self, id: CredentialId, record: &CredentialRecord) {
         self.put(table::CREDENTIAL, id.as_ref(), encode(record));
+    }
+
+    /// As [`Self::put_credential`] with a change to the present record.
+    #[track_caller]
+    pub fn edit_credential(&mut self, id: CredentialId, edit: impl FnOnce(&mut CredentialRecord)) {
+        let mut record = self.credential(id);
+        edit(&mut record);
+        self.put_credential(id, &record);
     }
 
     /// Puts any record in its place.
@@ -549,7 +617,8 @@ pub fn apply_to(store: &mut MemoryStore, index: u64, entry: &[u8]) -> EntryOutco
     change(store, |state| apply_verified(state, index, entry, VerifiedLogin::of(entry).as_ref()).unwrap())
 }
 
-fn change<T>(store: &mut MemoryStore, change: impl FnOnce(&mut Overlay<'_, MemoryStore>) -> T) -> T {
+/// Keeps what `change` writes.
+pub fn change<T>(store: &mut MemoryStore, change: impl FnOnce(&mut Overlay<'_, MemoryStore>) -> T) -> T {
     let mut overlay = Overlay::new(&*store);
     let made = change(&mut overlay);
     let changes = overlay.into_changes();

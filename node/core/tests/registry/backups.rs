@@ -14,19 +14,9 @@ fn step(world: &World, site: u8, step: BackupStep) -> Command {
     Command::Backup(identity(world.cluster(), site).sign(step))
 }
 
-pub(crate) fn open(world: &mut World, site: u8) -> u64 {
-    let latest = |world: &World| backups(&world.store).unwrap().latest().map_or(0, |point| point.index);
-    world.must(step(world, site, BackupStep::Open { after: latest(world) }));
-    latest(world)
-}
-
 /// Has all sites pass their checks and store the open point.
 pub(crate) fn complete_open_point(world: &mut World) {
-    let point = backups(&world.store).unwrap().open.unwrap().index;
-    for site in 1..=5 {
-        world.apply(checked(world, site, APART));
-        world.must(step(world, site, BackupStep::Stored { point }));
-    }
+    world.store_point(backups(&world.store).unwrap().open.unwrap().index);
 }
 
 fn recoverable(world: &World) -> Option<u64> {
@@ -51,7 +41,7 @@ pub(crate) fn checked(world: &World, site: u8, check: SiteCheck) -> Command {
 
 /// Completes a point at sites 1 to 4, of which the last has logged no check.
 fn with_point(mut world: World) -> World {
-    let point = open(&mut world, 1);
+    let point = world.open_point(1);
     for site in 1..=4 {
         world.must(step(&world, site, BackupStep::Stored { point }));
     }
@@ -68,13 +58,13 @@ fn answer(world: &World, question: Question) -> Answer {
 #[test]
 fn a_point_counts_while_t_plus_f_present_stores_have_it() {
     let mut world = World::founded();
-    let point = open(&mut world, 1);
+    let point = world.open_point(1);
     for site in 1..=4 {
         assert_eq!(recoverable(&world), None);
         world.must(checked(&world, site, APART));
         world.must(step(&world, site, BackupStep::Stored { point }));
     }
-    open(&mut world, 1);
+    world.open_point(1);
     assert_eq!(recoverable(&world), Some(point));
     world.must(step(&world, 4, BackupStep::Lost { point }));
     world.refuses("a replay", "order-replayed", step(&world, 4, BackupStep::Stored { point }));
@@ -89,7 +79,7 @@ fn a_point_counts_while_t_plus_f_present_stores_have_it() {
 #[test]
 fn one_node_can_neither_supersede_every_point_nor_speak_for_another() {
     let mut world = World::founded();
-    let after = open(&mut world, 1);
+    let after = world.open_point(1);
     world.refuses("its second", "order-replayed", step(&world, 1, BackupStep::Open { after }));
     world.refuses("an outdated one", "order-replayed", step(&world, 2, BackupStep::Open { after: 0 }));
     world.refuses("a future drill", "order-replayed", step(&world, 2, BackupStep::Drilled { at: world.now.plus(DAY) }));
@@ -97,7 +87,7 @@ fn one_node_can_neither_supersede_every_point_nor_speak_for_another() {
     forged.node = node(2);
     world.refuses("another's name", "signature-invalid", Command::Backup(forged));
     world.now = world.now.plus(POINT_PATIENCE_MILLIS);
-    open(&mut world, 1);
+    world.open_point(1);
 }
 
 #[test]
@@ -175,7 +165,7 @@ fn store_everywhere(world: &mut World, point: u64) -> u64 {
 }
 
 fn complete_one(world: &mut World) -> u64 {
-    let point = open(world, 1);
+    let point = world.open_point(1);
     store_everywhere(world, point)
 }
 
@@ -191,10 +181,10 @@ fn log_marks_daily_points_for_last_seven_days() {
     world.now = midnight;
     for day in 1..=8 {
         // This one is never complete.
-        open(&mut world, 2);
+        world.open_point(2);
         expected.push(complete_one(&mut world));
         world.now = midnight.plus(day * DAY - 1000);
-        let late = open(&mut world, 1);
+        let late = world.open_point(1);
         world.now = midnight.plus(day * DAY);
         store_everywhere(&mut world, late);
     }
@@ -205,17 +195,17 @@ fn log_marks_daily_points_for_last_seven_days() {
 fn a_former_key_outlasts_a_complete_point_that_no_recovery_could_use() {
     let (mut world, credential) = crate::recovery_orders::with_rsa_key();
     world.next_key_as_if(credential, crate::next_keys::NEXT, 1);
-    open(&mut world, 1);
+    world.open_point(1);
     complete_open_point(&mut world);
     crate::next_keys::switch(&mut world, credential);
     world.must(checked(&world, 1, on_data_disk(Some(false))));
-    let point = open(&mut world, 1);
+    let point = world.open_point(1);
     for site in 1..=4 {
         world.must(step(&world, site, BackupStep::Stored { point }));
     }
     let is_kept = |world: &World| world.store.key_record(credential).unwrap().unwrap().needs_shares();
     assert!(recoverable(&world).is_none() && is_kept(&world));
     world.must(checked(&world, 1, APART));
-    open(&mut world, 1);
+    world.open_point(1);
     assert!(!is_kept(&world));
 }

@@ -6,9 +6,9 @@ use proptest::prelude::*;
 use warifu_core::registry::{MemoryStore, Overlay, apply, state_root};
 use warifu_protocol::wire::EntryVerdict;
 use warifu_protocol::{Command, Genesis, LogEntry, OrderCommand, SessionClosing, Sha256, closing_message};
-use warifu_testkit::{DAY, HOUR, World, founded_store, name, node, rebuilt_root, session_key};
+use warifu_testkit::{DAY, HOUR, World, change, founded_store, name, node, rebuilt_root, session_key};
 
-use crate::support::{Steps as _, change};
+use crate::support::Steps as _;
 
 /// A cluster's life in entries, good and refused ones.
 struct Life {

@@ -12,7 +12,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Blob, Command, CredentialId, Enrolment, Epoch, OrderCommand, Origin, Sha256, Threshold};
 use warifu_testkit::{DAY, World, name, node};
 
-use crate::roster::{reach, replacement, roster};
+use crate::roster::{replacement, roster};
 use crate::support::{Steps as _, enrolment};
 
 pub(crate) fn holder(number: u64) -> Enrolment {
@@ -73,7 +73,7 @@ fn unfit_orders_are_refused() {
     world.refuses("a queued order's id", "order-replayed", Command::Order(world.approve(same_id, &["so-1", "so-2"])));
     world.put(table::GENERATION, &[], encode(&GenerationRecord { queued: QUEUE_KEYS_MAX, ..queue(&world) }));
     world.refuses("a full queue", "too-large", Command::Order(order.clone()));
-    reach(&mut world);
+    world.reach_plan();
     world.must_order(replacement(5, 1));
     world.refuses("an earlier roster", "object-version-moved", Command::Order(order));
 
@@ -196,7 +196,7 @@ fn name_waits_as_long_as_its_key_is_queued() {
         world.records_in(table::HOLDER_NAMES)
     };
     assert_eq!(names_after_weeks(&mut world, 2), 1);
-    reach(&mut world);
+    world.reach_plan();
     world.must_order(replacement(5, 1));
     assert_eq!(names_after_weeks(&mut world, 3), 1, "it waits for a new approval");
 }
@@ -227,10 +227,10 @@ fn stop_takes_a_key_out_of_the_queue() {
 #[test]
 fn origin_proof_verifies_only_its_key_across_rosters() {
     let mut world = World::founded();
-    reach(&mut world);
+    world.reach_plan();
     world.must_order(roster(&world, |nodes| nodes[0].address = "127.0.0.1:9".parse().unwrap()));
     let [proof, other] = [1, 2].map(|number| world.generate_as_if(holder(number), number as usize));
-    reach(&mut world);
+    world.reach_plan();
     world.must_order(replacement(5, 1));
     let known = revisions(&world.genesis, &world.store.roster_orders(0, 9).unwrap()).unwrap();
     let [key, other_key] = [1, 2].map(|number| Sha256::new(world.group_key(id(number))));

@@ -11,7 +11,7 @@ use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{Command, CredentialId, OrderCommand, Origin, SubjectFields};
 use warifu_testkit::{World, name};
 
-use crate::backups::{complete_open_point, open};
+use crate::backups::complete_open_point;
 use crate::directory::index_of;
 use crate::recovery_orders::with_rsa_key;
 
@@ -127,13 +127,13 @@ fn bounded_key_search_waits_for_index() {
 #[test]
 fn the_fact_says_whether_a_complete_point_has_the_next_key() {
     let (mut world, credential) = with_rsa_key();
-    open(&mut world, 1);
+    world.open_point(1);
     world.next_key_as_if(credential, NEXT, 1);
     assert_eq!(row(&world, NEXT), None);
     for expected in [None, Some(false), Some(true)] {
         assert_eq!(row(&world, credential).unwrap().is_next_backed_up, expected);
         complete_open_point(&mut world);
-        open(&mut world, 1);
+        world.open_point(1);
     }
 }
 

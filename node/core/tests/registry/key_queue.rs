@@ -16,7 +16,7 @@ use warifu_testkit::{DAY, World, name, node_entry};
 use crate::generation::{abort, enqueue, holder, id, queue, queued};
 use crate::inbox::{decline, endorse, listed, post, submit_all};
 use crate::recovery::Disaster;
-use crate::roster::{reach, replacement, roster, without};
+use crate::roster::{replacement, roster, without};
 use crate::support::{Steps as _, policy};
 
 /// Takes away the name under which the first security officer has approved.
@@ -41,7 +41,7 @@ fn enqueue_single(world: &mut World, number: u64) {
 }
 
 fn revise(world: &mut World, change: OrderCommand) {
-    reach(world);
+    world.reach_plan();
     world.must_order(change);
 }
 

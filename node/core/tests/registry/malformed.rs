@@ -4,9 +4,7 @@ use proptest::prelude::*;
 use warifu_core::registry::{apply, state_root};
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::{Command, LogEntry, OrderCommand};
-use warifu_testkit::{World, name, order_body};
-
-use crate::support::change;
+use warifu_testkit::{World, change, name, order_body};
 
 fn good_entry(world: &mut World) -> Vec<u8> {
     let order = world.order(OrderCommand::EnrolFacility { facility: name("clinic-1") });

@@ -1,8 +1,9 @@
 //! Scans and repairs among more keys than one page or one request holds.
 
-use std::cell::{Cell, RefCell};
-use std::rc::Rc;
+use std::cell::Cell;
+use std::sync::Arc;
 
+use parking_lot::Mutex;
 use warifu_core::ceremony::CeremonyEffect;
 use warifu_core::map_items::InTurn;
 use warifu_core::registry::{
@@ -12,10 +13,11 @@ use warifu_core::registry::{
 use warifu_core::site::{Ceremonies, SHARES_REST_MILLIS, Scans, StepBudget};
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
 use warifu_protocol::{Command, CredentialId, LogEntry, Refusal, SealingKey};
+use warifu_testkit::sites::Sites;
 use warifu_testkit::{DAY, HOUR, node};
 
 use crate::roster::replacement;
-use crate::rsa_sites::{DEALT, Sites, nodes};
+use crate::rsa_sites::{DEALT, Refreshes as _, nodes};
 use crate::support::policy;
 
 /// Returns sites with one key and its copies.
@@ -98,11 +100,11 @@ fn idle_node_notices_work_with_few_key_reads() {
 fn repair_waits_only_once_for_silent_node() {
     let mut all = with_copies(72, |record| record.share_nodes.retain(|holding| holding.node != node(4)));
     all.site(2).is_up = false;
-    let asked = Rc::new(RefCell::new(Vec::new()));
-    let noted = Rc::clone(&asked);
+    let asked = Arc::new(Mutex::new(Vec::new()));
+    let noted = Arc::clone(&asked);
     all.mischief = Box::new(move |_, effect| {
         if let CeremonyEffect::AskShares { of, keys, .. } = &effect {
-            noted.borrow_mut().push((of.get(), keys.len()));
+            noted.lock().push((of.get(), keys.len()));
         }
         Some(effect)
     });
@@ -115,10 +117,10 @@ fn repair_waits_only_once_for_silent_node() {
         (0..60).for_each(|_| all.step(4));
         all.world.now = all.world.now.plus(5_000);
     }
-    let records = all.world.store.credentials(None, usize::MAX).unwrap();
+    let (records, asked) = (all.world.store.credentials(None, usize::MAX).unwrap(), asked.lock());
     assert!(records.iter().all(|(_, record)| record.share_nodes.len() == 5), "{asked:?}");
-    assert_eq!(asked.borrow().iter().filter(|(of, _)| *of == 2).count(), 1, "{asked:?}");
-    assert!(asked.borrow().iter().any(|(_, keys)| *keys > 16), "{asked:?}");
+    assert_eq!(asked.iter().filter(|(of, _)| *of == 2).count(), 1, "{asked:?}");
+    assert!(asked.iter().any(|(_, keys)| *keys > 16), "{asked:?}");
 }
 
 #[test]

@@ -244,7 +244,7 @@ fn recovery_marks_key_of_later_switch_only() {
     let (mut world, [Holder { credential, .. }, _]) = ready();
     let first = key_of(&world, credential);
     world.next_key_as_if(credential, NEXT, 0);
-    crate::next_keys::back_up(&mut world);
+    world.back_up();
     let mut disaster = Disaster::after(world);
     let switch = disaster.world.switch_command(credential);
     disaster.order(switch);

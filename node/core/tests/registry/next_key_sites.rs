@@ -1,27 +1,20 @@
 //! Five sites that sign, refresh and repair while a holder goes from one RSA key to the next.
 
-use parking_lot::Mutex;
-use rand_chacha::ChaCha20Rng;
-use rand_core::SeedableRng as _;
-use warifu_core::identity::site_set;
-use warifu_core::map_items::InTurn;
-use warifu_core::origin::parameters;
-use warifu_core::registry::{CredentialRecord, KeyReads as _, Registry as _, RsaRefreshReads as _, RsaRefreshStep};
-use warifu_core::signer::{self, CheckContext, CheckError, CheckedWork, MonotonicMillis, NoncePools, ShareRecord};
+use warifu_core::registry::{CredentialRecord, KeyReads as _, RsaRefreshStep};
+use warifu_core::signer::{self, CheckContext, CheckError, CheckedWork, MonotonicMillis};
+use warifu_core::site::ShredWatch;
 use warifu_core::site::holds::Holds;
-use warifu_core::site::{OwnShares as _, RateBound, ShareIssuer, ShredWatch, SpendOutcome};
 use warifu_pki::{CertificateKey, render_csr};
 use warifu_protocol::renewal::KeyHandle;
-use warifu_protocol::wire::{NotYet, SignAnswer, SignItem, SignWork, SignerCommitments};
+use warifu_protocol::wire::{NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{
-    Blob, CredentialId, DocumentDigest, DocumentKind, NonceId, OrderCommand, Refusal, Request, SessionId,
-    SignedRequest, StopCommand,
+    CredentialId, DocumentDigest, DocumentKind, OrderCommand, Request, SessionId, SignedRequest, StopCommand,
 };
-use warifu_testkit::{Card, DESK, TestSigner, name, node, session_key, trial_key};
-use warifu_threshold::rsa::{Gathering, PartialSignature, Shares};
+use warifu_testkit::sites::Sites;
+use warifu_testkit::{Card, DESK, TestSigner, name, node, session_key};
 
-use crate::next_keys::{NEXT, back_up, order_next, switch};
-use crate::rsa_sites::{Sites, nodes};
+use crate::next_keys::{NEXT, order_next, switch};
+use crate::rsa_sites::{self, Refreshes as _};
 use crate::support::{Steps as _, install};
 
 const SIGNERS: [u8; 3] = [1, 2, 3];
@@ -32,7 +25,8 @@ struct Clinic {
     all: Sites,
     credential: CredentialId,
     session: SessionId,
-    holds: Holds,
+    /// The number of her document. She has another one whenever time has passed.
+    seq: u32,
 }
 
 impl Clinic {
@@ -48,26 +42,20 @@ impl Clinic {
         world.must_bind(credential, &card, None);
         let session = world.must_open(credential, &card);
         order_next(world, credential, NEXT);
-        Self { all, credential, session, holds: Holds::new(Vec::new(), 0, BOOT) }
+        Self { all, credential, session, seq: 1 }
     }
 
     /// Gives the sites their shares of the key that the testkit confirms.
     fn generate(&mut self) {
-        let epoch = self.all.world.generate_queued(0).epoch;
-        let members = parameters(&self.all.world.store.cluster().unwrap(), 2048).unwrap().members();
-        let dealt = trial_key(0).deal(members, &mut ChaCha20Rng::seed_from_u64(1));
-        let state = self.all.world.store.rsa_key(NEXT).unwrap();
-        for (number, site) in &mut self.all.sites {
-            let shares = Shares::from_packet(&state, *number, &dealt.packets[number]).unwrap();
-            site.disk.0.insert((NEXT, epoch), ShareRecord::of_rsa(NEXT, &shares));
-        }
+        self.all.world.generate_queued(0);
+        self.all.hand_out_generated();
     }
 
     fn document(&self) -> SignItem {
         let record = self.all.world.credential(self.credential);
         let request = Request {
             session: self.session,
-            seq: 1,
+            seq: self.seq,
             kind: DocumentKind::Prescription,
             document_id: "one".parse().unwrap(),
             digest: DocumentDigest::new([1; 32]),
@@ -87,43 +75,19 @@ impl Clinic {
         signer::check(&world.store, &CheckContext::read(&world.store, node(1), world.now).unwrap(), item)
     }
 
-    fn answer(&self, number: u8, item: &SignItem) -> SignAnswer {
-        let site = &self.all.sites[&number];
-        let world = &self.all.world;
-        let pools = &Mutex::new(NoncePools::new(&mut ChaCha20Rng::seed_from_u64(1)));
-        let refusals = &RateBound::new(1);
-        let issuer =
-            ShareIssuer { node: node(number), gate: &site.gate, holds: &self.holds, pools, refusals, mapper: InTurn };
-        let (batch, _) =
-            issuer.prepare(|| Ok(&world.store), &name("coordinator-1"), vec![item.clone()], world.now, BOOT);
-        let share = |key, epoch| site.disk.find(key, epoch).unwrap().ok_or(SignAnswer::Refused(Refusal::ShareMissing));
-        issuer.answer(batch, Some(vec![SpendOutcome::Recorded]), || BOOT, || [0; 32], share).remove(0)
-    }
-
-    /// Gathers a signature that verifies under this key.
-    #[track_caller]
-    fn assert_signs(&self, item: &SignItem, handle: KeyHandle) {
-        let key = self.all.world.store.key_in_epoch(handle, &record(&self.all, handle), item.epoch).unwrap();
-        let key = key.unwrap().rsa().unwrap();
-        let work = self.check(item).unwrap();
-        let mut gathering = Gathering::new(&key, site_set(&nodes(&SIGNERS)), work.message()).unwrap();
-        for number in SIGNERS {
-            let answer = self.answer(number, item);
-            let SignAnswer::Part(part) = answer else { panic!("site {number}: {answer:?}") };
-            gathering.take(number, PartialSignature::decode(key.key(), part.as_slice()).unwrap()).unwrap();
-        }
-        gathering.signature().unwrap();
+    fn answer(&self, item: &SignItem) -> SignAnswer {
+        self.all.sign(1, vec![item.clone()], self.all.world.now, BOOT).remove(0)
     }
 
     #[track_caller]
     fn assert_behind(&self, item: &SignItem) {
-        let answer = self.answer(1, item);
+        let answer = self.answer(item);
         assert!(matches!(answer, SignAnswer::NotYet { reason: NotYet::StateBehind, .. }), "{answer:?}");
     }
 
     #[track_caller]
     fn assert_refused(&self, item: &SignItem, code: &str) {
-        let answer = self.answer(1, item);
+        let answer = self.answer(item);
         assert!(matches!(&answer, SignAnswer::Refused(refusal) if refusal.code() == code), "{answer:?}");
     }
 
@@ -138,6 +102,7 @@ impl Clinic {
                 && disks.all(|own| own.eq([&(handle, key.epoch)]))
         };
         self.all.run_until(|all| all.open().is_none() && handles.iter().all(|handle| is_settled(all, *handle)));
+        self.seq += 1;
     }
 
     /// Has these keys refreshed, and then repaired at a site that loses its shares.
@@ -156,9 +121,7 @@ fn record(all: &Sites, handle: KeyHandle) -> CredentialRecord {
 }
 
 fn item(work: SignWork, key: &CredentialRecord) -> SignItem {
-    let signer =
-        |number| SignerCommitments { node: node(number), nonce: NonceId::new([0; 16]), commitments: Blob::default() };
-    SignItem { work, epoch: key.epoch, signers: SIGNERS.map(signer).into() }
+    rsa_sites::item(work, key.epoch, &SIGNERS)
 }
 
 /// Installs a certificate for the key in use.
@@ -176,21 +139,21 @@ fn session_signs_through_every_switch_step() {
     let first = clinic.credential;
     let named = || OrderCommand::Refresh { credentials: vec![first] };
     clinic.refresh_and_repair(named(), &[first]);
-    clinic.assert_signs(&clinic.document(), first);
+    clinic.all.assert_signs_item(&clinic.document(), first);
 
     clinic.generate();
     clinic.refresh_and_repair(named(), &[first, NEXT]);
-    clinic.assert_signs(&clinic.document(), first);
-    clinic.assert_signs(&clinic.next_csr(NEXT), NEXT);
+    clinic.all.assert_signs_item(&clinic.document(), first);
+    clinic.all.assert_signs_item(&clinic.next_csr(NEXT), NEXT);
 
-    back_up(&mut clinic.all.world);
+    clinic.all.world.back_up();
     switch(&mut clinic.all.world, first);
     clinic.refresh_and_repair(OrderCommand::RefreshAll { held_by: None }, &[first, NEXT]);
-    clinic.assert_signs(&clinic.document(), NEXT);
+    clinic.all.assert_signs_item(&clinic.document(), NEXT);
 
-    back_up(&mut clinic.all.world);
+    clinic.all.world.back_up();
     clinic.refresh_and_repair(named(), &[NEXT]);
-    clinic.assert_signs(&clinic.document(), NEXT);
+    clinic.all.assert_signs_item(&clinic.document(), NEXT);
     assert_eq!(clinic.all.site(2).disk.0.len(), 1, "nobody repairs a destroyed key");
 }
 
@@ -202,7 +165,7 @@ fn a_running_refresh_outlasts_the_switch() {
         let mut clinic = Clinic::new();
         clinic.generate();
         if keeps_former {
-            back_up(&mut clinic.all.world);
+            clinic.all.world.back_up();
         }
         let epoch = record(&clinic.all, NEXT).epoch;
         clinic.all.replace(5);
@@ -211,9 +174,9 @@ fn a_running_refresh_outlasts_the_switch() {
             all.open().is_some_and(|open| is_step(open.step) && open.keys.iter().any(|(key, _)| *key == NEXT))
         });
         switch(&mut clinic.all.world, clinic.credential);
-        clinic.assert_signs(&SignItem { epoch, ..clinic.document() }, NEXT);
+        clinic.all.assert_signs_item(&SignItem { epoch, ..clinic.document() }, NEXT);
         clinic.settle(&[NEXT], replaced);
-        clinic.assert_signs(&clinic.document(), NEXT);
+        clinic.all.assert_signs_item(&clinic.document(), NEXT);
     }
 }
 
@@ -242,16 +205,16 @@ fn certificate_selects_signing_key() {
 
     switch(&mut clinic.all.world, clinic.credential);
     let new = clinic.document();
-    clinic.assert_signs(&new, NEXT);
+    clinic.all.assert_signs_item(&new, NEXT);
     assert_eq!(clinic.check(&new).unwrap().spend_key(), spent);
     clinic.assert_refused(&old, "certificate-moved");
     let switched = clinic.all.world.credential(clinic.credential);
     let csr = SignWork::CsrAt { credential: clinic.credential, version: switched.version };
-    clinic.assert_signs(&item(csr, &switched), NEXT);
+    clinic.all.assert_signs_item(&item(csr, &switched), NEXT);
 
     clinic.all.world.store = behind;
     clinic.assert_behind(&new);
-    clinic.assert_signs(&old, clinic.credential);
+    clinic.all.assert_signs_item(&old, clinic.credential);
 }
 
 #[test]
@@ -276,11 +239,11 @@ fn next_key_signs_only_its_csr() {
     clinic.assert_refused(&clinic.next_csr(credential), "next-key-unknown");
 
     let stop = clinic.all.world.order(OrderCommand::Suspend { credential });
-    clinic.holds.hold(StopCommand::Order(stop), true, BOOT);
+    clinic.all.site(1).holds.hold(StopCommand::Order(stop), true, BOOT);
     clinic.assert_refused(&csr, "stopped");
-    clinic.holds = Holds::new(Vec::new(), 0, BOOT);
+    clinic.all.site(1).holds = Holds::new(Vec::new(), 0, BOOT);
     clinic.all.world.must_order(OrderCommand::Suspend { credential });
-    clinic.assert_signs(&clinic.next_csr(NEXT), NEXT);
+    clinic.all.assert_signs_item(&clinic.next_csr(NEXT), NEXT);
     clinic.all.world.must_order(OrderCommand::Revoke { credential });
     clinic.assert_refused(&clinic.next_csr(NEXT), "credential-state");
 }

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use warifu_core::origin::{OriginError, verify_origin};
 use warifu_core::registry::{KeyReads as _, Registry as _, backups, encode, next_to_submit, table};
-use warifu_protocol::backup::BackupStep;
 use warifu_protocol::generation::{ATTEMPTS_MAX, GenerationFailure, GenerationStep};
 use warifu_protocol::renewal::{CredentialKeys, FormerKey, KeyHandle, NextKeyOrder, PAST_KEYS_MAX};
 use warifu_protocol::wire::CredentialState;
@@ -56,18 +55,6 @@ fn refuses_next(world: &mut World, code: &str, keys: &[(CredentialId, KeyHandle)
 pub(crate) fn switch(world: &mut World, credential: CredentialId) {
     let command = world.switch_command(credential);
     world.must_order(command);
-}
-
-fn complete(world: &mut World, point: u64) {
-    for site in 1..=4 {
-        world.apply(crate::backups::checked(world, site, crate::backups::APART));
-        world.must(Command::Backup(identity(world.cluster(), site).sign(BackupStep::Stored { point })));
-    }
-}
-
-pub(crate) fn back_up(world: &mut World) {
-    let point = crate::backups::open(world, 1);
-    complete(world, point);
 }
 
 fn lose_share(world: &mut World, site: u8, handle: KeyHandle) {
@@ -224,10 +211,10 @@ fn a_certificate_for_the_wrong_key_changes_nothing() {
 #[test]
 fn switch_then_destruction_each_wait_for_backup_point() {
     let (mut world, Holder { credential, .. }) = ready();
-    back_up(&mut world);
-    let early = crate::backups::open(&mut world, 1);
+    world.back_up();
+    let early = world.open_point(1);
     world.next_key_as_if(credential, NEXT, 0);
-    complete(&mut world, early);
+    world.store_point(early);
     assert!(backups(&world.store).unwrap().has_changes);
     let command = world.switch_command(credential);
     let order = world.order(command);
@@ -236,12 +223,12 @@ fn switch_then_destruction_each_wait_for_backup_point() {
     let submitted = |world: &World| next_to_submit(&world.store, 0, world.now, &mut BTreeSet::new()).unwrap();
     assert_eq!(submitted(&world), None);
 
-    back_up(&mut world);
-    let before_switch = crate::backups::open(&mut world, 1);
+    world.back_up();
+    let before_switch = world.open_point(1);
     world.must(Command::Order(submitted(&world).unwrap().1));
-    complete(&mut world, before_switch);
+    world.store_point(before_switch);
     assert!(world.store.key_record(credential).unwrap().unwrap().needs_shares());
-    back_up(&mut world);
+    world.back_up();
     assert_eq!(ended(&world), [credential]);
     assert_eq!(former(&world, credential).destroyed_at, Some(world.now));
     assert_eq!([table::KEY_RETIRING, table::OTHER_KEY_HELD].map(|table| world.records_in(table)), [0, 0]);
@@ -293,7 +280,7 @@ fn revocation_or_destruction_covers_all_keys() {
     for (is_generated, destroys) in [(false, false), (true, false), (false, true), (true, true)] {
         let (mut world, Holder { credential, .. }) = ready();
         world.next_key_as_if(credential, NEXT, 0);
-        back_up(&mut world);
+        world.back_up();
         switch(&mut world, credential);
         order_next(&mut world, credential, THIRD);
         if is_generated {

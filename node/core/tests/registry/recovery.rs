@@ -42,7 +42,7 @@ pub(crate) fn read(lines: Vec<Option<JournalLine>>) -> Journals {
 
 impl Disaster {
     pub(crate) fn after(mut world: World) -> Self {
-        crate::backups::open(&mut world, 1);
+        world.open_point(1);
         Self { point: world.store.clone(), world, journal: Vec::new() }
     }
 

@@ -38,7 +38,7 @@ impl Jump {
     }
 
     fn back_up(&mut self) {
-        crate::backups::open(&mut self.world, self.points.len() as u8 + 1);
+        self.world.open_point(self.points.len() as u8 + 1);
         self.points.push(self.world.store.clone());
     }
 

@@ -8,7 +8,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Command, CredentialId, Order, OrderCommand, SubjectFields};
 use warifu_testkit::{DAY, World, node};
 
-use crate::backups::{complete_open_point, open};
+use crate::backups::complete_open_point;
 use crate::recovery::Disaster;
 use crate::recovery_orders::{derive, fact, second_plan, state_of, text, with_rsa_key};
 
@@ -64,7 +64,7 @@ fn switch_survives_despite_destroyed_former_key() {
 #[test]
 fn re_added_switch_order_keeps_new_key() {
     let (mut world, credential) = with_next_key();
-    open(&mut world, 1);
+    world.open_point(1);
     complete_open_point(&mut world);
     let command = world.switch_command(credential);
     let orders = [world.order(command.clone()), world.order(command)];

@@ -5,7 +5,7 @@ use warifu_protocol::wire::Applied;
 use warifu_protocol::{CredentialId, OrderCommand};
 use warifu_testkit::World;
 
-use crate::support::{Steps as _, two_keys};
+use crate::support::two_keys;
 
 fn refresh(credentials: &[CredentialId]) -> OrderCommand {
     OrderCommand::Refresh { credentials: credentials.to_vec() }

@@ -6,10 +6,10 @@ use warifu_protocol::{
     BootId, Command, CredentialId, Epoch, EpochReceipt, EpochRetired, LogEntry, NodeSigned, OrderCommand, RefreshStart,
     Refusal,
 };
-use warifu_testkit::{HOUR, World, identity, name, node};
+use warifu_testkit::{HOUR, World, change, identity, name, node};
 
 use crate::roster::{leaves, new_keys, replacement, roster, without};
-use crate::support::{Steps as _, change, policy, two_keys_at_started_nodes};
+use crate::support::{policy, two_keys_at_started_nodes};
 
 fn start(world: &World, by: u8, credentials: &[CredentialId]) -> NodeSigned<RefreshStart> {
     identity(world.cluster(), by).sign(RefreshStart { credentials: credentials.to_vec() })

@@ -8,7 +8,7 @@ use warifu_protocol::{
 use warifu_testkit::{World, identity, make_legacy, node};
 
 use crate::inbox::{entry, post};
-use crate::roster::{reach, replacement};
+use crate::roster::replacement;
 
 /// Clusters of 2 of 3 and 3 of 5, with their thresholds.
 fn clusters() -> [(World, u8); 2] {
@@ -116,7 +116,7 @@ fn pin_refuses_a_later_replacement_without_consents() {
     let mut world = World::legacy_at(5);
     let genesis_pin = world.roster_chain().hash();
     world.must_order(replacement(5, 1));
-    reach(&mut world);
+    world.reach_plan();
     let before = world.roster_chain();
     assert!(matches!(before.check_pin(genesis_pin), Err(PinError::Unconsented { present: 0, needed: 3, .. })));
     let pin = before.hash();

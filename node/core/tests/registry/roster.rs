@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::slice::from_ref;
 
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{Holding, MembershipPlans, Registry, membership_applied};
+use warifu_core::registry::{Holding, MembershipPlans, Registry};
 use warifu_protocol::{
     AnchorKind, BootId, CeremonyAbort, Command, CommandClass, Consent, CredentialId, LOG_ENTRY_VERSION, NodeEntry,
     NodeId, NodeStarted, ObjectVersion, OfficerRole, Order, OrderCommand, Policy, Refusal, RepairStart, RosterFile,
@@ -12,9 +12,9 @@ use warifu_protocol::{
 };
 use warifu_testkit::{Ca, HOUR, TestSigner, World, identity, name, node, node_entry};
 
-use crate::support::{Steps as _, change, enrolment, policy};
+use crate::support::{Steps as _, enrolment, policy};
 
-/// The roster as it stands, changed.
+/// The roster as it standsd.
 pub(crate) fn roster(world: &World, edit: impl FnOnce(&mut Vec<NodeEntry>)) -> OrderCommand {
     let cluster = world.store.cluster().unwrap();
     let mut nodes = cluster.nodes;
@@ -37,12 +37,6 @@ pub(crate) fn replacement(number: u8, generation: u8) -> OrderCommand {
 /// A cluster whose t is allowed to be no majority, so that there may be a sixth node.
 fn growing() -> World {
     World::founded_with(|body| body.minority_threshold = true)
-}
-
-/// Consensus does what the plan says.
-pub(crate) fn reach(world: &mut World) {
-    let plans = world.store.membership_plans().unwrap();
-    change(&mut world.store, |state| membership_applied(state, &[plans.current.voters], &plans.current.nodes).unwrap());
 }
 
 fn voters(world: &World) -> Vec<u8> {
@@ -199,9 +193,9 @@ fn new_node_votes_only_after_its_start() {
     world.refuses("in its name", "signature-invalid", Command::NodeStarted(signed));
     world.must(Command::NodeStarted(sixth.sign(body)));
     assert_eq!(voters(&world), [1, 2, 3, 4, 5], "consensus has not taken it in yet");
-    reach(&mut world);
+    world.reach_plan();
     assert_eq!(voters(&world), [1, 2, 3, 4, 5, 6]);
-    reach(&mut world);
+    world.reach_plan();
 
     let order = without(&world, 6);
     world.must_order(order);
@@ -209,7 +203,7 @@ fn new_node_votes_only_after_its_start() {
     let mut again = start(6, 7);
     again.incarnation = 2;
     world.refuses("after its removal", "node-unknown", Command::NodeStarted(sixth.sign(again)));
-    reach(&mut world);
+    world.reach_plan();
     let order = roster(&world, |nodes| nodes.push(new_keys(6, 1)));
     world.refuses_order("with the keys of a removed node", "roster-refused", order);
     let mut as_seventh = new_keys(6, 1);
@@ -253,7 +247,7 @@ fn a_replaced_store_is_the_only_one_that_counts() {
     world.refuses("the old disk", "signature-invalid", Command::NodeStarted(identity(world.cluster(), 2).sign(old)));
     let new = NodeIdentity::new(node(2), world.cluster(), ed25519_dalek::SigningKey::from_bytes(&[0x32; 32]));
     world.refuses("another store", "node-store-changed", Command::NodeStarted(new.sign(start(2, 4))));
-    reach(&mut world);
+    world.reach_plan();
     world.must(Command::NodeStarted(new.sign(start(0x91, 4))));
     assert_eq!(voters(&world), [1, 2, 3, 4, 5]);
 }
@@ -263,7 +257,7 @@ fn replacement_losing_majority_is_refused() {
     let mut world = World::founded();
     for number in [1, 2] {
         world.must_order(replacement(number, 1));
-        reach(&mut world);
+        world.reach_plan();
     }
     let refusal = world.refuses_order("a third", "quorum-lost", replacement(3, 1));
     assert_eq!(refusal, Refusal::QuorumLost { voters: 2, nodes: 5 });
@@ -286,20 +280,20 @@ fn no_credential_is_left_with_fewer_shares_than_sign() {
 pub(crate) fn leaves(world: &mut World, number: u8) {
     let order = without(world, number);
     world.must_order(order);
-    reach(world);
+    world.reach_plan();
 }
 
 fn comes(world: &mut World, number: u8) {
     let order = roster(world, |nodes| nodes.push(new_keys(number, 1)));
     world.must_order(order);
-    reach(world);
+    world.reach_plan();
 }
 
 /// Node 6 starts, and consensus takes it in.
 fn sixth_starts(world: &mut World) -> NodeIdentity {
     let sixth = sixth(world);
     world.must(Command::NodeStarted(sixth.sign(start(6, 6))));
-    reach(world);
+    world.reach_plan();
     sixth
 }
 
@@ -348,7 +342,7 @@ fn a_refresh_never_waits_for_a_node_whose_shares_went_with_its_store() {
     // A participant's store is replaced, and another's: too few are left that hold anything.
     let (mut world, credential) = refreshing();
     world.must_order(replacement(5, 1));
-    reach(&mut world);
+    world.reach_plan();
     assert_eq!(attempt(&world), Some((2, vec![1, 2, 3, 4])));
     world.must_order(replacement(4, 1));
     assert_eq!(
@@ -399,7 +393,7 @@ fn repair_survives_loss_of_helper_but_not_receiver() {
         let helper = *repair(&world).unwrap().2.last().unwrap();
         let order = gone(&world, helper);
         world.must_order(order);
-        reach(&mut world);
+        world.reach_plan();
         let (receiver, attempt, others) = repair(&world).unwrap();
         assert_eq!((receiver, attempt, others.contains(&helper)), (6, 2, false));
         // One that is not asked for anything takes nothing with it.
@@ -448,7 +442,7 @@ fn membership_entry_must_match_current_or_previous_plan() {
     let plans: MembershipPlans = world.store.membership_plans().unwrap();
     let joint = [new.voters.clone(), plans.current.voters.clone()];
     assert!(plans.allow(&joint, &new.nodes), "both while one passes into the other");
-    reach(&mut world);
+    world.reach_plan();
     leaves(&mut world, 6);
     let order = without(&world, 5);
     world.must_order(order);

@@ -11,11 +11,12 @@ use warifu_protocol::{
     Blob, Command, DealtKey, Epoch, KeyMaking, KeyPacket, KeyToDeal, ObjectVersion, OrderBody, OrderCommand, OrderId,
     Sha256, seal_packet,
 };
+use warifu_testkit::sites::Sites;
 use warifu_testkit::{name, node};
 use warifu_threshold::rsa::{Members, Shares};
 
-use crate::rsa_sites::{DEALT, KEYS, Sites, nodes};
-use crate::support::{Steps as _, enrolment};
+use crate::rsa_sites::{DEALT, KEYS, Refreshes as _, nodes};
+use crate::support::enrolment;
 
 /// Shows the first credential with this key, shared as `threshold` of `members`.
 fn forge_key(all: &mut Sites, key: usize, threshold: u8, members: &[u8]) {

@@ -7,10 +7,11 @@ use warifu_protocol::{
     Blob, ClusterRecord, Command, CredentialId, Epoch, OrderCommand, RefreshStart, RsaRefresh, RsaRefreshFault,
     RsaRefreshMessage as Message, Sha256,
 };
+use warifu_testkit::sites::{Sites, honest};
 use warifu_testkit::{HOUR, World, identity, node};
 
 use crate::roster::{new_keys, roster};
-use crate::rsa_sites::{DEALT, Sites, honest, in_messages, nodes};
+use crate::rsa_sites::{DEALT, Refreshes as _, in_messages, nodes};
 use crate::support::{Steps as _, policy};
 
 fn waits_for(all: &Sites) -> Vec<(u8, &'static str)> {

@@ -7,9 +7,10 @@ use warifu_core::registry::{Registry as _, RsaRefreshReads as _, RsaRefreshStep,
 use warifu_core::signer::ShareRecord;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret};
 use warifu_protocol::{Blob, BootId, Epoch, RsaRefreshFault, RsaRefreshMessage as Message, SealingKey, Sha256};
+use warifu_testkit::sites::{Mischief, Sites, honest};
 use warifu_testkit::{HOUR, node};
 
-use crate::rsa_sites::{DEALT, Mischief, Sites, honest, in_messages, nodes};
+use crate::rsa_sites::{DEALT, Refreshes as _, in_messages, nodes};
 use crate::support::Steps as _;
 
 /// Where a piece of a key of 2048 bits has its first image, and the length of one.

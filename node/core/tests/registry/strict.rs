@@ -11,7 +11,7 @@ use warifu_protocol::{
 use warifu_testkit::{Ca, Officers, World, identity, make_legacy, name};
 
 use crate::replacements::consent_all;
-use crate::roster::{reach, replacement, roster};
+use crate::roster::{replacement, roster};
 use crate::support::{Steps as _, policy};
 
 /// Clusters of 2 of 3 and 3 of 5.
@@ -95,7 +95,7 @@ fn whichever_site_is_late_a_replacement_needs_t_consents() {
                     world.refuses_order("officers alone", "consents-missing", replacement(victim, 1));
                 }
             }
-            crate::backups::open(&mut world, present[0]);
+            world.open_point(present[0]);
             let order = world.order(replacement(late, 1));
             for site in present.into_iter().take(threshold.into()) {
                 world.refuses("too few", "consents-missing", Command::Order(order.clone()));
@@ -167,7 +167,7 @@ fn a_conversion_names_each_unconsented_replacement() {
         let order = world.order(replacement(site, consenting));
         consent_all(&mut world, &order, 1..=consenting);
         world.must(Command::Order(order));
-        reach(&mut world);
+        world.reach_plan();
     }
     let honest = world.conversion();
     assert_eq!(Vec::from_iter(honest.unconsented.iter().map(|one| (one.node.get(), one.consents))), [(5, 2)]);

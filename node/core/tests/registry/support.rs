@@ -1,7 +1,6 @@
 //! Helpers that many tests share.
 
 use rcgen::CertificateParams;
-use warifu_core::registry::{CredentialRecord, MemoryStore, Overlay};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     Approval, AuthenticatorKind, Blob, CeremonyId, Command, CredentialId, Enrolment, Order, OrderCommand, Policy,
@@ -30,7 +29,6 @@ pub(crate) trait Steps {
     fn must_load_signing_list(&mut self, number: u64, revoked: &[u64]);
     /// Something that has nothing to do with the test is applied at this instant.
     fn pass_to(&mut self, at: UnixMillis);
-    fn edit_credential(&mut self, id: CredentialId, edit: impl FnOnce(&mut CredentialRecord));
     fn records_in(&self, table: u8) -> usize;
     fn clear_tables(&mut self, tables: &[u8]);
 }
@@ -106,12 +104,6 @@ impl Steps for World {
         self.must_order(OrderCommand::EnrolFacility { facility: name(&format!("clinic-{}", at.0)) });
     }
 
-    fn edit_credential(&mut self, id: CredentialId, edit: impl FnOnce(&mut CredentialRecord)) {
-        let mut record = self.credential(id);
-        edit(&mut record);
-        self.put_credential(id, &record);
-    }
-
     fn records_in(&self, table: u8) -> usize {
         self.store.0.keys().filter(|key| key[0] == table).count()
     }
@@ -155,13 +147,4 @@ pub(crate) fn policy(edit: impl FnOnce(&mut Policy)) -> OrderCommand {
 pub(crate) fn add_approval(order: &mut Order, officer: &str, key: &TestSigner) {
     let signature = key.sign(&order.body.message());
     order.approvals.push(Approval { officer: name(officer), signature });
-}
-
-/// Keeps what `edit` writes.
-pub(crate) fn change<T>(store: &mut MemoryStore, edit: impl FnOnce(&mut Overlay<'_, MemoryStore>) -> T) -> T {
-    let mut overlay = Overlay::new(&*store);
-    let made = edit(&mut overlay);
-    let changes = overlay.into_changes();
-    store.write(&changes);
-    made
 }
