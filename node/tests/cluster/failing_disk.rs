@@ -4,8 +4,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use redb::backends::InMemoryBackend;
-use redb::{BackendError, StorageBackend};
 use warifu_core::site::gate::{Confirmed, Gate};
 use warifu_core::site::holds::Holds;
 use warifu_node::base::bulk::Bulk;
@@ -21,37 +19,15 @@ use warifu_protocol::{CredentialId, Epoch, Policy, Refusal};
 use warifu_testkit::ensure_matches;
 
 use crate::cluster::support::{TestCluster, name, node_id};
+use crate::support::disk::{Disk, Fate};
 
-#[derive(Debug, Clone)]
-struct Disk {
-    memory: Arc<InMemoryBackend>,
-    full: Arc<AtomicBool>,
-}
+/// The disk is full while this is set.
+#[derive(Debug, Clone, Default)]
+struct Full(Arc<AtomicBool>);
 
-impl Disk {
-    fn check(&self) -> std::io::Result<()> {
-        if self.full.load(Ordering::SeqCst) { Err(std::io::ErrorKind::StorageFull.into()) } else { Ok(()) }
-    }
-}
-
-impl StorageBackend for Disk {
-    fn len(&self) -> Result<u64, BackendError> {
-        self.memory.len()
-    }
-    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
-        self.memory.read(offset, out)
-    }
-    fn set_len(&self, len: u64) -> Result<(), BackendError> {
-        self.check()?;
-        self.memory.set_len(len)
-    }
-    fn sync_data(&self) -> Result<(), BackendError> {
-        self.check()?;
-        self.memory.sync_data()
-    }
-    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        self.check()?;
-        self.memory.write(offset, data)
+impl Fate for Full {
+    fn meet(&self, _: bool) -> std::io::Result<()> {
+        if self.0.load(Ordering::SeqCst) { Err(std::io::ErrorKind::StorageFull.into()) } else { Ok(()) }
     }
 }
 
@@ -59,7 +35,7 @@ impl StorageBackend for Disk {
 async fn a_node_that_cannot_write_its_audit_log_refuses_to_sign() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
     let (node, genesis) = (node_id(1), Arc::clone(&cluster.genesis));
-    let disk = Disk { memory: Arc::new(InMemoryBackend::new()), full: Arc::new(AtomicBool::new(false)) };
+    let disk = Disk::new(Full::default());
     let keys = cluster.config(node).kek_directory();
     let (backend, path) = (disk.clone(), cluster.directory.path().join("state.redb"));
     let (local, state) = tokio::task::spawn_blocking(move || -> anyhow::Result<_> {
@@ -90,12 +66,12 @@ async fn a_node_that_cannot_write_its_audit_log_refuses_to_sign() -> anyhow::Res
         before.answers.iter().all(|answer| *answer != SignAnswer::Refused(Refusal::AuditUnavailable)),
         "{before:?}"
     );
-    disk.full.store(true, Ordering::SeqCst);
+    disk.fate.0.store(true, Ordering::SeqCst);
     // The first write to fail latches the store; from then on every answer waits for nothing and gives nothing.
     let entry = warifu_protocol::AuditEntry::new(warifu_node::base::clock::now(), warifu_protocol::AuditEvent::Stopped);
     let write = warifu_node::disk::local::AuditWrite::plain(entry);
     local.record(vec![write]).await.expect_err("the disk is full");
-    disk.full.store(false, Ordering::SeqCst);
+    disk.fate.0.store(false, Ordering::SeqCst);
     let after = signing.handle(name("coordinator-1"), call).await;
     assert_eq!(after.answers, vec![SignAnswer::Refused(Refusal::AuditUnavailable); 3]);
     ensure_matches!(local.health(), StoreHealth::Failed { .. });

@@ -5,7 +5,6 @@
 mod archive;
 mod backup;
 mod damage;
-mod disk;
 mod protocol_versions;
 mod rotation;
 mod samples;

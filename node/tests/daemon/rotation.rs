@@ -15,8 +15,8 @@ use warifu_protocol::{AuditEvent, CredentialId, Epoch};
 use warifu_testkit::node;
 use zeroize::Zeroizing;
 
-use super::disk::{Disk, Fate};
 use super::support::{CLUSTER, OPTIONS, PACKAGE, must_open_locked};
+use crate::support::disk::{Disk, Fate};
 
 const SHARES: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("shares");
 /// More than one batch.

@@ -13,8 +13,8 @@ use redb::{
 use tokio::task::JoinHandle;
 use warifu_node::disk::store::{Database, StoreError, StoreHealth};
 
-use super::disk::{Disk, Fate};
 use super::support::OPTIONS;
+use crate::support::disk::{Disk, Fate};
 
 const NUMBERS: TableDefinition<'_, u64, u64> = TableDefinition::new("numbers");
 

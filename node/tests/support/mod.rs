@@ -1,3 +1,4 @@
 //! Tools that several groups of tests use.
 
+pub(crate) mod disk;
 pub(crate) mod thief;
