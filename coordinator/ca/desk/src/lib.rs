@@ -48,7 +48,7 @@ mod remedy;
 pub mod renewal;
 pub mod roster;
 pub mod rsa_keys;
-#[cfg(test)]
+#[cfg(all(test, unix))]
 mod tests;
 pub mod work;
 

@@ -112,6 +112,7 @@ fn dependencies_point_downward_only() {
         "warifu",
         // After the product, so that none of it links keys that everybody knows.
         "warifu-testkit",
+        "warifu-coordinator-testkit",
         "warifu-measure",
         "warifu-simulator",
         "warifu-chaos",

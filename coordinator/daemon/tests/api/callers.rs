@@ -1,6 +1,5 @@
 //! Bad requests, unknown and rate-limited clients, and clients of a coordinator that shuts down.
 
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use warifu_api::limits::{BODY_BYTES_MAX, DOCUMENTS_MAX};
@@ -107,14 +106,13 @@ async fn rate_limit_applies_per_client() {
 async fn documents_whose_caller_went_away_count_until_they_are_done() {
     let fixture = must_signing_fixture(&format!("limits = {{ documents_in_flight = {DOCUMENTS_MAX} }}")).await;
     fixture.must_open().await;
-    let first = fixture.document(1);
-    must_sign(&fixture, &first).await;
-    let asked = fixture.sites.items.load(Ordering::Relaxed);
+    must_sign(&fixture, &fixture.document(1)).await;
+    let asked = fixture.sites.items();
     fixture.sites.faults(1..=5, Some(Fault::Hang));
     let (client, documents) =
         (fixture.client("clinic"), (2..).take(DOCUMENTS_MAX).map(|seq| fixture.document(seq)).collect());
     let call = tokio::spawn(async move { client.sign(&SignBody { documents }).await });
-    while fixture.sites.items.load(Ordering::Relaxed) == asked {
+    while fixture.sites.items() == asked {
         assert!(!call.is_finished(), "it is refused");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
@@ -122,7 +120,7 @@ async fn documents_whose_caller_went_away_count_until_they_are_done() {
     // Time for the coordinator to notice.
     tokio::time::sleep(Duration::from_millis(300)).await;
     let client = fixture.client("clinic");
-    let again = SignBody { documents: vec![first] };
+    let again = SignBody { documents: vec![fixture.document(1)] };
     assert_eq!(code(&client.sign(&again).await.unwrap_err()), ("busy", 503));
     fixture.sites.faults(1..=5, None);
     until("they count no more", async || Ok(client.sign(&again).await.is_ok())).await.unwrap();
@@ -135,7 +133,7 @@ async fn stopping_lets_running_documents_end() {
     *fixture.sites.delay.lock() = Duration::from_millis(400);
     let documents = vec![document.clone()];
     let signing = tokio::spawn(async move { client.sign(&SignBody { documents }).await });
-    until("it is at the sites", async || Ok(fixture.sites.items.load(Ordering::Relaxed) > 0)).await.unwrap();
+    until("it is at the sites", async || Ok(fixture.sites.items() > 0)).await.unwrap();
     fixture.running.take().unwrap().stop().await;
     let results = signing.await.unwrap().unwrap().results;
     must_be_signed(&fixture, &document, &results[0]);

@@ -116,14 +116,14 @@ async fn parameters_are_accepted_only_where_described() {
 async fn what_is_served_is_as_the_description_says() {
     let fixture = must_signing_fixture("").await;
     let mut description = must_describe(&fixture).await;
-    let revoke = order(&fixture, 1, OrderCommand::Revoke { credential: CREDENTIAL });
+    let suspend = order(&fixture, OrderCommand::Suspend { credential: CREDENTIAL });
     let close = paths::SESSION_CLOSE.replace("{session}", &fixture.statement.session().to_string());
-    let sign = SignBody { documents: vec![fixture.document(1), fixture.document(1)] };
+    let sign = SignBody { documents: vec![fixture.document(1); 2] };
     let calls = [
         ("clinic", paths::SESSIONS, paths::SESSIONS.to_owned(), json(&fixture.opening(&fixture.statement))),
         ("clinic", paths::SIGN, paths::SIGN.to_owned(), json(&sign)),
         ("clinic", paths::SESSION_CLOSE, close, json(&fixture.closing())),
-        ("authority", paths::ORDERS, paths::ORDERS.to_owned(), json(&revoke)),
+        ("authority", paths::ORDERS, paths::ORDERS.to_owned(), json(&suspend)),
     ];
     for (client, path, called, body) in calls {
         let schema = description.json("post", path, Side::Body).expect("described");
@@ -135,7 +135,7 @@ async fn what_is_served_is_as_the_description_says() {
         description.check(&schema, &body).unwrap_or_else(|error| panic!("{called}: {error}"));
     }
     let session = paths::SESSION.replace("{session}", &fixture.statement.session().to_string());
-    let stop = paths::STOP.replace("{stop}", &warifu_protocol::StopCommand::Order(revoke).id().to_string());
+    let stop = paths::STOP.replace("{stop}", &warifu_protocol::StopCommand::Order(suspend).id().to_string());
     let of_credential = |path: &str| path.replace("{credential}", &CREDENTIAL.to_string());
     let version = paths::OBJECT_VERSION.replace("{kind}", "credential").replace("{id}", &CREDENTIAL.to_string());
     let reads = [

@@ -7,17 +7,16 @@ use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::{
     AnchorKind, CredentialId, DocumentKind, OrderCommand, Request, SessionId, SubjectFields, UnixMillis,
 };
-use warifu_testkit::{Ca, NOW};
+use warifu_testkit::{Ca, now};
 
-use super::support::{
-    DOCTORS, code, failed, give_order, must_be_signed, must_fixture_with_session, must_sign, sign, sign_one,
-};
+use super::support::{code, failed, give_order, must_be_signed, must_fixture_with_session, must_sign, sign, sign_one};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn request_number_signs_only_same_prescription_again() {
     let fixture = must_fixture_with_session().await;
+    let document = fixture.document(1);
     for _ in 0..2 {
-        must_sign(&fixture, &fixture.document(1)).await;
+        must_sign(&fixture, &document).await;
     }
     let other = Request { seq: 1, ..fixture.document(2).request.request };
     let other = SignDocument { xml: fixture.document(2).xml, request: fixture.sign(other) };
@@ -98,7 +97,7 @@ async fn document_is_signed_under_callers_reference() {
 #[tokio::test(flavor = "multi_thread")]
 async fn dispensing_needs_valid_doctor_signature_despite_override() {
     let fixture = must_fixture_with_session().await;
-    fixture.sites.set_role(DocumentKind::Dispensing);
+    fixture.install("Pharmacist");
     let unsigned = sample::new_prescription();
     // Of a certificate that is none, and with a value that is none.
     let rendered = render(&SignatureFields {
@@ -140,17 +139,23 @@ async fn what_the_nodes_refuse_is_the_answer() {
     let mut forged = fixture.document(1);
     forged.request.signature.0[0] ^= 1;
     assert_eq!(failed(&sign_one(&fixture, forged).await), ("request-signature-invalid", 403));
-    fixture.sites.set_role(DocumentKind::Dispensing);
+    fixture.install("Pharmacist");
     assert_eq!(failed(&sign_one(&fixture, fixture.document(1)).await), ("role-missing", 403));
     let stranger = OrderCommand::Suspend { credential: CredentialId::new([0; 16]) };
-    assert_eq!(code(&give_order(&fixture, 9, stranger).await.unwrap_err()), ("credential-unknown", 404));
+    assert_eq!(code(&give_order(&fixture, stranger).await.unwrap_err()), ("credential-unknown", 404));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_doctor_who_names_a_ca_below_a_root_must_have_her_certificate_from_it() {
     let fixture = must_fixture_with_session().await;
-    let ca = Ca::new(AnchorKind::HpkiSigning, "Root").under(2, "Signing CA", |_| {});
-    fixture.sites.intermediates.lock().push(ca.der.clone());
+    fixture.install("Pharmacist");
+    let ca = fixture.sites.change(|world| {
+        let ca = world.signing_ca.under(2, "Signing CA", |_| {});
+        for command in world.list_commands_of(&ca.crl(1, world.now, &[]), 1, Some(ca.der.clone())) {
+            world.must(command);
+        }
+        ca
+    });
     let key = SigningKey::from_bytes(&[7; 32]);
     let subject = SubjectFields::new("JP", None, "Hanako Ishi", "0001").unwrap();
     let mut certificate = ca.certify(3, key.verifying_key().as_bytes(), &subject, "Medical Doctor", |_| {}).0;
@@ -158,7 +163,13 @@ async fn a_doctor_who_names_a_ca_below_a_root_must_have_her_certificate_from_it(
         let (unsigned, kind) = (sample::new_prescription(), DocumentKind::Prescription);
         let request = fixture.document(seq).request.request;
         let document = canonical_digest(unsigned.as_bytes(), kind).unwrap();
-        let fields = SignatureFields { kind, request: request.hash(), document, signing_time: NOW, certificate };
+        let fields = SignatureFields {
+            kind,
+            request: request.hash(),
+            document,
+            signing_time: request.signing_time,
+            certificate,
+        };
         let rendered = render(&fields).unwrap();
         let element = rendered.signature_element(&key.sign(&rendered.signed_info).to_bytes());
         let xml = sample::new_dispensing(&embed(unsigned.as_bytes(), kind, &element).unwrap()).unwrap();
@@ -171,9 +182,7 @@ async fn a_doctor_who_names_a_ca_below_a_root_must_have_her_certificate_from_it(
     assert_eq!(failed(&sign_one(&fixture, dispensing(2, &certificate)).await), ("prescription-unverified", 400));
 
     // So must one who names a pinned CA.
-    let namesake = Ca::with(AnchorKind::HpkiSigning, DOCTORS, |params| {
-        params.distinguished_name.remove(rcgen::DnType::CountryName);
-    });
+    let namesake = Ca::at(AnchorKind::HpkiSigning, "Trial HPKI Signing CA", now());
     let forged = namesake.certify(4, key.verifying_key().as_bytes(), &subject, "Medical Doctor", |params| {
         params.use_authority_key_identifier_extension = false;
     });

@@ -1,22 +1,11 @@
 //! The credentials that a platform can find.
 
-use rcgen::{CertificateParams, DistinguishedName, DnType, Issuer, KeyPair, PKCS_ECDSA_P384_SHA384};
 use warifu_api::{CardShown, HolderCredential};
-use warifu_protocol::Blob;
 use warifu_protocol::wire::CredentialState;
-use warifu_testkit::name;
+use warifu_protocol::{AnchorKind, Blob};
+use warifu_testkit::{Ca, Card, name};
 
-use super::support::{CARDS, CREDENTIAL, code, must_signing_fixture};
-
-/// A card's certificate, of a CA with this name.
-fn must_card(issuer: &str) -> Blob {
-    let key = || KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap();
-    let mut authority = CertificateParams::default();
-    authority.distinguished_name = DistinguishedName::new();
-    authority.distinguished_name.push(DnType::CommonName, issuer);
-    let certificate = CertificateParams::default().signed_by(&key(), &Issuer::from_params(&authority, &key())).unwrap();
-    Blob(certificate.der().to_vec())
-}
+use super::support::{CREDENTIAL, code, must_signing_fixture};
 
 fn must_be_found(found: &HolderCredential) {
     assert_eq!(
@@ -28,16 +17,18 @@ fn must_be_found(found: &HolderCredential) {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_card_leads_to_its_credential_whoever_has_it() {
     let fixture = must_signing_fixture("").await;
-    let card = must_card(CARDS);
+    let (card, ca) = (fixture.holder.card.der.clone(), fixture.sites.world().card_ca.clone());
+    let issue = |ca: &Ca, serial| Card::p384(ca, serial, |_| {}).der;
+    let strangers = Ca::new(AnchorKind::JpkiUserAuthentication, "Strangers");
     let show = |card: &Blob| CardShown { card_certificate: card.clone(), intermediates: Vec::new() };
     let refused = async |shown: CardShown| fixture.client("clinic").credential_by_card(&shown).await.unwrap_err();
-    assert_eq!(code(&refused(show(&card)).await), ("card-unknown", 404), "it is bound to nobody");
-    fixture.sites.bind(&card);
+    assert_eq!(code(&refused(show(&issue(&ca, 7))).await), ("card-unknown", 404), "it is bound to nobody");
     for client in ["clinic", "rival"] {
         must_be_found(&fixture.client(client).credential_by_card(&show(&card)).await.unwrap());
     }
-    assert_eq!(code(&refused(show(&must_card(CARDS))).await), ("card-unknown", 404), "another certificate");
-    assert_eq!(code(&refused(show(&must_card("Strangers"))).await), ("card-refused", 403));
+    let same_serial = issue(&ca, fixture.holder.card.serial);
+    assert_eq!(code(&refused(show(&same_serial)).await), ("card-unknown", 404), "another certificate");
+    assert_eq!(code(&refused(show(&issue(&strangers, 7))).await), ("card-refused", 403));
     assert_eq!(code(&refused(show(&Blob(vec![1]))).await), ("card-refused", 403));
     let long = CardShown { intermediates: vec![card.clone(); 3], ..show(&card) };
     assert_eq!(code(&refused(long).await), ("too-large", 400));
@@ -50,9 +41,8 @@ async fn holder_is_visible_to_platforms_of_login_facilities() {
     let unknown = ("holder-unknown", 404);
     assert_eq!(code(&ask("clinic", "holder-1").await.unwrap_err()), unknown, "before the first login");
     fixture.must_open().await;
-    must_be_found(&ask("clinic", "holder-1").await.unwrap());
-    fixture.sites.install(must_card(CARDS).as_slice());
     let found = ask("clinic", "holder-1").await.unwrap();
+    must_be_found(&found);
     assert!(found.common_name.is_some() && found.certificates.is_some(), "{found:?}");
     // Another facility's platform learns nothing.
     assert_eq!(code(&ask("rival", "holder-1").await.unwrap_err()), unknown);

@@ -23,7 +23,6 @@ mod versions;
 
 use warifu_api::paths;
 use warifu_pki::verify_csr;
-use warifu_protocol::ObjectVersion;
 use warifu_protocol::wire::ObjectRef;
 
 use support::{CREDENTIAL, Fault, must_fixture_with_session, must_sign, must_signing_fixture};
@@ -33,7 +32,7 @@ async fn a_node_that_lies_about_a_credential_is_outvoted() {
     let fixture = must_fixture_with_session().await;
     fixture.sites.fault(3, Some(Fault::LiesOnReads));
     let view = fixture.client("auditor").credential(CREDENTIAL).await.unwrap();
-    assert_eq!(view.certificate.unwrap().0, fixture.sites.certificate());
+    assert_eq!(view.certificate.unwrap().0, fixture.certificate());
     must_sign(&fixture, &fixture.document(1)).await;
 }
 
@@ -42,7 +41,7 @@ async fn the_ca_gets_a_request_that_the_threshold_key_signed() {
     let fixture = must_signing_fixture("").await;
     let answer = fixture.client("authority").csr(CREDENTIAL).await.unwrap();
     let (subject, key) = verify_csr(answer.der.as_slice()).unwrap();
-    assert_eq!(key, fixture.sites.key.public);
+    assert_eq!(key, fixture.record().key.unwrap().public_key());
     assert_eq!(subject.common_name(), "Hanako Ishi");
     assert!(answer.pem.starts_with("-----BEGIN CERTIFICATE REQUEST-----"));
 }
@@ -54,10 +53,14 @@ async fn the_registry_is_read_page_by_page() {
         let client = fixture.client(name);
         assert_eq!(client.credentials(None, 1).await.unwrap().next, Some(CREDENTIAL));
         assert_eq!(client.credentials(Some(CREDENTIAL), 1).await.unwrap().credentials, []);
-        assert_eq!(client.object_version(&ObjectRef::Credential(CREDENTIAL)).await.unwrap(), ObjectVersion(4));
-        assert_eq!(client.crls().await.unwrap().crls, fixture.sites.said.lock().crls);
+        assert_eq!(client.object_version(&ObjectRef::Credential(CREDENTIAL)).await.unwrap(), fixture.record().version);
+        let mut lists =
+            Vec::from_iter(client.crls().await.unwrap().crls.into_iter().map(|crl| (crl.issuer, crl.number)));
+        lists.sort();
+        let issuers = ["HPKI Authentication", "HPKI Signing", "JPKI"].map(|name| format!("CN=Trial {name} CA,C=JP"));
+        assert_eq!(lists, issuers.map(|issuer| (issuer, "1".to_owned())));
         let status = client.status().await.unwrap();
-        assert_eq!((status.cluster, status.threshold, status.nodes.len()), (fixture.genesis.cluster(), 3, 5));
+        assert_eq!((status.cluster, status.threshold, status.nodes.len()), (fixture.statement.cluster, 3, 5));
     }
     let description: serde_json::Value =
         serde_json::from_slice(&fixture.caller("watch").get(paths::OPENAPI).await.body).unwrap();

@@ -1,23 +1,19 @@
 //! The current client against a newer coordinator, whose responses have unknown fields and values.
 
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use rustls::pki_types::PrivateKeyDer;
-use rustls::pki_types::pem::PemObject;
+use axum::routing::{MethodFilter, on};
+use axum::{Json, Router};
+use http::{HeaderMap, StatusCode};
 use serde_json::{Value, json};
-use tokio::io::{AsyncWriteExt, BufReader};
-use tokio::net::TcpListener;
-use tokio_rustls::TlsAcceptor;
 use warifu_api::{
     API_VERSION_HEADER, ApiClient, ApiClientConfig, ApiError, SignBody, SignResult, StopReportState, paths,
 };
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, OrderId, SessionId, StopId};
-use warifu_testkit::http::{self, Message};
+use warifu_testkit::MockTls;
 
-use super::support::{Side, bodies, example, must_client};
+use super::support::{Side, bodies, example};
 
 /// A client of a coordinator that gives the same answer to every call of a kind, each after `change`.
 async fn client_of(status: u16, change: impl Fn(&mut Value)) -> ApiClient {
@@ -26,65 +22,24 @@ async fn client_of(status: u16, change: impl Fn(&mut Value)) -> ApiClient {
 
 /// Starts such a coordinator, and returns the configuration of a client for it.
 pub(crate) async fn mock_coordinator(status: u16, change: impl Fn(&mut Value)) -> ApiClientConfig {
-    let mut answers = BTreeMap::new();
-    for (method, path, side, values) in bodies() {
-        if let (Side::Answer, Some(value)) = (side, values.into_iter().next()) {
-            let problem = json!({ "type": "urn:warifu:problem:busy", "title": "Busy", "detail": "later" });
-            let mut value = if status < 300 { value } else { problem };
-            change(&mut value);
-            answers.insert((method.to_uppercase(), path), value.to_string());
-        }
+    let mut routes = Router::new();
+    let mut answers = bodies();
+    answers.retain(|(.., side, _)| matches!(side, Side::Answer));
+    answers.dedup_by_key(|(method, path, ..)| (*method, *path));
+    for (method, path, _, mut values) in answers {
+        let problem = json!({ "type": "urn:warifu:problem:busy", "title": "Busy", "detail": "later" });
+        let mut value = if status < 300 { values.remove(0) } else { problem };
+        change(&mut value);
+        let answer = async move |headers: HeaderMap| {
+            assert_eq!(headers[API_VERSION_HEADER], "5", "a coordinator of 0.5.0 needs it");
+            (StatusCode::from_u16(status).unwrap(), Json(value))
+        };
+        routes = routes.route(path, on(if method == "get" { MethodFilter::GET } else { MethodFilter::POST }, answer));
     }
-    let server = rcgen::generate_simple_self_signed(vec!["localhost".to_owned()]).expect("a certificate");
-    let key = PrivateKeyDer::from_pem_slice(server.signing_key.serialize_pem().as_bytes()).expect("a key");
-    let config = rustls::ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()))
-        .with_protocol_versions(&[&rustls::version::TLS13])
-        .expect("supported")
-        .with_no_client_auth()
-        .with_single_cert(vec![server.cert.der().clone()], key)
-        .expect("usable");
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let port = listener.local_addr().expect("an address").port();
-    tokio::spawn(answer_all(listener, TlsAcceptor::from(Arc::new(config)), status, Arc::new(answers)));
-    let directory = tempfile::tempdir().expect("a directory");
-    let (_, (certificate_pem, key_pem)) = must_client(directory.path(), "client");
-    ApiClientConfig {
-        base: format!("https://localhost:{port}"),
-        ca_pem: server.cert.pem().into_bytes(),
-        certificate_pem,
-        key_pem,
-        deadline: Duration::from_secs(20),
-    }
-}
-
-async fn answer_all(
-    listener: TcpListener,
-    tls: TlsAcceptor,
-    status: u16,
-    answers: Arc<BTreeMap<(String, &'static str), String>>,
-) {
-    while let Ok((stream, _)) = listener.accept().await {
-        let (tls, answers) = (tls.clone(), Arc::clone(&answers));
-        tokio::spawn(async move {
-            let mut stream = BufReader::new(tls.accept(stream).await.expect("a handshake"));
-            while let Ok(request) = Message::receive(&mut stream).await {
-                assert_eq!(request.header(API_VERSION_HEADER), Some("5"), "a coordinator of 0.5.0 needs it");
-                let method = request.method();
-                let path = request.target().split('?').next().expect("a path");
-                let found = answers.iter().find(|((of, template), _)| of == method && fits(template, path));
-                let (_, body) = found.unwrap_or_else(|| panic!("nothing is answered to {method} {path}"));
-                let answer = http::response(status, &["content-type: application/json"], body.as_bytes());
-                stream.write_all(&answer).await.expect("written");
-                stream.flush().await.expect("written");
-            }
-        });
-    }
-}
-
-fn fits(template: &str, path: &str) -> bool {
-    let (template, path): (Vec<_>, Vec<_>) = (template.split('/').collect(), path.split('/').collect());
-    template.len() == path.len()
-        && template.iter().zip(&path).all(|(wanted, found)| wanted.starts_with('{') || wanted == found)
+    let tls = MockTls::default();
+    let [ca_pem, key_pem] = [&tls.certificate, &tls.key].map(|file| std::fs::read(file).unwrap());
+    let (base, deadline) = (tls.serve(routes), Duration::from_secs(20));
+    ApiClientConfig { base, certificate_pem: ca_pem.clone(), ca_pem, key_pem, deadline }
 }
 
 /// Adds a field to every object.

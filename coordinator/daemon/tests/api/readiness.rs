@@ -3,14 +3,12 @@
 use std::time::Duration;
 
 use warifu_api::{SignBody, SignDocument, StatusAnswer};
+use warifu_core::registry::{crls_in_use, encode, table};
 use warifu_protocol::{OrderCommand, Statement};
-use warifu_testkit::{HOUR, Wait, metric_value, set_validity};
+use warifu_testkit::{HOUR, Wait, metric_value, now, set_validity};
 
 use super::partial_faults::until_metric;
-use super::support::{
-    CARDS, CREDENTIAL, DOCTORS, Fault, Fixture, code, crl, failed, must_fixture_with_session, must_sign, now, order,
-    sign_one,
-};
+use super::support::{CREDENTIAL, Fault, Fixture, code, failed, must_fixture_with_session, must_sign, order, sign_one};
 
 /// How soon a change is told.
 const TOLD: Duration = Duration::from_secs(30);
@@ -75,31 +73,37 @@ async fn status_outputs_match_signing_outcome() {
     assert_eq!(failed(&sign_one(&fixture, broken).await), ("document-refused", 400));
     fixture.client("rival").open_session(&fixture.opening(&fixture.statement)).await.unwrap_err();
 
-    fixture.sites.said.lock().crls = [DOCTORS, CARDS].map(|name| crl(name, now().minus(1_000))).into();
-    // A CRL that comes through this coordinator has it read all of them at once.
-    let announced = order(&fixture, 1, OrderCommand::update_crl(&[1], 1, None));
+    let crl = fixture.sites.change(|world| {
+        for ((issuer, series), mut crl) in crls_in_use(&world.store, None, 3).unwrap() {
+            crl.next_update = now().minus(1_000);
+            world.put(table::CRL, &[issuer.as_ref(), series.as_ref()].concat(), encode(&crl));
+        }
+        world.hpki_card_ca.crl(2, world.now, &[])
+    });
+    // Any CRL that comes through this coordinator has it read all of them at once.
+    let announced = order(&fixture, OrderCommand::update_crl(&crl, 2, None));
     fixture.client("authority").order(&announced).await.unwrap();
-    fixture.client("authority").upload_crl(announced.body.id, vec![1]).await.unwrap();
+    fixture.client("authority").upload_crl(announced.body.id, crl).await.unwrap();
     let stale = must_all_say(&fixture, false, false).await;
     for text in [stale.status.reasons.concat(), stale.ready.1] {
         assert!(
-            text.contains(&format!("CRL of CN={DOCTORS} has been stale since")) && text.contains("uploads a new CRL"),
+            text.contains("CRL of CN=Trial HPKI Signing CA,C=JP has been stale since")
+                && text.contains("uploads a new CRL"),
             "{text}"
         );
     }
     assert_eq!(stale.status.signers_ready, 5, "the sites themselves are well");
     assert_eq!(failed(&sign_one(&fixture, fixture.document(2)).await), ("crl-stale", 503));
-    fixture.sites.said.lock().crls = [DOCTORS, CARDS].map(|name| crl(name, now().plus(HOUR))).into();
     // A list that another coordinator brought in is found when the log has gone on.
-    fixture.sites.advance();
+    fixture.sites.change(|world| world.renew_lists(3));
     must_all_say(&fixture, true, true).await;
     must_sign(&fixture, &fixture.document(3)).await;
 
-    fixture.sites.said.lock().followers = [1, 3].into();
+    fixture.sites.faults([2, 4, 5], Some(Fault::NoLeader));
     let cut = must_all_say(&fixture, true, false).await;
     assert!(cut.ready.1.contains("2 of 5 nodes follow one leader"), "{cut:?}");
     must_sign(&fixture, &fixture.document(4)).await;
-    fixture.sites.said.lock().followers = (1..=5).collect();
+    fixture.sites.faults(1..=5, None);
     must_all_say(&fixture, true, true).await;
 
     fixture.sites.faults(1..=3, Some(Fault::Hang));
@@ -134,7 +138,7 @@ async fn status_outputs_match_signing_outcome() {
 #[tokio::test(flavor = "multi_thread")]
 async fn status_outputs_report_key_clock_or_certificate_problems() {
     let mut fixture = must_fixture_with_session().await;
-    fixture.sites.set_holders(&[1, 2, 3]);
+    fixture.set_holders(&[1, 2, 3]);
     fixture.sites.fault(3, Some(Fault::Down));
     must_all_say(&fixture, false, true).await;
     let rsa = Said::by(&fixture).await;
@@ -149,7 +153,7 @@ async fn status_outputs_report_key_clock_or_certificate_problems() {
     let bare = must_all_say(&fixture, true, true).await;
     assert!(bare.ready.1.contains("RSA keys (1 in use): can sign; NO RESERVE"), "{bare:?}");
 
-    fixture.sites.said.lock().fast = [1, 2, 3].into();
+    fixture.sites.faults(1..=3, Some(Fault::FastClock));
     let fast = must_all_say(&fixture, false, false).await;
     assert!(fast.ready.1.contains("node 2 has a clock 120 s ahead"), "{fast:?}");
     assert_eq!(Vec::from_iter(fast.status.nodes.iter().map(|node| node.clock_wrong))[2..4], [Some(true), Some(false)]);
@@ -160,7 +164,7 @@ async fn status_outputs_report_key_clock_or_certificate_problems() {
     let login = fixture.client("clinic").open_session(&opening).await.unwrap_err().to_string();
     assert!(login.contains("node 1 has a clock 120 s ahead"), "{login}");
     assert_eq!(Said::by(&fixture).await.value("logins_total{outcome=\"failed\"}"), Some(1.0));
-    fixture.sites.said.lock().fast.clear();
+    fixture.sites.faults(1..=3, None);
     must_all_say(&fixture, true, true).await;
 
     let key = rcgen::KeyPair::generate().unwrap();

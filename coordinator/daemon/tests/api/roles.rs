@@ -46,7 +46,7 @@ const ROUTES: [(&str, &str, &str, u16); 46] = [
     ("get", paths::OFFICERS, "coa", 200),
     ("get", paths::CREDENTIALS, "coa", 200),
     ("get", paths::CREDENTIAL, "coa", 200),
-    ("get", paths::HISTORY, "coa", 404),
+    ("get", paths::HISTORY, "coa", 200),
     ("get", paths::CSR, "c", 200),
     ("get", paths::KEY_RECEIPTS, "coa", 200),
     ("post", paths::DIRECTORY, "coa", 400),

@@ -1,24 +1,13 @@
 //! The roster chain: what the coordinator follows, and what it serves to whom.
 
-use std::sync::atomic::Ordering;
-
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
 use warifu_protocol::facts::{FactQuery, Question};
-use warifu_protocol::{Challenge, Consent, ObjectVersion, OrderCommand, RosterChain, Sha256, StoreId, chain_hash};
-use warifu_testkit::{NOW, Officers, identity, node, node_entry_of, order_body, until};
+use warifu_protocol::wire::{OrderCall, Read};
+use warifu_protocol::{Challenge, OrderCommand, StoreId, chain_hash};
+use warifu_testkit::{node, node_entry_of, until};
 
 use super::support::{CREDENTIAL, Fault, Fixture, code, must_signing_fixture};
-
-/// Has the sites report one more change of the roster, and returns its digest.
-fn append(fixture: &Fixture, command: OrderCommand) -> Sha256 {
-    let orders = &mut fixture.sites.roster.lock().orders;
-    let mut body = order_body(fixture.genesis.cluster(), orders.len() as u8, NOW, command);
-    body.object_version = ObjectVersion(orders.len() as u64 + 1);
-    let digest = body.digest();
-    orders.push(Officers::default().approve(body, &[1, 2, 3]));
-    digest
-}
 
 async fn must_reach(fixture: &Fixture, revision: u64) {
     let client = fixture.client("clinic");
@@ -34,17 +23,20 @@ async fn roster_chain_is_followed_only_with_consents() {
     let fixture = must_signing_fixture("").await;
     let clinic = fixture.client("clinic");
     let replacement = OrderCommand::ReplaceStore { node: node_entry_of(node(5), 0x55), store: StoreId::new([5; 16]) };
-    let order = append(&fixture, replacement);
-    let asks_again = async || Ok(fixture.sites.consent_reads.load(Ordering::Relaxed) > 5);
+    fixture.sites.faults(1..=5, Some(Fault::HidesConsents));
+    fixture.sites.change(|world| world.must_order(replacement));
+    let is_for_consents = |_, call: &OrderCall| matches!(call, OrderCall::Read(Read::RosterConsents { .. }));
+    let asks_again = async || Ok(fixture.sites.calls(is_for_consents) > 5);
     until("the coordinator asks the five sites a second time", asks_again).await.unwrap();
     assert_eq!(clinic.roster_head().await.unwrap().revision, 0);
 
-    let consents = [1, 2, 3].map(|site| identity(fixture.genesis.cluster(), site).sign(Consent { order }));
-    fixture.sites.roster.lock().consents = consents.to_vec();
+    let consents = fixture.sites.world().roster_chain().consents().to_vec();
+    assert_eq!(consents.len(), 3);
+    fixture.sites.faults(1..=5, None);
     must_reach(&fixture, 1).await;
     fixture.sites.faults(1..=5, Some(Fault::Down));
     let orders = clinic.roster().await.unwrap();
-    assert_eq!(clinic.roster_head().await.unwrap().chain, chain_hash(fixture.genesis.cluster(), &orders));
+    assert_eq!(clinic.roster_head().await.unwrap().chain, chain_hash(fixture.statement.cluster, &orders));
     assert_eq!(clinic.roster_consents().await.unwrap(), consents);
 }
 
@@ -54,7 +46,7 @@ async fn a_platform_may_ask_the_nodes_no_question() {
     let clinic = fixture.client("clinic");
     let refused = clinic.facts(&query(vec![Question::Shares(CREDENTIAL)])).await.unwrap_err();
     assert_eq!(code(&refused), ("wrong-role", 403));
-    let (query, chain) = (query(Vec::new()), RosterChain::founded(&fixture.genesis));
+    let (query, chain) = (query(Vec::new()), fixture.sites.world().roster_chain());
     query.tally(chain.cluster(), chain.hash(), &clinic.facts(&query).await.unwrap().signed).unwrap();
 }
 

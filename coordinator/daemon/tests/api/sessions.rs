@@ -5,12 +5,31 @@ use std::time::Duration;
 use warifu_api::SignBody;
 use warifu_coordinator::limits::{LOGINS_MAX, READ_GRACE};
 use warifu_protocol::handover::SignedHandover;
-use warifu_protocol::{AnchorKind, CardClosing, CredentialId, SessionEnquiry, SignedEnquiry, Statement, UnixMillis};
+use warifu_protocol::wire::{OrderCall, Read};
+use warifu_protocol::{
+    AnchorKind, CardClosing, Command, CredentialId, OrderCommand, SessionEnquiry, SessionId, SessionOpening,
+    SignedEnquiry, Statement, TerminalId, UnixMillis, card_closing_message,
+};
+use warifu_testkit::{Ca, Card, HOUR, TestSigner, name, now, session_key};
 
 use super::support::{
-    CREDENTIAL, Fault, code, example, failed, must_fixture_with_liars, must_fixture_with_session, must_signing_fixture,
-    sign_one,
+    CREDENTIAL, Fault, Fixture, code, example, failed, must_fixture_with, must_fixture_with_session,
+    must_signing_fixture, sign_one,
 };
+
+/// Logs a session that began an hour ago, at a terminal of its own: a login at the same one would end it.
+fn open_earlier(fixture: &Fixture, life_millis: u64) -> SessionId {
+    fixture.sites.change(|world| {
+        world.now = now().minus(HOUR);
+        let (facility, not_after) = (name("clinic-2"), world.now.plus(life_millis));
+        let (terminal, key) = (TerminalId::new([0xe1; 16]), TestSigner::ed25519(0xe1));
+        world.must_order(OrderCommand::EnrolFacility { facility: facility.clone() });
+        world.must_order(OrderCommand::EnrolTerminal { terminal, facility: facility.clone(), key: key.public() });
+        let statement = Statement { facility, terminal, not_after, ..world.statement(CREDENTIAL) };
+        world.must(Command::SessionOpened(fixture.holder.card.opening(statement.clone(), &key, &session_key())));
+        statement.session()
+    })
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_own_platform_sees_or_closes_session() {
@@ -38,12 +57,8 @@ async fn only_own_platform_sees_or_closes_session() {
 async fn listed_sessions_close_by_card_from_anywhere() {
     let fixture = must_signing_fixture("").await;
     let (clinic, rival) = (fixture.client("clinic"), fixture.client("rival"));
-    let until = |not_after| Statement { not_after: UnixMillis(not_after), ..fixture.statement.clone() };
-    let (lasting, ended) = (until(9_000_000_000_000), until(1_000));
-    for statement in [&lasting, &ended] {
-        clinic.open_session(&fixture.opening(statement)).await.unwrap();
-    }
-    let session = lasting.session();
+    open_earlier(&fixture, HOUR / 2);
+    let session = fixture.open().await.unwrap().session;
     for (client, expected) in
         [("clinic", vec![session]), ("rival", vec![]), ("authority", vec![session]), ("auditor", vec![session])]
     {
@@ -54,19 +69,20 @@ async fn listed_sessions_close_by_card_from_anywhere() {
     let unknown = clinic.open_sessions(CredentialId::new([9; 16])).await.unwrap_err();
     assert_eq!(code(&unknown), ("credential-unknown", 404));
 
-    let enquiry = SessionEnquiry { cluster: fixture.genesis.cluster(), credential: CREDENTIAL, at: UnixMillis(1) };
+    let enquiry = SessionEnquiry { cluster: fixture.statement.cluster, credential: CREDENTIAL, at: UnixMillis(1) };
     let stale = SignedEnquiry { enquiry, card_certificate: vec![1].into(), card_signature: vec![2].into() };
     assert_eq!(code(&rival.open_sessions_by_card(&stale).await.unwrap_err()), ("statement-times", 400));
     let misplaced = fixture.client("authority").open_sessions_by_card(&stale).await.unwrap_err();
     assert_eq!(code(&misplaced), ("wrong-role", 403));
 
-    let closing = |certificate: u8| CardClosing {
+    let closing = |card: &Card| CardClosing {
         session,
-        card_certificate: vec![certificate].into(),
-        card_signature: vec![2].into(),
+        card_certificate: card.der.clone(),
+        card_signature: card.sign(&card_closing_message(session)),
     };
-    assert_eq!(code(&rival.close_session_by_card(&closing(9)).await.unwrap_err()), ("card-refused", 403));
-    let closed = rival.close_session_by_card(&closing(1)).await.unwrap();
+    let other = Card::p384(&fixture.sites.world().card_ca, 9, |_| {});
+    assert_eq!(code(&rival.close_session_by_card(&closing(&other)).await.unwrap_err()), ("card-refused", 403));
+    let closed = rival.close_session_by_card(&closing(&fixture.holder.card)).await.unwrap();
     assert_eq!(closed.stop.map(|stop| stop.receipts.len()), Some(5), "the card says so, whoever relays it");
     assert!(clinic.open_sessions(CREDENTIAL).await.unwrap().is_empty());
     assert!(clinic.session(session).await.unwrap().closed);
@@ -74,7 +90,7 @@ async fn listed_sessions_close_by_card_from_anywhere() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn session_is_found_despite_lagging_first_node() {
-    let fixture = must_fixture_with_liars(0, "").await;
+    let fixture = must_fixture_with(0, "", |_| {}).await;
     fixture.must_open().await;
     let (client, session) = (fixture.client("clinic"), fixture.statement.session());
     *fixture.sites.delay.lock() = 4 * READ_GRACE;
@@ -121,15 +137,24 @@ async fn login_rush_queues_without_opening_rejected_sessions() {
     let fixture = must_signing_fixture("").await;
     let client = fixture.client("clinic");
     fixture.sites.faults(1..=5, Some(Fault::SwallowsVerdicts));
-    let unknown_ca = warifu_testkit::Ca::new(AnchorKind::JpkiUserAuthentication, "Other cards");
+    let unknown_ca = Ca::new(AnchorKind::JpkiUserAuthentication, "Other cards");
+    // The sites refuse these cards anyway, so the test spares itself their signatures.
+    let usual = fixture.opening(&fixture.statement);
     // Those that have the first turns keep them to their deadline, and so would the next.
     let logins = (0..=2 * LOGINS_MAX as u64).map(async |number| {
-        let statement = Statement { not_after: UnixMillis(9_000_000_000_000 + number), ..fixture.statement.clone() };
-        let mut opening = fixture.opening(&statement);
-        opening.card_certificate = unknown_ca.issue_card(number + 1, &unknown_ca.key, |_| {});
+        let statement = Statement { not_after: fixture.statement.not_after.minus(number), ..fixture.statement.clone() };
+        let card_certificate = unknown_ca.issue_card(number + 1, &unknown_ca.key, |_| {});
+        let opening = SessionOpening { statement: statement.clone(), card_certificate, ..usual.clone() };
         let error = client.open_session(&opening).await.err()?;
         (code(&error) == ("busy", 503)).then(|| {
-            assert!(!fixture.sites.looked_up.lock().contains(&opening.card_certificate), "it has cost a read");
+            let is_for_it = |_, call: &OrderCall| match call {
+                OrderCall::Read(Read::Intermediates(card)) => *card == opening.card_certificate,
+                OrderCall::Propose(command) => {
+                    matches!(&**command, Command::SessionOpened(one) if one.statement == statement)
+                }
+                _ => false,
+            };
+            assert_eq!(fixture.sites.calls(is_for_it), 0, "it has cost a read or a proposal");
             fixture.sites.faults(1..=5, None);
             statement
         })
@@ -142,16 +167,13 @@ async fn login_rush_queues_without_opening_rejected_sessions() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_session_is_not_called_unknown_while_most_nodes_lag() {
-    let mut fixture = must_signing_fixture("").await;
-    fixture.statement.not_before = UnixMillis(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis() as u64);
+    let fixture = must_signing_fixture("").await;
+    let (client, old) = (fixture.client("clinic"), open_earlier(&fixture, 2 * HOUR));
     fixture.must_open().await;
-    let (client, mut old) = (fixture.client("clinic"), fixture.statement.clone());
-    old.not_before = old.not_before.minus(warifu_testkit::HOUR);
-    client.open_session(&fixture.opening(&old)).await.unwrap();
     // With two nodes down, no read ends before node 1 has answered.
     fixture.sites.faults(2..=3, Some(Fault::HeardOfNoSession));
     fixture.sites.faults(4..=5, Some(Fault::Down));
-    assert_eq!(code(&client.session(old.session()).await.unwrap_err()), ("session-unknown", 404));
+    assert_eq!(code(&client.session(old).await.unwrap_err()), ("session-unknown", 404));
     let (session, begun) = (fixture.statement.session(), std::time::Instant::now());
     assert_eq!(code(&client.session(session).await.unwrap_err()), ("nodes-disagree", 503));
     assert!(begun.elapsed() >= warifu_coordinator::limits::NEW_SESSION_SETTLE, "it waits for them first");
@@ -163,6 +185,6 @@ async fn a_new_session_is_not_called_unknown_while_most_nodes_lag() {
 async fn a_handover_at_a_foreign_facility_reaches_no_node() {
     let fixture = must_signing_fixture("").await;
     let mut signed: SignedHandover = example();
-    signed.statement.facility = warifu_testkit::name("elsewhere");
+    signed.statement.facility = name("elsewhere");
     assert_eq!(code(&fixture.client("clinic").send_handover(&signed).await.unwrap_err()), ("facility-not-yours", 403));
 }

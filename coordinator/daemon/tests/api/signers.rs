@@ -90,7 +90,7 @@ async fn unconfirmed_nodes_are_not_counted_as_signers() {
 async fn a_certificate_that_was_replaced_is_noticed_while_signing() {
     let fixture = must_fixture_with_session().await;
     must_sign(&fixture, &fixture.document(1)).await;
-    fixture.sites.install(b"another certificate");
+    fixture.install("Medical Doctor");
     must_sign(&fixture, &fixture.document(2)).await;
 }
 
@@ -98,10 +98,10 @@ async fn a_certificate_that_was_replaced_is_noticed_while_signing() {
 async fn sites_that_are_lost_just_after_a_repair_cost_no_document() {
     for fault in [Fault::Down, Fault::Hang] {
         let fixture = must_fixture_with_session().await;
-        fixture.sites.set_holders(&[1, 2, 4, 5]);
+        fixture.set_holders(&[1, 2, 4, 5]);
         must_sign(&fixture, &fixture.document(1)).await;
         assert_eq!(fixture.sites.shares(3), 0);
-        fixture.sites.set_holders(&[1, 2, 3, 4, 5]);
+        fixture.set_holders(&[1, 2, 3, 4, 5]);
         fixture.sites.faults([1, 2], Some(fault));
         let documents: Vec<_> = (2..=5).map(|number| fixture.document(number)).collect();
         for (document, result) in documents.iter().zip(sign(&fixture, documents.clone()).await) {
@@ -114,14 +114,14 @@ async fn sites_that_are_lost_just_after_a_repair_cost_no_document() {
 #[tokio::test(flavor = "multi_thread")]
 async fn documents_that_are_short_of_signers_look_for_further_holders_together() {
     let fixture = must_fixture_with_session().await;
-    fixture.sites.set_holders(&[1, 2, 4, 5]);
+    fixture.set_holders(&[1, 2, 4, 5]);
     must_sign(&fixture, &fixture.document(1)).await;
     fixture.sites.faults([1, 2], Some(Fault::Down));
-    let (before, started) = (fixture.sites.credential_reads(4), Instant::now());
+    let (before, started) = (fixture.credential_reads(4), Instant::now());
     for result in sign(&fixture, (2..=20).map(|number| fixture.document(number)).collect()).await {
         assert_eq!(failed(&result), ("signers-unavailable", 503));
     }
-    let reads = fixture.sites.credential_reads(4) - before;
+    let reads = fixture.credential_reads(4) - before;
     let lives = u64::try_from(started.elapsed().as_millis()).unwrap() / LACKING_VIEW_LIFE_MILLIS_MIN;
     assert!((1..=lives + 2).contains(&reads), "{reads} reads in {lives} lives of a view");
 }
@@ -129,20 +129,20 @@ async fn documents_that_are_short_of_signers_look_for_further_holders_together()
 #[tokio::test(flavor = "multi_thread")]
 async fn a_view_that_cannot_be_read_anew_serves_for_a_while_before_the_next_try() {
     let fixture = must_fixture_with_session().await;
-    fixture.sites.set_holders(&[1, 2, 4, 5]);
+    fixture.set_holders(&[1, 2, 4, 5]);
     let started = Instant::now();
     must_sign(&fixture, &fixture.document(1)).await;
     fixture.sites.faults(1..=5, Some(Fault::KnowsNoCredential));
-    let (before, mut after_a_try) = (fixture.sites.credential_reads(1), 0);
+    let (before, mut after_a_try) = (fixture.credential_reads(1), 0);
     for number in 2.. {
         must_sign(&fixture, &fixture.document(number)).await;
-        after_a_try += u64::from(fixture.sites.credential_reads(1) > before);
+        after_a_try += u64::from(fixture.credential_reads(1) > before);
         if after_a_try == 10 {
             break;
         }
         assert!(started.elapsed() < Duration::from_secs(60), "it is not read anew");
     }
-    let tries = fixture.sites.credential_reads(1) - before;
+    let tries = fixture.credential_reads(1) - before;
     let pauses = u64::try_from(started.elapsed().as_millis()).unwrap() / LACKING_VIEW_LIFE_MILLIS;
     assert!(tries <= pauses, "{tries} tries in the time of {pauses} pauses");
 }
@@ -153,7 +153,7 @@ async fn a_cold_batch_costs_one_read_at_two_nodes_unless_they_differ() {
         let fixture = must_fixture_with_session().await;
         fixture.sites.faults(1..=5, fault);
         *fixture.sites.delay.lock() = Duration::from_millis(10);
-        let reads = || (1..=5).map(|node| fixture.sites.credential_reads(node)).sum::<u64>();
+        let reads = || (1..=5).map(|node| fixture.credential_reads(node)).sum::<u64>();
         let (before, documents) = (reads(), Vec::from_iter((1..=8).map(|seq| fixture.document(seq))));
         let begun = Instant::now();
         let results = sign(&fixture, documents.clone()).await;

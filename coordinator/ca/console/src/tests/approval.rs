@@ -1,31 +1,52 @@
 //! What the officer's key signs, and what becomes of her passphrase.
 
 use http::StatusCode;
+use warifu_api::paths;
+use warifu_coordinator_testkit::{Lie, PASSPHRASE};
+use warifu_core::registry::inbox_page;
 use warifu_protocol::directory::{DirectoryQuery, Lookup};
+use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    ApprovalRule, CommandClass, CredentialId, InboxCommand, InboxEntry, InboxState, KeyRules, ObjectVersion,
-    OfficerRole, OrderCommand,
+    ApprovalRule, Command, CommandClass, CredentialId, Enrolment, InboxCommand, InboxEntry, InboxPage, InboxQuery,
+    InboxSelection, InboxState, KeyRules, ObjectVersion, OfficerRole, OrderCommand, Posting, SubjectFields,
 };
 use warifu_testkit::name;
 
-use super::fixture::{Answer, Fixture, PASSPHRASE};
+use super::fixture::{Answer, Fixture};
 
 const fn resume(number: u8) -> OrderCommand {
     OrderCommand::Resume { credential: CredentialId::new([number; 16]) }
 }
 
-/// Puts one order into the inbox, and opens its page.
-async fn open(fixture: &Fixture, number: u8) -> (InboxEntry, Answer) {
-    let entry = fixture.entry(number, resume(number), None);
-    fixture.script.lock().entries = vec![entry.clone()];
-    let page = fixture.get(&format!("/inbox/{}", entry.batch)).await;
-    (entry, page)
+/// Enrols a suspended holder with this number, and has `operator-1` post and approve an order about her.
+fn post(fixture: &Fixture, number: u8, command: OrderCommand) -> InboxEntry {
+    let subject = SubjectFields::new("JP", None, "Hanako Iryo", number.to_string()).expect("a subject");
+    let enrolment = Enrolment { credential: [number; 16].into(), holder: name(&format!("dr-{number}")), subject };
+    fixture.coordinator.cluster().change(|world| {
+        let credential = world.generate_as_if(enrolment, number.into()).credential;
+        world.edit_credential(credential, |record| {
+            (record.state, record.suspended_by_order) = (CredentialState::Suspended, true)
+        });
+        let body = world.order_body(command);
+        let (batch, order) = (body.digest(), world.approve(body, &["operator-1"]));
+        let by = world.officers.signature(&Posting::message(batch, batch), "operator-1");
+        world.must(Command::Inbox(InboxCommand::Post(vec![Posting { order, batch, by }])));
+        let query = InboxQuery { select: InboxSelection::Orders(vec![batch]), from: 0 };
+        inbox_page(&world.store, &query).expect("a page").entries.remove(0)
+    })
+}
+
+/// Posts the resumption of a holder, and opens its page.
+async fn open(fixture: &Fixture, number: u8) -> Answer {
+    fixture.get(&format!("/inbox/{}", post(fixture, number, resume(number)).batch)).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn key_signs_exactly_what_page_showed() {
     let fixture = Fixture::entered().await;
-    let (read, page) = open(&fixture, 1).await;
+    let read = fixture.entry(1, resume(1), None);
+    fixture.show(std::slice::from_ref(&read));
+    let page = fixture.get(&format!("/inbox/{}", read.batch)).await;
     assert_eq!(page.between("<code class=\"digest\">", "<"), [read.digest.to_string()]);
     assert!(page.body.contains("RESUME credential 0101") && page.body.contains("Holder not identified"));
     assert!(!page.body.contains("Add note"), "the coordinator's label of the order is not used");
@@ -34,14 +55,14 @@ async fn key_signs_exactly_what_page_showed() {
 
     // The batch now has another order in its place, and a second tab shows that one.
     let swapped = fixture.entry(2, resume(2), Some(read.batch));
-    fixture.script.lock().entries = vec![swapped.clone()];
+    fixture.show(std::slice::from_ref(&swapped));
     let second = fixture.get(&format!("/inbox/{}", read.batch)).await;
     assert!(second.body.contains("RESUME credential 0202") && second.body.contains("not exactly the batch"));
     let digest = swapped.digest.to_string();
     let fields = [("attempt", "0"), ("passphrase", PASSPHRASE), ("digest", &digest)];
     fixture.follow(fixture.post(&page.review(), &fields).await).await;
 
-    let received = fixture.script.lock().received.clone();
+    let received = fixture.coordinator.bodies::<InboxCommand>(paths::INBOX);
     let [InboxCommand::Endorse(endorsements)] = received.as_slice() else { panic!("{received:?}") };
     let [endorsement] = endorsements.as_slice() else { panic!("{endorsements:?}") };
     assert_eq!((endorsement.order, endorsement.approvals.len()), (read.digest, 1));
@@ -65,7 +86,7 @@ async fn an_order_that_is_forged_or_outdated_gets_no_form_for_the_passphrase() {
         (InboxEntry { state: blocked, ..honest.clone() }, "&lt;i&gt;\\u{202e}"),
     ];
     for (entry, expected) in table {
-        fixture.script.lock().entries = vec![entry];
+        fixture.show(&[entry]);
         let page = fixture.get(&format!("/inbox/{}", honest.batch)).await.body;
         assert!(page.contains(expected) && !page.contains("type=\"password\""), "{expected}: {page}");
     }
@@ -74,7 +95,7 @@ async fn an_order_that_is_forged_or_outdated_gets_no_form_for_the_passphrase() {
 #[tokio::test(flavor = "multi_thread")]
 async fn passphrase_is_used_only_once() {
     let fixture = Fixture::entered().await;
-    let path = open(&fixture, 1).await.1.review();
+    let path = open(&fixture, 1).await.review();
     let wrong = fixture.post(&path, &[("attempt", "0"), ("passphrase", "wrong horse")]).await;
     assert_eq!(wrong.header("connection"), "close", "only then can the read buffer be zeroized");
     let again = fixture.follow(wrong).await;
@@ -95,10 +116,10 @@ async fn passphrase_is_used_only_once() {
     );
 
     // The next approval does not profit from the last.
-    let path = open(&fixture, 2).await.1.review();
+    let path = open(&fixture, 2).await.review();
     let without = fixture.follow(fixture.post(&path, &[("attempt", "0")]).await).await;
     assert!(without.body.contains("Nothing was signed"), "{}", without.body);
-    assert_eq!((fixture.script.lock().received.len(), fixture.app.jobs.all().len()), (1, 1));
+    assert_eq!((fixture.coordinator.calls(paths::INBOX), fixture.app.jobs.all().len()), (1, 1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -106,7 +127,8 @@ async fn a_stop_is_for_the_holder_whom_the_page_showed() {
     let fixture = Fixture::entered().await;
     let path = |action| format!("/holders/{}/{action}?holder=dr-seen", CredentialId::new([1; 16]));
     fixture.follow(fixture.post(&path("revoke"), &[]).await).await;
-    assert_eq!(fixture.script.lock().lookups[0], DirectoryQuery::LookUp(vec![Lookup::Holder(name("dr-seen"))]));
+    let lookups = fixture.coordinator.bodies::<DirectoryQuery>(paths::DIRECTORY);
+    assert_eq!(lookups[0], DirectoryQuery::LookUp(vec![Lookup::Holder(name("dr-seen"))]));
 
     let review = fixture.follow(fixture.post(&path("suspend-card"), &[("card", &"02".repeat(32))]).await).await;
     assert!(review.body.contains("holder dr-seen"), "{}", review.body);
@@ -125,10 +147,10 @@ async fn form_passes_only_listed_reason_to_order() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_an_officer_who_may_decline_an_order_is_offered_that() {
     let (fixture, credential) = (Fixture::entered().await, [1; 16].into());
-    for (command, may) in [(OrderCommand::Revoke { credential }, true), (OrderCommand::Destroy { credential }, false)] {
-        let entry = fixture.entry(1, command, None);
+    let revocation = post(&fixture, 1, OrderCommand::Revoke { credential });
+    for (entry, may) in [(revocation, true), (fixture.entry(1, OrderCommand::Destroy { credential }, None), false)] {
         let path = format!("/inbox/{}", entry.batch);
-        fixture.script.lock().entries = vec![entry];
+        fixture.show(&[entry]);
         assert_eq!(fixture.get(&path).await.body.contains("Decline this order"), may);
         assert_eq!(fixture.post(&format!("{path}/decline"), &[("reason", "no")]).await.status.is_redirection(), may);
     }
@@ -164,7 +186,7 @@ async fn only_permitted_keys_are_offered() {
         }
         let entry = fixture.entry(1, OrderCommand::Enrol { enrolments: Vec::new() }, None);
         let path = format!("/inbox/{}", entry.batch);
-        fixture.script.lock().entries = vec![entry];
+        fixture.show(&[entry]);
         assert_eq!(fixture.get(&path).await.body.contains("key rule `ed25519`"), !is_allowed);
     }
 }
@@ -174,19 +196,25 @@ async fn the_forms_for_batches_of_stops_wait_for_no_roster() {
     let fixture = Fixture::entered().await;
     for (kind, needs_roster) in [("suspend", false), ("revoke", false), ("enrol", true)] {
         assert_eq!(fixture.get(&format!("/batches/{kind}")).await.status, StatusCode::OK);
-        assert_eq!(fixture.script.lock().roster_reads > 0, needs_roster, "{kind}");
+        // Facts name the roster chain too.
+        let reads = fixture.coordinator.calls(paths::ROSTER) + fixture.coordinator.calls(paths::FACTS);
+        assert_eq!(reads > 0, needs_roster, "{kind}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_order_that_the_nodes_refuse_fails_only_its_own_row_of_a_sitting() {
     let fixture = Fixture::entered().await;
-    let entries = [1, 2, 3].map(|number| fixture.entry(number, resume(number), None));
-    fixture.script.lock().entries = entries.to_vec();
-    fixture.script.lock().refused = Some(entries[0].digest);
-    let [first, second, _] = entries.map(|entry| entry.batch.to_string());
+    // Only the coordinator has the first order.
+    let (invented, [posted, _]) =
+        (fixture.entry(1, resume(1), None), [2, 3].map(|number| post(&fixture, number, resume(number))));
+    let [first, second] = [&invented, &posted].map(|entry| entry.batch.to_string());
+    fixture
+        .coordinator
+        .lie(paths::INBOX_LOOKUP, Lie::edits(move |page: &mut InboxPage| page.entries.insert(0, invented.clone())));
     let page = fixture.follow(fixture.post("/sitting", &[("batch", &first), ("batch", &second)]).await).await;
     assert_eq!(page.between("<code class=\"digest\">", "<"), [first, second]);
+    fixture.coordinator.stop_lying(paths::INBOX_LOOKUP);
     let done =
         fixture.follow(fixture.post(&page.review(), &[("attempt", "0"), ("passphrase", PASSPHRASE)]).await).await;
     // The other is applied, but these sites do not sign that she can sign again.
@@ -203,7 +231,7 @@ async fn batch_is_doubted_only_if_an_order_is_hidden() {
     entries.iter_mut().for_each(|entry| entry.batch = batch);
     entries[1].state = InboxState::Done { at: entries[1].posted_at };
     for shown in [1, 2] {
-        fixture.script.lock().entries = entries[..shown].to_vec();
+        fixture.show(&entries[..shown]);
         let page = fixture.follow(fixture.post("/sitting", &[("batch", &batch.to_string())]).await).await;
         assert_eq!(page.body.contains("not exactly the batch"), shown == 1);
     }

@@ -1,6 +1,8 @@
 //! Who may call, and what bad requests get.
 
 use http::StatusCode;
+use warifu_api::paths;
+use warifu_coordinator_testkit::Lie;
 
 use super::fixture::{Answer, Fixture, HERE, OWN_ORIGIN};
 
@@ -161,6 +163,7 @@ async fn bad_input_gets_a_page_that_says_what_is_wrong_in_the_chosen_language() 
     let multipart = headers_with(&fixture, "content-type", Some("multipart/form-data; boundary=b"));
     let cut = fixture.send("POST", "/batches/revoke", &multipart, "--b\r\nContent-Disposition: form-da").await;
     assert!(cut.status.is_client_error() && cut.body.contains("could not be completed"), "{}", cut.body);
+    fixture.coordinator.lie(paths::STATUS, Lie::Unknown);
     assert!(fixture.get("/").await.body.contains("/runbooks/coordinator-down.md"), "it serves no status");
 
     let chosen = fixture.get("/nothing?lang=ja").await;

@@ -1,5 +1,7 @@
 //! What an officer reads on a Japanese page without unfolding anything.
 
+use warifu_api::paths;
+use warifu_coordinator_testkit::Lie;
 use warifu_desk::orders::{HolderLookup, OrderFile};
 use warifu_desk::roster::{Change, members};
 use warifu_pages::Language;
@@ -33,7 +35,7 @@ pub(crate) fn japanese_text(page: &str) -> String {
 
 async fn read(fixture: &Fixture, entry: InboxEntry) -> String {
     let path = format!("/inbox/{}?lang=ja", entry.batch);
-    fixture.script.lock().entries = vec![entry];
+    fixture.show(&[entry]);
     for tray in ["mine", "pending"] {
         japanese_text(&fixture.get(&format!("/inbox?lang=ja&tray={tray}")).await.body);
     }
@@ -56,17 +58,16 @@ async fn every_kind_of_order_is_read_in_japanese() {
             }
             _ => {}
         }
-        let text = read(&fixture, fixture.entry(1, body.command, None)).await;
-        assert!(
-            text.contains("承認の期限") && !text.contains(&fixture.script.lock().entries[0].digest.to_string()),
-            "{text}"
-        );
+        let entry = fixture.entry(1, body.command, None);
+        let (digest, text) = (entry.digest.to_string(), read(&fixture, entry).await);
+        assert!(text.contains("承認の期限") && !text.contains(&digest), "{text}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn folding_the_english_hides_no_holder_key_setting_or_warning() {
     let fixture = Fixture::entered().await;
+    fixture.coordinator.lie(paths::STATUS, Lie::Unknown);
     let cluster = fixture.app.known_desk().cluster;
     let enrolments = Vec::from_iter((1..=9).map(|number| Enrolment {
         credential: [number; 16].into(),
@@ -93,7 +94,7 @@ async fn folding_the_english_hides_no_holder_key_setting_or_warning() {
 async fn an_order_that_names_another_holder_than_the_cluster_gets_a_warning() {
     let (fixture, row) = (Fixture::entered().await, crate::pages::sample_row(1));
     let order = fixture.entry(1, OrderCommand::Suspend { credential: row.credential }, None).order.expect("an order");
-    fixture.script.lock().holder = Some(row);
+    fixture.know_holder(row);
     let desk = fixture.app.known_desk();
     for (holder, warnings) in [("dr-1", 0), ("dr-2", 1)] {
         let orders = [OrderFile(order.clone(), Some(NamedHolder { holder: name(holder), subject: None }))];

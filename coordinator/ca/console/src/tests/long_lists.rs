@@ -1,15 +1,52 @@
 //! The calls that a page of a long list makes.
 
-use std::mem::take;
-
+use warifu_api::paths;
 use warifu_client::clock::now;
-use warifu_protocol::{CredentialId, InboxState, OrderCommand};
+use warifu_coordinator_testkit::Lie;
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, FacilityRow};
+use warifu_protocol::{
+    Blob, CredentialId, InboxEntry, InboxPage, InboxQuery, InboxSelection, InboxState, ObjectVersion, OrderCommand,
+};
+use warifu_testkit::name;
 
-use super::fixture::{FACILITY_PAGES, Fixture};
+use super::fixture::Fixture;
+
+const FACILITY_PAGES: u8 = 20;
+
+/// A directory with many pages of 60 facilities, and with a search for ending cards that never ends.
+fn long_directory(query: DirectoryQuery) -> Option<DirectoryAnswer> {
+    match query {
+        DirectoryQuery::Facilities { after } => {
+            let page = after.map_or(0, |after| after.0[0]);
+            let row = |number| FacilityRow {
+                facility: name(&format!("clinic-{page}-{number}")),
+                name: None,
+                version: ObjectVersion(1),
+                ended_at: None,
+            };
+            let next = (page + 1 < FACILITY_PAGES).then(|| Blob(vec![page + 1]));
+            Some(DirectoryAnswer::Facilities { rows: (0..60).map(row).collect(), next })
+        }
+        DirectoryQuery::EndingCards { .. } => {
+            Some(DirectoryAnswer::EndingCards { rows: Vec::new(), next: Some(Blob(vec![1])) })
+        }
+        _ => None,
+    }
+}
+
+/// An inbox whose entries lie 500 changes apart, each on a page of its own.
+fn sparse_page(entries: &[InboxEntry], query: &InboxQuery) -> InboxPage {
+    let mut found = entries.iter().zip((0..).step_by(500)).filter(|(entry, place)| {
+        *place >= query.from && (query.select == InboxSelection::All || entry.state.is_open())
+    });
+    let first = Vec::from_iter(found.next().map(|(entry, _)| entry.clone()));
+    InboxPage { revision: entries.len() as u64 * 500, entries: first, next: found.next().map(|(_, place)| place) }
+}
 
 #[tokio::test]
 async fn list_is_partial_but_filter_or_file_covers_all() {
     let console = Fixture::entered().await;
+    console.coordinator.lie(paths::DIRECTORY, Lie::answers(long_directory));
     let all = usize::from(FACILITY_PAGES);
     for (path, calls, shown) in [
         ("facilities?page=2", 1, "href=\"/lists/facilities?after=01\""),
@@ -20,7 +57,8 @@ async fn list_is_partial_but_filter_or_file_covers_all() {
     ] {
         let body = console.get(&format!("/lists/{path}")).await.body;
         assert!(body.contains(shown), "{path}: {body}");
-        assert_eq!(take(&mut console.script.lock().lookups).len(), calls, "{path}");
+        assert_eq!(console.coordinator.calls(paths::DIRECTORY), calls, "{path}");
+        console.coordinator.forget_calls();
     }
 }
 
@@ -31,10 +69,9 @@ async fn full_inbox_shows_every_open_order() {
     let mut entries = Vec::from_iter((0..20).map(|number| console.entry(number, note.clone(), None)));
     entries[1..].iter_mut().for_each(|entry| entry.state = InboxState::Done { at: now() });
     let open = entries[0].batch.to_string();
-    console.script.lock().entries = entries;
-    console.script.lock().changes_per_entry = Some(500);
+    console.coordinator.lie(paths::INBOX_LOOKUP, Lie::answers(move |query| Some(sparse_page(&entries, &query))));
     assert!(console.get("/inbox?tray=pending").await.body.contains(&open));
-    assert_eq!(console.script.lock().inbox_reads, 3);
+    assert_eq!(console.coordinator.calls(paths::INBOX_LOOKUP), 3);
     for (query, shown) in
         [("", "Done (1+)"), ("", "changes=3072"), ("changes=3072", "Done (6+)"), ("q=operator", "Done (19)")]
     {

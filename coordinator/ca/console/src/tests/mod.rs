@@ -1,4 +1,4 @@
-//! The console through its router, with a real key file and a coordinator that the tests script.
+//! The console through its router, with a real key file and the cluster in memory.
 
 mod approval;
 mod fixture;

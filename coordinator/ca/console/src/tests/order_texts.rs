@@ -2,6 +2,8 @@
 //! `UPDATE_EXPECT=1 cargo test -p warifu-console order_texts` rewrites it.
 
 use expect_test::expect_file;
+use warifu_api::{SessionAnswer, paths};
+use warifu_coordinator_testkit::Lie;
 use warifu_desk::Desk;
 use warifu_desk::orders::{HolderLookup, OrderFile};
 use warifu_pages::Language;
@@ -174,8 +176,9 @@ async fn with_known_holders(fixture: &Fixture, desk: &Desk) -> String {
     let statement = statement(desk.cluster.cluster, credential, TestSigner::ed25519(7).public(), NOW);
     let session = statement.session();
     let named = NamedHolder { holder: name("dr-2"), subject: Some(row.subject.clone()) };
-    fixture.script.lock().holder = Some(row);
-    fixture.script.lock().session = Some(SessionView { session, statement, closed: false });
+    fixture.know_holder(row);
+    let answer = SessionAnswer { session: SessionView { session, statement, closed: false } };
+    fixture.coordinator.lie(paths::SESSION, Lie::says(answer));
 
     let credentials = [credential, enrolment(1).credential];
     let note = |credential| Annotation { credential, note: "suspension ordered: 休職".parse().expect("a note") };

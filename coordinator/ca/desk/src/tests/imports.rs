@@ -1,6 +1,8 @@
 //! The calls that an import makes, and the shared primes that it finds between runs.
 
 use std::fs;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use der::Encode as _;
 use der::asn1::UintRef;
@@ -10,19 +12,19 @@ use tempfile::TempDir;
 use warifu_api::paths;
 use warifu_client::cluster::Trust;
 use warifu_client::files::{MODE_SECRET, replace};
-use warifu_protocol::{CredentialId, Origin};
+use warifu_protocol::CredentialId;
+use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery};
 use warifu_testkit::{DAY, MockTls, World, trial_key_der};
 use warifu_threshold::rsa::SecretKey;
 
-use super::coordinator::{Coordinator, connection};
-use super::origins::holder;
+use super::coordinator::{Coordinator, Lie, connection};
+use super::origins::{holder, import};
 use crate::credential::{ClusterCheck, examine};
 use crate::facts::{Asker, Memory};
 use crate::rsa_keys::{KeyFiles, KeyPassphrase};
 use crate::{Desk, Silent};
 
 struct Office {
-    world: World,
     coordinator: Coordinator,
     desk: Desk,
     directory: TempDir,
@@ -37,22 +39,21 @@ fn key(number: usize) -> RsaPrivateKey<'static> {
 impl Office {
     /// Holder 1 has key 1, of which there are 20 copies.
     fn open() -> Self {
-        let (world, tls, directory) = (World::founded(), MockTls::default(), TempDir::new().expect("a directory"));
+        let (world, tls, directory) = (World::present(), MockTls::default(), TempDir::new().expect("a directory"));
         let coordinator = Coordinator::of(&world, &tls);
         let asker = Asker { memory: Some(Memory(directory.path().to_owned())), warn: |_| {} };
-        let desk = Desk::new(Trust::founded(world.genesis.clone()), connection(&tls, &[&coordinator]), asker, DAY);
-        let mut office = Self { world, coordinator, desk, directory, _tls: tls };
+        let desk = Desk::new(Trust::founded(world.genesis), connection(&tls, &[&coordinator]), asker, DAY);
+        let office = Self { coordinator, desk, directory, _tls: tls };
         office.import(1);
-        let record = office.world.credential(holder(1).credential);
-        (100..120).for_each(|number| office.world.put_credential(CredentialId::new([number; 16]), &record));
+        office.coordinator.cluster().change(|world| {
+            let record = world.credential(holder(1).credential);
+            (100..120).for_each(|number| world.put_credential(CredentialId::new([number; 16]), &record));
+        });
         office
     }
 
-    fn import(&mut self, number: u8) {
-        let credential = self.world.generate_as_if(holder(number), number.into()).credential;
-        let mut record = self.world.credential(credential);
-        record.origin = Origin::Imported { order: record.enrolled_by, officers: Vec::new() };
-        self.world.put_credential(credential, &record);
+    fn import(&self, number: u8) {
+        self.coordinator.cluster().change(|world| import(world, number));
     }
 
     /// Examines a key with a prime of each of these trial keys, and returns its faults.
@@ -62,8 +63,7 @@ impl Office {
         let (modulus, path) = (secret.public_key().modulus(), self.directory.path().join("dr-9.key"));
         mixed.modulus = UintRef::new(&modulus).expect("a number");
         replace(&path, &mixed.to_der().expect("DER"), MODE_SECRET).expect("writes");
-        self.coordinator.script.lock().store = self.world.store.clone();
-        self.coordinator.script.lock().calls.clear();
+        self.coordinator.forget_calls();
         let passphrase = KeyPassphrase::Prompt(|| Err(std::io::Error::other("nobody to ask")));
         let files = KeyFiles { keys: vec![path], list: None, as_written: false, certificates: Vec::new(), passphrase };
         let found = examine(&self.desk, &files, (None, Some(&holder(9).subject)), check, &Silent).await.expect("read");
@@ -75,15 +75,14 @@ impl Office {
     async fn finds_prime_of(&self, number: usize) -> (usize, usize) {
         let faults = self.examine([number, 0], ClusterCheck::Required).await;
         assert!(faults.contains("shares a prime") && faults.contains(&format!("holder dr-{number}")), "{faults}");
-        let read =
-            self.coordinator.script.lock().calls.iter().filter(|path| path.starts_with(paths::CREDENTIALS)).count();
+        let read = self.coordinator.calls(paths::CREDENTIALS) + self.coordinator.calls(paths::CREDENTIAL);
         (self.coordinator.calls(paths::DIRECTORY), read)
     }
 }
 
 #[tokio::test]
 async fn shared_primes_are_found_without_reading_a_known_key_again() {
-    let mut office = Office::open();
+    let office = Office::open();
     assert_eq!(office.finds_prime_of(1).await, (4, 1));
     assert_eq!(office.finds_prime_of(1).await, (2, 0), "a count and a lookup");
 
@@ -98,7 +97,7 @@ async fn shared_primes_are_found_without_reading_a_known_key_again() {
     assert_eq!(office.finds_prime_of(3).await, (4, 1), "another desk's key");
     assert_eq!(office.coordinator.calls(paths::CREDENTIALS), 0);
 
-    let path = Memory(office.directory.path().to_owned()).keys_file(office.world.cluster());
+    let path = Memory(office.directory.path().to_owned()).keys_file(office.desk.cluster.cluster);
     let mut kept = fs::read(&path).expect("a file");
     let place = |number: UintRef<'_>| kept.windows(16).position(|window| *window == number.as_bytes()[..16]);
     assert_eq!([key(2).prime1, key(2).prime2, key(2).modulus].map(place), [None; 3]);
@@ -110,21 +109,21 @@ async fn shared_primes_are_found_without_reading_a_known_key_again() {
 
 #[tokio::test]
 async fn the_same_count_under_another_roster_is_not_the_same_keys() {
-    let (mut before, mut after) = (Office::open(), Office::open());
+    let (before, after) = (Office::open(), Office::open());
     before.import(2);
     after.import(3);
     let mut known = crate::credential::KnownKeys::default();
     for (office, revision, number) in [(&before, 1, 2), (&after, 2, 3)] {
-        office.coordinator.script.lock().store = office.world.store.clone();
         known.update(office.desk.sites().expect("a client"), Some(revision)).await.expect("updated");
         assert!(known.moduli().iter().any(|modulus| modulus == key(number).modulus.as_bytes()));
     }
 
     // A key that the coordinator lists, but does not show.
-    let mut record = after.world.credential(holder(3).credential);
-    record.key.as_mut().expect("a key").group_key = [7; 32];
-    after.world.put_credential(holder(4).credential, &record);
-    after.coordinator.script.lock().store = after.world.store.clone();
+    after.coordinator.cluster().change(|world| {
+        let mut record = world.credential(holder(3).credential);
+        record.key.as_mut().expect("a key").group_key = [7; 32];
+        world.put_credential(holder(4).credential, &record);
+    });
     assert!(known.update(after.desk.sites().expect("a client"), Some(2)).await.is_err());
 }
 
@@ -132,7 +131,13 @@ async fn the_same_count_under_another_roster_is_not_the_same_keys() {
 async fn an_import_waits_for_the_index() {
     let office = Office::open();
     office.finds_prime_of(1).await;
-    office.coordinator.script.lock().is_indexing = true;
+    let is_indexing = Arc::new(AtomicBool::new(true));
+    let next_search = Arc::clone(&is_indexing);
+    let is_search = |query| !matches!(query, DirectoryQuery::LookUp(_));
+    let answer = move |query| {
+        (is_search(query) && next_search.swap(false, Ordering::Relaxed)).then_some(DirectoryAnswer::Indexing)
+    };
+    office.coordinator.lie(paths::DIRECTORY, Lie::answers(answer));
     assert_eq!(office.finds_prime_of(1).await, (3, 0));
-    assert!(!office.coordinator.script.lock().is_indexing);
+    assert!(!is_indexing.load(Ordering::Relaxed));
 }

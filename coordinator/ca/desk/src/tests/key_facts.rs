@@ -1,43 +1,45 @@
 //! Facts, CSRs and receipts of next and former keys.
 
-use rcgen::SigningKey as _;
-use warifu_api::CsrAnswer;
-use warifu_core::registry::KeyReads as _;
-use warifu_pki::{assemble_csr, render_csr};
+use rcgen::{PublicKeyData as _, SigningKey as _};
+use warifu_api::{CsrAnswer, KeyReceiptsAnswer, paths};
+use warifu_pki::{CertificateKey, assemble_csr, render_csr};
 use warifu_protocol::credential_history::{Duty, HISTORIES_MAX};
 use warifu_protocol::renewal::KeyHandle;
-use warifu_protocol::{CredentialId, KeyDestructionReceipt, NodeSigned, StoreId};
+use warifu_protocol::{CredentialId, KeyDestructionReceipt, NodeSigned, StoreId, SubjectFields};
 use warifu_testkit::{MockTls, World, bytes16, identity, node, trial_key_pair};
 
-use super::coordinator::{Coordinator, Facts, desk};
+use super::coordinator::{Coordinator, Lie, Lying as _, desk, of_another_nonce};
+use super::origins::spoilt_proof;
 use crate::facts::{Claim, FactsError};
 
 const SECOND: KeyHandle = KeyHandle::new([0x4b; 16]);
 const THIRD: KeyHandle = KeyHandle::new([0x4c; 16]);
 
-fn csr(world: &World, credential: CredentialId, handle: KeyHandle, trial_key: usize) -> CsrAnswer {
-    let key = world.store.key_record(handle).expect("a state").and_then(|record| record.key).expect("a key");
-    let info = render_csr(&world.credential(credential).subject, &key.public_key()).info;
-    let signature = trial_key_pair(trial_key + 1).sign(&info).expect("a signature");
-    CsrAnswer { credential, pem: String::new(), der: assemble_csr(&info, &signature).expect("a CSR").into() }
+/// A coordinator's answer with a CSR that a trial key has signed.
+pub(super) fn csr(credential: CredentialId, subject: &SubjectFields, trial_key: usize) -> CsrAnswer {
+    let pair = trial_key_pair(trial_key + 1);
+    let info = render_csr(subject, &CertificateKey::parse_spki(&pair.subject_public_key_info()).expect("a key")).info;
+    let der = assemble_csr(&info, &pair.sign(&info).expect("a signature")).expect("a CSR").into();
+    CsrAnswer { credential, pem: "another request".to_owned(), der }
 }
 
 #[tokio::test]
 async fn each_csr_needs_proof_of_its_own_key() {
     let (mut world, [holder, _]) = World::ready();
     let credential = holder.credential;
-    let proofs = [world.switch_as_if(credential, SECOND, 1), world.next_key_as_if(credential, THIRD, 2)];
+    world.switch_as_if(credential, SECOND, 1);
+    world.next_key_as_if(credential, THIRD, 2);
     let tls = MockTls::default();
-    let one = Coordinator::of(&world, &tls).with(|script| script.proofs = proofs.to_vec());
+    let one = Coordinator::of(&world, &tls);
     let desk = desk(&world, &tls, &[&one]);
     let sites = desk.sites().expect("a client");
     let row = sites.keys_of(credential).await.expect("facts");
     for (handle, trial_key) in [(SECOND, 1), (THIRD, 2)] {
-        one.script.lock().csr = Some(csr(&world, credential, handle, trial_key));
+        one.lie(paths::CSR, Lie::says(csr(credential, &holder.subject, trial_key)));
         assert_eq!(sites.csr(&row.holder_row()).await.is_ok(), handle == SECOND);
         assert_eq!(sites.next_csr(&row).await.is_ok(), handle == THIRD);
     }
-    one.script.lock().proofs[1].signatures.reverse();
+    one.lie(paths::ORIGINS, spoilt_proof());
     assert!(matches!(sites.next_csr(&row).await, Err(FactsError::OriginFalse { .. })));
 
     let claims = |key| [Claim::NextKeyReady { credential, key }, Claim::Switched { credential, key }];
@@ -69,7 +71,8 @@ async fn receipt_counts_once_per_key_per_node() {
         valid.clone(),
     ];
     let tls = MockTls::default();
-    let one = Coordinator::of(&world, &tls).with(|script| script.key_receipts.receipts = served);
+    let one =
+        Coordinator::of(&world, &tls).lying(paths::KEY_RECEIPTS, Lie::says(KeyReceiptsAnswer { receipts: served }));
     let desk = desk(&world, &tls, &[&one]);
     assert_eq!(desk.sites().expect("a client").key_receipts(credential, SECOND).await.expect("receipts"), [valid]);
 }
@@ -81,12 +84,12 @@ async fn a_coordinator_can_withhold_what_is_due_but_cannot_deny_it() {
     (0..u64::from(HISTORIES_MAX))
         .for_each(|number| world.put_credential(CredentialId::new(bytes16(9_000 + number)), &record));
     let tls = MockTls::default();
-    let one = Coordinator::of(&world, &tls).with(|script| script.pretended = Some(World::founded().store));
+    let one = Coordinator::of(&world, &tls);
+    one.pretend(World::founded());
     let desk = desk(&world, &tls, &[&one]);
     let sites = desk.sites().expect("a client");
-    for (facts, expected) in [(Facts::Relayed, Some(usize::from(HISTORIES_MAX) + 2)), (Facts::OfAnotherNonce, None)] {
-        one.script.lock().facts = facts;
-        let rows = sites.all_due(Duty::FirstCertificate, world.now, world.now).await;
-        assert_eq!(rows.ok().map(|rows| rows.len()), expected, "{facts:?}");
-    }
+    let due = async || sites.all_due(Duty::FirstCertificate, world.now, world.now).await.ok().map(|rows| rows.len());
+    assert_eq!(due().await, Some(usize::from(HISTORIES_MAX) + 2));
+    one.lie(paths::FACTS, of_another_nonce());
+    assert_eq!(due().await, None);
 }

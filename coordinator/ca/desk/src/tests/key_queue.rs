@@ -1,13 +1,13 @@
 //! What the desk asks of the queue of RSA keys, and believes about it.
 
-use warifu_client::clock::now;
-use warifu_core::registry::{Overlay, Registry as _, inbox_page, membership_applied};
+use warifu_api::paths;
+use warifu_core::registry::inbox_page;
 use warifu_protocol::generation::WaitingKeys;
-use warifu_protocol::{Command, InboxQuery, InboxSelection, OrderCommand, Reference};
+use warifu_protocol::{Command, InboxPage, InboxQuery, InboxSelection, OrderCommand, Reference};
 use warifu_testkit::{MockTls, World, name, node, node_entry};
 use warifu_threshold::rsa::KeySize;
 
-use super::coordinator::{Coordinator, desk};
+use super::coordinator::{Coordinator, Lie, desk};
 use super::origins::holder;
 use crate::generation::QueueNote;
 use crate::inbox::{Inbox, Scope};
@@ -25,15 +25,10 @@ async fn the_tail_of_a_list_is_no_single_order() {
 
 #[tokio::test]
 async fn an_order_without_a_poster_can_be_approved_only_if_the_sites_wrote_it() {
-    let mut world = World::founded_with(|body| body.minority_threshold = true);
-    world.now = now();
+    let mut world = World::present_with(|body| body.minority_threshold = true);
     let order = world.generation_order(vec![holder(1)], 2048);
     world.must(Command::Order(order));
-    let plan = world.store.membership_plans().expect("a plan").current;
-    let mut state = Overlay::new(&world.store);
-    membership_applied(&mut state, &[plan.voters], &plan.nodes).expect("a state");
-    let changes = state.into_changes();
-    world.store.write(&changes);
+    world.reach_plan();
     let mut body = world.genesis.body().clone();
     body.nodes.push(node_entry(6));
     world.must_order(OrderCommand::UpdateRoster {
@@ -42,14 +37,14 @@ async fn an_order_without_a_poster_can_be_approved_only_if_the_sites_wrote_it() 
         officers: body.officers,
     });
     let query = InboxQuery { select: InboxSelection::Open, from: 0 };
-    let redraft = inbox_page(&world.store, &query).expect("a page").entries.remove(0);
-    let mut invented = redraft.clone();
+    let mut invented = inbox_page(&world.store, &query).expect("a page").entries.remove(0);
     let body = &mut invented.order.as_mut().expect("an order").body;
     body.command = OrderCommand::GenerateRsaKeys { enrolments: vec![holder(2)], bits: 2048 };
     invented.digest = body.digest();
 
     let tls = MockTls::default();
-    let liar = Coordinator::of(&world, &tls).with(|script| script.inbox = vec![redraft, invented]);
+    let invent = Lie::edits(move |page: &mut InboxPage| page.entries.push(invented.clone()));
+    let liar = Coordinator::of(&world, &tls).lying(paths::INBOX_LOOKUP, invent);
     let inbox = Inbox::open(&desk(&world, &tls, &[&liar])).await.expect("an inbox");
     let items = inbox.list(Scope::Open).await.expect("a list");
     let officer = inbox.desk().cluster.officer(&name("so-1")).expect("an officer");

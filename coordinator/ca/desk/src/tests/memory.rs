@@ -6,10 +6,13 @@ use warifu_api::paths;
 use warifu_client::cluster::{ChainMemory, ClusterFileError, Trust};
 use warifu_client::error::chain;
 use warifu_client::files::json_bytes;
+use warifu_coordinator_testkit::Fault;
 use warifu_protocol::{Conversion, CredentialId, KeyRules, Order, OrderCommand, RosterChain, RosterFile, chain_hash};
-use warifu_testkit::{DAY, MockTls, World, name};
+use warifu_testkit::{DAY, MockTls, World, make_legacy};
 
-use super::coordinator::{Coordinator, Facts, connection};
+use super::coordinator::{Coordinator, Lie, Lying as _, connection};
+use super::origins::{certify, holder};
+use super::results::with_approvals;
 use super::rosters::{consents, must_refuse, replaced, replacements};
 use crate::facts::{Asker, Memory, Sites};
 use crate::{Desk, Request, Silent, StopWait};
@@ -22,12 +25,25 @@ pub(super) struct Machine {
 }
 
 impl Machine {
-    pub(super) fn of(world: World) -> Self {
+    fn of(world: World) -> Self {
         Self { world, tls: MockTls::default(), state: tempfile::tempdir().expect("a directory") }
     }
 
+    /// Its cluster has holder 1, whom tests stop.
     pub(super) fn strict() -> Self {
-        Self::of(World::strict(KeyRules::default()))
+        let mut world = World::present_with(|body| body.make_strict(KeyRules::default()));
+        world.generate_as_if(holder(1), 1);
+        certify(&mut world, 1);
+        Self::of(world)
+    }
+
+    /// The same with a legacy cluster.
+    pub(super) fn legacy() -> Self {
+        let mut sites = warifu_testkit::sites::Sites::of(World::present_with(make_legacy));
+        sites.generate_ed25519_as_if(holder(1));
+        certify(&mut sites.world, 1);
+        sites.world.upgrade();
+        Self::of(sites.world)
     }
 
     fn desk(&self, one: &Coordinator) -> Desk {
@@ -52,7 +68,7 @@ impl Machine {
     }
 
     pub(super) fn applied(&self, orders: &[Order]) -> Coordinator {
-        replaced(&self.world, &self.tls, orders).with(|script| script.consents = consents(&self.world, orders))
+        replaced(&self.world, &self.tls, orders, &consents(&self.world, orders))
     }
 
     fn conversion(&mut self) -> Vec<Order> {
@@ -71,8 +87,8 @@ impl Machine {
     pub(super) async fn stop(&self, one: &Coordinator) -> Result<(), String> {
         let desk = self.desk(one).for_stop().await;
         let command = OrderCommand::Suspend { credential: CredentialId::new([1; 16]) };
-        let request = Request::StopOfHolder { command, holder: name("doctor") };
-        let plan = desk.plan(request, &Silent).await.expect("a plan");
+        let request = Request::StopOfHolder { command, holder: holder(1).holder };
+        let plan = with_approvals(&self.world, &desk.plan(request, &Silent).await.expect("a plan"));
         let sent = plan.submit(desk.sites().expect("a client"), StopWait::No, &Silent).await;
         assert_eq!(one.calls(paths::ORDERS), 1, "the stop is sent");
         sent.map(drop).map_err(|failure| chain(&failure.error))
@@ -83,7 +99,7 @@ impl Machine {
 async fn genesis_alone_refuses_a_forged_chain_but_sends_the_stop() {
     let mut machine = Machine::strict();
     let orders = replacements(&mut machine.world, 3);
-    let forged = replaced(&machine.world, &machine.tls, &orders);
+    let forged = replaced(&machine.world, &machine.tls, &orders, &[]);
     let error = machine.current(&forged).await.expect_err("no site has consented");
     assert!(error.contains(&forged.url) && error.contains("consent"), "{error}");
     assert!(machine.stop(&forged).await.expect_err("forged receipts").contains(&forged.url));
@@ -114,10 +130,10 @@ async fn shorter_or_diverging_chain_is_refused_until_the_machine_forgets() {
 async fn receipts_vouch_only_for_the_chain_that_brought_in_their_keys() {
     let mut machine = Machine::strict();
     let orders = replacements(&mut machine.world, 2);
-    let one = machine.applied(&orders[..1]).with(|script| {
-        script.consents = consents(&machine.world, &orders);
-        script.served = orders;
-    });
+    let one =
+        machine.applied(&orders[..1]).serving(machine.world.with_chain(&orders, &consents(&machine.world, &orders)));
+    // The coordinator relays only the first t facts, and the served chain has retired the key of site 2.
+    one.cluster().fault(2, Some(Fault::Down));
     assert_eq!(machine.desk(&one).for_stop().await.cluster.revision(), 2);
     assert_eq!(machine.remembered(), 0, "it was only shown");
     assert_eq!((machine.stop(&one).await, machine.remembered()), (Ok(()), 1));
@@ -136,8 +152,8 @@ async fn damaged_memory_is_reported_as_error() {
 
 #[tokio::test]
 async fn no_cluster_is_believed_without_facts() {
-    for machine in [Machine::strict(), Machine::of(World::legacy())] {
-        let one = machine.applied(&[]).with(|script| script.facts = Facts::Unknown);
+    for machine in [Machine::strict(), Machine::legacy()] {
+        let one = machine.applied(&[]).lying(paths::FACTS, Lie::Unknown);
         assert!(machine.sites(&one).by_id(&[CredentialId::new([1; 16])]).await.is_err());
         assert_eq!(one.calls(paths::DIRECTORY), 0);
     }
@@ -145,12 +161,12 @@ async fn no_cluster_is_believed_without_facts() {
 
 #[tokio::test]
 async fn conversion_counts_once_it_is_applied() {
-    let mut machine = Machine::of(World::legacy());
+    let mut machine = Machine::legacy();
     let orders = machine.conversion();
     let cluster = machine.world.cluster();
-    let one = machine.applied(&[]).with(|script| script.served.clone_from(&orders));
+    let one = machine.applied(&[]).serving(machine.world.with_chain(&orders, &[]));
     assert_eq!(machine.sites(&one).assess(cluster).await.is_strict, Some(false));
-    one.script.lock().chain = chain_hash(cluster, &orders);
+    one.lead_to(&Coordinator::of(&machine.world.with_chain(&orders, &[]), &machine.tls));
     assert_eq!(machine.sites(&one).assess(cluster).await.is_strict, Some(true));
     assert!(machine.desk(&one).cluster.is_strict(), "offline too");
 }

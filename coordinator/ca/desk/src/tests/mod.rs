@@ -1,4 +1,4 @@
-//! The desk against coordinators that serve a real registry, truly or not.
+//! The desk against coordinators that serve the cluster in memory, truly or not.
 
 mod coordinator;
 mod crl_sets;

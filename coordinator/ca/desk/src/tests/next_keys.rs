@@ -6,25 +6,24 @@ mod work;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use rcgen::{PublicKeyData as _, SigningKey as _};
-use warifu_api::{CsrAnswer, paths};
+use rcgen::PublicKeyData as _;
+use warifu_api::{OriginsAnswer, paths};
 use warifu_client::clock::now;
 use warifu_client::files::{MODE_SECRET, replace};
-use warifu_client::keys::OfficerKeyFile;
-use warifu_core::registry::{KeyReads as _, backups};
-use warifu_pki::{Certificate, CertificateKey, assemble_csr, render_csr};
-use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
+use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
+use warifu_coordinator_testkit::{OfficerFiles, PASSPHRASE};
+use warifu_core::registry::KeyReads as _;
+use warifu_pki::Certificate;
 use warifu_protocol::key_directory::{OriginKind, RSA_2048_ENDS};
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle, NextKeyOrder};
-use warifu_protocol::{AnchorKind, Blob, Command, CredentialId, Genesis, OrderCommand, Origin, UnixMillis};
-use warifu_testkit::{
-    Ca, DAY, MockTls, World, founded_store, identity, set_validity, trial_key, trial_key_der, trial_key_pair,
-};
+use warifu_protocol::{Blob, CredentialId, OfficerRole, OrderCommand, UnixMillis};
+use warifu_testkit::{Ca, DAY, MockTls, World, set_validity, trial_key, trial_key_der, trial_key_pair};
 use warifu_threshold::rsa::KeySize::{self, Rsa2048, Rsa3072, Rsa4096};
 
-use super::coordinator::{Coordinator, desk};
-use super::origins::{holder, holders};
-use super::results::{approved, by, officer_file, open};
+use super::coordinator::{Coordinator, Lie, Lying as _, desk};
+use super::key_facts::csr;
+use super::origins::{holder, holders, import};
+use super::results::{approved, by};
 use crate::batch::Status::{self, AlreadyDone, AwaitsBackup, Done, InInbox, Invalid, NotSent, Planned, Unknown};
 use crate::batch::{
     BatchRequest, Holders, Input, LicenceNote, Line, List, await_ordered_keys, fetch_next_csrs, plan_csrs,
@@ -42,9 +41,8 @@ use crate::{Desk, Silent, StopWait};
 
 /// Holder 1 has imported trial key 1, and holder 2 has generated trial key 2. Both are certified.
 struct Office {
-    world: World,
     ca: Ca,
-    operator: OfficerKeyFile,
+    officers: OfficerFiles,
     coordinator: Coordinator,
     desk: Desk,
     tls: MockTls,
@@ -83,27 +81,15 @@ fn assert_lines(lines: &[Line], expected: &[(Status, &str)]) {
 
 impl Office {
     fn open() -> Self {
-        let ca = Ca::at(AnchorKind::HpkiSigning, "Present CA", now());
-        let operator = officer_file(warifu_protocol::OfficerRole::Operator);
-        let mut world = World::founded();
-        let mut body = world.genesis.body().clone();
-        body.anchors[0] = ca.anchor();
-        body.officers.insert(0, operator.officer.clone());
-        let mut document = world.officers.sign_genesis(body);
-        document.signatures.insert(0, open(&operator).sign_genesis(&document.genesis).expect("signs"));
-        world.genesis = Genesis::new(document).expect("a genesis");
-        world.store = founded_store(&world.genesis);
-        world.now = now();
-        world.must_load_list(&ca.crl(1, world.now, &[]), 1);
-        let proofs = [1, 2].map(|number| world.generate_as_if(holder(number), number.into()));
-        let mut record = world.credential(id(1));
-        record.origin = Origin::Imported { order: record.enrolled_by, officers: Vec::new() };
-        world.put_credential(id(1), &record);
+        let mut world = World::present();
+        let officers = OfficerFiles::join(&mut world, &[("desk-1", OfficerRole::Operator)]);
+        world.must_load_list(&world.signing_ca.crl(1, world.now, &[]), 1);
+        import(&mut world, 1);
+        world.generate_as_if(holder(2), 2);
         let tls = MockTls::default();
-        let coordinator = Coordinator::of(&world, &tls).with(|script| script.proofs = proofs.into());
-        coordinator.script.lock().takes_posts = true;
+        let coordinator = Coordinator::of(&world, &tls);
         let desk = desk(&world, &tls, &[&coordinator]);
-        let mut office = Self { world, ca, operator, coordinator, desk, tls };
+        let office = Self { ca: world.signing_ca, officers, coordinator, desk, tls };
         for number in [1, 2] {
             let certificate = office.certificate_until(number, number, now().plus(u64::from(number) * 10 * DAY));
             office.order(OrderCommand::InstallCertificate {
@@ -115,49 +101,27 @@ impl Office {
         office
     }
 
-    /// Changes the state without the desk.
-    fn change<T>(&mut self, change: impl FnOnce(&mut World) -> T) -> T {
-        let mut script = self.coordinator.script.lock();
-        self.world.store = script.store.clone();
-        self.world.now = now();
-        let result = change(&mut self.world);
-        script.store = self.world.store.clone();
-        result
+    /// Returns a copy of the sites' state.
+    fn world(&self) -> World {
+        self.coordinator.cluster().world().clone()
     }
 
-    fn order(&mut self, command: OrderCommand) {
+    /// Changes the state without the desk.
+    fn change<T>(&self, change: impl FnOnce(&mut World) -> T) -> T {
+        self.coordinator.cluster().change(change)
+    }
+
+    fn order(&self, command: OrderCommand) {
         self.change(|world| world.must_order(command));
     }
 
-    fn generate(&mut self, number: u8, key: u8) {
-        let proof = self.change(|world| world.next_key_as_if(id(number), handle(key), key.into()));
-        self.coordinator.script.lock().proofs.push(proof);
+    fn generate(&self, number: u8, key: u8) {
+        self.change(|world| world.next_key_as_if(id(number), handle(key), key.into()));
     }
 
-    fn switch(&mut self, number: u8, key: u8) {
+    fn switch(&self, number: u8, key: u8) {
         self.generate(number, key);
         self.order(switch_to(number, key, self.certificate(number, key)));
-    }
-
-    /// Completes a backup point. From the first on, switches and destructions wait for one.
-    fn back_up(&mut self) {
-        self.change(|world| {
-            let log = |world: &mut World, site: u8, step: BackupStep| {
-                world.must(Command::Backup(identity(world.cluster(), site).sign(step)));
-            };
-            let latest =
-                |world: &World| backups(&world.store).expect("a state").latest().map_or(0, |point| point.index);
-            let after = latest(world);
-            log(world, 1, BackupStep::Open { after });
-            let point = latest(world);
-            for site in 1..=5 {
-                if after == 0 {
-                    let check = SiteCheck { fault: None, placement: Placement::Apart, needs_token: false };
-                    log(world, site, BackupStep::Checked { after, check });
-                }
-                log(world, site, BackupStep::Stored { point });
-            }
-        });
     }
 
     fn certificate(&self, number: u8, key: u8) -> Blob {
@@ -172,12 +136,8 @@ impl Office {
         })
     }
 
-    fn serve_csr(&self, number: u8, key: usize) {
-        let pair = trial_key_pair(key + 1);
-        let public = CertificateKey::parse_spki(&pair.subject_public_key_info()).expect("a key");
-        let info = render_csr(&holder(number).subject, &public).info;
-        let der = assemble_csr(&info, &pair.sign(&info).expect("signs")).expect("a CSR").into();
-        self.coordinator.script.lock().csr = Some(CsrAnswer { credential: id(number), pem: String::new(), der });
+    fn hide_proofs(&self) {
+        self.coordinator.lie(paths::ORIGINS, Lie::says(OriginsAnswer { proofs: Vec::new() }));
     }
 
     fn sites(&self) -> &Sites {
@@ -185,7 +145,7 @@ impl Office {
     }
 
     fn keys(&self, number: u8) -> CredentialKeys {
-        self.coordinator.script.lock().store.credential_keys(id(number)).expect("a state")
+        self.world().store.credential_keys(id(number)).expect("a state")
     }
 
     async fn plan(&self, request: BatchRequest) -> Vec<Line> {
@@ -194,14 +154,19 @@ impl Office {
 
     /// Runs a batch with all its approvals.
     async fn run(&self, request: BatchRequest) -> Vec<Line> {
-        let batch = approved(&self.world, &self.desk, request).await;
+        let batch = approved(&self.world(), &self.desk, request).await;
         batch.run(&self.desk, by(Vec::new()), StopWait::No, &Silent).await.expect("a report").lines
+    }
+
+    fn operator(&self) -> OfficerKey {
+        let passphrase = Passphrase::new(PASSPHRASE.to_owned()).expect("long enough");
+        OfficerKeyFile::read(&self.officers.key_file("desk-1")).and_then(|file| file.open(&passphrase)).expect("a key")
     }
 
     /// Runs a batch with the operator's key alone.
     async fn post(&self, request: BatchRequest) -> Vec<Line> {
         let batch = self.desk.plan_batch(request, &Silent).await.expect("a plan");
-        batch.run(&self.desk, by(vec![open(&self.operator)]), StopWait::No, &Silent).await.expect("a report").lines
+        batch.run(&self.desk, by(vec![self.operator()]), StopWait::No, &Silent).await.expect("a report").lines
     }
 
     async fn summary(&self, number: u8) -> KeySummary {
@@ -223,8 +188,8 @@ impl Office {
     }
 
     /// Returns what an approver reads about the holders and their keys.
-    async fn review(&mut self, command: OrderCommand) -> String {
-        let orders = [OrderFile::from(self.world.order(command))];
+    async fn review(&self, command: OrderCommand) -> String {
+        let orders = [OrderFile::from(self.change(|world| world.order(command)))];
         let lookup = HolderLookup::ask(&self.desk, &orders, &[]).await.expect("no files");
         let review = self.desk.review(&orders[0], &lookup);
         review.keys.iter().map(ToString::to_string).chain(review.holders).collect()
@@ -241,7 +206,7 @@ fn switch_to(number: u8, key: u8, certificate: Blob) -> OrderCommand {
 
 #[tokio::test]
 async fn holder_gets_single_cancellable_next_key() {
-    let mut office = Office::open();
+    let office = Office::open();
     office.order(OrderCommand::Revoke { credential: id(1) });
     assert!(office.desk.plan_batch(next_keys(&[2], Some(Rsa4096)), &Silent).await.is_err());
     let ordered = office.run(next_keys(&[1, 2], Some(Rsa3072))).await;
@@ -262,7 +227,7 @@ async fn holder_gets_single_cancellable_next_key() {
 
 #[tokio::test]
 async fn a_repeated_list_orders_nothing_twice() {
-    let mut office = Office::open();
+    let office = Office::open();
     office.switch(1, 3);
     for _ in 0..2 {
         assert_lines(&office.post(next_keys(&[1, 2], None)).await, &[(AlreadyDone, "switched"), (InInbox, "")]);
@@ -276,7 +241,7 @@ async fn a_repeated_list_orders_nothing_twice() {
 
 #[tokio::test]
 async fn a_selection_by_size_origin_or_end_rests_on_facts() {
-    let mut office = Office::open();
+    let office = Office::open();
     let selection = |suite: &str, origin, days: u64| BatchRequest::NextKeys {
         holders: Holders::to_renew(Some(suite.to_owned()), origin, Some(now().plus(days * DAY))),
         size: Some(Rsa3072),
@@ -290,7 +255,7 @@ async fn a_selection_by_size_origin_or_end_rests_on_facts() {
         let planned = office.plan(request).await.into_iter().filter(|line| line.status == Planned);
         assert_eq!(planned.map(|line| line.id).collect::<String>(), expected);
     }
-    office.coordinator.script.lock().pretended = Some(office.world.store.clone());
+    office.coordinator.pretend(office.world());
     office.generate(1, 3);
     office.order(switch_to(1, 3, office.certificate_until(1, 3, now().plus(20 * DAY))));
     for request in [selection("rsa", Some(OriginKind::Imported), 30), selection("rsa", None, 15)] {
@@ -300,23 +265,23 @@ async fn a_selection_by_size_origin_or_end_rests_on_facts() {
 
 #[tokio::test]
 async fn csr_needs_next_key_with_proof_of_origin() {
-    let mut office = Office::open();
+    let office = Office::open();
     let mut files = Vec::new();
     office.generate(1, 3);
     let awaited = |key| [NextKeyOrder { credential: id(1), holder: holder(1).holder, key: handle(key) }];
-    let proof = office.coordinator.script.lock().proofs.pop();
-    office.serve_csr(1, 3);
+    office.coordinator.cluster().hand_out_shares();
+    office.hide_proofs();
     let lines = office.export(holders(&[1, 2]), &mut files).await;
     assert_lines(&lines, &[(Unknown, "proof of origin"), (Invalid, "no next key")]);
     assert!(await_next_keys(office.sites(), &awaited(3), &Silent).await.is_err());
-    office.coordinator.script.lock().proofs.extend(proof);
+    office.coordinator.stop_lying(paths::ORIGINS);
     await_next_keys(office.sites(), &awaited(3), &Silent).await.expect("proved");
     assert!(await_next_keys(office.sites(), &awaited(4), &Silent).await.is_err());
-    office.serve_csr(1, 1);
+    office.coordinator.lie(paths::CSR, Lie::says(csr(id(1), &holder(1).subject, 1)));
     office.export(holders(&[1]), &mut files).await;
     assert!(files.is_empty());
 
-    office.serve_csr(1, 3);
+    office.coordinator.stop_lying(paths::CSR);
     for status in [Done, AlreadyDone] {
         assert_lines(&office.export(Holders::with_next_key(None), &mut files).await, &[(status, "")]);
     }
@@ -330,7 +295,7 @@ async fn csr_needs_next_key_with_proof_of_origin() {
 
 #[tokio::test]
 async fn only_the_next_keys_certificate_switches() {
-    let mut office = Office::open();
+    let office = Office::open();
     office.generate(1, 3);
     office.order(OrderCommand::CancelNextKey { credential: id(1), key: handle(3) });
     office.generate(1, 4);
@@ -348,7 +313,7 @@ async fn only_the_next_keys_certificate_switches() {
     assert_lines(&office.run(install(&next)).await, &[(AlreadyDone, "")]);
     assert_lines(&office.run(install(&present)).await, &[(Invalid, "former key")]);
 
-    office.serve_csr(1, 4);
+    office.coordinator.cluster().hand_out_shares();
     office.sites().csr_of(id(1)).await.expect("the key in use is certified again");
     let long = office.certificate_until(1, 4, RSA_2048_ENDS.max(now()).plus(2 * DAY));
     assert_lines(&office.run(install(&long)).await, &[(Done, "past 2030")]);
@@ -360,14 +325,14 @@ async fn only_the_next_keys_certificate_switches() {
     }
     let batch = office.desk.plan_batch(next_keys(&[1], None), &Silent).await.expect("a plan");
     assert_lines(&batch.lines, &[(Planned, "another switch")]);
-    office.coordinator.script.lock().proofs.pop();
+    office.hide_proofs();
     assert!(office.sites().csr_of(id(1)).await.is_err(), "her key is no longer an imported one");
 }
 
 #[tokio::test]
 async fn a_switch_waits_in_the_inbox_for_a_backup() {
-    let mut office = Office::open();
-    office.back_up();
+    let office = Office::open();
+    office.change(World::back_up);
     office.generate(2, 3);
     let certificate = office.certificate(2, 3);
     for _ in 0..2 {
@@ -375,7 +340,7 @@ async fn a_switch_waits_in_the_inbox_for_a_backup() {
         assert_eq!((office.open_orders().await, office.keys(2).in_use), (1, id(2)));
     }
     assert!(office.summary(2).await.notes.contains(&KeyNote::NotBackedUp));
-    office.back_up();
+    office.change(World::back_up);
     assert_lines(&office.post(install(&certificate)).await, &[(Done, "")]);
     assert_eq!((office.open_orders().await, office.keys(2).in_use), (0, handle(3)));
 }
@@ -383,16 +348,16 @@ async fn a_switch_waits_in_the_inbox_for_a_backup() {
 #[tokio::test]
 async fn a_switch_that_only_the_coordinator_keeps_is_not_called_waiting() {
     let mut office = Office::open();
-    office.back_up();
+    office.change(World::back_up);
     office.generate(2, 3);
-    office.coordinator.script.lock().pretended = Some(office.world.store.clone());
+    office.coordinator.pretend(office.world());
     office.desk.connection.timeout = Duration::from_secs(10);
     assert_lines(&office.post(install(&office.certificate(2, 3))).await, &[(Unknown, "do not confirm")]);
 }
 
 #[tokio::test]
 async fn an_approver_is_warned_of_another_holder_or_key() {
-    let mut office = Office::open();
+    let office = Office::open();
     office.generate(2, 3);
     let named = |number| OrderCommand::GenerateNextKeys {
         keys: vec![NextKeyOrder { credential: id(1), holder: holder(number).holder, key: handle(4) }],
@@ -419,7 +384,7 @@ async fn an_approver_is_warned_of_another_holder_or_key() {
 
 #[tokio::test]
 async fn the_ca_owes_a_revocation_unless_the_switch_was_routine() {
-    let mut office = Office::open();
+    let office = Office::open();
     office.switch(1, 3);
     office.switch(2, 4);
     office.order(OrderCommand::Suspend { credential: id(2) });
@@ -444,9 +409,9 @@ async fn the_ca_owes_a_revocation_unless_the_switch_was_routine() {
 
 #[tokio::test]
 async fn an_import_knows_a_former_key() {
-    let mut office = Office::open();
+    let office = Office::open();
     office.generate(1, 3);
-    office.back_up();
+    office.change(World::back_up);
     office.order(switch_to(1, 3, office.certificate(1, 3)));
     let mut known = KnownKeys::default();
     known.update(office.sites(), Some(1)).await.expect("updated");
@@ -466,20 +431,20 @@ async fn an_import_knows_a_former_key() {
     for is_destroyed in [false, true] {
         let found = statuses(&office.desk, &files, false).await.expect("facts");
         assert_eq!(found, [ImportStatus::Former { is_destroyed }, ImportStatus::NotHeld]);
-        office.back_up();
+        office.change(World::back_up);
     }
 }
 
 #[tokio::test]
 async fn a_cancellation_that_comes_after_the_switch_is_not_done() {
-    let mut office = Office::open();
+    let office = Office::open();
     office.switch(1, 3);
     assert_lines(&office.run(BatchRequest::CancelNextKeys(holders(&[1]))).await, &[(Invalid, "in use since")]);
 }
 
 #[tokio::test]
 async fn the_present_keys_certificate_warns_that_nothing_will_switch() {
-    let mut office = Office::open();
+    let office = Office::open();
     office.generate(2, 3);
     for (number, key, warns) in [(2, 2, true), (2, 3, false), (1, 1, false)] {
         let certificate = office.certificate_until(number, key, now().plus(30 * DAY));
@@ -491,7 +456,7 @@ async fn the_present_keys_certificate_warns_that_nothing_will_switch() {
 
 #[tokio::test]
 async fn another_licence_is_installed_only_when_asked_for() {
-    let mut office = Office::open();
+    let office = Office::open();
     office.generate(2, 3);
     for (number, key) in [(1, 1), (2, 3)] {
         let pair = trial_key_pair(key + 1);
@@ -504,9 +469,9 @@ async fn another_licence_is_installed_only_when_asked_for() {
         assert!(matches!(office.desk.licence_change(id(number), &parsed).await, Some(LicenceNote::Changes { .. })));
 
         // The coordinator shows the new certificate as the installed one.
-        let mut record = office.world.credential(id(number));
+        let true_record = office.world().credential(id(number));
+        let mut record = true_record.clone();
         record.certificate.as_mut().expect("installed").der = other.clone();
-        let true_record = office.world.credential(id(number));
         office.change(|world| world.put_credential(id(number), &record));
         assert_lines(&office.run(install(&other)).await, &[(Invalid, "NOT COMPARED")]);
         office.change(|world| world.put_credential(id(number), &true_record));

@@ -1,14 +1,14 @@
 //! Generated keys, and their proofs of origin.
 
-use warifu_api::paths;
+use warifu_api::{OriginsAnswer, paths};
 use warifu_core::origin::OriginError;
 use warifu_protocol::generation::OriginProof;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, Enrolment, Origin, SubjectFields, Threshold};
+use warifu_protocol::{CredentialId, Enrolment, OrderCommand, Origin, SubjectFields, Threshold};
 use warifu_testkit::{MockTls, World, name, node};
 use warifu_threshold::rsa::KeySize;
 
-use super::coordinator::{Coordinator, desk};
+use super::coordinator::{Coordinator, Lie, desk};
 use crate::batch::{Holders, fetch_csrs, plan_csrs};
 use crate::directory::CredentialRef;
 use crate::facts::{FactsError, Provenance};
@@ -24,14 +24,35 @@ pub(super) fn holders(numbers: &[u8]) -> Holders {
     Holders::Named(numbers.iter().map(|number| CredentialRef::Holder(holder(*number).holder)).collect())
 }
 
+/// Enrols a holder with the trial key of her number, as if that had been imported.
+pub(super) fn import(world: &mut World, number: u8) {
+    let credential = world.generate_as_if(holder(number), number.into()).credential;
+    world.edit_credential(credential, |record| {
+        record.origin = Origin::Imported { order: record.enrolled_by, officers: Vec::new() }
+    });
+}
+
+/// Installs a certificate for a holder's key. Only then can she be suspended.
+pub(super) fn certify(world: &mut World, number: u8) {
+    let Enrolment { credential, subject, .. } = holder(number);
+    let certificate = world.signing_ca.certify(1, &world.public_key(credential), &subject, "Medical Doctor", |_| {});
+    world.renew_lists(1);
+    world.must_order(OrderCommand::InstallCertificate { credential, certificate, intermediates: Vec::new() });
+}
+
+/// The proof of the last key has its signatures in the wrong order.
+pub(super) fn spoilt_proof() -> Lie {
+    Lie::edits(|answer: &mut OriginsAnswer| answer.proofs.last_mut().expect("a proof").signatures.reverse())
+}
+
 /// Holders 1 and 2 have dealt keys, and the second is suspended. Holder 3 has a generated key.
 fn three_holders() -> (World, [OriginProof; 3]) {
     let mut world = World::founded();
     let proofs = [1, 2, 3].map(|number| world.generate_as_if(holder(number), number.into()));
     for (number, state) in [(1, CredentialState::Active), (2, CredentialState::Suspended)] {
-        let mut record = world.credential(holder(number).credential);
-        (record.state, record.origin) = (state, Origin::Dealt { order: record.enrolled_by, officers: Vec::new() });
-        world.put_credential(holder(number).credential, &record);
+        world.edit_credential(holder(number).credential, |record| {
+            (record.state, record.origin) = (state, Origin::Dealt { order: record.enrolled_by, officers: Vec::new() });
+        });
     }
     (world, proofs)
 }
@@ -39,14 +60,14 @@ fn three_holders() -> (World, [OriginProof; 3]) {
 #[tokio::test]
 async fn no_csr_is_asked_for_a_dealt_key_that_is_shown_as_generated() {
     let (tls, (mut world, [dealt, _, proof])) = (MockTls::default(), three_holders());
-    let mut record = world.credential(proof.credential);
-    record.key = world.credential(dealt.credential).key;
-    world.put_credential(proof.credential, &record);
+    let key = world.credential(dealt.credential).key;
+    world.edit_credential(proof.credential, |record| record.key = key);
     let forged = OriginProof { key: dealt.key.clone(), ..proof.clone() };
     for (served, expected) in
         [(proof, Some(OriginError::OtherKey)), (forged, Some(OriginError::Unconfirmed(node(1)))), (dealt, None)]
     {
-        let liar = Coordinator::of(&world, &tls).with(|script| script.proofs = vec![served]);
+        let liar =
+            Coordinator::of(&world, &tls).lying(paths::ORIGINS, Lie::says(OriginsAnswer { proofs: vec![served] }));
         let desk = desk(&world, &tls, &[&liar]);
         let sites = desk.sites().expect("a client");
         match sites.csr_of(holder(3).credential).await {
@@ -57,14 +78,14 @@ async fn no_csr_is_asked_for_a_dealt_key_that_is_shown_as_generated() {
         let report = fetch_csrs(sites, lines, &|_| panic!("a CSR was saved"), &Silent).await.expect("a report");
         assert!(report.lines[0].detail.en.contains("proof of origin"), "{report:?}");
         assert!(await_generated(sites, &[holder(3)], &Silent).await.is_err());
-        assert_eq!(liar.calls(&paths::CSR.replace("{credential}", &holder(3).credential.to_string())), 0);
+        assert_eq!(liar.calls(paths::CSR), 0);
     }
 }
 
 #[tokio::test]
 async fn proof_of_origin_falls_back_to_next_coordinator() {
     let (tls, (world, _)) = (MockTls::default(), three_holders());
-    let liar = Coordinator::of(&world, &tls).with(|script| script.proofs[0].signatures.reverse());
+    let liar = Coordinator::of(&world, &tls).lying(paths::ORIGINS, spoilt_proof());
     let desk = desk(&world, &tls, &[&liar, &Coordinator::of(&world, &tls)]);
     let sites = desk.sites().expect("a client");
     let rows = sites.by_id(&[1, 3].map(|number| holder(number).credential)).await.expect("facts");

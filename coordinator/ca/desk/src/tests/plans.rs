@@ -4,15 +4,17 @@ use std::fs;
 use std::net::TcpListener;
 
 use parking_lot::Mutex;
-use warifu_api::paths;
+use warifu_api::{PlanShown, paths};
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::error::chain;
-use warifu_protocol::{CredentialId, FinishedPlan, ObjectVersion, OrderCommand, Sha256};
-use warifu_testkit::{DAY, Recovery, World, identity};
+use warifu_coordinator_testkit::Fault;
+use warifu_protocol::{CredentialId, FinishedPlan, ObjectVersion, OrderCommand, PlanProof, Sha256};
+use warifu_testkit::{DAY, Recovery, identity};
 
-use super::coordinator::{Coordinator, Facts, connection};
+use super::coordinator::{Coordinator, Lie, Lying as _, connection, of_roster_only};
 use super::memory::Machine;
+use super::results::with_approvals;
 use super::rosters::{must_refuse, replacements, revision};
 use crate::crl::{crl_set, one_crl};
 use crate::facts::{Asker, Memory, Sites};
@@ -21,18 +23,15 @@ use crate::{Desk, OrderPlan, Silent, StopWait};
 
 impl Machine {
     fn founded(&self) -> Coordinator {
-        Coordinator::of(&self.world, &self.tls)
+        Coordinator::of(&self.world, &self.tls).overstating_stops()
     }
 
     fn recovered(&self, recoveries: &[&Recovery]) -> Coordinator {
         let last = recoveries[recoveries.len() - 1];
-        self.founded().with(|script| {
-            script.chain = last.chain.hash();
-            script.signers.clone_from(&last.sites);
-            script.served = last.chain.orders().to_vec();
-            script.consents = last.chain.consents().to_vec();
-            script.plans = recoveries.iter().map(|one| one.finished.proof.clone()).collect();
-        })
+        let world = self.world.with_chain(last.chain.orders(), last.chain.consents());
+        let new = Coordinator::of(&world, &self.tls).with_signers(last.sites.clone());
+        *new.cluster().plans.lock() = recoveries.iter().map(|one| one.finished.proof.clone()).collect();
+        new
     }
 
     /// Returns a machine that keeps a plan.
@@ -83,11 +82,9 @@ impl Machine {
 
 /// Submits this many suspensions.
 async fn suspend(machine: &Machine, sites: &Sites, count: u8) -> Result<(), String> {
-    let order = |number| {
-        let command = OrderCommand::Suspend { credential: CredentialId::new([number; 16]) };
-        OrderFile::draft(machine.world.cluster(), command, ObjectVersion(0), now(), DAY)
-    };
-    let plan = OrderPlan::new((0..count).map(order).collect(), Attachment::None);
+    let command = OrderCommand::Suspend { credential: CredentialId::new([1; 16]) };
+    let order = |_| OrderFile::draft(machine.world.cluster(), command.clone(), ObjectVersion(0), now(), DAY);
+    let plan = with_approvals(&machine.world, &OrderPlan::new((0..count).map(order).collect(), Attachment::None));
     plan.submit(sites, StopWait::No, &Silent).await.map(drop).map_err(|failure| chain(&failure.error))
 }
 
@@ -100,13 +97,22 @@ fn machine_at_first_cluster() -> (Machine, Coordinator) {
     (machine, old)
 }
 
+/// Returns the plans that a coordinator was shown, and that its sites' chain lacks.
 fn shown(one: &Coordinator) -> Vec<FinishedPlan> {
-    one.script.lock().shown.clone()
+    let (mut plans, chain) = (one.bodies::<FinishedPlan>(paths::ROSTER_PLANS), one.cluster().world().roster_chain());
+    plans.retain(|plan| !plan.is_in(chain.orders()));
+    plans
+}
+
+/// Gives the first three sites a fault. After a recovery they are all sites.
+fn with_fault(one: Coordinator, fault: Fault) -> Coordinator {
+    one.cluster().faults(1..=3, Some(fault));
+    one
 }
 
 #[tokio::test]
 async fn desk_follows_two_recoveries() {
-    for machine in [Machine::strict(), Machine::of(World::legacy())] {
+    for machine in [Machine::strict(), Machine::legacy()] {
         let first = Recovery::first(&machine.world);
         let second = first.second(&machine.world);
         let newest = machine.recovered(&[&first, &second]);
@@ -115,6 +121,7 @@ async fn desk_follows_two_recoveries() {
         }
         let plans = [first.finished.clone(), second.finished];
         for (old, lacked) in [(machine.founded(), &plans[..]), (machine.recovered(&[&first]), &plans[1..])] {
+            let old = with_fault(old, Fault::OutlivesPlans);
             let error = machine.current(&old).await.expect_err("it is retired");
             assert!(["RETIRED", &old.url, "node(s) 1, 2, 3"].iter().all(|part| error.contains(part)), "{error}");
             assert_eq!(shown(&old), lacked);
@@ -130,10 +137,7 @@ async fn service_shows_its_plans_to_a_cluster_that_signs_no_facts() {
     let one = machine.recovered(&[&recovery]);
     let registrar = machine.service(&[&one], |_| {});
     assert_eq!(revision(&registrar).await, Ok(5));
-    let one = one.with(|script| {
-        script.served.clear();
-        script.signers.clear();
-    });
+    one.lead_to(&with_fault(machine.founded(), Fault::Unconfirmed));
     must_refuse(&registrar, &["RETIRED"]).await;
     assert_eq!(shown(&one), [recovery.finished]);
 }
@@ -145,7 +149,11 @@ async fn retired_cluster_gets_no_crl() {
     machine.must_withhold_crls(&machine.recall(&[&old]), "no genesis").await;
     machine.must_withhold_crls(&machine.sites(&old), "RETIRED").await;
     assert_eq!(old.calls(paths::ORDERS), 0);
-    let liar = machine.founded().with(|script| script.served.clone_from(&recovery.finished.orders));
+    let has_plan = Lie::says(PlanShown { has_plan: true, ..PlanShown::default() });
+    let liar = machine
+        .founded()
+        .serving(machine.world.with_chain(&recovery.finished.orders, &[]))
+        .lying(paths::ROSTER_PLANS, has_plan);
     machine.must_withhold_crls(&machine.sites(&liar), "RETIRED").await;
 }
 
@@ -186,7 +194,7 @@ async fn stop_reaches_recovered_cluster() {
 async fn stop_at_a_retired_cluster_is_not_done_while_the_recovered_one_is_silent() {
     let machine = Machine::strict();
     let old = machine.founded();
-    let new = machine.recovered(&[&Recovery::first(&machine.world)]).with(|script| script.signers.clear());
+    let new = with_fault(machine.recovered(&[&Recovery::first(&machine.world)]), Fault::Unconfirmed);
     let error = suspend(&machine, &machine.pinned_service(&[&old, &new]), 1).await.expect_err("no receipts count");
     assert!(error.contains("NOT PROVED"), "{error}");
     // No node has shown the recovery as applied, so the first cluster may be the one in use.
@@ -197,8 +205,8 @@ async fn stop_at_a_retired_cluster_is_not_done_while_the_recovered_one_is_silent
 async fn stop_reaches_a_served_recovery_when_the_first_roster_cannot_be_compared() {
     let machine = Machine::strict();
     let recovery = Recovery::first(&machine.world);
-    let broken = machine.founded().with(|script| script.served = recovery.chain.orders()[1..].to_vec());
-    let new = machine.recovered(&[&recovery]).with(|script| script.signers.clear());
+    let broken = machine.founded().serving(machine.world.with_chain(&recovery.chain.orders()[1..], &[]));
+    let new = with_fault(machine.recovered(&[&recovery]), Fault::Unconfirmed);
     let error = suspend(&machine, &machine.pinned_service(&[&broken, &new]), 1).await.expect_err("no receipts count");
     assert_eq!(new.calls(paths::ORDERS), 1, "{error}");
 }
@@ -227,8 +235,8 @@ async fn silent_coordinator_holds_up_no_stop() {
     static WARNINGS: Mutex<String> = Mutex::new(String::new());
     let machine = Machine::strict();
     let (listener, working) = (TcpListener::bind("127.0.0.1:0").expect("a port"), machine.founded());
-    let url = format!("https://{}", listener.local_addr().expect("an address"));
-    let silent = Coordinator { url, ..machine.founded() };
+    let mut silent = machine.founded();
+    silent.url = format!("https://{}", listener.local_addr().expect("an address"));
     for both in [[&silent, &working], [&working, &silent]] {
         let sites = machine.service(&both, |text| WARNINGS.lock().push_str(text));
         let half_a_timeout = connection(&machine.tls, &[]).timeout / 2;
@@ -253,11 +261,11 @@ async fn false_or_unapplied_plan_is_not_kept() {
     let machine = Machine::strict();
     let first = Recovery::first(&machine.world);
     machine.memory().advance(&machine.world.genesis, &first.chain).expect("a directory");
-    let liar = machine.recovered(&[&first, &first.second(&machine.world)]).with(|script| {
-        script.plans[0].plan = Sha256::new([1; 32]);
-        script.chain = first.chain.hash();
-        script.signers.clone_from(&first.sites);
-    });
+    let second = first.second(&machine.world);
+    let liar =
+        machine.recovered(&[&first]).serving(machine.world.with_chain(second.chain.orders(), second.chain.consents()));
+    let false_proof = PlanProof { plan: Sha256::new([1; 32]), ..first.finished.proof };
+    *liar.cluster().plans.lock() = vec![false_proof, second.finished.proof];
     let sites = machine.service(&[&liar], |text| WARNINGS.lock().push_str(text));
     assert_eq!((revision(&sites).await, machine.plans()), (Ok(5), Vec::new()));
     sites.client_for_crls(machine.world.cluster()).await.expect("the recovered cluster needs its CRLs");
@@ -267,17 +275,17 @@ async fn false_or_unapplied_plan_is_not_kept() {
 
 #[tokio::test]
 async fn status_of_a_legacy_cluster_keeps_the_plan() {
-    let machine = Machine::of(World::legacy());
+    let machine = Machine::legacy();
     let recovery = Recovery::first(&machine.world);
-    let new = machine.recovered(&[&recovery]).with(|script| script.facts = Facts::OfRosterOnly);
+    let new = machine.recovered(&[&recovery]).lying(paths::FACTS, of_roster_only());
     let found = machine.sites(&new).assess(machine.world.cluster()).await;
     assert_eq!((found.refusal, machine.plans()), (None, vec![recovery.finished]));
 }
 
 #[tokio::test]
 async fn legacy_desk_follows_no_recovery_without_consents() {
-    let machine = Machine::of(World::legacy());
-    let forged = machine.recovered(&[&Recovery::first(&machine.world)]).with(|script| script.consents.clear());
+    let machine = Machine::legacy();
+    let forged = with_fault(machine.recovered(&[&Recovery::first(&machine.world)]), Fault::HidesConsents);
     assert!(machine.current(&forged).await.is_err_and(|error| error.contains("consent")));
     assert_eq!(machine.plans(), []);
 }

@@ -1,20 +1,21 @@
 //! What the desk calls done, and what that costs.
 
-use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
-use warifu_api::{CsrAnswer, InboxChanged, RosterAnswer, paths};
+use warifu_api::{InboxChanged, paths};
 use warifu_client::error::ErrorKind;
-use warifu_client::keys::{OfficerKey, OfficerKeyFile, Passphrase};
-use warifu_pki::{CertificateKey, assemble_csr, render_csr};
+use warifu_client::keys::OfficerKey;
+use warifu_coordinator_testkit::OfficerFiles;
+use warifu_protocol::facts::Answer;
 use warifu_protocol::recovery_status::Recoverable;
 use warifu_protocol::{InboxEntry, InboxPage, InboxState, OfficerRole, OrderCommand, OrderId, Sha256, SubjectFields};
-use warifu_testkit::{DAY, MockTls, NOW, World, name, trial_key_pair};
+use warifu_testkit::{DAY, MockTls, NOW, World, founded_store, trial_key};
 
-use super::coordinator::{Coordinator, Facts, connection, desk};
+use super::coordinator::{Coordinator, Lie, Lying as _, connection, desk, of_another_nonce, ready_now};
+use super::key_facts::csr;
 use super::rosters::{consents, replaced, replacements};
 use crate::batch::{Batch, BatchRequest, Holders, Input, Line, List, Status};
 use crate::credential::{ImportStatus, ImportedFile, statuses};
 use crate::directory::CredentialRef;
-use crate::facts::{Asker, Claim, FactsError, Sites, key_id};
+use crate::facts::{Asker, Claim, FactsError, Sites};
 use crate::orders::resumption::obstacle;
 use crate::orders::{Attachment, OrderError, OrderFile, Pace};
 use crate::{Approvers, Desk, IfIncomplete, OrderPlan, Silent, StopWait};
@@ -28,39 +29,23 @@ pub(super) const fn by(keys: Vec<OfficerKey>) -> Approvers {
     Approvers { keys, if_incomplete: IfIncomplete::AskOthers }
 }
 
-pub(super) fn operator_key() -> OfficerKey {
-    open(&officer_file(OfficerRole::Operator))
-}
-
-pub(super) fn officer_file(role: OfficerRole) -> OfficerKeyFile {
-    let directory = tempfile::tempdir().expect("a directory");
-    let path = directory.path().join("key");
-    OfficerKeyFile::create_with(warifu_client::keys::Kdf::Cheap, &path, name("desk-1"), role, &passphrase())
-        .expect("a key");
-    OfficerKeyFile::read(&path).expect("a key")
-}
-
-pub(super) fn open(file: &OfficerKeyFile) -> OfficerKey {
-    file.open(&passphrase()).expect("a key")
-}
-
-fn passphrase() -> Passphrase {
-    Passphrase::new("correct horse".to_owned()).expect("valid")
-}
-
 pub(super) async fn approved(world: &World, desk: &Desk, request: BatchRequest) -> Batch {
     let mut batch = desk.plan_batch(request, &Silent).await.expect("a plan");
-    let approve = |order: &OrderFile| world.officers.approve(order.0.body.clone(), &[]).into();
-    batch.plan = OrderPlan::new(batch.plan.orders().iter().map(approve).collect(), Attachment::None);
+    batch.plan = with_approvals(world, &batch.plan);
     batch
+}
+
+pub(super) fn with_approvals(world: &World, plan: &OrderPlan) -> OrderPlan {
+    let approve = |order: &OrderFile| world.officers.approve(order.0.body.clone(), &[]).into();
+    OrderPlan::new(plan.orders().iter().map(approve).collect(), Attachment::None)
 }
 
 #[tokio::test]
 async fn stop_rests_on_receipts_whatever_the_facts_say() {
-    let (tls, (mut world, [physician, _])) = (MockTls::default(), World::ready());
+    let (tls, (mut world, [physician, _])) = (MockTls::default(), ready_now());
     let holder = CredentialRef::Holder(world.credential(physician.credential).holder);
     let suspend = || BatchRequest::Suspend { holders: Holders::Named(vec![holder.clone()]), reason: None };
-    let without_facts = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::Hang);
+    let without_facts = Coordinator::of(&world, &tls).lying(paths::FACTS, Lie::Hang);
     let line = run(&world, &desk(&world, &tls, &[&without_facts]), suspend()).await.remove(0);
     assert!(
         line.status == Status::Unknown && line.detail.en.starts_with("the stop is in force, but NOT DONE"),
@@ -69,7 +54,7 @@ async fn stop_rests_on_receipts_whatever_the_facts_say() {
 
     // Three nodes that were cut off before a resumption make a fact, but a stop needs four receipts.
     world.must_order(OrderCommand::Suspend { credential: physician.credential });
-    let stale = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(3));
+    let stale = Coordinator::of(&world, &tls).with_sites(3);
     let line = run(&world, &desk(&world, &tls, &[&stale]), suspend()).await.remove(0);
     assert!(line.status == Status::Unknown && line.detail.en.contains(&stale.url), "{line:?}");
     let honest = Coordinator::of(&world, &tls);
@@ -79,11 +64,16 @@ async fn stop_rests_on_receipts_whatever_the_facts_say() {
 
 #[tokio::test]
 async fn a_stop_is_done_only_once_enough_journals_have_it() {
-    let (tls, (mut world, [physician, _])) = (MockTls::default(), World::ready());
+    let (tls, (mut world, [physician, _])) = (MockTls::default(), ready_now());
     let order = world.order(OrderCommand::Suspend { credential: physician.credential });
     let plan = OrderPlan::new(vec![order.into()], Attachment::None);
     let submit = async |journals| {
-        let one = Coordinator::of(&world, &tls).with(|script| script.journals = Some(journals));
+        let one = Coordinator::of(&world, &tls);
+        one.cluster().edit_facts(move |site, _, answer| {
+            if let Answer::Journalled(has) = answer {
+                *has = Some(site <= journals);
+            }
+        });
         plan.submit(desk(&world, &tls, &[&one]).sites().expect("a client"), StopWait::No, &Silent).await
     };
     submit(4).await.expect("four of five are enough");
@@ -109,7 +99,7 @@ async fn resumed_holder_needs_valid_certificate_with_usable_card() {
 
 #[tokio::test]
 async fn without_a_genesis_only_stops_leave() {
-    let (tls, (mut world, holders)) = (MockTls::default(), World::ready());
+    let (tls, (mut world, holders)) = (MockTls::default(), ready_now());
     let one = Coordinator::of(&world, &tls);
     let sites = Sites::recall(&connection(&tls, &[&one]), None, None, Asker::default()).expect("a client");
     let mut send = async |commands: &[OrderCommand]| {
@@ -125,9 +115,10 @@ async fn without_a_genesis_only_stops_leave() {
 
 #[tokio::test]
 async fn one_coordinator_cannot_hide_a_holder_from_a_stop() {
-    let (tls, (world, [physician, _])) = (MockTls::default(), World::ready());
+    let (tls, (world, [physician, _])) = (MockTls::default(), ready_now());
     let holders = Holders::Named(vec![CredentialRef::Holder(world.credential(physician.credential).holder)]);
-    let hiding = Coordinator::of(&world, &tls).with(|script| script.store = World::founded().store);
+    let hiding = Coordinator::of(&world, &tls);
+    hiding.cluster().change(|world| world.store = founded_store(&world.genesis));
     let desk = desk(&world, &tls, &[&hiding, &Coordinator::of(&world, &tls)]);
     let batch = desk.plan_batch(BatchRequest::Revoke { holders, reason: None }, &Silent).await.expect("a plan");
     assert_eq!((batch.lines[0].status, batch.lines[0].credential), (Status::Planned, Some(physician.credential)));
@@ -135,33 +126,23 @@ async fn one_coordinator_cannot_hide_a_holder_from_a_stop() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn thousand_changes_need_eight_calls_beside_their_orders() {
-    let (tls, world) = (MockTls::default(), World::founded());
+    let (tls, world) = (MockTls::default(), World::present());
     let one = Coordinator::of(&world, &tls);
     let bytes = Vec::from_iter((0..1000).map(|number| format!("131{number:07}\n"))).concat().into();
     let list = List { input: Input { name: "list".to_owned(), bytes }, as_written: true };
     let lines = run(&world, &desk(&world, &tls, &[&one]), BatchRequest::Facilities(list)).await;
     assert_eq!(lines.iter().filter(|line| line.status == Status::Done).count(), 1000, "{:?}", lines[0]);
-    let all = one.script.lock().calls.len();
-    assert_eq!((one.calls(paths::ORDERS), one.calls(paths::FACTS), all), (1000, 8, 1008));
+    assert_eq!((one.calls(paths::ORDERS), one.calls(paths::FACTS), one.all_calls()), (1000, 8, 1008));
 }
 
 #[tokio::test]
 async fn coordinator_cannot_move_a_result_to_another_order() {
-    use axum::routing::{get, post};
-    use axum::{Json, Router};
-
-    let (tls, mut world, key) =
-        (MockTls::default(), World::founded(), open(&officer_file(OfficerRole::SecurityOfficer)));
-    let mut founding = world.genesis.body().clone();
-    founding.officers.push(key.officer().clone());
-    let mut document = world.officers.sign_genesis(founding);
-    document.signatures.push(key.sign_genesis(&document.genesis).expect("signs"));
-    world.genesis = warifu_protocol::Genesis::new(document).expect("a genesis");
-    world.store = warifu_testkit::founded_store(&world.genesis);
-    let mut liar = Coordinator::of(&world, &tls);
+    let (tls, mut world) = (MockTls::default(), World::present());
+    let key = OfficerFiles::join(&mut world, &[("desk-1", OfficerRole::SecurityOfficer)]).keys.remove(0);
+    let liar = Coordinator::of(&world, &tls);
     let list = List { input: Input { name: "list".to_owned(), bytes: b"1310000001".into() }, as_written: true };
-    let planner = desk(&world, &tls, &[&liar]);
-    let batch = planner.plan_batch(BatchRequest::Facilities(list), &Silent).await.expect("a plan");
+    let desk = desk(&world, &tls, &[&liar]);
+    let batch = desk.plan_batch(BatchRequest::Facilities(list), &Silent).await.expect("a plan");
     let digest = batch.plan.orders()[0].0.body.digest();
     let entry = InboxEntry {
         digest,
@@ -178,25 +159,20 @@ async fn coordinator_cannot_move_a_result_to_another_order() {
         objections: Vec::new(),
         state: InboxState::Expired,
     };
-    let page = Json(InboxPage { revision: 1, entries: vec![entry], next: None });
-    let routes = Router::new()
-        .route(paths::ROSTER, get(async || Json(RosterAnswer { orders: Vec::new() })))
-        .route(paths::INBOX, post(async || Json(InboxChanged { index: None })))
-        .route(paths::INBOX_LOOKUP, post(move || std::future::ready(page.clone())));
-    liar.url = tls.serve(routes);
-    let desk = desk(&world, &tls, &[&liar]);
+    liar.lie(paths::INBOX, Lie::says(InboxChanged { index: None }));
+    liar.lie(paths::INBOX_LOOKUP, Lie::says(InboxPage { revision: 1, entries: vec![entry], next: None }));
     let line = batch.run(&desk, by(vec![key]), StopWait::No, &Silent).await.expect("a report").lines.remove(0);
     assert!(line.status == Status::Failed && line.detail.en.starts_with("expired"), "{line:?}");
 }
 
 #[tokio::test]
 async fn an_unproved_stop_ends_a_sequence_but_not_a_batch() {
-    let (tls, (mut world, holders)) = (MockTls::default(), World::ready());
+    let (tls, (mut world, holders)) = (MockTls::default(), ready_now());
     let [first, second] = holders.map(|holder| holder.credential);
     let commands = [OrderCommand::Suspend { credential: first }, OrderCommand::Revoke { credential: second }];
     let plan = OrderPlan::new(commands.map(|command| world.order(command).into()).into(), Attachment::None);
     for (pace, calls) in [(Pace::InSequence, 1), (Pace::Together, 2)] {
-        let liar = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(3));
+        let liar = Coordinator::of(&world, &tls).with_sites(3);
         let desk = desk(&world, &tls, &[&liar]);
         let sent =
             plan.outcomes(plan.send_each(desk.sites().expect("a client"), pace, StopWait::No, &Silent).await, &Silent);
@@ -206,13 +182,11 @@ async fn an_unproved_stop_ends_a_sequence_but_not_a_batch() {
 
 #[tokio::test]
 async fn later_report_of_a_stop_needs_its_receipts_too() {
-    let (tls, (mut world, [physician, _])) = (MockTls::default(), World::ready());
+    let (tls, (mut world, [physician, _])) = (MockTls::default(), ready_now());
     let order = world.order(OrderCommand::Suspend { credential: physician.credential });
-    let mut liar = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(3));
+    let liar = Coordinator::of(&world, &tls).with_sites(3);
     let answer = desk(&world, &tls, &[&liar]).sites().expect("a client").client().order(&order).await;
-    let body = axum::Json(serde_json::json!({ "stop": answer.expect("an answer").stop }));
-    let route = axum::routing::get(move || std::future::ready(body.clone()));
-    liar.url = tls.serve(axum::Router::new().route(paths::STOP, route));
+    liar.lie(paths::STOP, Lie::says(serde_json::json!({ "stop": answer.expect("an answer").stop })));
     let (desk, stop) = (desk(&world, &tls, &[&liar]), warifu_protocol::StopCommand::Order(order));
     let report = crate::orders::stop_report(desk.sites().expect("a client"), &stop).await;
     assert!(matches!(report, Err(OrderError::StopUnproved { .. })), "{report:?}");
@@ -239,7 +213,7 @@ async fn batch_rewrites_lost_binding() {
     let binding = world.binding(physician.credential, &physician.card, None);
     let lost = world.order(binding);
     world.put(warifu_core::registry::table::ORDER, lost.body.digest().as_ref(), Vec::new());
-    let coordinator = replaced(&world, &tls, &chain).with(|script| script.consents = consents(&world, &chain));
+    let coordinator = replaced(&world, &tls, &chain, &consents(&world, &chain));
 
     let files = vec![Input { name: "card.json".to_owned(), bytes: serde_json::to_vec(&lost).expect("JSON") }];
     let batch = approved(&world, &desk(&world, &tls, &[&coordinator]), BatchRequest::Bindings { files }).await;
@@ -254,12 +228,12 @@ async fn batch_rewrites_lost_binding() {
 
 #[tokio::test]
 async fn lookup_needs_facts_but_the_names_beside_a_stop_do_not_wait_for_them() {
-    let (tls, (world, [physician, _])) = (MockTls::default(), World::ready());
-    let one = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::OfAnotherNonce);
+    let (tls, (world, [physician, _])) = (MockTls::default(), ready_now());
+    let one = Coordinator::of(&world, &tls).lying(paths::FACTS, of_another_nonce());
     let (desk, ids) = (desk(&world, &tls, &[&one]), [physician.credential]);
     let sites = desk.sites().expect("a client");
     assert!(sites.credential(&CredentialRef::Credential(ids[0])).await.is_err());
-    one.script.lock().facts = Facts::Hang;
+    one.lie(paths::FACTS, Lie::Hang);
     let names = tokio::time::timeout(std::time::Duration::from_secs(10), sites.by_id_at_once(&ids)).await;
     assert!(names.expect("no wait").is_empty());
 }
@@ -267,36 +241,34 @@ async fn lookup_needs_facts_but_the_names_beside_a_stop_do_not_wait_for_them() {
 #[tokio::test]
 async fn csr_needs_matching_key_with_subject() {
     let (tls, (mut world, [physician, _])) = (MockTls::default(), World::generated_ed25519(World::founded()));
-    let [own, foreign] = [1, 2].map(trial_key_pair);
-    let public = |key: &KeyPair| CertificateKey::parse_spki(&key.subject_public_key_info()).expect("a key");
-    let (credential, mut record) = (physician.credential, world.credential(physician.credential));
-    record.key.as_mut().expect("a key").group_key = *key_id(&public(&own)).expect("RSA").as_bytes();
-    world.put_credential(credential, &record);
+    let (credential, own) = (physician.credential, Sha256::new(trial_key(0).public_key().id().0));
+    world.edit_credential(credential, |record| record.key.as_mut().expect("a key").group_key = *own.as_bytes());
     let stranger = SubjectFields::new("JP", None, "Saburo Betsujin", "7").expect("a subject");
     for (key, subject, is_taken) in
-        [(&own, &record.subject, true), (&foreign, &record.subject, false), (&own, &stranger, false)]
+        [(0, &physician.subject, true), (1, &physician.subject, false), (0, &stranger, false)]
     {
-        let info = render_csr(subject, &public(key)).info;
-        let der = assemble_csr(&info, &key.sign(&info).expect("signs")).expect("a CSR");
-        let answer = CsrAnswer { credential, pem: "another request".to_owned(), der: der.clone().into() };
-        let one = Coordinator::of(&world, &tls).with(|script| script.csr = Some(answer));
+        let answer = csr(credential, subject, key);
+        let one = Coordinator::of(&world, &tls).lying(paths::CSR, Lie::says(&answer));
         let taken = desk(&world, &tls, &[&one]).sites().expect("a client").csr_of(credential).await;
-        assert_eq!(taken.ok().map(|csr| pem::parse(csr.pem).expect("PEM").into_contents()), is_taken.then_some(der));
+        assert_eq!(
+            taken.ok().map(|csr| pem::parse(csr.pem).expect("PEM").into_contents()),
+            is_taken.then_some(answer.der.0)
+        );
     }
 }
 
 #[tokio::test]
 async fn recovery_readiness_is_unknown_without_fresh_signatures() {
     let (tls, world) = (MockTls::default(), World::founded());
-    for (facts, reported, expected) in [
-        (Facts::Relayed, world.cluster(), Recoverable::No),
-        (Facts::Relayed, warifu_protocol::ClusterId::new([9; 32]), Recoverable::Unknown),
-        (Facts::OfAnotherNonce, world.cluster(), Recoverable::Unknown),
-        (Facts::Unknown, world.cluster(), Recoverable::Unknown),
+    let one = || Coordinator::of(&world, &tls);
+    for (case, one, reported, expected) in [
+        ("honest", one(), world.cluster(), Recoverable::No),
+        ("another cluster", one(), warifu_protocol::ClusterId::new([9; 32]), Recoverable::Unknown),
+        ("another nonce", one().lying(paths::FACTS, of_another_nonce()), world.cluster(), Recoverable::Unknown),
+        ("no facts", one().lying(paths::FACTS, Lie::Unknown), world.cluster(), Recoverable::Unknown),
     ] {
-        let one = Coordinator::of(&world, &tls).with(|script| script.facts = facts);
         let found = desk(&world, &tls, &[&one]).sites().expect("a client").assess(reported).await;
-        assert_eq!(found.recovery.state, expected, "{facts:?}");
+        assert_eq!(found.recovery.state, expected, "{case}");
     }
 }
 

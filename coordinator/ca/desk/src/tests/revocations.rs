@@ -2,15 +2,14 @@
 
 use rcgen::PublicKeyData as _;
 use warifu_api::paths;
-use warifu_client::clock::now;
 use warifu_client::files::{MODE_SECRET, replace};
 use warifu_pki::Certificate;
+use warifu_protocol::Blob;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::RevocationQuery;
-use warifu_protocol::{AnchorKind, Blob};
-use warifu_testkit::{Ca, Card, DAY, MockTls, World, set_validity, trial_key_der, trial_key_pair};
+use warifu_testkit::{Card, MockTls, World, trial_key_der, trial_key_pair};
 
-use super::coordinator::{Coordinator, Facts, desk};
+use super::coordinator::{Coordinator, desk, of_another_nonce};
 use super::origins::holder;
 use crate::Silent;
 use crate::credential::{ClusterCheck, examine};
@@ -56,10 +55,8 @@ async fn repeated_certificate_is_queried_once() {
 
 #[tokio::test]
 async fn an_import_refuses_only_a_certificate_that_the_sites_call_revoked() {
-    let (tls, ca) = (MockTls::default(), Ca::at(AnchorKind::HpkiSigning, "Present CA", now()));
-    let mut world = World::founded_with(|body| body.anchors[0] = ca.anchor());
-    world.now = now();
-    world.must_load_list(&ca.crl(1, world.now, &[78]), 1);
+    let (tls, mut world) = (MockTls::default(), World::present());
+    world.must_load_list(&world.signing_ca.crl(1, world.now, &[78]), 1);
     let one = Coordinator::of(&world, &tls);
     let desk = desk(&world, &tls, &[&one]);
     let directory = tempfile::tempdir().expect("a directory");
@@ -69,10 +66,13 @@ async fn an_import_refuses_only_a_certificate_that_the_sites_call_revoked() {
     let files = KeyFiles { keys: vec![key], list: None, as_written: false, certificates: vec![issued], passphrase };
 
     for (serial, expected) in [(77, 0), (78, 1)] {
-        let certificate =
-            ca.certify(serial, trial_key_pair(2).der_bytes(), &holder(1).subject, "Medical Doctor", |params| {
-                set_validity(params, now().minus(DAY), now().plus(DAY));
-            });
+        let certificate = world.signing_ca.certify(
+            serial,
+            trial_key_pair(2).der_bytes(),
+            &holder(1).subject,
+            "Medical Doctor",
+            |_| {},
+        );
         std::fs::write(&files.certificates[0], certificate.as_slice()).expect("writes");
         let found = examine(&desk, &files, (None, None), ClusterCheck::Required, &Silent).await.expect("read");
         let faults = Vec::from_iter(found.faults.iter().map(ToString::to_string));
@@ -80,7 +80,7 @@ async fn an_import_refuses_only_a_certificate_that_the_sites_call_revoked() {
         assert!(found.has_checked_crls);
     }
 
-    one.script.lock().facts = Facts::OfAnotherNonce;
+    one.lie(paths::FACTS, of_another_nonce());
     let found = examine(&desk, &files, (None, None), ClusterCheck::DryRun, &Silent).await.expect("read");
     assert!(found.is_online && found.faults.is_empty() && !found.has_checked_crls);
     let stopped = examine(&desk, &files, (None, None), ClusterCheck::Required, &Silent).await.err();

@@ -1,5 +1,6 @@
 //! Whose signatures count.
 
+use warifu_api::paths;
 use warifu_client::cluster::Trust;
 use warifu_client::error::chain;
 use warifu_core::identity::NodeIdentity;
@@ -8,7 +9,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{MockTls, World, identity, node, node_entry_of, node_key};
 
-use super::coordinator::{Coordinator, Facts, Script, connection, desk, legacy_worlds, worlds};
+use super::coordinator::{Coordinator, Lie, Lying as _, connection, desk, legacy_worlds, of_another_nonce, worlds};
 use crate::facts::{Asker, FactsError, Memory, Sites};
 
 /// Orders that replace the stores of the first `count` nodes. They need only the officers.
@@ -31,13 +32,16 @@ pub(super) fn consents(world: &World, orders: &[Order]) -> Vec<NodeSigned<Consen
 }
 
 /// Starts a coordinator whose nodes have applied such orders, and answer from their new stores.
-pub(super) fn replaced(world: &World, tls: &MockTls, orders: &[Order]) -> Coordinator {
-    Coordinator::of(world, tls).with(|script| {
-        (script.chain, script.served) = (chain_hash(world.cluster(), orders), orders.to_vec());
-        for (signer, number) in script.signers.iter_mut().zip(1..).take(orders.len()) {
-            *signer = NodeIdentity::new(node(number), world.cluster(), node_key(0x10 + number));
-        }
-    })
+pub(super) fn replaced(
+    world: &World,
+    tls: &MockTls,
+    orders: &[Order],
+    consents: &[NodeSigned<Consent>],
+) -> Coordinator {
+    let key = |number: u8| node_key(if usize::from(number) <= orders.len() { 0x10 + number } else { number });
+    let sites =
+        world.genesis.body().nodes.iter().map(|site| NodeIdentity::new(site.id, world.cluster(), key(site.id.get())));
+    Coordinator::of(&world.with_chain(orders, consents), tls).with_signers(sites)
 }
 
 pub(super) async fn revision(sites: &Sites) -> Result<usize, String> {
@@ -54,17 +58,15 @@ async fn false_facts_name_the_coordinator_unless_another_has_true_ones() {
     let tls = MockTls::default();
     for world in worlds() {
         let threshold = world.genesis.body().threshold.0;
-        let foreign = || (1..=threshold).map(|number| identity(ClusterId::new([1; 32]), number)).collect();
-        type Lie<'a> = &'a dyn Fn(&mut Script);
-        let lies: [(Lie<'_>, &str); 4] = [
-            (&|script| script.signers.truncate(usize::from(threshold) - 1), "nodes signed the answer"),
-            (&|script| script.signers = foreign(), "not signed by a node of this cluster"),
-            (&|script| script.facts = Facts::OfAnotherNonce, "answered another query"),
-            (&|script| script.facts = Facts::Unknown, "404"),
+        let (one, foreign) = (|| Coordinator::of(&world, &tls), |number| identity(ClusterId::new([1; 32]), number));
+        let liars = [
+            (one().with_sites(threshold - 1), "nodes signed the answer"),
+            (one().with_signers((1..=threshold).map(foreign)), "not signed by a node of this cluster"),
+            (one().lying(paths::FACTS, of_another_nonce()), "answered another query"),
+            (one().lying(paths::FACTS, Lie::Unknown), "404"),
         ];
-        let honest = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(threshold.into()));
-        for (lie, reason) in lies {
-            let liar = Coordinator::of(&world, &tls).with(lie);
+        let honest = one().with_sites(threshold);
+        for (liar, reason) in liars {
             must_refuse(desk(&world, &tls, &[&liar]).sites().expect("a client"), &[reason, &liar.url]).await;
             let both = desk(&world, &tls, &[&liar, &honest]).sites().expect("a client").clone();
             assert_eq!((revision(&both).await, both.client().url()), (Ok(0), honest.url.as_str()));
@@ -82,14 +84,13 @@ async fn pin_refuses_the_officers_own_machines() {
             let trust = Trust { pin: chain_hash(cluster, &orders[..at]), ..Trust::founded(world.genesis.clone()) };
             Sites::new(&connection(&tls, &[one]), trust, Asker::default()).expect("a client")
         };
-        let forged = replaced(&world, &tls, &orders);
+        let forged = replaced(&world, &tls, &orders, &[]);
         must_refuse(&pinned(&forged, 0), &["with the consent of 0 of", &forged.url]).await;
         let for_receipts = pinned(&forged, 0).roster_for_receipts().await.expect("the genesis");
         assert_eq!(for_receipts.cluster().revision(), 0);
 
         let consent = |number| identity(cluster, number).sign(Consent { order: orders[0].body.digest() });
-        let consented = replaced(&world, &tls, &orders[..1])
-            .with(|script| script.consents = (1..=threshold).map(consent).collect());
+        let consented = replaced(&world, &tls, &orders[..1], &Vec::from_iter((1..=threshold).map(consent)));
         assert_eq!(revision(&pinned(&consented, 0)).await, Ok(1));
         must_refuse(&pinned(&Coordinator::of(&world, &tls), 1), &["does not go through the roster pin"]).await;
     }
@@ -101,12 +102,12 @@ async fn new_desk_follows_old_replacements_only_up_to_pin() {
     for mut world in legacy_worlds() {
         let count = world.genesis.body().nodes.len();
         let orders = replacements(&mut world, count as u8);
-        let (one, retired) = (replaced(&world, &tls, &orders), Coordinator::of(&world, &tls));
+        let (one, retired) = (replaced(&world, &tls, &orders, &[]), Coordinator::of(&world, &tls));
         must_refuse(desk(&world, &tls, &[&one]).sites().expect("a client"), &["consent", "set the roster pin"]).await;
         let trust = Trust { pin: chain_hash(world.cluster(), &orders), ..Trust::founded(world.genesis.clone()) };
         let sites = Sites::new(&connection(&tls, &[&one]), trust, Asker::default()).expect("a client");
         assert_eq!(revision(&sites).await, Ok(count));
-        std::mem::swap(&mut *one.script.lock(), &mut *retired.script.lock());
+        one.lead_to(&retired);
         must_refuse(&sites, &["serves a shorter roster", "retired stores"]).await;
     }
 }
@@ -118,7 +119,7 @@ async fn refused_order_in_served_chain_has_no_effect() {
         let orders = replacements(&mut world, 1);
         let consents = consents(&world, &orders);
         let unapplied = RosterChain::verify(&world.genesis, orders.clone(), &consents).expect("a chain");
-        let one = Coordinator::of(&world, &tls).with(|script| (script.consents, script.served) = (consents, orders));
+        let one = Coordinator::of(&world, &tls).serving(world.with_chain(&orders, &consents));
         let desk = desk(&world, &tls, &[&one]);
         let sites = desk.sites().expect("a client");
         assert_eq!(desk.refreshed().await.expect("a roster").cluster, desk.cluster);
@@ -151,11 +152,11 @@ async fn facts_need_a_genesis_which_the_machine_remembers() {
 
     assert!(matches!(recalled().applied_roster().await, Err(FactsError::NoGenesis)));
     assert!(matches!(recalled().by_id(&[[1; 16].into()]).await, Err(FactsError::NoGenesis)));
-    assert!(one.script.lock().calls.is_empty());
+    assert_eq!(one.all_calls(), 0);
     assert_eq!((revision(&given(&world, &one)).await, revision(&recalled()).await), (Ok(0), Ok(0)));
 
     // Another cluster takes the address.
-    std::mem::swap(&mut *one.script.lock(), &mut *Coordinator::of(&other, &tls).script.lock());
+    one.lead_to(&Coordinator::of(&other, &tls));
     must_refuse(&recalled(), &["genesis-127.0.0.1_"]).await;
     assert_eq!(revision(&given(&other, &one)).await, Ok(0));
     assert_eq!(revision(&recalled()).await, Ok(0));
@@ -166,6 +167,6 @@ async fn a_new_machine_begins_with_the_coordinator_that_has_the_newest_roster() 
     let (tls, [mut world, _]) = (MockTls::default(), worlds());
     let orders = replacements(&mut world, 1);
     let retired = Coordinator::of(&world, &tls);
-    let current = replaced(&world, &tls, &orders).with(|script| script.consents = consents(&world, &orders));
+    let current = replaced(&world, &tls, &orders, &consents(&world, &orders));
     assert_eq!(revision(desk(&world, &tls, &[&retired, &current]).sites().expect("a client")).await, Ok(1));
 }

@@ -1,50 +1,28 @@
 //! The conversion, what waits for it, and the rules on keys and revocations.
 
-use warifu_api::paths;
+use warifu_api::{RosterAnswer, paths};
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
 use warifu_client::keys::OfficerKey;
-use warifu_core::registry::{Registry as _, backups, conversion_stage};
+use warifu_coordinator_testkit::OfficerFiles;
+use warifu_core::registry::{Registry as _, conversion_stage};
 use warifu_pages::Explain as _;
-use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
 use warifu_protocol::facts::ConversionStage;
 use warifu_protocol::{
     Command, KeyRule, KeyRules, NamedHolder, ObjectVersion, OfficerEntry, OfficerRole, OrderCommand, RosterChain,
     StoreId,
 };
-use warifu_testkit::{DAY, MockTls, World, identity, name, node, node_entry_of};
+use warifu_testkit::{DAY, MockTls, World, name, node, node_entry_of};
 use warifu_threshold::rsa::KeySize;
 
-use super::coordinator::{Coordinator, Facts, connection, desk};
+use super::coordinator::{Coordinator, Lie, Lying as _, connection, desk, of_another_nonce};
 use super::memory::Machine;
-use super::origins::holder;
-use super::results::operator_key;
+use super::origins::{certify, holder};
 use crate::facts::Asker;
 use crate::inbox::{Caveat, Inbox};
 use crate::orders::conversion::{ConversionFault, command};
 use crate::orders::{Attachment, OrderError, OrderFile, RequestFault};
 use crate::{Desk, NewKeys, OrderPlan, Request, Silent, StopWait};
-
-fn open_point(world: &mut World) -> u64 {
-    let latest = |world: &World| backups(&world.store).expect("a state").latest().map_or(0, |point| point.index);
-    let after = latest(world);
-    world.must(Command::Backup(identity(world.cluster(), 1).sign(BackupStep::Open { after })));
-    latest(world)
-}
-
-fn store_point(world: &mut World, point: u64) {
-    let check = SiteCheck { placement: Placement::Apart, ..SiteCheck::default() };
-    for site in 1..=4 {
-        // The log takes only the first.
-        world.apply(Command::Backup(identity(world.cluster(), site).sign(BackupStep::Checked { after: 0, check })));
-        world.must(Command::Backup(identity(world.cluster(), site).sign(BackupStep::Stored { point })));
-    }
-}
-
-fn back_up(world: &mut World) {
-    let point = open_point(world);
-    store_point(world, point);
-}
 
 fn stage(world: &World) -> ConversionStage {
     conversion_stage(&world.store, &world.store.cluster().expect("a state")).expect("a state")
@@ -57,19 +35,19 @@ fn conversion(world: &World) -> Result<OrderCommand, OrderError> {
 
 fn convertible() -> World {
     let mut world = World::unconverted();
-    back_up(&mut world);
+    world.back_up();
     world
 }
 
 /// Returns the desk of a cluster that allows only generated keys, and whose roster gives this role to an operator's key.
-/// Its coordinator takes nothing into the inbox.
 fn office(tls: &MockTls, role: OfficerRole) -> (Desk, OfficerKey, Coordinator) {
     office_of(&World::strict(KeyRules::default()), tls, role)
 }
 
 fn office_of(world: &World, tls: &MockTls, role: OfficerRole) -> (Desk, OfficerKey, Coordinator) {
     let coordinator = Coordinator::of(world, tls);
-    let (mut desk, key) = (desk(world, tls, &[&coordinator]), operator_key());
+    let mut desk = desk(world, tls, &[&coordinator]);
+    let key = OfficerFiles::create(&[("desk-1", OfficerRole::Operator)]).keys.remove(0);
     desk.cluster.officers.push(OfficerEntry { role, ..key.officer().clone() });
     (desk, key, coordinator)
 }
@@ -106,7 +84,7 @@ async fn legacy_cluster_refuses_keys_but_accepts_stops() {
     }
     let approved = approve(&desk, &key, OrderCommand::Enrol { enrolments: enrolments() });
     assert!(matches!(approved, Err(OrderError::Unconverted(_))), "{approved:?}");
-    assert!(coordinator.script.lock().calls.is_empty());
+    assert_eq!(coordinator.all_calls(), 0);
     approve(&desk, &key, OrderCommand::Suspend { credential: [1; 16].into() }).expect("a stop");
     desk.plan(Request::order(OrderCommand::SetMinorityThreshold { allowed: true }), &Silent).await.expect("a change");
 }
@@ -120,11 +98,11 @@ async fn status_lists_the_steps_that_the_conversion_lacks() {
     };
     let mut world = World::unconverted();
     assert_eq!(steps(&world).await, 3);
-    back_up(&mut world);
+    world.back_up();
     assert_eq!(steps(&world).await, 2);
     world.must_order(conversion(&world).expect("possible"));
     assert_eq!(steps(&world).await, 1);
-    back_up(&mut world);
+    world.back_up();
     assert_eq!((steps(&world).await, steps(&World::founded()).await), (0, 0));
 }
 
@@ -149,9 +127,9 @@ async fn only_an_officer_who_approves_keys_is_a_dealer() {
 #[test]
 fn conversion_needs_a_complete_point() {
     let mut world = World::unconverted();
-    let point = open_point(&mut world);
+    let point = world.open_point(1);
     assert_eq!(fault(conversion(&world)), Some(ConversionFault::NeedsBackup));
-    store_point(&mut world, point);
+    world.store_point(point);
     world.must_order(conversion(&world).expect("possible"));
     assert_eq!(fault(conversion(&world)), Some(ConversionFault::StrictAlready));
 }
@@ -159,11 +137,11 @@ fn conversion_needs_a_complete_point() {
 #[test]
 fn point_that_was_opened_before_the_conversion_does_not_finish_it() {
     let mut world = convertible();
-    let earlier = open_point(&mut world);
+    let earlier = world.open_point(1);
     world.must_order(conversion(&world).expect("possible"));
-    store_point(&mut world, earlier);
+    world.store_point(earlier);
     assert_eq!(stage(&world), ConversionStage::Applied);
-    back_up(&mut world);
+    world.back_up();
     assert_eq!(stage(&world), ConversionStage::Done);
 }
 
@@ -179,7 +157,7 @@ async fn submitted_conversion_is_done_only_after_a_backup() {
         let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
         let submitted = plan.submit(desk.sites().expect("a client"), StopWait::No, &Silent).await;
         assert_eq!(fault(submitted.map_err(|failure| failure.error)), expected);
-        back_up(&mut world);
+        world.back_up();
     }
 }
 
@@ -190,12 +168,12 @@ async fn approving_machine_compares_the_conversion_with_its_chain() {
     let before = world.roster_chain();
     world.must_order(OrderCommand::ReplaceStore { node: node_entry_of(node(5), 0xb5), store: StoreId::new([5; 16]) });
     world.upgrade();
-    back_up(&mut world);
+    world.back_up();
     let outdated = command(&before, stage(&world), Vec::new(), Vec::new()).expect("possible");
     let truthful = conversion(&world).expect("possible");
     let mut hiding = truthful.conversion().expect("a conversion").clone();
     assert_eq!(hiding.unconsented.pop().map(|one| one.node), Some(node(5)));
-    let one = Coordinator::of(&world, &tls).with(|script| script.signers.truncate(4));
+    let one = Coordinator::of(&world, &tls).with_sites(4);
     let trust = Trust { pin: world.roster_chain().hash(), ..Trust::founded(world.genesis.clone()) };
     let desk = Desk::new(trust, connection(&tls, &[&one]), Asker::default(), DAY);
     for (command, expected) in [
@@ -249,12 +227,16 @@ async fn former_operators_key_file_approves_only_crls() {
 
 #[tokio::test]
 async fn lone_revocation_suspends_on_receipts_even_if_the_inbox_fails() {
-    let tls = MockTls::default();
-    let (desk, key, coordinator) = office(&tls, OfficerRole::Operator);
+    let (tls, mut world) = (MockTls::default(), World::present());
+    let key = OfficerFiles::join(&mut world, &[("desk-1", OfficerRole::Operator)]).keys.remove(0);
+    world.generate_as_if(holder(1), 1);
+    certify(&mut world, 1);
+    let mut coordinator = Coordinator::of(&world, &tls).lying(paths::INBOX, Lie::Unknown);
+    let desk = desk(&world, &tls, &[&coordinator]);
     let orders = [draft(&desk, OrderCommand::Revoke { credential: [1; 16].into() })];
     let inbox = Inbox::of(&desk).expect("a client");
     for (receipts, is_proved) in [(4, true), (3, false)] {
-        coordinator.script.lock().signers.truncate(receipts);
+        coordinator = coordinator.with_sites(receipts);
         let sent = inbox.send(inbox.sign_post(&orders, &key).expect("signs"), StopWait::No, &Silent).await;
         let Err(OrderError::RevocationNotPosted { caveat, .. }) = sent else { panic!("{sent:?}") };
         assert_eq!(caveat == Caveat::Suspended, is_proved, "{caveat}");
@@ -277,7 +259,8 @@ async fn officer_whom_a_refused_roster_hides_can_still_stop() {
     world.must_order(OrderCommand::SetMinorityThreshold { allowed: true });
     let (mut desk, key, coordinator) = office_of(&world, &tls, OfficerRole::Operator);
     desk.cluster.officers.pop();
-    coordinator.script.lock().served[0].approvals.clear();
+    let strip = |answer: &mut RosterAnswer| answer.orders.iter_mut().for_each(|order| order.approvals.clear());
+    coordinator.lie(paths::ROSTER, Lie::edits(strip));
     let desk = desk.for_stop().await;
     let credential = [1; 16].into();
     assert!(desk.suspension(&draft(&desk, OrderCommand::Revoke { credential }), &key).expect("signs").is_some());
@@ -290,7 +273,7 @@ async fn officer_whom_a_refused_roster_hides_can_still_stop() {
 #[tokio::test]
 async fn a_coordinator_that_lies_about_a_version_does_not_count_as_offline() {
     let Machine { world, tls, .. } = Machine::strict();
-    let liar = Coordinator::of(&world, &tls).with(|script| script.facts = Facts::OfAnotherNonce);
+    let liar = Coordinator::of(&world, &tls).lying(paths::FACTS, of_another_nonce());
     let mut desk = desk(&world, &tls, &[&liar]);
     desk.plans_offline = true;
     let planned = desk.plan(Request::order(OrderCommand::SetMinorityThreshold { allowed: true }), &Silent).await;

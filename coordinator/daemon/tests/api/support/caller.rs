@@ -4,9 +4,8 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::ClientConfig;
+use rustls::pki_types::ServerName;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -44,23 +43,7 @@ impl Answer {
 }
 
 impl Caller {
-    pub fn new(address: SocketAddr, ca_pem: &[u8], identity: Option<(&[u8], &[u8])>) -> Self {
-        let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_slice(ca_pem).expect("a certificate")).expect("usable");
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let builder = ClientConfig::builder_with_provider(provider)
-            .with_protocol_versions(&[&rustls::version::TLS13])
-            .expect("supported")
-            .with_root_certificates(roots);
-        let tls = match identity {
-            None => builder.with_no_client_auth(),
-            Some((certificate, key)) => builder
-                .with_client_auth_cert(
-                    vec![CertificateDer::from_pem_slice(certificate).expect("a certificate")],
-                    PrivateKeyDer::from_pem_slice(key).expect("a key"),
-                )
-                .expect("usable"),
-        };
+    pub fn new(address: SocketAddr, tls: ClientConfig) -> Self {
         Self { address, tls: Arc::new(tls) }
     }
 

@@ -2,8 +2,7 @@
 
 use warifu_api::{ApiError, OrderAnswer, SignBody, SignDocument, SignResult};
 use warifu_prescription::{SignatureFields, render_with};
-use warifu_protocol::{Order, OrderCommand, UnixMillis};
-use warifu_testkit::{order_body, unapproved};
+use warifu_protocol::{Order, OrderCommand};
 
 use super::Fixture;
 
@@ -23,7 +22,7 @@ pub fn must_be_signed(fixture: &Fixture, document: &SignDocument, result: &SignR
     let SignResult::Signed { xml, signature, signers, .. } = result else { panic!("{result:?}") };
     assert_eq!(signers.len(), 3);
     let request = &document.request.request;
-    let certificate = fixture.sites.certificate();
+    let certificate = fixture.certificate();
     let fields = SignatureFields {
         kind: request.kind,
         request: request.hash(),
@@ -31,8 +30,9 @@ pub fn must_be_signed(fixture: &Fixture, document: &SignDocument, result: &SignR
         signing_time: request.signing_time,
         certificate: &certificate,
     };
-    let rendered = render_with(&fields, fixture.sites.key.suite).unwrap();
-    fixture.sites.key.public.verify_threshold(&rendered.signed_info, signature.as_slice()).unwrap();
+    let key = fixture.record().key.unwrap();
+    let rendered = render_with(&fields, key.suite()).unwrap();
+    key.public_key().verify_threshold(&rendered.signed_info, signature.as_slice()).unwrap();
     assert!(xml.contains(&rendered.signature_element(signature.as_slice())), "the signature stands in the document");
 }
 
@@ -48,11 +48,11 @@ pub fn code(error: &ApiError) -> (&str, u16) {
     (problem.code(), problem.status)
 }
 
-/// The sites here judge neither approvals nor times.
-pub fn order(fixture: &Fixture, id: u8, command: OrderCommand) -> Order {
-    unapproved(order_body(fixture.genesis.cluster(), id, UnixMillis(1), command))
+/// With the approvals that it needs.
+pub fn order(fixture: &Fixture, command: OrderCommand) -> Order {
+    fixture.sites.change(|world| world.order(command))
 }
 
-pub async fn give_order(fixture: &Fixture, id: u8, command: OrderCommand) -> Result<OrderAnswer, ApiError> {
-    fixture.client("authority").order(&order(fixture, id, command)).await
+pub async fn give_order(fixture: &Fixture, command: OrderCommand) -> Result<OrderAnswer, ApiError> {
+    fixture.client("authority").order(&order(fixture, command)).await
 }

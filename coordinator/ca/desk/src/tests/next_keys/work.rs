@@ -1,5 +1,6 @@
 //! The work list of a real registry.
 
+use warifu_api::paths;
 use warifu_application::RegistrarClient;
 use warifu_client::clock::now;
 use warifu_client::connection::Connection;
@@ -16,7 +17,7 @@ use crate::directory::Tabular as _;
 use crate::inbox::Inbox;
 use crate::orders::OrderFile;
 use crate::renewal::{KeyNote, OwedRevocation};
-use crate::tests::coordinator::Facts;
+use crate::tests::coordinator::of_roster_only;
 use crate::work::{Extent, Gap, Party, Topic, WorkList};
 
 impl Office {
@@ -35,12 +36,12 @@ impl Office {
 
 #[tokio::test]
 async fn a_change_of_key_is_one_row_that_passes_from_hand_to_hand() {
-    let mut office = Office::open();
+    let office = Office::open();
     assert_eq!(office.owed_to_first().await, ["certificate-end: security officer"]);
-    let before = office.coordinator.script.lock().store.clone();
+    let before = office.world();
     office.post(next_keys(&[1], None)).await;
     assert_eq!(office.owed_to_first().await, ["approval: security officer"]);
-    office.coordinator.script.lock().store = before;
+    office.change(|world| *world = before);
     office.generate(1, 3);
     assert_eq!(office.owed_to_first().await, ["next-key: operator"]);
     office.order(switch_to(1, 3, office.certificate_until(1, 3, now().plus(100 * DAY))));
@@ -49,7 +50,7 @@ async fn a_change_of_key_is_one_row_that_passes_from_hand_to_hand() {
 
 #[tokio::test]
 async fn leak_calls_for_next_key_with_immediate_revocation() {
-    let mut office = Office::open();
+    let office = Office::open();
     let holders = Holders::Named(vec!["dr-1".parse().expect("a holder")]);
     let request = BatchRequest::Suspend { holders, reason: Some("leak: a stolen laptop".parse().expect("a note")) };
     let batch = office.desk.plan_batch(request, &Silent).await.expect("a plan");
@@ -79,7 +80,7 @@ async fn leak_calls_for_next_key_with_immediate_revocation() {
 
 #[tokio::test]
 async fn a_key_that_leaks_before_its_certificate_is_to_be_revoked() {
-    let mut office = Office::open();
+    let office = Office::open();
     office.change(|world| world.generate_as_if(super::holder(3), 3));
     let owed = async |office: &Office| {
         let mut rows = office.work().await.rows.into_iter();
@@ -92,7 +93,7 @@ async fn a_key_that_leaks_before_its_certificate_is_to_be_revoked() {
 
 #[tokio::test]
 async fn the_certificate_of_a_destroyed_key_is_owed_until_a_crl_lists_it() {
-    let mut office = Office::open();
+    let office = Office::open();
     office.order(OrderCommand::Revoke { credential: id(1) });
     assert_eq!(office.owed_to_first().await, ["destruction: security officer", "revocation: the CA"]);
     office.order(OrderCommand::Destroy { credential: id(1) });
@@ -123,7 +124,7 @@ async fn one_topic_is_read_on_from_a_place() {
 async fn unsigned_site_list_leaves_gap_but_keeps_approvals() {
     let office = Office::open();
     office.post(next_keys(&[1], None)).await;
-    office.coordinator.script.lock().facts = Facts::OfRosterOnly;
+    office.coordinator.lie(paths::FACTS, of_roster_only());
     let list = office.work().await;
     assert!(list.rows.len() == 1 && matches!(list.gaps[..], [Gap::Sites(_), Gap::NoRegistrar]), "{:?}", list.gaps);
     assert!(OwedRevocation::all(office.sites()).await.is_err());
@@ -137,7 +138,7 @@ async fn a_stop_goes_ahead_of_a_registrar_that_hangs() {
     let inbox = Inbox::of(&office.desk).expect("an inbox");
     let stop =
         OrderFile::draft(cluster.cluster, OrderCommand::Destroy { credential: id(1) }, ObjectVersion(0), now(), DAY);
-    let batch = inbox.post(&[stop], &super::open(&office.operator), &Silent).await.expect("an item")[0].batch;
+    let batch = inbox.post(&[stop], &office.operator(), &Silent).await.expect("an item")[0].batch;
     let url = Some(office.tls.serve(axum::Router::new().fallback(std::future::pending::<()>)));
     let client = RegistrarClient::new(&Connection { url, ..office.desk.connection.clone() }).expect("a client");
     let choice = Choice { applications: [Sha256::new([1; 32])].into(), batches: [batch].into() };
