@@ -99,6 +99,18 @@ async fn proof_of_origin_falls_back_to_next_coordinator() {
 }
 
 #[tokio::test]
+async fn ordered_key_is_proved_once_the_sites_generate_it() {
+    let (tls, mut world) = (MockTls::default(), World::present());
+    let one = Coordinator::of(&world, &tls);
+    one.cluster().keys_to_generate.lock().push(1);
+    let desk = desk(&world, &tls, &[&one]);
+    let sites = desk.sites().expect("a client");
+    sites.client().order(&world.generation_order(vec![holder(1)], 2048)).await.expect("it is applied");
+    await_generated(sites, &[holder(1)], &Silent).await.expect("it has a proof");
+    sites.csr_of(holder(1).credential).await.expect("the sites sign with it");
+}
+
+#[tokio::test]
 async fn unserved_roster_or_size_gets_no_order() {
     for (threshold, size) in [(3, KeySize::Rsa4096), (4, KeySize::Rsa2048)] {
         let desk = desk(&World::founded_with(|body| body.threshold = Threshold(threshold)), &MockTls::default(), &[]);
