@@ -208,7 +208,7 @@ fn order(desk: &Desk, command: OrderCommand) -> OrderFile {
 /// Returns the console's page in each language, and the library's texts where they differ from the page's.
 fn shown(desk: &Desk, orders: &[OrderFile], lookup: &HolderLookup) -> String {
     let shown = ShownOrder::of(desk, orders, lookup);
-    let mut text = format!("======== {}\n", shown[0].kind);
+    let mut text = format!("======== {}\n", shown[0].kind.name());
     text += &page_text(desk, &shown, Language::English);
     text += "-------- Japanese\n";
     text += &page_text(desk, &shown, Language::Japanese);

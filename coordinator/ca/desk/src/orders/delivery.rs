@@ -1,5 +1,5 @@
-//! The delivery of a plan. Only this file decides whether an order goes straight to the nodes, waits in the inbox, or
-//! has a suspension sent in its place.
+//! The delivery of a plan. This file decides whether an order goes straight to the nodes or waits in the inbox, and
+//! when a suspension is sent in place of a revocation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use warifu_pages::text;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CommandClass, OrderCommand, OrderId};
 
-use super::joining::join_waiting;
+use super::joining::{JOIN_PATIENCE, join_waiting};
 use super::sending::{Pace, Sent};
 use super::{Attachment, Desk, OrderError, OrderFile, OrderPlan, Outcome, Request, StopWait, SubmitError};
 use crate::Progress;
@@ -29,7 +29,7 @@ pub enum IfIncomplete {
 
 /// The officers who are present, and have read a plan.
 pub struct Approvers {
-    /// The first officer posts the orders that must wait.
+    /// The first officer posts the orders that must wait. For a revocation, it is the first who may suspend.
     pub keys: Vec<OfficerKey>,
     pub if_incomplete: IfIncomplete,
 }
@@ -76,8 +76,11 @@ impl Desk {
             plan.attachment = part.attachment;
         }
         let may_post = officers > 0 && if_incomplete.for_orders(&plan.orders) != IfIncomplete::Fail;
-        if may_post && plan.orders.iter().any(|order| self.approvals_needed(order) > officers) {
-            Box::pin(join_waiting(self, &mut plan.orders)).await?;
+        let will_wait =
+            |order: &OrderFile| self.approvals_needed(order) > officers || order.0.body.command.class().needs_consent();
+        if may_post && plan.orders.iter().any(will_wait) {
+            // An inbox that cannot be listed may still take the order.
+            let _ = tokio::time::timeout(JOIN_PATIENCE, Box::pin(join_waiting(self, &mut plan.orders))).await;
         }
         Ok(plan)
     }
@@ -119,6 +122,10 @@ impl Desk {
     ) -> Result<Delivery, OrderError> {
         let (inbox, if_incomplete) = (Inbox::of(self)?, if_incomplete.for_orders(&plan.orders));
         self.approve_with(&inbox, &mut plan.orders, &keys, if_incomplete)?;
+        // The poster of a revocation signs its suspension too, so her role must allow that.
+        if plan.orders.iter().any(OrderFile::is_revocation) {
+            keys.sort_by_key(|key| !self.cluster.role_approves(key.officer().role, CommandClass::Suspend));
+        }
 
         let (mut replaced, mut posted, mut post) = (BTreeMap::new(), Vec::new(), None);
         if let Some(poster) = keys.first().filter(|_| if_incomplete != IfIncomplete::Fail) {

@@ -1,6 +1,6 @@
 //! Joining an equal order that waits in the inbox, instead of posting a second one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use warifu_client::clock::now;
@@ -8,10 +8,11 @@ use warifu_protocol::{OrderBody, OrderCommand, OrderId, Sha256, UnixMillis};
 
 use super::{Desk, OrderError, OrderFile, awaits_backup};
 use crate::batch::REMAINING_MILLIS_MIN;
+use crate::facts::Claim;
 use crate::inbox::{Inbox, InboxState, Item, Scope};
 
-/// The time for which stops wait to learn of equal orders. After it they are posted anew.
-const STOPS_PATIENCE: Duration = Duration::from_secs(5);
+/// The time for which stops and single orders wait to learn of equal orders. After it they are posted anew.
+pub(super) const JOIN_PATIENCE: Duration = Duration::from_secs(5);
 
 /// Replaces each order by an equal one that waits in the inbox, with its approvals. A request that is made again, by the
 /// same officer or by the next, then adds nothing to the inbox. Returns the new identifier of each replaced order.
@@ -21,25 +22,12 @@ pub(crate) async fn join_waiting(
 ) -> Result<BTreeMap<OrderId, OrderId>, OrderError> {
     let mut may_wait = orders.iter().filter(|order| desk.approvals_needed(order) > 1 || order.switched().is_some());
     let Some(first) = may_wait.next() else { return Ok(BTreeMap::new()) };
-    let items = if first.0.body.command.is_stopping() {
-        let inbox = Inbox::of(desk)?;
-        tokio::time::timeout(STOPS_PATIENCE, inbox.list(Scope::Open))
-            .await
-            .ok()
-            .and_then(Result::ok)
-            .unwrap_or_default()
+    let mut waiting = if first.0.body.command.is_stopping() {
+        let found = tokio::time::timeout(JOIN_PATIENCE, equal_orders(desk, &Inbox::of(desk)?, orders)).await;
+        found.ok().and_then(Result::ok).unwrap_or_default()
     } else {
-        Inbox::open(desk).await?.list(Scope::Open).await?
+        equal_orders(desk, &Inbox::open(desk).await?, orders).await?
     };
-    let until = now().plus(REMAINING_MILLIS_MIN);
-    let waiting = items
-        .into_iter()
-        .filter(|item| item.state == InboxState::Waiting || is_approved_switch(item))
-        .filter(|item| item.not_after > until);
-    let waiting = waiting.filter_map(|item| item.order);
-    let waiting = waiting
-        .filter(|order| order.0.body.dealing_roster().is_none_or(|roster| roster == desk.cluster.roster_version));
-    let mut waiting: BTreeMap<Sha256, OrderFile> = waiting.map(|order| (content(&order), order)).collect();
     let mut replaced = BTreeMap::new();
     for order in orders {
         // Only the holder that a stop names keeps it from another's credential.
@@ -60,6 +48,38 @@ pub(crate) async fn join_waiting(
         }
     }
     Ok(replaced)
+}
+
+/// Returns the orders in the inbox that have the content of one of these and can still be applied, by their content.
+async fn equal_orders(
+    desk: &Desk,
+    inbox: &Inbox,
+    orders: &[OrderFile],
+) -> Result<BTreeMap<Sha256, OrderFile>, OrderError> {
+    let (wanted, until) = (BTreeSet::from_iter(orders.iter().map(content)), now().plus(REMAINING_MILLIS_MIN));
+    let mut equal: BTreeMap<Sha256, OrderFile> = (inbox.list(Scope::Open).await?.into_iter())
+        .filter(|item| item.state == InboxState::Waiting || is_approved_switch(item))
+        .filter(|item| item.not_after > until)
+        .filter_map(|item| item.order)
+        .filter(|order| order.0.body.dealing_roster().is_none_or(|roster| roster == desk.cluster.roster_version))
+        .map(|order| (content(&order), order))
+        .filter(|(content, _)| wanted.contains(content))
+        .collect();
+
+    // A coordinator could list an order that was applied earlier, and the sites would confirm it although nothing new
+    // has happened. An object's version rules that out, and a revocation is final.
+    let can_recur = |order: &OrderFile| order.0.body.command.versioned_object().is_none() && !order.is_revocation();
+    let (contents, claims): (Vec<Sha256>, Vec<Claim>) = (equal.iter().filter(|(_, order)| can_recur(order)))
+        .map(|(content, order)| (*content, Claim::Applied(order.0.body.digest())))
+        .unzip();
+    if !claims.is_empty() {
+        for (content, is_applied) in contents.iter().zip(inbox.sites().check(&claims).await?) {
+            if is_applied {
+                equal.remove(content);
+            }
+        }
+    }
+    Ok(equal)
 }
 
 fn is_approved_switch(item: &Item) -> bool {

@@ -2,6 +2,7 @@
 
 mod coordinator;
 mod crl_sets;
+mod delivery;
 mod imports;
 mod key_facts;
 mod key_queue;
