@@ -35,6 +35,7 @@ pub mod batch;
 pub mod credential;
 pub mod crl;
 pub mod crl_block;
+mod delivery;
 pub mod directory;
 pub mod generation;
 pub mod genesis;
@@ -52,7 +53,8 @@ pub mod rsa_keys;
 mod tests;
 pub mod work;
 
-pub use orders::{Approvers, Delivered, Desk, IfIncomplete, NewKeys, OrderPlan, Outcome, Request, StopWait};
+pub use delivery::{Approvers, Delivered, IfIncomplete};
+pub use orders::{Desk, NewKeys, OrderPlan, Outcome, Request, StopWait};
 pub use progress::{Progress, Silent};
 pub use remedy::Remedy;
 pub use warifu_facts as facts;

@@ -14,12 +14,10 @@ use super::error::BatchError;
 use super::input::Input;
 use super::line::Line;
 use super::reason::{Mention, Reason};
+use crate::delivery::REMAINING_MILLIS_MIN;
 use crate::directory::card_kind;
 use crate::facts::{FactsError, Sites};
 use crate::orders::OrderFile;
-
-/// An order that ends sooner may expire while officers read the batch, so it is written again.
-pub(crate) const REMAINING_MILLIS_MIN: u64 = 10 * 60 * 1000;
 
 pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input]) -> Result<(), BatchError> {
     let orders: Vec<Result<(OrderFile, Binding), Reason>> =

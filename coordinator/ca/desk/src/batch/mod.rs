@@ -8,6 +8,7 @@ mod bindings;
 mod certificates;
 mod columns;
 mod csrs;
+mod dealing;
 mod draft;
 mod enrolment;
 mod error;
@@ -22,12 +23,13 @@ mod reason;
 mod request;
 mod run;
 mod selection;
+mod single_certificate;
 mod stops;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use bindings::REMAINING_MILLIS_MIN;
 pub use csrs::{fetch_csrs, fetch_next_csrs, plan_csrs, plan_next_csrs};
+pub use dealing::Dealing;
 pub use enrolment::EnrolmentPlan;
 pub use error::BatchError;
 pub use input::{CERTIFICATE_EXTENSIONS, Input, List, read_inputs};
@@ -38,3 +40,4 @@ pub use reason::{Mention, Reason};
 pub use request::BatchRequest;
 pub use run::Batch;
 pub use selection::Holders;
+pub use single_certificate::NewCertificate;

@@ -12,7 +12,8 @@ use super::run::Batch;
 use super::selection::Holders;
 use super::stops::{self, Stop};
 use super::{bindings, certificates, names, next_keys, places};
-use crate::orders::{Attachment, OrderError, join_waiting};
+use crate::delivery::join_waiting;
+use crate::orders::{Attachment, OrderError};
 use crate::progress::Activity;
 use crate::{Desk, OrderPlan, Progress};
 

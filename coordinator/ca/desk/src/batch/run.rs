@@ -12,9 +12,10 @@ use super::draft::Repeat;
 use super::error::BatchError;
 use super::line::{Line, Report, Status};
 use super::reason::Reason;
+use crate::delivery::{Approvers, Delivery};
 use crate::facts::{Claim, Sites};
 use crate::inbox::{Caveat, InboxState, Item, Reference};
-use crate::orders::{Approvers, Delivery, OrderError, Pace, Sent, SentStop, awaits_backup, stop_text};
+use crate::orders::{OrderError, Pace, Sent, SentStop, awaits_backup, stop_text};
 use crate::receipts::ReceiptsFile;
 use crate::{Desk, OrderPlan, Progress, StopWait};
 

@@ -1,7 +1,6 @@
 //! Requests about credentials: enrolment, import of keys, and binding of cards.
 
 mod binding;
-mod dealing;
 mod error;
 mod import_checks;
 mod import_report;
@@ -11,7 +10,6 @@ mod requests;
 mod seed;
 
 pub use binding::{CardPosition, agree, bind_command, card_of, with_notice};
-pub use dealing::Dealing;
 pub use error::CredentialError;
 #[cfg(all(test, unix))]
 pub(crate) use import_checks::check_certificate;

@@ -80,7 +80,7 @@ impl Desk {
     }
 
     /// Counts the officers whom the policy requires for an order.
-    pub(super) fn approvals_needed(&self, order: &OrderFile) -> usize {
+    pub(crate) fn approvals_needed(&self, order: &OrderFile) -> usize {
         self.cluster.policy.rules_for(order.0.body.command.class()).iter().map(|rule| usize::from(rule.count)).sum()
     }
 

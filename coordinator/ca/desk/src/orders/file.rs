@@ -103,11 +103,11 @@ impl OrderFile {
     }
 
     /// Returns the credential that the order switches to its next key, if it does.
-    pub(super) const fn switched(&self) -> Option<CredentialId> {
+    pub(crate) const fn switched(&self) -> Option<CredentialId> {
         if let OrderCommand::SwitchKey { credential, .. } = self.0.body.command { Some(credential) } else { None }
     }
 
-    pub(super) fn is_revocation(&self) -> bool {
+    pub(crate) fn is_revocation(&self) -> bool {
         self.0.body.command.is_stop(CredentialStop::Revoke)
     }
 

@@ -22,8 +22,8 @@ use crate::rsa_keys::{KeyStore, KeysInMemory};
 /// Orders that are approved together and submitted in sequence.
 #[derive(Debug)]
 pub struct OrderPlan {
-    pub(super) orders: Vec<OrderFile>,
-    pub(super) attachment: Attachment,
+    pub(crate) orders: Vec<OrderFile>,
+    pub(crate) attachment: Attachment,
     /// The stops whose credentials are stopped already. They are sent for their receipts.
     pub(crate) repeated: BTreeSet<OrderId>,
 }

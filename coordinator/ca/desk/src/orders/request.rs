@@ -47,7 +47,7 @@ pub enum NewKeys {
     RsaAtSites(KeySize),
     /// One of the approving officers generates them after the last approval, with `Inbox::deal`. The plan holds no key.
     RsaByDealer(KeySize, Name),
-    /// This process generates them, and the plan holds them until it is dropped. See [`crate::credential::Dealing`].
+    /// This process generates them, and the plan holds them until it is dropped. See [`crate::batch::Dealing`].
     RsaHere(KeySize),
     /// The nodes generate them together.
     Ed25519,

@@ -5,7 +5,6 @@ mod installation;
 mod notes;
 mod reasons;
 mod revocations;
-mod single_certificate;
 mod summary;
 
 pub use counts::{CountNote, counts_to_show};
@@ -14,5 +13,4 @@ pub use notes::{KeyNote, suite_name};
 pub use reasons::{Unmarked, named_reason};
 pub(crate) use reasons::{ordered_reason, reason_of_line};
 pub use revocations::{KeyEnd, OwedRevocation};
-pub use single_certificate::NewCertificate;
 pub use summary::{FormerSummary, KeySummary};

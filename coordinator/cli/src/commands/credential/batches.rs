@@ -7,13 +7,13 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::Request;
 use warifu_desk::batch::{
-    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, fetch_csrs, fetch_next_csrs, plan_csrs,
-    plan_next_csrs, read_inputs,
+    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, NewCertificate, fetch_csrs, fetch_next_csrs,
+    plan_csrs, plan_next_csrs, read_inputs,
 };
 use warifu_desk::credential::CredentialError;
 use warifu_desk::directory::CredentialRef;
 use warifu_desk::facts::Sites;
-use warifu_desk::renewal::{NewCertificate, named_reason};
+use warifu_desk::renewal::named_reason;
 use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, StopReason};
 use warifu_protocol::{Blob, Name, Note};
 use warifu_threshold::Suite;

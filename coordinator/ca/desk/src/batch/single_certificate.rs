@@ -6,9 +6,9 @@ use warifu_pages::{Explain as _, Text};
 use warifu_pki::Certificate;
 use warifu_protocol::{Blob, CredentialId, ObjectVersion, OrderCommand};
 
-use super::{KeyNote, installation};
-use crate::batch::BatchError;
+use super::BatchError;
 use crate::orders::OrderError;
+use crate::renewal::{KeyNote, installation};
 use crate::{Desk, Progress, Request};
 
 /// One certificate to install.

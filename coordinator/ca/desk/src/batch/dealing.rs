@@ -5,8 +5,9 @@ use warifu_core::describe;
 use warifu_pages::{Explain as _, Text};
 use warifu_protocol::Enrolment;
 
-use crate::batch::Reason;
-use crate::orders::{IfIncomplete, OrderError, OrderFile};
+use super::Reason;
+use crate::delivery::IfIncomplete;
+use crate::orders::{OrderError, OrderFile};
 use crate::{Desk, NewKeys, OrderPlan, Outcome, Progress, Request, StopWait};
 
 /// The keys are generated, dealt and zeroized for one order at a time. An order names its keys, so later orders do not exist

@@ -1,6 +1,8 @@
 //! The delivery of a plan. This file decides whether an order goes straight to the nodes or waits in the inbox, and
 //! when a suspension is sent in place of a revocation.
 
+mod joining;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_api::ProblemCode;
@@ -9,11 +11,13 @@ use warifu_pages::text;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CommandClass, OrderCommand, OrderId};
 
-use super::joining::{JOIN_PATIENCE, join_waiting};
-use super::sending::{Pace, Sent};
-use super::{Attachment, Desk, OrderError, OrderFile, OrderPlan, Outcome, Request, StopWait, SubmitError};
+use self::joining::JOIN_PATIENCE;
+pub(crate) use self::joining::{REMAINING_MILLIS_MIN, join_waiting};
 use crate::Progress;
 use crate::inbox::{Inbox, Item, Suspensions};
+use crate::orders::{
+    Attachment, Desk, OrderError, OrderFile, OrderPlan, Outcome, Pace, Request, Sent, StopWait, SubmitError,
+};
 
 /// What becomes of an order that the officers who are present cannot complete.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

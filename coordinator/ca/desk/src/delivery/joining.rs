@@ -6,11 +6,12 @@ use std::time::Duration;
 use warifu_client::clock::now;
 use warifu_protocol::{OrderBody, OrderCommand, OrderId, Sha256, UnixMillis};
 
-use super::{Desk, OrderError, OrderFile, awaits_backup};
-use crate::batch::REMAINING_MILLIS_MIN;
 use crate::facts::Claim;
 use crate::inbox::{Inbox, InboxState, Item, Scope};
+use crate::orders::{Desk, OrderError, OrderFile, awaits_backup};
 
+/// An order that ends sooner may expire while officers read it, so it is written again.
+pub(crate) const REMAINING_MILLIS_MIN: u64 = 10 * 60 * 1000;
 /// The time for which stops and single orders wait to learn of equal orders. After it they are posted anew.
 pub(super) const JOIN_PATIENCE: Duration = Duration::from_secs(5);
 
