@@ -54,7 +54,7 @@ pub(crate) struct OrderArgs {
     pub(crate) approve_with: Vec<PathBuf>,
 
     /// With --approve-with: if approvals or consents are missing, let the order wait in the cluster's inbox. The first
-    /// key posts it, and may be of a role that cannot approve it
+    /// key posts it, and may be of a role that cannot approve it. A revocation is posted by the first key that may suspend
     #[arg(long, requires = "approve_with")]
     pub(crate) inbox: bool,
 
@@ -279,7 +279,7 @@ pub(crate) async fn reviews(
 pub(crate) fn announce_suspension(desk: &Desk, orders: &[OrderFile], console: Console) {
     if orders.iter().any(|order| desk.to_suspend(order).is_some()) {
         console.print(
-            "a revocation that still lacks approvals goes to the inbox, and your key SUSPENDS its credential at once",
+            "if a revocation lacks approvals after yours, it waits in the inbox, and your key SUSPENDS its credential at once",
         );
     }
 }

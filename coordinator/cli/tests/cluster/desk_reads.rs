@@ -20,7 +20,8 @@ pub(super) fn an_officer_sees_the_holder_before_stopping_a_key(
     let said = desk.types(0, "officer approve --order unsent.json --yes @2")?.out;
     ensure!(said.contains(&claim) && !said.contains("NOT CHECKED"), "{said}");
 
-    desk.ends(0, &["session", "close", session, "--order-out", "close.json"])?.out_has(session)?;
+    let said = desk.ends(0, &["session", "close", session, "--order-out", "close.json"])?.out;
+    ensure!(said.contains(session) && said.contains("of holder doctor") && !said.contains("NOT CHECKED"), "{said}");
     let nobody = "00112233445566778899aabbccddeeff";
     let revocation = desk.ends(0, &["credential", "revoke", nobody, "--order-out", "revoke.json"])?;
     revocation.out_has(&format!("NO SOURCE IDENTIFIES credential {nobody}"))

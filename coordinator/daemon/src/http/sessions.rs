@@ -94,6 +94,11 @@ pub(super) fn check_facility(client: &Client, facility: &Name) -> Result<(), Pro
     Ok(())
 }
 
+/// Platforms compete, so each sees only its own facilities. The CA must see whose session it is about to close.
+fn sees_sessions_at(client: &Client, facility: &Name) -> bool {
+    client.role != ClientRole::Platform || client.has_facility(facility)
+}
+
 /// Lists the open sessions of a credential. A platform sees only those at its own facilities.
 #[utoipa::path(get, path = "/v1/sessions", tag = "platform", params(("credential" = CredentialId, Query)),
     responses((status = 200, body = OpenSessionsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
@@ -104,9 +109,7 @@ pub(super) async fn open_sessions(
 ) -> Result<Json<OpenSessionsAnswer>, ProblemResponse> {
     let Query(OpenSessionsQuery { credential }) = query.map_err(|error| malformed(error.body_text()))?;
     let mut sessions = app.views.open_sessions(credential, wall_now()).await?;
-    if caller.client.role == ClientRole::Platform {
-        sessions.retain(|open| caller.client.has_facility(&open.statement.facility));
-    }
+    sessions.retain(|open| sees_sessions_at(&caller.client, &open.statement.facility));
     Ok(Json(OpenSessionsAnswer { sessions }))
 }
 
@@ -126,16 +129,15 @@ pub(super) async fn open_sessions_by_card(
     Ok(Json(OpenSessionsAnswer { sessions: app.views.open_sessions(credential.credential, now).await? }))
 }
 
-/// Returns a session at one of the client's facilities.
+/// Returns a session. A platform sees only those at its own facilities.
 #[utoipa::path(get, path = "/v1/sessions/{session}", tag = "platform", params(("session" = SessionId, Path)),
     responses((status = 200, body = SessionAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
 pub(super) async fn read_session(
     State(app): State<Arc<App>>,
-    caller: Caller<Platform>,
+    caller: Caller<Anyone>,
     Path(session): Path<String>,
 ) -> Result<Json<SessionAnswer>, ProblemResponse> {
-    let session = parse_id(&session)?;
-    let session = app.views.session(session, |facility| caller.client.has_facility(facility)).await?;
+    let session = app.views.session(parse_id(&session)?, |facility| sees_sessions_at(&caller.client, facility)).await?;
     Ok(Json(SessionAnswer { session }))
 }
 

@@ -17,7 +17,7 @@ const ROUTES: [(&str, &str, &str, u16); 46] = [
     ("get", paths::SESSIONS, "pcoa", 400),
     ("post", paths::HANDOVERS, "p", 400),
     ("post", paths::SESSIONS_BY_CARD, "p", 400),
-    ("get", paths::SESSION, "p", 404),
+    ("get", paths::SESSION, "pcoa", 404),
     ("post", paths::SESSION_CLOSE, "p", 400),
     ("post", paths::SESSION_CLOSE_BY_CARD, "p", 400),
     ("post", paths::CREDENTIAL_BY_CARD, "p", 400),
