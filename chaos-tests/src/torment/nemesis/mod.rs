@@ -20,6 +20,7 @@ use std::time::Duration;
 use clap::ValueEnum;
 use serde::Serialize;
 use tokio::time::Instant;
+use warifu_coordinator_core::limits::BACKOFF_MILLIS_MAX;
 use warifu_protocol::NodeId;
 
 use super::checker::Culprit;
@@ -37,6 +38,8 @@ pub(super) const MEANWHILE: &str = "meanwhile ";
 const NO_SHIM: &str = "the disk shim is not available: not done";
 /// The shortest fault that a light must show: the 10 s that the lights may take, and some readings after them.
 const LASTING_MIN: Duration = Duration::from_secs(16);
+/// Each coordinator pauses on its own before it calls a lost node again, so the last may use it this long after the first.
+const COORDINATORS_APART: Duration = Duration::from_millis(BACKOFF_MILLIS_MAX);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Serialize)]
 #[serde(rename_all = "kebab-case")]
@@ -136,7 +139,7 @@ pub(super) struct Injection {
     pub(super) write_allowance: Duration,
     /// When fewer than t nodes were there.
     pub(super) dark: Vec<(Instant, Instant)>,
-    /// When documents may fail: from the beginning of the dark until t nodes gave shares again.
+    /// When documents may fail: from the beginning of the dark until every coordinator can reach t nodes again.
     pub(super) excused: Vec<(Instant, Instant)>,
     /// What the lights must name if requests fail for long.
     pub(super) culprits: Vec<Culprit>,
@@ -160,7 +163,7 @@ impl Injection {
         self.dark.push((down, started));
         let culprit = |node: &NodeId| Culprit { part: Part::Node(*node), from: down, until: started };
         self.culprits.extend(recoveries.keys().map(culprit));
-        self.excused.push((down, started + until_enough(recoveries, missing)));
+        self.excused.push((down, started + until_enough(recoveries, missing) + COORDINATORS_APART));
         self.recovered(recoveries.clone())
     }
 
@@ -336,7 +339,7 @@ mod tests {
         let started = down + Duration::from_secs(1);
         let injection = Injection::of(1, "dark").darkened(down, started, &recoveries, 2);
         assert_eq!(injection.dark, [(down, started)]);
-        assert_eq!(injection.excused, [(down, started + Duration::from_secs(5))]);
+        assert_eq!(injection.excused, [(down, started + Duration::from_secs(5) + COORDINATORS_APART)]);
         assert_eq!(injection.recoveries.len(), 4);
     }
 }
