@@ -67,8 +67,7 @@ impl Officers {
     }
 
     pub fn approval(&self, body: &OrderBody, officer: &str) -> Approval {
-        let (.., key) = self.0.iter().find(|(id, ..)| *id == officer).unwrap();
-        Approval { officer: name(officer), signature: key.sign(&body.message()) }
+        Approval { officer: name(officer), signature: self.signature(&body.message(), officer).signature }
     }
 
     /// An officer's signature on a message about the inbox.

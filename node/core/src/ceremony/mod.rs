@@ -16,7 +16,7 @@ mod retry;
 mod rsa;
 mod shares;
 mod start_quota;
-mod terms;
+pub mod terms;
 mod walk;
 
 pub use binding::bind;
@@ -32,5 +32,5 @@ pub use rsa::generation::{GenerationEffect, GenerationInputs, RsaGenerations};
 pub use rsa::refresh::{DueRsaRefreshes, RsaRefreshProgress, RsaRefreshes};
 pub use rsa::repair::RsaRepairs;
 pub use shares::OpenShare;
-pub use walk::PAGE;
 pub(crate) use walk::rests;
+pub use walk::{PAGE, REST_BUSY_MILLIS, REST_IDLE_MILLIS};

@@ -47,7 +47,8 @@ pub(super) fn are_in_roster(cluster: &ClusterRecord, nodes: &[NodeId]) -> bool {
     nodes.is_sorted_by(|left, right| left < right) && nodes.iter().all(|node| cluster.node(*node).is_some())
 }
 
-pub(super) fn is_signed_by<T: NodeStatement>(cluster: &ClusterRecord, node: NodeId, message: &NodeSigned<T>) -> bool {
+/// Whether `node` is in the roster, and has signed the message with the key that it has there.
+pub(crate) fn is_signed_by<T: NodeStatement>(cluster: &ClusterRecord, node: NodeId, message: &NodeSigned<T>) -> bool {
     message.node == node
         && cluster.node(node).is_some_and(|entry| message.verify(cluster.cluster, &entry.identity).is_ok())
 }
@@ -102,7 +103,7 @@ pub(super) fn of_rsa_key(credential: CredentialId, public: &KeyState) -> Sha256 
 }
 
 /// Returns the terms with which an attempt at a key generation or an Ed25519 refresh begins.
-pub(super) fn of_attempt<S: StateStore>(
+pub fn of_attempt<S: StateStore>(
     state: &S,
     ceremony: CeremonyId,
     record: &CeremonyRecord,
@@ -116,11 +117,11 @@ pub(super) fn of_attempt<S: StateStore>(
 }
 
 /// Adds all of round 1 to the terms of an attempt.
-pub(super) fn of_round1(attempt: Sha256, round1: &[NodeSigned<Round1>]) -> Sha256 {
+pub fn of_round1(attempt: Sha256, round1: &[NodeSigned<Round1>]) -> Sha256 {
     hash("round-1", &(attempt, round1))
 }
 
 /// Adds a sender's round-2 hashes to those, which gives the terms of its packages.
-pub(super) fn of_round2(round1: Sha256, hashes: &Round2Hashes) -> Sha256 {
+pub fn of_round2(round1: Sha256, hashes: &Round2Hashes) -> Sha256 {
     hash("round-2", &(round1, hashes))
 }

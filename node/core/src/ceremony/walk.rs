@@ -9,9 +9,9 @@ use crate::registry::{
 /// Credentials that one look reads: some milliseconds of work.
 pub const PAGE: usize = 512;
 /// Rest after a pass that found something: what was asked for is under way.
-pub(super) const REST_BUSY_MILLIS: u64 = 1_000;
-/// Rest after a pass that found nothing: what comes to be to do, shows no later than that.
-pub(super) const REST_IDLE_MILLIS: u64 = 10_000;
+pub const REST_BUSY_MILLIS: u64 = 1_000;
+/// Rest after a pass that found nothing. New work is noticed within this time.
+pub const REST_IDLE_MILLIS: u64 = 10_000;
 
 /// Rest for each page of a pass, so that scans take a few percent of a core however many credentials there are.
 pub(super) const REST_PER_PAGE_MILLIS: u64 = 100;

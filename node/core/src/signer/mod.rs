@@ -16,9 +16,6 @@ mod prepared;
 mod session_cache;
 mod share;
 
-#[cfg(test)]
-mod tests;
-
 pub use check::{
     CheckContext, CheckError, CheckedWork, RETRY_BEHIND_MILLIS, RETRY_NONCE_MILLIS, SpendKey, check, refused_event,
 };

@@ -17,6 +17,13 @@ pub const CLOCK_JUMP_MILLIS: u64 = 2_000;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct MonotonicMillis(pub u64);
 
+impl MonotonicMillis {
+    #[must_use]
+    pub const fn plus(self, millis: u64) -> Self {
+        Self(self.0.saturating_add(millis))
+    }
+}
+
 /// One nonce pair that no signature share has been made with.
 ///
 /// # Security
@@ -257,10 +264,6 @@ mod tests {
 
     const T0: MonotonicMillis = MonotonicMillis(1_000);
 
-    fn after(millis: u64) -> MonotonicMillis {
-        MonotonicMillis(T0.0 + millis)
-    }
-
     #[test]
     fn pair_is_issued_once_to_its_coordinator() {
         let mut rng = ChaCha20Rng::seed_from_u64(1);
@@ -280,8 +283,8 @@ mod tests {
         let mut rng = ChaCha20Rng::seed_from_u64(2);
         let mut pools = NoncePools::new(&mut rng);
         let made = pools.make(T0, &name("c1"), 3, &mut rng);
-        assert!(pools.take(after(NONCE_LIFE_MILLIS), &name("c1"), made[0].nonce).is_some());
-        assert!(pools.take(after(NONCE_LIFE_MILLIS + 1), &name("c1"), made[1].nonce).is_none());
+        assert!(pools.take(T0.plus(NONCE_LIFE_MILLIS), &name("c1"), made[0].nonce).is_some());
+        assert!(pools.take(T0.plus(NONCE_LIFE_MILLIS + 1), &name("c1"), made[1].nonce).is_none());
         assert!(pools.take(T0, &name("c1"), made[1].nonce).is_none(), "an expired pair came back");
         assert!(pools.take(MonotonicMillis(T0.0 - 1), &name("c1"), made[2].nonce).is_none(), "the clock went back");
     }
@@ -291,8 +294,8 @@ mod tests {
         let mut rng = ChaCha20Rng::seed_from_u64(3);
         let mut pools = NoncePools::new(&mut rng);
         pools.make(T0, &name("c1"), 4, &mut rng);
-        pools.make(after(10), &name("c2"), 1, &mut rng);
-        pools.drop_expired(after(NONCE_LIFE_MILLIS + 1));
+        pools.make(T0.plus(10), &name("c2"), 1, &mut rng);
+        pools.drop_expired(T0.plus(NONCE_LIFE_MILLIS + 1));
         assert_eq!(pools.len(), 1);
         pools.drop_all();
         assert!(pools.is_empty());

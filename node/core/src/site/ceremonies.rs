@@ -34,6 +34,7 @@ pub(super) type Cause = Box<dyn std::error::Error + Send + Sync>;
 
 /// The local state of all ceremonies except RSA generation. `K` decrypts packets for this node, and `M` generates its
 /// one-time keys.
+#[derive(Debug)]
 pub struct Ceremonies<K = SealingKey, M: OneTimeKeys = SystemKeys> {
     identity: NodeIdentity,
     dkg: Mutex<Dkg>,

@@ -46,14 +46,14 @@ impl OwnShares for Disk {
 }
 
 /// Real one-time keys, watched.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Debug)]
 pub struct WatchedKeys {
     /// Each key that is alive holds a reference.
     pub(super) alive: Arc<()>,
     pub seen: Arc<Mutex<Sealed>>,
 }
 
-#[derive(Default)]
+#[derive(Default, Debug)]
 pub struct Sealed {
     /// The recipient's key and the plaintext of each packet.
     pub packets: Vec<(Vec<u8>, Vec<u8>)>,

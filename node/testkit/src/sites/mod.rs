@@ -16,6 +16,7 @@ use rand_core::{OsRng, SeedableRng as _};
 use warifu_core::ceremony::{GenerationInputs, RsaGenerations, SystemKeys};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::map_items::InTurn;
+use warifu_core::registry::MemoryStore;
 use warifu_core::signer::{MonotonicMillis, NoncePools, ShareRecord};
 use warifu_core::site::gate::{Confirmed, Gate};
 use warifu_core::site::holds::Holds;
@@ -27,11 +28,12 @@ use warifu_protocol::{
 use warifu_threshold::ed25519::identifier;
 use warifu_threshold::rsa::generate::OneThread;
 use warifu_threshold::rsa::{Dealt, Shares};
+use zeroize::Zeroizing;
 
 pub use self::ceremonies::{Mischief, honest};
 pub use self::disk::{Disk, Sealed, WatchedKey, WatchedKeys};
 pub use self::generation::Network;
-use crate::{NODES, World, identity, name};
+use crate::{World, identity, name};
 
 const TICK_MILLIS: u64 = 1_000;
 /// The pause between two scans of a site's shares.
@@ -45,15 +47,23 @@ pub struct Site {
     pub ceremonies: Ceremonies<SealingKey, WatchedKeys>,
     /// The public half of the key that opens its packets. The roster has only a placeholder.
     pub sealing_key: Blob,
+    /// The private half, as its disk has it.
+    sealing_secret: [Zeroizing<Vec<u8>>; 2],
     pub keys: WatchedKeys,
     pub generations: RsaGenerations,
     pub inputs: GenerationInputs,
     pub disk: Disk,
     /// Whether it takes part in ceremonies.
     pub is_up: bool,
-    /// Whether a generation fails to write.
+    /// Whether a ceremony fails to write.
     pub is_disk_full: bool,
-    pools: Mutex<NoncePools>,
+    /// The state that its ceremonies see in place of the log's, because it lags or the leader deceives it.
+    pub shown: Option<MemoryStore>,
+    /// By how much its clock is ahead in ceremonies.
+    pub ahead_millis: u64,
+    /// How many ceremonies it may start in one step.
+    pub starts: usize,
+    pub pools: Mutex<NoncePools>,
     /// The request that each number of a session was used for.
     spent: Mutex<BTreeMap<(SessionId, u32), RequestHash>>,
     /// Whether it sweeps its disk as the daemon does. Only a restart should need that.
@@ -65,13 +75,18 @@ pub struct Site {
 impl Site {
     /// Starts a confirmed node on an empty disk.
     pub fn start(world: &World, identity: NodeIdentity) -> Self {
-        let (boot, keys) = (BootId::new([identity.node().get(); 16]), WatchedKeys::default());
-        let (gate, sealing) = (Gate::new(boot), SealingKey::generate().unwrap());
+        let boot = BootId::new([identity.node().get(); 16]);
+        Self::process(world, identity, boot, SealingKey::generate().unwrap())
+    }
+
+    fn process(world: &World, identity: NodeIdentity, boot: BootId, sealing: SealingKey) -> Self {
+        let (gate, keys) = (Gate::new(boot), WatchedKeys::default());
         gate.confirm(boot, Confirmed { index: 1, by: Vec::new() });
         Self {
             gate,
             holds: Holds::new(Vec::new(), 0, MonotonicMillis(0)),
             sealing_key: sealing.public().clone(),
+            sealing_secret: sealing.secret().unwrap(),
             ceremonies: Ceremonies::new(identity.clone(), boot, sealing, keys.clone(), SCAN_REST_MILLIS),
             references: Arc::strong_count(&keys.alive),
             keys,
@@ -90,6 +105,9 @@ impl Site {
             disk: Disk::default(),
             is_up: true,
             is_disk_full: false,
+            shown: None,
+            ahead_millis: 0,
+            starts: usize::MAX,
             pools: Mutex::new(NoncePools::new(&mut OsRng)),
             spent: Mutex::default(),
             sweeps: false,
@@ -123,6 +141,8 @@ pub struct Sites {
     pub sites: BTreeMap<u8, Site>,
     /// The RSA keys whose shares were handed out, in that order.
     pub keys: Vec<CredentialId>,
+    /// Whether the sites ask for the repairs and refreshes that their scans find.
+    pub may_ask: bool,
     pub mischief: Mischief,
     pub network: Network,
     /// The highest round of a generation that was sent in any attempt.
@@ -136,7 +156,15 @@ impl Sites {
         let start = |number| (number, Site::start(&world, identity(world.cluster(), number)));
         let sites = world.genesis.body().nodes.iter().map(|node| start(node.id.get())).collect();
         let (network, rng) = (Box::new(|_, _, message| Some(message)), ChaCha20Rng::seed_from_u64(7));
-        Self { world, sites, keys: Vec::new(), mischief: honest(), network, round: None, rng }
+        Self { world, sites, keys: Vec::new(), may_ask: true, mischief: honest(), network, round: None, rng }
+    }
+
+    /// Starts other sites on copies of the log and the disks, which is quicker than making the keys again.
+    pub fn copy(&self) -> Self {
+        let mut copy = Self::of(self.world.clone());
+        (copy.keys, copy.may_ask, copy.rng) = (self.keys.clone(), self.may_ask, self.rng.clone());
+        self.sites.iter().for_each(|(number, site)| copy.site(*number).disk = site.disk.clone());
+        copy
     }
 
     pub fn site(&mut self, number: u8) -> &mut Site {
@@ -150,9 +178,12 @@ impl Sites {
 
     /// Returns a new process on a copy of a site's disk.
     pub fn restarted(&self, number: u8) -> Site {
-        let Site { identity, disk, inputs, spent, .. } = &self.sites[&number];
+        let Site { identity, gate, sealing_secret: [x25519, ml_kem], disk, inputs, spent, .. } = &self.sites[&number];
+        let boot = BootId::new(gate.boot().as_bytes().map(|byte| byte.wrapping_add(1)));
+        let process =
+            Site::process(&self.world, identity.clone(), boot, SealingKey::from_secret(x25519, ml_kem).unwrap());
         let (disk, inputs, spent) = (disk.clone(), inputs.clone(), Mutex::new(spent.lock().clone()));
-        Site { disk, inputs, spent, sweeps: true, ..Site::start(&self.world, identity.clone()) }
+        Site { disk, inputs, spent, sweeps: true, ..process }
     }
 
     pub fn restart(&mut self, number: u8) {
@@ -178,12 +209,13 @@ impl Sites {
         }
     }
 
-    /// Enrols a holder with a dealt 3-of-5 Ed25519 key, as if the sites had generated it.
+    /// Enrols a holder with a dealt Ed25519 key, as if the sites had generated it.
     pub fn generate_ed25519_as_if(&mut self, enrolment: Enrolment) {
         let credential = enrolment.credential;
         let started = self.world.must_order(OrderCommand::Enrol { enrolments: vec![enrolment] });
         let Applied::CeremonyStarted(ceremony) = started else { panic!("no ceremony") };
-        let (shares, public) = generate_with_dealer(NODES.into(), 3, IdentifierList::Default, &mut self.rng).unwrap();
+        let (sites, threshold) = (self.sites.len() as u16, self.world.genesis.body().threshold.0.into());
+        let (shares, public) = generate_with_dealer(sites, threshold, IdentifierList::Default, &mut self.rng).unwrap();
         self.world.run_ceremony_as(ceremony, |_| Blob(public.serialize().unwrap()));
         for site in self.sites.values_mut() {
             let share = KeyPackage::try_from(shares[&identifier(site.identity.node())].clone()).unwrap();

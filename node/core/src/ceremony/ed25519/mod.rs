@@ -4,6 +4,3 @@ pub(super) mod dealing;
 pub(super) mod generation;
 pub(super) mod refresh;
 pub(super) mod repair;
-
-#[cfg(test)]
-pub(super) mod tests;

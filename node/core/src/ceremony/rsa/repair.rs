@@ -415,8 +415,10 @@ impl<M: OneTimeKeys> fmt::Debug for RsaRepairs<M> {
 
 #[cfg(test)]
 mod tests {
+    use warifu_testkit::{NOW, node};
+
     use super::*;
-    use crate::ceremony::ed25519::tests::{START, identity, node};
+    use crate::confirmation::tests::identity;
     use crate::registry::MemoryStore;
 
     #[test]
@@ -424,7 +426,7 @@ mod tests {
         let mut repairs = RsaRepairs::new(identity(1), SystemKeys);
         let ask = |repairs: &mut RsaRepairs, turn: u64| {
             let lacking = (0..16).map(|id| ((CredentialId::new([id; 16]), Epoch(1)), vec![node(2)])).collect();
-            let asked = repairs.ask(START.plus(turn * ANSWER_MILLIS), lacking);
+            let asked = repairs.ask(NOW.plus(turn * ANSWER_MILLIS), lacking);
             let Some(CeremonyEffect::AskShares { keys, .. }) = asked else { panic!("nobody is asked") };
             keys.len()
         };

@@ -16,6 +16,7 @@ use crate::registry::{
 const HALVINGS_MAX: u32 = 3;
 
 /// Every node counts the keys that are due, and the leader starts attempts. Losing it loses only the current pass.
+#[derive(Debug)]
 pub struct DueRsaRefreshes {
     identity: NodeIdentity,
     walk: Walk,
@@ -138,11 +139,5 @@ impl DueRsaRefreshes {
         };
         let waits_for = sites.into_iter().map(|site| (site, cause)).collect();
         Ok(RsaRefreshProgress { due, failures: failures.map_or(0, |failures| failures.count), waits_for })
-    }
-}
-
-impl std::fmt::Debug for DueRsaRefreshes {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("DueRsaRefreshes").field("node", &self.identity.node()).field("walk", &self.walk).finish()
     }
 }
