@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use warifu_protocol::{BootId, ClusterRecord, NodeEntry, NodeId, NodeSigned, Sha256, StateMark, StateRoot};
 
+use crate::ceremony::terms::is_signed_by;
+
 /// The roots that others signed for the entry of one `NodeStarted`. A node counts once, and only under its key in the
 /// roster.
 #[derive(Clone, Debug)]
@@ -42,14 +44,10 @@ impl RootTally {
 
     /// Takes the answer of a node that was asked; one that is not valid counts for nothing.
     pub fn hear(&mut self, asked: NodeId, signed: &NodeSigned<StateRoot>) -> Option<RootVerdict> {
-        let (entry, body) = (self.cluster.node(asked)?, &signed.body);
+        let body = &signed.body;
         // Boot id and index tie the answer to this start, so that no answer to an earlier one can be replayed.
-        let valid = asked != self.own
-            && signed.node == asked
-            && body.boot == self.boot
-            && body.index == self.index
-            && signed.verify(self.cluster.cluster, &entry.identity).is_ok();
-        if !valid {
+        let is_of_this_start = body.boot == self.boot && body.index == self.index;
+        if asked == self.own || !is_of_this_start || !is_signed_by(&self.cluster, asked, signed) {
             return None;
         }
         if body.root == self.root {
@@ -123,10 +121,7 @@ impl MarkTally {
 
     /// Records a node's answer. An invalid one is ignored, and so is a second one.
     pub fn hear(&mut self, asked: NodeId, signed: &NodeSigned<StateMark>) {
-        let Some(entry) = self.cluster.node(asked).filter(|_| asked != self.own) else { return };
-        let valid = signed.node == asked
-            && signed.body.index == self.index
-            && signed.verify(self.cluster.cluster, &entry.identity).is_ok();
+        let valid = asked != self.own && signed.body.index == self.index && is_signed_by(&self.cluster, asked, signed);
         if !valid || self.same.contains(&asked) || self.other.contains(&asked) {
             return;
         }
@@ -163,19 +158,18 @@ impl MarkTally {
 }
 
 #[cfg(test)]
-#[expect(clippy::unwrap_used, reason = "tests")]
 pub(crate) mod tests {
     use super::*;
     use crate::identity::NodeIdentity;
 
     use warifu_protocol::ClusterId;
-    use warifu_testkit::{cluster_record, node_key};
+    use warifu_testkit::{cluster_record, node, node_key};
 
     pub(crate) const BOOT: BootId = BootId::new([7; 16]);
     pub(crate) const ROOT: Sha256 = Sha256::new([1; 32]);
 
     pub(crate) fn identity(number: u8) -> NodeIdentity {
-        NodeIdentity::new(NodeId::new(number).unwrap(), ClusterId::new([9; 32]), node_key(number))
+        NodeIdentity::new(node(number), ClusterId::new([9; 32]), node_key(number))
     }
 
     pub(crate) fn cluster() -> ClusterRecord {
@@ -188,62 +182,59 @@ pub(crate) mod tests {
 
     #[test]
     fn one_more_other_node_than_may_lie_confirms_or_contradicts() {
-        let (cluster, id) = (Arc::new(cluster()), |number| NodeId::new(number).unwrap());
-        let other = Sha256::new([2; 32]);
-        let mut tally = RootTally::new(Arc::clone(&cluster), id(1), BOOT, 4, ROOT);
-        assert_eq!(tally.hear(id(2), &said(2, BOOT, 4, other)), None, "one may lie");
-        assert_eq!(tally.hear(id(3), &said(3, BOOT, 4, ROOT)), None, "one is not enough");
-        assert_eq!(tally.hear(id(3), &said(3, BOOT, 4, ROOT)), None, "the same one again is not two");
-        let by = vec![NodeId::new(3).unwrap(), NodeId::new(5).unwrap()];
-        assert_eq!(tally.hear(id(5), &said(5, BOOT, 4, ROOT)), Some(RootVerdict::Confirmed { by }));
-        let mut tally = RootTally::new(cluster, id(1), BOOT, 4, ROOT);
-        tally.hear(id(2), &said(2, BOOT, 4, other));
-        let with = vec![NodeId::new(2).unwrap(), NodeId::new(4).unwrap()];
-        assert_eq!(tally.hear(id(4), &said(4, BOOT, 4, other)), Some(RootVerdict::Diverged { with }));
+        let (cluster, other) = (Arc::new(cluster()), Sha256::new([2; 32]));
+        let mut tally = RootTally::new(Arc::clone(&cluster), node(1), BOOT, 4, ROOT);
+        assert_eq!(tally.hear(node(2), &said(2, BOOT, 4, other)), None, "one may lie");
+        assert_eq!(tally.hear(node(3), &said(3, BOOT, 4, ROOT)), None, "one is not enough");
+        assert_eq!(tally.hear(node(3), &said(3, BOOT, 4, ROOT)), None, "the same one again is not two");
+        let by = vec![node(3), node(5)];
+        assert_eq!(tally.hear(node(5), &said(5, BOOT, 4, ROOT)), Some(RootVerdict::Confirmed { by }));
+        let mut tally = RootTally::new(cluster, node(1), BOOT, 4, ROOT);
+        tally.hear(node(2), &said(2, BOOT, 4, other));
+        let with = vec![node(2), node(4)];
+        assert_eq!(tally.hear(node(4), &said(4, BOOT, 4, other)), Some(RootVerdict::Diverged { with }));
     }
 
     #[test]
     fn snapshot_verdict_follows_vouching_thresholds() {
         let (cluster, other) = (cluster(), Sha256::new([2; 32]));
         let mark = |number: u8, index, mark| identity(number).sign(StateMark { index, mark });
-        let id = |number| NodeId::new(number).unwrap();
-        let mut tally = MarkTally::new(cluster.clone(), id(1), 4, ROOT);
+        let mut tally = MarkTally::new(cluster.clone(), node(1), 4, ROOT);
         assert_eq!(tally.silent().len(), 4);
-        tally.hear(id(2), &mark(2, 4, ROOT));
+        tally.hear(node(2), &mark(2, 4, ROOT));
         assert_eq!(tally.verdict(0), None, "one may lie");
-        tally.hear(id(2), &mark(2, 4, ROOT));
+        tally.hear(node(2), &mark(2, 4, ROOT));
         for (asked, wrong) in
             [(3, mark(3, 5, ROOT)), (3, mark(4, 4, ROOT)), (1, mark(1, 4, ROOT)), (9, mark(9, 4, ROOT))]
         {
-            tally.hear(id(asked), &wrong);
+            tally.hear(node(asked), &wrong);
         }
         assert_eq!(
             (tally.vouching(), tally.silent().len()),
-            ((vec![id(2)], 3), 3),
+            ((vec![node(2)], 3), 3),
             "what is of another entry or node counts for nothing"
         );
-        tally.hear(id(3), &mark(3, 4, ROOT));
+        tally.hear(node(3), &mark(3, 4, ROOT));
         assert_eq!(tally.verdict(0), None, "t - 1 may lie");
-        tally.hear(id(4), &mark(4, 4, ROOT));
+        tally.hear(node(4), &mark(4, 4, ROOT));
         assert_eq!(tally.verdict(1), Some(MarkVerdict::Vouched));
-        tally.hear(id(5), &mark(5, 4, other));
+        tally.hear(node(5), &mark(5, 4, other));
         assert_eq!(tally.verdict(0), Some(MarkVerdict::Vouched), "one may lie");
 
-        let mut tally = MarkTally::new(cluster, id(1), 4, ROOT).accepted();
+        let mut tally = MarkTally::new(cluster, node(1), 4, ROOT).accepted();
         assert_eq!(tally.verdict(2), None, "two that are still to answer could contradict it");
-        tally.hear(id(4), &mark(4, 4, other));
+        tally.hear(node(4), &mark(4, 4, other));
         assert_eq!((tally.verdict(1), tally.verdict(0)), (None, Some(MarkVerdict::Vouched)));
-        tally.hear(id(5), &mark(5, 4, other));
-        assert_eq!(tally.verdict(0), Some(MarkVerdict::Contradicted { by: vec![id(4), id(5)] }));
+        tally.hear(node(5), &mark(5, 4, other));
+        assert_eq!(tally.verdict(0), Some(MarkVerdict::Contradicted { by: vec![node(4), node(5)] }));
     }
 
     #[test]
     fn what_is_of_another_start_entry_node_or_key_counts_for_nothing() {
-        let id = |number| NodeId::new(number).unwrap();
-        let mut tally = RootTally::new(Arc::new(cluster()), id(1), BOOT, 4, ROOT);
-        tally.hear(id(2), &said(2, BOOT, 4, ROOT));
+        let mut tally = RootTally::new(Arc::new(cluster()), node(1), BOOT, 4, ROOT);
+        tally.hear(node(2), &said(2, BOOT, 4, ROOT));
         let mut forged = said(4, BOOT, 4, ROOT);
-        forged.node = NodeId::new(3).unwrap();
+        forged.node = node(3);
         for (asked, wrong) in [
             (3, said(3, BootId::new([8; 16]), 4, ROOT)),
             (3, said(3, BOOT, 5, ROOT)),
@@ -251,7 +242,7 @@ pub(crate) mod tests {
             (3, forged),
             (1, said(1, BOOT, 4, ROOT)),
         ] {
-            assert_eq!(tally.hear(id(asked), &wrong), None, "{wrong:?}");
+            assert_eq!(tally.hear(node(asked), &wrong), None, "{wrong:?}");
         }
     }
 }

@@ -74,18 +74,18 @@ pub fn site_set(nodes: &[NodeId]) -> SiteSet {
 mod tests {
     use super::*;
     use warifu_protocol::{Checkpoint, Sha256};
+    use warifu_testkit::node;
 
     #[test]
     fn statement_verifies_only_in_its_context() {
         let cluster = ClusterId::new([7; 32]);
-        let node = NodeId::new(3).expect("3 is a node id");
-        let identity = NodeIdentity::new(node, cluster, SigningKey::from_bytes(&[9; 32]));
+        let identity = NodeIdentity::new(node(3), cluster, SigningKey::from_bytes(&[9; 32]));
         let signed = identity.sign(Checkpoint { size: 5, root: Sha256::new([1; 32]) });
         let key = identity.public_key();
         assert!(signed.verify(cluster, &key).is_ok());
         assert!(signed.verify(ClusterId::new([8; 32]), &key).is_err());
         let mut other = signed.clone();
-        other.node = NodeId::new(4).expect("4 is a node id");
+        other.node = node(4);
         assert!(other.verify(cluster, &key).is_err());
         let mut other = signed;
         other.body.size = 6;
@@ -94,11 +94,7 @@ mod tests {
 
     #[test]
     fn an_identity_does_not_print_its_key() {
-        let identity = NodeIdentity::new(
-            NodeId::new(1).expect("1 is a node id"),
-            ClusterId::new([7; 32]),
-            SigningKey::from_bytes(&[9; 32]),
-        );
+        let identity = NodeIdentity::new(node(1), ClusterId::new([7; 32]), SigningKey::from_bytes(&[9; 32]));
         assert!(!format!("{identity:?}").contains("0909"));
     }
 }

@@ -69,7 +69,7 @@ pub enum CeremonyError {
         /// Whose message.
         node: NodeId,
     },
-    /// Whose outcome this node's own arithmetic contradicts although every part was checked: the state is damaged.
+    /// A repaired share does not fit this node's verifying share although every part was checked: the state is damaged.
     #[error(
         "the values of repair {ceremony} match their commitments but not this node's verifying share; the state is damaged"
     )]

@@ -117,7 +117,7 @@ impl Confirming {
                         text: format!("the cluster does not admit this node: {refusal}"),
                     });
                 }
-                Some(OwnStart { index, outcome: Ok(root), .. }) => Some((*index, *root, after(now, GATHER_MILLIS))),
+                Some(OwnStart { index, outcome: Ok(root), .. }) => Some((*index, *root, now.plus(GATHER_MILLIS))),
                 None if now < *until => return None,
                 None => None,
             },
@@ -144,7 +144,7 @@ impl Confirming {
         let mut nodes: BTreeSet<_> = cluster.node_ids().into_iter().collect();
         nodes.remove(&self.node);
         let tally = RootTally::new(Arc::clone(cluster), self.node, self.boot, index, root);
-        let (waits, again_at) = (nodes.clone(), after(now, RETRY_MILLIS));
+        let (waits, again_at) = (nodes.clone(), now.plus(RETRY_MILLIS));
         self.stage = Stage::Gathering(Gathering { index, root, until, waits, tally, verdict: None, again_at });
         Some(ConfirmStep::Ask { index, nodes })
     }
@@ -152,7 +152,7 @@ impl Confirming {
     /// Notes that the start was proposed, logged or not.
     pub fn announced(&mut self, now: MonotonicMillis) {
         if matches!(self.stage, Stage::Announcing) {
-            self.stage = Stage::Applying { until: after(now, APPLIED_MILLIS) };
+            self.stage = Stage::Applying { until: now.plus(APPLIED_MILLIS) };
         }
     }
 
@@ -160,14 +160,10 @@ impl Confirming {
     pub fn hear(&mut self, now: MonotonicMillis, from: NodeId, answer: Option<&NodeSigned<StateRoot>>) {
         let Stage::Gathering(gathering) = &mut self.stage else { return };
         if gathering.waits.remove(&from) && gathering.verdict.is_none() {
-            gathering.again_at = after(now, RETRY_MILLIS);
+            gathering.again_at = now.plus(RETRY_MILLIS);
             gathering.verdict = answer.and_then(|signed| gathering.tally.hear(from, signed));
         }
     }
-}
-
-const fn after(now: MonotonicMillis, millis: u64) -> MonotonicMillis {
-    MonotonicMillis(now.0.saturating_add(millis))
 }
 
 #[cfg(test)]

@@ -42,16 +42,16 @@ impl HoldSchedule {
     pub(super) const fn new(now: MonotonicMillis, rank: u64) -> Self {
         let turn = rank * RANK_MILLIS;
         Self {
-            next_proposal: after(now, PROPOSE_AFTER_MILLIS + turn),
+            next_proposal: now.plus(PROPOSE_AFTER_MILLIS + turn),
             proposal_pause: PROPOSE_PAUSE_MILLIS,
-            next_replacement: after(now, LEADER_PATIENCE_MILLIS + turn),
+            next_replacement: now.plus(LEADER_PATIENCE_MILLIS + turn),
             replacement_pause: LEADER_PATIENCE_MILLIS,
         }
     }
 
     /// Postpones the next replacement, because this node has replaced a leader at `replaced`.
     pub(super) fn spare_successor(&mut self, replaced: MonotonicMillis) {
-        self.next_replacement = self.next_replacement.max(after(replaced, SUCCESSOR_PATIENCE_MILLIS));
+        self.next_replacement = self.next_replacement.max(replaced.plus(SUCCESSOR_PATIENCE_MILLIS));
     }
 
     /// Returns the action that is due. Each action is returned once, and then again after a pause that doubles up to
@@ -59,21 +59,17 @@ impl HoldSchedule {
     pub(super) fn step(&mut self, now: MonotonicMillis) -> HoldStep {
         let step = HoldStep { propose: now >= self.next_proposal, replace_leader: now >= self.next_replacement };
         if step.propose {
-            self.next_proposal = after(now, self.proposal_pause);
+            self.next_proposal = now.plus(self.proposal_pause);
             self.proposal_pause = doubled(self.proposal_pause);
         }
         if step.replace_leader {
             self.replacement_pause = doubled(self.replacement_pause);
-            self.next_replacement = after(now, self.replacement_pause);
+            self.next_replacement = now.plus(self.replacement_pause);
             // The new leader must get the stop soon, or it would be replaced for a stop that it has never seen.
-            self.next_proposal = self.next_proposal.min(after(now, ELECTION_MILLIS));
+            self.next_proposal = self.next_proposal.min(now.plus(ELECTION_MILLIS));
         }
         step
     }
-}
-
-const fn after(now: MonotonicMillis, millis: u64) -> MonotonicMillis {
-    MonotonicMillis(now.0.saturating_add(millis))
 }
 
 fn doubled(pause: u64) -> u64 {

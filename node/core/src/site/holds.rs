@@ -274,10 +274,8 @@ impl Index {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use warifu_protocol::{
-        Blob, ClusterId, CredentialId, ObjectVersion, Order, OrderBody, OrderCommand, OrderId, SessionClosing,
-        SessionId,
-    };
+    use warifu_protocol::{Blob, ClusterId, CredentialId, OrderCommand, SessionClosing, SessionId};
+    use warifu_testkit::{order_body, unapproved};
 
     const CREDENTIAL: CredentialId = CredentialId::new([1; 16]);
     const SESSION: SessionId = SessionId::new([2; 32]);
@@ -285,14 +283,7 @@ mod tests {
     const AT: UnixMillis = UnixMillis(5_000);
 
     fn order(id: u8, not_after: UnixMillis, order: OrderCommand) -> StopCommand {
-        let body = OrderBody {
-            cluster: ClusterId::new([0; 32]),
-            id: OrderId::new([id; 16]),
-            not_after,
-            object_version: ObjectVersion(0),
-            command: order,
-        };
-        StopCommand::Order(Order { body, approvals: Vec::new(), consents: Vec::new() })
+        StopCommand::Order(unapproved(order_body(ClusterId::new([0; 32]), id, not_after, order)))
     }
 
     fn suspend(id: u8) -> StopCommand {

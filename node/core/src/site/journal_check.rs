@@ -14,6 +14,7 @@ use std::sync::Arc;
 use warifu_protocol::wire::JournalFound;
 use warifu_protocol::{BootId, ClusterRecord, NodeId, NodeSigned};
 
+use crate::ceremony::terms::is_signed_by;
 use crate::signer::MonotonicMillis;
 
 /// The pause after a round in which too few journals were found.
@@ -66,10 +67,8 @@ impl JournalTally {
 
     /// Records a peer's answer. `None` means that the peer sent none.
     pub fn hear(&mut self, from: NodeId, answer: Option<&NodeSigned<JournalFound>>) {
-        let is_valid = answer.zip(self.cluster.node(from)).is_some_and(|(signed, entry)| {
-            let is_fresh = signed.body == self.question;
-            is_fresh && signed.node == from && signed.verify(self.cluster.cluster, &entry.identity).is_ok()
-        });
+        let is_valid =
+            answer.is_some_and(|signed| signed.body == self.question && is_signed_by(&self.cluster, from, signed));
         self.found += usize::from(self.waits.remove(&from) && is_valid);
     }
 
@@ -140,8 +139,7 @@ impl JournalCheck {
                 (Stage::Asking(tally), JournalStep::Ask { question: self.question, nodes })
             }
             Stage::Asking(tally) if tally.waits.is_empty() => {
-                let until = MonotonicMillis(now.0.saturating_add(PAUSE_MILLIS));
-                (Stage::Pausing { until }, JournalStep::Wait(tally.verdict().err()?))
+                (Stage::Pausing { until: now.plus(PAUSE_MILLIS) }, JournalStep::Wait(tally.verdict().err()?))
             }
             Stage::Pausing { .. } | Stage::Looking | Stage::Asking(_) | Stage::Passed => return None,
         };

@@ -15,9 +15,7 @@ use super::holds::{HoldMark, Holds};
 use super::rate_bound::RateBound;
 use crate::map_items::MapItems;
 use crate::registry::{StateStore, StateStoreError};
-use crate::signer::{
-    self, CheckContext, CheckError, CheckedWork, KeyShare, MonotonicMillis, NoncePools, Prepared, RETRY_NONCE_MILLIS,
-};
+use crate::signer::{self, CheckContext, CheckError, CheckedWork, KeyShare, MonotonicMillis, NoncePools, Prepared};
 
 /// When a coordinator should ask an unconfirmed node again.
 const RETRY_UNCONFIRMED_MILLIS: u32 = 1000;
@@ -148,21 +146,15 @@ impl<M: MapItems> ShareIssuer<'_, M> {
     }
 
     fn take_nonce(&self, work: CheckedWork, coordinator: &Name, boot_now: MonotonicMillis) -> Step {
-        let Some(nonce) = work.own_nonce() else {
-            return work
-                .without_nonces(boot_now)
-                .map_or_else(|refusal| Step::Answered(SignAnswer::Refused(refusal)), Step::Prepared);
-        };
-        let nonces = self.pools.lock().take(boot_now, coordinator, nonce);
-        match nonces {
-            None => Step::Answered(SignAnswer::NotYet {
-                reason: NotYet::NonceUnknown,
-                retry_after_millis: RETRY_NONCE_MILLIS,
-            }),
-            Some(nonces) => {
-                work.take(nonces).map_or_else(|refusal| Step::Answered(SignAnswer::Refused(refusal)), Step::Prepared)
+        let prepared = match work.own_nonce() {
+            None => work.without_nonces(boot_now),
+            Some(nonce) => {
+                let nonces = self.pools.lock().take(boot_now, coordinator, nonce);
+                let Some(nonces) = nonces else { return Step::Answered(CheckError::nonce_unknown().into()) };
+                work.take(nonces)
             }
-        }
+        };
+        prepared.map_or_else(|refusal| Step::Answered(SignAnswer::Refused(refusal)), Step::Prepared)
     }
 
     /// Returns the audit event for an item that gets no share. A nonce that is requested twice, or a session that

@@ -84,6 +84,7 @@ impl<K: OpenPacket> Imports<K> {
         if has_share || record.confirmed.contains(&own) {
             return Ok(PacketAnswer::Taken);
         }
+        // The state may have come in a forged snapshot, so this node verifies the officers' signatures itself.
         let is_meant = |command: &OrderCommand| matches!(command, OrderCommand::Import { import } if *import == terms.import && import.enrolment.credential == record.credential);
         let has_threshold = terms.import.commitment.len() == usize::from(state.cluster()?.threshold.0);
         if !has_threshold || !is_ordered(state, ceremony, is_meant)? {

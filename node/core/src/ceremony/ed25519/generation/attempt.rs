@@ -113,11 +113,8 @@ impl Attempt {
     /// Takes up an attempt in which this node had said something before it restarted. The secrets are gone with the
     /// memory that held them: either everything was done, or the attempt cannot end well.
     pub(super) fn resume<S: StateStore>(context: &StepContext<'_, S>) -> Self {
-        let mut attempt = Self::at(context.record.attempt, Stage::Confirmed);
-        if !context.record.confirmed.contains(&context.identity.node()) {
-            attempt.give_up(context);
-        }
-        attempt
+        let is_done = context.record.confirmed.contains(&context.identity.node());
+        if is_done { Self::at(context.record.attempt, Stage::Confirmed) } else { Self::declined(context) }
     }
 
     /// Leaves an attempt without having taken part.
@@ -258,6 +255,7 @@ impl Attempt {
             return Ok(());
         }
         let hashes: Vec<NodeSigned<Round2Hashes>> = context.messages(CeremonyMessage::Round2Hashes)?;
+        // The recipients compare this node's packages with the hashes in the log, so those must be its own.
         if !hashes.contains(message) {
             self.give_up(context);
             return Ok(());
@@ -294,6 +292,7 @@ impl Attempt {
         }
         context.verify(&hashes, |body| (body.ceremony, body.attempt))?;
         let round1 = context.messages(CeremonyMessage::Round1)?;
+        // A snapshot may have changed round 1 since this node sent its packages, and the transcript would then be wrong.
         if terms::of_round1(terms::of_attempt(context.state, context.ceremony, context.record)?, &round1) != *terms {
             self.give_up(context);
             return Ok(());
@@ -434,21 +433,16 @@ impl Attempt {
                 credential,
             })),
         };
-        self.end(command);
-    }
-
-    /// For reasons of this node's own, such as a restart.
-    fn give_up<S: StateStore>(&mut self, context: &StepContext<'_, S>) {
-        let body = CeremonyAbort { ceremony: context.ceremony, attempt: self.number, culprit: None, credential: None };
-        self.end(Command::CeremonyAbort(context.identity.sign(body)));
-    }
-
-    /// Drops every secret of the attempt and tells the others.
-    fn end(&mut self, command: Command) {
+        // The attempt is over for this node, so every secret of it goes.
         self.incoming.clear();
         self.contradicting.clear();
         self.outgoing.clear();
         self.enter(Stage::GivenUp { command: Box::new(command) });
+    }
+
+    /// For reasons of this node's own, such as a restart.
+    fn give_up<S: StateStore>(&mut self, context: &StepContext<'_, S>) {
+        self.accuse(context, Blame { culprit: None, credential: None }, None);
     }
 
     fn enter(&mut self, stage: Stage) {

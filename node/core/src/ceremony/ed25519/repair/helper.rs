@@ -58,6 +58,7 @@ impl HelperAttempt {
             deltas: Outbox::empty(),
             sigma: Outbox::empty(),
         };
+        // The receiver files the share under the key that the state names, so this node must hold that very key.
         if !context.record.committed.contains(&context.identity.node())
             && keys.iter().all(|key| key.is_own(shares) == Some(true))
             && let Some((commitments, deltas)) = draw(context, shares, rng)?

@@ -176,7 +176,7 @@ impl Repairs {
         let body = &message.part.body;
         if message.part.node != from || body.to != own || from == own {
             let reason = format!("it is addressed from node {} to node {}", message.part.node, body.to);
-            return Ok(CeremonyReply::Refused(Refusal::Malformed { what: "the repair message".to_owned(), reason }));
+            return Ok(malformed(&reason));
         }
         let ceremony = body.ceremony;
         let record = match state.repair(ceremony)? {
@@ -210,6 +210,7 @@ impl Repairs {
         let Some((_, view)) = begun.filter(|(begun, _)| *begun == attempt) else { return Ok(CeremonyReply::NotYet) };
         let context =
             StepContext { state, identity: &self.identity, ceremony, record: &record, now: UnixMillis::default() };
+        // A scalar of another view may be an honest helper's secret, so it is neither used nor shown in an accusation.
         if !view.terms(&context)?.is_some_and(|own| terms::agree(terms, own)) {
             return Ok(CeremonyReply::NotYet);
         }
@@ -217,19 +218,16 @@ impl Repairs {
             return Ok(CeremonyReply::NotYet);
         };
         for (place, ((scalar, hash), due)) in message.scalars.iter().zip(&body.hashes).zip(&due).enumerate() {
+            // The sender has signed only the hash, so another scalar would prove nothing in an accusation.
             if *hash != Sha256::new(sha256(scalar)) {
-                let (what, reason) =
-                    ("the repair message".to_owned(), "a scalar is not the one that was signed".to_owned());
-                return Ok(CeremonyReply::Refused(Refusal::Malformed { what, reason }));
+                return Ok(malformed("a scalar is not the one that was signed"));
             }
             if !scalar_fits(scalar, due) {
                 let place = u32::try_from(place).expect("a repair has far fewer credentials than 2³²");
                 let message =
                     self.identity.sign(RepairAccusation { part: message.part.clone(), place, scalar: *scalar });
                 self.accusations.insert((ceremony, from), Accusation { attempt, message, proposed_at: None });
-                let (what, reason) =
-                    ("the repair message".to_owned(), "a scalar does not match its commitments".to_owned());
-                return Ok(CeremonyReply::Refused(Refusal::Malformed { what, reason }));
+                return Ok(malformed("a scalar does not match its commitments"));
             }
         }
         let taken = match body.kind {
@@ -267,6 +265,10 @@ impl<S: StateStore> StepContext<'_, S> {
     pub(super) fn is_past_deadline(&self, graces: u64) -> bool {
         self.now >= self.record.deadline.plus(graces * REPAIR_GRACE_MILLIS)
     }
+}
+
+fn malformed(reason: &str) -> CeremonyReply {
+    CeremonyReply::Refused(Refusal::Malformed { what: "the repair message".to_owned(), reason: reason.to_owned() })
 }
 
 fn check_shape(record: &RepairRecord, own: NodeId, message: &RepairScalars) -> Result<(), Refusal> {
