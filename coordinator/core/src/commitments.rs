@@ -293,19 +293,8 @@ mod tests {
     #[test]
     fn a_flood_of_commitments_is_cut_at_the_bound() {
         let mut pool = Pool::default();
-        for (number, commitments) in must_make(1, 1).into_iter().enumerate() {
-            let mut entry = Some(commitments);
-            for index in 0..POOL_MAX {
-                let mut nonce = [0; 16];
-                nonce[..8].copy_from_slice(&(number * POOL_MAX + index).to_be_bytes());
-                let source = entry.take().expect("put back below");
-                pool.unused.push_back(Entry {
-                    commitments: Commitments { nonce: NonceId::new(nonce), bytes: source.bytes.clone() },
-                    received: MonotonicMillis(0),
-                });
-                entry = Some(source);
-            }
-        }
+        let named = |number: u128| Commitments { nonce: NonceId::new(number.to_be_bytes()), bytes: Blob::default() };
+        pool.add(MonotonicMillis(0), (0..).map(named).take(POOL_MAX).collect());
         pool.add(MonotonicMillis(0), must_make(2, 200));
         assert_eq!(pool.unused.len(), POOL_MAX);
     }

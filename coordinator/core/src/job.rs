@@ -134,20 +134,13 @@ impl Job {
 
 #[cfg(test)]
 mod tests {
-    use frost_ed25519::keys::{IdentifierList, generate_with_dealer};
-    use rand_core::SeedableRng;
-    use warifu_protocol::{DocumentDigest, DocumentKind, NodeId, Request, SessionId, Threshold, UnixMillis};
+    use warifu_protocol::{DocumentDigest, DocumentKind, Request, SessionId, Threshold, UnixMillis};
+    use warifu_testkit::{dealt, node};
 
     use super::*;
 
-    fn must_package() -> Vec<u8> {
-        let rng = rand_chacha::ChaCha20Rng::seed_from_u64(1);
-        let (_, package) = generate_with_dealer(3, 2, IdentifierList::Default, rng).expect("valid sizes");
-        package.serialize().expect("serializes")
-    }
-
     fn must_key() -> Arc<GroupKey> {
-        Arc::new(GroupKey::parse(&must_package(), Threshold(2)).expect("valid"))
+        Arc::new(GroupKey::parse(&dealt(1).serialize().expect("serializes"), Threshold(3)).expect("valid"))
     }
 
     fn must_request(signature: usize) -> SignedRequest {
@@ -181,23 +174,19 @@ mod tests {
 
     #[test]
     fn nodes_that_lost_their_shares_are_not_among_the_signers() {
-        let node = |number| NodeId::new(number).expect("a node id");
-        let key = || GroupKey::clone(&must_key());
-        assert_eq!(
-            key().held_by(&[node(1), node(3), node(9)]).map(|key| key.share_nodes().clone()),
-            Ok([node(1), node(3)].into())
-        );
-        assert_eq!(key().held_by(&[node(3)]), Err(crate::GroupKeyError::TooFewShareNodes));
+        let held_by = |nodes: [u8; 4]| GroupKey::clone(&must_key()).held_by(&nodes.map(node));
+        assert_eq!(held_by([1, 3, 4, 9]).map(|key| key.share_nodes().clone()), Ok([1, 3, 4].map(node).into()));
+        assert_eq!(held_by([1, 3, 8, 9]), Err(crate::GroupKeyError::TooFewShareNodes));
     }
 
     #[test]
     fn a_group_key_is_of_the_clusters_threshold() {
-        let package = must_package();
-        let refused = GroupKey::parse(&package, Threshold(3));
-        assert_eq!(refused, Err(crate::GroupKeyError::Threshold { found: Some(2), threshold: 3 }));
+        let package = dealt(1).serialize().expect("serializes");
+        let refused = GroupKey::parse(&package, Threshold(4));
+        assert_eq!(refused, Err(crate::GroupKeyError::Threshold { found: Some(3), threshold: 4 }));
         let cut = package.split_last().expect("not empty").1;
         for bytes in [cut, &[], &[0xff; 64]] {
-            assert!(GroupKey::parse(bytes, Threshold(2)).is_err());
+            assert!(GroupKey::parse(bytes, Threshold(3)).is_err());
         }
     }
 }

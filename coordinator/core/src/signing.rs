@@ -363,12 +363,7 @@ impl Signing {
             Combined::Culprits(culprits) => self.accuse(id, nodes_of(culprits), now),
             Combined::Unproved => {
                 let item = attempt.proof_item(&self.job, now.plus(PROOF_MILLIS));
-                let nodes: Vec<NodeId> = attempt.nodes().collect();
-                self.effects.extend(nodes.into_iter().map(|node| Effect::Send {
-                    attempt: id,
-                    node,
-                    item: item.clone(),
-                }));
+                self.effects.extend(attempt.nodes().map(|node| Effect::Send { attempt: id, node, item: item.clone() }));
             }
         }
     }

@@ -1,7 +1,5 @@
 //! Validation of receipts, and the states of a stop.
 
-#![expect(clippy::unwrap_used, reason = "a failed step is a failed test")]
-
 use warifu_coordinator_core::{StopProgress, StopRules, StopState};
 use warifu_protocol::limits::NONCE_LIFE_MILLIS;
 use warifu_protocol::wire::StopAnswer;
