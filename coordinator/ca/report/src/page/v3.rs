@@ -4,10 +4,11 @@ use maud::{Markup, html};
 use warifu_protocol::UnixMillis;
 
 use super::v1::bits::{both, heading, holder, names, nodes, remark, time};
+use super::v1::custody::origin;
 use super::v1::formats::{hex, plain};
 use super::v2::Edition;
 use super::v2::words::excerpt;
-use crate::facts::{Facts, HandoverEvent, HandoverStep, KeyOrigin, OwedRevocation, Switch};
+use crate::facts::{Facts, HandoverEvent, HandoverStep, OwedRevocation, Switch};
 
 /// The format that is written.
 pub(crate) const FORMAT: &str = "warifu-report-v3";
@@ -59,17 +60,12 @@ fn switches(all: &[Switch], now: UnixMillis) -> Markup {
     all.sort_by_key(|one| one.is_attested());
     let columns = [TIME, HOLDER, ["以前の鍵", "Former key"], ["由来", "Origin"], ["廃棄証明", "Destruction receipts"]];
     excerpt(&columns, &all, |one| {
-        let origin = match one.origin {
-            KeyOrigin::Generated => both("拠点による分散生成", "generated"),
-            KeyOrigin::Dealt => both("ツールで生成して分割", "dealt"),
-            KeyOrigin::Imported => both("インポート", "imported"),
-        };
         let missing = one.erasures_owed.iter().filter(|node| one.erasures.iter().all(|given| given.node != **node));
         html! {
             td { (time(one.at)) }
             td { (holder(&one.holder)) }
             td { (plain(&one.suite)) code.id { (hex(one.handle)) } }
-            td { (origin) }
+            td { (origin(one.origin)) }
             td {
                 @for given in &one.erasures {
                     span.receipt { b { (given.node.get()) @if !given.proved { "*" } } " #" (given.position) } " "

@@ -6,12 +6,13 @@ use super::bits::{both, remark, table, text};
 use super::formats::plain;
 use crate::{Answer, Criterion, Opinion, Outcome, Part, Party, SignedReport, Status};
 
-pub(super) fn summary(signed: &SignedReport) -> Markup {
+/// `to_attest` is the Japanese name of that status.
+pub(super) fn summary(signed: &SignedReport, to_attest: &str) -> Markup {
     let rows = signed.report.criteria.iter().map(|criterion| {
         html! {
             td { a href={ "#" (plain(&criterion.id)) } { (plain(&criterion.id)) } }
             td { (text(&criterion.requirement)) }
-            td { (status(criterion)) }
+            td { (status(criterion, to_attest)) }
             @for party in [Party::Custodian, Party::Ca] {
                 td {
                     @if let Some(given) = answer(signed, party, criterion) {
@@ -39,12 +40,12 @@ pub(super) fn summary(signed: &SignedReport) -> Markup {
     }
 }
 
-pub(super) fn details(signed: &SignedReport, part: Part) -> Markup {
+pub(super) fn details(signed: &SignedReport, part: Part, to_attest: &str) -> Markup {
     html! {
         @for criterion in signed.report.criteria.iter().filter(|criterion| criterion.part == part) {
             "\n"
             article id=(plain(&criterion.id)) {
-                header { b { (plain(&criterion.id)) } h3 { (text(&criterion.requirement)) } (status(criterion)) }
+                header { b { (plain(&criterion.id)) } h3 { (text(&criterion.requirement)) } (status(criterion, to_attest)) }
                 @for finding in &criterion.findings {
                     "\n" div.finding { (outcome(finding.outcome)) p { (text(&finding.text)) } }
                 }
@@ -68,7 +69,7 @@ pub(super) fn details(signed: &SignedReport, part: Part) -> Markup {
     }
 }
 
-pub(in crate::page) const fn party_name(party: Party) -> [&'static str; 2] {
+pub(super) const fn party_name(party: Party) -> [&'static str; 2] {
     match party {
         Party::Preparer => ["作成者", "Preparer"],
         Party::Custodian => ["鍵預かり事業者", "Custodian"],
@@ -76,7 +77,7 @@ pub(in crate::page) const fn party_name(party: Party) -> [&'static str; 2] {
     }
 }
 
-pub(in crate::page) fn opinion(opinion: Opinion) -> Markup {
+pub(super) fn opinion(opinion: Opinion) -> Markup {
     let (class, japanese, english) = match opinion {
         Opinion::Confirmed => ("met", "確認した", "Confirmed"),
         Opinion::Denied => ("not-met", "否認した", "Denied"),
@@ -86,22 +87,23 @@ pub(in crate::page) fn opinion(opinion: Opinion) -> Markup {
     html! { span.opinion.(class) { (both(japanese, english)) } }
 }
 
-pub(in crate::page) fn answer<'a>(signed: &'a SignedReport, party: Party, criterion: &Criterion) -> Option<&'a Answer> {
+fn answer<'a>(signed: &'a SignedReport, party: Party, criterion: &Criterion) -> Option<&'a Answer> {
     signed.signed_by(party)?.answers.criteria.get(&criterion.id)
 }
 
 /// Each status has a symbol, so that it can be read without colour.
-fn status(criterion: &Criterion) -> Markup {
+fn status(criterion: &Criterion, to_attest: &str) -> Markup {
+    let to_attest = format!("△ {to_attest}");
     let (class, japanese, english) = match criterion.status {
         Status::Met => ("met", "✓ 充足", "✓ Met"),
         Status::NotMet if criterion.has(Outcome::Failed) => ("not-met", "✗ 未充足", "✗ Not met"),
         Status::NotMet => ("not-met", "✗ 未充足（データ不足）", "✗ Not met (no data)"),
-        Status::ToAttest => ("to-attest", "△ 人による確認", "△ To attest"),
+        Status::ToAttest => ("to-attest", to_attest.as_str(), "△ To attest"),
     };
     html! { span.status.(class) { (both(japanese, english)) } }
 }
 
-pub(in crate::page) fn outcome(outcome: Outcome) -> Markup {
+fn outcome(outcome: Outcome) -> Markup {
     let (class, japanese, english) = match outcome {
         Outcome::Passed => ("met", "合格", "Passed"),
         Outcome::Failed => ("not-met", "不合格", "Failed"),

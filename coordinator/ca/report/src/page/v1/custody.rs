@@ -11,45 +11,62 @@ use crate::facts::{Ending, EndingKind, Facts, KeyOrigin, Keys};
 
 pub(super) fn tables(facts: &Facts) -> Markup {
     let of_kind = |kind| facts.endings.iter().filter(move |ending| ending.kind == kind);
-    let columns = |receipts| {
-        [
-            ["日時", "Time"],
-            ["利用者と鍵", "Holder and credential"],
-            ["承認者", "Officers"],
-            receipts,
-            ["所要時間", "Took"],
-        ]
-    };
     html! {
-        (heading("鍵の内訳（作成時点）", "Keys by origin, suite and state, at preparation"))
-        @match &facts.keys {
-            Some(found) => (keys(found, "失効")),
-            None => p.missing { (both("読み取れなかった。", "They could not be read.")) },
-        }
+        (key_counts(facts, "失効"))
         (heading("失効", "Revocations"))
-        (remark(
-            "所要時間は、最初の拠点が命令を受けてから必要な数の受領証がそろうまでの時間で、各拠点の時計による。受領証は「拠点: 経過時間 #監査ログ内の位置」の形で示す。",
-            "A revocation lasts from the first site's action until enough receipts exist, by the sites' clocks. Each receipt reads \"site: delay #position in its audit log\".",
-        ))
-        (table(&columns(["受領証", "Receipts"]), of_kind(EndingKind::Revocation).map(ending)))
+        (revocation_remark("命令"))
+        (table(&ending_columns("利用者と鍵", ["受領証", "Receipts"]), of_kind(EndingKind::Revocation).map(ending)))
+        (destruction_heading())
+        (table(&ending_columns("利用者と鍵", ["廃棄証明", "Destruction receipts"]), of_kind(EndingKind::Destruction).map(ending)))
+        (refreshes(facts, "命令", facts.keys.as_ref()))
+    }
+}
+
+pub(in crate::page) const fn ending_columns<'a>(holder: &'a str, receipts: [&'a str; 2]) -> [[&'a str; 2]; 5] {
+    [["日時", "Time"], [holder, "Holder and credential"], ["承認者", "Officers"], receipts, ["所要時間", "Took"]]
+}
+
+/// `order` is the Japanese word for an order.
+pub(in crate::page) fn revocation_remark(order: &str) -> Markup {
+    remark(
+        &format!(
+            "所要時間は、最初の拠点が{order}を受けてから必要な数の受領証がそろうまでの時間で、各拠点の時計による。受領証は「拠点: 経過時間 #監査ログ内の位置」の形で示す。"
+        ),
+        "A revocation lasts from the first site's action until enough receipts exist, by the sites' clocks. Each receipt reads \"site: delay #position in its audit log\".",
+    )
+}
+
+pub(in crate::page) fn destruction_heading() -> Markup {
+    html! {
         (heading("廃棄", "Destructions"))
         (remark(
             "所要時間は、全拠点がシェアと古い KEK を消去するまでの時間である。* は KEK がファイルであり、消去を証明できないことを示す。ポリシーによる自動廃棄には承認者がいない。",
             "A destruction lasts until every site has erased its shares and old KEKs. * marks a KEK file, whose erasure cannot be proved. A destruction by policy has no officers.",
         ))
-        (table(&columns(["廃棄証明", "Destruction receipts"]), of_kind(EndingKind::Destruction).map(ending)))
-        (refreshes(facts))
     }
 }
 
 /// `revoked` is the Japanese name of that state.
-pub(in crate::page) fn keys(keys: &Keys, revoked: &str) -> Markup {
+pub(in crate::page) fn key_counts(facts: &Facts, revoked: &str) -> Markup {
+    html! {
+        (heading("鍵の内訳（作成時点）", "Keys by origin, suite and state, at preparation"))
+        @match &facts.keys {
+            Some(found) => (keys(found, revoked)),
+            None => p.missing { (both("読み取れなかった。", "They could not be read.")) },
+        }
+    }
+}
+
+pub(in crate::page) fn origin(origin: KeyOrigin) -> Markup {
+    match origin {
+        KeyOrigin::Generated => both("拠点による分散生成", "generated"),
+        KeyOrigin::Dealt => both("ツールで生成して分割", "dealt"),
+        KeyOrigin::Imported => both("インポート", "imported"),
+    }
+}
+
+fn keys(keys: &Keys, revoked: &str) -> Markup {
     let rows = keys.groups.iter().map(|group| {
-        let origin = match group.origin {
-            KeyOrigin::Generated => both("拠点による分散生成", "generated"),
-            KeyOrigin::Dealt => both("ツールで生成して分割", "dealt"),
-            KeyOrigin::Imported => both("インポート", "imported"),
-        };
         let state = match group.state {
             CredentialState::Generating => both("生成中", "generating"),
             CredentialState::Generated => both("生成済み", "generated"),
@@ -60,7 +77,7 @@ pub(in crate::page) fn keys(keys: &Keys, revoked: &str) -> Markup {
             CredentialState::Destroyed => both("廃棄済み", "destroyed"),
         };
         html! {
-            td.inline { (origin) }
+            td.inline { (origin(group.origin)) }
             td { (list(group.suite.as_deref().map(plain))) }
             td.inline { (state) }
             (number(group.keys))
@@ -124,11 +141,12 @@ pub(in crate::page) fn ending_row(
     }
 }
 
-fn refreshes(facts: &Facts) -> Markup {
+/// `order` is the Japanese word for an order. The refreshed keys are shown if `keys` are given.
+pub(in crate::page) fn refreshes(facts: &Facts, order: &str, keys: Option<&Keys>) -> Markup {
     let refreshes = &facts.activity.refreshes;
     let rounds = total(refreshes.rounds.iter().copied());
     let counts = [
-        (both("担当者による更新命令", "Refresh orders by officers"), Some(refreshes.ordered)),
+        (both(&format!("担当者による更新{order}"), "Refresh orders by officers"), Some(refreshes.ordered)),
         (
             both(
                 "拠点が開始した更新（1 回で複数の鍵を扱う）",
@@ -141,7 +159,7 @@ fn refreshes(facts: &Facts) -> Markup {
         (both("KEK の更新（全拠点の合計）", "KEK rotations, of all sites"), Some(refreshes.kek_rotations)),
         (
             both("一度以上更新された鍵（作成時点）", "Keys refreshed at least once, at preparation"),
-            facts.keys.as_ref().map(|keys| keys.refreshed),
+            keys.map(|keys| keys.refreshed),
         ),
     ];
     let rows = counts.into_iter().filter_map(|(label, count)| Some(html! { td.inline { (label) } (number(count?)) }));

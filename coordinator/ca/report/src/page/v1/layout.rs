@@ -1,11 +1,12 @@
 //! The page as a whole: its cover, its three parts and its attestations.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use warifu_protocol::UnixMillis;
 
 use super::bits::{both, heading, nodes, remark, role, table, time};
 use super::formats::{hex, japan_time, plain};
 use super::{criteria, custody, operation, signing};
-use crate::facts::{Facts, Source};
+use crate::facts::Source;
 use crate::{Part, Party, SignedReport};
 
 /// The name of the file format, and the domain tag of a report's digest.
@@ -16,7 +17,43 @@ pub(crate) const DATA_END: &str = "</script>";
 
 const STYLE: &str = include_str!("style.css");
 
+/// What each format puts into the page.
+pub(in crate::page) struct Content<'a> {
+    pub(in crate::page) format: &'a str,
+    pub(in crate::page) service: Option<&'a str>,
+    /// The instant that is shown as the end of the period.
+    pub(in crate::page) until: UnixMillis,
+    /// The Japanese name of that status.
+    pub(in crate::page) to_attest: &'a str,
+    /// The warnings below the cover.
+    pub(in crate::page) gaps: Markup,
+    /// The tables of each of the three parts.
+    pub(in crate::page) tables: [Markup; 3],
+    /// The parts after the third.
+    pub(in crate::page) further: Markup,
+    /// The command that verifies the page.
+    pub(in crate::page) command: Markup,
+    pub(in crate::page) appendix: Markup,
+}
+
 pub(crate) fn render(signed: &SignedReport) -> String {
+    let facts = &signed.report.facts;
+    let unread = facts.gaps.iter().map(|gap| html! { td { (nodes(&gap.node)) } td.long { (plain(&gap.reason)) } });
+    let content = Content {
+        format: FORMAT,
+        service: None,
+        until: facts.period.to,
+        to_attest: "人による確認",
+        gaps: gaps(unread.collect(), &consequence_of_gaps()),
+        tables: [custody::tables(facts), signing::tables(facts), operation::tables(facts)],
+        further: html! {},
+        command: html! { p { code { "warifu audit verify report.html --genesis genesis.toml" } } },
+        appendix: html! {},
+    };
+    page(signed, &content)
+}
+
+pub(in crate::page) fn page(signed: &SignedReport, content: &Content<'_>) -> String {
     let (facts, digest) = (&signed.report.facts, hex(signed.report.digest()));
     // In JSON, `<` occurs only inside strings, where its escape keeps a name from ending the element.
     let data = serde_json::to_string(signed).expect("a report serializes to JSON").replace('<', "\\u003c");
@@ -26,10 +63,10 @@ pub(crate) fn render(signed: &SignedReport) -> String {
         html lang="ja" {
             head {
                 meta charset="utf-8";
-                meta name="generator" content=(FORMAT);
+                meta name="generator" content=(content.format);
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'";
-                title { "評価報告書 Assessment report " (japan_time(facts.period.from)) " – " (japan_time(facts.period.to)) }
+                title { "評価報告書 Assessment report " (japan_time(facts.period.from)) " – " (japan_time(content.until)) }
                 // A checkout may have changed the file's line endings.
                 style { "\n" (PreEscaped(STYLE.replace("\r\n", "\n"))) (PreEscaped(footer)) }
             }
@@ -39,21 +76,23 @@ pub(crate) fn render(signed: &SignedReport) -> String {
                     label { input #ja type="radio" name="language"; "日本語" }
                     label { input #en type="radio" name="language"; "English" }
                 }
-                (cover(signed, &digest))
-                (part(both("判定の一覧", "Summary"), criteria::summary(signed)))
+                (cover(signed, content, &digest))
+                (part(both("判定の一覧", "Summary"), criteria::summary(signed, content.to_attest)))
                 (part(both("第 1 部　鍵預かり", "Part 1: Key custody"), html! {
-                    (criteria::details(signed, Part::Custody))
-                    (custody::tables(facts))
+                    (criteria::details(signed, Part::Custody, content.to_attest))
+                    (content.tables[0])
                 }))
                 (part(both("第 2 部　リモート署名", "Part 2: Remote signing"), html! {
-                    (criteria::details(signed, Part::RemoteSigning))
-                    (signing::tables(facts))
+                    (criteria::details(signed, Part::RemoteSigning, content.to_attest))
+                    (content.tables[1])
                 }))
                 (part(both("第 3 部　共通", "Part 3: Common to both"), html! {
-                    (criteria::details(signed, Part::Both))
-                    (operation::tables(facts))
+                    (criteria::details(signed, Part::Both, content.to_attest))
+                    (content.tables[2])
                 }))
-                (part(both("確認と署名", "Attestations and signatures"), attestations(signed)))
+                (content.further)
+                (part(both("確認と署名", "Attestations and signatures"), html! { (attestations(signed)) (content.command) }))
+                (content.appendix)
                 "\n" (PreEscaped(DATA_START)) (PreEscaped(data)) (PreEscaped(DATA_END))
             }
         }
@@ -66,7 +105,7 @@ fn part(title: Markup, content: Markup) -> Markup {
     html! { "\n" section.part { h2 { (title) } (content) } }
 }
 
-fn cover(signed: &SignedReport, digest: &str) -> Markup {
+fn cover(signed: &SignedReport, content: &Content<'_>, digest: &str) -> Markup {
     let (report, facts) = (&signed.report, &signed.report.facts);
     let (cluster, tally) = (&facts.cluster, report.tally());
     let (sites, threshold) = (cluster.nodes.len(), cluster.threshold.0);
@@ -79,7 +118,8 @@ fn cover(signed: &SignedReport, digest: &str) -> Markup {
             "This report claims conformity with no law, standard or certificate policy. The criteria and their ids are the Warifu project's own reading of the ministry's list of subjects.",
         )) }
         table.facts {
-            (row("対象期間（日本時間）", "Period (JST)", html! { (time(facts.period.from)) " – " (time(facts.period.to)) }))
+            @if let Some(service) = content.service { (row("サービス", "Service", html! { b { (plain(service)) } })) }
+            (row("対象期間（日本時間）", "Period (JST)", html! { (time(facts.period.from)) " – " (time(content.until)) }))
             (row("作成日時", "Prepared", html! { (time(facts.prepared_at)) ", Warifu " (plain(&report.program)) }))
             (row("クラスター", "Cluster", html! {
                 (both(&format!("{sites} 拠点のうち {threshold} 拠点で署名"), &format!("{threshold} of {sites} sites sign")))
@@ -107,30 +147,33 @@ fn cover(signed: &SignedReport, digest: &str) -> Markup {
         div.tally {
             div.met { b { (tally.met) } (both("充足", "Met")) }
             div.not-met { b { (tally.not_met) } (both("未充足", "Not met")) }
-            div.to-attest { b { (tally.to_attest) } (both("人による確認", "For a person to attest")) }
+            div.to-attest { b { (tally.to_attest) } (both(content.to_attest, "For a person to attest")) }
         }
         (remark(
-            "判定は状態とログから計算した。「充足」はすべての検査に合格したこと、「未充足」は不合格の検査があるかデータを読み取れなかったこと、「人による確認」は不合格はないがソフトウェアでは確かめられない事項が残ることを表す。",
+            &format!("判定は状態とログから計算した。「充足」はすべての検査に合格したこと、「未充足」は不合格の検査があるかデータを読み取れなかったこと、「{}」は不合格はないがソフトウェアでは確かめられない事項が残ることを表す。", content.to_attest),
             "Statuses are computed from state and logs. Met: every check passed. Not met: a check failed, or its data could not be read. To attest: no check failed, and the rest is beyond what software can see.",
         ))
-        (gaps(facts))
+        (content.gaps)
     }
 }
 
-fn gaps(facts: &Facts) -> Markup {
-    let rows = facts.gaps.iter().map(|gap| html! { td { (nodes(&gap.node)) } td.long { (plain(&gap.reason)) } });
+pub(in crate::page) fn gaps(rows: Vec<Markup>, consequence: &Markup) -> Markup {
     html! {
-        @if !facts.gaps.is_empty() {
+        @if !rows.is_empty() {
             div.warning {
                 (heading("読み取れなかったデータ", "Data that could not be read"))
-                (remark(
-                    "このデータを必要とする項目は未充足とし、件数と表は実際より少ないことがある。",
-                    "Criteria that need these data count as not met, and counts and tables may be too short.",
-                ))
+                (consequence)
                 (table(&[["拠点", "Site"], ["理由", "Reason"]], rows))
             }
         }
     }
+}
+
+pub(in crate::page) fn consequence_of_gaps() -> Markup {
+    remark(
+        "このデータを必要とする項目は未充足とし、件数と表は実際より少ないことがある。",
+        "Criteria that need these data count as not met, and counts and tables may be too short.",
+    )
 }
 
 fn attestations(signed: &SignedReport) -> Markup {
@@ -170,6 +213,5 @@ fn attestations(signed: &SignedReport) -> Markup {
             "画面や印刷物だけでは署名を確かめられない。元の HTML ファイルを次のコマンドで検証し、表示されるダイジェストを各ページの下端のものと照合すること。",
             "A screen or a printout proves no signature. Verify the original HTML file with this command, and compare the digest that it prints with the one at the foot of each printed page.",
         ))
-        p { code { "warifu audit verify report.html --genesis genesis.toml" } }
     }
 }

@@ -8,11 +8,11 @@
 //! digests, and the parts that each party attests. It uses the `Display` of no such type.
 
 pub(super) mod bits;
-pub(super) mod criteria;
+mod criteria;
 pub(super) mod custody;
 pub(super) mod formats;
-mod layout;
-mod operation;
+pub(super) mod layout;
+pub(super) mod operation;
 pub(super) mod plot;
 pub(super) mod signing;
 

@@ -1,16 +1,37 @@
 //! The tables of sites, officers, pinned CAs, their changes, and alarms.
 
 use maud::{Markup, html};
-use warifu_protocol::{AnchorKind, OfficerRole};
+use warifu_protocol::{AnchorKind, NodeId, OfficerRole};
 
 use super::bits::{both, heading, names, nodes, number, role, table, text, time};
 use super::formats::{duration, hex, plain};
-use crate::facts::{Facts, IncidentKind, Site};
+use crate::facts::{Facts, Incident, IncidentKind, Site};
 
-const ALARMS: [IncidentKind; 4] =
+pub(in crate::page) const ALARMS: [IncidentKind; 4] =
     [IncidentKind::Alarm, IncidentKind::LogBroken, IncidentKind::SnapshotForged, IncidentKind::ShareDamaged];
 
+pub(in crate::page) const INCIDENT_COLUMNS: [[&str; 2]; 4] =
+    [["日時", "Time"], ["拠点とログの位置", "Site and position"], ["種類", "Kind"], ["内容", "Details"]];
+
+/// Shows a site's number and address.
+type SiteName = fn(NodeId, &str) -> Markup;
+
 pub(super) fn tables(facts: &Facts) -> Markup {
+    let incidents = |alarms| {
+        let chosen = facts.incidents.iter().filter(|incident| ALARMS.contains(&incident.kind) == alarms);
+        table(&INCIDENT_COLUMNS, chosen.map(incident_row))
+    };
+    html! {
+        (cluster(facts, "副署済み", "変更と命令", |node, address| html! { b { (node.get()) } " " (address) }))
+        (heading("アラーム", "Alarms"))
+        (incidents(true))
+        (heading("バックアップ、復元、記録の消去", "Backups, restores, and erasures of records"))
+        (incidents(false))
+    }
+}
+
+/// Shows the sites, officers, CAs and their changes. `cosigned` and `change` are the Japanese heads of two columns.
+pub(in crate::page) fn cluster(facts: &Facts, cosigned: &str, change: &str, name: SiteName) -> Markup {
     let roles = [OfficerRole::SecurityOfficer, OfficerRole::Operator, OfficerRole::Auditor, OfficerRole::Administrator];
     let officers = roles.map(|listed| {
         let officers = facts.cluster.officers.iter().filter(|officer| officer.role == listed);
@@ -39,30 +60,26 @@ pub(super) fn tables(facts: &Facts) -> Markup {
         ["KEK の保管先", "KEK"],
         ["時計のずれ", "Clock offset"],
         ["ログの件数", "Log entries"],
-        ["副署済み", "Cosigned"],
+        [cosigned, "Cosigned"],
         ["アーカイブの検査", "Archive checked"],
     ];
     html! {
         (heading("拠点（作成時点）", "Sites, at preparation"))
-        (table(&site_columns, facts.sites.iter().map(|heard| site(facts, heard))))
+        (table(&site_columns, facts.sites.iter().map(|heard| site(facts, heard, name))))
         (heading("担当者（作成時点）", "Officers, at preparation"))
         (table(&[["役割", "Role"], ["担当者", "Officers"]], officers))
         (heading("信頼する認証局", "Pinned CAs"))
         (table(&[["用途", "Purpose"], ["名称", "Subject"], ["有効期限", "Expires"]], anchors))
         (heading("拠点・担当者・ポリシーの変更", "Changes of sites, officers and policy"))
-        (table(&[["日時", "Time"], ["変更と命令", "Change and order"], ["承認者", "Officers"], ["同意した拠点", "Consenting sites"]], changes))
-        (heading("アラーム", "Alarms"))
-        (incidents(facts, true))
-        (heading("バックアップ、復元、記録の消去", "Backups, restores, and erasures of records"))
-        (incidents(facts, false))
+        (table(&[["日時", "Time"], [change, "Change and order"], ["承認者", "Officers"], ["同意した拠点", "Consenting sites"]], changes))
     }
 }
 
-fn site(facts: &Facts, site: &Site) -> Markup {
+fn site(facts: &Facts, site: &Site, name: SiteName) -> Markup {
     let address = facts.cluster.node(site.node).map(|node| plain(&node.address));
     html! {
         td {
-            b { (site.node.get()) } " " (address.unwrap_or_default())
+            (name(site.node, &address.unwrap_or_default()))
             @for problem in site.status.iter().flat_map(|status| status.alarm.iter().chain(&status.archive_problems)) {
                 p.long.not-met { (plain(problem)) }
             }
@@ -86,24 +103,20 @@ fn site(facts: &Facts, site: &Site) -> Markup {
     }
 }
 
-fn incidents(facts: &Facts, alarms: bool) -> Markup {
-    let chosen = facts.incidents.iter().filter(|incident| ALARMS.contains(&incident.kind) == alarms);
-    let rows = chosen.map(|incident| {
-        let kind = match incident.kind {
-            IncidentKind::Alarm => both("アラーム", "Alarm"),
-            IncidentKind::LogBroken => both("ログの不整合", "Broken log"),
-            IncidentKind::SnapshotForged => both("スナップショットの偽造", "Forged snapshot"),
-            IncidentKind::ShareDamaged => both("シェアの破損", "Damaged share"),
-            IncidentKind::BackedUp => both("バックアップ", "Backup"),
-            IncidentKind::Restored => both("復元", "Restore"),
-            IncidentKind::Erased => both("記録の消去", "Erasure"),
-        };
-        html! {
-            td { (time(incident.at)) }
-            td.word { b { (incident.node.get()) } " #" (incident.position) }
-            td.word { (kind) }
-            td.long { (plain(&incident.detail)) }
-        }
-    });
-    table(&[["日時", "Time"], ["拠点とログの位置", "Site and position"], ["種類", "Kind"], ["内容", "Details"]], rows)
+pub(in crate::page) fn incident_row(incident: &Incident) -> Markup {
+    let kind = match incident.kind {
+        IncidentKind::Alarm => both("アラーム", "Alarm"),
+        IncidentKind::LogBroken => both("ログの不整合", "Broken log"),
+        IncidentKind::SnapshotForged => both("スナップショットの偽造", "Forged snapshot"),
+        IncidentKind::ShareDamaged => both("シェアの破損", "Damaged share"),
+        IncidentKind::BackedUp => both("バックアップ", "Backup"),
+        IncidentKind::Restored => both("復元", "Restore"),
+        IncidentKind::Erased => both("記録の消去", "Erasure"),
+    };
+    html! {
+        td { (time(incident.at)) }
+        td.word { b { (incident.node.get()) } " #" (incident.position) }
+        td.word { (kind) }
+        td.long { (plain(&incident.detail)) }
+    }
 }

@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::bits::{both, heading, holder, names, number, remark, table, time};
 use super::formats::{hex, plain};
 use super::plot::{BLUE, GREY, ORANGE, plot};
-use crate::facts::{DefectKind, Facts, RefusalOf};
+use crate::facts::{Binding, DefectKind, Facts, RefusalOf};
 
 /// The bindings that the page lists, about 20 printed pages. The JSON form has all of them.
 const BINDINGS_SHOWN_MAX: usize = 500;
@@ -20,14 +20,7 @@ pub(super) fn tables(facts: &Facts) -> Markup {
         };
         html! { td.inline { (of) } td { code { (plain(&refusal.code)) } } (number(refusal.count)) }
     });
-    let bindings = facts.bindings.iter().take(BINDINGS_SHOWN_MAX).map(|binding| {
-        html! {
-            td { (time(binding.at)) }
-            td { (holder(&binding.holder)) }
-            td { (names(&binding.officers)) }
-            td { @match binding.application { Some(hash) => code.id.half { (hex(hash)) }, None => "—" } }
-        }
-    });
+    let bindings = facts.bindings.iter().take(BINDINGS_SHOWN_MAX).map(binding_row);
     let all = facts.bindings.len();
     html! {
         div.together {
@@ -59,6 +52,15 @@ pub(super) fn tables(facts: &Facts) -> Markup {
             "The sample has the sessions that signed next after random times across the period. It is not a check of every signature.",
         ))
         (sample(facts))
+    }
+}
+
+pub(in crate::page) fn binding_row(binding: &Binding) -> Markup {
+    html! {
+        td { (time(binding.at)) }
+        td { (holder(&binding.holder)) }
+        td { (names(&binding.officers)) }
+        td { @match binding.application { Some(hash) => code.id.half { (hex(hash)) }, None => "—" } }
     }
 }
 

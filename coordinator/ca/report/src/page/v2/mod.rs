@@ -1,9 +1,8 @@
 //! The page of the formats `warifu-report-v2` and `warifu-report-v3`. Its length does not grow with the number of keys:
 //! the annex has the rest.
 //!
-//! **This module is frozen**, under the rules of [`super::v1`], whose style, plot and small parts it uses.
+//! **This module is frozen**, under the rules of [`super::v1`], whose frame, style and many parts it uses.
 
-mod criteria;
 mod custody;
 mod edition;
 mod layout;

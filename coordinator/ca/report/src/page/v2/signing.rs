@@ -2,12 +2,12 @@
 
 use maud::{Markup, html};
 
-use super::bits::{both, heading, holder, names, number, remark, table, time};
-use super::formats::{hex, plain};
+use super::bits::{both, heading, number, remark, table};
+use super::formats::plain;
 use super::plot::{BLUE, GREY, ORANGE, plot};
 use super::words::{self, excerpt};
-use crate::facts::{Binding, Facts, RefusalOf};
-use crate::page::v1::signing::sample;
+use crate::facts::{Facts, RefusalOf};
+use crate::page::v1::signing::{binding_row, sample};
 
 pub(super) fn tables(facts: &Facts) -> Markup {
     let activity = &facts.activity;
@@ -19,14 +19,6 @@ pub(super) fn tables(facts: &Facts) -> Markup {
         };
         html! { td.inline { (of) } td { (words::refusal(&refusal.code)) code { (plain(&refusal.code)) } } (number(refusal.count)) }
     });
-    let binding = |binding: &Binding| {
-        html! {
-            td { (time(binding.at)) }
-            td { (holder(&binding.holder)) }
-            td { (names(&binding.officers)) }
-            td { @match binding.application { Some(hash) => code.id.half { (hex(hash)) }, None => "—" } }
-        }
-    };
     html! {
         div.together {
             (heading("署名と拒否の推移", "Signatures and refusals over time"))
@@ -44,7 +36,7 @@ pub(super) fn tables(facts: &Facts) -> Markup {
         (excerpt(
             &[["日時", "Time"], ["加入者と鍵", "Holder and credential"], ["承認者", "Officers"], ["申請書（SHA-256）", "Application (SHA-256)"]],
             &facts.bindings,
-            binding,
+            binding_row,
         ))
         (heading("再検証したセッション", "Sessions that were verified again"))
         (remark(
