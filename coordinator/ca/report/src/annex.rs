@@ -1,6 +1,6 @@
 //! The long tables of a report, for a spreadsheet.
 
-use warifu_protocol::{Name, UnixMillis};
+use warifu_protocol::{Name, NodeId, UnixMillis};
 
 use crate::facts::{EndingKind, Holder, OwedRevocation, Switch};
 use crate::report::SignedReport;
@@ -33,21 +33,14 @@ impl SignedReport {
         };
         for ending in &facts.endings {
             let receipts = match ending.kind {
-                EndingKind::Revocation => Vec::from_iter(
-                    ending.receipts.iter().map(|one| format!("node {} entry {}", one.node, one.position)),
-                ),
-                EndingKind::Destruction => Vec::from_iter(
-                    ending.erasures.iter().map(|one| format!("node {} entry {}", one.node, one.position)),
-                ),
+                EndingKind::Revocation => entries(ending.receipts.iter().map(|one| (one.node, one.position))),
+                EndingKind::Destruction => entries(ending.erasures.iter().map(|one| (one.node, one.position))),
             };
             let took =
                 ending.took_millis().map_or_else(|| "UNFINISHED".to_owned(), |millis| format!("took {millis} ms"));
             let due = deadline(ending.due().filter(|_| ending.took_millis().is_none()), facts.prepared_at);
-            let detail = format!(
-                "{took}; later partial signatures: {}; receipts: {}{due}",
-                ending.late_signatures,
-                receipts.join(", ")
-            );
+            let detail =
+                format!("{took}; later partial signatures: {}; receipts: {receipts}{due}", ending.late_signatures);
             add(Some(ending.at), ending.kind.order_kind(), &ending.holder, &ending.officers, detail);
         }
         for one in facts.supplement.iter().flat_map(|more| &more.listings).flatten() {
@@ -106,6 +99,11 @@ impl SignedReport {
     }
 }
 
+/// Lists entries of audit logs by their nodes and positions.
+fn entries(places: impl Iterator<Item = (NodeId, u64)>) -> String {
+    Vec::from_iter(places.map(|(node, position)| format!("node {node} entry {position}"))).join(", ")
+}
+
 /// Returns the last part of a detail, which is empty without a deadline.
 fn deadline(due: Option<UnixMillis>, now: UnixMillis) -> String {
     let words =
@@ -117,12 +115,11 @@ fn former_key(switch: &Switch, now: UnixMillis) -> String {
     let due = deadline((!switch.is_attested()).then(|| switch.due()), now);
     let Switch { handle, key, suite, origin, erasures, .. } = switch;
     let origin = serde_json::json!(origin);
-    let receipts = Vec::from_iter(erasures.iter().map(|one| format!("node {} entry {}", one.node, one.position)));
+    let receipts = entries(erasures.iter().map(|one| (one.node, one.position)));
     format!(
-        "{}; former key {handle} ({suite}, {}, public key {key}); destruction {}; receipts: {}{due}",
+        "{}; former key {handle} ({suite}, {}, public key {key}); destruction {}; receipts: {receipts}{due}",
         if switch.is_routine { "routine" } else { "not routine" },
         origin.as_str().unwrap_or_default(),
         if switch.is_attested() { "attested" } else { "UNFINISHED" },
-        receipts.join(", ")
     )
 }

@@ -63,13 +63,10 @@ pub(super) fn audit(facts: &Facts, found: &mut Findings) {
         facts.supplement.iter().flat_map(|more| &more.retired_logs).filter_map(|gap| gap.node),
     ));
     if !retired.is_empty() {
-        found.add(
-            Outcome::Unknown,
-            text!(
-                "交換または除外されたストアのログが欠けているのは、拠点 {retired}。",
-                "Sites whose retired store's log is not whole for the period: {retired}."
-            ),
-        );
+        found.unknown(text!(
+            "交換または除外されたストアのログが欠けているのは、拠点 {retired}。",
+            "Sites whose retired store's log is not whole for the period: {retired}."
+        ));
     }
     erasures(facts, found, Period::of(facts.period.from));
     let heard = Number::of(facts.statuses());
@@ -92,11 +89,10 @@ pub(super) fn audit(facts: &Facts, found: &mut Findings) {
     let unchecked = facts.statuses().filter(|(_, status)| status.segments > 0 && status.archive_checked_at.is_none());
     let unchecked = listed(unchecked.map(|(node, _)| node));
     if !unchecked.is_empty() {
-        let text = text!(
+        found.unknown(text!(
             "起動後にアーカイブの検査を終えていないのは、拠点 {unchecked}。",
             "Sites that have not finished checking their archive since they started: {unchecked}."
-        );
-        found.add(Outcome::Unknown, text);
+        ));
     }
     let reports = Number(facts.incidents_of(&[IncidentKind::LogBroken]));
     let accused: BTreeSet<_> = facts.statuses().flat_map(|(_, status)| &status.accuses).collect();
@@ -109,13 +105,10 @@ pub(super) fn audit(facts: &Facts, found: &mut Findings) {
     );
     if !accused.is_empty() {
         let accused = listed(accused);
-        found.add(
-            Outcome::Failed,
-            text!(
-                "連署済みの内容とログが続いていないのは、拠点 {accused}。",
-                "Sites whose log does not continue what was cosigned: {accused}."
-            ),
-        );
+        found.fail(text!(
+            "連署済みの内容とログが続いていないのは、拠点 {accused}。",
+            "Sites whose log does not continue what was cosigned: {accused}."
+        ));
     }
 }
 
@@ -123,22 +116,16 @@ pub(super) fn audit(facts: &Facts, found: &mut Findings) {
 fn erasures(facts: &Facts, found: &mut Findings, needed_from: Period) {
     let Some(retained) = facts.supplement.as_ref().map(|more| more.retained) else { return };
     if let Some(through) = retained.erased_through.filter(|through| *through >= needed_from) {
-        found.add(
-            Outcome::Failed,
-            text!(
-                "{through} までの記録が消去されており、当時の署名は証明できない。",
-                "Records through {through} are erased, so signatures of that time cannot be proved."
-            ),
-        );
+        found.fail(text!(
+            "{through} までの記録が消去されており、当時の署名は証明できない。",
+            "Records through {through} are erased, so signatures of that time cannot be proved."
+        ));
     }
     if retained.has_dropped_cards {
-        found.add(
-            Outcome::Failed,
-            text!(
-                "期間の一部で、カードの証明書を保存しない設定になっていた。",
-                "During a part of the period, the rule kept no cards' certificates."
-            ),
-        );
+        found.fail(text!(
+            "期間の一部で、カードの証明書を保存しない設定になっていた。",
+            "During a part of the period, the rule kept no cards' certificates."
+        ));
     }
 }
 
@@ -238,9 +225,10 @@ pub(super) fn operations(facts: &Facts, found: &mut Findings) {
     ));
     let alarmed = listed(facts.statuses().filter(|(_, status)| status.alarm.is_some()).map(|(node, _)| node));
     if !alarmed.is_empty() {
-        let text =
-            text!("アラームが解除されていないのは、拠点 {alarmed}。", "Sites with an unresolved alarm: {alarmed}.");
-        found.add(Outcome::Failed, text);
+        found.fail(text!(
+            "アラームが解除されていないのは、拠点 {alarmed}。",
+            "Sites with an unresolved alarm: {alarmed}."
+        ));
     }
     found.attest(text!(
         "各拠点は互いに独立して運用され、入退室と要員を管理している。すべてのアラームとインシデントを調査し、記録した。",

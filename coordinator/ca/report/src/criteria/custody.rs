@@ -19,7 +19,7 @@ pub(super) fn origin(facts: &Facts, found: &mut Findings) {
     let Some(keys) = found.keys(facts) else { return };
     let [generated, dealt, imported] = [KeyOrigin::Generated, KeyOrigin::Dealt, KeyOrigin::Imported]
         .map(|origin| Number(of_origin(facts, keys, origin)));
-    found.add(Outcome::Passed, text!(
+    found.pass(text!(
         "登録簿に記録された鍵の由来: 拠点による分散生成 {generated} 件、認証局のツールで生成して分割 {dealt} 件、既存の鍵のインポート {imported} 件。",
         "The registry records the origin of each key: {generated} generated jointly by the sites, {dealt} generated and dealt by the CA's tool, {imported} imported."
     ));
@@ -55,7 +55,7 @@ pub(super) fn imports(facts: &Facts, found: &mut Findings) {
     let Some(keys) = found.keys(facts) else { return };
     let imported = Number(of_origin(facts, keys, KeyOrigin::Imported));
     if imported.0 == 0 {
-        found.add(Outcome::Passed, text!("外部からインポートした鍵はない。", "No key was imported."));
+        found.pass(text!("外部からインポートした鍵はない。", "No key was imported."));
         return;
     }
     found.note(text!(
@@ -106,8 +106,7 @@ pub(super) fn storage(facts: &Facts, found: &mut Findings) {
     consent_rule(facts, found);
     strictness::replacements(facts, found);
     let Some(refresh) = &facts.refresh else {
-        let text = text!("シェアの更新状況を読み取れなかった。", "The progress of refreshes could not be read.");
-        found.add(Outcome::Unknown, text);
+        found.unknown(text!("シェアの更新状況を読み取れなかった。", "The progress of refreshes could not be read."));
         return;
     };
     let (due, blocking) = (Number(refresh.due), Number::of(&refresh.waits_for));
@@ -120,15 +119,15 @@ pub(super) fn storage(facts: &Facts, found: &mut Findings) {
 fn consent_rule(facts: &Facts, found: &mut Findings) {
     let threshold = facts.cluster.threshold.0;
     match facts.replacements_need_consent {
-        Some(true) => found.add(Outcome::Passed, text!(
+        Some(true) => found.pass(text!(
             "報告書の作成時点で、ストアの交換には {threshold} 拠点の同意が必要である。",
             "When this report was prepared, replacing a store needed the consent of {threshold} sites."
         )),
-        Some(false) => found.add(Outcome::Failed, text!(
+        Some(false) => found.fail(text!(
             "ストアの交換に拠点の同意が不要であるため、セキュリティ責任者 2 名がすべての鍵を集められる。全拠点のノードを更新する必要がある。",
             "Replacing a store needs no consent of sites, so two security officers can collect every key. All sites must upgrade their nodes."
         )),
-        None => found.add(Outcome::Unknown, text!(
+        None => found.unknown(text!(
             "ストアの交換に拠点の同意が必要かどうかを読み取れなかった。この規則がなければ、セキュリティ責任者 2 名がすべての鍵を集められる。",
             "Whether replacing a store needs the consent of sites could not be read. Without that rule, two security officers can collect every key."
         )),
@@ -136,13 +135,10 @@ fn consent_rule(facts: &Facts, found: &mut Findings) {
 }
 
 pub(super) fn module(facts: &Facts, found: &mut Findings) {
-    found.add(
-        Outcome::Failed,
-        text!(
-            "Warifu はシェアを通常のサーバーのメモリー上で使用する。認証を受けたモジュールの中では署名しない。",
-            "Warifu uses shares in the memory of ordinary servers. It does not sign inside a certified module."
-        ),
-    );
+    found.fail(text!(
+        "Warifu はシェアを通常のサーバーのメモリー上で使用する。認証を受けたモジュールの中では署名しない。",
+        "Warifu uses shares in the memory of ordinary servers. It does not sign inside a certified module."
+    ));
     let (sites, threshold) = (Number::of(&facts.sites), facts.cluster.threshold.0);
     found.note(text!(
         "代わりに鍵を {sites} 拠点に分割しており、{threshold} 拠点未満では署名も鍵の復元もできない。",
@@ -160,8 +156,10 @@ pub(super) fn one_key(facts: &Facts, found: &mut Findings) {
     ));
     renewal::one_key(facts, found);
     if unreadable.0 > 0 {
-        let text = text!("読み取れない証明書: {unreadable} 件。", "Certificates that cannot be parsed: {unreadable}.");
-        found.add(Outcome::Unknown, text);
+        found.unknown(text!(
+            "読み取れない証明書: {unreadable} 件。",
+            "Certificates that cannot be parsed: {unreadable}."
+        ));
     }
 }
 
@@ -173,7 +171,7 @@ pub(super) fn copies(facts: &Facts, found: &mut Findings) {
         "期間内に書き出したシェアのバックアップファイル: {backups} 件（1 回の実行で最大 2 件）、復元: {restores} 回。",
         "Backup files of shares written in the period, up to two in a run: {backups}; restores: {restores}."
     ));
-    for line in facts.recovery_status.iter().flat_map(|light| light.lines(facts.prepared_at)) {
+    for line in facts.recovery_status.iter().flat_map(|status| status.lines(facts.prepared_at)) {
         found.note(line);
     }
     if let Some(backups) = &facts.backups {
@@ -242,7 +240,7 @@ fn unread_listings() -> Text {
 
 fn listings(facts: &Facts, found: &mut Findings) {
     let Some(listings) = facts.listings() else {
-        return found.add(Outcome::Unknown, unread_listings());
+        return found.unknown(unread_listings());
     };
     let (all, later) = (Number::of(listings), Number(listings.iter().map(|one| one.later_documents).sum()));
     found.check(later.0 == 0, text!("認証局の CRL による証明書の失効: {all} 件。失効日以降に署名された文書: {later} 件。", "Certificates revoked by a CRL in the period: {all}. Documents signed after their date of revocation: {later}."));
@@ -256,20 +254,17 @@ fn listings(facts: &Facts, found: &mut Findings) {
     }
     let undated = Number::of(listings.iter().filter(|one| one.revoked_at.is_none()));
     if undated.0 > 0 {
-        found.add(
-            Outcome::Unknown,
-            text!(
-                "現在の CRL に載っておらず、失効日が分からないもの: {undated} 件。",
-                "Those whose date no active CRL has any longer: {undated}."
-            ),
-        );
+        found.unknown(text!(
+            "現在の CRL に載っておらず、失効日が分からないもの: {undated} 件。",
+            "Those whose date no active CRL has any longer: {undated}."
+        ));
     }
 }
 
 /// Checks that the active CRLs are fresh.
 pub(super) fn crls(facts: &Facts, found: &mut Findings) {
     let Some(crls) = facts.crls else {
-        found.add(Outcome::Unknown, text!("失効リストを読み取れなかった。", "The CRLs could not be read."));
+        found.unknown(text!("失効リストを読み取れなかった。", "The CRLs could not be read."));
         return;
     };
     let (active, stale) = (Number(crls.active), Number(crls.stale));
@@ -322,10 +317,10 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
         }
     }
     if facts.listings().is_none() {
-        found.add(Outcome::Unknown, unread_listings());
+        found.unknown(unread_listings());
     }
     if let Some(listed) = facts.supplement.as_ref().map(|more| Number(more.listed_keys)).filter(|count| count.0 > 0) {
-        found.add(Outcome::Failed, text!("証明書が CRL で失効した後、新しい証明書も廃棄の予定もない鍵: {listed} 件。", "Keys whose certificate a CRL has revoked, and that are neither certified again nor revoked by order: {listed}."));
+        found.fail(text!("証明書が CRL で失効した後、新しい証明書も廃棄の予定もない鍵: {listed} 件。", "Keys whose certificate a CRL has revoked, and that are neither certified again nor revoked by order: {listed}."));
     }
     let of_former_keys = renewal::switches(facts).iter().flat_map(|switch| &switch.erasures);
     let erasures = destructions.iter().flat_map(|ending| &ending.erasures).chain(of_former_keys);

@@ -65,6 +65,18 @@ impl Findings {
         self.add(if holds { Outcome::Passed } else { Outcome::Failed }, text);
     }
 
+    pub(super) fn pass(&mut self, text: Text) {
+        self.add(Outcome::Passed, text);
+    }
+
+    pub(super) fn fail(&mut self, text: Text) {
+        self.add(Outcome::Failed, text);
+    }
+
+    pub(super) fn unknown(&mut self, text: Text) {
+        self.add(Outcome::Unknown, text);
+    }
+
     pub(super) fn attest(&mut self, text: Text) {
         self.add(Outcome::ToAttest, text);
     }
@@ -100,8 +112,7 @@ impl Findings {
     /// Returns the keys, or records that they are unknown.
     pub(super) fn keys<'a>(&mut self, facts: &'a Facts) -> Option<&'a Keys> {
         if facts.keys.is_none() {
-            let text = text!("鍵の登録簿を読み取れなかった。", "The registry of keys could not be read.");
-            self.add(Outcome::Unknown, text);
+            self.unknown(text!("鍵の登録簿を読み取れなかった。", "The registry of keys could not be read."));
         }
         facts.keys.as_ref()
     }
@@ -110,10 +121,7 @@ impl Findings {
     pub(super) fn need_sites(&mut self, facts: &Facts) {
         let unheard = listed(facts.unheard());
         if !unheard.is_empty() {
-            self.add(
-                Outcome::Unknown,
-                text!("状態を確認できなかったのは、拠点 {unheard}。", "Sites not heard: {unheard}."),
-            );
+            self.unknown(text!("状態を確認できなかったのは、拠点 {unheard}。", "Sites not heard: {unheard}."));
         }
     }
 
@@ -121,15 +129,13 @@ impl Findings {
     pub(super) fn need_logs(&mut self, facts: &Facts) {
         let nodes = listed(facts.gaps.iter().filter_map(|gap| gap.node).collect::<BTreeSet<NodeId>>());
         if !nodes.is_empty() {
-            let text = text!(
+            self.unknown(text!(
                 "監査ログを全部は読み取れなかったのは、拠点 {nodes}。",
                 "Sites whose audit log was not read in full: {nodes}."
-            );
-            self.add(Outcome::Unknown, text);
+            ));
         }
         if facts.gaps.iter().any(|gap| gap.node.is_none()) {
-            let text = text!("期間内の記録の一部を読み取っていない。", "Some entries of the period were not read.");
-            self.add(Outcome::Unknown, text);
+            self.unknown(text!("期間内の記録の一部を読み取っていない。", "Some entries of the period were not read."));
         }
     }
 }

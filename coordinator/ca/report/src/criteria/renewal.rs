@@ -70,13 +70,10 @@ pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
     found.deadlines(facts, &text!("証明書の失効", "Revocations by the CA"), owed.iter().filter_map(|one| one.due));
     let dateless = Number::of(owed.iter().filter(|one| one.due.is_none()));
     if dateless.0 > 0 {
-        found.add(
-            Outcome::Unknown,
-            text!(
-                "鍵の使用を終えた日時がログになく、失効の期限が分からない証明書: {dateless} 件。",
-                "Revocations by the CA whose deadline is unknown, because no log has the end of the key: {dateless}."
-            ),
-        );
+        found.unknown(text!(
+            "鍵の使用を終えた日時がログになく、失効の期限が分からない証明書: {dateless} 件。",
+            "Revocations by the CA whose deadline is unknown, because no log has the end of the key: {dateless}."
+        ));
     }
 }
 

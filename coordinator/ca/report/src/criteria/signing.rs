@@ -31,9 +31,10 @@ pub(super) fn cards(facts: &Facts, found: &mut Findings) {
         ));
     }
     if unknown.0 > 0 {
-        let text =
-            text!("登録指示が保存されていないもの: {unknown} 枚。", "Those whose order was not kept: {unknown}.");
-        found.add(Outcome::Unknown, text);
+        found.unknown(text!(
+            "登録指示が保存されていないもの: {unknown} 枚。",
+            "Those whose order was not kept: {unknown}."
+        ));
     }
     renewal::handovers(facts, found);
     // Neither an application nor a card's certificate proves that the card is the holder's own.
@@ -128,17 +129,15 @@ fn sample(facts: &Facts, found: &mut Findings, kinds: &[DefectKind]) -> Option<(
     let sample = &facts.sample;
     let unchecked = Number(sample.sessions_without_opening);
     if unchecked.0 > 0 {
-        found.add(
-            Outcome::Unknown,
-            text!(
-                "抽出したセッションのうち、ログインの記録が保存されておらず検証できないもの: {unchecked} 件。",
-                "Sampled sessions that cannot be checked because their login was not kept: {unchecked}."
-            ),
-        );
+        found.unknown(text!(
+            "抽出したセッションのうち、ログインの記録が保存されておらず検証できないもの: {unchecked} 件。",
+            "Sampled sessions that cannot be checked because their login was not kept: {unchecked}."
+        ));
     } else if sample.sessions.is_empty() && total(&facts.activity.signatures) > 0 {
-        let text =
-            text!("期間内に署名があるが、抽出できなかった。", "The period has signatures, but none could be sampled.");
-        found.add(Outcome::Unknown, text);
+        found.unknown(text!(
+            "期間内に署名があるが、抽出できなかった。",
+            "The period has signatures, but none could be sampled."
+        ));
     } else if sample.sessions.is_empty() && !facts.gaps.is_empty() {
         found.note(text!("読み取れたログには署名がない。", "The logs that were read have no signature."));
     } else if sample.sessions.is_empty() {

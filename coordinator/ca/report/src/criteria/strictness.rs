@@ -70,8 +70,7 @@ pub(super) fn replacements(facts: &Facts, found: &mut Findings) {
 pub(super) fn rules(facts: &Facts, found: &mut Findings) {
     let weaker = weaker_rules(&facts.cluster);
     if weaker.is_empty() {
-        let text = text!("厳格クラスターの既定より弱い規則はない。", "No rule is weaker than the strict default.");
-        found.add(Outcome::Passed, text);
+        found.pass(text!("厳格クラスターの既定より弱い規則はない。", "No rule is weaker than the strict default."));
     }
     for Text { ja, en } in weaker {
         found.note(text!("厳格クラスターの既定より弱い規則: {ja}。", "Weaker than the strict default: {en}."));

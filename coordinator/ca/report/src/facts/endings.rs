@@ -150,19 +150,14 @@ impl Ending {
         (self.kind == EndingKind::Destruction).then(|| self.at.plus(ERASURE_MILLIS_MAX))
     }
 
-    /// Returns the nodes whose destruction receipts are missing.
-    fn erasures_missing(&self) -> Vec<NodeId> {
-        let is_missing = |node: &&NodeId| self.erasures.iter().all(|erasure| erasure.node != **node);
-        self.erasures_owed.iter().filter(is_missing).copied().collect()
-    }
-
     /// Returns the time that it took: until enough receipts for a revocation, and until the last destruction receipt
     /// for a destruction. `None` while receipts are missing.
     #[must_use]
     pub fn took_millis(&self) -> Option<u64> {
+        let has_attested = |node: &NodeId| self.erasures.iter().any(|erasure| erasure.node == *node);
         let end = match self.kind {
             EndingKind::Revocation => self.receipts.get(self.receipts_needed.checked_sub(1)?)?.at,
-            EndingKind::Destruction if self.erasures_missing().is_empty() => {
+            EndingKind::Destruction if self.erasures_owed.iter().all(has_attested) => {
                 let owed = self.erasures.iter().filter(|erasure| self.erasures_owed.contains(&erasure.node));
                 owed.map(|erasure| erasure.at).max()?
             }

@@ -44,7 +44,6 @@ pub struct Facts {
     pub backups: Option<warifu_protocol::backup::Backups>,
     /// Whether the cluster could be recovered, which only the findings keep too.
     #[serde(skip)]
-    #[serde(rename = "recovery_light")]
     pub recovery_status: Option<warifu_protocol::recovery_status::RecoveryStatus>,
     /// The replacements and the conversion, which only the findings keep too.
     #[serde(skip)]

@@ -61,8 +61,8 @@ fn a_sound_cluster_fails_only_the_certified_module() {
 
 #[test]
 fn findings_include_recovery_status() {
-    let light = RecoveryStatus { state: Recoverable::OnDataDisk, recoverable_from: Some(NOW), ..Default::default() };
-    let said = format!("{:?}", unsigned(Facts { recovery_status: Some(light), ..facts() }).report.criteria);
+    let status = RecoveryStatus { state: Recoverable::OnDataDisk, recoverable_from: Some(NOW), ..Default::default() };
+    let said = format!("{:?}", unsigned(Facts { recovery_status: Some(status), ..facts() }).report.criteria);
     assert!(said.contains("on the data disk") && !said.contains("can be recovered"), "{said}");
 }
 
