@@ -10,6 +10,7 @@ use warifu_protocol::limits::MINUTE_MILLIS;
 use warifu_protocol::{Blob, Challenge, ClusterId, OfficerRole, OrderCommand, Origin, UnixMillis};
 use warifu_testkit::{Card, HOUR, Holder, TestSigner, World, make_legacy, name, node};
 
+use crate::next_keys::switch;
 use crate::support::Steps as _;
 
 const CHALLENGE: Challenge = Challenge::new([7; 32]);
@@ -174,9 +175,7 @@ fn every_credential_key_keeps_its_origin_record() {
     let (mut world, [holder, _]) = World::ready();
     let credential = holder.credential;
     let imported = Origin::Imported { order: [1; 16].into(), officers: vec![name("so-1"), name("so-2")] };
-    let mut record = world.credential(credential);
-    record.origin = imported.clone();
-    world.put_credential(credential, &record);
+    world.edit_credential(credential, |record| record.origin = imported.clone());
     let mut expected = vec![(world.group_key(credential).into(), imported, world.now)];
     for number in 1..=3_u8 {
         world.now = world.now.plus(MINUTE_MILLIS);
@@ -184,8 +183,7 @@ fn every_credential_key_keeps_its_origin_record() {
         let next = world.store.credential_keys(credential).unwrap().next.unwrap();
         expected.push((next.generated.unwrap().key, Origin::Generated, world.now));
         if number < 3 {
-            let switch = world.switch_command(credential);
-            world.must_order(switch);
+            switch(&mut world, credential);
         }
     }
     let check = |world: &World| {

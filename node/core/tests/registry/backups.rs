@@ -1,6 +1,7 @@
 //! The record of backup points.
 
-use warifu_core::directory::{HolderIndex, answer_all};
+use std::ops::RangeInclusive;
+
 use warifu_core::registry::{KeyReads as _, Registry as _, backups, daily_points, recovery_status, site_checks};
 use warifu_protocol::backup::{BackupFault, BackupStep, POINT_PATIENCE_MILLIS, Placement, SiteCheck};
 use warifu_protocol::facts::{Answer, ConversionStage, Question};
@@ -9,9 +10,16 @@ use warifu_protocol::{Command, UnixMillis};
 use warifu_testkit::{DAY, World, identity, node};
 
 use crate::roster::replacement;
+use crate::support::fact_of;
 
 fn step(world: &World, site: u8, step: BackupStep) -> Command {
     Command::Backup(identity(world.cluster(), site).sign(step))
+}
+
+fn store_at(world: &mut World, sites: RangeInclusive<u8>, point: u64) {
+    for site in sites {
+        world.must(step(world, site, BackupStep::Stored { point }));
+    }
 }
 
 /// Has all sites pass their checks and store the open point.
@@ -20,11 +28,11 @@ pub(crate) fn complete_open_point(world: &mut World) {
 }
 
 fn recoverable(world: &World) -> Option<u64> {
-    light(world).recoverable_from?;
+    status(world).recoverable_from?;
     backups(&world.store).unwrap().complete.map(|point| point.index)
 }
 
-fn light(world: &World) -> RecoveryStatus {
+fn status(world: &World) -> RecoveryStatus {
     recovery_status(&world.store, &world.store.cluster().unwrap()).unwrap()
 }
 
@@ -42,17 +50,11 @@ pub(crate) fn checked(world: &World, site: u8, check: SiteCheck) -> Command {
 /// Completes a point at sites 1 to 4, of which the last has logged no check.
 fn with_point(mut world: World) -> World {
     let point = world.open_point(1);
-    for site in 1..=4 {
-        world.must(step(&world, site, BackupStep::Stored { point }));
-    }
+    store_at(&mut world, 1..=4, point);
     for site in 1..=3 {
         world.must(checked(&world, site, APART));
     }
     world
-}
-
-fn answer(world: &World, question: Question) -> Answer {
-    answer_all(&world.store, &HolderIndex::default(), &[question]).unwrap().unwrap().remove(0)
 }
 
 #[test]
@@ -103,11 +105,11 @@ fn backup_on_data_disk_degrades_readiness() {
         if let Some(check) = check {
             world.must(checked(&world, 4, check));
         }
-        assert_eq!(light(&world).state, legacy, "{check:?}");
+        assert_eq!(status(&world).state, legacy, "{check:?}");
         let stage = if strict == Recoverable::No { ConversionStage::NeedsBackup } else { ConversionStage::Possible };
-        assert_eq!(answer(&world, Question::Conversion), Answer::Conversion(stage), "{check:?}");
+        assert_eq!(fact_of(&world, Question::Conversion), Answer::Conversion(stage), "{check:?}");
         world.convert();
-        assert_eq!(light(&world).state, strict, "{check:?}");
+        assert_eq!(status(&world).state, strict, "{check:?}");
         assert_eq!(recoverable(&world).is_some(), strict != Recoverable::No);
     }
 }
@@ -119,8 +121,8 @@ fn green_readiness_still_lists_site_caveats() {
     world.must(step(&world, 5, BackupStep::Stored { point: recoverable(&world).unwrap() }));
     world.must(checked(&world, 4, on_data_disk(None)));
     world.must(checked(&world, 5, SiteCheck { needs_token: true, ..APART }));
-    assert!(light(&world).is_green(world.now));
-    let lines = light(&world).lines(world.now);
+    assert!(status(&world).is_green(world.now));
+    let lines = status(&world).lines(world.now);
     assert!(lines[1].en.starts_with("Site 4") && lines[1].en.contains("data disk"), "{lines:?}");
     assert!(lines[2].en.starts_with("Site 5") && lines[2].en.contains("token"), "{lines:?}");
 }
@@ -134,10 +136,10 @@ fn only_a_new_check_of_the_same_store_undoes_a_failed_one() {
     world.must(checked(&world, 4, SiteCheck { fault: Some(BackupFault::KeysUnusable), ..APART }));
     world.refuses("a replay", "order-replayed", passed);
     let lacking = [(4, BackupFault::KeysUnusable), (5, BackupFault::NotStored)];
-    assert_eq!(light(&world).lacking, lacking.map(|(site, reason)| LackingSite { node: node(site), reason }));
-    assert_eq!(light(&world).state, Recoverable::No);
+    assert_eq!(status(&world).lacking, lacking.map(|(site, reason)| LackingSite { node: node(site), reason }));
+    assert_eq!(status(&world).state, Recoverable::No);
     world.must(checked(&world, 4, APART));
-    assert_eq!(light(&world).state, Recoverable::Yes);
+    assert_eq!(status(&world).state, Recoverable::Yes);
     world.must_order(replacement(4, 1));
     assert!(!site_checks(&world.store).unwrap().contains_key(&node(4)));
 }
@@ -145,28 +147,16 @@ fn only_a_new_check_of_the_same_store_undoes_a_failed_one() {
 #[test]
 fn with_a_journal_a_key_is_backed_up_only_in_a_point_that_counts() {
     let (mut world, [holder, _]) = World::generated();
-    let backed_up = |world: &World| answer(world, Question::BackedUp(holder.credential));
+    let backed_up = |world: &World| fact_of(world, Question::BackedUp(holder.credential));
     assert_eq!(backed_up(&world), Answer::BackedUp(None));
     world.must(checked(&world, 5, SiteCheck::default()));
     assert_eq!(backed_up(&world), Answer::BackedUp(Some(false)));
-    assert_eq!(answer(&world, Question::Journalled([1; 32].into())), Answer::Journalled(Some(false)));
+    assert_eq!(fact_of(&world, Question::Journalled([1; 32].into())), Answer::Journalled(Some(false)));
     let mut world = with_point(world);
     world.must(checked(&world, 4, APART));
     assert_eq!(backed_up(&world), Answer::BackedUp(Some(true)));
     world.must(checked(&world, 4, on_data_disk(Some(false))));
     assert_eq!(backed_up(&world), Answer::BackedUp(Some(false)));
-}
-
-fn store_everywhere(world: &mut World, point: u64) -> u64 {
-    for site in 1..=5 {
-        world.must(step(world, site, BackupStep::Stored { point }));
-    }
-    point
-}
-
-fn complete_one(world: &mut World) -> u64 {
-    let point = world.open_point(1);
-    store_everywhere(world, point)
 }
 
 fn marked(world: &World) -> Vec<u64> {
@@ -182,11 +172,13 @@ fn log_marks_daily_points_for_last_seven_days() {
     for day in 1..=8 {
         // This one is never complete.
         world.open_point(2);
-        expected.push(complete_one(&mut world));
+        let first = world.open_point(1);
+        store_at(&mut world, 1..=5, first);
+        expected.push(first);
         world.now = midnight.plus(day * DAY - 1000);
         let late = world.open_point(1);
         world.now = midnight.plus(day * DAY);
-        store_everywhere(&mut world, late);
+        store_at(&mut world, 1..=5, late);
     }
     assert_eq!(marked(&world), expected[1..]);
 }
@@ -195,14 +187,11 @@ fn log_marks_daily_points_for_last_seven_days() {
 fn a_former_key_outlasts_a_complete_point_that_no_recovery_could_use() {
     let (mut world, credential) = crate::recovery_orders::with_rsa_key();
     world.next_key_as_if(credential, crate::next_keys::NEXT, 1);
-    world.open_point(1);
-    complete_open_point(&mut world);
+    world.back_up();
     crate::next_keys::switch(&mut world, credential);
     world.must(checked(&world, 1, on_data_disk(Some(false))));
     let point = world.open_point(1);
-    for site in 1..=4 {
-        world.must(step(&world, site, BackupStep::Stored { point }));
-    }
+    store_at(&mut world, 1..=4, point);
     let is_kept = |world: &World| world.store.key_record(credential).unwrap().unwrap().needs_shares();
     assert!(recoverable(&world).is_none() && is_kept(&world));
     world.must(checked(&world, 1, APART));

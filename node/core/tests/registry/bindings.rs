@@ -3,7 +3,7 @@
 use warifu_core::registry::Registry;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{AuthenticatorKind, Blob, BoundCardApproval, ClusterId, Command, OrderCommand};
+use warifu_protocol::{AuthenticatorKind, Blob, BoundCardApproval, ClusterId, OrderCommand};
 use warifu_testkit::{Ca, Card, DAY, NOW, World, set_validity};
 
 use crate::support::Steps as _;
@@ -84,8 +84,7 @@ fn two_operators_bind_a_card() {
     ] {
         world.refuses_approvals(&format!("{officers:?}"), code, order.clone(), officers);
     }
-    let order = world.approved(order, &["op-3", "op-2"]);
-    world.must(Command::Order(order));
+    world.must_order_by(order, &["op-3", "op-2"]);
 }
 
 #[test]
@@ -110,8 +109,13 @@ fn a_card_that_its_ca_no_longer_vouches_for_is_not_bound() {
 fn a_card_belongs_to_one_credential() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let bound = &physician.card;
-    let order = world.binding(pharmacist.credential, bound, Some(&pharmacist.card));
-    world.refuses_order("bound elsewhere", "card-bound-already", order);
+    world.refuses_binding(
+        "bound elsewhere",
+        "card-bound-already",
+        pharmacist.credential,
+        bound,
+        Some(&pharmacist.card),
+    );
     world.refuses_binding("bound here", "card-bound-already", physician.credential, bound, Some(bound));
 
     let unbind = OrderCommand::UnbindAuthenticator { credential: physician.credential, card: bound.hash() };
@@ -141,15 +145,10 @@ fn a_further_card_needs_the_signature_of_a_bound_one() {
     world.refuses_approvals("one operator", "approvals-missing", order.clone(), &["op-1"]);
     world.must_order(order);
 
-    for serial in 43.. {
-        let card = Card::p384(&world.card_ca, serial, |_| {});
-        let order = world.binding(physician.credential, &card, Some(&second));
-        if world.credential(physician.credential).authenticators.len() == AUTHENTICATORS_MAX {
-            world.refuses_order("one card more", "too-large", order);
-            break;
-        }
-        world.must_order(order);
+    for serial in (43..).take(AUTHENTICATORS_MAX - 2) {
+        world.must_bind(physician.credential, &Card::p384(&world.card_ca, serial, |_| {}), Some(&second));
     }
+    world.refuses_binding("one card more", "too-large", physician.credential, &stolen, Some(&second));
 }
 
 #[test]

@@ -101,7 +101,12 @@ impl Stage {
         Command::CeremonyAccused(identity(self.world.cluster(), 1).sign(body))
     }
 
-    /// What node 2 sends node 1, which are no packages.
+    /// Node 1 accuses node 2 of this round-2 message.
+    fn accused_of(&self, sent: NodeSigned<Round2>) -> Command {
+        self.accused(|body| body.round2 = Some(Box::new(sent)))
+    }
+
+    /// A round-2 message of node 2 to node 1, with bytes that are no packages.
     fn sent(&self, edit: impl FnOnce(&mut Round2)) -> NodeSigned<Round2> {
         let mut body =
             Round2 { ceremony: self.ceremony, attempt: self.attempt(), to: node(1), packages: vec![Blob(vec![7]); 2] };
@@ -109,21 +114,23 @@ impl Stage {
         identity(self.world.cluster(), 2).sign(body)
     }
 
-    fn at_round2() -> Self {
-        let mut stage = Self::new();
-        for from in 1..=NODES {
-            stage.world.must(stage.round1(from, |_| {}));
+    /// These nodes send their honest messages of a step.
+    fn speak(&mut self, step: CeremonyStep, numbers: impl IntoIterator<Item = u8>) {
+        for from in numbers {
+            self.world.must(match step {
+                CeremonyStep::Round1 => self.round1(from, |_| {}),
+                CeremonyStep::Round2 => self.hashes(from, |_| {}),
+                _ => self.confirm(from, |_| {}),
+            });
         }
-        assert_eq!(stage.record().step, CeremonyStep::Round2);
-        stage
     }
 
-    fn at_confirm() -> Self {
-        let mut stage = Self::at_round2();
-        for from in 1..=NODES {
-            stage.world.must(stage.hashes(from, |_| {}));
+    fn at(step: CeremonyStep) -> Self {
+        let mut stage = Self::new();
+        for earlier in [CeremonyStep::Round1, CeremonyStep::Round2].into_iter().take_while(|one| *one != step) {
+            stage.speak(earlier, 1..=NODES);
         }
-        assert_eq!(stage.record().step, CeremonyStep::Confirm);
+        assert_eq!(stage.record().step, step);
         stage
     }
 }
@@ -132,17 +139,12 @@ impl Stage {
 fn round_1_takes_each_participants_packages_once() {
     let mut stage = Stage::new();
     let good = stage.round1(1, |_| {});
-    let mut forged = good.clone();
-    if let Command::CeremonyRound1(signed) = &mut forged {
-        signed.body.packages[1].0.push(0);
-    }
-    let mut in_anothers_name = good.clone();
-    if let Command::CeremonyRound1(signed) = &mut in_anothers_name {
-        signed.node = node(2);
-    }
+    let Command::CeremonyRound1(mut forged) = good.clone() else { panic!("round 1") };
+    let in_anothers_name = NodeSigned { node: node(2), ..forged.clone() };
+    forged.body.packages[1].0.push(0);
     let cases = [
-        ("changed behind the signature", "signature-invalid", forged),
-        ("in another's name", "signature-invalid", in_anothers_name),
+        ("changed behind the signature", "signature-invalid", Command::CeremonyRound1(forged)),
+        ("in another's name", "signature-invalid", Command::CeremonyRound1(in_anothers_name)),
         ("from outside the roster", "node-unknown", stage.round1(9, |_| {})),
         ("the next attempt", "ceremony-unknown", stage.round1(1, |body| body.attempt = 2)),
         ("attempt 0", "ceremony-unknown", stage.round1(1, |body| body.attempt = 0)),
@@ -163,7 +165,7 @@ fn round_1_takes_each_participants_packages_once() {
 
 #[test]
 fn round_2_takes_a_hash_for_every_other_participant_in_order() {
-    let mut stage = Stage::at_round2();
+    let mut stage = Stage::at(CeremonyStep::Round2);
     let cases = [
         ("a hash too few", stage.hashes(1, |body| body.hashes.truncate(3))),
         ("a hash for itself", stage.hashes(1, |body| body.hashes.insert(0, (node(1), Sha256::new([1; 32]))))),
@@ -181,33 +183,23 @@ fn round_2_takes_a_hash_for_every_other_participant_in_order() {
 
 #[test]
 fn a_key_comes_into_use_only_when_all_have_confirmed_the_same() {
-    let mut stage = Stage::at_confirm();
+    let mut stage = Stage::at(CeremonyStep::Confirm);
     let credential = stage.enrolments[0].credential;
-    stage.world.refuses(
-        "a package too few",
-        "ceremony-packages",
-        stage.confirm(1, |body| body.public_key_packages.truncate(1)),
-    );
-    for from in 1..NODES {
-        stage.world.must(stage.confirm(from, |_| {}));
-    }
+    let short = stage.confirm(1, |body| body.public_key_packages.truncate(1));
+    stage.world.refuses("a package too few", "ceremony-packages", short);
+    stage.speak(CeremonyStep::Confirm, 1..NODES);
     assert_eq!(stage.world.credential(credential).state, CredentialState::Generating);
     stage.world.refuses("one of them twice", "ceremony-duplicate", stage.confirm(1, |_| {}));
-    stage.world.refuses(
-        "one of them otherwise",
-        "ceremony-duplicate",
-        stage.confirm(2, |body| body.transcript = Sha256::new([4; 32])),
-    );
+    let other = stage.confirm(2, |body| body.transcript = Sha256::new([4; 32]));
+    stage.world.refuses("one of them otherwise", "ceremony-duplicate", other);
     stage.world.must(stage.confirm(NODES, |_| {}));
     let record = stage.world.credential(credential);
     assert_eq!((record.state, record.share_nodes.len()), (CredentialState::Generated, 5));
     assert_eq!(record.key.unwrap().group_key.to_vec(), dealt(1).verifying_key().serialize().unwrap());
     assert_eq!(stage.record().step, CeremonyStep::Done);
     assert!(stage.world.store.open_ceremonies(9).unwrap().is_empty());
-    let after = ["a confirmation", "an abort"].into_iter().zip([stage.confirm(1, |_| {}), stage.abort(1)]);
-    for (case, command) in after {
-        stage.world.refuses(case, "ceremony-step", command);
-    }
+    stage.world.refuses("a confirmation", "ceremony-step", stage.confirm(1, |_| {}));
+    stage.world.refuses("an abort", "ceremony-step", stage.abort(1));
     assert_eq!(stage.world.records_in(table::CEREMONY_MESSAGE), 0, "messages are not kept");
 }
 
@@ -215,7 +207,7 @@ fn a_key_comes_into_use_only_when_all_have_confirmed_the_same() {
 fn minority_confirmation_is_excluded_even_if_first() {
     for liar in [1, 3, NODES] {
         for other_keys in [false, true] {
-            let mut stage = Stage::at_confirm();
+            let mut stage = Stage::at(CeremonyStep::Confirm);
             let lie = |body: &mut CeremonyConfirm| match other_keys {
                 true => body.public_key_packages.reverse(),
                 false => body.transcript = Sha256::new([4; 32]),
@@ -237,7 +229,7 @@ fn minority_confirmation_is_excluded_even_if_first() {
 fn foreign_key_packages_are_refused_even_if_unanimous() {
     let (few, weak) = (dealt_to(&[1, 2, 3, 4], 3), dealt_to(&[1, 2, 3, 4, 5], 2));
     for (case, package) in [("no package", Blob(vec![1, 2, 3])), ("of too few", few), ("of a lower threshold", weak)] {
-        let mut stage = Stage::at_confirm();
+        let mut stage = Stage::at(CeremonyStep::Confirm);
         for from in 1..NODES {
             stage.world.must(stage.confirm(from, |body| body.public_key_packages[1] = package.clone()));
         }
@@ -247,20 +239,15 @@ fn foreign_key_packages_are_refused_even_if_unanimous() {
 
 #[test]
 fn early_abort_excludes_only_its_sender() {
-    let mut stage = Stage::at_round2();
+    let mut stage = Stage::at(CeremonyStep::Round2);
     stage.world.must(stage.abort(3));
     let record = stage.record();
     assert_eq!((record.attempt, record.step), (2, CeremonyStep::Round1));
     assert_eq!(stage.numbers(), [1, 2, 4, 5]);
     assert!(record.round1.is_empty());
-    for (case, command) in [("its packages", stage.round1(3, |_| {})), ("its abort", stage.abort(3))] {
-        stage.world.refuses(case, "ceremony-participant", command);
-    }
-    stage.world.refuses(
-        "a message of the attempt before",
-        "ceremony-unknown",
-        stage.round1(1, |body| body.attempt = 1),
-    );
+    stage.world.refuses("its packages", "ceremony-participant", stage.round1(3, |_| {}));
+    stage.world.refuses("its abort", "ceremony-participant", stage.abort(3));
+    stage.world.refuses("of the attempt before", "ceremony-unknown", stage.round1(1, |body| body.attempt = 1));
     assert_eq!(stage.world.records_in(table::CEREMONY_MESSAGE), 0, "its messages are gone");
 
     // With four of five the ceremony still ends well.
@@ -274,19 +261,8 @@ fn early_abort_excludes_only_its_sender() {
 #[test]
 fn after_the_deadline_those_who_were_missing_are_left_out() {
     for step in [CeremonyStep::Round1, CeremonyStep::Round2, CeremonyStep::Confirm] {
-        let mut stage = match step {
-            CeremonyStep::Round1 => Stage::new(),
-            CeremonyStep::Round2 => Stage::at_round2(),
-            _ => Stage::at_confirm(),
-        };
-        for from in [1, 2, 4, 5] {
-            let command = match step {
-                CeremonyStep::Round1 => stage.round1(from, |_| {}),
-                CeremonyStep::Round2 => stage.hashes(from, |_| {}),
-                _ => stage.confirm(from, |_| {}),
-            };
-            stage.world.must(command);
-        }
+        let mut stage = Stage::at(step);
+        stage.speak(step, [1, 2, 4, 5]);
         stage.world.refuses("from outside", "node-unknown", stage.overdue(9));
         stage.world.now = stage.record().deadline.minus(1);
         stage.world.refuses("too early by the log's time", "ceremony-not-overdue", stage.overdue(1));
@@ -303,14 +279,10 @@ fn after_the_deadline_those_who_were_missing_are_left_out() {
 #[test]
 fn slowest_node_does_not_shorten_next_step() {
     for step in [CeremonyStep::Round1, CeremonyStep::Round2] {
-        let mut stage = if step == CeremonyStep::Round1 { Stage::new() } else { Stage::at_round2() };
+        let mut stage = Stage::at(step);
         let deadline = stage.record().deadline;
         stage.world.now = deadline.minus(1);
-        for from in 1..=NODES {
-            let command =
-                if step == CeremonyStep::Round1 { stage.round1(from, |_| {}) } else { stage.hashes(from, |_| {}) };
-            stage.world.must(command);
-        }
+        stage.speak(step, 1..=NODES);
         stage.world.now = deadline;
         stage.world.refuses("at once", "ceremony-not-overdue", stage.overdue(5));
     }
@@ -321,33 +293,23 @@ fn an_accusation_without_evidence_changes_nothing() {
     let mut early = Stage::new();
     early.world.must(early.round1(2, |_| {}));
     early.world.refuses("before all packages are in the log", "ceremony-step", early.accused(|_| {}));
-    let mut stage = Stage::at_round2();
-    let evidence = stage.sent(|_| {});
-    stage.world.refuses(
-        "before all hashes are in the log",
-        "ceremony-step",
-        stage.accused(|body| body.round2 = Some(Box::new(evidence))),
-    );
+    let mut stage = Stage::at(CeremonyStep::Round2);
+    stage.world.refuses("before all hashes are in the log", "ceremony-step", stage.accused_of(stage.sent(|_| {})));
 
-    let mut stage = Stage::at_confirm();
+    let mut stage = Stage::at(CeremonyStep::Confirm);
     let mut forged = stage.sent(|_| {});
     forged.body.packages[0].0.push(1);
-    let with = |sent: NodeSigned<Round2>| stage.accused(|body| body.round2 = Some(Box::new(sent)));
-    let mut unsigned = stage.accused(|_| {});
-    if let Command::CeremonyAccused(signed) = &mut unsigned {
-        signed.body.culprit = node(3);
-    }
+    let with = |edit: fn(&mut Round2)| stage.accused_of(stage.sent(edit));
+    let own = identity(stage.world.cluster(), 1).sign(stage.sent(|_| {}).body);
+    let Command::CeremonyAccused(mut unsigned) = stage.accused(|_| {}) else { panic!("an accusation") };
+    unsigned.body.culprit = node(3);
     let cases = [
-        ("changed behind the signature", "signature-invalid", unsigned),
-        ("evidence changed behind its signature", "signature-invalid", with(forged)),
-        ("evidence for another node", "malformed", with(stage.sent(|body| body.to = node(3)))),
-        ("evidence of another attempt", "malformed", with(stage.sent(|body| body.attempt = 2))),
-        (
-            "evidence of another ceremony",
-            "malformed",
-            with(stage.sent(|body| body.ceremony = CeremonyId::new([9; 16]))),
-        ),
-        ("evidence of its own", "malformed", with(identity(stage.world.cluster(), 1).sign(stage.sent(|_| {}).body))),
+        ("changed behind the signature", "signature-invalid", Command::CeremonyAccused(unsigned)),
+        ("evidence changed behind its signature", "signature-invalid", stage.accused_of(forged)),
+        ("evidence for another node", "malformed", with(|body| body.to = node(3))),
+        ("evidence of another attempt", "malformed", with(|body| body.attempt = 2)),
+        ("evidence of another ceremony", "malformed", with(|body| body.ceremony = CeremonyId::new([9; 16]))),
+        ("evidence of its own", "malformed", stage.accused_of(own)),
         ("of itself", "ceremony-participant", stage.accused(|body| body.culprit = node(1))),
         ("of a stranger", "ceremony-participant", stage.accused(|body| body.culprit = node(9))),
         ("another credential", "ceremony-packages", stage.accused(|body| body.credential = CredentialId::new([9; 16]))),
@@ -362,12 +324,11 @@ fn an_accusation_without_evidence_changes_nothing() {
 #[test]
 fn whoever_is_proved_to_have_sent_no_package_is_left_out() {
     // The packages of these stages are none at all.
-    let mut stage = Stage::at_round2();
+    let mut stage = Stage::at(CeremonyStep::Round2);
     stage.world.must(stage.accused(|_| {}));
     assert_eq!((stage.attempt(), stage.numbers()), (2, vec![1, 3, 4, 5]));
-    let mut stage = Stage::at_confirm();
-    let sent = stage.sent(|body| drop(body.packages.pop()));
-    stage.world.must(stage.accused(|body| body.round2 = Some(Box::new(sent))));
+    let mut stage = Stage::at(CeremonyStep::Confirm);
+    stage.world.must(stage.accused_of(stage.sent(|body| drop(body.packages.pop()))));
     assert_eq!((stage.attempt(), stage.numbers()), (2, vec![1, 3, 4, 5]));
 }
 
@@ -396,8 +357,7 @@ fn a_ceremony_that_never_ends_well_frees_its_holders() {
     }
     assert!(stage.world.store.open_ceremonies(9).unwrap().is_empty());
     stage.world.refuses("after its end", "ceremony-step", stage.round1(1, |_| {}));
-    let enrolments = stage.enrolments.clone();
-    stage.world.must_order(OrderCommand::Enrol { enrolments });
+    stage.world.must_order(OrderCommand::Enrol { enrolments: stage.enrolments });
 }
 
 #[test]
@@ -415,12 +375,7 @@ fn the_nodes_own_key_generation_satisfies_the_registry() {
                     CeremonyEffect::Propose(command) => assert_eq!(stage.world.must(command), Applied::Done),
                     CeremonyEffect::SendRound2 { to, message, terms } => network.push((to, message, terms)),
                     CeremonyEffect::StorePending { shares, .. } => assert_eq!(shares.len(), 2),
-                    CeremonyEffect::SendRepair { .. }
-                    | CeremonyEffect::AskShares { .. }
-                    | CeremonyEffect::SendSeeds { .. }
-                    | CeremonyEffect::Erase(_) => {
-                        panic!("nothing is repaired")
-                    }
+                    other => panic!("nothing is repaired: {other:?}"),
                 }
             }
         }

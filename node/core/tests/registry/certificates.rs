@@ -4,10 +4,10 @@ use rcgen::{CertificateParams, KeyUsagePurpose};
 use warifu_core::registry::{Registry, table};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{AnchorKind, Blob, CredentialChange, CredentialId, OrderCommand, SubjectFields, UnixMillis};
-use warifu_testkit::{Ca, DAY, HOUR, Holder, NOW, World, name, policies, set_validity};
+use warifu_protocol::{AnchorKind, Blob, CredentialChange, Enrolment, OrderCommand, SubjectFields, UnixMillis};
+use warifu_testkit::{Ca, DAY, HOUR, Holder, NOW, World, policies, set_validity};
 
-use crate::support::{Steps as _, install};
+use crate::support::{Steps as _, enrolment, install};
 
 #[test]
 fn only_the_holders_own_valid_signing_certificate_is_installed() {
@@ -68,9 +68,7 @@ fn a_certificate_is_not_installed_before_there_is_a_key() {
     let (mut world, [physician, _]) = World::generated();
     let certificate =
         world.signing_ca.certify(2001, &world.public_key(physician.credential), &physician.subject, "Dentist", |_| {});
-    let mut unborn = physician.enrolment();
-    unborn.credential = CredentialId::new([0x55; 16]);
-    unborn.holder = name("unborn");
+    let unborn = Enrolment { subject: physician.subject, ..enrolment(1, "unborn") };
     world.must_order(OrderCommand::Enrol { enrolments: vec![unborn.clone()] });
     world.refuses_order("generating", "credential-state", install(unborn.credential, certificate));
 }
@@ -88,8 +86,7 @@ fn installation_requires_fresh_crl_check() {
 
     world.must_load_signing_list(2, &[physician.serial, 7]);
     world.refuses_order("revoked", "certificate-revoked", good);
-    let other = Holder { serial: 4711, ..physician };
-    let order = world.installation(&other, |_| {});
+    let order = world.installation(&Holder { serial: 4711, ..physician }, |_| {});
     world.now = world.now.plus(3 * DAY + 1);
     world.refuses_order("a stale list", "crl-stale", order.clone());
     world.must_load_signing_list(3, &[7]);
@@ -110,7 +107,7 @@ fn revoking_replaced_certificate_leaves_successor_usable() {
     world.must_load_signing_list(3, &[physician.serial, renewed]);
     assert_eq!(world.credential(physician.credential).state, CredentialState::Suspended);
     assert!(world.session(session).closed);
-    assert!(world.store.credential(physician.credential).unwrap().unwrap().certificate_listed);
+    assert!(world.credential(physician.credential).certificate_listed);
 }
 
 /// Installs a certificate that ends at this instant.
@@ -128,13 +125,8 @@ fn expired_certificate_suspends_credential_until_replaced() {
     let session = world.must_open(credential, &physician.card);
     let other = world.must_open(pharmacist.credential, &pharmacist.card);
     world.pass_to(end);
-    assert_eq!(
-        (world.credential(credential).state, world.session(session).closed),
-        (CredentialState::Active, false),
-        "not before its end"
-    );
-
     let before = world.credential(credential);
+    assert_eq!((before.state, world.session(session).closed), (CredentialState::Active, false), "not before its end");
     world.pass_to(end.plus(1));
     let after = world.credential(credential);
     assert_eq!((after.state, after.version.0), (CredentialState::Suspended, before.version.0 + 1));
@@ -149,10 +141,8 @@ fn expired_certificate_suspends_credential_until_replaced() {
     world.refuses_login("a login", "certificate-not-valid", credential, &physician.card);
 
     install_until(&mut world, &physician, 2010, end.plus(DAY));
-    assert_eq!(
-        (world.credential(credential).state, world.credential(credential).certificate_ended),
-        (CredentialState::Active, false)
-    );
+    let renewed = world.credential(credential);
+    assert_eq!((renewed.state, renewed.certificate_ended), (CredentialState::Active, false));
     world.must_open(credential, &physician.card);
     assert_eq!(world.records_in(table::CERTIFICATE_END), 2);
 }

@@ -2,11 +2,12 @@
 
 use rcgen::{CrlDistributionPoint, CrlIssuingDistributionPoint};
 use warifu_core::registry::{crl_tally, crls_after, table};
-use warifu_protocol::limits::{CRL_CHUNK_BYTES, CRL_SETS_MAX, CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX};
+use warifu_protocol::limits::{CRL_SETS_MAX, CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRLS_MAX};
 use warifu_protocol::wire::{Applied, CrlsTaken};
 use warifu_protocol::{Blob, Command, CrlSet, OrderCommand, OrderId, Refusal, Sha256};
 use warifu_testkit::{Ca, Card, DAY, World};
 
+use crate::crls::large;
 use crate::support::Steps as _;
 
 /// More than the first release looked at.
@@ -28,12 +29,11 @@ pub(crate) fn card_of(world: &World, serial: u64, municipality: u64) -> Card {
     Card::p384(&world.card_ca, serial, |params| params.crl_distribution_points = vec![point(municipality)])
 }
 
-/// The order and its pieces.
-fn commands(world: &mut World, lists: &[Vec<u8>], edit: impl FnOnce(&mut OrderCommand)) -> (OrderId, Vec<Command>) {
+/// The order and its pieces. The order announces `count` lists.
+fn commands(world: &mut World, lists: &[Vec<u8>], count: u32) -> (OrderId, Vec<Command>) {
     let set = CrlSet::pack(lists.iter().map(Vec::as_slice));
-    let mut announcement = set.announce(Vec::new());
-    edit(&mut announcement);
-    let announcement = world.order(announcement);
+    let OrderCommand::UpdateCrls { size, pieces, issuers, .. } = set.announce(Vec::new()) else { panic!("a set") };
+    let announcement = world.order(OrderCommand::UpdateCrls { lists: count, size, pieces, issuers });
     let order = announcement.body.id;
     let pieces = set.pieces().iter().zip(0..).map(|(piece, index)| Command::CrlChunk {
         order,
@@ -46,7 +46,7 @@ fn commands(world: &mut World, lists: &[Vec<u8>], edit: impl FnOnce(&mut OrderCo
 #[track_caller]
 fn must_bring(world: &mut World, lists: &[Vec<u8>]) -> CrlsTaken {
     let mut all = CrlsTaken { next: None, active: 0, unchanged: 0, refused: Vec::new() };
-    for command in commands(world, lists, |_| {}).1 {
+    for command in commands(world, lists, lists.len() as u32).1 {
         if let Applied::CrlsTaken(taken) = world.must(command) {
             all.next = taken.next;
             all.active += taken.active;
@@ -99,12 +99,10 @@ fn a_list_of_a_set_that_is_refused_keeps_no_other_out() {
     let mut world = World::equipped();
     let ca = &world.card_ca;
     let stranger = Ca::new(ca.kind, "Another CA");
-    let large = ca.crl(2, world.now, &(1_000_000..1_020_000).collect::<Vec<u64>>());
-    assert!(large.len() > 2 * CRL_CHUNK_BYTES);
     let [good, other] = [1, 2].map(|municipality| list(ca, &world, municipality, 2, &[9]));
     let old = world.signing_ca.crl(1, world.now, &[5]);
     let foreign = stranger.crl(2, world.now, &[]);
-    let set = [good.clone(), other, old.clone(), foreign.clone(), large];
+    let set = [good.clone(), other, old.clone(), foreign.clone(), large(ca, &world, 2)];
     let taken = must_bring(&mut world, &set);
     assert_eq!((taken.next, taken.active, taken.unchanged), (None, 3, 0));
     let hash = |der: &[u8]| Sha256::new(warifu_protocol::canonical::sha256(der));
@@ -126,7 +124,7 @@ fn set_accepts_only_next_expected_piece() {
         (0..3).map(|of| list(&world.card_ca, world, of, number, &(1..9_000).collect::<Vec<u64>>())).collect::<Vec<_>>()
     };
     let lists = some(&world, 2);
-    let (order, steps) = commands(&mut world, &lists, |_| {});
+    let (order, steps) = commands(&mut world, &lists, 3);
     assert!(steps.len() > 3, "several pieces");
     world.refuses("before its order", "crl-chunk-unexpected", steps[1].clone());
     world.must(steps[0].clone());
@@ -141,15 +139,8 @@ fn set_accepts_only_next_expected_piece() {
     world.refuses("after the last", "crl-chunk-unexpected", steps[1].clone());
 
     let lists = some(&world, 3);
-    let miscounted = |count: u32| {
-        move |order: &mut OrderCommand| {
-            if let OrderCommand::UpdateCrls { lists, .. } = order {
-                *lists = count
-            }
-        }
-    };
     for count in [2, 4] {
-        let (_, steps) = commands(&mut world, &lists, miscounted(count));
+        let (_, steps) = commands(&mut world, &lists, count);
         let outcomes: Vec<_> = steps.into_iter().map(|step| world.apply(step).outcome).collect();
         assert!(
             outcomes.iter().any(|outcome| matches!(outcome, Err(Refusal::CrlRefused { .. }))),
@@ -157,20 +148,19 @@ fn set_accepts_only_next_expected_piece() {
         );
         assert!(world.store.0.keys().all(|key| key[0] != table::CRL_SET), "{count}: it is forgotten");
     }
-    for count in [0, CRLS_MAX + 1] {
-        let code = if count == 0 { "crl-refused" } else { "too-large" };
-        let (_, steps) = commands(&mut world, &lists, miscounted(count));
+    for (count, code) in [(0, "crl-refused"), (CRLS_MAX + 1, "too-large")] {
+        let (_, steps) = commands(&mut world, &lists, count);
         world.refuses("a wrong number of lists", code, steps[0].clone());
     }
     // Those that their senders leave make room when another needs it, and not before.
     for _ in 0..CRL_SETS_MAX {
-        let (_, steps) = commands(&mut world, &lists, |_| {});
+        let (_, steps) = commands(&mut world, &lists, 3);
         world.must(steps[0].clone());
     }
-    let (_, steps) = commands(&mut world, &lists, |_| {});
+    let (_, steps) = commands(&mut world, &lists, 3);
     world.refuses("one more", "too-large", steps[0].clone());
     world.now = world.now.plus(CRL_UPLOAD_IDLE_MILLIS + 1);
-    let (_, steps) = commands(&mut world, &lists, |_| {});
+    let (_, steps) = commands(&mut world, &lists, 3);
     world.must(steps[0].clone());
     world.now = world.now.plus(CRL_UPLOAD_MILLIS_MAX + 1);
     world.refuses("too late", "crl-chunk-unexpected", steps[1].clone());
@@ -183,8 +173,7 @@ fn version_1_crls_are_found_beside_later_ones() {
     let early = world.must_open(physician.credential, &physician.card);
     world.must_load_card_list(2, &[pharmacist.card.serial]);
     world.upgrade();
-    let later = list(&world.card_ca, &world, 1, 7, &[]);
-    world.must_load_list(&later, 7);
+    world.must_load_list(&list(&world.card_ca, &world, 1, 7, &[]), 7);
     assert_eq!(crl_tally(&world.store).unwrap().unwrap().lists, 4);
     assert!(!world.session(early).closed);
     world.must_open(physician.credential, &physician.card);

@@ -1,6 +1,7 @@
 //! Upload of CRLs into the log, and their effects.
 
 use der::asn1::ObjectIdentifier;
+use rcgen::RevocationReason;
 use warifu_core::registry::{Registry, crls_missing, revocation_views, signer_revocations, table};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{
@@ -15,7 +16,7 @@ use crate::crl_sets::{card_of, list};
 use crate::support::Steps as _;
 
 /// A list with so many entries that it comes in several pieces.
-fn large(ca: &Ca, world: &World, number: u64) -> Vec<u8> {
+pub(crate) fn large(ca: &Ca, world: &World, number: u64) -> Vec<u8> {
     let serials: Vec<u64> = (1_000_000..1_020_000).collect();
     let der = ca.crl(number, world.now, &serials);
     assert!(der.len() > 2 * CRL_CHUNK_BYTES, "{} bytes", der.len());
@@ -91,11 +92,8 @@ fn unannounced_or_invalid_crl_is_refused() {
         ("of a lower number", "crl-older", ca.crl(0, now, &[5]), 0),
     ];
     for (case, code, der, number) in cases {
-        let mut commands = world.list_commands(&der, number);
-        let last = commands.pop().unwrap();
-        for command in commands {
-            world.must(command);
-        }
+        let [announcement, last] = world.list_commands(&der, number).try_into().expect("a list of one piece");
+        world.must(announcement);
         assert_eq!(world.apply(last).outcome.expect_err(case).code(), code, "{case}");
         world.now = world.now.plus(CRL_UPLOAD_MILLIS_MAX + 1);
     }
@@ -183,10 +181,7 @@ fn credential_resumes_only_after_hold_is_released() {
     for is_revoked in [false, true] {
         let (mut world, [physician, _]) = World::ready();
         let resume = OrderCommand::Resume { credential: physician.credential };
-        let held = world.signing_ca.crl_with(2, world.now, &[physician.serial], |crl| {
-            crl.revoked_certs[0].reason_code = Some(rcgen::RevocationReason::CertificateHold);
-        });
-        world.must_load_list(&held, 2);
+        world.must_load_signing_reasons(2, &[(physician.serial, RevocationReason::CertificateHold)]);
         world.refuses_order("still on hold", "certificate-revoked", resume.clone());
         if is_revoked {
             world.must_load_signing_list(3, &[physician.serial]);
@@ -241,8 +236,10 @@ fn revoked_card_ends_only_its_sessions() {
     let second = Card::p384(&world.card_ca, 95, |_| {});
     world.must_bind(physician.credential, &second, Some(&physician.card));
     let lost = world.must_open(physician.credential, &physician.card);
-    let kept =
-        [world.must_open(physician.credential, &second), world.must_open(pharmacist.credential, &pharmacist.card)];
+    let kept = [
+        world.must_open_at_counter(physician.credential, &second),
+        world.must_open(pharmacist.credential, &pharmacist.card),
+    ];
     world.must_load_card_list(2, &[physician.card.serial]);
     assert!(world.session(lost).closed);
     assert!(kept.iter().all(|session| !world.session(*session).closed));
@@ -260,15 +257,13 @@ fn every_list_that_covers_a_certificate_is_asked() {
         world.must_bind(physician.credential, &card, Some(&physician.card));
         let session = world.must_open(physician.credential, &card);
         world.must_load_card_list(2, &whole);
-        let der = list(&world.card_ca, &world, POINT, 2, &of_point);
-        world.must_load_list(&der, 2);
+        world.must_load_list(&list(&world.card_ca, &world, POINT, 2, &of_point), 2);
         assert_eq!(world.store.crls_of(world.card_ca.spki()).unwrap().len(), 2);
         assert!(world.session(session).closed);
         world.refuses_login("on one of two lists", "card-revoked", physician.credential, &card);
         // The whole list grows old and is not renewed; what it says still counts.
         world.now = world.now.plus(2 * DAY);
-        let der = list(&world.card_ca, &world, POINT, 3, &of_point);
-        world.must_load_list(&der, 3);
+        world.must_load_list(&list(&world.card_ca, &world, POINT, 3, &of_point), 3);
         world.now = world.now.plus(2 * DAY);
         world.refuses_login("on a list that is stale", "card-revoked", physician.credential, &card);
     }
@@ -282,11 +277,8 @@ fn a_pinned_ca_without_a_list_is_named_until_its_first_list_is_active() {
     assert_eq!(named.len(), 3, "{named:?}");
     assert!(named.iter().any(|issuer| issuer.contains("Trial JPKI CA")), "{named:?}");
     world.must_load_card_list(1, &[]);
-    assert!(
-        missing(&world).len() == 2 && !missing(&world).iter().any(|issuer| issuer.contains("JPKI")),
-        "{:?}",
-        missing(&world)
-    );
+    let left = missing(&world);
+    assert!(left.len() == 2 && !left.iter().any(|issuer| issuer.contains("JPKI")), "{left:?}");
     world.renew_lists(2);
     assert_eq!(missing(&world), Vec::<String>::new());
 }
@@ -321,12 +313,11 @@ fn only_stalled_upload_yields_to_another() {
 
 #[test]
 fn platform_learns_date_of_routine_revocations_only() {
-    use rcgen::RevocationReason::{KeyCompromise, Superseded};
+    use RevocationReason::{KeyCompromise, Superseded};
 
     let (mut world, [physician, _]) = World::ready_from(World::generated_in(World::legacy_at(5)));
     let ask = |world: &World, ca: &Ca, certificate| {
-        let issuer = warifu_pki::Certificate::parse(ca.der.as_slice()).unwrap().spki_hash();
-        signer_revocations(&world.store, &[RevocationQuery { certificate, issuer }]).unwrap().unwrap()[0]
+        signer_revocations(&world.store, &[RevocationQuery { certificate, issuer: ca.spki() }]).unwrap().unwrap()[0]
     };
     assert_eq!(ask(&world, &world.card_ca, physician.card.der), SignerRevocation::default());
     let certificate = Card::rsa(&world.signing_ca, 77, |_| {}).der;
@@ -338,10 +329,7 @@ fn platform_learns_date_of_routine_revocations_only() {
             world.upgrade();
         }
         let number = world.fresh();
-        let crl = world.signing_ca.crl_with(number, world.now, &[77, 77], |crl| {
-            crl.revoked_certs.iter_mut().zip(reasons).for_each(|(entry, reason)| entry.reason_code = Some(reason));
-        });
-        world.must_load_list(&crl, number);
+        world.must_load_signing_reasons(number, &reasons.map(|reason| (77, reason)));
         let found = ask(&world, &world.signing_ca, certificate.clone());
         assert_eq!((found.listed, found.routine_since), (true, since));
     }

@@ -1,22 +1,20 @@
 //! A dealing is opened only under the roster that its tool knew.
 
 use warifu_core::registry::Registry as _;
-use warifu_protocol::{
-    Command, CredentialId, Enrolment, KeyMaking, KeyToDeal, LogEntry, ObjectVersion, OrderBody, OrderCommand, OrderId,
-    Refusal, Sha256, SubjectFields,
-};
-use warifu_testkit::{World, name};
+use warifu_protocol::{Command, KeyMaking, LogEntry, ObjectVersion, OrderCommand, OrderId, Refusal, Sha256};
+use warifu_testkit::World;
 
-fn dealing(world: &mut World, id: OrderId, holder: u8) -> Command {
-    let enrolment = Enrolment {
-        credential: CredentialId::new([holder; 16]),
-        holder: name(&format!("doctor-{holder}")),
-        subject: SubjectFields::new("JP", None, "Taro Yamada", "123456").unwrap(),
-    };
-    let (key, made) = (Sha256::new([holder; 32]), KeyMaking::Dealt);
-    let keys = vec![KeyToDeal { enrolment, key, bits: 2048, made, certificate: None, intermediates: Vec::new() }];
-    let body = OrderBody { id, ..world.order_body(OrderCommand::DealKeys { keys }) };
-    Command::Order(world.approve(body, &["so-1", "so-2"]))
+use crate::generation::holder;
+use crate::support::{Steps as _, key_to_deal};
+
+/// An order that deals one key.
+pub(crate) fn dealt_key(number: u8, made: KeyMaking) -> OrderCommand {
+    OrderCommand::DealKeys { keys: vec![key_to_deal(holder(number.into()), Sha256::new([number; 32]), made)] }
+}
+
+fn dealing(world: &mut World, id: OrderId, number: u8) -> Command {
+    let command = dealt_key(number, KeyMaking::Dealt);
+    Command::Order(world.approved_with(command, &["so-1", "so-2"], |body| body.id = id))
 }
 
 #[test]

@@ -1,11 +1,12 @@
 //! Automatic destruction after a revocation, when the policy asks for it.
 
-use warifu_core::describe;
 use warifu_core::registry::{DESTROYED_PER_ENTRY_MAX, Registry};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialChange, CredentialId, Enrolment, OrderCommand, Policy};
-use warifu_testkit::{HOUR, Holder, World, bytes16, name};
+use warifu_protocol::{CredentialChange, CredentialId, OrderCommand};
+use warifu_testkit::{HOUR, Holder, World, name};
 
+use crate::generation::{holder, id};
+use crate::order_descriptions::words;
 use crate::support::{Steps as _, policy};
 
 /// A world in which revoked credentials are destroyed after this many milliseconds, and a physician who may sign in it.
@@ -109,16 +110,9 @@ fn crl_suspends_without_destroying() {
 #[test]
 fn due_keys_are_all_destroyed_in_bounded_steps() {
     const HOLDERS: usize = 150;
-    let (mut world, template) = with_delay(Some(HOUR));
-    let ids: Vec<CredentialId> =
-        (0..HOLDERS).map(|number| CredentialId::new(bytes16(0xd000 + number as u64))).collect();
-    let enrolments = ids.iter().enumerate();
-    let enrolments = enrolments.map(|(number, credential)| Enrolment {
-        credential: *credential,
-        holder: name(&format!("holder-d{number}")),
-        ..template.enrolment()
-    });
-    let ceremony = world.must_begin(OrderCommand::Enrol { enrolments: enrolments.collect() });
+    let (mut world, _) = with_delay(Some(HOUR));
+    let ids = Vec::from_iter((0..HOLDERS as u64).map(id));
+    let ceremony = world.must_begin(OrderCommand::Enrol { enrolments: (0..HOLDERS as u64).map(holder).collect() });
     world.run_ceremony(ceremony);
     for credential in &ids {
         world.must_order(OrderCommand::Revoke { credential: *credential });
@@ -149,21 +143,14 @@ fn due_keys_are_all_destroyed_in_bounded_steps() {
 #[test]
 fn an_officer_who_may_only_revoke_is_told_what_the_policy_makes_of_it() {
     let mut world = World::founded();
-    let mut words = |delay| {
-        let policy = Policy { destroy_after_revocation_millis: delay, ..Policy::default() };
-        describe::order(&world.order_body(OrderCommand::UpdatePolicy { policy })).join("\n")
-    };
-    assert!(
-        words(None)
-            .contains("destroy_after_revocation_millis none: a revoked key is destroyed only by a separate order")
-    );
-    for delay in [0, HOUR] {
-        let text = words(Some(delay));
-        assert!(
-            text.contains(&format!("destroy_after_revocation_millis {delay}: ANYONE WHO MAY REVOKE CAN DESTROY")),
-            "{text}"
-        );
+    let with = |delay| policy(|policy| policy.destroy_after_revocation_millis = delay);
+    for (delay, says) in [
+        (None, "none: a revoked key is destroyed only by a separate order".to_owned()),
+        (Some(0), "0: ANYONE WHO MAY REVOKE CAN DESTROY".to_owned()),
+        (Some(HOUR), format!("{HOUR}: ANYONE WHO MAY REVOKE CAN DESTROY")),
+    ] {
+        let text = words(&mut world, with(delay));
+        assert!(text.contains(&format!("destroy_after_revocation_millis {says}")), "{text}");
     }
-    let too_long = Policy { destroy_after_revocation_millis: Some(367 * 24 * HOUR), ..Policy::default() };
-    world.refuses_order("more than a year", "policy-refused", OrderCommand::UpdatePolicy { policy: too_long });
+    world.refuses_order("more than a year", "policy-refused", with(Some(367 * 24 * HOUR)));
 }

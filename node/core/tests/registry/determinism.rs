@@ -3,12 +3,12 @@
 use std::sync::OnceLock;
 
 use proptest::prelude::*;
-use warifu_core::registry::{MemoryStore, Overlay, apply, state_root};
+use warifu_core::registry::{MemoryStore, apply, state_root};
 use warifu_protocol::wire::EntryVerdict;
-use warifu_protocol::{Command, Genesis, LogEntry, OrderCommand, SessionClosing, Sha256, closing_message};
-use warifu_testkit::{DAY, HOUR, World, change, founded_store, name, node, rebuilt_root, session_key};
+use warifu_protocol::{Command, Genesis, LogEntry, OrderCommand, Sha256};
+use warifu_testkit::{DAY, HOUR, World, change, founded_store, node, rebuilt_root, session_key};
 
-use crate::support::Steps as _;
+use crate::support::{Steps as _, closing};
 
 /// A cluster's life in entries, good and refused ones.
 struct Life {
@@ -23,8 +23,7 @@ fn life() -> &'static Life {
         let (mut world, [physician, pharmacist]) = World::ready();
         (1..=3).for_each(|number| world.must_start(number));
         let session = world.must_open(physician.credential, &physician.card);
-        let signature = session_key().sign(&closing_message(session));
-        world.must(Command::SessionClosed(SessionClosing { session, signature }));
+        world.must(Command::SessionClosed(closing(session, &session_key())));
         world.must_open(physician.credential, &physician.card);
         world.now = world.now.plus(9 * HOUR);
         world.must_open(pharmacist.credential, &pharmacist.card);
@@ -33,8 +32,7 @@ fn life() -> &'static Life {
         world.must_load_signing_list(2, &[physician.serial]);
         world.must_order(OrderCommand::Suspend { credential: pharmacist.credential });
         world.must_order(OrderCommand::Resume { credential: pharmacist.credential });
-        world.now = world.now.plus(DAY);
-        world.must_order(OrderCommand::EnrolFacility { facility: name("clinic-2") });
+        world.pass_to(world.now.plus(DAY));
         let root = rebuilt_root(&world.store);
         Life { genesis: world.genesis, entries: world.entries, root }
     })
@@ -50,14 +48,13 @@ fn node_applying<'a>(
     let mut entries = entries.zip(1..).peekable();
     let mut sizes = batches.iter().cycle();
     while entries.peek().is_some() {
-        let mut overlay = Overlay::new(&store);
-        for (bytes, index) in entries.by_ref().take(*sizes.next().unwrap()) {
-            let outcome = apply(&mut overlay, index, bytes).unwrap();
-            verdicts.push(outcome.verdict);
-            roots.push(outcome.root);
-        }
-        let changes = overlay.into_changes();
-        store.write(&changes);
+        change(&mut store, |overlay| {
+            for (bytes, index) in entries.by_ref().take(*sizes.next().unwrap()) {
+                let outcome = apply(overlay, index, bytes).unwrap();
+                verdicts.push(outcome.verdict);
+                roots.push(outcome.root);
+            }
+        });
     }
     (store, verdicts, roots)
 }

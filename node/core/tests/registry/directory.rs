@@ -1,14 +1,15 @@
 //! Searches and lists, and the orders that record names, annotate batches and end facilities.
 
-use rcgen::CustomExtension;
 use warifu_core::directory::{HolderIndex, answer};
 use warifu_core::registry::{Registry, encode, facility_name, holder_names, key, table};
 use warifu_protocol::directory::{
     Annotation, DirectoryAnswer, DirectoryQuery, HolderPage, Lookup, Naming, ORDER_ENTRIES_MAX, Search,
 };
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Blob, Command, CredentialChange, CredentialId, OrderCommand, Sha256, SubjectFields, TerminalId};
-use warifu_testkit::{Card, DAY, DESK, Holder, TestSigner, World, bytes16, name};
+use warifu_protocol::{Blob, Command, CredentialChange, CredentialId, OrderCommand, Sha256, TerminalId};
+use warifu_testkit::{Card, DAY, DESK, Holder, TestSigner, World, bytes16, japanese_name, name};
+
+use crate::support::{Steps as _, rename};
 
 pub(crate) fn index_of(world: &World) -> HolderIndex {
     let mut index = HolderIndex::default();
@@ -22,36 +23,32 @@ fn ask(world: &World, query: &DirectoryQuery) -> DirectoryAnswer {
     answer(&world.store, &index_of(world), query).unwrap().unwrap()
 }
 
-fn page(world: &World, index: &HolderIndex, search: Search, after: Option<Blob>, limit: u16) -> HolderPage {
+pub(crate) fn page(world: &World, index: &HolderIndex, search: Search, after: Option<Blob>, limit: u16) -> HolderPage {
     match answer(&world.store, index, &DirectoryQuery::Search { search, after, limit }).unwrap() {
         Some(DirectoryAnswer::Holders(page)) => page,
         other => panic!("{other:?}"),
     }
 }
 
-fn text(text: &str) -> Search {
+pub(crate) fn text(text: &str) -> Search {
     Search { text: text.to_owned(), ..Search::default() }
 }
 
-/// A subjectAltName with one directory name, as HPKI writes it.
-fn alternative_name(common_name: &str) -> CustomExtension {
-    let wrap = |content: Vec<u8>, tag: u8| [vec![tag, content.len() as u8], content].concat();
-    let attribute = [vec![6, 3, 0x55, 4, 3], wrap(common_name.into(), 0x0c)].concat();
-    CustomExtension::from_oid_content(&[2, 5, 29, 17], [0x30, 0x31, 0x30, 0xa4, 0x30].into_iter().fold(attribute, wrap))
+pub(crate) fn record_names(world: &mut World, credential: CredentialId, kanji: Option<&str>, kana: Option<&str>) {
+    let [kanji, kana] = [kanji, kana].map(|name| name.map(|text| text.parse().unwrap()));
+    let names = vec![Naming::Holder { credential, kanji, kana }];
+    world.must_order(OrderCommand::RecordNames { names, with_keys: false });
 }
 
 /// The physician has a card and kanji in her certificate. The pharmacist has only names that an officer recorded.
 fn named() -> (World, [Holder; 2]) {
     let (mut world, [physician, pharmacist]) = World::generated();
-    let order = world.installation(&physician, |params| params.custom_extensions.push(alternative_name("髙橋　花子")));
-    world.must_order(order);
-    let order = world.binding(physician.credential, &physician.card, None);
-    world.must_order(order);
-    for (kanji, kana) in [(Some("渡邉 太郎"), None), (None, Some("ワタナベ タロウ"))] {
-        let (kanji, kana) = (kanji.map(|text| text.parse().unwrap()), kana.map(|text| text.parse().unwrap()));
-        let names = vec![Naming::Holder { credential: pharmacist.credential, kanji, kana }];
-        world.must_order(OrderCommand::RecordNames { names, with_keys: false });
-    }
+    world.must_install(&physician, physician.serial, |params| {
+        params.custom_extensions.push(japanese_name("髙橋　花子"))
+    });
+    world.must_bind(physician.credential, &physician.card, None);
+    record_names(&mut world, pharmacist.credential, Some("渡邉 太郎"), None);
+    record_names(&mut world, pharmacist.credential, None, Some("ワタナベ タロウ"));
     (world, [physician, pharmacist])
 }
 
@@ -190,8 +187,7 @@ fn ended_facility_lists_no_sessions_until_enrolled_again() {
     assert_eq!(sessions(&world, "clinic-1", 0), [["髙橋　花子", "見本医院", "Room 1"]]);
     assert!(sessions(&world, "pharmacy-1", 0).is_empty() && sessions(&world, "clinic-1", DAY).is_empty());
 
-    let order = world.binding_with_notice(physician.credential, &Card::p384(&world.card_ca, 1003, |_| {}));
-    world.must_order(order);
+    world.must_bind_with_notice(physician.credential, &Card::p384(&world.card_ca, 1003, |_| {}));
     let pending = ask(&world, &DirectoryQuery::PendingBindings { after: None });
     assert!(matches!(pending, DirectoryAnswer::PendingBindings { rows, .. } if rows.len() == 1));
 
@@ -203,8 +199,7 @@ fn ended_facility_lists_no_sessions_until_enrolled_again() {
         panic!("no facilities")
     };
     assert_eq!(Vec::from_iter(rows.iter().map(|row| row.ended_at)), [Some(world.now), None]);
-    let statement = world.statement(physician.credential);
-    let login = Command::SessionOpened(world.opening(statement, &physician.card));
+    let login = Command::SessionOpened(world.login(physician.credential, &physician.card));
     world.refuses("a login", "facility-unknown", login.clone());
     world.refuses_order("ending it again", "facility-unknown", end);
     let (terminal, key) = (TerminalId::new([9; 16]), TestSigner::ed25519(9).public());
@@ -229,7 +224,7 @@ fn a_name_is_dropped_if_its_object_does_not_appear_in_time() {
         world.now = world.now.plus(days * DAY);
         world.must_order(command);
         [table::HOLDER_NAMES, table::FACILITY_NAME, table::TERMINAL_NAME, table::NAME_WAITING, table::NAME_EXPIRY]
-            .map(|table| world.store.0.range(vec![table]..vec![table + 1]).count())
+            .map(|table| world.records_in(table))
     };
     let enrol = |id: &str| OrderCommand::EnrolFacility { facility: name(id) };
     assert_eq!(after_days(13, enrol("late")), [2, 3, 1, 5, 5]);
@@ -261,8 +256,7 @@ fn notes_of_a_batch_are_recorded_all_or_not_at_all() {
 #[test]
 fn number_is_found_as_a_licence_prints_it() {
     let (mut world, [her, _]) = named();
-    let subject = SubjectFields::new("JP", None, "Yuko Ohno", "300101").unwrap();
-    world.must_order(OrderCommand::Rename { credential: her.credential, subject });
+    world.must_order(rename(her.credential, "Yuko Ohno", "300101"));
     let total = |words| page(&world, &index_of(&world), text(words), None, 10).total;
     assert_eq!(["第３００１０１号", "0300101", "Ono Yuuko", "第30010号"].map(total), [1, 1, 1, 0]);
 }
@@ -283,9 +277,8 @@ fn expiring_cards_without_successor_are_listed() {
     world.must_open(her.credential, &her.card);
     assert_eq!([listed(&world, end), listed(&world, end.plus(1))], [vec![], vec![(Some(end), false)]]);
     let next = Card::p384(&world.card_ca, 1003, |_| {});
-    let order = world.binding(her.credential, &next, Some(&her.card));
-    world.must_order(order);
-    world.must_load_list(&world.card_ca.crl(2, now, &[1001]), 2);
+    world.must_bind(her.credential, &next, Some(&her.card));
+    world.must_load_card_list(2, &[1001]);
     assert_eq!(listed(&world, now), []);
     world.must_order(OrderCommand::UnbindAuthenticator { credential: her.credential, card: next.hash() });
     assert_eq!(listed(&world, now), [(Some(end), true)]);

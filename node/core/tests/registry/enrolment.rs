@@ -6,6 +6,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CeremonyId, Command, Enrolment, OrderCommand};
 use warifu_testkit::{HOUR, World, name};
 
+use crate::generation::holder;
 use crate::support::{Steps as _, enrolment};
 
 fn enrol(enrolments: Vec<Enrolment>) -> OrderCommand {
@@ -14,22 +15,16 @@ fn enrol(enrolments: Vec<Enrolment>) -> OrderCommand {
 
 #[test]
 fn a_batch_is_enrolled_whole_or_not_at_all() {
-    let many = |count: usize| {
-        (0..count as u64).map(|number| enrolment(number, &format!("holder-{number}"))).collect::<Vec<_>>()
-    };
+    let many = |count: usize| (0..count as u64).map(holder).collect();
     let mut world = World::founded();
-    world.must_order(enrol(vec![enrolment(900, "there-already")]));
+    world.must_order(enrol(vec![holder(900)]));
     let cases = [
         ("nobody", "too-large", enrol(Vec::new())),
         ("one too many", "too-large", enrol(many(CEREMONY_CREDENTIALS_MAX + 1))),
         ("a credential twice in the batch", "credential-exists", enrol(vec![enrolment(1, "a"), enrolment(1, "b")])),
         ("a credential that exists", "credential-exists", enrol(vec![enrolment(1, "a"), enrolment(900, "b")])),
         ("a holder twice in the batch", "holder-has-credential", enrol(vec![enrolment(1, "a"), enrolment(2, "a")])),
-        (
-            "a holder who has one",
-            "holder-has-credential",
-            enrol(vec![enrolment(1, "a"), enrolment(2, "there-already")]),
-        ),
+        ("a holder who has one", "holder-has-credential", enrol(vec![enrolment(1, "a"), enrolment(2, "dr-900")])),
     ];
     for (case, code, order) in cases {
         world.refuses_order(case, code, order);
@@ -53,15 +48,10 @@ fn enrolment_starts_ceremony_of_all_nodes() {
 #[test]
 fn reused_order_id_does_not_take_over_a_ceremony() {
     let mut world = World::founded();
-    let first = world.order(enrol(vec![enrolment(1, "a")]));
-    let id = first.body.id;
-    world.must(Command::Order(first));
+    let id = world.applied_order(enrol(vec![enrolment(1, "a")])).body.id;
     let before = world.store.ceremony(CeremonyId::new(*id.as_bytes())).unwrap();
-    world.now = world.now.plus(2 * HOUR);
-    world.must_order(OrderCommand::EnrolFacility { facility: name("clinic-1") });
-    let mut second = world.order_body(enrol(vec![enrolment(2, "b")]));
-    second.id = id;
-    let second = world.approve(second, &["op-1"]);
+    world.pass_to(world.now.plus(2 * HOUR));
+    let second = world.approved_with(enrol(vec![enrolment(2, "b")]), &["op-1"], |body| body.id = id);
     world.refuses("an id of a ceremony", "order-replayed", Command::Order(second));
     assert_eq!(world.store.ceremony(CeremonyId::new(*id.as_bytes())).unwrap(), before);
 }

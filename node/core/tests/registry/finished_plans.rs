@@ -3,9 +3,11 @@
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{PlanIgnored, finished_plans, judge_plan};
 use warifu_protocol::{
-    Consent, FinishedPlan, KeyRules, NodeEntry, OrderBody, OrderCommand, PlanProof, RosterChain, Sha256, StoreId,
+    Consent, FinishedPlan, KeyRules, OrderBody, OrderCommand, PlanProof, RosterChain, Sha256, StoreId,
 };
-use warifu_testkit::{Recovery, World, identity, node, node_entry_of, node_key, order_body};
+use warifu_testkit::{Recovery, World, identity, order_body};
+
+use crate::recovery::{entry_of, successor};
 
 fn founders(world: &World) -> [NodeIdentity; 5] {
     [1, 2, 3, 4, 5].map(|site| identity(world.cluster(), site))
@@ -22,9 +24,8 @@ fn judge(world: &World, applied: &RosterChain, own: &NodeIdentity, plan: &Finish
 
 /// Appends the ordinary replacement of a store, and returns the new identity.
 fn replace(world: &World, chain: &mut RosterChain, site: u8, consenting: &[NodeIdentity]) -> NodeIdentity {
-    let new = NodeIdentity::new(node(site), world.cluster(), node_key(60 + site));
-    let entry = NodeEntry { identity: new.public_key(), ..node_entry_of(node(site), 60 + site) };
-    let command = OrderCommand::ReplaceStore { node: entry, store: StoreId::new([site; 16]) };
+    let new = successor(world, site, 60);
+    let command = OrderCommand::ReplaceStore { node: entry_of(&new, 60), store: StoreId::new([site; 16]) };
     let object_version = chain.cluster().roster_version;
     let body = OrderBody { object_version, ..order_body(world.cluster(), site, world.now, command) };
     let mut consents = chain.consents().to_vec();

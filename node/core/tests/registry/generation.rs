@@ -12,7 +12,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{Blob, Command, CredentialId, Enrolment, Epoch, OrderCommand, Origin, Sha256, Threshold};
 use warifu_testkit::{DAY, World, name, node};
 
-use crate::roster::{replacement, roster};
+use crate::roster::{moved, replacement, revise};
 use crate::support::{Steps as _, enrolment};
 
 pub(crate) fn holder(number: u64) -> Enrolment {
@@ -73,8 +73,7 @@ fn unfit_orders_are_refused() {
     world.refuses("a queued order's id", "order-replayed", Command::Order(world.approve(same_id, &["so-1", "so-2"])));
     world.put(table::GENERATION, &[], encode(&GenerationRecord { queued: QUEUE_KEYS_MAX, ..queue(&world) }));
     world.refuses("a full queue", "too-large", Command::Order(order.clone()));
-    world.reach_plan();
-    world.must_order(replacement(5, 1));
+    revise(&mut world, replacement(5, 1));
     world.refuses("an earlier roster", "object-version-moved", Command::Order(order));
 
     let mut world = World::founded_with(|body| body.threshold = Threshold(4));
@@ -196,8 +195,7 @@ fn name_waits_as_long_as_its_key_is_queued() {
         world.records_in(table::HOLDER_NAMES)
     };
     assert_eq!(names_after_weeks(&mut world, 2), 1);
-    world.reach_plan();
-    world.must_order(replacement(5, 1));
+    revise(&mut world, replacement(5, 1));
     assert_eq!(names_after_weeks(&mut world, 3), 1, "it waits for a new approval");
 }
 
@@ -227,18 +225,16 @@ fn stop_takes_a_key_out_of_the_queue() {
 #[test]
 fn origin_proof_verifies_only_its_key_across_rosters() {
     let mut world = World::founded();
-    world.reach_plan();
-    world.must_order(roster(&world, |nodes| nodes[0].address = "127.0.0.1:9".parse().unwrap()));
+    world.must_order(moved(&world));
     let [proof, other] = [1, 2].map(|number| world.generate_as_if(holder(number), number as usize));
-    world.reach_plan();
-    world.must_order(replacement(5, 1));
+    revise(&mut world, replacement(5, 1));
     let known = revisions(&world.genesis, &world.store.roster_orders(0, 9).unwrap()).unwrap();
     let [key, other_key] = [1, 2].map(|number| Sha256::new(world.group_key(id(number))));
     let verify = |proof: &OriginProof, key| verify_origin(&known, proof, (id(1), Some(&name("dr-1"))), key);
     let edited = |edit: &dyn Fn(&mut OriginProof)| {
         let mut proof = proof.clone();
         edit(&mut proof);
-        proof
+        verify(&proof, key)
     };
     assert_eq!(verify(&proof, key), Ok((1..=5).map(node).collect()));
     assert_eq!(world.store.origin_digests(None, 9).unwrap(), [(id(1), proof.digest()), (id(2), other.digest())]);
@@ -248,17 +244,14 @@ fn origin_proof_verifies_only_its_key_across_rosters() {
         (verify_origin(&known, &other, (id(1), None), other_key), OriginError::OtherHolder),
         (verify_origin(&known, &proof, (id(1), Some(&name("dr-2"))), key), OriginError::OtherHolder),
         (verify_origin(&known[..1], &proof, (id(1), None), key), OriginError::NotOrdered),
-        (verify(&edited(&|proof| proof.order.approvals.truncate(1)), key), OriginError::NotOrdered),
+        (edited(&|proof| proof.order.approvals.truncate(1)), OriginError::NotOrdered),
+        (edited(&|proof| proof.signatures.truncate(4)), OriginError::Confirmations { present: 4, needed: 5 }),
+        (edited(&|proof| proof.signatures[4] = other.signatures[4].clone()), OriginError::Unconfirmed(node(5))),
+        (edited(&|proof| proof.epoch.0 += 1), OriginError::Unconfirmed(node(1))),
         (
-            verify(&edited(&|proof| proof.signatures.truncate(4)), key),
-            OriginError::Confirmations { present: 4, needed: 5 },
+            verify(&OriginProof { key: other.key.clone(), ..proof.clone() }, other_key),
+            OriginError::Unconfirmed(node(1)),
         ),
-        (
-            verify(&edited(&|proof| proof.signatures[4] = other.signatures[4].clone()), key),
-            OriginError::Unconfirmed(node(5)),
-        ),
-        (verify(&edited(&|proof| proof.epoch.0 += 1), key), OriginError::Unconfirmed(node(1))),
-        (verify(&edited(&|proof| proof.key = other.key.clone()), other_key), OriginError::Unconfirmed(node(1))),
     ] {
         assert_eq!(result, Err(expected));
     }

@@ -8,7 +8,7 @@ use warifu_core::registry::{
 use warifu_core::signer::KeyShare;
 use warifu_protocol::generation::{GenerationFailure, GenerationStep, RoundMessage};
 use warifu_protocol::wire::CeremonyReply;
-use warifu_protocol::{Blob, Command, Epoch, ObjectVersion, SealingKey, Sha256, Threshold};
+use warifu_protocol::{Blob, Command, Epoch, ObjectVersion, SealingKey, Sha256};
 use warifu_testkit::sites::Sites;
 use warifu_testkit::{World, apply_to, node};
 use warifu_threshold::rsa::generate::BODY_BYTES_MAX;
@@ -17,12 +17,10 @@ use warifu_threshold::rsa::{Gathering, SiteSet};
 use crate::generation::{enqueue, id, queue};
 use crate::key_queue::without_approver;
 use crate::roster::replacement;
+use crate::support::two_of_three;
 
 fn with_order() -> Sites {
-    let mut world = World::founded_with(|body| {
-        body.nodes.truncate(3);
-        (body.threshold, body.liars) = (Threshold(2), 0);
-    });
+    let mut world = World::founded_with(two_of_three);
     enqueue(&mut world, &[1]);
     Sites::of(world)
 }

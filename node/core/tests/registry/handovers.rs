@@ -101,8 +101,7 @@ fn two_operators_bind_renewed_card_immediately_once() {
     her.world.must_open(her.credential, &her.old);
     her.list(&[Some(RevocationReason::Superseded)]);
     her.world.refuses_approvals("one operator", "approvals-missing", her.binding(), &["op-1"]);
-    let order = her.world.approved(her.binding(), &["op-1", "op-2"]);
-    her.world.must(Command::Order(order));
+    her.world.must_order_by(her.binding(), &["op-1", "op-2"]);
     her.world.must_open(her.credential, &her.new);
     assert_eq!(her.cards(), [her.hpki.hash(), her.new.hash()]);
     let card = her.old.hash();
@@ -259,17 +258,16 @@ fn any_bound_card_ends_it_even_after_its_own_end() {
 fn a_stop_voids_it_though_the_stop_is_lifted() {
     use HandoverVoid::{CardStopped, CredentialStopped};
     use OrderCommand::{Resume, ResumeBinding, Revoke, Suspend, SuspendBinding, UnbindAuthenticator};
-    for case in 0..4 {
+    type Orders = fn(CredentialId, CertificateHash) -> Vec<OrderCommand>;
+    let cases: [(Orders, _); 4] = [
+        (|credential, _| vec![Suspend { credential }, Resume { credential }], CredentialStopped),
+        (|credential, _| vec![Revoke { credential }], CredentialStopped),
+        (|credential, card| vec![SuspendBinding { credential, card }, ResumeBinding { credential, card }], CardStopped),
+        (|credential, card| vec![UnbindAuthenticator { credential, card }], CardStopped),
+    ];
+    for (orders, cause) in cases {
         let mut her = Renewal::prepared();
-        let credential = her.credential;
-        let card = her.old.hash();
-        let (orders, cause) = match case {
-            0 => (vec![Suspend { credential }, Resume { credential }], CredentialStopped),
-            1 => (vec![Revoke { credential }], CredentialStopped),
-            2 => (vec![SuspendBinding { credential, card }, ResumeBinding { credential, card }], CardStopped),
-            _ => (vec![UnbindAuthenticator { credential, card }], CardStopped),
-        };
-        for order in orders {
+        for order in orders(her.credential, her.old.hash()) {
             her.world.must_order(order);
         }
         her.must_be_void(cause);
@@ -289,8 +287,7 @@ fn any_binding_voids_it() {
         let mut her = Renewal::prepared();
         let further = Card::p384(&her.world.card_ca, 14, |_| {});
         if has_notice {
-            let order = her.world.binding_with_notice(her.credential, &further);
-            her.world.must_order(order);
+            her.world.must_bind_with_notice(her.credential, &further);
             her.refuses(HandoverObstacle::CardStillValid);
             her.world.pass_to(NOW.plus(4 * DAY));
         } else {
@@ -401,8 +398,7 @@ fn the_old_card_cannot_log_in_after_a_recovery() {
 fn only_a_card_that_can_log_in_cancels_a_waiting_one() {
     let waiting = || {
         let mut her = Renewal::without_handover();
-        let binding = her.world.binding_with_notice(her.credential, &her.new);
-        her.world.must_order(binding);
+        her.world.must_bind_with_notice(her.credential, &her.new);
         her
     };
     let cancelling = |her: &Renewal, by: &Card, card| {

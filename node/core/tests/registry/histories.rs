@@ -2,7 +2,8 @@
 
 use std::cell::Cell;
 
-use warifu_core::directory::{HolderIndex, answer, answer_all, changed_credentials};
+use rcgen::RevocationReason;
+use warifu_core::directory::{HolderIndex, answer_all, changed_credentials};
 use warifu_core::registry::{
     Changes, CredentialRecord, MemoryStore, Pairs, StateStore, StateStoreError, encode, key, table,
 };
@@ -13,15 +14,16 @@ use warifu_protocol::credential_history::Duty::{
 use warifu_protocol::credential_history::{
     CredentialHistory, CrlListing, DUE_TOTAL_MAX, DuePage, DuePlace, DueQuery, Duty, HISTORIES_MAX,
 };
-use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, Naming, Search};
+use warifu_protocol::directory::Search;
 use warifu_protocol::facts::{Answer, FactQuery, Question};
-use warifu_protocol::{Challenge, Command, CredentialId, OrderCommand, SubjectFields, UnixMillis};
-use warifu_testkit::{Card, NOW, World, bytes16, japanese_name, name, trial_key_pair};
+use warifu_protocol::{Challenge, CredentialId, OrderCommand, UnixMillis};
+use warifu_testkit::{Card, NOW, World, bytes16, japanese_name, name};
 
-use crate::directory::index_of;
+use crate::directory::{self, index_of, record_names};
+use crate::next_keys::{NEXT, switch};
 use crate::recovery::Disaster;
-use crate::recovery_orders::{derive, revocation_of, with_rsa_key};
-use crate::support::{enrolment, install};
+use crate::recovery_orders::{renew, with_rsa_key};
+use crate::support::{Steps as _, enrolment, fact_of, rename};
 
 const DUTIES: [Duty; 11] = [
     FirstCertificate,
@@ -75,9 +77,7 @@ impl Watch {
 
     fn finds(&mut self, world: &World, search: Search) -> bool {
         self.follow(world);
-        let found = answer(&world.store, &self.index, &DirectoryQuery::Search { search, after: None, limit: 9 });
-        let Some(DirectoryAnswer::Holders(page)) = found.unwrap() else { panic!("no page") };
-        page.holders.iter().any(|row| row.credential == self.credential)
+        directory::page(world, &self.index, search, None, 9).holders.iter().any(|row| row.credential == self.credential)
     }
 }
 
@@ -100,11 +100,7 @@ fn page(state: &impl StateStore, index: &HolderIndex, query: DueQuery) -> DuePag
 }
 
 fn history(world: &World, id: CredentialId) -> CredentialHistory {
-    let Answer::CredentialHistory(history) =
-        ask(&world.store, &HolderIndex::default(), Question::CredentialHistory(id))
-    else {
-        panic!()
-    };
+    let Answer::CredentialHistory(history) = fact_of(world, Question::CredentialHistory(id)) else { panic!() };
     *history.unwrap()
 }
 
@@ -112,31 +108,10 @@ fn owed_serials(world: &World, id: CredentialId) -> Vec<String> {
     history(world, id).owed_revocations(world.now).map(|one| one.serial.clone()).collect()
 }
 
-fn renew(world: &mut World, id: CredentialId, serial: u64) {
-    let subject = world.credential(id).subject;
-    let certificate = world.signing_ca.certify(serial, trial_key_pair(1).public_key_raw(), &subject, "Dentist", |_| {});
-    world.must_order(install(id, certificate));
-}
-
 fn bind(world: &mut World, id: CredentialId) -> Card {
     let card = Card::p384(&world.card_ca, 1001, |_| {});
-    world.must_order(card.binding(world.cluster(), id, None));
+    world.must_bind(id, &card, None);
     card
-}
-
-fn record_names(world: &mut World, credential: CredentialId, kanji: &str, kana: Option<&str>) {
-    let (kanji, kana) = (Some(kanji.parse().unwrap()), kana.map(|text| text.parse().unwrap()));
-    world.must_order(OrderCommand::RecordNames {
-        names: vec![Naming::Holder { credential, kanji, kana }],
-        with_keys: false,
-    });
-}
-
-fn rename(world: &mut World, credential: CredentialId, latin: &str, number: &str) {
-    world.must_order(OrderCommand::Rename {
-        credential,
-        subject: SubjectFields::new("JP", None, latin, number).unwrap(),
-    });
 }
 
 #[test]
@@ -146,18 +121,17 @@ fn retirement_is_owed_until_all_certificates_are_revoked() {
     renew(&mut world, credential, 0x47);
     world.must_order(OrderCommand::Suspend { credential });
     assert_eq!(watch.owed(&world), [NoCard, Suspension]);
-    let revocation = revocation_of(&mut world, credential);
-    world.must(Command::Order(revocation));
+    world.must_order(OrderCommand::Revoke { credential });
     assert_eq!(watch.owed(&world), [Revocation, Destruction]);
     world.must_order(OrderCommand::Destroy { credential });
     assert_eq!(owed_serials(&world, credential), ["46", "47"]);
     let end = history(&world, credential).certificates[1].not_after;
     assert_eq!([end, end.plus(1)].map(|now| watch.owed_at(&world, now, now).len()), [1, 0]);
 
-    let hold = world.signing_ca.crl_with(2, world.now, &[0x46, 0x47], |crl| {
-        crl.revoked_certs[0].reason_code = Some(rcgen::RevocationReason::CertificateHold);
-    });
-    world.must_load_list(&hold, 2);
+    world.must_load_signing_reasons(
+        2,
+        &[(0x46, RevocationReason::CertificateHold), (0x47, RevocationReason::KeyCompromise)],
+    );
     assert_eq!(history(&world, credential).certificates[0].listing, CrlListing::Held);
     assert_eq!((watch.owed(&world), owed_serials(&world, credential)), (vec![Revocation], vec!["46".to_owned()]));
     world.must_load_list(&world.signing_ca.crl(3, world.now, &[0x46, 0x47]), 3);
@@ -176,8 +150,7 @@ fn only_a_routine_switch_lets_a_certificate_expire() {
     world.next_key_as_if(credential, third, 2);
     assert_eq!(watch.owed(&world), [NextKey, NoCard]);
     world.must_order(OrderCommand::Suspend { credential });
-    let switch = world.switch_command(credential);
-    world.must_order(switch);
+    switch(&mut world, credential);
     assert_eq!(watch.owed(&world), [Revocation, NoCard, Suspension]);
     let certificates = history(&world, credential).certificates;
     let owed = Vec::from_iter(certificates.iter().map(|one| (one.key, one.is_revocation_owed(world.now))));
@@ -187,14 +160,11 @@ fn only_a_routine_switch_lets_a_certificate_expire() {
 #[test]
 fn revocations_are_sorted_by_the_oldest_that_is_still_owed() {
     let (mut world, credential) = with_rsa_key();
-    let mut record = world.credential(credential);
     let first_ends = world.now.plus(9_000);
-    record.certificate.as_mut().unwrap().not_after = first_ends;
-    world.put_credential(credential, &record);
-    world.next_key_as_if(credential, CredentialId::new([0x4b; 16]), 1);
+    world.edit_credential(credential, |record| record.certificate.as_mut().unwrap().not_after = first_ends);
+    world.next_key_as_if(credential, NEXT, 1);
     world.must_order(OrderCommand::Suspend { credential });
-    let switch = world.switch_command(credential);
-    world.must_order(switch);
+    switch(&mut world, credential);
     world.now = world.now.plus(1_000);
     world.must_order(OrderCommand::Destroy { credential });
     let certificates = history(&world, credential).certificates;
@@ -217,11 +187,9 @@ fn a_revoked_or_expired_card_is_no_card() {
     let after = history(&world, credential).cards[0].ends.unwrap().plus(1);
     assert_eq!(watch.owed_at(&world, world.now, after), [CertificateEnd, CardEnd]);
     assert_eq!(watch.owed_at(&world, after, after), [CertificateEnd, NoCard]);
-    world.must_load_list(&world.card_ca.crl(2, world.now, &[1001]), 2);
+    world.must_load_card_list(2, &[1001]);
     assert!(watch.finds(&world, without_card()));
-    let next = Card::p384(&world.card_ca, 1002, |_| {});
-    let order = world.binding_with_notice(credential, &next);
-    world.must_order(order);
+    world.must_bind_with_notice(credential, &Card::p384(&world.card_ca, 1002, |_| {}));
     assert_eq!(watch.owed(&world), [NoCard, Binding]);
 }
 
@@ -244,16 +212,16 @@ fn a_person_is_found_by_all_that_she_has_had() {
     let (mut world, credential) = with_rsa_key();
     let mut watch = Watch::of(&world, credential);
     let card = bind(&mut world, credential).hash();
-    rename(&mut world, credential, "Hanako Yamada", "300101");
+    world.must_order(rename(credential, "Hanako Yamada", "300101"));
     assert_eq!(watch.owed(&world), [Rename]);
     renew(&mut world, credential, 0x5a_bcde);
     assert!(watch.owed(&world).is_empty());
-    record_names(&mut world, credential, "山田 花子", Some("やまだ はなこ"));
+    record_names(&mut world, credential, Some("山田 花子"), Some("やまだ はなこ"));
     for (kanji, kana) in [("山田花子", Some("やまだ はなこ")), ("鈴木 花子", None)] {
-        record_names(&mut world, credential, kanji, None);
+        record_names(&mut world, credential, Some(kanji), None);
         assert_eq!(history(&world, credential).keys.holder.kana.as_deref(), kana);
     }
-    rename(&mut world, credential, "Hanako Suzuki", "300102");
+    world.must_order(rename(credential, "Hanako Suzuki", "300102"));
     renew(&mut world, credential, 0x48);
     world.must_order(OrderCommand::Destroy { credential });
     let again = enrolment(1, "dentist");
@@ -269,7 +237,7 @@ fn a_person_is_found_by_all_that_she_has_had() {
         (ended.ended_cards[0].card, ended.certificates.len(), ended.unrecorded_certificates.len()),
         (card, 3, 0)
     );
-    let mut finds = |text: &str| watch.finds(&world, Search { text: text.to_owned(), ..Search::default() });
+    let mut finds = |text: &str| watch.finds(&world, directory::text(text));
     for text in ["山田", "ヤマダ", "yamada", "300101", "鈴木", "5A:BC:DE", &hash[..], &hash[..12]] {
         assert!(finds(text), "{text}");
     }
@@ -282,24 +250,23 @@ fn recovery_preserves_credential_history() {
     let card = bind(&mut world, credential).hash();
     for (kanji, latin, serial) in [("山田 花子", "Hanako Yamada", 0x5a_bcde), ("鈴木 花子", "Hanako Suzuki", 0x6a_bcde)]
     {
-        record_names(&mut world, credential, kanji, None);
-        rename(&mut world, credential, latin, "300101");
+        record_names(&mut world, credential, Some(kanji), None);
+        world.must_order(rename(credential, latin, "300101"));
         renew(&mut world, credential, serial);
     }
-    world.next_key_as_if(credential, CredentialId::new([0x4b; 16]), 1);
+    world.next_key_as_if(credential, NEXT, 1);
     let mut disaster = Disaster::after(world);
     disaster.order(OrderCommand::UnbindAuthenticator { credential, card });
-    let switch = disaster.world.switch_command(credential);
-    disaster.order(switch);
+    disaster.switch(credential);
     let before = history(&disaster.world, credential);
-    disaster.world.store = derive(&disaster, &disaster.signed(disaster.body(|_| {}))).0;
+    let world = disaster.recover();
 
-    let after = history(&disaster.world, credential);
+    let after = history(&world, credential);
     assert_eq!((after.former_names, after.certificates), (before.former_names, before.certificates));
     assert_eq!(after.ended_cards[0].card, card);
-    let mut watch = Watch::of(&disaster.world, credential);
+    let mut watch = Watch::of(&world, credential);
     for text in ["山田", "yamada", "5A:BC:DE", "6A:BC:DE", &card.to_string()] {
-        assert!(watch.finds(&disaster.world, Search { text: text.to_owned(), ..Search::default() }), "{text}");
+        assert!(watch.finds(&world, directory::text(text)), "{text}");
     }
 }
 
@@ -313,7 +280,7 @@ fn kanji_surname_change_needs_certificate_unless_glyph_variant() {
         her.serial += 10;
         world.must_order(world.installation(&her, |params| params.custom_extensions.push(japanese_name(certified))));
         assert!(!watch.owed(&world).contains(&Rename), "{certified}");
-        record_names(&mut world, her.credential, recorded, None);
+        record_names(&mut world, her.credential, Some(recorded), None);
         assert_eq!(watch.owed(&world).contains(&Rename), is_owed, "{certified}");
     }
 }
@@ -324,9 +291,9 @@ fn version_4_log_falls_back_to_event_history() {
     let (credential, first) = (her.credential, world.credential(her.credential).certificate.unwrap().hash);
     her.serial += 10;
     world.must_order(world.installation(&her, |_| {}));
-    rename(&mut world, credential, "Hanako Suzuki", her.subject.serial_number());
-    record_names(&mut world, credential, "山田 花子", Some("やまだ はなこ"));
-    record_names(&mut world, credential, "鈴木 花子", None);
+    world.must_order(rename(credential, "Hanako Suzuki", her.subject.serial_number()));
+    record_names(&mut world, credential, Some("山田 花子"), Some("やまだ はなこ"));
+    record_names(&mut world, credential, Some("鈴木 花子"), None);
     assert!(world.store.0.keys().all(|key| key[0] != table::PAST));
     assert!(history(&world, credential).keys.holder.kana.is_some());
     world.upgrade();

@@ -8,22 +8,13 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::IMPORTS_OPEN_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    CeremonyId, Command, CredentialChange, CredentialId, EncodedPoint, Enrolment, ImportAbort, ImportConfirm,
-    ImportFailure, KeyImport, NodeId, OfficerRole, OrderBody, OrderCommand, OrderId, Origin, Refusal, Sha256,
-    SubjectFields,
+    CeremonyId, Command, CredentialChange, EncodedPoint, ImportAbort, ImportConfirm, ImportFailure, KeyImport, NodeId,
+    OfficerRole, OrderCommand, OrderId, Origin, Refusal, Sha256,
 };
-use warifu_testkit::{HOUR, NODES, World, bytes16, identity, name, node};
+use warifu_testkit::{HOUR, NODES, World, identity, name, node};
 
+use crate::generation::holder;
 use crate::support::Steps as _;
-
-fn enrolment(number: u64) -> Enrolment {
-    let subject = SubjectFields::new("JP", None, "Hanako Iryo", format!("HPKI-{number}")).unwrap();
-    Enrolment {
-        credential: CredentialId::new(bytes16(0x1000 + number)),
-        holder: name(&format!("dr-{number}")),
-        subject,
-    }
-}
 
 fn seed(number: u64) -> ImportSeed {
     ImportSeed::parse(&sha256(&number.to_be_bytes())).unwrap()
@@ -35,7 +26,7 @@ fn import_for(number: u64, threshold: u8, nodes: &[NodeId]) -> KeyImport {
     let dealt = seed(number).deal(threshold, &sites, &mut ChaCha20Rng::seed_from_u64(number)).unwrap();
     let commitment = dealt.commitment.into_iter().map(EncodedPoint::new).collect();
     let packets = nodes.iter().map(|node| (*node, Sha256::new([node.get(); 32]))).collect();
-    KeyImport { enrolment: enrolment(number), commitment, packets }
+    KeyImport { enrolment: holder(number), commitment, packets }
 }
 
 pub(crate) fn import(number: u64) -> KeyImport {
@@ -46,8 +37,8 @@ fn nodes() -> Vec<NodeId> {
     (1..=NODES).map(node).collect()
 }
 
-fn changed(number: u64, change: impl FnOnce(&mut KeyImport)) -> OrderCommand {
-    let mut import = import(number);
+fn changed(change: impl FnOnce(&mut KeyImport)) -> OrderCommand {
+    let mut import = import(1);
     change(&mut import);
     OrderCommand::Import { import }
 }
@@ -85,8 +76,7 @@ fn import_has_no_key_until_all_nodes_confirm() {
     for number in 1..=NODES {
         let credential = world.credential(id);
         assert_eq!((credential.state, credential.key), (CredentialState::Generating, None), "before node {number}");
-        let command = confirmation(&world, ceremony, &import, number);
-        world.must(command);
+        world.must(confirmation(&world, ceremony, &import, number));
     }
     let credential = world.credential(id);
     assert_eq!(credential.state, CredentialState::Generated);
@@ -112,7 +102,7 @@ fn destroyed_import_keeps_its_key_reserved() {
     let id = first.enrolment.credential;
     world.must_order(OrderCommand::Destroy { credential: id });
     assert!(matches!(world.credential(id).origin, Origin::Imported { .. }));
-    let again = KeyImport { enrolment: enrolment(2), ..import(1) };
+    let again = KeyImport { enrolment: holder(2), ..import(1) };
     let refusal = world.refuses_order("a destroyed key", "key-used", OrderCommand::Import { import: again });
     assert_eq!(refusal, Refusal::KeyUsed { credential: id });
 }
@@ -127,43 +117,37 @@ fn invalid_import_is_refused_without_trace() {
         (format!("01{}", "00".repeat(31)), "c7176a703d4dd84fba3c0b760d10670f2a2053fa2c39ccc64ec7fd7792ac037a");
     let published = "d75a980182b10ab7d54bfed3c964073a0ee172f3daa62325af021a68f707511a";
     let cases = [
-        ("no commitment", "import-refused", changed(1, |import| import.commitment.clear())),
-        ("a degree below", "import-refused", changed(1, |import| import.commitment.truncate(2))),
-        ("a degree above", "import-refused", changed(1, |import| import.commitment.push(generated))),
-        ("another threshold", "import-refused", OrderCommand::Import { import: import_for(1, 2, &nodes()) }),
-        ("a node left out", "import-refused", changed(1, |import| import.packets.truncate(4))),
-        ("a stranger", "import-refused", changed(1, |import| import.packets.push((node(6), Sha256::new([6; 32]))))),
-        ("another node", "import-refused", changed(1, |import| import.packets[4].0 = node(6))),
-        ("a node twice", "import-refused", changed(1, |import| import.packets[1].0 = node(1))),
-        ("descending", "import-refused", changed(1, |import| import.packets.reverse())),
-        ("one packet twice", "import-refused", changed(1, |import| import.packets[1].1 = import.packets[0].1)),
-        ("the zero of the group", "key-refused", changed(1, |import| import.commitment[0] = point(&zero))),
-        ("a key of small order", "key-refused", changed(1, |import| import.commitment[0] = point(order_eight))),
-        ("no point", "key-refused", changed(1, |import| import.commitment[0] = point(&"ff".repeat(32)))),
-        ("a key that everybody has", "key-refused", changed(1, |import| import.commitment[0] = point(published))),
-        (
-            "a coefficient that is no point",
-            "key-refused",
-            changed(1, |import| import.commitment[2] = point(&"ff".repeat(32))),
-        ),
-        ("a coefficient of small order", "key-refused", changed(1, |import| import.commitment[1] = point(order_eight))),
-        ("a generated key", "key-used", changed(1, |import| import.commitment[0] = generated)),
-        (
-            "another's credential",
-            "credential-exists",
-            changed(1, |import| import.enrolment.credential = holders[0].credential),
-        ),
-        (
-            "a holder who has one",
-            "holder-has-credential",
-            changed(1, |import| import.enrolment.holder = other_holder.holder),
-        ),
+        ("no commitment", changed(|import| import.commitment.clear())),
+        ("a degree below", changed(|import| import.commitment.truncate(2))),
+        ("a degree above", changed(|import| import.commitment.push(generated))),
+        ("another threshold", OrderCommand::Import { import: import_for(1, 2, &nodes()) }),
+        ("a node left out", changed(|import| import.packets.truncate(4))),
+        ("a stranger", changed(|import| import.packets.push((node(6), Sha256::new([6; 32]))))),
+        ("another node", changed(|import| import.packets[4].0 = node(6))),
+        ("a node twice", changed(|import| import.packets[1].0 = node(1))),
+        ("descending", changed(|import| import.packets.reverse())),
+        ("one packet twice", changed(|import| import.packets[1].1 = import.packets[0].1)),
     ];
-    for (case, code, order) in cases {
-        world.refuses_order(case, code, order);
+    for (case, order) in cases {
+        world.refuses_order(case, "import-refused", order);
     }
+    for (case, code, place, value) in [
+        ("the zero of the group", "key-refused", 0, point(&zero)),
+        ("a key of small order", "key-refused", 0, point(order_eight)),
+        ("no point", "key-refused", 0, point(&"ff".repeat(32))),
+        ("a key that everybody has", "key-refused", 0, point(published)),
+        ("a coefficient that is no point", "key-refused", 2, point(&"ff".repeat(32))),
+        ("a coefficient of small order", "key-refused", 1, point(order_eight)),
+        ("a generated key", "key-used", 0, generated),
+    ] {
+        world.refuses_order(case, code, changed(|import| import.commitment[place] = value));
+    }
+    let taken = changed(|import| import.enrolment.credential = other_holder.credential);
+    world.refuses_order("another's credential", "credential-exists", taken);
+    let second = changed(|import| import.enrolment.holder = other_holder.holder);
+    world.refuses_order("a holder who has one", "holder-has-credential", second);
     let ceremony = must_import(&mut world, &import(1));
-    let twin = KeyImport { enrolment: enrolment(2), ..import(1) };
+    let twin = KeyImport { enrolment: holder(2), ..import(1) };
     world.refuses_order("a key that is being imported", "key-used", OrderCommand::Import { import: twin });
     must_finish(&mut world, ceremony, &import(1));
 }
@@ -189,34 +173,24 @@ fn failed_import_frees_holder_but_consumes_order() {
     let mut world = World::equipped();
     let import = import(1);
     for cause in [ImportFailure::PacketUnusable, ImportFailure::Overdue] {
-        let before = world.store.clone();
-        let order = world.order(OrderCommand::Import { import: import.clone() });
-        world.must(Command::Order(order.clone()));
-        let ceremony = CeremonyId::new(*order.body.id.as_bytes());
-        let first = confirmation(&world, ceremony, &import, 1);
-        world.must(first);
+        let tables = [table::CREDENTIAL, table::HOLDER, table::GROUP_KEY, table::IMPORT_OPEN, table::HISTORY];
+        let before = tables.map(|table| world.records_in(table));
+        let order = world.applied_order(OrderCommand::Import { import: import.clone() });
+        let ceremony = order.body.id.into();
+        world.must(confirmation(&world, ceremony, &import, 1));
         if cause == ImportFailure::Overdue {
-            let early = aborted(&world, ceremony, 2, cause);
-            world.refuses("before its deadline", "ceremony-not-overdue", early);
+            world.refuses("before its deadline", "ceremony-not-overdue", aborted(&world, ceremony, 2, cause));
             world.now = world.store.import(ceremony).unwrap().unwrap().deadline;
         } else {
-            let late = aborted(&world, ceremony, 1, cause);
-            world.refuses("by one that has confirmed", "ceremony-duplicate", late);
+            world.refuses("by one that has confirmed", "ceremony-duplicate", aborted(&world, ceremony, 1, cause));
         }
-        let outsider = aborted(&world, ceremony, 9, cause);
-        world.refuses("by an outsider", "node-unknown", outsider);
+        world.refuses("by an outsider", "node-unknown", aborted(&world, ceremony, 9, cause));
         let abort = aborted(&world, ceremony, 2, cause);
         world.must(abort.clone());
         assert_eq!(world.store.import(ceremony).unwrap().unwrap().step, ImportStep::Failed);
         assert_eq!(world.store.credential(import.enrolment.credential).unwrap(), None);
-        let left = [table::CREDENTIAL, table::HOLDER, table::GROUP_KEY, table::IMPORT_OPEN, table::HISTORY];
-        for table in left {
-            let count =
-                |store: &warifu_core::registry::MemoryStore| store.0.range(vec![table]..vec![table + 1]).count();
-            assert_eq!(count(&world.store), count(&before), "table {table:#x}");
-        }
-        let again = confirmation(&world, ceremony, &import, 2);
-        world.refuses("a confirmation after the end", "ceremony-step", again);
+        assert_eq!(tables.map(|table| world.records_in(table)), before);
+        world.refuses("a confirmation after the end", "ceremony-step", confirmation(&world, ceremony, &import, 2));
         world.refuses("an abort after the end", "ceremony-step", abort);
         world.refuses("its order again", "order-replayed", Command::Order(order));
     }
@@ -275,10 +249,9 @@ fn import_identifier_cannot_start_another_ceremony() {
     assert!(!world.store.order_applied(digest).unwrap(), "an order is forgotten after its end");
     for (command, officers) in [
         (OrderCommand::Import { import: import(2) }, &["so-1", "so-2"][..]),
-        (OrderCommand::Enrol { enrolments: vec![enrolment(3)] }, &["op-1"]),
+        (OrderCommand::Enrol { enrolments: vec![holder(3)] }, &["op-1"]),
     ] {
-        let body = OrderBody { id, ..world.order_body(command) };
-        let order = world.approve(body, officers);
+        let order = world.approved_with(command, officers, |body| body.id = id);
         world.refuses("under a used identifier", "order-replayed", Command::Order(order));
     }
 }

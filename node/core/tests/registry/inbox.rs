@@ -14,6 +14,8 @@ use warifu_protocol::{
 };
 use warifu_testkit::{HOUR, World, identity, name};
 
+use crate::generation::holder;
+use crate::roster::staff;
 use crate::support::{Steps as _, install, policy};
 
 fn posting(world: &World, order: &Order, officer: &str) -> Posting {
@@ -145,8 +147,7 @@ fn posting_requires_valid_officer_signatures() {
     forged.approvals[0].officer = name("so-2");
     world.refuses("a forged approval", "signature-invalid", Command::Inbox(InboxCommand::Endorse(vec![forged])));
 
-    let applied = world.order(OrderCommand::EnrolFacility { facility: name("clinic-9") });
-    world.must(Command::Order(applied.clone()));
+    let applied = world.applied_order(OrderCommand::EnrolFacility { facility: name("clinic-9") });
     world.refuses("applied from a file", "inbox-refused", post(&world, &applied, "op-1"));
 }
 
@@ -155,11 +156,10 @@ fn officer_cannot_block_own_removal() {
     let mut world = World::founded();
     let other = world.approved(OrderCommand::Resume { credential: [1; 16].into() }, &["op-3"]);
     world.must(post(&world, &other, "op-3"));
-    let cluster = world.store.cluster().unwrap();
-    let mut officers = cluster.officers;
-    officers[2].role = OfficerRole::SecurityOfficer;
-    officers.retain(|officer| officer.id != name("so-2"));
-    let change = OrderCommand::UpdateRoster { nodes: cluster.nodes, coordinators: cluster.coordinators, officers };
+    let change = staff(&world, |officers| {
+        officers[2].role = OfficerRole::SecurityOfficer;
+        officers.retain(|officer| officer.id != name("so-2"));
+    });
     let order = world.approved(change, &["so-1"]);
     world.must(post(&world, &order, "so-1"));
     world.refuses("by its subject", "inbox-refused", decline(&world, &order, "so-2"));
@@ -212,11 +212,9 @@ fn declined_order_does_not_block_its_batch() {
 fn order_reports_outdated_or_blocked_state() {
     let (mut world, [doctor, _]) = World::generated();
     let binding = world.binding(doctor.credential, &doctor.card, None);
-    let mut body = world.order_body(binding);
-    let written = body.object_version;
-    let stale = world.approve(body.clone(), &["op-1"]);
-    body.object_version.0 += 1;
-    let following = world.approve(body, &["op-1", "op-2"]);
+    let stale = world.approved(binding.clone(), &["op-1"]);
+    let written = stale.body.object_version;
+    let following = world.approved_with(binding, &["op-1", "op-2"], |body| body.object_version.0 += 1);
     world.must(post(&world, &stale, "op-1"));
     world.must(post(&world, &following, "op-1"));
     assert!(matches!(entry(&world, &following).state, InboxState::Blocked { reason } if reason.contains("version")));
@@ -292,8 +290,7 @@ fn ended_orders_leave_the_limit_of_open_ones_from_version_4_on() {
 fn key_generations_are_submitted_one_at_a_time() {
     let mut world = World::founded();
     for number in [1, 2] {
-        let enrolments = vec![crate::support::enrolment(number, &format!("doctor-{number}"))];
-        let order = world.order(OrderCommand::Enrol { enrolments });
+        let order = world.order(OrderCommand::Enrol { enrolments: vec![holder(number)] });
         world.must(post(&world, &order, "op-1"));
     }
     let first = submit_all(&mut world);

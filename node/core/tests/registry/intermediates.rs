@@ -15,6 +15,11 @@ fn load(world: &mut World, der: &[u8], number: u64, issuer: &Blob) -> Result<App
     commands.into_iter().try_fold(Applied::Done, |_, command| world.apply(command).outcome)
 }
 
+/// As [`load`], with a list that the CA makes now.
+fn load_fresh(world: &mut World, ca: &Ca, number: u64, revoked: &[u64]) -> Result<Applied, Refusal> {
+    load(world, &ca.crl(number, world.now, revoked), number, &ca.der)
+}
+
 /// Loads CRLs as one piece of a set, in this order. Returns the refusals of single CRLs, or that of the order.
 fn load_set(world: &mut World, crls: &[&[u8]], issuers: &[&Ca]) -> Result<Vec<Refusal>, Refusal> {
     let bytes = crls.concat();
@@ -37,8 +42,9 @@ fn revoked_ca() -> Refusal {
     Refusal::CrlRefused { reason: "its CA's certificate is revoked".to_owned() }
 }
 
-fn binding(world: &mut World, holder: &Holder, card: &Card, bound: Option<&Card>, ca: &Ca) -> OrderCommand {
-    let mut order = world.binding(holder.credential, card, bound);
+/// Binds a card of this CA, to which the holder's first card agrees.
+fn binding(world: &World, holder: &Holder, card: &Card, ca: &Ca) -> OrderCommand {
+    let mut order = card.binding(world.cluster(), holder.credential, Some(&holder.card));
     let OrderCommand::BindAuthenticator { intermediates, .. } = &mut order else { panic!("a binding") };
     intermediates.push(ca.der.clone());
     order
@@ -54,7 +60,7 @@ fn intermediate_ca_crl_admits_its_cards() {
     let (mut world, [holder, _]) = World::ready();
     let ca = world.card_ca.under(501, "Trial JPKI Sub CA", |_| {});
     let card = Card::p384(&ca, 502, |_| {});
-    let order = binding(&mut world, &holder, &card, Some(&holder.card), &ca);
+    let order = binding(&world, &holder, &card, &ca);
     world.refuses_order("without its CA's list", "crl-missing", order.clone());
     let list = ca.crl(1, world.now, &[]);
     assert_eq!(world.load_list(&list, 1).outcome.expect_err("without its CA's certificate").code(), "crl-refused");
@@ -66,8 +72,7 @@ fn intermediate_ca_crl_admits_its_cards() {
     let Applied::SessionOpened(session) = world.must(command) else { panic!("a session") };
 
     // The CA revokes the card: its own list counts, and the card's session ends.
-    let list = ca.crl(2, world.now, &[502]);
-    assert_eq!(load(&mut world, &list, 2, &ca.der), Ok(Applied::CrlActive));
+    assert_eq!(load_fresh(&mut world, &ca, 2, &[502]), Ok(Applied::CrlActive));
     assert!(world.session(session).closed);
 }
 
@@ -76,8 +81,11 @@ fn a_ca_that_no_pinned_ca_vouches_for_brings_no_list() {
     let (mut world, _) = World::ready();
     let stranger = Ca::new(AnchorKind::JpkiUserAuthentication, "Trial JPKI CA");
     let below = world.card_ca.under(511, "Sub CA", |_| {});
+    let expired = world.card_ca.under(514, "Sub CA", |params| set_validity(params, NOW.minus(9 * DAY), NOW.minus(DAY)));
     let cases = [
         ("of a CA of the same name", stranger.under(512, "Sub CA", |_| {})),
+        ("of a CA below an intermediate one", below.under(513, "Sub Sub CA", |_| {})),
+        ("of an expired CA", expired),
         ("of a CA below an intermediate one", below.under(513, "Sub Sub CA", |_| {})),
         (
             "of an expired CA",
@@ -87,8 +95,7 @@ fn a_ca_that_no_pinned_ca_vouches_for_brings_no_list() {
         ("of something that is no CA", world.card_ca.under(517, "Sub CA", |params| params.is_ca = rcgen::IsCa::NoCa)),
     ];
     for (number, (case, ca)) in (1..).zip(cases) {
-        let list = ca.crl(number, world.now, &[]);
-        let refusal = load(&mut world, &list, number, &ca.der).unwrap_err();
+        let refusal = load_fresh(&mut world, &ca, number, &[]).unwrap_err();
         assert_eq!(refusal.code(), "crl-refused", "{case}: {refusal}");
         assert!(world.store.crls_of(ca.spki()).unwrap().is_empty(), "{case}");
     }
@@ -99,8 +106,7 @@ fn a_ca_that_no_pinned_ca_vouches_for_brings_no_list() {
         assert_eq!(refusal.code(), "crl-refused", "{case}: {refusal}");
     }
     world.now = world.now.plus(3 * DAY + 1);
-    let list = below.crl(1, world.now, &[]);
-    let refusal = load(&mut world, &list, 1, &below.der).unwrap_err();
+    let refusal = load_fresh(&mut world, &below, 1, &[]).unwrap_err();
     assert_eq!(refusal.code(), "crl-stale", "whether it is revoked is not known: {refusal}");
 }
 
@@ -109,10 +115,8 @@ fn what_a_revoked_intermediate_ca_issued_ends_at_once() {
     let (mut world, [holder, _]) = World::ready();
     let ca = world.card_ca.under(521, "Trial JPKI Sub CA", |_| {});
     let card = Card::p384(&ca, 522, |_| {});
-    let list = ca.crl(1, world.now, &[]);
-    assert_eq!(load(&mut world, &list, 1, &ca.der), Ok(Applied::CrlActive));
-    let order = binding(&mut world, &holder, &card, Some(&holder.card), &ca);
-    world.must_order(order);
+    assert_eq!(load_fresh(&mut world, &ca, 1, &[]), Ok(Applied::CrlActive));
+    world.must_order(binding(&world, &holder, &card, &ca));
     let command = opening(&mut world, &holder, &card, &ca);
     world.must(command);
     assert!(!world.store.authority_revoked(ca.spki()).unwrap());
@@ -142,8 +146,7 @@ fn an_older_crl_undoes_no_revocation_when_an_intermediate_ca_returns() {
     let [older, same_number] = [5, 6].map(|number| ca.crl(number, world.now, &[]));
     let [last, next] = [6, 7].map(|number| ca.crl(number, world.now, &[552]));
     load(&mut world, &older, 5, &ca.der).unwrap();
-    let order = binding(&mut world, &holder, &card, Some(&holder.card), &ca);
-    world.must_order(order);
+    world.must_order(binding(&world, &holder, &card, &ca));
     load(&mut world, &last, 6, &ca.der).unwrap();
 
     // The second revocation finds no active CRL, and must keep the number from the first.

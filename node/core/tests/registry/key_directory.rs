@@ -1,25 +1,23 @@
 //! Facts, searches and counts about the keys of credentials.
 
-use warifu_core::directory::{HolderIndex, answer, answer_all, changed_credentials, next_key_view};
+use warifu_core::directory::{HolderIndex, answer, changed_credentials, next_key_view};
 use warifu_core::registry::{self, Overlay};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, Lookup, Search};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::key_directory::{
     KEY_ROWS_MAX, KeyCounts, KeyFilter, KeysRow, NextKeyStage, OriginKind, RSA_2048_ENDS, runs_past_2030,
 };
-use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{Command, CredentialId, OrderCommand, Origin, SubjectFields};
-use warifu_testkit::{World, name};
+use warifu_testkit::World;
 
 use crate::backups::complete_open_point;
 use crate::directory::index_of;
+use crate::next_keys::{NEXT, switch};
 use crate::recovery_orders::with_rsa_key;
-
-const NEXT: KeyHandle = KeyHandle::new([0x4b; 16]);
+use crate::support::{Steps as _, fact_of};
 
 fn row(world: &World, credential: CredentialId) -> Option<Box<KeysRow>> {
-    let answers = answer_all(&world.store, &HolderIndex::default(), &[Question::Keys(credential)]);
-    let Answer::Keys(row) = answers.unwrap().unwrap().remove(0) else { panic!("another answer") };
+    let Answer::Keys(row) = fact_of(world, Question::Keys(credential)) else { panic!("another answer") };
     row
 }
 
@@ -85,8 +83,7 @@ fn directory_tracks_replacement_of_imported_key() {
     assert_eq!(found_by(&world), ["imported", "ready", "2030"]);
     assert_eq!(counts(&world), KeyCounts { next_generated: 1, ..imported });
 
-    let switch = world.switch_command(credential);
-    world.must_order(switch);
+    switch(&mut world, credential);
     assert_eq!(found_by(&world), ["generated", "no next", "former", "owed"]);
     assert_eq!(counts(&world), KeyCounts { owing_revocation: 1, ..one });
     let row = row(&world, credential).unwrap();
@@ -104,8 +101,7 @@ fn directory_tracks_replacement_of_imported_key() {
 fn no_revocation_is_owed_for_a_certificate_that_has_expired() {
     let (mut world, credential) = with_imported_key();
     world.switch_as_if(credential, NEXT, 1);
-    world.now = RSA_2048_ENDS.plus(1);
-    world.must_order(OrderCommand::EnrolFacility { facility: name("later") });
+    world.pass_to(RSA_2048_ENDS.plus(1));
     assert_eq!(counts(&world).owing_revocation, 0);
 }
 

@@ -15,15 +15,14 @@ use warifu_testkit::{DAY, World, name, node_entry};
 
 use crate::generation::{abort, enqueue, holder, id, queue, queued};
 use crate::inbox::{decline, endorse, listed, post, submit_all};
+use crate::next_keys::order_next;
 use crate::recovery::Disaster;
-use crate::roster::{replacement, roster, without};
+use crate::roster::{moved, replacement, revise, roster, staff, without};
 use crate::support::{Steps as _, policy};
 
 /// Takes away the name under which the first security officer has approved.
 pub(crate) fn without_approver(world: &World) -> OrderCommand {
-    let mut cluster = world.store.cluster().unwrap();
-    cluster.officers.iter_mut().find(|officer| officer.id == name("so-1")).unwrap().id = name("so-9");
-    OrderCommand::UpdateRoster { nodes: cluster.nodes, coordinators: cluster.coordinators, officers: cluster.officers }
+    staff(world, |officers| officers.iter_mut().find(|officer| officer.id == name("so-1")).unwrap().id = name("so-9"))
 }
 
 fn single(world: &mut World, number: u64) -> Command {
@@ -38,11 +37,6 @@ fn single(world: &mut World, number: u64) -> Command {
 fn enqueue_single(world: &mut World, number: u64) {
     let command = single(world, number);
     world.must(command);
-}
-
-fn revise(world: &mut World, change: OrderCommand) {
-    world.reach_plan();
-    world.must_order(change);
 }
 
 fn first(world: &World) -> Option<CredentialId> {
@@ -101,8 +95,7 @@ fn generate_and_verify(world: &mut World, trial_key: usize) -> CredentialId {
 fn with_both_kinds() -> World {
     let (mut world, [renewing, _]) = World::ready();
     enqueue(&mut world, &[71, 72]);
-    let order = world.next_key_order(&[(renewing.credential, id(73))], 2048);
-    world.must(Command::Order(order));
+    order_next(&mut world, renewing.credential, id(73));
     world
 }
 
@@ -153,8 +146,7 @@ fn queue_survives_unrelated_roster_changes() {
     let stricter = policy(|policy| {
         policy.approvals.insert(CommandClass::Import, ApprovalRule { role: OfficerRole::Operator, count: 3 });
     });
-    let moved = roster(&world, |nodes| nodes[0].address = "127.0.0.1:9".to_owned());
-    for (change, keeps_attempt) in [(without_approver(&world), false), (moved, false), (stricter, true)] {
+    for (change, keeps_attempt) in [(without_approver(&world), false), (moved(&world), false), (stricter, true)] {
         assert_eq!(world.store.cluster().unwrap().departure_warnings(&change, 3, |_| None), []);
         let mut world = with_both_kinds();
         world.begin_generation();
@@ -197,8 +189,7 @@ fn queued_keys_await_one_approval_after_node_change() {
 fn a_further_change_replaces_the_waiting_orders() {
     let mut world = queued(&[1]);
     revise(&mut world, replacement(5, 1));
-    let moved = roster(&world, |nodes| nodes[0].address = "127.0.0.1:9".to_owned());
-    for change in [moved, policy(|policy| policy.order_millis_max = DAY)] {
+    for change in [moved(&world), policy(|policy| policy.order_millis_max = DAY)] {
         let before = open_orders(&world);
         revise(&mut world, change);
         assert!(matches!(&open_orders(&world)[..], [only] if *only != before[0]));

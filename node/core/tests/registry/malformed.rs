@@ -1,20 +1,16 @@
 //! Bytes that are not a valid log entry.
 
+use std::sync::LazyLock;
+
 use proptest::prelude::*;
 use warifu_core::registry::{apply, state_root};
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
 use warifu_protocol::{Command, LogEntry, OrderCommand};
 use warifu_testkit::{World, change, name, order_body};
 
-fn good_entry(world: &mut World) -> Vec<u8> {
-    let order = world.order(OrderCommand::EnrolFacility { facility: name("clinic-1") });
-    LogEntry::new(world.now, Command::Order(order)).encode().unwrap()
-}
-
 #[test]
 fn malformed_entry_changes_nothing() {
-    let mut world = World::founded();
-    let good = good_entry(&mut world);
+    let (mut world, good) = (WORLD.clone(), signed_entry());
     let mut huge = good.clone();
     huge.resize(LOG_ENTRY_BYTES_MAX + 1, 0);
     let mut largest = good.clone();
@@ -43,7 +39,7 @@ proptest! {
     #[test]
     fn random_bytes_do_nothing(bytes in proptest::collection::vec(any::<u8>(), 0..400), behind_a_version in any::<bool>()) {
         let bytes = if behind_a_version { [&[1], &bytes[..]].concat() } else { bytes };
-        let mut store = world().store.clone();
+        let mut store = WORLD.store.clone();
         let before = store.clone();
         let outcome = change(&mut store, |state| apply(state, 7, &bytes).unwrap());
         prop_assert!(outcome.verdict.outcome.is_err());
@@ -60,21 +56,16 @@ proptest! {
         let signed = 8..bytes.len();
         let place = signed.start + place.index(signed.len());
         bytes[place] ^= flip;
-        let mut store = world().store.clone();
+        let mut store = WORLD.store.clone();
         let outcome = change(&mut store, |state| apply(state, 7, &bytes).unwrap());
         prop_assert!(outcome.verdict.outcome.is_err(), "byte {} ^ {}: {:?}", place, flip, outcome);
     }
 }
 
-fn world() -> &'static World {
-    static WORLD: std::sync::OnceLock<World> = std::sync::OnceLock::new();
-    WORLD.get_or_init(World::founded)
-}
+static WORLD: LazyLock<World> = LazyLock::new(World::founded);
 
 fn signed_entry() -> Vec<u8> {
-    let world = world();
     let command = OrderCommand::EnrolFacility { facility: name("clinic-1") };
-    let body = order_body(world.cluster(), 5, world.now.plus(1000), command);
-    let order = world.approve(body, &["op-1"]);
-    LogEntry::new(world.now, Command::Order(order)).encode().unwrap()
+    let order = WORLD.approve(order_body(WORLD.cluster(), 5, WORLD.now.plus(1000), command), &["op-1"]);
+    LogEntry::new(WORLD.now, Command::Order(order)).encode().unwrap()
 }

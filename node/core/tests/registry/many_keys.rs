@@ -138,11 +138,8 @@ fn a_replacement_reads_all_keys_only_to_refuse() {
 
     let mut batch = Overlay::new(&store);
     batch.put(key(table::CREDENTIAL, &[keys[0].as_ref()]), encode(&short));
-    assert_eq!(
-        apply(&mut batch, u64::MAX, &entry).unwrap().verdict.outcome.err(),
-        refused,
-        "after an entry of the same batch"
-    );
+    let verdict = apply(&mut batch, u64::MAX, &entry).unwrap().verdict;
+    assert_eq!(verdict.outcome.err(), refused, "after an entry of the same batch");
     world.put_credential(keys[0], &short);
     let store = Counting(&world.store, Cell::new(0));
     assert_eq!(apply(&mut Overlay::new(&store), u64::MAX, &entry).unwrap().verdict.outcome.err(), refused);

@@ -5,25 +5,20 @@ use warifu_core::registry::{KeyReads as _, Registry as _, StopStatus, check_stop
 use warifu_protocol::stop_reason::{CredentialStop, LeakedKey, OrderedReason, StopReason};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    Command, CredentialChange, CredentialId, KeyMaking, KeyRules, KeyToDeal, LOG_ENTRY_VERSION, OrderCommand, Refusal,
-    Sha256, StopCommand,
+    Command, CredentialChange, CredentialId, KeyMaking, LOG_ENTRY_VERSION, OrderCommand, Refusal, Sha256, StopCommand,
 };
 use warifu_testkit::{HOUR, Holder, World};
 
 use crate::next_keys::{NEXT, switch};
 use crate::recovery::Disaster;
-use crate::support::{Steps as _, enrolment};
+use crate::support::{Steps as _, enrolment, key_to_deal};
 
 const NEW_SERIAL: u64 = 777_001;
 
-fn ready_in(founded: World) -> (World, [Holder; 2]) {
-    let (mut world, holders) = World::ready_from(World::generated_in(founded));
+fn ready() -> (World, [Holder; 2]) {
+    let (mut world, holders) = World::ready();
     (1..=5).for_each(|number| world.must_start(number));
     (world, holders)
-}
-
-fn ready() -> (World, [Holder; 2]) {
-    ready_in(World::strict(KeyRules::ALLOW_ALL))
 }
 
 fn key_of(world: &World, credential: CredentialId) -> Sha256 {
@@ -45,10 +40,7 @@ fn withdrawal(world: &World, credential: CredentialId, key: Sha256) -> OrderComm
 
 fn list(world: &mut World, serials: &[u64], reason: RevocationReason) {
     let number = 1_000 + world.fresh();
-    let crl = world.signing_ca.crl_with(number, world.now, serials, |list| {
-        list.revoked_certs.iter_mut().for_each(|entry| entry.reason_code = Some(reason));
-    });
-    world.must_load_list(&crl, number);
+    world.must_load_signing_reasons(number, &Vec::from_iter(serials.iter().map(|serial| (*serial, reason))));
 }
 
 fn new_certificate(world: &World, holder: &Holder) -> OrderCommand {
@@ -56,8 +48,7 @@ fn new_certificate(world: &World, holder: &Holder) -> OrderCommand {
 }
 
 fn import(world: &mut World, key: Sha256) -> Command {
-    let (enrolment, made) = (enrolment(77, "somebody-else"), KeyMaking::Imported);
-    let keys = vec![KeyToDeal { enrolment, key, bits: 2048, made, certificate: None, intermediates: Vec::new() }];
+    let keys = vec![key_to_deal(enrolment(77, "somebody-else"), key, KeyMaking::Imported)];
     Command::Order(world.order_for_roster(OrderCommand::DealKeys { keys }))
 }
 
@@ -246,8 +237,7 @@ fn recovery_marks_key_of_later_switch_only() {
     world.next_key_as_if(credential, NEXT, 0);
     world.back_up();
     let mut disaster = Disaster::after(world);
-    let switch = disaster.world.switch_command(credential);
-    disaster.order(switch);
+    disaster.switch(credential);
     disaster.world.now = disaster.world.now.plus(HOUR);
     let second = key_of(&disaster.world, credential);
     disaster.order(leak(CredentialStop::Suspend, credential, LeakedKey::InUseAt(disaster.world.now)));

@@ -6,6 +6,8 @@ use warifu_protocol::{
 };
 use warifu_testkit::World;
 
+use crate::support::rename;
+
 fn naming(world: &mut World, command: OrderCommand, holder: &Name, subject: &SubjectFields) -> Order {
     let body = world.order_body(command);
     let named = body.holder_to_name(holder, subject);
@@ -60,11 +62,7 @@ fn stop_gets_a_receipt_only_for_the_holders_newest_credential() {
 
     world.must_order(OrderCommand::Destroy { credential: physician.credential });
     assert_eq!(status(&world, &own), Ok(StopStatus::Applied), "the holder has no newer one");
-    let newer = Enrolment {
-        credential: CredentialId::new([8; 16]),
-        holder: record.holder.clone(),
-        subject: record.subject.clone(),
-    };
+    let newer = Enrolment { credential: CredentialId::new([8; 16]), ..physician.enrolment() };
     world.must_order(OrderCommand::Enrol { enrolments: vec![newer] });
     assert!(status(&world, &own).unwrap_err().contains("an earlier one"));
 }
@@ -76,7 +74,6 @@ fn stop_does_not_lose_to_a_rename() {
     let record = world.credential(credential);
     let stop = naming(&mut world, OrderCommand::Suspend { credential }, &record.holder, &record.subject);
     assert!(stop.body.names(&NamedHolder { holder: record.holder, subject: None }));
-    let subject = SubjectFields::new("JP", None, "Hanako Kaimei", "1").unwrap();
-    world.must_order(OrderCommand::Rename { credential, subject });
+    world.must_order(rename(credential, "Hanako Kaimei", "1"));
     world.must(Command::Order(stop));
 }

@@ -4,13 +4,14 @@ use warifu_core::registry::Registry as _;
 use warifu_protocol::limits::{DEALING_KEYS_MAX, DEALING_MILLIS_MAX};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    ClusterRecord, Command, DealingOverdue, Enrolment, InboxState, KeyMaking, KeyToDeal, ObjectVersion, OfficerRole,
-    Order, OrderBody, OrderCommand, OrderId, Origin, Sha256,
+    Command, DealingOverdue, Enrolment, InboxState, KeyMaking, KeyToDeal, ObjectVersion, OfficerRole, Order, OrderBody,
+    OrderCommand, OrderId, Origin, Sha256,
 };
 use warifu_testkit::{HOUR, World, identity, name};
 
 use crate::inbox::{decline, entry, post};
-use crate::support::{Steps as _, enrolment};
+use crate::key_queue::without_approver;
+use crate::support::{Steps as _, enrolment, key_to_deal};
 
 fn holder(number: u8) -> Enrolment {
     enrolment(number.into(), &format!("doctor-{number}"))
@@ -26,22 +27,30 @@ pub(crate) fn ordered() -> (World, Order) {
 }
 
 pub(crate) fn ordered_in(mut world: World) -> (World, Order) {
-    let order = world.order(new_keys(&[1, 2], 2048, "op-1"));
-    world.must(Command::Order(order.clone()));
+    let order = world.applied_order(new_keys(&[1, 2], 2048, "op-1"));
     (world, order)
 }
 
 fn dealing(world: &mut World, order: &Order, number: u8, by: &[&str], edit: impl FnOnce(&mut KeyToDeal)) -> Order {
     let fresh = world.fresh();
-    let (enrolment, key, made) = (holder(number), Sha256::new([fresh as u8; 32]), KeyMaking::Dealt);
-    let mut key = KeyToDeal { enrolment, key, bits: 2048, made, certificate: None, intermediates: Vec::new() };
+    let mut key = key_to_deal(holder(number), Sha256::new([fresh as u8; 32]), KeyMaking::Dealt);
     edit(&mut key);
     let body = world.order_body(OrderCommand::DealNewKeys { order: order.body.digest(), keys: vec![key] });
     world.approve(OrderBody { id: OrderId::of_dealing(ObjectVersion(1), fresh.to_be_bytes()), ..body }, by)
 }
 
-pub(crate) fn deal(world: &mut World, order: &Order, number: u8) -> Command {
-    Command::Order(dealing(world, order, number, &["op-1"], |_| {}))
+/// The dealer deals the key of one holder.
+#[track_caller]
+pub(crate) fn must_deal(world: &mut World, order: &Order, number: u8) -> Order {
+    let dealing = dealing(world, order, number, &["op-1"], |_| {});
+    world.must(Command::Order(dealing.clone()));
+    dealing
+}
+
+#[track_caller]
+pub(crate) fn refuses_dealing(world: &mut World, case: &str, code: &str, order: &Order, number: u8) {
+    let dealing = dealing(world, order, number, &["op-1"], |_| {});
+    world.refuses(case, code, Command::Order(dealing));
 }
 
 #[test]
@@ -102,17 +111,14 @@ fn keys_are_refused_without_live_approved_order() {
     let (mut world, order) = ordered();
     let waiting = world.approved(new_keys(&[3], 2048, "op-1"), &["so-1"]);
     world.must(post(&world, &waiting, "so-1"));
-    let early = deal(&mut world, &waiting, 3);
-    world.refuses("one approval", "dealing-refused", early);
+    refuses_dealing(&mut world, "one approval", "dealing-refused", &waiting, 3);
     world.must(decline(&world, &order, "so-2"));
-    let declined = deal(&mut world, &order, 1);
-    world.refuses("declined", "dealing-refused", declined);
+    refuses_dealing(&mut world, "declined", "dealing-refused", &order, 1);
     world.refuses("revived", "order-replayed", Command::Order(order));
 
     let (mut world, order) = ordered();
     world.now = world.now.plus(HOUR + 1);
-    let late = deal(&mut world, &order, 1);
-    world.refuses("expired", "order-expired", late);
+    refuses_dealing(&mut world, "expired", "order-expired", &order, 1);
 }
 
 #[test]
@@ -122,11 +128,9 @@ fn interrupted_dealing_resumes_without_duplicate_keys() {
     let progress =
         |left: &[_], in_progress| InboxState::Dealing { dealer: name("op-1"), left: left.to_vec(), in_progress };
     assert_eq!(entry(&world, &order).state, progress(&[first, second], 0));
-    let interrupted = dealing(&mut world, &order, 1, &["op-1"], |_| {});
-    world.must(Command::Order(interrupted.clone()));
+    let interrupted = must_deal(&mut world, &order, 1);
     assert_eq!(entry(&world, &order).state, progress(&[second], 1));
-    let another = deal(&mut world, &order, 1);
-    world.refuses("while it is dealt", "credential-exists", another);
+    refuses_dealing(&mut world, "while it is dealt", "credential-exists", &order, 1);
 
     world.now = world.now.plus(DEALING_MILLIS_MAX);
     let overdue = identity(world.cluster(), 1).sign(DealingOverdue { order: interrupted.body.id });
@@ -134,23 +138,18 @@ fn interrupted_dealing_resumes_without_duplicate_keys() {
     assert!(world.store.credential(first).unwrap().is_none());
     assert_eq!(entry(&world, &order).state, progress(&[first, second], 0));
     for number in [1, 2] {
-        let again = deal(&mut world, &order, number);
-        world.must(again);
+        must_deal(&mut world, &order, number);
         world.edit_credential(holder(number).credential, |record| record.state = CredentialState::Generated);
     }
     assert_eq!(entry(&world, &order).state, InboxState::Done { at: world.now });
-    let another = deal(&mut world, &order, 1);
-    world.refuses("after it is in use", "credential-exists", another);
+    refuses_dealing(&mut world, "after it is in use", "credential-exists", &order, 1);
     world.refuses("declined when it is done", "order-replayed", decline(&world, &order, "so-1"));
 }
 
 #[test]
 fn dealer_cannot_deal_once_an_approver_has_left() {
     let (mut world, order) = ordered();
-    let ClusterRecord { nodes, coordinators, mut officers, .. } = world.store.cluster().unwrap();
-    let leaving = officers.iter_mut().find(|officer| officer.id == order.approvals[0].officer).unwrap();
-    (leaving.id, leaving.key) = (name("successor"), warifu_testkit::TestSigner::ed25519(0x77).public());
-    world.must_order(OrderCommand::UpdateRoster { nodes, coordinators, officers });
+    world.must_order(without_approver(&world));
     let mut body = dealing(&mut world, &order, 1, &[], |_| {}).body;
     body.id = OrderId::of_dealing(ObjectVersion(2), [1; 8]);
     let dealing = Command::Order(world.approve(body, &["op-1"]));

@@ -4,7 +4,7 @@ use warifu_core::registry::{CredentialRecord, KeyReads as _, RsaRefreshStep};
 use warifu_core::signer::{self, CheckContext, CheckError, CheckedWork, MonotonicMillis};
 use warifu_core::site::ShredWatch;
 use warifu_core::site::holds::Holds;
-use warifu_pki::{CertificateKey, render_csr};
+use warifu_pki::render_csr;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{
@@ -126,9 +126,8 @@ fn item(work: SignWork, key: &CredentialRecord) -> SignItem {
 
 /// Installs a certificate for the key in use.
 fn certify(all: &mut Sites, serial: u64) {
-    let record = all.world.credential(all.keys[0]);
-    let CertificateKey::Rsa { pkcs1, .. } = record.key.unwrap().public_key() else { panic!("an RSA key") };
-    let certificate = all.world.signing_ca.certify(serial, &pkcs1, &record.subject, "Medical Doctor", |_| {});
+    let (key, subject) = (all.world.public_key(all.keys[0]), all.world.credential(all.keys[0]).subject);
+    let certificate = all.world.signing_ca.certify(serial, &key, &subject, "Medical Doctor", |_| {});
     all.world.renew_lists(serial);
     all.world.must_order(install(all.keys[0], certificate));
 }

@@ -2,20 +2,22 @@
 
 use std::collections::BTreeSet;
 
+use rcgen::RevocationReason;
 use warifu_core::origin::{OriginError, verify_origin};
 use warifu_core::registry::{KeyReads as _, Registry as _, backups, encode, next_to_submit, table};
-use warifu_protocol::generation::{ATTEMPTS_MAX, GenerationFailure, GenerationStep};
+use warifu_protocol::generation::ATTEMPTS_MAX;
 use warifu_protocol::renewal::{CredentialKeys, FormerKey, KeyHandle, NextKeyOrder, PAST_KEYS_MAX};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AnchorKind, ApprovalRule, Command, CommandClass, CredentialChange, CredentialId, Enrolment, KeyRules, OfficerRole,
-    OrderCommand, OrderId, Origin, Sha256, SharesLost,
+    OrderCommand, OrderId, Origin, Sha256,
 };
-use warifu_testkit::{Ca, HOUR, Holder, World, identity, name, node};
+use warifu_testkit::{Ca, HOUR, Holder, World, name};
 
-use crate::generation::queue;
+use crate::generation::{abort, queue};
 use crate::inbox::post;
 use crate::roster::{replacement, without};
+use crate::shares_lost::lost;
 use crate::support::{Steps as _, enrolment, install, policy};
 
 pub(crate) const NEXT: KeyHandle = KeyHandle::new([0x4b; 16]);
@@ -58,9 +60,8 @@ pub(crate) fn switch(world: &mut World, credential: CredentialId) {
 }
 
 fn lose_share(world: &mut World, site: u8, handle: KeyHandle) {
-    let number = world.store.node(node(site)).unwrap().unwrap().next_share_report_seq();
-    let shares = vec![(handle, world.store.key_record(handle).unwrap().unwrap().epoch)];
-    world.must(Command::SharesLost(identity(world.cluster(), site).sign(SharesLost { number, shares })));
+    let epoch = world.store.key_record(handle).unwrap().unwrap().epoch;
+    world.must(lost(world, site, &[(handle, epoch)]));
 }
 
 #[test]
@@ -309,8 +310,7 @@ fn a_cancelled_or_abandoned_next_key_harms_nothing() {
     order_next(&mut world, credential, NEXT);
     for _ in 0..ATTEMPTS_MAX {
         world.begin_generation();
-        let abort = GenerationStep::Abort { cause: GenerationFailure::Silence, suspects: Vec::new() };
-        world.must(world.generation_step(1, abort));
+        world.must(world.generation_step(1, abort()));
         world.now = world.now.plus(HOUR);
     }
     assert_eq!(keys(&world, credential), CredentialKeys::first(credential));
@@ -370,7 +370,7 @@ fn old_certificate_on_crl_suspends_nobody() {
         assert_eq!(world.credential(credential).origin, Origin::Generated);
         let session = world.must_open(credential, &card);
         if is_held_first {
-            world.must_load_list(&hold(&world, serial), 2);
+            world.must_load_signing_reasons(2, &[(serial, RevocationReason::CertificateHold)]);
         }
         assert!(former(&world, credential).is_revocation_owed(world.now));
         world.must_load_signing_list(3, &[serial]);
@@ -386,17 +386,11 @@ fn a_switch_ends_the_suspension_by_a_listed_certificate() {
     for is_hold in [false, true] {
         let (mut world, Holder { credential, serial, card, .. }) = ready();
         let listed_at = world.now;
-        let crl = if is_hold { hold(&world, serial) } else { world.signing_ca.crl(2, listed_at, &[serial]) };
-        world.must_load_list(&crl, 2);
+        let reason = if is_hold { RevocationReason::CertificateHold } else { RevocationReason::KeyCompromise };
+        world.must_load_signing_reasons(2, &[(serial, reason)]);
         world.now = listed_at.plus(HOUR);
         world.switch_as_if(credential, NEXT, 0);
         assert_eq!(former(&world, credential).listed_at, (!is_hold).then_some(listed_at));
         world.must_open(credential, &card);
     }
-}
-
-fn hold(world: &World, serial: u64) -> Vec<u8> {
-    world.signing_ca.crl_with(2, world.now, &[serial], |crl| {
-        crl.revoked_certs[0].reason_code = Some(rcgen::RevocationReason::CertificateHold);
-    })
 }

@@ -4,6 +4,8 @@ use warifu_core::registry::{NOTES_MAX, Registry};
 use warifu_protocol::{Command, CredentialChange, OrderCommand};
 use warifu_testkit::{World, name};
 
+use crate::support::Steps as _;
+
 #[test]
 fn note_changes_only_history() {
     let (mut world, [physician, _]) = World::ready();
@@ -11,13 +13,11 @@ fn note_changes_only_history() {
     let annotate = |text: &str| OrderCommand::Annotate { credential, note: text.parse().unwrap() };
 
     let before = world.credential(credential);
-    let order = world.order(annotate("on leave until May"));
+    let order = world.applied_order(annotate("on leave until May"));
     assert_eq!(order.approvals.len(), 1);
-    let id = order.body.id;
-    world.must(Command::Order(order.clone()));
     let event = world.store.history(credential).unwrap().pop().unwrap();
     assert_eq!(event.change, CredentialChange::Annotated { note: "on leave until May".parse().unwrap() });
-    assert_eq!((event.order, event.officers), (Some(id), vec![name("op-1")]));
+    assert_eq!((event.order, event.officers), (Some(order.body.id), vec![name("op-1")]));
     assert_eq!(world.credential(credential), before);
     world.refuses("the same order again", "order-replayed", Command::Order(order));
 

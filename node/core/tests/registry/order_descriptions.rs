@@ -6,7 +6,7 @@ use warifu_testkit::{Card, World};
 
 use crate::support::Steps as _;
 
-fn words(world: &mut World, order: OrderCommand) -> String {
+pub(crate) fn words(world: &mut World, order: OrderCommand) -> String {
     describe::order(&world.order_body(order)).join("\n")
 }
 
@@ -53,7 +53,7 @@ fn an_officer_reads_that_a_key_existed_whole_before_it_is_imported() {
     let import = crate::imports::import(1);
     let key = import.group_key().unwrap().to_string();
     let text = words(&mut world, OrderCommand::Import { import: import.clone() });
-    assert_says(&text, &["dr-1", "Hanako Iryo", "HPKI-1", &key]);
+    assert_says(&text, &["dr-1", "Jiro Shika", "TRIAL-1", &key]);
     assert_says(
         &text,
         &["nodes 1 2 3 4 5, of which 3 are needed to sign", "a copy of it, can sign", "with your names"],

@@ -23,25 +23,20 @@ fn order_is_valid_only_in_its_context() {
     let mut world = World::founded();
     world.now = NOW.plus(HOUR);
     for (case, code, edit) in cases {
-        let mut body = world.order_body(facility("clinic-1"));
-        edit(&mut body);
-        let order = world.approve(body, &["op-1"]);
+        let order = world.approved_with(facility("clinic-1"), &["op-1"], edit);
         world.refuses(case, code, Command::Order(order));
     }
-    let mut last = world.order_body(facility("clinic-1"));
-    last.not_after = world.now.plus(ORDER_MILLIS_MAX);
-    let last = world.approve(last, &["op-1"]);
+    let last =
+        world.approved_with(facility("clinic-1"), &["op-1"], |body| body.not_after = NOW.plus(HOUR + ORDER_MILLIS_MAX));
     world.must(Command::Order(last));
 }
 
 #[test]
 fn an_order_is_applied_once_even_after_its_record_was_cleared() {
     let mut world = World::founded();
-    let order = world.order(facility("clinic-1"));
-    world.must(Command::Order(order.clone()));
+    let order = world.applied_order(facility("clinic-1"));
     world.refuses("again", "order-replayed", Command::Order(order.clone()));
-    world.now = world.now.plus(2 * HOUR);
-    world.must_order(facility("clinic-2"));
+    world.pass_to(NOW.plus(2 * HOUR));
     world.refuses("after its record is gone", "order-expired", Command::Order(order));
 }
 
@@ -49,9 +44,7 @@ fn an_order_is_applied_once_even_after_its_record_was_cleared() {
 fn order_reusing_stop_id_cannot_displace_stop() {
     let (mut world, [physician, _]) = World::ready();
     let stop = world.order(OrderCommand::Suspend { credential: physician.credential });
-    let mut other = world.order_body(facility("clinic-9"));
-    other.id = stop.body.id;
-    let other = world.approve(other, &["op-2"]);
+    let other = world.approved_with(facility("clinic-9"), &["op-2"], |body| body.id = stop.body.id);
     world.must(Command::Order(other.clone()));
     let held = StopCommand::Order(stop.clone());
     assert!(!is_stop_logged(&world.store, &held).unwrap(), "whoever holds it goes on holding it");
@@ -64,8 +57,7 @@ fn order_reusing_stop_id_cannot_displace_stop() {
 fn an_entry_with_an_old_time_does_not_bring_an_order_back() {
     let mut world = World::founded();
     let order = world.order(facility("clinic-1"));
-    world.now = NOW.plus(2 * HOUR);
-    world.must_order(facility("clinic-2"));
+    world.pass_to(NOW.plus(2 * HOUR));
     world.now = NOW;
     world.refuses("the leader's clock went back", "order-expired", Command::Order(order));
     assert_eq!(world.store.time().unwrap(), NOW.plus(2 * HOUR));
@@ -99,8 +91,7 @@ fn approvals_are_checked_one_by_one() {
     });
     refuses("more than are read", "too-large", &["op-1"; APPROVALS_MAX + 1], &|_| {});
     for officer in ["op-1", "op-2", "op-3"] {
-        let order = world.approved(facility(officer), &[officer]);
-        world.must(Command::Order(order));
+        world.must_order_by(facility(officer), &[officer]);
     }
 }
 
@@ -146,11 +137,7 @@ fn duplicate_enrolment_or_unsuitable_terminal_key_is_refused() {
         ("at no facility", "facility-unknown", enrol(terminal, "clinic-9", key)),
         ("with a P-384 key", "key-algorithm", enrol(terminal, "clinic-1", TestSigner::p384().public())),
         ("retire an unknown one", "terminal-unknown", OrderCommand::RetireTerminal { terminal }),
-        (
-            "close an unknown session",
-            "session-unknown",
-            OrderCommand::CloseSession { session: warifu_protocol::SessionId::new([1; 32]) },
-        ),
+        ("close an unknown session", "session-unknown", OrderCommand::CloseSession { session: [1; 32].into() }),
     ];
     for (case, code, order) in cases {
         world.refuses_order(case, code, order);

@@ -20,12 +20,6 @@ fn unbind(credential: CredentialId, card: &Card) -> OrderCommand {
     OrderCommand::UnbindAuthenticator { credential, card: card.hash() }
 }
 
-#[track_caller]
-fn must_bind_with_notice(world: &mut World, holder: &Holder, card: &Card) {
-    let order = world.binding_with_notice(holder.credential, card);
-    world.must_order(order);
-}
-
 /// Lets time pass, with lists that stay fresh.
 fn wait(world: &mut World, millis: u64, number: u64) {
     world.now = world.now.plus(millis);
@@ -69,9 +63,8 @@ fn what_becomes_of_a_card_stands_in_the_history_as_it_is() {
 fn suspending_lost_card_ends_only_its_sessions() {
     let (mut world, holder, second) = with_two_cards();
     let lost = world.must_open(holder.credential, &holder.card);
-    let kept = world.must_open(holder.credential, &second);
-    let order = world.approved(suspend(holder.credential, &holder.card), &["op-2"]);
-    world.must(Command::Order(order));
+    let kept = world.must_open_at_counter(holder.credential, &second);
+    world.must_order_by(suspend(holder.credential, &holder.card), &["op-2"]);
     assert!(world.session(lost).closed);
     assert!(!world.session(kept).closed, "the other card goes on");
     assert_eq!(world.credential(holder.credential).state, CredentialState::Active);
@@ -79,8 +72,13 @@ fn suspending_lost_card_ends_only_its_sessions() {
     world.must_open(holder.credential, &second);
 
     let third = Card::p384(&world.card_ca, 82, |_| {});
-    let order = world.binding(holder.credential, &third, Some(&holder.card));
-    world.refuses_order("with a suspended card's word", "card-suspended", order);
+    world.refuses_binding(
+        "approved by a suspended card",
+        "card-suspended",
+        holder.credential,
+        &third,
+        Some(&holder.card),
+    );
 
     world.must_order(resume(holder.credential, &holder.card));
     world.must_open(holder.credential, &holder.card);
@@ -105,15 +103,11 @@ fn holder_with_only_card_suspended_cannot_sign() {
 #[test]
 fn a_card_that_is_not_bound_is_neither_suspended_nor_resumed() {
     let (mut world, [holder, other]) = World::ready();
-    let unknown = CredentialId::new([9; 16]);
+    let (credential, unknown) = (holder.credential, CredentialId::new([9; 16]));
     for (case, code, order) in [
-        ("another holder's card suspended", "card-unbound", suspend(holder.credential, &other.card)),
-        ("another holder's card resumed", "card-unbound", resume(holder.credential, &other.card)),
-        (
-            "no card",
-            "card-unbound",
-            OrderCommand::SuspendBinding { credential: holder.credential, card: CertificateHash::new([0; 32]) },
-        ),
+        ("another holder's card suspended", "card-unbound", suspend(credential, &other.card)),
+        ("another holder's card resumed", "card-unbound", resume(credential, &other.card)),
+        ("no card", "card-unbound", OrderCommand::SuspendBinding { credential, card: CertificateHash::new([0; 32]) }),
         ("of no credential", "credential-unknown", suspend(unknown, &holder.card)),
         ("resumed of no credential", "credential-unknown", resume(unknown, &holder.card)),
     ] {
@@ -137,7 +131,7 @@ fn a_renewed_card_takes_the_place_of_the_old_one_that_agreed_to_it() {
     let renewed = Card::p384(&world.card_ca, 83, |_| {});
     let old_session = world.must_open(holder.credential, &holder.card);
     world.must_bind(holder.credential, &renewed, Some(&holder.card));
-    let new_session = world.must_open(holder.credential, &renewed);
+    let new_session = world.must_open_at_counter(holder.credential, &renewed);
     world.must_order(unbind(holder.credential, &holder.card));
     assert!(world.session(old_session).closed);
     assert!(!world.session(new_session).closed);
@@ -150,8 +144,7 @@ fn after_its_cards_are_unbound_a_credential_gets_no_first_card_again() {
     world.must_order(unbind(holder.credential, &holder.card));
     let thief = Card::p384(&world.card_ca, 84, |_| {});
     world.refuses_binding("two operators", "bound-card-needed", holder.credential, &thief, None);
-    let order = world.binding(holder.credential, &thief, Some(&holder.card));
-    world.refuses_order("with the word of a card that was unbound", "card-unbound", order);
+    world.refuses_binding("approved by an unbound card", "card-unbound", holder.credential, &thief, Some(&holder.card));
     world.refuses_binding("even the same card", "bound-card-needed", holder.credential, &holder.card, None);
 }
 
@@ -185,7 +178,7 @@ fn binding_with_notice_activates_after_delay() {
     let (mut world, [holder, other]) = World::ready();
     world.must_order(unbind(holder.credential, &holder.card));
     let card = Card::p384(&world.card_ca, 86, |_| {});
-    must_bind_with_notice(&mut world, &holder, &card);
+    world.must_bind_with_notice(holder.credential, &card);
     let effective_at = world.now.plus(delay());
     let view =
         world.credential(holder.credential).view(holder.credential, &world.store.store_numbers().expect("a genesis"));
@@ -208,7 +201,7 @@ fn binding_with_notice_activates_after_delay() {
 fn time_alone_makes_it_effective_even_where_the_entry_is_refused() {
     let (mut world, [holder, _]) = World::ready();
     let card = Card::p384(&world.card_ca, 87, |_| {});
-    must_bind_with_notice(&mut world, &holder, &card);
+    world.must_bind_with_notice(holder.credential, &card);
     world.now = world.now.plus(delay());
     let refused = world.order(OrderCommand::Resume { credential: holder.credential });
     assert!(world.apply(Command::Order(refused)).outcome.is_err());
@@ -217,30 +210,19 @@ fn time_alone_makes_it_effective_even_where_the_entry_is_refused() {
 
 #[test]
 fn whatever_stops_the_holder_or_the_card_ends_a_pending_binding() {
-    type End = fn(&mut World, &Holder, &Card);
+    type End = fn(&mut World, CredentialId, &Card);
     let cases: [(&str, End); 5] = [
-        ("one operator suspends the card", |world, holder, card| {
-            let order = world.approved(suspend(holder.credential, card), &["op-3"]);
-            world.must(Command::Order(order));
-        }),
-        ("unbound", |world, holder, card| {
-            world.must_order(unbind(holder.credential, card));
-        }),
-        ("the credential suspended", |world, holder, _| {
-            world.must_order(OrderCommand::Suspend { credential: holder.credential });
-        }),
-        ("the credential revoked", |world, holder, _| {
-            world.must_order(OrderCommand::Revoke { credential: holder.credential });
-        }),
-        ("the card revoked by its CA", |world, _, card| {
-            world.must_load_card_list(2, &[card.serial]);
-        }),
+        ("one operator suspends the card", |world, id, card| world.must_order_by(suspend(id, card), &["op-3"])),
+        ("unbound", |world, id, card| _ = world.must_order(unbind(id, card))),
+        ("the credential suspended", |world, credential, _| _ = world.must_order(OrderCommand::Suspend { credential })),
+        ("the credential revoked", |world, credential, _| _ = world.must_order(OrderCommand::Revoke { credential })),
+        ("the card revoked by its CA", |world, _, card| world.must_load_card_list(2, &[card.serial])),
     ];
     for (case, end) in cases {
         let (mut world, [holder, _]) = World::ready();
         let card = Card::p384(&world.card_ca, 88, |_| {});
-        must_bind_with_notice(&mut world, &holder, &card);
-        end(&mut world, &holder, &card);
+        world.must_bind_with_notice(holder.credential, &card);
+        end(&mut world, holder.credential, &card);
         assert_eq!(world.store.pending_bindings(10).unwrap(), 0, "{case}");
         assert!(world.credential(holder.credential).pending.is_empty(), "{case}");
         assert_eq!(world.records_in(table::DUE), 0, "{case}");
@@ -255,7 +237,7 @@ fn pending_cards_count_against_the_bound() {
     let (mut world, [holder, _]) = World::ready();
     for number in 1..AUTHENTICATORS_MAX as u64 {
         let card = Card::p384(&world.card_ca, 900 + number, |_| {});
-        must_bind_with_notice(&mut world, &holder, &card);
+        world.must_bind_with_notice(holder.credential, &card);
     }
     let card = Card::p384(&world.card_ca, 950, |_| {});
     let order = world.binding_with_notice(holder.credential, &card);

@@ -7,15 +7,15 @@ use warifu_core::recovery::{
     RecoveryPlan, Restriction,
 };
 use warifu_core::recovery_reads::{CrlNumbers, ready_keys};
-use warifu_core::registry::{self, GenerationReads as _, MemoryStore, Registry as _, state_root};
+use warifu_core::registry::{self, Carried, GenerationReads as _, MemoryStore, Registry as _, state_root};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    ClusterId, Command, CredentialId, Enrolment, KeyRules, LOG_ENTRY_VERSION, NodeEntry, Order, OrderCommand, Sha256,
-    StopCommand, TerminalId, UnixMillis, chain_hash,
+    ClusterId, Command, CredentialId, Enrolment, KeyRules, LOG_ENTRY_VERSION, NodeEntry, Order, OrderCommand, Refusal,
+    Sha256, StopCommand, TerminalId, UnixMillis, chain_hash,
 };
 use warifu_testkit::{DAY, DESK, Holder, World, identity, name, node, node_entry_of, node_key, rebuilt_root};
 
-use crate::roster::replacement;
+use crate::roster::{replacement, staff};
 use crate::support::Steps as _;
 
 /// A cluster after its last backup point. Sites 2 and 3 journal its orders, and site 1 hides them.
@@ -40,6 +40,21 @@ pub(crate) fn read(lines: Vec<Option<JournalLine>>) -> Journals {
     journals
 }
 
+/// A site on a new store, whose identity key has the number `seed` + `site`.
+pub(crate) fn successor(world: &World, site: u8, seed: u8) -> NodeIdentity {
+    NodeIdentity::new(node(site), world.cluster(), node_key(seed + site))
+}
+
+/// The roster's entry for it, whose other keys have the number `seed` + its own.
+pub(crate) fn entry_of(site: &NodeIdentity, seed: u8) -> NodeEntry {
+    NodeEntry { identity: site.public_key(), ..node_entry_of(site.node(), seed + site.node().get()) }
+}
+
+/// An offer's claim that the log had this order at `index`, or that the site held it.
+pub(crate) fn claim(order: &Order, index: Option<u64>) -> Restriction {
+    Restriction { order: order.clone(), index, summary: String::new() }
+}
+
 impl Disaster {
     pub(crate) fn after(mut world: World) -> Self {
         world.open_point(1);
@@ -47,10 +62,21 @@ impl Disaster {
     }
 
     pub(crate) fn order(&mut self, command: OrderCommand) -> Order {
-        let order = self.world.order(command);
-        self.world.must(Command::Order(order.clone()));
+        let order = self.world.applied_order(command);
         self.note(&order, Some(self.world.entries.len() as u64));
         order
+    }
+
+    /// Journals an order that the world's log has not applied, as held or as applied at `index`.
+    pub(crate) fn note_new(&mut self, command: OrderCommand, index: Option<u64>) -> Order {
+        let order = self.world.order(command);
+        self.note(&order, index);
+        order
+    }
+
+    pub(crate) fn switch(&mut self, credential: CredentialId) -> Order {
+        let command = self.world.switch_command(credential);
+        self.order(command)
     }
 
     pub(crate) fn note(&mut self, order: &Order, index: Option<u64>) {
@@ -63,15 +89,14 @@ impl Disaster {
     }
 
     pub(crate) fn successor(&self, site: u8) -> NodeIdentity {
-        NodeIdentity::new(node(site), self.world.cluster(), node_key(site + 20))
+        successor(&self.world, site, 20)
     }
 
     /// `edit` changes the offer of site 1.
     pub(crate) fn body(&self, edit: impl Fn(&mut RecoveryOffer)) -> PlanBody {
         let (cluster, point) = (self.world.cluster(), PointSummary::of(&self.point).unwrap());
         let offer = |site| {
-            let successor =
-                Some(NodeEntry { identity: self.successor(site).public_key(), ..node_entry_of(node(site), 90 + site) });
+            let successor = Some(entry_of(&self.successor(site), 90));
             let mut journal = read(lines(if site == 1 { &[] } else { &self.journal })).into_extract();
             journal.add_next_keys(ready_keys(&self.point).unwrap(), point.index);
             let points = vec![OfferedPoint { shares: point.keys, point: point.clone(), is_journalled: true }];
@@ -84,8 +109,12 @@ impl Disaster {
         PlanBody::new(self.world.now.plus(1), (1..=3).map(offer).collect())
     }
 
+    pub(crate) fn plan(&self, body: PlanBody) -> Result<RecoveryPlan, RecoveryError> {
+        RecoveryPlan::of(&self.world.genesis, body)
+    }
+
     pub(crate) fn signed(&self, body: PlanBody) -> (RecoveryPlan, PlanFile) {
-        let plan = RecoveryPlan::of(&self.world.genesis, body.clone()).unwrap();
+        let plan = self.plan(body.clone()).unwrap();
         let orders = Vec::from_iter(plan.replacements().map(|order| self.world.officers.approve(order.clone(), &[])));
         let approvals =
             (0..2).map(|officer| orders.iter().map(|order| order.approvals[officer].clone()).collect()).collect();
@@ -96,26 +125,37 @@ impl Disaster {
         (plan, PlanFile { consents, ..file })
     }
 
-    fn recover_from(&self, store: MemoryStore) -> Option<MemoryStore> {
-        self.recover_by(self.body(|_| {}), store)
-    }
-
-    pub(crate) fn recover_by(&self, body: PlanBody, mut store: MemoryStore) -> Option<MemoryStore> {
-        let (plan, file) = self.signed(body);
-        let chain = plan.signed_chain(&self.world.genesis, &file).unwrap();
+    /// Turns `store` into the recovered state, unless it is not the plan's point.
+    fn derive_in(&self, store: &mut MemoryStore, (plan, file): &(RecoveryPlan, PlanFile)) -> Option<Vec<Carried>> {
+        let chain = plan.signed_chain(&self.world.genesis, file).unwrap();
         chain.check_pin(chain_hash(self.world.cluster(), &[])).unwrap();
         let write = |store: &mut MemoryStore, changes: &_| {
             store.write(changes);
             Ok(())
         };
-        registry::recover(&mut store, write, &plan, &chain).ok().map(|_| store)
+        registry::recover(store, write, plan, &chain).ok()
     }
 
-    pub(crate) fn recover(mut self) -> World {
-        self.world.store = self.recover_from(self.point.clone()).unwrap();
+    pub(crate) fn derive(&self, signed: &(RecoveryPlan, PlanFile)) -> (MemoryStore, Vec<Carried>) {
+        let mut store = self.point.clone();
+        let carried = self.derive_in(&mut store, signed).unwrap();
+        (store, carried)
+    }
+
+    pub(crate) fn state_after(&self, body: PlanBody) -> MemoryStore {
+        self.derive(&self.signed(body)).0
+    }
+
+    pub(crate) fn recover_by(mut self, body: PlanBody) -> World {
+        self.world.store = self.state_after(body);
         assert_eq!(state_root::root(&self.world.store).unwrap(), rebuilt_root(&self.world.store));
         self.world.now = self.world.now.plus(1);
         self.world
+    }
+
+    pub(crate) fn recover(self) -> World {
+        let body = self.body(|_| {});
+        self.recover_by(body)
     }
 }
 
@@ -136,19 +176,10 @@ fn later_restrictions_hold_though_one_site_hides_them() {
         let mut disaster = Disaster::after(world);
         // Its officer is removed afterwards.
         let removed = disaster.order(command).approvals[0].officer.clone();
-        let mut cluster = disaster.world.store.cluster().unwrap();
-        cluster.officers.retain(|officer| officer.id != removed || state == Destroyed);
-        let officers = cluster.officers.clone();
-        disaster.order(OrderCommand::UpdateRoster {
-            nodes: cluster.nodes,
-            coordinators: cluster.coordinators,
-            officers,
-        });
+        disaster.order(staff(&disaster.world, |all| all.retain(|officer| officer.id != removed || state == Destroyed)));
+        let officers = disaster.world.store.cluster().unwrap().officers;
         let world = disaster.recover();
-        assert_eq!(
-            (world.credential(credential).state, world.store.cluster().unwrap().officers),
-            (state, cluster.officers)
-        );
+        assert_eq!((world.credential(credential).state, world.store.cluster().unwrap().officers), (state, officers));
         let holders = world.store.store_numbers().unwrap().share_nodes(&world.credential(other.credential).share_nodes);
         assert_eq!(holders, [1, 2, 3].map(node));
     }
@@ -162,8 +193,7 @@ fn refused_or_undone_orders_do_not_return() {
         [OrderCommand::Destroy { credential }, OrderCommand::RetireTerminal { terminal: DESK }]
             .map(|command| world.order(command));
     world.now = world.now.plus(DAY);
-    let undone = world.order(OrderCommand::Suspend { credential });
-    world.must(Command::Order(undone.clone()));
+    let undone = world.applied_order(OrderCommand::Suspend { credential });
     world.must_order(OrderCommand::Resume { credential });
     let [refused, mut forged, mut foreign] = [(); 3].map(|()| world.order(OrderCommand::Revoke { credential }));
     forged.approvals[0].signature.0[0] ^= 1;
@@ -174,7 +204,7 @@ fn refused_or_undone_orders_do_not_return() {
     disaster.note(&expired, Some(u64::MAX));
     [&undone, &refused, &forged, &foreign, &grant, &no_stop].into_iter().for_each(|order| disaster.note(order, None));
     disaster.journal.push(JournalEntry::HoldEnded { stop: StopCommand::Order(refused).id(), applied: None });
-    let held = Restriction { order: destruction, index: None, summary: String::new() };
+    let held = claim(&destruction, None);
     let (plan, _) = disaster.signed(disaster.body(|offer| offer.journal.restrictions.push(held.clone())));
     assert_eq!((plan.restrictions.certain.len(), plan.restrictions.doubtful), (1, vec![held]));
     let world = disaster.recover();
@@ -192,15 +222,15 @@ fn nothing_of_the_lost_log_can_be_used_again() {
     world.must(Command::Order(order));
     let mut disaster = Disaster::after(world);
     let resumption = disaster.world.order(OrderCommand::Resume { credential: other.credential });
-    let statement = disaster.world.statement(holder.credential);
+    let login = disaster.world.login(holder.credential, &holder.card);
     let facility = disaster.order(OrderCommand::EnrolFacility { facility: name("late") });
     let (terminal, desk) = (TerminalId::new([7; 16]), disaster.point.terminal(DESK).unwrap().unwrap());
     let enrol_terminal = OrderCommand::EnrolTerminal { terminal, facility: desk.facility, key: desk.key };
     disaster.order(enrol_terminal.clone());
     disaster.order(OrderCommand::RetireTerminal { terminal });
-    let revocation = disaster.world.order(OrderCommand::Revoke { credential: queued.credential });
-    disaster.note(&revocation, None);
-    assert!(disaster.recover_from(disaster.world.store.clone()).is_none(), "that is another registry");
+    disaster.note_new(OrderCommand::Revoke { credential: queued.credential }, None);
+    let signed = disaster.signed(disaster.body(|_| {}));
+    assert!(disaster.derive_in(&mut disaster.world.store.clone(), &signed).is_none(), "that is another registry");
 
     let mut world = disaster.recover();
     assert!(world.session(session).closed && world.store.generation().unwrap().queued == 0);
@@ -209,14 +239,9 @@ fn nothing_of_the_lost_log_can_be_used_again() {
     world.refuses("a lost order", "order-lost", Command::Order(facility));
     world.refuses_order("a retired terminal", "terminal-exists", enrol_terminal);
     world.refuses_order("a revoked credential", "credential-exists", OrderCommand::Enrol { enrolments: vec![queued] });
-    let fresh = world.statement(holder.credential);
-    world.refuses("before the CRLs", "crl-stale", Command::SessionOpened(world.opening(fresh, &holder.card)));
+    world.refuses_login("before the CRLs", "crl-stale", holder.credential, &holder.card);
     world.renew_lists(1);
-    world.refuses(
-        "an old statement",
-        "statement-times",
-        Command::SessionOpened(world.opening(statement, &holder.card)),
-    );
+    world.refuses("an old statement", "statement-times", Command::SessionOpened(login));
     world.must_open(holder.credential, &holder.card);
 }
 
@@ -244,7 +269,7 @@ fn offers_that_do_not_fit_together_give_no_plan() {
         (disaster.body(|offer| offer.points[0].point.root = Sha256::new([1; 32])), "no backup point"),
         (disaster.body(|offer| offer.journal.roster = vec![fourth.clone()]), "contradict"),
     ] {
-        let error = RecoveryPlan::of(&disaster.world.genesis, body).map(drop).expect_err(text).to_string();
+        let error = disaster.plan(body).map(drop).expect_err(text).to_string();
         assert!(error.contains(text), "{text}: {error}");
     }
 }
@@ -271,8 +296,7 @@ fn plan_needs_full_authorization_with_every_journal() {
     disaster.world.refuses("in a live log", "order-expired", Command::Order(plan.approved(&file).unwrap().remove(0)));
 
     // Officers sign a replacement that they never submit.
-    let unsubmitted = disaster.world.order(replacement(5, 1));
-    disaster.note(&unsubmitted, None);
+    disaster.note_new(replacement(5, 1), None);
     let grown = read(lines(&disaster.journal)).into_extract();
     assert_eq!(plan.check_journal(node(2), &grown), Err(RecoveryError::JournalChanged));
     let (plan, _) = disaster.signed(disaster.body(|offer| offer.journal.has_consent_rule = false));
@@ -300,10 +324,7 @@ fn card_or_facility_ended_after_point_stays_stopped() {
     let (binding, facility) = (world.binding(credential, &card, None), name("late"));
     let mut disaster = Disaster::after(world);
     disaster.order(binding.clone());
-    disaster.order(OrderCommand::SuspendBinding {
-        credential,
-        card: disaster.world.credential(credential).authenticators[0].card,
-    });
+    disaster.order(OrderCommand::SuspendBinding { credential, card: card.hash() });
     disaster.order(OrderCommand::EnrolFacility { facility: facility.clone() });
     disaster.order(OrderCommand::EndFacility { facility: facility.clone() });
     let mut world = disaster.recover();
@@ -325,9 +346,9 @@ fn crl_superseded_after_point_is_refused() {
     let lie = Vec::from_iter(honest.iter().map(|(place, _)| (*place, 99.into()))).repeat(2);
 
     let body = disaster.body(|offer| offer.journal.crls.clone_from(&lie));
-    disaster.world.store = disaster.recover_by(body, disaster.point.clone()).unwrap();
-    assert!(format!("{:?}", disaster.world.load_list(&older, 2)).contains("CrlOlder"));
-    disaster.world.must_load_list(&newest, 3);
+    let mut world = disaster.recover_by(body);
+    assert_eq!(world.load_list(&older, 2).outcome, Err(Refusal::CrlOlder));
+    world.must_load_list(&newest, 3);
 }
 
 #[test]
@@ -353,7 +374,7 @@ fn a_strict_plan_takes_no_offer_with_an_unconsented_replacement() {
     let mut disaster = Disaster::after(World::strict(KeyRules::default()));
     let forged = disaster.world.order(replacement(5, 1));
     let body = disaster.body(|offer| offer.journal.roster = vec![forged.clone()]);
-    assert!(matches!(RecoveryPlan::of(&disaster.world.genesis, body), Err(RecoveryError::Roster { .. })));
+    assert!(matches!(disaster.plan(body), Err(RecoveryError::Roster { .. })));
     assert!(disaster.recover().roster_chain().cluster().is_strict());
 }
 
@@ -410,8 +431,8 @@ fn single_site_offer_cannot_undo_revocation() {
             *changed.pointer_mut(&pointer).unwrap() = value;
             let Ok(lie) = serde_json::from_value::<RecoveryOffer>(changed) else { continue };
             let body = disaster.body(|offer| *offer = lie.clone());
-            if RecoveryPlan::of(&disaster.world.genesis, body.clone()).is_ok_and(|plan| !plan.describe().is_empty()) {
-                let store = disaster.recover_by(body, disaster.point.clone()).expect(&pointer);
+            if disaster.plan(body.clone()).is_ok_and(|plan| !plan.describe().is_empty()) {
+                let store = disaster.state_after(body);
                 let states = [credential, other.credential].map(|id| store.credential(id).unwrap().unwrap().state);
                 assert_eq!(states, [CredentialState::Revoked, CredentialState::Active], "{pointer}");
                 recovered += 1;

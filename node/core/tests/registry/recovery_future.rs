@@ -1,23 +1,19 @@
 //! Recoveries from a log whose time is in the future.
 
-use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
     Extract, JournalEntry, JournalLine, Journals, LostOrder, OfferedPoint, PlanBody, PointSummary, RecoveryError,
     RecoveryOffer, RecoveryPlan, accepted_future, journal_start,
 };
 use warifu_core::registry::{
-    GenerationReads as _, GenerationRecord, MemoryStore, Registry as _, crls_after, encode, handovers, state_root,
-    table,
+    GenerationReads as _, GenerationRecord, MemoryStore, Registry as _, crls_after, encode, handovers, table,
 };
 use warifu_protocol::generation::AbandonedKeys;
 use warifu_protocol::wire::CredentialState::{Active, Destroyed, Revoked, Suspended};
-use warifu_protocol::{Command, CredentialId, NodeEntry, Order, OrderCommand, UnixMillis};
-use warifu_testkit::{
-    Card, DAY, DESK, HOUR, NOW, TestSigner, World, identity, name, node, node_entry_of, node_key, rebuilt_root,
-};
+use warifu_protocol::{Command, CredentialId, Order, OrderCommand, UnixMillis};
+use warifu_testkit::{Card, DAY, DESK, HOUR, NOW, TestSigner, World, identity, name, node};
 
-use crate::recovery::Disaster;
-use crate::recovery_orders::{derive, fact, revocation_of};
+use crate::recovery::{Disaster, entry_of, successor};
+use crate::recovery_orders::{fact, revocation_of};
 use crate::support::{Steps as _, policy};
 
 /// The time to which the clocks jump.
@@ -51,8 +47,7 @@ impl Jump {
     }
 
     fn order(&mut self, command: OrderCommand) -> Order {
-        let order = self.world.order(command);
-        self.world.must(Command::Order(order.clone()));
+        let order = self.world.applied_order(command);
         self.note(&order, Some(self.world.entries.len() as u64));
         order
     }
@@ -74,7 +69,7 @@ impl Jump {
         journals.read(self.lines.iter().cloned().map(Some));
         let (cluster, journal) = (self.world.cluster(), journals.into_extract());
         let offer = |site| {
-            let successor = Some(successor(&self.site(site, 20), 90));
+            let successor = Some(entry_of(&successor(&self.world, site, 20), 90));
             let mut offer =
                 RecoveryOffer { cluster, made_at: TODAY, successor, points: points.clone(), journal: journal.clone() };
             edit(site, &mut offer);
@@ -90,10 +85,6 @@ impl Jump {
         self.body_with(|_, _| {})
     }
 
-    fn site(&self, site: u8, seed: u8) -> NodeIdentity {
-        NodeIdentity::new(node(site), self.world.cluster(), node_key(site + seed))
-    }
-
     fn plan(&self, body: PlanBody) -> Result<RecoveryPlan, RecoveryError> {
         RecoveryPlan::of(&self.world.genesis, body)
     }
@@ -105,22 +96,13 @@ impl Jump {
     }
 
     fn recover_by(self, body: PlanBody) -> World {
-        let disaster = self.disaster(&body);
-        let (store, _) = derive(&disaster, &disaster.signed(body));
-        assert_eq!(state_root::root(&store).unwrap(), rebuilt_root(&store));
-        let mut world = disaster.world;
-        (world.store, world.now) = (store, TODAY.plus(1));
-        world
+        self.disaster(&body).recover_by(body)
     }
 
     fn recover(mut self) -> World {
         let body = self.body();
         self.recover_by(body)
     }
-}
-
-fn successor(site: &NodeIdentity, seed: u8) -> NodeEntry {
-    NodeEntry { identity: site.public_key(), ..node_entry_of(site.node(), seed + site.node().get()) }
 }
 
 /// Returns a cluster with a point in the future, and a holder's credential and card.
@@ -277,7 +259,7 @@ fn second_recovery_from_future_point_keeps_true_stops() {
     for second_at in [TODAY.plus(10 * DAY), FUTURE.plus(DAY)] {
         let (mut jump, ..) = jumped(false);
         let first = jump.body();
-        let sites = [1, 2, 3].map(|site| (jump.site(site, 20), jump.site(site, 40)));
+        let sites = [1, 2, 3].map(|site| (successor(&jump.world, site, 20), successor(&jump.world, site, 40)));
         let mut disaster = jump.disaster(&first);
         let (plan, file) = disaster.signed(first.clone());
         let chain = plan.signed_chain(&disaster.world.genesis, &file).unwrap();
@@ -289,13 +271,13 @@ fn second_recovery_from_future_point_keeps_true_stops() {
         let journal = journals.into_extract();
         let offers = sites.iter().zip(&first.offers).map(|((old, new), offer)| {
             old.sign(RecoveryOffer {
-                successor: Some(successor(new, 70)),
+                successor: Some(entry_of(new, 70)),
                 journal: journal.clone(),
                 ..offer.body.clone()
             })
         });
         let body = PlanBody { at: second_at, offers: offers.collect(), ..first.clone() };
-        let second = RecoveryPlan::of(&disaster.world.genesis, body).unwrap();
+        let second = disaster.plan(body).unwrap();
         assert_eq!(Vec::from_iter(second.restrictions.certain.iter().map(|one| &one.order)), [&stop]);
         assert_eq!(second.time_of(&stop), TODAY.plus(5));
     }

@@ -1,27 +1,24 @@
 //! What a recovery does with each order: who may give it, what the plan shows, and what the sites say of it afterwards.
 
 use warifu_core::directory::{HolderIndex, answer_all};
-use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::{
     Extract, JournalEntry, JournalLine, Journals, LostOrder, PlanBody, PlanFile, RecoveryError, RecoveryOffer,
-    RecoveryPlan, Restriction, is_carried,
+    RecoveryPlan, is_carried,
 };
 use warifu_core::registry::{self, Carried, MemoryStore, Registry as _};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    Command, CredentialId, KeyRules, LOG_ENTRY_VERSION, LogEntry, NodeEntry, Order, OrderCommand, Period, RecoveryFate,
-    Refusal, RetentionOrder, RetentionRule, StopCommand, UnixMillis,
+    Command, CredentialId, KeyRules, LOG_ENTRY_VERSION, LogEntry, Order, OrderCommand, Period, RecoveryFate, Refusal,
+    RetentionOrder, RetentionRule, StopCommand, UnixMillis,
 };
-use warifu_testkit::{
-    Card, DAY, Holder, World, apply_to, assert_each_variant, golden, name, node, node_entry_of, node_key,
-    trial_key_pair,
-};
+use warifu_testkit::{Card, DAY, Holder, World, apply_to, assert_each_variant, golden, name, node};
 
 use crate::inbox::{endorse, post};
 use crate::new_keys::new_keys;
-use crate::recovery::{Disaster, lines, read};
-use crate::support::{enrolment, install};
+use crate::recovery::{Disaster, claim, entry_of, lines, read, successor};
+use crate::roster::staff;
+use crate::support::{Steps as _, enrolment, install, two_of_three};
 
 /// A log index after every point of these tests.
 const LATER: Option<u64> = Some(1_000);
@@ -48,10 +45,14 @@ pub(crate) fn with_rsa_key() -> (World, CredentialId) {
     world.renew_lists(1);
     let holder = enrolment(70, "dentist");
     world.generate_as_if(holder.clone(), 0);
-    let certificate =
-        world.signing_ca.certify(70, trial_key_pair(1).public_key_raw(), &holder.subject, "Dentist", |_| {});
-    world.must_order(install(holder.credential, certificate));
+    renew(&mut world, holder.credential, 70);
     (world, holder.credential)
+}
+
+/// Installs a dentist's certificate for the key in use.
+pub(crate) fn renew(world: &mut World, id: CredentialId, serial: u64) {
+    let (key, subject) = (world.public_key(id), world.credential(id).subject);
+    world.must_order(install(id, world.signing_ca.certify(serial, &key, &subject, "Dentist", |_| {})));
 }
 
 fn with_legacy_key() -> (World, CredentialId) {
@@ -60,8 +61,7 @@ fn with_legacy_key() -> (World, CredentialId) {
 }
 
 pub(crate) fn revocation_of(world: &mut World, credential: CredentialId) -> Order {
-    let body = world.order_body(OrderCommand::Revoke { credential });
-    world.approve(body, &["op-1", "op-2"])
+    world.approved(OrderCommand::Revoke { credential }, &["op-1", "op-2"])
 }
 
 pub(crate) fn state_of(store: &MemoryStore, credential: CredentialId) -> CredentialState {
@@ -69,22 +69,11 @@ pub(crate) fn state_of(store: &MemoryStore, credential: CredentialId) -> Credent
 }
 
 fn plan(disaster: &Disaster, added: &[Order]) -> Result<RecoveryPlan, RecoveryError> {
-    RecoveryPlan::of(&disaster.world.genesis, PlanBody { added: added.to_vec(), ..disaster.body(|_| {}) })
+    disaster.plan(PlanBody { added: added.to_vec(), ..disaster.body(|_| {}) })
 }
 
 pub(crate) fn text(disaster: &Disaster) -> String {
     plan(disaster, &[]).unwrap().describe().join("\n")
-}
-
-pub(crate) fn derive(disaster: &Disaster, (plan, file): &(RecoveryPlan, PlanFile)) -> (MemoryStore, Vec<Carried>) {
-    let chain = plan.signed_chain(&disaster.world.genesis, file).unwrap();
-    let write = |store: &mut MemoryStore, changes: &_| {
-        store.write(changes);
-        Ok(())
-    };
-    let mut store = disaster.point.clone();
-    let carried = registry::recover(&mut store, write, plan, &chain).unwrap();
-    (store, carried)
 }
 
 /// Returns what the sites sign of an order.
@@ -137,7 +126,6 @@ fn plan_authorizes_orders_like_log() {
             let is_allowed =
                 refused.as_ref().is_none_or(|one| !OF_AUTHORITY.iter().any(|start| one.code().starts_with(start)));
             let case = format!("{}: {refused:?}", order.body.command.kind());
-            let restriction = Restriction { order: order.clone(), index: LATER, summary: String::new() };
             let fate = order.body.command.spec().recovery;
             disaster.journal.clear();
             match fate {
@@ -157,7 +145,9 @@ fn plan_authorizes_orders_like_log() {
                         "{case}"
                     );
                 }
-                RecoveryFate::Chained | RecoveryFate::Lost | RecoveryFate::Superseded => journal.push(restriction),
+                RecoveryFate::Chained | RecoveryFate::Lost | RecoveryFate::Superseded => {
+                    journal.push(claim(&order, LATER))
+                }
             }
         }
         assert!(verdicts.contains(&true) && verdicts.contains(&false));
@@ -222,10 +212,8 @@ fn an_order_whose_work_was_unfinished_at_the_point_is_lost() {
 #[test]
 fn one_site_cannot_have_an_order_that_holds_called_lost() {
     let (mut world, [holder, Holder { credential, .. }]) = World::ready();
-    let earlier = world.order(OrderCommand::EnrolFacility { facility: name("early") });
-    world.must(Command::Order(earlier.clone()));
-    let binding = world.binding_with_notice(holder.credential, &Card::p384(&world.card_ca, 85, |_| {}));
-    world.must_order(binding);
+    let earlier = world.applied_order(OrderCommand::EnrolFacility { facility: name("early") });
+    world.must_bind_with_notice(holder.credential, &Card::p384(&world.card_ca, 85, |_| {}));
     let pending = world.store.history(holder.credential).unwrap().pop().unwrap().index;
     let mut disaster = Disaster::after(world);
     let orders = [
@@ -241,8 +229,7 @@ fn one_site_cannot_have_an_order_that_holds_called_lost() {
         summary: String::new(),
     };
     let lies = Vec::from_iter(orders.iter().map(|order| lie(order, 1_000)).chain([lie(&orders[0], pending)]));
-    let body = disaster.body(|offer| offer.journal.others.extend(lies.clone()));
-    let store = disaster.recover_by(body, disaster.point.clone()).unwrap();
+    let store = disaster.state_after(disaster.body(|offer| offer.journal.others.extend(lies.clone())));
     assert_eq!(orders.each_ref().map(|order| fact(&store, order)), ["applied", "applied", "applied", "lost"]);
     // The log would never take this stop, so it gets no receipt.
     let checked = registry::check_stop(&store, disaster.world.now, &StopCommand::Order(orders[3].clone()));
@@ -253,9 +240,8 @@ fn one_site_cannot_have_an_order_that_holds_called_lost() {
 fn an_erasure_that_the_recovered_rule_forbids_is_lost() {
     let mut disaster = Disaster::after(World::strict(KeyRules::default()));
     let through = Period::of(disaster.world.now);
-    let erasure = disaster.world.order(OrderCommand::Retention(RetentionOrder::EraseCards { through }));
-    disaster.note(&erasure, LATER);
-    let (store, carried) = derive(&disaster, &disaster.signed(disaster.body(|_| {})));
+    let erasure = disaster.note_new(OrderCommand::Retention(RetentionOrder::EraseCards { through }), LATER);
+    let (store, carried) = disaster.derive(&disaster.signed(disaster.body(|_| {})));
     assert_eq!((fact(&store, &erasure), carried), ("lost", Vec::new()));
 }
 
@@ -263,13 +249,8 @@ fn an_erasure_that_the_recovered_rule_forbids_is_lost() {
 fn with_removed_officer((world, credential): (World, CredentialId)) -> (Disaster, Order, CredentialId) {
     let mut disaster = Disaster::after(world);
     let revocation = revocation_of(&mut disaster.world, credential);
-    let mut cluster = disaster.world.store.cluster().unwrap();
-    cluster.officers.retain(|officer| officer.id != revocation.approvals[0].officer);
-    disaster.order(OrderCommand::UpdateRoster {
-        nodes: cluster.nodes,
-        coordinators: cluster.coordinators,
-        officers: cluster.officers,
-    });
+    let removed = &revocation.approvals[0].officer;
+    disaster.order(staff(&disaster.world, |officers| officers.retain(|officer| officer.id != *removed)));
     (disaster, revocation, credential)
 }
 
@@ -281,15 +262,14 @@ fn removed_officers_unproven_revocation_only_suspends() {
         if way != "added" {
             disaster.note(&order, LATER.filter(|_| holds));
         }
-        let claim =
-            (way == "claimed").then(|| Restriction { order: order.clone(), index: LATER, summary: String::new() });
-        let mut body = disaster.body(|offer| offer.journal.restrictions.extend(claim.clone()));
+        let claimed = (way == "claimed").then(|| claim(&order, LATER));
+        let mut body = disaster.body(|offer| offer.journal.restrictions.extend(claimed.clone()));
         body.added.extend(way.ends_with("added").then(|| order.clone()));
         let signed = disaster.signed(body);
         let text = signed.0.describe().join("\n");
         let is_named =
             text.split_once("ONLY SUSPEND").is_some_and(|(_, rest)| rest.contains(&order.body.id.to_string()));
-        let (store, carried) = derive(&disaster, &signed);
+        let (store, carried) = disaster.derive(&signed);
         let expected = if holds { CredentialState::Revoked } else { CredentialState::Suspended };
         assert_eq!((state_of(&store, credential), is_named), (expected, !holds), "{way}");
         assert_eq!(store.history(credential).unwrap().pop().unwrap().order, Some(order.body.id), "{way}");
@@ -305,7 +285,7 @@ fn expired_unproven_revocation_only_suspends() {
     let mut disaster = Disaster::after(world);
     for expected in [CredentialState::Suspended, CredentialState::Revoked] {
         let body = PlanBody { added: vec![order.clone()], ..disaster.body(|_| {}) };
-        assert_eq!(state_of(&derive(&disaster, &disaster.signed(body.clone())).0, credential), expected);
+        assert_eq!(state_of(&disaster.state_after(body.clone()), credential), expected);
         let again = second_plan(&disaster, body).0.restrictions.certain;
         assert_eq!(again.is_empty(), expected == CredentialState::Suspended, "a second recovery judges it otherwise");
         disaster.note(&order, None);
@@ -314,10 +294,7 @@ fn expired_unproven_revocation_only_suspends() {
 
 #[test]
 fn one_journal_makes_no_expired_destruction_final_even_if_f_is_0() {
-    let mut world = World::founded_with(|body| {
-        body.nodes.truncate(3);
-        (body.threshold, body.liars) = (warifu_protocol::Threshold(2), 0);
-    });
+    let mut world = World::founded_with(two_of_three);
     let order = world.order(OrderCommand::Destroy { credential: [71; 16].into() });
     world.now = order.body.not_after.plus(1);
     world.must_order(OrderCommand::EnrolFacility { facility: name("1310000009") });
@@ -325,7 +302,7 @@ fn one_journal_makes_no_expired_destruction_final_even_if_f_is_0() {
     disaster.note(&order, None);
     let held = read(lines(&disaster.journal)).into_extract().restrictions;
     let is_final = |disaster: &Disaster, body| {
-        let restrictions = RecoveryPlan::of(&disaster.world.genesis, body).unwrap().restrictions;
+        let restrictions = disaster.plan(body).unwrap().restrictions;
         assert_eq!(restrictions.certain.len() + restrictions.doubtful.len(), 1);
         restrictions.doubtful.is_empty()
     };
@@ -340,9 +317,8 @@ fn one_journal_makes_no_expired_destruction_final_even_if_f_is_0() {
 fn a_doubtful_revocation_keeps_a_lost_credential_from_coming_back() {
     let late = enrolment(71, "late");
     let (disaster, order, _) = with_removed_officer((World::strict(KeyRules::default()), late.credential));
-    let (store, _) = derive(&disaster, &disaster.signed(PlanBody { added: vec![order], ..disaster.body(|_| {}) }));
-    let mut world = disaster.world;
-    world.store = store;
+    let body = PlanBody { added: vec![order], ..disaster.body(|_| {}) };
+    let mut world = disaster.recover_by(body);
     let again = world.generation_order(vec![late], 2048);
     world.refuses("the same identifier", "credential-exists", Command::Order(again));
 }
@@ -389,7 +365,7 @@ fn carried_order_time_is_clamped_to_recovery_window() {
         let journal = read(vec![Some(JournalLine { number: 1, at, entry: entry.clone() })]).into_extract();
         let mut body = disaster.body(|offer| offer.journal = journal.clone());
         body.accepts_future_time.insert(node(1));
-        let (store, carried) = derive(&disaster, &disaster.signed(body));
+        let (store, carried) = disaster.derive(&disaster.signed(body));
         let event = store.history(credential).unwrap().pop().unwrap();
         let entry = Box::new(LogEntry::new(point.plus(expected), Command::Order(order.clone())));
         assert!(event.at == entry.at && is_carried(event.index), "{event:?}");
@@ -401,7 +377,7 @@ fn carried_order_time_is_clamped_to_recovery_window() {
 fn only_a_stored_plan_of_a_legacy_cluster_follows_version_4() {
     for (mut disaster, stored) in legacy_and_strict().into_iter().zip(["applied", "lost"]) {
         let order = disaster.order(OrderCommand::EnrolFacility { facility: name("late") });
-        let fact_after = |body| fact(&derive(&disaster, &disaster.signed(body)).0, &order);
+        let fact_after = |body| fact(&disaster.state_after(body), &order);
         assert_eq!(fact_after(of_version_4(&disaster)), stored);
         assert_eq!(fact_after(disaster.body(|offer| offer.journal.others.clear())), "lost");
     }
@@ -420,7 +396,7 @@ fn version_4_plan_keeps_version_4_order_rules() {
         let mut body = of_version_4(&disaster);
         body.added.extend(is_added.then_some(order));
         let signed = disaster.signed(body);
-        let (store, _) = derive(&disaster, &signed);
+        let (store, _) = disaster.derive(&signed);
         assert_eq!(state_of(&store, credential), CredentialState::Revoked);
         assert_eq!(store.history(credential).unwrap().pop().unwrap().at, signed.0.body.at);
         assert_eq!([fact(&store, &queued), fact(&store, &signed.0.chain.orders()[0])], ["applied", "unknown"]);
@@ -431,7 +407,7 @@ fn version_4_plan_keeps_version_4_order_rules() {
 fn only_new_plan_starts_log_at_newest_version() {
     for (world, stored) in [(World::legacy_at(4), 4), (World::strict_at_5(), 5)] {
         let disaster = Disaster::after(world);
-        let version_after = |body| registry::log_version(&derive(&disaster, &disaster.signed(body)).0).unwrap();
+        let version_after = |body| registry::log_version(&disaster.state_after(body)).unwrap();
         assert_eq!(version_after(disaster.body(|_| {})), LOG_ENTRY_VERSION);
         assert_eq!(version_after(of_version_4(&disaster)), stored);
     }
@@ -441,7 +417,7 @@ fn only_new_plan_starts_log_at_newest_version() {
 fn no_site_consents_to_a_plan_of_another_version() {
     let disaster = Disaster::after(World::founded());
     let checked = |log_version| {
-        let plan = RecoveryPlan::of(&disaster.world.genesis, PlanBody { log_version, ..disaster.body(|_| {}) })?;
+        let plan = disaster.plan(PlanBody { log_version, ..disaster.body(|_| {}) })?;
         plan.check_journal(node(1), &Journals::default().into_extract())
     };
     assert_eq!(checked(Some(LOG_ENTRY_VERSION)), Ok(()));
@@ -462,10 +438,10 @@ fn journals_after(disaster: &Disaster, body: PlanBody) -> Journals {
 /// Returns a second plan from the same point.
 pub(crate) fn second_plan(disaster: &Disaster, first: PlanBody) -> (RecoveryPlan, PlanFile) {
     let journal = journals_after(disaster, first).into_extract();
-    let third = |site: u8| NodeIdentity::new(node(site), disaster.world.cluster(), node_key(site + 40));
+    let third = |site: u8| successor(&disaster.world, site, 40);
     let mut body = disaster.body(|_| {});
     for (offer, site) in body.offers.iter_mut().zip(1..) {
-        let successor = Some(NodeEntry { identity: third(site).public_key(), ..node_entry_of(node(site), 70 + site) });
+        let successor = Some(entry_of(&third(site), 70));
         let journal = Extract { next_keys: offer.body.journal.next_keys.clone(), ..journal.clone() };
         *offer = disaster.successor(site).sign(RecoveryOffer { successor, journal, ..offer.body.clone() });
     }
@@ -477,10 +453,9 @@ pub(crate) fn second_plan(disaster: &Disaster, first: PlanBody) -> (RecoveryPlan
 #[test]
 fn second_recovery_keeps_decisions_of_first() {
     let (mut disaster, revocation, credential) = with_removed_officer(with_rsa_key());
-    let lost = disaster.world.order(OrderCommand::EnrolFacility { facility: name("lost-clinic") });
-    disaster.note(&lost, LATER);
+    let lost = disaster.note_new(OrderCommand::EnrolFacility { facility: name("lost-clinic") }, LATER);
     let second = second_plan(&disaster, PlanBody { added: vec![revocation], ..disaster.body(|_| {}) });
-    let (store, _) = derive(&disaster, &second);
+    let (store, _) = disaster.derive(&second);
     assert_eq!((fact(&store, &lost), state_of(&store, credential)), ("lost", CredentialState::Suspended));
     let text = second.0.describe();
     assert!(text.len() < 36 && !text.concat().contains("lost-clinic"), "{text:#?}");
@@ -496,7 +471,7 @@ fn retention_rule_with_retired_consents_needs_t_journals() {
     let mut without = body.offers[0].body.clone();
     without.journal.restrictions.clear();
     body.offers[0] = disaster.successor(1).sign(without);
-    let restrictions = RecoveryPlan::of(&disaster.world.genesis, body).unwrap().restrictions;
+    let restrictions = disaster.plan(body).unwrap().restrictions;
     assert_eq!((restrictions.certain.len(), restrictions.doubtful.len()), (0, 1));
 }
 
@@ -505,10 +480,7 @@ fn an_offer_that_knows_nothing_of_an_earlier_recovery_is_named_so() {
     let [_, disaster] = legacy_and_strict();
     let mut body = second_plan(&disaster, disaster.body(|_| {})).0.body;
     body.offers[0] = disaster.body(|_| {}).offers.remove(0);
-    assert_eq!(
-        RecoveryPlan::of(&disaster.world.genesis, body).err(),
-        Some(RecoveryError::RetiredStore { site: node(1) })
-    );
+    assert_eq!(disaster.plan(body).err(), Some(RecoveryError::RetiredStore { site: node(1) }));
 }
 
 #[test]
@@ -537,8 +509,7 @@ fn of_version_4(disaster: &Disaster) -> PlanBody {
 fn a_plan_of_version_4_calls_no_order_lost() {
     let (mut world, [holder, other]) = World::ready_from(World::generated_in(World::legacy_at(4)));
     let binding = world.binding_with_notice(holder.credential, &Card::p384(&world.card_ca, 85, |_| {}));
-    let binding = world.order(binding);
-    world.must(Command::Order(binding.clone()));
+    let binding = world.applied_order(binding);
     let index = world.store.history(holder.credential).unwrap().pop().unwrap().index;
     // Version 4 reads an order that an earlier recovery has lost as applied.
     let lost = world.order(OrderCommand::Suspend { credential: other.credential });
@@ -548,7 +519,7 @@ fn a_plan_of_version_4_calls_no_order_lost() {
     disaster.note(&binding, Some(index));
     disaster.note(&erasure, LATER);
     disaster.note(&lost, LATER);
-    let (store, _) = derive(&disaster, &disaster.signed(of_version_4(&disaster)));
+    let store = disaster.state_after(of_version_4(&disaster));
     assert_eq!([fact(&store, &binding), fact(&store, &erasure)], ["applied"; 2]);
     assert_eq!(state_of(&store, other.credential), CredentialState::Active);
 }
@@ -556,13 +527,12 @@ fn a_plan_of_version_4_calls_no_order_lost() {
 #[test]
 fn version_4_plan_does_not_record_doubtful_order() {
     let (disaster, order, credential) = with_removed_officer(with_legacy_key());
-    let claim = Restriction { order: order.clone(), index: LATER, summary: String::new() };
     let mut body = disaster.body(|offer| {
         offer.journal.others.clear();
-        offer.journal.restrictions.push(claim.clone());
+        offer.journal.restrictions.push(claim(&order, LATER));
     });
     body.log_version = None;
-    let (store, _) = derive(&disaster, &disaster.signed(body.clone()));
+    let store = disaster.state_after(body.clone());
     assert_eq!(state_of(&store, credential), CredentialState::Suspended);
     assert_ne!(store.history(credential).unwrap().pop().unwrap().order, Some(order.body.id));
     assert_eq!(journals_after(&disaster, body).into_extract().restrictions.len(), 0);
@@ -578,5 +548,5 @@ fn version_4_plan_takes_retention_rule_from_fewer_journals() {
     without.journal.restrictions.clear();
     without.journal.others.clear();
     body.offers[0] = disaster.successor(1).sign(without);
-    assert_eq!(RecoveryPlan::of(&disaster.world.genesis, body).unwrap().restrictions.certain.len(), 1);
+    assert_eq!(disaster.plan(body).unwrap().restrictions.certain.len(), 1);
 }

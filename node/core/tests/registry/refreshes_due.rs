@@ -6,13 +6,13 @@ use warifu_protocol::{
     BootId, Command, CredentialId, Epoch, EpochReceipt, EpochRetired, LogEntry, NodeSigned, OrderCommand, RefreshStart,
     Refusal,
 };
-use warifu_testkit::{HOUR, World, change, identity, name, node};
+use warifu_testkit::{HOUR, World, change, identity, node};
 
-use crate::roster::{leaves, new_keys, replacement, roster, without};
-use crate::support::{policy, two_keys_at_started_nodes};
+use crate::roster::{leaves, replacement, with_node, without};
+use crate::support::{Steps as _, policy, two_keys_at_started_nodes};
 
-fn start(world: &World, by: u8, credentials: &[CredentialId]) -> NodeSigned<RefreshStart> {
-    identity(world.cluster(), by).sign(RefreshStart { credentials: credentials.to_vec() })
+fn start(world: &World, by: u8, credentials: &[CredentialId]) -> Command {
+    Command::RefreshStarted(identity(world.cluster(), by).sign(RefreshStart { credentials: credentials.to_vec() }))
 }
 
 /// Its shares are newer than all that is in the log.
@@ -29,40 +29,34 @@ fn cause(world: &World, id: CredentialId) -> Option<RefreshCause> {
 fn node_removal_makes_only_its_keys_due() {
     let (mut world, [first, second]) = two_keys_at_started_nodes();
     let early = start(&world, 1, &[first]);
-    world.refuses("that is not due", "refresh-not-due", Command::RefreshStarted(early.clone()));
+    world.refuses("that is not due", "refresh-not-due", early.clone());
     // Of the second key, the node that goes was never given a share.
     let mut record = world.credential(second);
     record.epoch_made.given.retain(|given| *given != node(5));
     record.share_nodes.retain(|holding| holding.node != node(5));
     world.put_credential(second, &record);
-    let order = without(&world, 5);
-    world.must_order(order);
+    world.must_order(without(&world, 5));
     assert_eq!((cause(&world, first), cause(&world, second)), (Some(RefreshCause::ShareNodeRemoved(node(5))), None));
 
-    let with = |edit: &dyn Fn(&mut NodeSigned<RefreshStart>)| {
-        let mut message = early.clone();
-        edit(&mut message);
-        Command::RefreshStarted(message)
-    };
-    world.refuses("with a forged signature", "signature-invalid", with(&|message| message.signature.0[3] ^= 1));
-    world.refuses("in another's name", "signature-invalid", with(&|message| message.node = node(2)));
+    let Command::RefreshStarted(mut forged) = early.clone() else { panic!("a start") };
+    let in_anothers_name = NodeSigned { node: node(2), ..forged.clone() };
+    forged.signature.0[3] ^= 1;
     for (case, code, command) in [
+        ("with a forged signature", "signature-invalid", Command::RefreshStarted(forged)),
+        ("in another's name", "signature-invalid", Command::RefreshStarted(in_anothers_name)),
         ("by the removed node", "node-unknown", start(&world, 5, &[first])),
         ("of nothing", "too-large", start(&world, 1, &[])),
         ("of one twice", "too-large", start(&world, 1, &[first, first])),
         ("of one that is not due beside one that is", "refresh-not-due", start(&world, 1, &[first, second])),
         ("of one that is not there", "credential-unknown", start(&world, 1, &[CredentialId::new([0xff; 16])])),
     ] {
-        world.refuses(case, code, Command::RefreshStarted(command));
+        world.refuses(case, code, command);
     }
-    let Applied::CeremonyStarted(ceremony) = world.must(Command::RefreshStarted(early.clone())) else {
-        panic!("no ceremony")
-    };
+    let Applied::CeremonyStarted(ceremony) = world.must(early.clone()) else { panic!("no ceremony") };
     let record = world.store.ceremony(ceremony).unwrap().unwrap();
     assert_eq!((record.opened_by, record.participants), (Some(node(1)), [1, 2, 3, 4].map(node).to_vec()));
-    world.refuses("again", "credential-in-ceremony", Command::RefreshStarted(early));
-    let other = start(&world, 2, &[first]);
-    world.refuses("of one that is being refreshed", "credential-in-ceremony", Command::RefreshStarted(other));
+    world.refuses("again", "credential-in-ceremony", early);
+    world.refuses("of one that is being refreshed", "credential-in-ceremony", start(&world, 2, &[first]));
 }
 
 #[test]
@@ -105,39 +99,29 @@ fn keys_of_lost_store_are_due_after_repair() {
 #[test]
 fn a_key_that_is_stopped_for_good_is_not_due() {
     let (mut world, [first, _]) = two_keys_at_started_nodes();
-    let order = without(&world, 5);
-    world.must_order(order);
+    world.must_order(without(&world, 5));
     world.must_order(OrderCommand::Revoke { credential: first });
     assert_eq!(cause(&world, first), None);
-    let opened = start(&world, 1, &[first]);
-    world.refuses("of a revoked one", "refresh-not-due", Command::RefreshStarted(opened));
+    world.refuses("of a revoked one", "refresh-not-due", start(&world, 1, &[first]));
 }
 
 #[test]
 fn no_more_refreshes_without_an_order_are_open_than_may_be() {
     let (mut world, ids) = two_keys_at_started_nodes();
     let third = CredentialId::new([0xee; 16]);
-    let record = world.credential(ids[0]);
-    world.put_credential(third, &record);
-    let order = without(&world, 5);
-    world.must_order(order);
+    world.put_credential(third, &world.credential(ids[0]));
+    world.must_order(without(&world, 5));
     for id in ids {
-        let opened = start(&world, 1, &[id]);
-        world.must(Command::RefreshStarted(opened));
+        world.must(start(&world, 1, &[id]));
     }
-    let opened = start(&world, 2, &[third]);
-    world.refuses("a third", "too-large", Command::RefreshStarted(opened));
+    world.refuses("a third", "too-large", start(&world, 2, &[third]));
 }
 
 #[test]
 fn refresh_order_makes_only_keys_in_scope_due() {
     let (mut world, [first, second]) = two_keys_at_started_nodes();
     world.edit_credential(second, |record| record.epoch_made.given.retain(|given| *given != node(3)));
-    world.refuses_order(
-        "of a node that is not there",
-        "node-unknown",
-        OrderCommand::RefreshAll { held_by: Some(node(9)) },
-    );
+    world.refuses_order("of an unknown node", "node-unknown", OrderCommand::RefreshAll { held_by: Some(node(9)) });
     world.must_order(OrderCommand::RefreshAll { held_by: Some(node(3)) });
     assert_eq!((cause(&world, first), cause(&world, second)), (Some(RefreshCause::Ordered), None));
     world.must_order(OrderCommand::RefreshAll { held_by: None });
@@ -153,12 +137,10 @@ fn shares_are_due_at_the_age_that_the_policy_names() {
     let (mut world, [first, _]) = two_keys_at_started_nodes();
     world.must_order(policy(|policy| policy.refresh_after_millis = HOUR));
     assert_eq!(cause(&world, first), None);
-    world.now = world.credential(first).epoch_made.at.plus(HOUR - 1);
-    world.must_order(OrderCommand::EnrolFacility { facility: name("clinic-8") });
+    world.pass_to(world.credential(first).epoch_made.at.plus(HOUR - 1));
     assert_eq!(cause(&world, first), None, "a millisecond before");
     world.now = world.now.plus(1);
-    let opened = start(&world, 4, &[first]);
-    world.must(Command::RefreshStarted(opened));
+    world.must(start(&world, 4, &[first]));
     world.must_order(policy(|policy| policy.refresh_after_millis = 0));
     assert_eq!(cause(&world, first), None);
     for (case, millis) in [("in a blink", 999), ("never in a lifetime", u64::MAX)] {
@@ -173,8 +155,7 @@ fn default_refresh_age_is_90_days_from_version_6() {
     world.now = world.credential(first).epoch_made.at.plus(90 * 24 * HOUR - 1);
     world.must_order(policy(|policy| policy.refresh_after_millis = 0));
     assert_eq!(cause(&world, first), None, "a millisecond before");
-    world.now = world.now.plus(1);
-    world.must_order(OrderCommand::EnrolFacility { facility: name("clinic-8") });
+    world.pass_to(world.now.plus(1));
     assert_eq!(cause(&world, first), Some(RefreshCause::Age));
     world.use_version(5);
     assert_eq!(cause(&world, first), None, "a stored log replays as it was applied");
@@ -184,11 +165,9 @@ fn default_refresh_age_is_90_days_from_version_6() {
 fn ended_refresh_cannot_be_replayed() {
     let (mut world, [first, _]) = two_keys_at_started_nodes();
     world.must_order(policy(|policy| policy.refresh_after_millis = HOUR));
-    world.now = world.credential(first).epoch_made.at.plus(HOUR);
-    world.must_order(OrderCommand::EnrolFacility { facility: name("clinic-8") });
+    world.pass_to(world.credential(first).epoch_made.at.plus(HOUR));
     let before = world.entries.len();
-    let opened = start(&world, 1, &[first]);
-    let Applied::CeremonyStarted(ceremony) = world.must(Command::RefreshStarted(opened)) else { panic!("no ceremony") };
+    let Applied::CeremonyStarted(ceremony) = world.must(start(&world, 1, &[first])) else { panic!("no ceremony") };
     let package = world.credential(first).key.unwrap().public_key_package;
     world.run_ceremony_as(ceremony, |_| package.clone());
     let attempt = world.store.ceremony(ceremony).unwrap().unwrap().attempt;
@@ -214,22 +193,19 @@ fn ended_refresh_cannot_be_replayed() {
 fn removed_node_identifier_is_reusable_only_after_refresh() {
     let (mut world, ids) = two_keys_at_started_nodes();
     leaves(&mut world, 5);
-    let order = roster(&world, |nodes| nodes.push(new_keys(5, 1)));
-    let refusal = world.refuses_order("at once", "refresh-pending", order);
+    let refusal = world.refuses_order("at once", "refresh-pending", with_node(&world, 5));
     assert_eq!(refusal, Refusal::RefreshPending { node: node(5), credential: ids[0] });
     for id in ids {
         world.edit_credential(id, |record| record.epoch_made.given = [1, 2, 3, 4].map(node).to_vec());
     }
-    let order = roster(&world, |nodes| nodes.push(new_keys(5, 1)));
-    world.must_order(order);
+    world.must_order(with_node(&world, 5));
 }
 
 #[test]
 fn confirmation_of_a_leaving_node_does_not_count() {
     let (mut world, ids) = two_keys_at_started_nodes();
     leaves(&mut world, 4);
-    let opened = start(&world, 1, &ids);
-    let Applied::CeremonyStarted(ceremony) = world.must(Command::RefreshStarted(opened)) else { panic!("no ceremony") };
+    let Applied::CeremonyStarted(ceremony) = world.must(start(&world, 1, &ids)) else { panic!("no ceremony") };
     // Its disk is lost in the middle of it: another store must not inherit what went to the old one, and three are too
     // few to refresh.
     world.must_order(replacement(5, 1));

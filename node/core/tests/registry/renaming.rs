@@ -3,9 +3,9 @@
 use warifu_core::registry::Registry;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{Command, CredentialChange, OrderCommand, SubjectFields};
-use warifu_testkit::{World, name};
+use warifu_testkit::{Holder, World, name};
 
-use crate::support::{Steps as _, install};
+use crate::support::Steps as _;
 
 fn subject(common_name: &str) -> SubjectFields {
     SubjectFields::new("JP", Some("Trial Clinic".to_owned()), common_name, "TRIAL-0001").unwrap()
@@ -17,9 +17,7 @@ fn old_name_signs_until_new_certificate_is_installed() {
     let credential = physician.credential;
     let session = world.must_open(credential, &physician.card);
     let before = world.credential(credential);
-    let order = world.order(OrderCommand::Rename { credential, subject: subject("Hanako Yakuzai") });
-    let id = order.body.id;
-    world.must(Command::Order(order));
+    let id = world.applied_order(OrderCommand::Rename { credential, subject: subject("Hanako Yakuzai") }).body.id;
 
     let after = world.credential(credential);
     assert_eq!(
@@ -34,14 +32,9 @@ fn old_name_signs_until_new_certificate_is_installed() {
     );
     assert_eq!((event.order, event.officers), (Some(id), vec![name("op-1"), name("op-2")]));
 
-    let key = world.public_key(credential);
-    let installation = |world: &World, serial, subject: &SubjectFields| {
-        install(credential, world.signing_ca.certify(serial, &key, subject, physician.role, |_| {}))
-    };
-    let under_old_name = installation(&world, 2003, &physician.subject);
+    let under_old_name = world.installation(&physician, |params| params.serial_number = Some(2003.into()));
     world.refuses_order("a certificate under the old name", "certificate-refused", under_old_name);
-    let under_new_name = installation(&world, 2004, &subject("Hanako Yakuzai"));
-    world.must_order(under_new_name);
+    world.must_install(&Holder { subject: subject("Hanako Yakuzai"), ..physician }, 2004, |_| {});
     assert_ne!(world.credential(credential).certificate, before.certificate);
     assert_eq!(world.credential(credential).state, CredentialState::Active);
 }
@@ -53,9 +46,7 @@ fn rename_needs_two_operators_with_live_key() {
     let order = rename(physician.credential);
     world.refuses_approvals("one operator", "approvals-missing", order.clone(), &["op-1"]);
     world.refuses_approvals("one operator twice", "approval-duplicate", order, &["op-1", "op-1"]);
-    let mut body = world.order_body(rename(physician.credential));
-    body.object_version.0 -= 1;
-    let order = world.approve(body, &["op-1", "op-2"]);
+    let order = world.approved_with(rename(physician.credential), &["op-1", "op-2"], |body| body.object_version.0 -= 1);
     world.refuses("the credential has changed since", "object-version-moved", Command::Order(order));
 
     let before = world.credential(physician.credential);

@@ -3,30 +3,26 @@
 use warifu_core::registry::consent_rule;
 use warifu_protocol::{
     Command, Consent, ConsentDemand, GenesisBody, InboxCommand, InboxState, NodeSigned, Order, PinError, Refusal,
-    RosterChain, SiteDeclining, Threshold, chain_hash,
+    RosterChain, SiteDeclining, chain_hash,
 };
 use warifu_testkit::{World, identity, make_legacy, node};
 
 use crate::inbox::{entry, post};
 use crate::roster::replacement;
+use crate::support::two_of_three;
 
-/// Clusters of 2 of 3 and 3 of 5, with their thresholds.
-fn clusters() -> [(World, u8); 2] {
-    clusters_with(|_| {})
-}
-
-/// The same as stored legacy clusters at version 5, where the rule holds only once sites have demanded it.
+/// As [`clusters`] of a stored legacy genesis at version 5, where the rule holds only once sites have demanded it.
 fn legacy_clusters() -> [(World, u8); 2] {
-    let mut all = clusters_with(make_legacy);
+    let mut all = clusters(make_legacy);
     all.iter_mut().for_each(|(world, _)| world.use_version(5));
     all
 }
 
-fn clusters_with(edit: fn(&mut GenesisBody)) -> [(World, u8); 2] {
+/// Clusters of 2 of 3 and 3 of 5, with their thresholds.
+pub(crate) fn clusters(edit: fn(&mut GenesisBody)) -> [(World, u8); 2] {
     let small = World::founded_with(|body| {
         edit(body);
-        body.nodes.truncate(3);
-        (body.threshold, body.liars) = (Threshold(2), 0);
+        two_of_three(body);
     });
     [(small, 2), (World::founded_with(edit), 3)]
 }
@@ -77,7 +73,7 @@ fn demand_of_a_replaced_store_does_not_count() {
 
 #[test]
 fn replacement_needs_t_consents_to_that_very_order() {
-    for (mut world, threshold) in clusters().into_iter().chain([(World::unconverted(), 3)]) {
+    for (mut world, threshold) in clusters(|_| {}).into_iter().chain([(World::unconverted(), 3)]) {
         let (order, other) = (world.order(replacement(3, 1)), world.order(replacement(3, 2)));
         consent_all(&mut world, &other, 1..=threshold);
         consent_all(&mut world, &order, 1..threshold);
@@ -95,7 +91,7 @@ fn replacement_needs_t_consents_to_that_very_order() {
 
 #[test]
 fn replacement_waits_in_inbox_for_objection_or_consent() {
-    for (mut world, threshold) in clusters() {
+    for (mut world, threshold) in clusters(|_| {}) {
         let order = world.order(replacement(3, 1));
         world.must(post(&world, &order, "op-1"));
         let declining = SiteDeclining { order: order.body.digest(), reason: "node 3 runs".parse().unwrap() };

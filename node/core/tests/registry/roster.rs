@@ -6,20 +6,37 @@ use std::slice::from_ref;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{Holding, MembershipPlans, Registry};
 use warifu_protocol::{
-    AnchorKind, BootId, CeremonyAbort, Command, CommandClass, Consent, CredentialId, LOG_ENTRY_VERSION, NodeEntry,
-    NodeId, NodeStarted, ObjectVersion, OfficerRole, Order, OrderCommand, Policy, Refusal, RepairStart, RosterFile,
-    SpkiHash, StoreId, verify_roster_chain,
+    AnchorKind, ApprovalRule, BootId, CeremonyAbort, ClusterRecord, Command, CommandClass, Consent, CredentialId,
+    NodeEntry, NodeId, NodeSigned, NodeStarted, ObjectVersion, OfficerEntry, OfficerRole, Order, OrderCommand, Refusal,
+    RosterFile, SpkiHash, StoreId, verify_roster_chain,
 };
 use warifu_testkit::{Ca, HOUR, TestSigner, World, identity, name, node, node_entry};
 
-use crate::support::{Steps as _, enrolment, policy};
+use crate::shares_lost::repair_start;
+use crate::support::{Steps as _, enrolment, first_start, policy};
 
-/// The roster as it standsd.
+/// An order that changes the roster's nodes.
 pub(crate) fn roster(world: &World, edit: impl FnOnce(&mut Vec<NodeEntry>)) -> OrderCommand {
     let cluster = world.store.cluster().unwrap();
     let mut nodes = cluster.nodes;
     edit(&mut nodes);
     OrderCommand::UpdateRoster { nodes, coordinators: cluster.coordinators, officers: cluster.officers }
+}
+
+/// An order that changes the roster's officers.
+pub(crate) fn staff(world: &World, edit: impl FnOnce(&mut Vec<OfficerEntry>)) -> OrderCommand {
+    let ClusterRecord { nodes, coordinators, mut officers, .. } = world.store.cluster().unwrap();
+    edit(&mut officers);
+    OrderCommand::UpdateRoster { nodes, coordinators, officers }
+}
+
+/// Node 1 gets another address.
+pub(crate) fn moved(world: &World) -> OrderCommand {
+    roster(world, |nodes| nodes[0].address = "127.0.0.1:9".to_owned())
+}
+
+pub(crate) fn with_node(world: &World, number: u8) -> OrderCommand {
+    roster(world, |nodes| nodes.push(new_keys(number, 1)))
 }
 
 pub(crate) fn without(world: &World, number: u8) -> OrderCommand {
@@ -34,6 +51,12 @@ pub(crate) fn replacement(number: u8, generation: u8) -> OrderCommand {
     OrderCommand::ReplaceStore { node: new_keys(number, generation), store: StoreId::new([0x90 + generation; 16]) }
 }
 
+/// Applies a change once Raft has followed the one before it.
+pub(crate) fn revise(world: &mut World, change: OrderCommand) {
+    world.reach_plan();
+    world.must_order(change);
+}
+
 /// A cluster whose t is allowed to be no majority, so that there may be a sixth node.
 fn growing() -> World {
     World::founded_with(|body| body.minority_threshold = true)
@@ -43,22 +66,9 @@ fn voters(world: &World) -> Vec<u8> {
     world.store.membership_plans().unwrap().current.voters.iter().map(|id| id.get()).collect()
 }
 
-/// The node whose entry is the first one's of [`new_keys`] for 6.
-fn sixth(world: &World) -> NodeIdentity {
-    NodeIdentity::new(node(6), world.cluster(), ed25519_dalek::SigningKey::from_bytes(&[0x36; 32]))
-}
-
-fn start(store: u8, boot: u8) -> NodeStarted {
-    let (store, boot) = (StoreId::new([store; 16]), BootId::new([boot; 16]));
-    NodeStarted {
-        store,
-        incarnation: 1,
-        boot,
-        audit_size: 1,
-        raft_index: 1,
-        earlier: Vec::new(),
-        log_version: LOG_ENTRY_VERSION,
-    }
+/// The identity that the first generation of [`new_keys`] names.
+pub(crate) fn newcomer(world: &World, number: u8) -> NodeIdentity {
+    NodeIdentity::new(node(number), world.cluster(), ed25519_dalek::SigningKey::from_bytes(&[0x30 + number; 32]))
 }
 
 #[test]
@@ -110,23 +120,20 @@ fn policy_replacement_takes_effect_immediately() {
         (cluster.policy_version, cluster.roster_version, cluster.policy.order_millis_max),
         (ObjectVersion(2), ObjectVersion(1), 2 * HOUR)
     );
-    let mut body = world.order_body(OrderCommand::EnrolFacility { facility: name("clinic-1") });
-    body.not_after = world.now.plus(3 * HOUR);
-    let order = world.approve(body, &["op-1"]);
+    let (facility, end) = (name("clinic-1"), world.now.plus(3 * HOUR));
+    let order = world.approved_with(OrderCommand::EnrolFacility { facility }, &["op-1"], |body| body.not_after = end);
     world.refuses("longer than the new policy allows", "order-life-too-long", Command::Order(order));
-    for (case, edit) in [
-        ("a session of no signature", (|policy| policy.session_signatures_max = 0) as fn(&mut Policy)),
-        ("a week of skew", |policy| policy.clock_skew_millis_max = 7 * 24 * HOUR),
-        ("fewer approvals than the table", |policy| {
-            let rule = warifu_protocol::ApprovalRule { role: OfficerRole::SecurityOfficer, count: 1 };
-            policy.approvals.insert(CommandClass::Roster, rule);
-        }),
-        ("more approvals than there are officers", |policy| {
-            let rule = warifu_protocol::ApprovalRule { role: OfficerRole::SecurityOfficer, count: 3 };
-            policy.approvals.insert(CommandClass::Roster, rule);
-        }),
+    let needing = |count| {
+        let rule = ApprovalRule { role: OfficerRole::SecurityOfficer, count };
+        policy(|policy| policy.approvals.extend([(CommandClass::Roster, rule)]))
+    };
+    for (case, order) in [
+        ("a session of no signature", policy(|policy| policy.session_signatures_max = 0)),
+        ("a week of skew", policy(|policy| policy.clock_skew_millis_max = 7 * 24 * HOUR)),
+        ("fewer approvals than the table", needing(1)),
+        ("more approvals than there are officers", needing(3)),
     ] {
-        world.refuses_order(case, "policy-refused", policy(edit));
+        world.refuses_order(case, "policy-refused", order);
     }
 }
 
@@ -152,44 +159,35 @@ fn replacement_anchors_must_be_usable() {
 #[test]
 fn invalid_or_excessive_roster_change_is_refused() {
     let mut world = World::founded();
-    let cluster = world.store.cluster().unwrap();
-    let staffed = |coordinators: &[_], officers: &[_]| OrderCommand::UpdateRoster {
-        nodes: cluster.nodes.clone(),
-        coordinators: coordinators.to_vec(),
-        officers: officers.to_vec(),
-    };
+    let ClusterRecord { nodes, officers, .. } = world.store.cluster().unwrap();
     let p256 = NodeEntry { identity: TestSigner::p256().public(), ..new_keys(6, 1) };
     let cases = [
         ("two nodes go", roster(&world, |nodes| nodes.truncate(3))),
         ("one goes and one comes", roster(&world, |nodes| nodes[0] = new_keys(6, 1))),
-        ("t is no majority any more", roster(&world, |nodes| nodes.push(new_keys(6, 1)))),
+        ("t is no majority any more", with_node(&world, 6)),
         ("a node twice", roster(&world, |nodes| nodes.push(node_entry(5)))),
         ("another's identity key", roster(&world, |nodes| nodes[4].identity = node_entry(1).identity)),
         ("other keys under an old identifier", roster(&world, |nodes| nodes[4] = new_keys(5, 1))),
         ("a P-256 identity", roster(&world, |nodes| nodes.push(p256))),
-        ("no coordinator", staffed(&[], &cluster.officers)),
-        ("too few officers for the policy", staffed(&cluster.coordinators, &cluster.officers[..4])),
+        ("no coordinator", OrderCommand::UpdateRoster { nodes, coordinators: Vec::new(), officers }),
+        ("too few officers for the policy", staff(&world, |officers| officers.truncate(4))),
     ];
     for (case, order) in cases {
         world.refuses_order(case, "roster-refused", order);
     }
     // Down to t + 1, and no further.
     leaves(&mut world, 5);
-    let order = without(&world, 4);
-    world.refuses_order("n would be t", "roster-refused", order);
+    world.refuses_order("n would be t", "roster-refused", without(&world, 4));
 }
 
 #[test]
 fn new_node_votes_only_after_its_start() {
     let mut world = growing();
-    let order = roster(&world, |nodes| nodes.push(new_keys(6, 1)));
-    world.must_order(order);
+    world.must_order(with_node(&world, 6));
     assert_eq!(voters(&world), [1, 2, 3, 4, 5], "it learns");
-    let order = without(&world, 1);
-    world.refuses_order("before consensus has followed", "membership-pending", order);
-    let (sixth, body) = (sixth(&world), start(6, 6));
-    let mut signed = identity(world.cluster(), 1).sign(body.clone());
-    signed.node = node(6);
+    world.refuses_order("before consensus has followed", "membership-pending", without(&world, 1));
+    let (sixth, body) = (newcomer(&world, 6), first_start(6, 6));
+    let signed = NodeSigned { node: node(6), ..identity(world.cluster(), 1).sign(body.clone()) };
     world.refuses("in its name", "signature-invalid", Command::NodeStarted(signed));
     world.must(Command::NodeStarted(sixth.sign(body)));
     assert_eq!(voters(&world), [1, 2, 3, 4, 5], "consensus has not taken it in yet");
@@ -197,18 +195,13 @@ fn new_node_votes_only_after_its_start() {
     assert_eq!(voters(&world), [1, 2, 3, 4, 5, 6]);
     world.reach_plan();
 
-    let order = without(&world, 6);
-    world.must_order(order);
+    world.must_order(without(&world, 6));
     assert_eq!((voters(&world), world.store.node(node(6)).unwrap()), (vec![1, 2, 3, 4, 5], None));
-    let mut again = start(6, 7);
-    again.incarnation = 2;
+    let again = NodeStarted { incarnation: 2, ..first_start(6, 7) };
     world.refuses("after its removal", "node-unknown", Command::NodeStarted(sixth.sign(again)));
     world.reach_plan();
-    let order = roster(&world, |nodes| nodes.push(new_keys(6, 1)));
-    world.refuses_order("with the keys of a removed node", "roster-refused", order);
-    let mut as_seventh = new_keys(6, 1);
-    as_seventh.id = node(7);
-    let order = roster(&world, |nodes| nodes.push(as_seventh));
+    world.refuses_order("with the keys of a removed node", "roster-refused", with_node(&world, 6));
+    let order = roster(&world, |nodes| nodes.push(NodeEntry { id: node(7), ..new_keys(6, 1) }));
     world.refuses_order("with its keys under another identifier", "roster-refused", order);
     let order = roster(&world, |nodes| nodes.push(new_keys(6, 2)));
     world.must_order(order);
@@ -222,7 +215,7 @@ fn new_node_votes_only_after_its_start() {
 #[test]
 fn a_replaced_store_is_the_only_one_that_counts() {
     let mut world = World::founded();
-    world.must(Command::NodeStarted(identity(world.cluster(), 2).sign(start(2, 2))));
+    world.must(Command::NodeStarted(identity(world.cluster(), 2).sign(first_start(2, 2))));
     let on_store = |node, store: u8| OrderCommand::ReplaceStore { node, store: StoreId::new([store; 16]) };
     let with_anothers_key = NodeEntry { identity: node_entry(3).identity, ..new_keys(2, 1) };
     for (case, code, order) in [
@@ -242,13 +235,12 @@ fn a_replaced_store_is_the_only_one_that_counts() {
     assert_eq!((record.store, record.store_number, record.has_started()), (StoreId::new([0x91; 16]), 1, false));
 
     // The lost disk comes back: its keys count no more. A thief of the new keys has another store.
-    let mut old = start(2, 3);
-    (old.incarnation, old.earlier) = (2, vec![BootId::new([2; 16])]);
+    let old = NodeStarted { incarnation: 2, earlier: vec![BootId::new([2; 16])], ..first_start(2, 3) };
     world.refuses("the old disk", "signature-invalid", Command::NodeStarted(identity(world.cluster(), 2).sign(old)));
-    let new = NodeIdentity::new(node(2), world.cluster(), ed25519_dalek::SigningKey::from_bytes(&[0x32; 32]));
-    world.refuses("another store", "node-store-changed", Command::NodeStarted(new.sign(start(2, 4))));
+    let new = newcomer(&world, 2);
+    world.refuses("another store", "node-store-changed", Command::NodeStarted(new.sign(first_start(2, 4))));
     world.reach_plan();
-    world.must(Command::NodeStarted(new.sign(start(0x91, 4))));
+    world.must(Command::NodeStarted(new.sign(first_start(0x91, 4))));
     assert_eq!(voters(&world), [1, 2, 3, 4, 5]);
 }
 
@@ -268,31 +260,27 @@ fn no_credential_is_left_with_fewer_shares_than_sign() {
     let (mut world, [physician, pharmacist]) = World::generated();
     let holdings = [1, 2, 3].map(|number| Holding { node: node(number), store_number: 0 }).to_vec();
     world.edit_credential(physician.credential, |record| record.share_nodes = holdings);
-    let order = without(&world, 2);
-    let refusal = world.refuses_order("a share node goes", "shares-lost", order);
+    let refusal = world.refuses_order("a share node goes", "shares-lost", without(&world, 2));
     assert_eq!(refusal, Refusal::SharesLost { credential: physician.credential, remaining: 2, needed: 3 });
     world.refuses_order("a share node is replaced", "shares-lost", replacement(3, 1));
-    let order = without(&world, 5);
-    world.must_order(order);
+    world.must_order(without(&world, 5));
     assert_eq!(world.credential(pharmacist.credential).share_nodes.len(), 5, "what it held is left to repair");
 }
 
 pub(crate) fn leaves(world: &mut World, number: u8) {
-    let order = without(world, number);
-    world.must_order(order);
+    world.must_order(without(world, number));
     world.reach_plan();
 }
 
 fn comes(world: &mut World, number: u8) {
-    let order = roster(world, |nodes| nodes.push(new_keys(number, 1)));
-    world.must_order(order);
+    world.must_order(with_node(world, number));
     world.reach_plan();
 }
 
 /// Node 6 starts, and consensus takes it in.
 fn sixth_starts(world: &mut World) -> NodeIdentity {
-    let sixth = sixth(world);
-    world.must(Command::NodeStarted(sixth.sign(start(6, 6))));
+    let sixth = newcomer(world, 6);
+    world.must(Command::NodeStarted(sixth.sign(first_start(6, 6))));
     world.reach_plan();
     sixth
 }
@@ -372,8 +360,7 @@ fn repairing() -> (World, CredentialId) {
     let (mut world, [physician, _]) = World::generated_ed25519(growing());
     comes(&mut world, 6);
     let sixth = sixth_starts(&mut world);
-    let body = RepairStart { boot: BootId::new([1; 16]), credentials: vec![physician.credential] };
-    world.must(Command::RepairStarted(sixth.sign(body)));
+    world.must(repair_start(&sixth, physician.credential));
     (world, physician.credential)
 }
 
@@ -411,22 +398,16 @@ fn new_site_gets_epoch_unknown_to_departed_site() {
     leaves(&mut world, 5);
     comes(&mut world, 6);
     let sixth = sixth_starts(&mut world);
-    let body = RepairStart { boot: BootId::new([1; 16]), credentials: vec![physician.credential] };
-    world.refuses(
-        "in the epoch of the one that left",
-        "credential-state",
-        Command::RepairStarted(sixth.sign(body.clone())),
-    );
+    world.refuses("in the epoch of the one that left", "credential-state", repair_start(&sixth, physician.credential));
     world.edit_credential(physician.credential, |record| record.epoch_made.given.retain(|given| *given != node(5)));
-    world.must(Command::RepairStarted(sixth.sign(body)));
+    world.must(repair_start(&sixth, physician.credential));
 }
 
 #[test]
 fn membership_entry_must_match_current_or_previous_plan() {
     let mut world = growing();
     let first = world.store.membership_plans().unwrap();
-    let order = roster(&world, |nodes| nodes.push(new_keys(6, 1)));
-    world.must_order(order);
+    world.must_order(with_node(&world, 6));
     let plans = world.store.membership_plans().unwrap();
     let (old, new) = (first.current.clone(), plans.current.clone());
     assert!(plans.allow(from_ref(&old.voters), &old.nodes) && plans.allow(from_ref(&new.voters), &new.nodes));
@@ -444,8 +425,7 @@ fn membership_entry_must_match_current_or_previous_plan() {
     assert!(plans.allow(&joint, &new.nodes), "both while one passes into the other");
     world.reach_plan();
     leaves(&mut world, 6);
-    let order = without(&world, 5);
-    world.must_order(order);
+    world.must_order(without(&world, 5));
     let later = world.store.membership_plans().unwrap();
     assert!(!later.allow(&[plans.current.voters], &new.nodes), "a plan of long ago");
 }

@@ -8,15 +8,15 @@ use warifu_core::registry::{
 use warifu_core::signer::ShareRecord;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, PacketAnswer, SecretBinding};
 use warifu_protocol::{
-    Blob, Command, DealtKey, Epoch, KeyMaking, KeyPacket, KeyToDeal, ObjectVersion, OrderBody, OrderCommand, OrderId,
-    Sha256, seal_packet,
+    Blob, Command, DealtKey, Epoch, KeyMaking, KeyPacket, ObjectVersion, OrderBody, OrderCommand, OrderId, Sha256,
+    seal_packet,
 };
 use warifu_testkit::sites::Sites;
 use warifu_testkit::{name, node};
-use warifu_threshold::rsa::{Members, Shares};
+use warifu_threshold::rsa::{KeyState, Members, Shares};
 
 use crate::rsa_sites::{DEALT, KEYS, Refreshes as _, nodes};
-use crate::support::enrolment;
+use crate::support::{Steps as _, enrolment, key_to_deal};
 
 /// Shows the first credential with this key, shared as `threshold` of `members`.
 fn forge_key(all: &mut Sites, key: usize, threshold: u8, members: &[u8]) {
@@ -34,8 +34,7 @@ fn forge_attempt(all: &mut Sites, change: impl FnOnce(&mut RsaRefreshRecord)) {
 
 /// A refresh has started, with the dealers 1, 2 and 3, and no node has seen it.
 fn started() -> Sites {
-    let mut all = Sites::with_keys(1);
-    all.refresh_all();
+    let mut all = Sites::due();
     all.run_to(|step| step == RsaRefreshStep::Keys);
     all
 }
@@ -84,8 +83,7 @@ fn seeds_for_other_dealer_set_are_dropped_without_blame() {
     let open = all.open().unwrap();
     assert_eq!((open.step, open.awaited), (RsaRefreshStep::Pieces, nodes(&[1, 2, 3])));
     all.site(3).is_up = false;
-    all.run_until(|all| all.failures().is_some());
-    assert_eq!(all.failures().unwrap().cause, VoidCause::Overdue);
+    assert_eq!(all.run_to_failure().cause, VoidCause::Overdue);
 }
 
 #[test]
@@ -180,12 +178,10 @@ fn dealt_key_must_match_order_for_whole_roster() {
         (deal(0, 3, &roster), [deal(1, 3, &roster), deal(0, 2, &roster), deal(0, 3, &roster[..4])]);
     let (enrolment, id) = (enrolment(1, "doctor-1"), OrderId::of_dealing(ObjectVersion(1), [1; 8]));
     let (credential, enrolments) = (enrolment.credential, vec![enrolment.clone()]);
-    let mandate = all.world.order(OrderCommand::NewRsaKeys { enrolments, bits: 2048, dealer: name("op-1") });
-    let (key, made) = (Sha256::new(dealt.order.key().id().0), KeyMaking::Dealt);
-    let keys = vec![KeyToDeal { enrolment, key, bits: 2048, made, certificate: None, intermediates: Vec::new() }];
+    let mandate = all.world.applied_order(OrderCommand::NewRsaKeys { enrolments, bits: 2048, dealer: name("op-1") });
+    let keys = vec![key_to_deal(enrolment, Sha256::new(dealt.order.key().id().0), KeyMaking::Dealt)];
     let body =
         OrderBody { id, ..all.world.order_body(OrderCommand::DealNewKeys { order: mandate.body.digest(), keys }) };
-    all.world.must(Command::Order(mandate.clone()));
     all.world.must(Command::Order(all.world.approve(body.clone(), &["op-1"])));
     all.step(1);
     all.world.must(Command::KeyDealt(DealtKey { order: id, credential, dealing: Blob(dealt.order.encode()) }));
@@ -198,10 +194,13 @@ fn dealt_key_must_match_order_for_whole_roster() {
         let shown = std::mem::replace(&mut all.world.store, truth.clone());
         site.ceremonies.take_key_packet(&site.gate, &packet, &shown) == Ok(PacketAnswer::Taken)
     };
-    for (number, forged) in forgeries.iter().enumerate() {
+    let show = |all: &mut Sites, state: &KeyState| {
         let mut key = truth.dealing_key(id, credential).unwrap().unwrap();
-        key.state = Some(Blob(forged.order.check(record.epoch.0).unwrap().encode()));
+        key.state = Some(Blob(state.encode()));
         all.world.put(table::DEALING_KEY, &[id.as_ref(), credential.as_ref()].concat(), encode(&key));
+    };
+    for (number, forged) in forgeries.iter().enumerate() {
+        show(&mut all, &forged.order.check(record.epoch.0).unwrap());
         assert!(!takes(&mut all, &forged.packets[&1].encode()), "forgery {number}");
     }
     let seeds = dealt.packets[&1].encode();
@@ -221,9 +220,7 @@ fn dealt_key_must_match_order_for_whole_roster() {
     let shares = Shares::from_packet(&other_state, 1, &other.packets[&1]).unwrap();
     all.site(1).disk.0.insert((credential, record.epoch), ShareRecord::of_rsa(credential, &shares));
     assert!(!is_ready(&mut all), "the disk gave back other shares");
-    let mut key = truth.dealing_key(id, credential).unwrap().unwrap();
-    key.state = Some(Blob(other_state.encode()));
-    all.world.put(table::DEALING_KEY, &[id.as_ref(), credential.as_ref()].concat(), encode(&key));
+    show(&mut all, &other_state);
     assert!(!is_ready(&mut all), "the state has other marks than the shares were checked against");
     all.world.store = truth;
     assert!(is_ready(&mut all));

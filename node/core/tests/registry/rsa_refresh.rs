@@ -10,7 +10,7 @@ use warifu_protocol::{
 use warifu_testkit::sites::{Sites, honest};
 use warifu_testkit::{HOUR, World, identity, node};
 
-use crate::roster::{new_keys, roster};
+use crate::roster::{new_keys, with_node};
 use crate::rsa_sites::{DEALT, Refreshes as _, in_messages, nodes};
 use crate::support::{Steps as _, policy};
 
@@ -91,8 +91,7 @@ fn order_or_age_makes_keys_due() {
     all.order(policy(|policy| policy.refresh_after_millis = HOUR));
     all.run_for(15_000);
     assert_eq!(epochs(&all), [5, 5]);
-    let later = all.world.now.plus(HOUR);
-    all.world.pass_to(later);
+    all.world.pass_to(all.world.now.plus(HOUR));
     assert_eq!(all.must_refresh(Epoch(5)), Epoch(6));
 }
 
@@ -101,8 +100,7 @@ fn out_of_place_entries_change_nothing() {
     let mut all = Sites::with_keys(2);
     let [first, second] = all.keys[..] else { panic!("two keys") };
     let refuses = |all: &mut Sites, case, code, site, message| {
-        let command = all.message(site, message);
-        all.world.refuses(case, code, command);
+        all.world.refuses(case, code, all.message(site, message));
     };
     let start = |credentials: &[CredentialId]| Message::Start { credentials: credentials.to_vec() };
     refuses(&mut all, "without a cause", "refresh-not-due", 1, start(&[first]));
@@ -156,9 +154,8 @@ fn out_of_place_entries_change_nothing() {
 
 #[test]
 fn dealer_sets_rotate_before_pause() {
-    let mut all = Sites::with_keys(1);
+    let mut all = Sites::due();
     all.site(5).is_up = false;
-    all.refresh_all();
     let mut turns = Vec::new();
     for count in 1..=10 {
         all.run_until(|all| all.open().is_some_and(|open| open.awaited == [node(5)]));
@@ -191,8 +188,7 @@ fn faulty_key_is_retried_alone() {
         Some(message)
     });
     all.refresh_all();
-    all.run_until(|all| all.failures().is_some());
-    assert_eq!(all.failures().unwrap().cause, VoidCause::WrongShares);
+    assert_eq!(all.run_to_failure().cause, VoidCause::WrongShares);
     let together = all.message(1, Message::Start { credentials: vec![bad, good] });
     all.world.refuses("with another key", "too-large", together);
     all.mischief = honest();
@@ -236,8 +232,7 @@ fn a_roster_that_rsa_keys_do_not_fit_is_refused_while_there_are_any() {
     let mut plans = all.world.store.membership_plans().unwrap();
     plans.current.voters.extend(cluster.node_ids());
     all.world.put(table::MEMBERSHIP_PLAN, &[], encode(&plans));
-    let eleventh = roster(&all.world, |nodes| nodes.push(new_keys(11, 1)));
-    let order = all.approved(eleventh);
+    let order = all.approved(with_node(&all.world, 11));
     let refusal = all.world.refuses("5 of 11", "roster-refused", order.clone());
     assert!(refusal.to_string().contains("330 shares"), "{refusal}");
 

@@ -17,17 +17,10 @@ use crate::support::Steps as _;
 const IMAGES: usize = 148;
 const IMAGE: usize = 256;
 
-fn due() -> Sites {
-    let mut all = Sites::with_keys(1);
-    all.refresh_all();
-    all
-}
-
 /// The attempt is void and names these sites. The old epoch signs, and a later attempt succeeds.
 #[track_caller]
 fn must_be_void(mut all: Sites, case: &str, cause: VoidCause, named: &[u8]) {
-    all.run_until(|all| all.failures().is_some() || all.world.credential(all.keys[0]).epoch != DEALT);
-    let failures = all.failures().unwrap_or_else(|| panic!("{case}: the attempt succeeded"));
+    let failures = all.run_to_failure();
     assert_eq!((failures.cause, failures.named), (cause, nodes(named)), "{case}");
     all.assert_signs(all.keys[0], DEALT, &[1, 3, 5]);
     all.mischief = honest();
@@ -37,7 +30,7 @@ fn must_be_void(mut all: Sites, case: &str, cause: VoidCause, named: &[u8]) {
 
 #[track_caller]
 fn must_notice(case: &str, mischief: Mischief, cause: VoidCause, named: &[u8]) {
-    must_be_void(Sites { mischief, ..due() }, case, cause, named);
+    must_be_void(Sites { mischief, ..Sites::due() }, case, cause, named);
 }
 
 /// A dealer changes its piece, and keeps quiet about what it then finds.
@@ -69,10 +62,9 @@ fn in_confirmation(liar: u8, instead: Message) -> Mischief {
 #[test]
 fn lying_dealer_is_blamed_for_void_attempt() {
     for liar in 1..=3 {
-        let mut all = due();
+        let mut all = Sites::due();
         all.sites[&liar].keys.seen.lock().lies = true;
-        all.run_until(|all| all.failures().is_some());
-        let named: Vec<u8> = all.failures().unwrap().named.iter().map(|site| site.get()).collect();
+        let named: Vec<u8> = all.run_to_failure().named.iter().map(|site| site.get()).collect();
         assert!(named.len() == 2 && named.contains(&liar), "{named:?}");
         must_be_void(all, "other seeds than it logged", VoidCause::Disputed, &named);
 
@@ -90,9 +82,8 @@ fn lying_dealer_is_blamed_for_void_attempt() {
 fn member_confirms_only_verified_stored_shares() {
     // The product still holds. Dealer 2 has the images of {2, 3, 4} and {2, 3, 5} first.
     let swapped = in_piece(2, |piece| piece[IMAGES..IMAGES + 2 * IMAGE].rotate_left(IMAGE));
-    let mut all = Sites { mischief: swapped, ..due() };
-    all.run_until(|all| all.failures().is_some() || all.world.credential(all.keys[0]).epoch != DEALT);
-    let accuser = all.failures().expect("the attempt is void").named[1].get();
+    let mut all = Sites { mischief: swapped, ..Sites::due() };
+    let accuser = all.run_to_failure().named[1].get();
     must_be_void(all, "two images swapped", VoidCause::Disputed, &[2, accuser]);
 
     let on_disk = |edit: fn(&ShareRecord) -> Option<ShareRecord>| -> Mischief {
@@ -114,7 +105,7 @@ fn member_confirms_only_verified_stored_shares() {
 
 #[test]
 fn lying_member_is_blamed_for_void_attempt() {
-    let key = due().keys[0];
+    let key = Sites::due().keys[0];
     for liar in [2, 5] {
         let silent = in_messages(liar, |message| (!matches!(message, Message::Keys { .. })).then_some(message));
         must_notice("no one-time key", silent, VoidCause::Overdue, &[liar]);
@@ -133,22 +124,21 @@ fn lying_member_is_blamed_for_void_attempt() {
         })
     };
     must_notice("a key that a thief made", with_key(false), VoidCause::ForeignKey, &[4]);
-    let mut all = Sites { mischief: with_key(true), ..due() };
-    all.run_until(|all| all.failures().is_some());
-    let dealer = all.failures().unwrap().named[0].get();
+    let mut all = Sites { mischief: with_key(true), ..Sites::due() };
+    let dealer = all.run_to_failure().named[0].get();
     must_be_void(all, "a key that nothing can be sealed to", VoidCause::Disputed, &[dealer, 4]);
 
-    let mut all = due();
+    let mut all = Sites::due();
     all.run_to(|step| step == RsaRefreshStep::Keys);
     all.site(3).disk.0.clear();
-    all.run_until(|all| all.failures().is_some());
-    assert_eq!(all.failures().map(|it| (it.cause, it.named)), Some((VoidCause::Aborted, nodes(&[3]))));
+    let failures = all.run_to_failure();
+    assert_eq!((failures.cause, failures.named), (VoidCause::Aborted, nodes(&[3])));
     all.must_refresh(DEALT);
 }
 
 #[test]
 fn a_crash_after_any_entry_leaves_the_old_epoch_or_the_new_one() {
-    let mut whole = due();
+    let mut whole = Sites::due();
     let before = whole.world.entries.len();
     whole.must_refresh(DEALT);
     let entries = whole.world.entries.len() - before;
@@ -156,7 +146,7 @@ fn a_crash_after_any_entry_leaves_the_old_epoch_or_the_new_one() {
     for after in 1..=entries {
         // A dealer, another member, or all sites.
         let crashed: &[u8] = [&[2][..], &[4], &[1, 2, 3, 4, 5]][after % 3];
-        let mut all = due();
+        let mut all = Sites::due();
         all.run_until(|all| all.world.entries.len() >= before + after);
         crashed.iter().for_each(|number| all.restart(*number));
         all.assert_signs(all.keys[0], all.world.credential(all.keys[0]).epoch, &[2, 4, 5]);
@@ -166,7 +156,7 @@ fn a_crash_after_any_entry_leaves_the_old_epoch_or_the_new_one() {
 
 #[test]
 fn each_step_has_a_deadline_of_its_own() {
-    let mut all = due();
+    let mut all = Sites::due();
     let slow = |number: u8, all: &mut Sites| {
         all.site(number).is_up = false;
         let late = all.open().unwrap().deadline.minus(2_000);
@@ -185,7 +175,7 @@ fn each_step_has_a_deadline_of_its_own() {
 #[test]
 fn seed_is_sealed_only_to_nodes_of_its_share() {
     // The first attempt ends in a dispute, which is when a member has a reason to show a seed.
-    let mut all = due();
+    let mut all = Sites::due();
     all.sites[&1].keys.seen.lock().lies = true;
     let mut owners = BTreeMap::new();
     for _ in 0..2 {
@@ -226,7 +216,7 @@ fn repair_gives_member_only_its_missing_shares() {
 
 #[test]
 fn seeds_are_taken_from_a_dealer_of_the_open_attempt_only() {
-    let mut all = due();
+    let mut all = Sites::due();
     let terms = Sha256::new([1; 32]);
     let seeds = |epoch| CeremonySecret::Seeds { epoch: Epoch(epoch), sealed: Blob(vec![1; 1_400]) };
     assert_eq!(all.send(1, 5, seeds(2), terms), CeremonyReply::NotYet);
@@ -240,7 +230,7 @@ fn seeds_are_taken_from_a_dealer_of_the_open_attempt_only() {
 
 #[test]
 fn nothing_of_an_attempt_outlives_it() {
-    let mut all = due();
+    let mut all = Sites::due();
     all.site(5).is_up = false;
     all.run_until(|all| all.open().is_some_and(|open| open.awaited == [node(5)]));
     assert!((1..=4).all(|number| all.sites[&number].one_time_keys() == 1));
@@ -264,7 +254,7 @@ fn nothing_of_an_attempt_outlives_it() {
 
 #[test]
 fn no_share_that_the_state_has_is_erased_whatever_the_clock_says() {
-    let mut all = due();
+    let mut all = Sites::due();
     let (key, before) = (all.keys[0], all.world.store.clone());
     // Site 5 stores its shares and restarts. Its confirmation is still on its way when it asks to abort.
     all.mischief = in_messages(5, |message| matches!(message, Message::Keys { .. }).then_some(message));
@@ -278,11 +268,9 @@ fn no_share_that_the_state_has_is_erased_whatever_the_clock_says() {
     assert!(!before.is_epoch_over(&stale, Epoch(2)).unwrap(), "a view from before the start");
 
     // It gives no receipt, for hours.
-    let later = all.world.now.plus(10 * HOUR);
-    all.world.pass_to(later);
+    all.world.pass_to(all.world.now.plus(10 * HOUR));
     all.run_for(10_000);
-    let overdue = all.message(1, Message::Overdue);
-    all.world.refuses("after the switch", "ceremony-step", overdue);
+    all.world.refuses("after the switch", "ceremony-step", all.message(1, Message::Overdue));
     (1..=5).for_each(|number| all.restart(number));
     all.run_for(2_000);
     all.assert_signs(key, DEALT, &[1, 2, 5]);

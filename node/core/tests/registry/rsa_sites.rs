@@ -2,11 +2,10 @@
 
 use std::sync::LazyLock;
 
-use ed25519_dalek::SigningKey;
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use warifu_core::ceremony::CeremonyEffect;
-use warifu_core::identity::{NodeIdentity, site_set};
+use warifu_core::identity::site_set;
 use warifu_core::registry::{
     CredentialKey, CredentialRecord, EpochMade, KeyReads as _, Registry as _, RsaRefreshFailures, RsaRefreshReads as _,
     RsaRefreshRecord, RsaRefreshStep, encode, table,
@@ -15,15 +14,15 @@ use warifu_core::signer::{self, CheckContext, MonotonicMillis};
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{SignAnswer, SignItem, SignWork, SignerCommitments};
 use warifu_protocol::{
-    Blob, BootId, Command, Consent, CredentialId, Epoch, LOG_ENTRY_VERSION, NodeId, NodeStarted, NonceId, OrderCommand,
-    OrderId, Origin, RsaRefresh, RsaRefreshMessage, StoreId,
+    Blob, Command, Consent, CredentialId, Epoch, NodeId, NonceId, OrderCommand, OrderId, Origin, RsaRefresh,
+    RsaRefreshMessage,
 };
 use warifu_testkit::sites::{Mischief, Site, Sites};
 use warifu_testkit::{World, node};
 use warifu_threshold::rsa::{Gathering, KeySize, Members, PartialSignature, SecretKey};
 
-use crate::roster::{new_keys, replacement, roster, without};
-use crate::support::{Steps as _, enrolment};
+use crate::roster::{newcomer, replacement, with_node, without};
+use crate::support::{Steps as _, enrolment, first_start};
 
 pub(crate) const DEALT: Epoch = Epoch(1);
 
@@ -37,6 +36,8 @@ fn generate(seed: u64) -> SecretKey {
 pub(crate) trait Refreshes {
     /// Five sites, of which three sign, with one or two keys.
     fn with_keys(count: usize) -> Self;
+    /// With one key, which an order has made due.
+    fn due() -> Self;
     fn open(&self) -> Option<RsaRefreshRecord>;
     fn failures(&self) -> Option<RsaRefreshFailures>;
     /// A site's message in the open attempt, or in the next.
@@ -51,6 +52,8 @@ pub(crate) trait Refreshes {
     /// A site that was added or replaced starts on its empty disk.
     fn start_new(&mut self, number: u8);
     fn run_to(&mut self, is_step: fn(RsaRefreshStep) -> bool);
+    /// Runs until an attempt is void. No attempt may succeed before.
+    fn run_to_failure(&mut self) -> RsaRefreshFailures;
     /// Runs until every site has shares of each key in one epoch, later than `after`, and of no other.
     fn must_refresh(&mut self, after: Epoch) -> Epoch;
     fn is_refreshed(&self, after: Epoch) -> bool;
@@ -67,6 +70,12 @@ impl Refreshes for Sites {
         world.put(table::DEALING_EPOCH, &[], encode(&DEALT));
         let mut all = Self::of(world);
         KEYS.iter().take(count).for_each(|key| deal(&mut all, key));
+        all
+    }
+
+    fn due() -> Self {
+        let mut all = Self::with_keys(1);
+        all.refresh_all();
         all
     }
 
@@ -114,7 +123,7 @@ impl Refreshes for Sites {
     }
 
     fn add(&mut self, number: u8) {
-        self.order(roster(&self.world, |nodes| nodes.push(new_keys(number, 1))));
+        self.order(with_node(&self.world, number));
     }
 
     fn replace(&mut self, number: u8) {
@@ -123,19 +132,8 @@ impl Refreshes for Sites {
     }
 
     fn start_new(&mut self, number: u8) {
-        let key = SigningKey::from_bytes(&[0x30 + number; 32]);
-        let identity = NodeIdentity::new(node(number), self.world.cluster(), key);
-        let (store, boot, earlier) = (StoreId::new([0x91; 16]), BootId::new([number; 16]), Vec::new());
-        let started = NodeStarted {
-            store,
-            incarnation: 1,
-            boot,
-            audit_size: 1,
-            raft_index: 1,
-            earlier,
-            log_version: LOG_ENTRY_VERSION,
-        };
-        self.world.must(Command::NodeStarted(identity.sign(started)));
+        let identity = newcomer(&self.world, number);
+        self.world.must(Command::NodeStarted(identity.sign(first_start(0x91, number))));
         self.world.reach_plan();
         self.start(identity);
     }
@@ -143,6 +141,12 @@ impl Refreshes for Sites {
     #[track_caller]
     fn run_to(&mut self, is_step: fn(RsaRefreshStep) -> bool) {
         self.run_until(|all| all.open().is_some_and(|open| is_step(open.step)));
+    }
+
+    #[track_caller]
+    fn run_to_failure(&mut self) -> RsaRefreshFailures {
+        self.run_until(|all| all.failures().is_some() || all.world.credential(all.keys[0]).epoch != DEALT);
+        self.failures().expect("the attempt is void")
     }
 
     #[track_caller]

@@ -13,7 +13,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{COUNTER, Card, DAY, DESK, HOUR, Holder, RETIRED, TestSigner, World, bytes16, name, session_key};
 
-use crate::support::Steps as _;
+use crate::support::{Steps as _, card_closing, closing};
 
 /// What policy grants by default; `Policy::default` says the same.
 const SIGNATURES_MAX: u32 = 2_000;
@@ -23,6 +23,21 @@ const SKEW: u64 = 30_000;
 fn enrol_terminal(world: &mut World, terminal: TerminalId) {
     let key = TestSigner::ed25519(0xd1).public();
     world.must_order(OrderCommand::EnrolTerminal { terminal, facility: name("clinic-1"), key });
+}
+
+fn login_at(world: &mut World, terminal: TerminalId, holder: &Holder) -> SessionOpening {
+    let statement = Statement { terminal, ..world.statement(holder.credential) };
+    world.opening(statement, &holder.card)
+}
+
+/// Opens a session, and returns it with those that it has ended.
+#[track_caller]
+fn open_at(world: &mut World, terminal: TerminalId, holder: &Holder) -> (SessionId, Vec<SessionId>) {
+    let opening = login_at(world, terminal, holder);
+    let session = opening.statement.session();
+    let outcome = world.apply_bytes(world.entry(Command::SessionOpened(opening)));
+    assert_eq!(outcome.verdict.outcome, Ok(Applied::SessionOpened(session)));
+    (session, outcome.replaced)
 }
 
 #[test]
@@ -167,8 +182,7 @@ fn a_revoked_card_or_a_stale_list_opens_nothing() {
 #[test]
 fn statement_opens_one_session_even_after_its_end() {
     let (mut world, [physician, _]) = World::ready();
-    let mut statement = world.statement(physician.credential);
-    statement.not_after = world.now.plus(60_000);
+    let statement = Statement { not_after: world.now.plus(60_000), ..world.statement(physician.credential) };
     let session = statement.session();
     let opening = world.opening(statement, &physician.card);
     world.must(Command::SessionOpened(opening.clone()));
@@ -193,10 +207,7 @@ fn a_credential_has_a_bounded_number_of_sessions_that_have_not_ended() {
         Vec::from_iter((0..SESSIONS_OPEN_MAX).map(|_| {
             let terminal = TerminalId::new(bytes16(world.fresh()));
             enrol_terminal(world, terminal);
-            let statement = Statement { terminal, ..world.statement(physician.credential) };
-            let session = statement.session();
-            world.must(Command::SessionOpened(world.opening(statement, &physician.card)));
-            session
+            open_at(world, terminal, &physician).0
         }))
     };
     let sessions = open_all(&mut world);
@@ -218,26 +229,17 @@ fn a_session_is_closed_by_its_own_key_once_or_twice() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let session = world.must_open(physician.credential, &physician.card);
     let other = world.must_open(pharmacist.credential, &pharmacist.card);
-    let closing = |session: SessionId, message: &[u8], key: &TestSigner| {
-        Command::SessionClosed(SessionClosing { session, signature: key.sign(message) })
-    };
-    let right = closing_message(session);
-    let unknown = SessionId::new([9; 32]);
-    for (case, code, command) in [
-        ("another key", "signature-invalid", closing(session, &right, &TestSigner::ed25519(0x99))),
-        (
-            "the closing of another session",
-            "signature-invalid",
-            closing(session, &closing_message(other), &session_key()),
-        ),
-        ("an unknown session", "session-unknown", closing(unknown, &closing_message(unknown), &session_key())),
+    for (case, code, wrong) in [
+        ("another key", "signature-invalid", closing(session, &TestSigner::ed25519(0x99))),
+        ("of another session", "signature-invalid", SessionClosing { session, ..closing(other, &session_key()) }),
+        ("an unknown session", "session-unknown", closing(SessionId::new([9; 32]), &session_key())),
     ] {
-        world.refuses(case, code, command);
+        world.refuses(case, code, Command::SessionClosed(wrong));
     }
     assert!(!world.session(session).closed);
-    world.must(closing(session, &right, &session_key()));
+    world.must(Command::SessionClosed(closing(session, &session_key())));
     let closed = world.store.clone();
-    world.must(closing(session, &right, &session_key()));
+    world.must(Command::SessionClosed(closing(session, &session_key())));
     assert_eq!(world.store, closed, "closing again changes nothing");
     assert!(!world.session(other).closed);
 }
@@ -247,18 +249,10 @@ fn login_ends_only_holders_session_at_same_terminal() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let ward = TerminalId::new([0xda; 16]);
     enrol_terminal(&mut world, ward);
-    let open_at = |world: &mut World, terminal: TerminalId, credential, card: &Card| {
-        let statement = Statement { terminal, ..world.statement(credential) };
-        let (session, opening) = (statement.session(), world.opening(statement, card));
-        let entry = world.entry(Command::SessionOpened(opening));
-        let outcome = world.apply_bytes(entry);
-        assert_eq!(outcome.verdict.outcome, Ok(Applied::SessionOpened(session)));
-        (session, outcome.replaced)
-    };
     let crashed = world.must_open(physician.credential, &physician.card);
-    let (elsewhere, _) = open_at(&mut world, ward, physician.credential, &physician.card);
+    let (elsewhere, _) = open_at(&mut world, ward, &physician);
     let colleague = world.must_open(pharmacist.credential, &pharmacist.card);
-    let (again, replaced) = open_at(&mut world, DESK, physician.credential, &physician.card);
+    let (again, replaced) = open_at(&mut world, DESK, &physician);
     assert_eq!(replaced, [crashed], "nodes are told whose checked work is void");
     let closed = [crashed, elsewhere, colleague, again].map(|session| world.session(session).closed);
     assert_eq!(closed, [true, false, false, false]);
@@ -282,24 +276,17 @@ fn the_bound_on_open_sessions_is_one_of_terminals() {
     for terminal in &terminals {
         enrol_terminal(&mut world, *terminal);
     }
-    let login = |world: &mut World, terminal: &TerminalId| {
-        let statement = Statement { terminal: *terminal, ..world.statement(physician.credential) };
-        Command::SessionOpened(world.opening(statement, &physician.card))
-    };
     let (last, others) = terminals.split_last().unwrap();
     for terminal in others {
-        let command = login(&mut world, terminal);
-        world.must(command);
+        open_at(&mut world, *terminal, &physician);
     }
-    let one_more = login(&mut world, last);
+    let one_more = Command::SessionOpened(login_at(&mut world, *last, &physician));
     let refusal = world.refuses("at one terminal more", "sessions-too-many", one_more).to_string();
     assert!(refusal.contains("log out") && refusal.contains("warifu terminal sessions"), "{refusal}");
-    let anew = login(&mut world, &others[0]);
-    world.must(anew);
+    open_at(&mut world, others[0], &physician);
     // Those that have run out do not count.
     world.now = world.now.plus(8 * HOUR + 1);
-    let later = login(&mut world, last);
-    world.must(later);
+    open_at(&mut world, *last, &physician);
     assert_eq!(world.store.open_sessions(physician.credential).unwrap().len(), 1);
 }
 
@@ -308,40 +295,24 @@ fn only_opening_card_can_close_session() {
     let (mut world, [physician, pharmacist]) = World::ready();
     let session = world.must_open(physician.credential, &physician.card);
     let other = world.must_open(pharmacist.credential, &pharmacist.card);
-    let closing = |session: SessionId, card: &Card, message: &[u8]| {
-        let (card_certificate, card_signature) = (card.der.clone(), card.sign(message));
-        Command::SessionClosedByCard(CardClosing { session, card_certificate, card_signature })
-    };
-    let right = card_closing_message(session);
-    let mut long = closing(session, &physician.card, &right);
-    if let Command::SessionClosedByCard(closing) = &mut long {
-        closing.card_signature.0.resize(513, 0);
-    }
-    let unknown = SessionId::new([9; 32]);
-    for (case, code, command) in [
-        ("another holder's card", "card-refused", closing(session, &pharmacist.card, &right)),
-        (
-            "the closing of another session",
-            "card-signature-invalid",
-            closing(session, &physician.card, &card_closing_message(other)),
-        ),
-        (
-            "what a session key signs",
-            "card-signature-invalid",
-            closing(session, &physician.card, &closing_message(session)),
-        ),
-        ("a signature too long", "too-large", long),
-        ("an unknown session", "session-unknown", closing(unknown, &physician.card, &card_closing_message(unknown))),
+    let right = card_closing(session, &physician.card);
+    let signed = |card_signature| CardClosing { card_signature, ..right.clone() };
+    for (case, code, wrong) in [
+        ("another holder's card", "card-refused", card_closing(session, &pharmacist.card)),
+        ("of another session", "card-signature-invalid", signed(physician.card.sign(&card_closing_message(other)))),
+        ("what a session key signs", "card-signature-invalid", signed(physician.card.sign(&closing_message(session)))),
+        ("a signature too long", "too-large", signed(Blob(vec![0; 513]))),
+        ("an unknown session", "session-unknown", card_closing(SessionId::new([9; 32]), &physician.card)),
     ] {
-        world.refuses(case, code, command);
+        world.refuses(case, code, Command::SessionClosedByCard(wrong));
     }
     // Whatever became of the card, its holder ends what it opened: also when its CA has no fresh list any more.
     world.now = world.now.plus(5 * HOUR);
     world.clear_tables(&[table::CRL]);
-    world.must(closing(session, &physician.card, &right));
+    world.must(Command::SessionClosedByCard(right.clone()));
     assert!(world.session(session).closed && !world.session(other).closed);
     let closed = world.store.clone();
-    world.must(closing(session, &physician.card, &right));
+    world.must(Command::SessionClosedByCard(right));
     assert_eq!(world.store, closed, "closing again changes nothing");
 }
 
@@ -381,10 +352,8 @@ fn p256_keys_are_accepted_for_login() {
     let (terminal, key) = (TestSigner::p256(), TestSigner::p256());
     let id = TerminalId::new([0xda; 16]);
     world.must_order(OrderCommand::EnrolTerminal { terminal: id, facility: name("clinic-1"), key: terminal.public() });
-    let mut statement = world.statement(physician.credential);
-    (statement.terminal, statement.session_key) = (id, key.public());
-    let opening = physician.card.opening(statement, &terminal, &key);
-    world.must(Command::SessionOpened(opening));
+    let statement = Statement { terminal: id, session_key: key.public(), ..world.statement(physician.credential) };
+    world.must(Command::SessionOpened(physician.card.opening(statement, &terminal, &key)));
 }
 
 #[test]
@@ -406,10 +375,7 @@ fn holder_lookup_lists_facilities_of_last_year() {
     assert_eq!(workplaces(&world), [("clinic-1".to_owned(), first)]);
 
     world.now = first.plus(HOUR);
-    let statement =
-        Statement { terminal: COUNTER, facility: name("pharmacy-1"), ..world.statement(physician.credential) };
-    let opening = physician.card.opening(statement, &TestSigner::ed25519(0xd3), &session_key());
-    world.must(Command::SessionOpened(opening));
+    world.must_open_at_counter(physician.credential, &physician.card);
     world.must_open(pharmacist.credential, &pharmacist.card);
     let both = [("pharmacy-1".to_owned(), first.plus(HOUR)), ("clinic-1".to_owned(), first)];
     assert_eq!(workplaces(&world), both, "the latest first");
@@ -442,8 +408,7 @@ fn a_purpose_that_is_not_known_cannot_even_be_read() {
 #[test]
 fn a_tried_login_vouches_only_for_the_signatures_that_passed() {
     let (mut world, [physician, _]) = World::ready();
-    let statement = world.statement(physician.credential);
-    let good = world.opening(statement, &physician.card);
+    let good = world.login(physician.credential, &physician.card);
     let (mut terminal, mut possession) = (good.clone(), good.clone());
     terminal.terminal_signature.0[0] ^= 1;
     possession.possession.0[0] ^= 1;

@@ -1,10 +1,11 @@
 //! The operations that each state of a credential allows.
 
 use warifu_core::registry::{HISTORY_MAX, Registry};
+use warifu_protocol::stop_reason::CredentialStop;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::wire::CredentialState::{self, Active, Certified, Generated, Generating, Revoked, Suspended};
-use warifu_protocol::{Command, CredentialChange, CredentialId, Enrolment, OrderCommand, Statement};
-use warifu_testkit::{COUNTER, Card, Holder, TestSigner, World, bytes16, name, session_key};
+use warifu_protocol::{Command, CredentialChange, CredentialId, Enrolment, OrderCommand};
+use warifu_testkit::{Card, Holder, World, bytes16, name};
 
 use crate::support::Steps as _;
 
@@ -122,14 +123,11 @@ fn resumption_reflects_changes_made_while_suspended() {
 
 #[test]
 fn stopping_credential_ends_only_its_sessions() {
-    for make in [
-        |credential| OrderCommand::Suspend { credential },
-        (|credential| OrderCommand::Revoke { credential }) as fn(CredentialId) -> OrderCommand,
-    ] {
+    for stop in [CredentialStop::Suspend, CredentialStop::Revoke] {
         let (mut world, [physician, pharmacist]) = World::ready();
         let sessions = [(); 2].map(|()| world.must_open(physician.credential, &physician.card));
         let other = world.must_open(pharmacist.credential, &pharmacist.card);
-        world.must_order(make(physician.credential));
+        world.must_order(stop.order(physician.credential, None));
         assert!(sessions.iter().all(|session| world.session(*session).closed));
         assert!(!world.session(other).closed);
     }
@@ -141,15 +139,11 @@ fn unbinding_a_card_ends_the_sessions_that_it_opened() {
     let second = Card::p384(&world.card_ca, 81, |_| {});
     world.must_bind(physician.credential, &second, Some(&physician.card));
     let first_session = world.must_open(physician.credential, &physician.card);
-    // At the same terminal, the second login would end the first.
-    let statement =
-        Statement { terminal: COUNTER, facility: name("pharmacy-1"), ..world.statement(physician.credential) };
-    let second_session = statement.session();
-    world.must(Command::SessionOpened(second.opening(statement, &TestSigner::ed25519(0xd3), &session_key())));
+    let second_session = world.must_open_at_counter(physician.credential, &second);
     world.must_order(OrderCommand::UnbindAuthenticator { credential: physician.credential, card: second.hash() });
     assert!(world.session(second_session).closed);
     assert!(!world.session(first_session).closed);
-    assert_eq!(world.store.credential(physician.credential).unwrap().unwrap().state, Active);
+    assert_eq!(world.credential(physician.credential).state, Active);
 }
 
 #[test]
@@ -160,8 +154,7 @@ fn the_life_of_a_credential_can_be_told_from_its_history() {
     world.must_order(OrderCommand::Suspend { credential });
     let refused = world.order(OrderCommand::Resume { credential: CredentialId::new(bytes16(0xbeef)) });
     world.apply(Command::Order(refused)).outcome.unwrap_err();
-    let resume = world.order(OrderCommand::Resume { credential });
-    world.must(Command::Order(resume.clone()));
+    let resume = world.applied_order(OrderCommand::Resume { credential });
     world.must_order(OrderCommand::Revoke { credential });
     let history = world.store.history(credential).unwrap();
     let record = world.credential(credential);
@@ -227,11 +220,7 @@ fn destroyed_credential_frees_holder_but_leaves_record() {
     {
         world.refuses_order("of a destroyed one", "credential-state", order);
     }
-    let again = Enrolment { credential: CredentialId::new(bytes16(0xbeef)), ..physician.enrolment() };
-    world.must_order(OrderCommand::Enrol { enrolments: vec![again] });
-    world.refuses_order(
-        "a key that is being made",
-        "credential-state",
-        OrderCommand::Destroy { credential: CredentialId::new(bytes16(0xbeef)) },
-    );
+    let credential = CredentialId::new(bytes16(0xbeef));
+    world.must_order(OrderCommand::Enrol { enrolments: vec![Enrolment { credential, ..physician.enrolment() }] });
+    world.refuses_order("a key that is being made", "credential-state", OrderCommand::Destroy { credential });
 }

@@ -2,13 +2,10 @@
 
 use warifu_core::registry::{StopStatus, check_stop, is_stop_logged};
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
-use warifu_protocol::{
-    Blob, CardClosing, ClusterId, Command, CredentialId, Order, OrderCommand, SessionClosing, SessionId, StopCommand,
-    card_closing_message, closing_message,
-};
-use warifu_testkit::{Card, HOUR, NOW, TestSigner, World, name, session_key};
+use warifu_protocol::{Blob, ClusterId, Command, CredentialId, Order, OrderCommand, SessionId, StopCommand};
+use warifu_testkit::{HOUR, NOW, TestSigner, World, name, session_key};
 
-use crate::support::{Steps as _, add_approval};
+use crate::support::{Steps as _, add_approval, card_closing, closing};
 
 const HELD: Result<StopStatus, String> = Ok(StopStatus::Hold { known: true });
 const APPLIED: Result<StopStatus, String> = Ok(StopStatus::Applied);
@@ -34,15 +31,9 @@ fn authorized_stop_is_held_even_for_unknown_object() {
         let order = world.order(order);
         assert_eq!(judge(&world, &StopCommand::Order(order)), HELD);
     }
-    let closing = SessionClosing { session, signature: session_key().sign(&closing_message(session)) };
-    assert_eq!(judge(&world, &StopCommand::SessionClosing(closing)), HELD);
-    let strange = OrderCommand::Suspend { credential: CredentialId::new([9; 16]) };
-    let strange = world.order(strange);
-    assert_eq!(
-        judge(&world, &StopCommand::Order(strange)),
-        Ok(StopStatus::Hold { known: false }),
-        "this node may be behind"
-    );
+    assert_eq!(judge(&world, &StopCommand::SessionClosing(closing(session, &session_key()))), HELD);
+    let strange = StopCommand::Order(world.order(OrderCommand::Suspend { credential: CredentialId::new([9; 16]) }));
+    assert_eq!(judge(&world, &strange), Ok(StopStatus::Hold { known: false }), "this node may be behind");
 }
 
 #[test]
@@ -80,16 +71,13 @@ fn a_stop_that_the_log_would_refuse_is_not_held() {
         ("expired", "order-expired", NOW.minus(1)),
         ("of too long a life", "order-life-too-long", NOW.plus(ORDER_MILLIS_MAX + 1)),
     ] {
-        let mut body = world.order_body(OrderCommand::Suspend { credential });
-        body.not_after = not_after;
-        let order = world.approve(body, &["op-1"]);
+        let order =
+            world.approved_with(OrderCommand::Suspend { credential }, &["op-1"], |body| body.not_after = not_after);
         assert_eq!(judge(&world, &StopCommand::Order(order)), refused(code), "{case}");
     }
-    let closing = |session: SessionId, key: &TestSigner| {
-        StopCommand::SessionClosing(SessionClosing { session, signature: key.sign(&closing_message(session)) })
-    };
-    assert_eq!(judge(&world, &closing(session, &TestSigner::ed25519(0x77))), refused("signature-invalid"));
-    assert_eq!(judge(&world, &closing(SessionId::new([9; 32]), &session_key())), refused("session-unknown"));
+    let closed = |session, key: &TestSigner| StopCommand::SessionClosing(closing(session, key));
+    assert_eq!(judge(&world, &closed(session, &TestSigner::ed25519(0x77))), refused("signature-invalid"));
+    assert_eq!(judge(&world, &closed(SessionId::new([9; 32]), &session_key())), refused("session-unknown"));
 }
 
 #[test]
@@ -103,8 +91,7 @@ fn an_order_that_was_undone_stays_undone_however_often_it_is_sent() {
     assert!(is_stop_logged(&world.store, &stop).unwrap());
     assert_eq!(judge(&world, &stop), APPLIED);
 
-    let second = world.order(OrderCommand::Suspend { credential });
-    let second = StopCommand::Order(second);
+    let second = StopCommand::Order(world.order(OrderCommand::Suspend { credential }));
     assert_eq!(judge(&world, &second), HELD, "a resume of the first suspension may be on its way");
 
     world.must_order(OrderCommand::Resume { credential });
@@ -119,7 +106,7 @@ fn an_order_that_was_undone_stays_undone_however_often_it_is_sent() {
 fn a_closed_session_needs_no_hold() {
     let (mut world, [physician, _]) = World::ready();
     let session = world.must_open(physician.credential, &physician.card);
-    let closing = SessionClosing { session, signature: session_key().sign(&closing_message(session)) };
+    let closing = closing(session, &session_key());
     world.must(Command::SessionClosed(closing.clone()));
     let order = world.order(OrderCommand::CloseSession { session });
     for stop in [StopCommand::SessionClosing(closing), StopCommand::Order(order)] {
@@ -132,15 +119,12 @@ fn a_closed_session_needs_no_hold() {
 fn the_end_of_a_session_by_its_card_is_held_once_the_log_can_take_it() {
     let (mut world, [physician, pharmacist]) = World::ready_ed25519(World::legacy());
     let session = world.must_open(physician.credential, &physician.card);
-    let closing = |card: &Card| {
-        let (card_certificate, card_signature) = (card.der.clone(), card.sign(&card_closing_message(session)));
-        StopCommand::CardClosing(CardClosing { session, card_certificate, card_signature })
-    };
-    let stop = closing(&physician.card);
+    let closed = |card| StopCommand::CardClosing(card_closing(session, card));
+    let stop = closed(&physician.card);
     assert_eq!(judge(&world, &stop), refused("log-version-unused"), "held, it would never be in the log");
     world.upgrade();
     assert_eq!(judge(&world, &stop), HELD);
-    assert_eq!(judge(&world, &closing(&pharmacist.card)), refused("card-refused"));
+    assert_eq!(judge(&world, &closed(&pharmacist.card)), refused("card-refused"));
     assert!(!is_stop_logged(&world.store, &stop).unwrap());
     world.must(stop.clone().into_command());
     assert_eq!(judge(&world, &stop), APPLIED);

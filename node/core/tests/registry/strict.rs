@@ -4,49 +4,21 @@ use warifu_core::registry::{Registry as _, consent_rule, log_version};
 use warifu_protocol::cluster::revisions;
 use warifu_protocol::genesis::{FORMAT, FORMAT_LEGACY, FORMAT_STRICT, GenesisError};
 use warifu_protocol::{
-    AnchorEntry, AnchorKind, Blob, BootId, Command, Conversion, Genesis, GenesisBody, KeyRules, LOG_ENTRY_VERSION,
-    LogEntry, NodeStarted, OrderCommand, Refusal, RosterChain, RosterFile, Sha256, StoreId, Threshold,
-    verify_roster_chain,
+    AnchorEntry, AnchorKind, Blob, Command, Conversion, Genesis, GenesisBody, KeyRules, LOG_ENTRY_VERSION, LogEntry,
+    OrderCommand, Refusal, RosterChain, RosterFile, Sha256, verify_roster_chain,
 };
-use warifu_testkit::{Ca, Officers, World, identity, make_legacy, name};
+use warifu_testkit::{Ca, Officers, World, make_legacy, name};
 
-use crate::replacements::consent_all;
+use crate::replacements::{clusters, consent_all};
 use crate::roster::{replacement, roster};
 use crate::support::{Steps as _, policy};
-
-/// Clusters of 2 of 3 and 3 of 5.
-const SIZES: [(u8, u8); 2] = [(2, 3), (3, 5)];
-
-fn founded((threshold, nodes): (u8, u8), is_strict: bool) -> World {
-    World::founded_with(|body| {
-        body.nodes.truncate(nodes.into());
-        body.threshold = Threshold(threshold);
-        body.liars = threshold - 2;
-        if !is_strict {
-            make_legacy(body);
-        }
-    })
-}
+use crate::versions::started;
 
 /// Returns clusters of both sizes that became strict in both ways, with their thresholds.
 fn strict_clusters() -> impl Iterator<Item = (World, u8)> {
-    SIZES.into_iter().flat_map(|size| {
-        let mut converted = founded(size, false);
-        converted.convert();
-        [(founded(size, true), size.0), (converted, size.0)]
-    })
-}
-
-fn start(world: &World, site: u8, log_version: u16) -> Command {
-    Command::NodeStarted(identity(world.cluster(), site).sign(NodeStarted {
-        store: StoreId::new([site; 16]),
-        incarnation: 1,
-        boot: BootId::new([site; 16]),
-        audit_size: 1,
-        raft_index: 1,
-        earlier: Vec::new(),
-        log_version,
-    }))
+    let mut converted = clusters(make_legacy);
+    converted.iter_mut().for_each(|(world, _)| world.convert());
+    clusters(|_| {}).into_iter().chain(converted)
 }
 
 fn applicants_ca() -> AnchorEntry {
@@ -60,12 +32,8 @@ fn a_genesis_is_wholly_strict_or_not_at_all() {
     make_legacy(&mut legacy);
     let strict = officers.found(|body| body.make_strict(KeyRules::default()));
     assert_eq!(Genesis::from_toml(&strict.document().to_toml()).as_ref(), Ok(&strict));
-    for (body, error) in [
-        (GenesisBody { format: FORMAT_STRICT, ..legacy.clone() }, GenesisError::PartlyStrict),
-        (GenesisBody { format: FORMAT_LEGACY, ..strict.body().clone() }, GenesisError::PartlyStrict),
-        (GenesisBody { format: FORMAT, ..legacy }, GenesisError::PartlyStrict),
-    ] {
-        assert_eq!(body.check(), Err(error));
+    for (format, body) in [(FORMAT_STRICT, &legacy), (FORMAT_LEGACY, strict.body()), (FORMAT, &legacy)] {
+        assert_eq!(GenesisBody { format, ..body.clone() }.check(), Err(GenesisError::PartlyStrict));
     }
     let mut weakened = strict.document().clone();
     weakened.genesis.key_rules = Some(KeyRules::ALLOW_ALL);
@@ -85,12 +53,13 @@ fn a_legacy_cluster_takes_neither_applicants_cas_nor_key_rules() {
 
 #[test]
 fn whichever_site_is_late_a_replacement_needs_t_consents() {
-    for size @ (threshold, nodes) in SIZES {
+    for (founded, threshold) in clusters(|_| {}) {
+        let nodes = founded.genesis.body().nodes.len() as u8;
         for late in 1..=nodes {
-            let mut world = founded(size, true);
+            let mut world = founded.clone();
             let present = Vec::from_iter((1..=nodes).filter(|site| *site != late));
             for site in &present {
-                world.must(start(&world, *site, LOG_ENTRY_VERSION));
+                world.must_start(*site);
                 for victim in 1..=nodes {
                     world.refuses_order("officers alone", "consents-missing", replacement(victim, 1));
                 }
@@ -111,9 +80,9 @@ fn no_node_lowers_a_strict_logs_version() {
     for (mut world, _) in strict_clusters() {
         assert!(consent_rule(&world.store).unwrap().holds);
         for version in 1..LOG_ENTRY_VERSION {
-            world.refuses("an old program", "program-outdated", start(&world, 1, version));
+            world.refuses("an old program", "program-outdated", started(&world, 1, 1, version));
         }
-        world.must(start(&world, 1, LOG_ENTRY_VERSION));
+        world.must(started(&world, 1, 1, LOG_ENTRY_VERSION));
         assert_eq!(log_version(&world.store).unwrap(), LOG_ENTRY_VERSION);
     }
 }
@@ -136,8 +105,7 @@ fn strict_chain_verifies_only_with_its_consents() {
 
 #[test]
 fn conversion_needs_version_5_with_full_approval() {
-    for size @ (threshold, _) in SIZES {
-        let mut world = founded(size, false);
+    for (mut world, threshold) in clusters(make_legacy) {
         let command = OrderCommand::MakeStrict(world.conversion());
         let mut order = world.order(command.clone());
         let early = LogEntry::for_log(world.now, Command::Order(order.clone()), 5);

@@ -9,29 +9,24 @@ use warifu_core::site::holds::Holds;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AnchorKind, ApprovalRule, BootId, Command, CommandClass, Conversion, InboxState, KeyMaking, KeyRule, KeyRules,
-    KeyToDeal, OfficerRole, OrderCommand, Refusal, Sha256, StopCommand, StopKind, StopObject, StoreId,
+    OfficerRole, OrderCommand, Refusal, StopCommand, StopKind, StopObject, StoreId,
 };
 use warifu_testkit::{Ca, Card, Holder, World, identity, make_legacy, name, unapproved};
 
+use crate::dealings::dealt_key;
+use crate::generation::enqueue;
 use crate::imports::import;
 use crate::inbox::{decline, entry, post};
-use crate::new_keys::{deal, new_keys, ordered_in};
+use crate::new_keys::{must_deal, new_keys, ordered_in, refuses_dealing};
 use crate::support::{Steps as _, enrolment, install, policy};
-
-fn dealing(number: u8, made: KeyMaking) -> OrderCommand {
-    let enrolment = enrolment(number.into(), &format!("doctor-{number}"));
-    let key = Sha256::new([number; 32]);
-    let keys = vec![KeyToDeal { enrolment, key, bits: 2048, made, certificate: None, intermediates: Vec::new() }];
-    OrderCommand::DealKeys { keys }
-}
 
 /// Returns each order that opens a ceremony, with the rule that covers it.
 fn openings() -> [(KeyRule, OrderCommand); 4] {
     [
         (KeyRule::Ed25519, OrderCommand::Enrol { enrolments: vec![enrolment(1, "doctor-1")] }),
         (KeyRule::Imports, OrderCommand::Import { import: import(2) }),
-        (KeyRule::Imports, dealing(3, KeyMaking::Imported)),
-        (KeyRule::Dealers, dealing(4, KeyMaking::Dealt)),
+        (KeyRule::Imports, dealt_key(3, KeyMaking::Imported)),
+        (KeyRule::Dealers, dealt_key(4, KeyMaking::Dealt)),
     ]
 }
 
@@ -59,8 +54,7 @@ fn each_key_rule_refuses_only_its_orders() {
                 world.must_order(command);
             }
         }
-        let generation = world.generation_order(vec![enrolment(6, "doctor-6")], 2048);
-        world.must(Command::Order(generation));
+        enqueue(&mut world, &[6]);
     }
 }
 
@@ -104,14 +98,12 @@ fn a_new_key_rule_ends_the_ceremonies_that_it_forbids() {
 #[test]
 fn a_conversion_blocks_a_dealers_order_in_the_inbox() {
     let (mut world, order) = ordered_in(World::unconverted());
-    let begun = deal(&mut world, &order, 1);
-    world.must(begun);
+    must_deal(&mut world, &order, 1);
     world.convert();
     let reason = Refusal::KeyRuleForbids { rule: KeyRule::Dealers }.to_string();
     assert_eq!(entry(&world, &order).state, InboxState::Blocked { reason });
     assert!(world.store.open_dealings(1).unwrap().is_empty());
-    let next = deal(&mut world, &order, 2);
-    world.refuses("the dealer goes on", "key-rule-forbids", next);
+    refuses_dealing(&mut world, "the dealer goes on", "key-rule-forbids", &order, 2);
     world.must(decline(&world, &order, "so-1"));
     assert!(!entry(&world, &order).state.is_open());
 }
@@ -207,9 +199,7 @@ fn the_crl_of_a_ca_that_stays_only_for_applicants_is_out_of_use() {
 
 #[test]
 fn revocation_needs_two_operators_unlike_suspension() {
-    let omitting = World::founded_with(|body| {
-        body.policy.approvals.clear();
-    });
+    let omitting = World::founded_with(|body| body.policy.approvals.clear());
     for founded in [omitting, World::unconverted()] {
         let (mut world, [holder, _]) = World::generated_in(founded);
         let credential = holder.credential;
@@ -245,11 +235,8 @@ fn revocation_overtaken_by_conversion_deposes_no_leader() {
         issuer.settle(&holds.open(), (&world.store, 1), now).unwrap();
         holds.due(now, true)
     };
-    holds.hold(
-        StopCommand::Order(world.approved(OrderCommand::Revoke { credential }, &["op-1"])),
-        true,
-        MonotonicMillis(0),
-    );
+    let revocation = world.approved(OrderCommand::Revoke { credential }, &["op-1"]);
+    holds.hold(StopCommand::Order(revocation), true, MonotonicMillis(0));
     assert!(tick(&world, 1).replace_leader);
 
     world.convert();
@@ -259,8 +246,7 @@ fn revocation_overtaken_by_conversion_deposes_no_leader() {
         assert_eq!((due.replace_leader, due.propose.len(), due.stranded), (false, 0, vec![(object, StopKind::Revoke)]));
         assert_eq!(holds.refuses(&[object], holds.mark()), Some(Refusal::Stopped { object }));
     }
-    let again = world.approved(OrderCommand::Revoke { credential }, &["op-1", "op-2"]);
-    world.must(Command::Order(again));
+    world.must_order_by(OrderCommand::Revoke { credential }, &["op-1", "op-2"]);
     tick(&world, 4);
     assert_eq!(holds.counts(), (0, 0));
 }

@@ -1,17 +1,26 @@
 //! Helpers that many tests share.
 
-use rcgen::CertificateParams;
+use rcgen::{CertificateParams, RevocationReason};
+use warifu_core::directory::{HolderIndex, answer_all};
+use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
-    Approval, AuthenticatorKind, Blob, CeremonyId, Command, CredentialId, Enrolment, Order, OrderCommand, Policy,
-    Refusal, SessionOpening, SubjectFields, UnixMillis,
+    Approval, AuthenticatorKind, Blob, BootId, CardClosing, CeremonyId, Command, CredentialId, Enrolment, GenesisBody,
+    KeyMaking, KeyToDeal, LOG_ENTRY_VERSION, NodeStarted, Order, OrderBody, OrderCommand, Policy, Refusal,
+    SessionClosing, SessionId, SessionOpening, Sha256, Statement, StoreId, SubjectFields, Threshold, UnixMillis,
+    card_closing_message, closing_message,
 };
-use warifu_testkit::{Card, Holder, TestSigner, World, bytes16, name, reload, signing_params};
+use warifu_testkit::{COUNTER, Card, Holder, TestSigner, World, bytes16, name, reload, session_key, signing_params};
 
 pub(crate) trait Steps {
     /// With the approvals of these officers, whatever it needs.
     fn approved(&mut self, command: OrderCommand, officers: &[&str]) -> Order;
+    /// The same, with a change that the officers sign too.
+    fn approved_with(&mut self, command: OrderCommand, officers: &[&str], edit: impl FnOnce(&mut OrderBody)) -> Order;
+    fn must_order_by(&mut self, command: OrderCommand, officers: &[&str]);
     fn refuses_approvals(&mut self, case: &str, code: &str, command: OrderCommand, officers: &[&str]) -> Refusal;
+    /// Applies an order, and returns it.
+    fn applied_order(&mut self, command: OrderCommand) -> Order;
     /// Applies an order that starts a ceremony.
     fn must_begin(&mut self, command: OrderCommand) -> CeremonyId;
     /// Installs another certificate for the holder's key.
@@ -19,14 +28,19 @@ pub(crate) trait Steps {
     fn hpki_card(&self, serial: u64, subject: &SubjectFields) -> Card;
     /// `bound` is the card that agrees to it.
     fn must_bind(&mut self, credential: CredentialId, card: &Card, bound: Option<&Card>);
+    fn must_bind_with_notice(&mut self, credential: CredentialId, card: &Card);
     fn refuses_binding(&mut self, case: &str, code: &str, id: CredentialId, card: &Card, bound: Option<&Card>);
     /// A new statement with all its signatures.
     fn login(&mut self, credential: CredentialId, card: &Card) -> SessionOpening;
     fn refuses_login(&mut self, case: &str, code: &str, credential: CredentialId, card: &Card);
+    /// Opens a session at the pharmacy, which leaves the holder's session at the clinic open.
+    fn must_open_at_counter(&mut self, credential: CredentialId, card: &Card) -> SessionId;
     /// Loads a fresh list of the CA of cards, with these serials on it.
     fn must_load_card_list(&mut self, number: u64, revoked: &[u64]);
     /// The same of the CA of signing certificates.
     fn must_load_signing_list(&mut self, number: u64, revoked: &[u64]);
+    /// The same, with a reason for each serial.
+    fn must_load_signing_reasons(&mut self, number: u64, revoked: &[(u64, RevocationReason)]);
     /// Something that has nothing to do with the test is applied at this instant.
     fn pass_to(&mut self, at: UnixMillis);
     fn records_in(&self, table: u8) -> usize;
@@ -35,14 +49,32 @@ pub(crate) trait Steps {
 
 impl Steps for World {
     fn approved(&mut self, command: OrderCommand, officers: &[&str]) -> Order {
-        let body = self.order_body(command);
+        self.approved_with(command, officers, |_| {})
+    }
+
+    fn approved_with(&mut self, command: OrderCommand, officers: &[&str], edit: impl FnOnce(&mut OrderBody)) -> Order {
+        let mut body = self.order_body(command);
+        edit(&mut body);
         self.approve(body, officers)
+    }
+
+    #[track_caller]
+    fn must_order_by(&mut self, command: OrderCommand, officers: &[&str]) {
+        let order = self.approved(command, officers);
+        self.must(Command::Order(order));
     }
 
     #[track_caller]
     fn refuses_approvals(&mut self, case: &str, code: &str, command: OrderCommand, officers: &[&str]) -> Refusal {
         let order = self.approved(command, officers);
         self.refuses(case, code, Command::Order(order))
+    }
+
+    #[track_caller]
+    fn applied_order(&mut self, command: OrderCommand) -> Order {
+        let order = self.order(command);
+        self.must(Command::Order(order.clone()));
+        order
     }
 
     #[track_caller]
@@ -70,6 +102,12 @@ impl Steps for World {
     }
 
     #[track_caller]
+    fn must_bind_with_notice(&mut self, credential: CredentialId, card: &Card) {
+        let order = self.binding_with_notice(credential, card);
+        self.must_order(order);
+    }
+
+    #[track_caller]
     fn refuses_binding(&mut self, case: &str, code: &str, id: CredentialId, card: &Card, bound: Option<&Card>) {
         self.refuses_order(case, code, card.binding(self.cluster(), id, bound));
     }
@@ -86,6 +124,14 @@ impl Steps for World {
     }
 
     #[track_caller]
+    fn must_open_at_counter(&mut self, credential: CredentialId, card: &Card) -> SessionId {
+        let statement = Statement { terminal: COUNTER, facility: name("pharmacy-1"), ..self.statement(credential) };
+        let session = statement.session();
+        self.must(Command::SessionOpened(card.opening(statement, &TestSigner::ed25519(0xd3), &session_key())));
+        session
+    }
+
+    #[track_caller]
     fn must_load_card_list(&mut self, number: u64, revoked: &[u64]) {
         self.must_load_list(&self.card_ca.crl(number, self.now, revoked), number);
     }
@@ -95,6 +141,15 @@ impl Steps for World {
         // The test CA's usual reason, keyCompromise, would mark the keys too.
         let crl = self.signing_ca.crl_with(number, self.now, revoked, |list| {
             list.revoked_certs.iter_mut().for_each(|entry| entry.reason_code = None);
+        });
+        self.must_load_list(&crl, number);
+    }
+
+    #[track_caller]
+    fn must_load_signing_reasons(&mut self, number: u64, revoked: &[(u64, RevocationReason)]) {
+        let (serials, reasons): (Vec<_>, Vec<_>) = revoked.iter().copied().unzip();
+        let crl = self.signing_ca.crl_with(number, self.now, &serials, |list| {
+            list.revoked_certs.iter_mut().zip(reasons).for_each(|(entry, reason)| entry.reason_code = Some(reason));
         });
         self.must_load_list(&crl, number);
     }
@@ -126,6 +181,49 @@ pub(crate) fn two_keys_at_started_nodes() -> (World, [CredentialId; 2]) {
     let (mut world, ids) = two_keys();
     (1..=5).for_each(|number| world.must_start(number));
     (world, ids)
+}
+
+/// Makes a genesis one of three nodes, of which two sign and none may lie.
+pub(crate) fn two_of_three(body: &mut GenesisBody) {
+    body.nodes.truncate(3);
+    (body.threshold, body.liars) = (Threshold(2), 0);
+}
+
+/// A node's answer without an index of holders.
+pub(crate) fn fact_of(world: &World, question: Question) -> Answer {
+    answer_all(&world.store, &HolderIndex::default(), &[question]).unwrap().unwrap().remove(0)
+}
+
+pub(crate) fn first_start(store: u8, boot: u8) -> NodeStarted {
+    NodeStarted {
+        store: StoreId::new([store; 16]),
+        incarnation: 1,
+        boot: BootId::new([boot; 16]),
+        audit_size: 1,
+        raft_index: 1,
+        earlier: Vec::new(),
+        log_version: LOG_ENTRY_VERSION,
+    }
+}
+
+pub(crate) fn closing(session: SessionId, key: &TestSigner) -> SessionClosing {
+    SessionClosing { session, signature: key.sign(&closing_message(session)) }
+}
+
+pub(crate) fn card_closing(session: SessionId, card: &Card) -> CardClosing {
+    CardClosing {
+        session,
+        card_certificate: card.der.clone(),
+        card_signature: card.sign(&card_closing_message(session)),
+    }
+}
+
+pub(crate) fn key_to_deal(enrolment: Enrolment, key: Sha256, made: KeyMaking) -> KeyToDeal {
+    KeyToDeal { enrolment, key, bits: 2048, made, certificate: None, intermediates: Vec::new() }
+}
+
+pub(crate) fn rename(credential: CredentialId, latin: &str, number: &str) -> OrderCommand {
+    OrderCommand::Rename { credential, subject: SubjectFields::new("JP", None, latin, number).unwrap() }
 }
 
 pub(crate) fn enrolment(number: u64, holder: &str) -> Enrolment {

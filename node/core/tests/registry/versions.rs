@@ -4,25 +4,19 @@ use warifu_core::registry::{ApplyError, Overlay, ProgramOutdated, Registry as _,
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     BootId, Command, CredentialChange, LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_FIRST, LogEntry, NodeStarted, OrderCommand,
-    Refusal, StoreId, SubjectFields,
+    Refusal,
 };
 use warifu_testkit::{NODES, NOW, World, identity, name, node};
 
 use crate::roster::without;
+use crate::support::{first_start, rename};
 
 const NEXT: u16 = LOG_ENTRY_VERSION + 1;
 
 /// The `boot`th start of a node whose program knows entries up to a version.
-fn started(world: &World, number: u8, boot: u8, log_version: u16) -> Command {
-    let body = NodeStarted {
-        store: StoreId::new([number; 16]),
-        incarnation: boot.into(),
-        boot: BootId::new([boot; 16]),
-        audit_size: 1,
-        raft_index: 1,
-        earlier: (1..boot).map(|earlier| BootId::new([earlier; 16])).collect(),
-        log_version,
-    };
+pub(crate) fn started(world: &World, number: u8, boot: u8, log_version: u16) -> Command {
+    let earlier = (1..boot).map(|earlier| BootId::new([earlier; 16])).collect();
+    let body = NodeStarted { incarnation: boot.into(), earlier, log_version, ..first_start(number, boot) };
     Command::NodeStarted(identity(world.cluster(), number).sign(body))
 }
 
@@ -60,8 +54,7 @@ fn new_version_activates_once_all_nodes_support_it() {
     assert_eq!(apply(&mut overlay, 1000, &entry).unwrap_err(), ApplyError::Outdated(outdated));
     assert!(overlay.into_changes().is_empty(), "nothing of the entry is in the state");
 
-    let older = started(&world, 2, 3, LOG_ENTRY_VERSION);
-    world.refuses("back to the older program", "program-outdated", older);
+    world.refuses("back to the older program", "program-outdated", started(&world, 2, 3, LOG_ENTRY_VERSION));
     let beyond = LogEntry { version: NEXT + 1, ..LogEntry::new(world.now, started(&world, 2, 3, NEXT)) };
     world.refuses_bytes("a version that nobody spoke of", "log-version-unused", beyond.encode().unwrap(), false);
     let zero = LogEntry { version: 0, ..LogEntry::new(world.now, started(&world, 2, 3, NEXT)) };
@@ -85,8 +78,7 @@ fn unstarted_node_blocks_upgrade_unlike_departed_one() {
 #[test]
 fn a_later_command_in_an_entry_of_the_first_version_is_malformed() {
     let (mut world, [physician, _]) = World::generated_ed25519(World::legacy());
-    let subject = SubjectFields::new("JP", None, "Hanako Yakuzai", "TRIAL-0001").unwrap();
-    let rename = OrderCommand::Rename { credential: physician.credential, subject };
+    let rename = rename(physician.credential, "Hanako Yakuzai", "TRIAL-0001");
     for version in [1, 5] {
         world.use_version(version);
         let command = Command::Order(world.order(rename.clone()));
