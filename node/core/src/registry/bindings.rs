@@ -21,6 +21,7 @@ use super::due;
 use super::old_rules::{Rule, StampRule};
 use super::reader::{Registry, encode, key, table};
 use super::records::{AuthenticatorRecord, CredentialRecord, Due, PendingBinding, SerialOwner};
+use super::refusals::too_large;
 use super::sessions;
 use super::store::{Overlay, StateStore, StateStoreError};
 
@@ -165,8 +166,7 @@ pub(super) fn end_pending<S: StateStore>(
     credential: &mut CredentialRecord,
     which: impl Fn(&PendingBinding) -> bool,
 ) -> bool {
-    let (ended, kept): (Vec<_>, Vec<_>) = credential.pending.drain(..).partition(|pending| which(pending));
-    credential.pending = kept;
+    let ended = Vec::from_iter(credential.pending.extract_if(.., |pending| which(pending)));
     for pending in &ended {
         let card = pending.authenticator.card;
         due::remove(state, pending.effective_at, &Due::Binding { credential: id, card });
@@ -182,19 +182,13 @@ fn admit<S: StateStore>(
     evidence: &BindingEvidence<'_>,
 ) -> Result<(CredentialRecord, AuthenticatorRecord), ApplyAbort> {
     let binding = evidence.binding;
-    if binding.cluster != context.cluster.cluster {
-        return Err(Refusal::WrongCluster { found: binding.cluster }.into());
-    }
+    context.check_cluster(binding.cluster)?;
     let credential = existing(state, binding.credential)?;
     if !matches!(credential.state, CredentialState::Certified | CredentialState::Active) {
         return Err(wrong_state(&credential, "a certified or active credential").into());
     }
     if credential.authenticators.len() + credential.pending.len() >= AUTHENTICATORS_MAX {
-        return Err(Refusal::TooLarge {
-            what: "the number of bound and pending cards".to_owned(),
-            limit: AUTHENTICATORS_MAX as u64,
-        }
-        .into());
+        return Err(too_large("the number of bound and pending cards", AUTHENTICATORS_MAX).into());
     }
     let checked = cards::check(
         state,

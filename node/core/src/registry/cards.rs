@@ -6,6 +6,7 @@ use warifu_protocol::{AnchorKind, AuthenticatorKind, Blob, Refusal, Sha256, Spki
 use super::context::{ApplyAbort, Context};
 use super::crl::lookup::covering;
 use super::crl::serials::is_listed;
+use super::refusals::{malformed, too_large};
 use super::store::StateStore;
 pub(super) use warifu_pki::serial_digest;
 use warifu_pki::{
@@ -37,9 +38,7 @@ pub(super) fn check<S: StateStore>(
 ) -> Result<CheckedCard, ApplyAbort> {
     let refused = |error: &dyn std::error::Error| Refusal::CardRefused { reason: error_chain(error) };
     if evidence.signature.len() > SIGNATURE_BYTES_MAX {
-        return Err(
-            Refusal::TooLarge { what: "the card's signature".to_owned(), limit: SIGNATURE_BYTES_MAX as u64 }.into()
-        );
+        return Err(too_large("the card's signature", SIGNATURE_BYTES_MAX).into());
     }
     // Only parsing and the card's signature can be skipped. Path and revocation depend on the state and the time.
     let verified = context.verified.and_then(|card| card.certificate_for(context.profile(), evidence));
@@ -138,7 +137,7 @@ pub(super) fn anchors(context: &Context<'_>, kind: AnchorKind) -> Result<Vec<Tru
         .filter(|entry| entry.kind == kind)
         .map(|entry| {
             TrustAnchor::from_entry_in(context.profile(), entry)
-                .map_err(|error| Refusal::Malformed { what: "a pinned anchor".to_owned(), reason: error_chain(&error) })
+                .map_err(|error| malformed("a pinned anchor", &error_chain(&error)))
         })
         .collect()
 }
@@ -149,10 +148,7 @@ pub(super) fn parse_all(
     refused: impl Fn(&dyn std::error::Error) -> Refusal,
 ) -> Result<Vec<Certificate>, Refusal> {
     if ders.len() > INTERMEDIATES_MAX {
-        return Err(Refusal::TooLarge {
-            what: "the number of intermediate certificates".to_owned(),
-            limit: INTERMEDIATES_MAX as u64,
-        });
+        return Err(too_large("the number of intermediate certificates", INTERMEDIATES_MAX));
     }
     ders.iter().map(|der| parse_authority(context.profile(), der.as_slice()).map_err(|error| refused(&error))).collect()
 }

@@ -1,12 +1,11 @@
 //! The context that every rule of the registry receives, and the ways in which a rule aborts without a change.
 
 use warifu_pki::Profile;
-use warifu_protocol::{OrderId, Refusal, UnixMillis};
+use warifu_protocol::{ClusterId, OrderId, Refusal, UnixMillis};
 
 use super::old_rules::{Stamp, StampRule};
-use super::reader::read;
 use super::records::ClusterRecord;
-use super::store::{StateStore, StateStoreError};
+use super::store::StateStoreError;
 use super::verified_login::VerifiedLogin;
 
 /// The context that every command is checked against, besides the records that it names.
@@ -22,6 +21,11 @@ pub(super) struct Context<'a> {
 }
 
 impl Context<'_> {
+    /// Refuses what was signed for another cluster.
+    pub(super) fn check_cluster(&self, found: ClusterId) -> Result<(), Refusal> {
+        if found == self.cluster.cluster { Ok(()) } else { Err(Refusal::WrongCluster { found }) }
+    }
+
     /// By which rules certificates and lists of the entry are read.
     pub(super) const fn profile(&self) -> Profile {
         self.stamp.profile()
@@ -40,15 +44,6 @@ impl Context<'_> {
     }
 }
 
-/// Reads, changes and writes one record.
-pub(super) fn must_read<S: StateStore, T: serde::de::DeserializeOwned>(
-    state: &S,
-    key: &[u8],
-    missing: Refusal,
-) -> Result<T, ApplyAbort> {
-    read(state, key)?.ok_or(ApplyAbort::Refused(missing))
-}
-
 /// Why a command changes nothing.
 #[derive(Debug)]
 pub(super) enum ApplyAbort {
@@ -58,6 +53,15 @@ pub(super) enum ApplyAbort {
     ListRefused { order: OrderId, refusal: Refusal },
     /// This node's store failed; the entry is not applied here.
     Store(StateStoreError),
+}
+
+/// Separates a refusal, which all nodes share, from a failure of this node's store.
+pub(super) fn verdict_of<T>(outcome: Result<T, ApplyAbort>) -> Result<Result<T, Refusal>, StateStoreError> {
+    match outcome {
+        Ok(value) => Ok(Ok(value)),
+        Err(ApplyAbort::Refused(refusal) | ApplyAbort::ListRefused { refusal, .. }) => Ok(Err(refusal)),
+        Err(ApplyAbort::Store(error)) => Err(error),
+    }
 }
 
 impl From<Refusal> for ApplyAbort {

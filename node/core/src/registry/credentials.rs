@@ -1,7 +1,5 @@
 //! The lifecycle of a credential: enrolled, certified, suspended, resumed, revoked.
 
-use std::collections::BTreeSet;
-
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{Applied, CredentialState};
@@ -21,6 +19,7 @@ use super::next_keys;
 use super::old_rules::StampRule;
 use super::reader::{Registry, encode, key, table};
 use super::records::{CeremonyKind, CertificateRecord, CredentialKey, CredentialRecord, Due, SerialOwner};
+use super::refusals::check_count;
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{card_validity, marks, reasons, sessions, workplaces};
 use warifu_pki::{Certificate, check_signing_certificate};
@@ -32,23 +31,15 @@ pub(super) fn enrol<S: StateStore>(
     order: OrderId,
     enrolments: &[Enrolment],
 ) -> Result<Applied, ApplyAbort> {
-    if enrolments.is_empty() || enrolments.len() > CEREMONY_CREDENTIALS_MAX {
-        return Err(Refusal::TooLarge {
-            what: "the number of enrolments (at least 1)".to_owned(),
-            limit: CEREMONY_CREDENTIALS_MAX as u64,
-        }
-        .into());
-    }
+    check_count(enrolments, "enrolments", CEREMONY_CREDENTIALS_MAX)?;
     let ceremony = new_ceremony(state, order)?;
-    let mut seen = BTreeSet::new();
     for enrolment in enrolments {
-        if !seen.insert(enrolment.credential) {
-            return Err(Refusal::CredentialExists { credential: enrolment.credential }.into());
-        }
+        // This also refuses an identifier that the order has twice, because the first has its record by then.
         admit(state, order, enrolment, Origin::Generated)?;
     }
+    let ids = enrolments.iter().map(|enrolment| enrolment.credential).collect();
     let kind = (CeremonyKind::Generate, None);
-    ed25519::generation::start(state, context, ceremony, kind, seen_in_order(enrolments), context.cluster.node_ids());
+    ed25519::generation::start(state, context, ceremony, kind, ids, context.cluster.node_ids());
     Ok(Applied::CeremonyStarted(ceremony))
 }
 
@@ -99,10 +90,6 @@ pub(super) fn forget<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId
     state.delete(key(table::CREDENTIAL, &[id.as_ref()]));
     state.delete(key(table::HOLDER, &[credential.holder.as_str().as_bytes()]));
     Ok(())
-}
-
-fn seen_in_order(enrolments: &[Enrolment]) -> Vec<CredentialId> {
-    enrolments.iter().map(|enrolment| enrolment.credential).collect()
 }
 
 pub(super) fn install_certificate<S: StateStore>(
@@ -220,7 +207,7 @@ pub(super) fn certificate_ended<S: StateStore>(
     now: UnixMillis,
 ) -> Result<(), StateStoreError> {
     if let Some(mut credential) = state.credential(id)?
-        && matches!(credential.state, CredentialState::Certified | CredentialState::Active | CredentialState::Suspended)
+        && credential.is_certified()
         && credential.certificate.as_ref().is_some_and(|certificate| certificate.ends_at() <= now)
     {
         credential.certificate_ended = true;
@@ -233,14 +220,8 @@ pub(super) fn certificate_ended<S: StateStore>(
 
 pub(super) fn suspend<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId) -> Result<Applied, ApplyAbort> {
     let credential = existing(state, id)?;
-    match credential.state {
-        CredentialState::Certified | CredentialState::Active | CredentialState::Suspended => {}
-        CredentialState::Generating
-        | CredentialState::Generated
-        | CredentialState::Revoked
-        | CredentialState::Destroyed => {
-            return Err(wrong_state(&credential, "a certified or active credential").into());
-        }
+    if !credential.is_certified() {
+        return Err(wrong_state(&credential, "a certified or active credential").into());
     }
     suspend_if_alive(state, id)?;
     Ok(Applied::Done)

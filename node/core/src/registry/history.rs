@@ -265,26 +265,6 @@ fn follows(state: CredentialState, changes: &[CredentialChange]) -> bool {
         }
         CredentialChange::Certified { .. } | CredentialChange::Unbound { .. } => state == CredentialState::Certified,
         CredentialChange::Bound { .. } => state == CredentialState::Active,
-        CredentialChange::Enrolled
-        | CredentialChange::NextKeyOrdered { .. }
-        | CredentialChange::NextKeyGenerated { .. }
-        | CredentialChange::NextKeyEnded { .. }
-        | CredentialChange::KeySwitched { .. }
-        | CredentialChange::FormerKeyDestroyed { .. }
-        | CredentialChange::State { .. }
-        | CredentialChange::Renamed { .. }
-        | CredentialChange::Annotated { .. }
-        | CredentialChange::HandoverMade { .. }
-        | CredentialChange::HandoverUsed { .. }
-        | CredentialChange::HandoverVoid { .. }
-        | CredentialChange::ReasonGiven { .. }
-        | CredentialChange::KeyMarked { .. }
-        | CredentialChange::MarkWithdrawn { .. }
-        | CredentialChange::CardPending { .. }
-        | CredentialChange::CardSuspended { .. }
-        | CredentialChange::CardResumed { .. }
-        | CredentialChange::CertificateListed { .. }
-        | CredentialChange::Refreshed { .. }
-        | CredentialChange::Holders { .. } => false,
+        _ => false,
     })
 }

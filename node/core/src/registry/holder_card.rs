@@ -3,12 +3,12 @@
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, CertificateHash, CredentialId, Name, Refusal, UnixMillis};
 
-use super::bindings;
 use super::cards::{self, Evidence};
-use super::context::{ApplyAbort, Context};
+use super::context::{ApplyAbort, Context, verdict_of};
 use super::old_rules::Stamp;
 use super::reader::Registry as _;
 use super::store::{StateStore, StateStoreError};
+use super::{bindings, credentials};
 
 /// Checks a card's signature as a login would, whatever the credential's state, and returns the holder. `certificates`
 /// has the card's certificate, then its intermediates.
@@ -24,7 +24,7 @@ pub fn check_holder_card<S: StateStore>(
     signature: &Blob,
 ) -> Result<Result<Name, Refusal>, StateStoreError> {
     let check = || -> Result<Name, ApplyAbort> {
-        let record = state.credential(credential)?.ok_or(Refusal::CredentialUnknown { credential })?;
+        let record = credentials::existing(state, credential)?;
         let (certificate, intermediates) = certificates.split_first().ok_or(Refusal::CardUnbound)?;
         let stored = super::intermediates::intermediates_of(state, certificate)?.unwrap_or_default();
         let intermediates = if intermediates.is_empty() { stored.as_slice() } else { intermediates };
@@ -35,9 +35,5 @@ pub fn check_holder_card<S: StateStore>(
         cards::check(state, &context, &Evidence { kind, certificate, intermediates, message, signature })?;
         Ok(record.holder)
     };
-    match check() {
-        Ok(holder) => Ok(Ok(holder)),
-        Err(ApplyAbort::Refused(refusal) | ApplyAbort::ListRefused { refusal, .. }) => Ok(Err(refusal)),
-        Err(ApplyAbort::Store(error)) => Err(error),
-    }
+    verdict_of(check())
 }

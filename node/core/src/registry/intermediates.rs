@@ -8,7 +8,7 @@ use warifu_protocol::limits::INTERMEDIATES_MAX;
 use warifu_protocol::{Blob, SpkiHash};
 
 use super::old_rules::Rule;
-use super::reader::{Registry, key, prefix_end, table};
+use super::reader::{Registry, key, scan_prefix, table};
 use super::store::{Overlay, StateStore, StateStoreError};
 
 /// The keys under one CA's name that a lookup finds. A CA changes its key every few years.
@@ -36,7 +36,7 @@ pub fn intermediates_of<S: StateStore>(state: &S, der: &Blob) -> Result<Option<V
     let Ok(certificate) = Certificate::parse(der.as_slice()) else { return Ok(None) };
     let anchors = TrustAnchor::usable(state.cluster()?.node_anchors());
     let prefix = key(table::INTERMEDIATE, &[&sha256(certificate.issuer().der())]);
-    let stored = state.scan(&prefix, &prefix_end(&prefix), GENERATIONS_MAX)?;
+    let stored = scan_prefix(state, &prefix, GENERATIONS_MAX)?;
     let found = stored
         .iter()
         .filter_map(|(_, der)| Certificate::parse(der).ok())

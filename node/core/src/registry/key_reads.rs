@@ -5,12 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use serde::de::DeserializeOwned;
 use warifu_protocol::CredentialId;
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle};
 
 use super::keys::{key, prefix_end, table};
-use super::reader::{Registry as _, decode, read};
+use super::reader::{Registry as _, page, read};
 use super::records::CredentialRecord;
 use super::store::{StateStore, StateStoreError};
 
@@ -99,17 +98,6 @@ pub(super) fn record_key<S: StateStore + ?Sized>(state: &S, handle: KeyHandle) -
 pub(super) fn indexed_handle(place: &[u8]) -> Result<(u64, KeyHandle), StateStoreError> {
     let index = place.get(1..).and_then(|rest| rest.first_chunk::<8>()).ok_or_else(damaged)?;
     Ok((u64::from_be_bytes(*index), handle_in(place)?))
-}
-
-fn page<S: StateStore + ?Sized, T: DeserializeOwned>(
-    state: &S,
-    table: u8,
-    after: Option<KeyHandle>,
-    limit: usize,
-) -> Result<Vec<(KeyHandle, T)>, StateStoreError> {
-    let from = after.map_or_else(|| vec![table], |after| key(table, &[after.as_ref(), &[0]]));
-    let found = state.scan(&from, &[table + 1], limit)?;
-    found.iter().map(|(place, value)| Ok((handle_in(place)?, decode(value)?))).collect()
 }
 
 pub(super) fn handle_in(place: &[u8]) -> Result<KeyHandle, StateStoreError> {

@@ -10,6 +10,7 @@ use warifu_protocol::{CredentialId, Order, Refusal, Sha256, UnixMillis};
 use super::context::ApplyAbort;
 use super::key_reads::KeyReads as _;
 use super::reader::{Registry as _, encode, key, read, table};
+use super::refusals::too_large;
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{credentials, other_keys};
 
@@ -80,8 +81,7 @@ pub(super) fn withdraw<S: StateStore>(
         return Err(credentials::wrong_state(&credential, needs).into());
     }
     if record.marks.len() >= MARKS_MAX {
-        let what = "the number of the credential's marks".to_owned();
-        return Err(Refusal::TooLarge { what, limit: MARKS_MAX as u64 }.into());
+        return Err(too_large("the number of the credential's marks", MARKS_MAX).into());
     }
     let officers = Vec::from_iter(order.approvals.iter().map(|approval| approval.officer.clone()));
     for mark in record.marks.iter_mut().filter(|mark| mark.key == public) {

@@ -33,6 +33,7 @@ mod reader;
 mod reasons;
 mod records;
 mod recovery;
+mod refusals;
 mod replacements;
 mod roster;
 mod sessions;

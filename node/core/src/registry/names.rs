@@ -6,13 +6,14 @@ use warifu_protocol::credential_history::{FormerName, NameKind};
 use warifu_protocol::directory::{Annotation, Naming, ORDER_ENTRIES_MAX};
 use warifu_protocol::limits::ORDER_MILLIS_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};
-use warifu_protocol::{CredentialId, Name, Note, Refusal, TerminalId, UnixMillis};
+use warifu_protocol::{CredentialId, Name, Note, TerminalId, UnixMillis};
 
 use super::context::ApplyAbort;
 use super::old_rules::Rule;
 use super::past::{self, Past};
 use super::reader::{Registry as _, encode, key, read, table};
 use super::records::CredentialRecord;
+use super::refusals::check_count;
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{GenerationReads as _, credentials};
 
@@ -49,7 +50,7 @@ pub(super) fn record<S: StateStore>(
     now: UnixMillis,
     names: &[Naming],
 ) -> Result<Applied, ApplyAbort> {
-    check_count(names.len(), "names")?;
+    check_count(names, "names", ORDER_ENTRIES_MAX)?;
     for naming in names {
         let (name_key, value) = match naming {
             Naming::Holder { credential, kanji, kana } => {
@@ -154,16 +155,9 @@ fn has_object(state: &impl StateStore, name_key: &[u8]) -> Result<bool, StateSto
 
 /// Checks an order with notes. The history takes the notes from the order itself.
 pub(super) fn check_notes<S: StateStore>(state: &S, notes: &[Annotation]) -> Result<Applied, ApplyAbort> {
-    check_count(notes.len(), "notes")?;
+    check_count(notes, "notes", ORDER_ENTRIES_MAX)?;
     for annotation in notes {
         credentials::existing(state, annotation.credential)?;
     }
     Ok(Applied::Done)
-}
-
-fn check_count(count: usize, what: &str) -> Result<(), Refusal> {
-    if (1..=ORDER_ENTRIES_MAX).contains(&count) {
-        return Ok(());
-    }
-    Err(Refusal::TooLarge { what: format!("the number of {what} (at least 1)"), limit: ORDER_ENTRIES_MAX as u64 })
 }

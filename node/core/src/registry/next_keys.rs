@@ -1,7 +1,7 @@
 //! A next key before its switch: ordered, generated, and perhaps cancelled or lost.
 
 use warifu_protocol::renewal::{CredentialKeys, GeneratedKey, KeyHandle, NextKey, NextKeyOrder, PAST_KEYS_MAX};
-use warifu_protocol::wire::{Applied, CredentialState};
+use warifu_protocol::wire::Applied;
 use warifu_protocol::{CredentialId, OrderId, Origin, Refusal};
 
 use super::ceremony::rsa;
@@ -9,6 +9,7 @@ use super::context::{ApplyAbort, Context};
 use super::key_reads::{KeyReads as _, other_key};
 use super::reader::{encode, key, table};
 use super::records::CredentialRecord;
+use super::refusals::too_large;
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{credentials, other_keys};
 
@@ -26,7 +27,7 @@ pub(super) fn admit<S: StateStore>(
         let needs = format!("the credential of holder {}; report the coordinator that looked it up", ordered.holder);
         return Err(Refusal::CredentialState { state: "another holder's".to_owned(), needs }.into());
     }
-    if !matches!(credential.state, CredentialState::Certified | CredentialState::Active | CredentialState::Suspended) {
+    if !credential.is_certified() {
         return Err(credentials::wrong_state(&credential, "a certified, active or suspended credential").into());
     }
     let mut keys = state.credential_keys(id)?;
@@ -34,8 +35,7 @@ pub(super) fn admit<S: StateStore>(
         return Err(Refusal::NextKeyExists { credential: id }.into());
     }
     if keys.former.len() + keys.cancelled.len() >= PAST_KEYS_MAX {
-        let what = "the number of the credential's former and cancelled keys".to_owned();
-        return Err(Refusal::TooLarge { what, limit: PAST_KEYS_MAX as u64 }.into());
+        return Err(too_large("the number of the credential's former and cancelled keys", PAST_KEYS_MAX).into());
     }
     credentials::check_unused(state, handle)?;
     keys.next = Some(NextKey { handle, bits, order, since: context.now, generated: None });

@@ -9,6 +9,7 @@ use super::old_rules;
 use super::plan;
 use super::reader::{Registry, encode, key, table};
 use super::records::NodeRecord;
+use super::refusals::too_large;
 use super::store::{Overlay, StateStore};
 
 /// Checks a node's signature under its roster key.
@@ -29,17 +30,7 @@ pub(super) fn started<S: StateStore>(
     let (node, body) = (signed.node, &signed.body);
     old_rules::started(state, node, body.log_version)?;
     let mut record = match Registry::node(state, node)? {
-        None => NodeRecord {
-            store: body.store,
-            store_number: context.cluster.store_number(node),
-            incarnation: 0,
-            boot: body.boot,
-            started_at: 0,
-            raft_index: 0,
-            audit_size: 0,
-            audit_root: None,
-            share_report_seq: context.index,
-        },
+        None => NodeRecord::admitted(body.store, context.cluster.store_number(node), context.index),
         Some(record) if record.store != body.store => return Err(Refusal::NodeStoreChanged { node }.into()),
         // A node proposes its start until it has applied it.
         Some(record) if record.has_started() && (record.boot, record.incarnation) == (body.boot, body.incarnation) => {
@@ -53,11 +44,7 @@ pub(super) fn started<S: StateStore>(
         Some(record) => record,
     };
     if body.earlier.len() > EARLIER_BOOTS_MAX {
-        return Err(Refusal::TooLarge {
-            what: "the number of earlier boots".to_owned(),
-            limit: EARLIER_BOOTS_MAX as u64,
-        }
-        .into());
+        return Err(too_large("the number of earlier boots", EARLIER_BOOTS_MAX).into());
     }
     // A copy that was made after the last start knows that start, but it may have shorter logs than the cluster
     // remembers.

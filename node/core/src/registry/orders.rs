@@ -11,8 +11,7 @@ use super::ceremony::orders::Kept;
 use super::ceremony::{ed25519, refreshes_due, rsa};
 use super::context::{ApplyAbort, Context};
 use super::crl::sets::{self, AnnouncedSet};
-use super::crl::uploads;
-use super::crl::uploads::Announced;
+use super::crl::uploads::{self, Announced};
 use super::old_rules::Rule;
 use super::reader::{Registry, encode, key, read, table};
 use super::records::{FacilityRecord, TerminalRecord};
@@ -28,7 +27,7 @@ pub(super) fn apply<S: StateStore>(
     order: &Order,
 ) -> Result<Applied, ApplyAbort> {
     let body = &order.body;
-    check_cluster(context, order)?;
+    context.check_cluster(body.cluster)?;
     check_time(context, order)?;
     let digest = body.digest();
     if state.order_applied(digest)? {
@@ -103,11 +102,6 @@ pub(super) fn check_holder<S: StateStore>(state: &S, body: &OrderBody) -> Result
     Err(Refusal::CredentialState { state: found.to_owned(), needs: needs.to_owned() }.into())
 }
 
-pub(super) fn check_cluster(context: &Context<'_>, order: &Order) -> Result<(), Refusal> {
-    let found = order.body.cluster;
-    if found == context.cluster.cluster { Ok(()) } else { Err(Refusal::WrongCluster { found }) }
-}
-
 pub(super) fn check_time(context: &Context<'_>, order: &Order) -> Result<(), Refusal> {
     let (not_after, limit_millis) = (order.body.not_after, context.cluster.policy.order_millis_max);
     if not_after < context.now {
@@ -135,20 +129,12 @@ pub(super) fn carry_out<S: StateStore>(
             credentials::install_certificate(state, context, *credential, certificate, intermediates)
         }
         OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, bound_card } => {
-            bindings::bind(
-                state,
-                context,
-                &BindingEvidence { binding, certificate, intermediates, card_signature },
-                bound_card.as_ref(),
-            )
+            let evidence = BindingEvidence { binding, certificate, intermediates, card_signature };
+            bindings::bind(state, context, &evidence, bound_card.as_ref())
         }
         OrderCommand::BindWithNotice { binding, certificate, intermediates, card_signature } => {
-            bindings::bind_with_notice(
-                state,
-                context,
-                id,
-                &BindingEvidence { binding, certificate, intermediates, card_signature },
-            )
+            let evidence = BindingEvidence { binding, certificate, intermediates, card_signature };
+            bindings::bind_with_notice(state, context, id, &evidence)
         }
         OrderCommand::BindByHandover { binding, certificate, intermediates, card_signature, old_card, handover } => {
             let evidence = BindingEvidence { binding, certificate, intermediates, card_signature };

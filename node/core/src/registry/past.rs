@@ -62,7 +62,7 @@ pub(super) fn follow<S: StateStore>(
     (old, new): (&CredentialRecord, &CredentialRecord),
     until: UnixMillis,
 ) -> Result<(), StateStoreError> {
-    let unbound = old.authenticators.iter().filter(|had| new.authenticators.iter().all(|has| has.card != had.card));
+    let unbound = old.authenticators.iter().filter(|had| !new.has_card(had.card));
     let mut lost = Past {
         names: dropped_names(&old.subject, &new.subject, until),
         cards: unbound.map(|had| EndedCard { card: had.card, kind: Some(had.kind), until }).collect(),
@@ -93,10 +93,7 @@ pub(super) fn add<S: StateStore>(
 
 /// Removes the past of a credential that got no key.
 pub(super) fn forget<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId) -> Result<(), StateStoreError> {
-    if state.get(&place(id))?.is_some() {
-        state.delete(place(id));
-    }
-    Ok(())
+    state.delete_existing(place(id))
 }
 
 fn append<T>(list: &mut Vec<T>, new: Vec<T>, is_same: fn(&T, &T) -> bool) {

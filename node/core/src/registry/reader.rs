@@ -12,13 +12,14 @@ use warifu_protocol::{
     UnixMillis,
 };
 
+use super::key_reads::indexed_handle;
 pub use super::keys::{key, prefix_end, table};
 use super::records::{
     CeremonyRecord, ClusterRecord, CredentialRecord, CrlRecord, CrlUpload, DealingKey, DealingRecord, Due,
     FacilityRecord, ImportRecord, KeyBeingDealt, MembershipPlans, NodeRecord, RepairBasis, RepairRecord, SerialOwner,
     SessionRecord, StoreNumbers, TerminalRecord,
 };
-use super::store::{StateStore, StateStoreError};
+use super::store::{Pairs, StateStore, StateStoreError};
 
 /// Encodes a record.
 ///
@@ -45,8 +46,6 @@ pub enum CeremonyMessage {
     Round1,
     /// Round-2 hashes.
     Round2Hashes,
-    /// The agreed public key packages.
-    Outcome,
 }
 
 /// Typed reads. Implemented for every store.
@@ -105,18 +104,7 @@ pub trait Registry: StateStore {
         after: Option<CredentialId>,
         limit: usize,
     ) -> Result<Vec<(CredentialId, CredentialRecord)>, StateStoreError> {
-        let from = match after {
-            // The smallest key above that id.
-            Some(after) => key(table::CREDENTIAL, &[after.as_ref(), &[0]]),
-            None => key(table::CREDENTIAL, &[]),
-        };
-        let mut found = Vec::new();
-        for (key, value) in self.scan(&from, &[table::CREDENTIAL + 1], limit)? {
-            let id = key.get(1..).and_then(|id| <[u8; CredentialId::LEN]>::try_from(id).ok());
-            let id = id.ok_or_else(|| StateStoreError { reason: "a credential's key is damaged".to_owned() })?;
-            found.push((CredentialId::new(id), decode(&value)?));
-        }
-        Ok(found)
+        page(self, table::CREDENTIAL, after, limit)
     }
 
     /// Returns a credential's history in order; empty if there is none.
@@ -297,15 +285,7 @@ pub trait Registry: StateStore {
     /// # Errors
     /// When the store fails.
     fn open_ceremonies(&self, limit: usize) -> Result<Vec<(CeremonyId, CeremonyRecord)>, StateStoreError> {
-        let mut found = Vec::new();
-        for (key, _) in self.scan(&[table::CEREMONY_OPEN], &[table::CEREMONY_OPEN + 1], limit)? {
-            let id = key.get(1..).and_then(|id| <[u8; CeremonyId::LEN]>::try_from(id).ok()).map(CeremonyId::new);
-            let id = id.ok_or_else(|| StateStoreError { reason: "a ceremony's key is damaged".to_owned() })?;
-            if let Some(record) = self.ceremony(id)? {
-                found.push((id, record));
-            }
-        }
-        Ok(found)
+        indexed(self, table::CEREMONY_OPEN, limit, |id| self.ceremony(id))
     }
 
     /// An import.
@@ -321,15 +301,7 @@ pub trait Registry: StateStore {
     /// # Errors
     /// When the store fails.
     fn open_imports(&self, limit: usize) -> Result<Vec<(CeremonyId, ImportRecord)>, StateStoreError> {
-        let mut found = Vec::new();
-        for (key, _) in self.scan(&[table::IMPORT_OPEN], &[table::IMPORT_OPEN + 1], limit)? {
-            let id = key.get(1..).and_then(|id| <[u8; CeremonyId::LEN]>::try_from(id).ok()).map(CeremonyId::new);
-            let id = id.ok_or_else(|| StateStoreError { reason: "an import's key is damaged".to_owned() })?;
-            if let Some(record) = self.import(id)? {
-                found.push((id, record));
-            }
-        }
-        Ok(found)
+        indexed(self, table::IMPORT_OPEN, limit, |id| self.import(id))
     }
 
     /// A dealing.
@@ -353,18 +325,7 @@ pub trait Registry: StateStore {
     /// # Errors
     /// When the store fails.
     fn dealing_keys(&self, order: OrderId) -> Result<Vec<(CredentialId, DealingKey)>, StateStoreError> {
-        let prefix = key(table::DEALING_KEY, &[order.as_ref()]);
-        let mut found = Vec::new();
-        for (key, value) in self.scan(&prefix, &prefix_end(&prefix), DEALING_KEYS_MAX)? {
-            let id = key
-                .get(prefix.len()..)
-                .and_then(|id| <[u8; CredentialId::LEN]>::try_from(id).ok())
-                .map(CredentialId::new);
-            let id =
-                id.ok_or_else(|| StateStoreError { reason: "the key of a dealt key's record is damaged".to_owned() })?;
-            found.push((id, decode(&value)?));
-        }
-        Ok(found)
+        records_under(self, &key(table::DEALING_KEY, &[order.as_ref()]), DEALING_KEYS_MAX)
     }
 
     /// Dealings that are open, ascending, at most `limit`.
@@ -372,15 +333,7 @@ pub trait Registry: StateStore {
     /// # Errors
     /// When the store fails.
     fn open_dealings(&self, limit: usize) -> Result<Vec<(OrderId, DealingRecord)>, StateStoreError> {
-        let mut found = Vec::new();
-        for (key, _) in self.scan(&[table::DEALING_OPEN], &[table::DEALING_OPEN + 1], limit)? {
-            let id = key.get(1..).and_then(|id| <[u8; OrderId::LEN]>::try_from(id).ok()).map(OrderId::new);
-            let id = id.ok_or_else(|| StateStoreError { reason: "a dealing's key is damaged".to_owned() })?;
-            if let Some(record) = self.dealing(id)? {
-                found.push((id, record));
-            }
-        }
-        Ok(found)
+        indexed(self, table::DEALING_OPEN, limit, |id| self.dealing(id))
     }
 
     /// Epoch of the latest dealing or attempt at a refresh of RSA keys.
@@ -450,13 +403,7 @@ pub trait Registry: StateStore {
     /// # Errors
     /// When the store fails.
     fn open_repairs(&self) -> Result<Vec<(CeremonyId, RepairRecord)>, StateStoreError> {
-        let mut found = Vec::new();
-        for (key, value) in self.scan(&[table::REPAIR], &[table::REPAIR + 1], REPAIRS_MAX)? {
-            let id = key.get(1..).and_then(|id| <[u8; CeremonyId::LEN]>::try_from(id).ok()).map(CeremonyId::new);
-            let id = id.ok_or_else(|| StateStoreError { reason: "a repair's key is damaged".to_owned() })?;
-            found.push((id, decode(&value)?));
-        }
-        Ok(found)
+        records_under(self, &[table::REPAIR], REPAIRS_MAX)
     }
 
     /// A repair under way.
@@ -501,14 +448,7 @@ pub trait Registry: StateStore {
     /// # Errors
     /// When the store fails.
     fn crls_of(&self, issuer: SpkiHash) -> Result<Vec<(Sha256, CrlRecord)>, StateStoreError> {
-        let prefix = key(table::CRL, &[issuer.as_ref()]);
-        let mut found = Vec::new();
-        for (key, value) in self.scan(&prefix, &prefix_end(&prefix), CRL_SERIES_MAX)? {
-            let series = key.get(prefix.len()..).and_then(|series| <[u8; 32]>::try_from(series).ok());
-            let series = series.ok_or_else(|| StateStoreError { reason: "a CRL's key is damaged".to_owned() })?;
-            found.push((Sha256::new(series), decode(&value)?));
-        }
-        Ok(found)
+        records_under(self, &key(table::CRL, &[issuer.as_ref()]), CRL_SERIES_MAX)
     }
 
     /// Whether a pinned CA has revoked the intermediate CA with this key, so that nothing that it issued counts any
@@ -538,12 +478,7 @@ pub trait Registry: StateStore {
         let from = key(table::DESTROYED, &[&index.saturating_add(1).to_be_bytes()]);
         let mut found = Vec::new();
         for (key, _) in self.scan(&from, &[table::DESTROYED + 1], limit)? {
-            let parts = key.get(1..).and_then(|key| key.split_first_chunk::<8>());
-            let read = parts
-                .and_then(|(index, id)| Some((u64::from_be_bytes(*index), CredentialId::new(id.try_into().ok()?))));
-            found.push(read.ok_or_else(|| StateStoreError {
-                reason: "the key of a destroyed credential is damaged".to_owned(),
-            })?);
+            found.push(indexed_handle(&key)?);
         }
         if found.len() == limit
             && let (Some((first, _)), Some((last, _))) = (found.first().copied(), found.last().copied())
@@ -589,7 +524,7 @@ pub(super) fn open_sessions<S: StateStore + ?Sized>(
 ) -> Result<Vec<(SessionId, CertificateHash)>, StateStoreError> {
     let prefix = key(table::OPEN_SESSION, &[credential.as_ref()]);
     let mut found = Vec::new();
-    for (key, value) in state.scan(&prefix, &prefix_end(&prefix), SESSIONS_OPEN_MAX)? {
+    for (key, value) in scan_prefix(state, &prefix, SESSIONS_OPEN_MAX)? {
         if let Some(id) = key.get(prefix.len()..).and_then(|id| <[u8; SessionId::LEN]>::try_from(id).ok()) {
             found.push((SessionId::new(id), decode(&value)?));
         }
@@ -643,7 +578,6 @@ pub fn ceremony_message_key(id: CeremonyId, attempt: u32, message: CeremonyMessa
     let kind = match message {
         CeremonyMessage::Round1 => 1,
         CeremonyMessage::Round2Hashes => 2,
-        CeremonyMessage::Outcome => 3,
     };
     key(table::CEREMONY_MESSAGE, &[id.as_ref(), &attempt.to_be_bytes(), &[kind], &[from.get()]])
 }
@@ -654,4 +588,66 @@ pub fn ceremony_message_key(id: CeremonyId, attempt: u32, message: CeremonyMessa
 /// When the store fails or the record is damaged.
 pub fn read<S: StateStore + ?Sized, T: DeserializeOwned>(store: &S, key: &[u8]) -> Result<Option<T>, StateStoreError> {
     store.get(key)?.map(|bytes| decode(&bytes)).transpose()
+}
+
+/// Returns up to `limit` pairs whose keys begin with `prefix`.
+pub(super) fn scan_prefix<S: StateStore + ?Sized>(
+    state: &S,
+    prefix: &[u8],
+    limit: usize,
+) -> Result<Pairs, StateStoreError> {
+    state.scan(prefix, &prefix_end(prefix), limit)
+}
+
+/// Reads up to `limit` records whose keys are `prefix` and an identifier.
+pub(super) fn records_under<S: StateStore + ?Sized, I: From<[u8; N]>, T: DeserializeOwned, const N: usize>(
+    state: &S,
+    prefix: &[u8],
+    limit: usize,
+) -> Result<Vec<(I, T)>, StateStoreError> {
+    scan_prefix(state, prefix, limit)?.iter().map(|(key, value)| Ok((id_in(key, prefix)?, decode(value)?))).collect()
+}
+
+/// Reads up to `limit` records of a table of credentials or keys, after the one with this identifier.
+pub(super) fn page<S: StateStore + ?Sized, T: DeserializeOwned>(
+    state: &S,
+    table: u8,
+    after: Option<CredentialId>,
+    limit: usize,
+) -> Result<Vec<(CredentialId, T)>, StateStoreError> {
+    // A zero byte at its end gives the smallest key above that of `after`.
+    let from = after.map_or_else(|| vec![table], |after| key(table, &[after.as_ref(), &[0]]));
+    let found = state.scan(&from, &[table + 1], limit)?;
+    found.iter().map(|(key, value)| Ok((id_in(key, &[table])?, decode(value)?))).collect()
+}
+
+/// Reads the records of up to `limit` identifiers that an index lists.
+fn indexed<S: StateStore + ?Sized, I: From<[u8; 16]> + Copy, T>(
+    state: &S,
+    index: u8,
+    limit: usize,
+    record: impl Fn(I) -> Result<Option<T>, StateStoreError>,
+) -> Result<Vec<(I, T)>, StateStoreError> {
+    let mut found = Vec::new();
+    for (key, _) in scan_prefix(state, &[index], limit)? {
+        let id = id_in(&key, &[index])?;
+        found.extend(record(id)?.map(|record| (id, record)));
+    }
+    Ok(found)
+}
+
+fn id_in<I: From<[u8; N]>, const N: usize>(key: &[u8], prefix: &[u8]) -> Result<I, StateStoreError> {
+    let id = key.get(prefix.len()..).and_then(|id| <[u8; N]>::try_from(id).ok());
+    id.map(I::from).ok_or_else(|| StateStoreError { reason: format!("a key under {prefix:02x?} is damaged") })
+}
+
+/// Returns the key of a numbered place in a queue, or in the inbox.
+pub(super) fn placed(table: u8, place: u64) -> Vec<u8> {
+    key(table, &[&place.to_be_bytes()])
+}
+
+/// Returns the place with which a key ends.
+pub(super) fn place_in(key: &[u8]) -> Result<u64, StateStoreError> {
+    let place = key.last_chunk().copied().map(u64::from_be_bytes);
+    place.ok_or_else(|| StateStoreError { reason: "the key of a place is damaged".to_owned() })
 }

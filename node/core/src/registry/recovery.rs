@@ -16,13 +16,13 @@ use warifu_protocol::{
 };
 
 use super::ceremony::{ending, refreshes_due, rsa};
-use super::context::{ApplyAbort, Context};
+use super::context::{ApplyAbort, Context, verdict_of};
 use super::old_rules::{self, Stamp};
 use super::{
-    Changes, CredentialRecord, CrlRecord, FacilityRecord, KeyReads as _, MembershipPlan, MembershipPlans, Overlay,
-    Registry as _, SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings, credentials,
-    decode, encode, handover, history, key, lost_orders, nodes, orders, plan, reasons, roster, set_back, state_root,
-    switch, table,
+    Changes, CredentialRecord, CrlRecord, FacilityRecord, KeyReads as _, MembershipPlan, MembershipPlans, NodeRecord,
+    Overlay, Registry as _, SessionRecord, StateStore, StateStoreError, StoreNumbers, TerminalRecord, bindings,
+    credentials, decode, encode, handover, history, key, lost_orders, nodes, orders, plan, reasons, set_back,
+    state_root, switch, table,
 };
 use crate::recovery::{RecoveryPlan, Restrictions, recovered_node, store_of};
 
@@ -190,11 +190,8 @@ fn admit_stores<S: StateStore>(
         state.put(vec![table::CONSENT_DEMAND], encode(&context.index));
     }
     for node in &cluster.nodes {
-        nodes::write(
-            state,
-            node.id,
-            &roster::admitted(store_of(&node.identity), cluster.store_number(node.id), context.index),
-        );
+        let record = NodeRecord::admitted(store_of(&node.identity), cluster.store_number(node.id), context.index);
+        nodes::write(state, node.id, &record);
         refreshes_due::store_replaced(state, context, node.id);
     }
     let nodes = plan::members(cluster, &BTreeMap::new(), recovery.digest);
@@ -391,12 +388,8 @@ impl<S: StateStore> Steps<'_, S> {
         step: impl FnOnce(&mut Overlay<'_, S>) -> Result<T, ApplyAbort>,
     ) -> Result<T, StateStoreError> {
         let mut state = Overlay::new(&*self.store);
-        let result = step(&mut state).map_err(|abort| match abort {
-            ApplyAbort::Store(error) => error,
-            ApplyAbort::Refused(refusal) | ApplyAbort::ListRefused { refusal, .. } => {
-                StateStoreError { reason: refusal.to_string() }
-            }
-        })?;
+        let result =
+            verdict_of(step(&mut state))?.map_err(|refusal| StateStoreError { reason: refusal.to_string() })?;
         let changes = state.changes().clone();
         state_root::update(&mut state, &changes)?;
         let changes = state.into_changes();

@@ -6,12 +6,10 @@
 //! node itself grants no vote before its applied state names it a voter on its store.
 
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{
-    AnchorEntry, BootId, ClusterRecord, CredentialId, NodeId, Order, OrderCommand, Refusal, StoreId,
-};
+use warifu_protocol::{AnchorEntry, ClusterRecord, CredentialId, NodeId, Order, OrderCommand, Refusal};
 
 use super::ceremony::{ed25519, ending, refreshes_due, rsa};
-use super::context::{ApplyAbort, Context};
+use super::context::{ApplyAbort, Context, verdict_of};
 use super::key_reads::KeyReads as _;
 use super::old_rules::{self, StampRule};
 use super::reader::{Registry, encode, key, table};
@@ -69,7 +67,7 @@ pub(super) fn revise<S: StateStore>(
             leave(state, &Context { cluster: &revised, ..*context }, node.id)?;
             // It comes last, so that sites are asked for consent only to an order that nothing else refuses.
             replacements::admit(state, context, order.body.digest(), revised.revision())?;
-            nodes::write(state, node.id, &admitted(*store, revised.store_number(node.id), context.index));
+            nodes::write(state, node.id, &NodeRecord::admitted(*store, revised.store_number(node.id), context.index));
             refreshes_due::store_replaced(state, context, node.id);
         }
         _ => {}
@@ -102,21 +100,6 @@ fn leave<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, gone:
     ed25519::generation::leave(state, context, gone)?;
     rsa::refresh::leave(state, gone)?;
     ed25519::repair::leave(state, context, gone)
-}
-
-/// Returns the record of a node before its first start on a new store.
-pub(super) const fn admitted(store: StoreId, store_number: u32, index: u64) -> NodeRecord {
-    NodeRecord {
-        store,
-        store_number,
-        incarnation: 0,
-        boot: BootId::new([0; BootId::LEN]),
-        started_at: 0,
-        raft_index: 0,
-        audit_size: 0,
-        audit_root: None,
-        share_report_seq: index,
-    }
 }
 
 /// Refuses to take a node's shares away from a credential that could not sign, nor be repaired, without them.
@@ -153,11 +136,7 @@ pub fn check_rsa_fits<S: StateStore>(
     if !state.open_dealings(1)?.is_empty() {
         return Ok(Err(refusal));
     }
-    match each_in_use(state, |_, record| if record.is_rsa() { Err(refusal.clone()) } else { Ok(()) }) {
-        Ok(()) => Ok(Ok(())),
-        Err(ApplyAbort::Store(error)) => Err(error),
-        Err(_) => Ok(Err(refusal)),
-    }
+    verdict_of(each_in_use(state, |_, record| if record.is_rsa() { Err(refusal.clone()) } else { Ok(()) }))
 }
 
 /// The refusal that a change of the roster gets in a cluster that has RSA keys, if any.

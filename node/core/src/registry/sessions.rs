@@ -16,13 +16,13 @@ use warifu_protocol::{
 
 use super::bindings;
 use super::cards::{self, Evidence};
-use super::context::{ApplyAbort, Context, must_read};
+use super::context::{ApplyAbort, Context};
 use super::crl::lookup;
 use super::old_rules::StampRule;
 use super::reader::{Registry, encode, key, open_sessions, table};
 use super::records::SessionRecord;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
-use super::{card_validity, stops, workplaces};
+use super::{card_validity, credentials, stops, workplaces};
 
 /// Ended sessions that one opening clears away: more than one, so that they cannot pile up.
 const CLEARED_PER_OPENING: usize = 8;
@@ -48,12 +48,10 @@ pub(super) fn open<S: StateStore>(
         return Err(Refusal::StatementUsed.into());
     }
     let credential_id = statement.credential;
-    let credential =
-        state.credential(credential_id)?.ok_or(Refusal::CredentialUnknown { credential: credential_id })?;
+    let credential = credentials::existing(state, credential_id)?;
     let card = CertificateHash::new(warifu_protocol::canonical::sha256(opening.card_certificate.as_slice()));
-    let is_certified =
-        matches!(credential.state, CredentialState::Certified | CredentialState::Active | CredentialState::Suspended);
-    if is_certified && credential.certificate.as_ref().is_some_and(|certificate| !certificate.is_valid_at(context.now))
+    if credential.is_certified()
+        && credential.certificate.as_ref().is_some_and(|certificate| !certificate.is_valid_at(context.now))
     {
         return Err(Refusal::CertificateNotValid.into());
     }
@@ -66,11 +64,7 @@ pub(super) fn open<S: StateStore>(
         {
             return Err(refusal.into());
         }
-        return Err(Refusal::CredentialState {
-            state: credential.state.to_string(),
-            needs: CredentialState::Active.to_string(),
-        }
-        .into());
+        return Err(credentials::wrong_state(&credential, &CredentialState::Active.to_string()).into());
     }
     check_terminal(state, context, opening)?;
     let bound = bindings::usable(&credential, card)?;
@@ -112,8 +106,7 @@ pub(super) fn close_by_key<S: StateStore>(
     state: &mut Overlay<'_, S>,
     closing: &SessionClosing,
 ) -> Result<Applied, ApplyAbort> {
-    let record: SessionRecord =
-        must_read(state, &key(table::SESSION, &[closing.session.as_ref()]), Refusal::SessionUnknown)?;
+    let record = existing(state, closing.session)?;
     stops::check_closing_signature(&record, closing)?;
     close(state, closing.session)
 }
@@ -122,8 +115,7 @@ pub(super) fn close_by_card<S: StateStore>(
     state: &mut Overlay<'_, S>,
     closing: &CardClosing,
 ) -> Result<Applied, ApplyAbort> {
-    let record: SessionRecord =
-        must_read(state, &key(table::SESSION, &[closing.session.as_ref()]), Refusal::SessionUnknown)?;
+    let record = existing(state, closing.session)?;
     stops::check_closing_card(&record, closing)?;
     close(state, closing.session)
 }
@@ -167,9 +159,13 @@ pub(super) fn closed_in(changes: &Changes) -> Result<Vec<SessionId>, StateStoreE
 
 /// Closes a session; closing it again changes nothing.
 pub(super) fn close<S: StateStore>(state: &mut Overlay<'_, S>, session: SessionId) -> Result<Applied, ApplyAbort> {
-    let record: SessionRecord = must_read(state, &key(table::SESSION, &[session.as_ref()]), Refusal::SessionUnknown)?;
+    let record = existing(state, session)?;
     end(state, session, record);
     Ok(Applied::Done)
+}
+
+pub(super) fn existing<S: StateStore>(state: &S, session: SessionId) -> Result<SessionRecord, ApplyAbort> {
+    state.session(session)?.ok_or(ApplyAbort::Refused(Refusal::SessionUnknown))
 }
 
 fn end<S: StateStore>(state: &mut Overlay<'_, S>, session: SessionId, mut record: SessionRecord) {
@@ -198,9 +194,7 @@ fn check_terms(context: &Context<'_>, statement: &Statement) -> Result<(), Refus
     let policy = &context.cluster.policy;
     let (not_before, not_after, now) = (statement.not_before, statement.not_after, context.now);
     let times = |reason: &str| Refusal::StatementTimes { reason: reason.to_owned() };
-    if statement.cluster != context.cluster.cluster {
-        return Err(Refusal::WrongCluster { found: statement.cluster });
-    }
+    context.check_cluster(statement.cluster)?;
     if not_after <= not_before {
         return Err(times("not-after must be later than not-before"));
     }

@@ -8,12 +8,13 @@ use warifu_protocol::{
     UnixMillis, card_closing_message, closing_message,
 };
 
-use super::context::{ApplyAbort, Context, must_read};
+use super::context::{ApplyAbort, Context, verdict_of};
 use super::old_rules::{self, Stamp};
-use super::reader::{Registry, key, table};
+use super::reader::Registry;
 use super::records::{CredentialRecord, SessionRecord};
+use super::refusals::too_large;
 use super::store::{StateStore, StateStoreError};
-use super::{marks, orders, reasons};
+use super::{marks, orders, reasons, sessions};
 use warifu_pki::{Certificate, verify_card_signature};
 use warifu_protocol::printable::error_chain;
 
@@ -54,11 +55,7 @@ pub fn check_stop<S: StateStore>(
             check_closing(state, closing.session, |record| check_closing_card(record, closing))
         }
     };
-    match outcome {
-        Ok(status) => Ok(Ok(status)),
-        Err(ApplyAbort::Refused(refusal) | ApplyAbort::ListRefused { refusal, .. }) => Ok(Err(refusal)),
-        Err(ApplyAbort::Store(error)) => Err(error),
-    }
+    verdict_of(outcome)
 }
 
 /// Whether the log has taken this stop, as far as the state tells: an order until its end, the end of a session for
@@ -79,10 +76,7 @@ pub fn is_stop_logged<S: StateStore>(state: &S, stop: &StopCommand) -> Result<bo
 /// # Errors
 /// When the store fails.
 pub fn is_stop_misnamed<S: StateStore>(state: &S, order: &Order) -> Result<bool, StateStoreError> {
-    match orders::check_holder(state, &order.body) {
-        Err(ApplyAbort::Store(error)) => Err(error),
-        checked => Ok(checked.is_err()),
-    }
+    Ok(verdict_of(orders::check_holder(state, &order.body))?.is_err())
 }
 
 fn check_order<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Result<StopStatus, ApplyAbort> {
@@ -132,7 +126,7 @@ fn check_closing<S: StateStore>(
     session: SessionId,
     check: impl FnOnce(&SessionRecord) -> Result<(), Refusal>,
 ) -> Result<StopStatus, ApplyAbort> {
-    let record: SessionRecord = must_read(state, &key(table::SESSION, &[session.as_ref()]), Refusal::SessionUnknown)?;
+    let record = sessions::existing(state, session)?;
     check(&record)?;
     Ok(if record.closed { StopStatus::Applied } else { StopStatus::Hold { known: true } })
 }
@@ -151,7 +145,7 @@ pub(super) fn check_closing_signature(record: &SessionRecord, closing: &SessionC
 pub(super) fn check_closing_card(record: &SessionRecord, closing: &CardClosing) -> Result<(), Refusal> {
     let refused = |reason: String| Refusal::CardRefused { reason };
     if closing.card_signature.len() > SIGNATURE_BYTES_MAX {
-        return Err(Refusal::TooLarge { what: "the card's signature".to_owned(), limit: SIGNATURE_BYTES_MAX as u64 });
+        return Err(too_large("the card's signature", SIGNATURE_BYTES_MAX));
     }
     if CertificateHash::new(sha256(closing.card_certificate.as_slice())) != record.card {
         let reason = "another card opened this session: end it with that one, log out at its terminal, or have an operator close it";
@@ -174,9 +168,9 @@ pub fn is_stop_object_known<S: StateStore>(state: &S, object: StopObject) -> Res
     Ok(match object {
         StopObject::Credential(credential) => state.credential(credential)?.is_some(),
         StopObject::Session(session) => state.session(session)?.is_some(),
-        StopObject::Card { credential, card } => state
-            .credential(credential)?
-            .is_some_and(|record| record.authenticators.iter().any(|bound| bound.card == card)),
+        StopObject::Card { credential, card } => {
+            state.credential(credential)?.is_some_and(|record| record.has_card(card))
+        }
     })
 }
 

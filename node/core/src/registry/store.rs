@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::reader::scan_prefix;
 use super::{CredentialRecord, Holding, decode, table};
 
 /// The disk or its stand-in failed; nothing about the request is wrong.
@@ -107,6 +108,22 @@ impl<'a, S: StateStore> Overlay<'a, S> {
     /// Deletes a value, if there is one.
     pub fn delete(&mut self, key: Vec<u8>) {
         self.changes.insert(key, None);
+    }
+
+    /// Deletes a value only if it exists, so that a log from before such records makes exactly its release's changes.
+    pub(super) fn delete_existing(&mut self, key: Vec<u8>) -> Result<(), StateStoreError> {
+        if self.get(&key)?.is_some() {
+            self.delete(key);
+        }
+        Ok(())
+    }
+
+    /// Deletes every value whose key begins with `prefix`.
+    pub(super) fn delete_prefix(&mut self, prefix: &[u8]) -> Result<(), StateStoreError> {
+        for (key, _) in scan_prefix(self, prefix, usize::MAX)? {
+            self.delete(key);
+        }
+        Ok(())
     }
 
     /// The changes so far.

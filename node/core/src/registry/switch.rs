@@ -18,6 +18,7 @@ use super::key_reads::{KeyReads as _, indexed_handle};
 use super::other_keys::{self, damaged};
 use super::reader::{Registry as _, encode, key, read, table};
 use super::records::CredentialRecord;
+use super::refusals::malformed;
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{credentials, marks, next_keys};
 
@@ -48,7 +49,7 @@ pub(super) fn recovered<S: StateStore>(
     order: &Order,
 ) -> Result<Applied, ApplyAbort> {
     let OrderCommand::SwitchKey { credential, key, certificate, intermediates } = &order.body.command else {
-        return Err(Refusal::Malformed { what: "the order".to_owned(), reason: "it is no switch".to_owned() }.into());
+        return Err(malformed("the order", "it is no switch").into());
     };
     switch(state, context, *credential, *key, (certificate, intermediates), Crls::OfPoint).map(|_| Applied::Done)
 }

@@ -5,7 +5,7 @@ use warifu_protocol::{CeremonyId, Order};
 use super::orders::Kept;
 use super::{ed25519, rsa};
 use crate::registry::context::ApplyAbort;
-use crate::registry::{CeremonyKind, CeremonyStep, Overlay, Registry as _, StateStore, credentials};
+use crate::registry::{Overlay, Registry as _, StateStore};
 
 /// Fails the Ed25519 ceremonies, imports and dealings that `must_end` picks by their order, if the state keeps one.
 /// Their unfinished credentials are deleted, so the holders can be enrolled again.
@@ -14,13 +14,9 @@ pub(in crate::registry) fn end_open<S: StateStore>(
     must_end: impl Fn(Option<Order>) -> bool,
 ) -> Result<(), ApplyAbort> {
     let ends = |state: &Overlay<'_, S>, id: CeremonyId| Kept::Opening.read(state, id).map(&must_end);
-    for (id, mut record) in state.open_ceremonies(usize::MAX)? {
+    for (id, record) in state.open_ceremonies(usize::MAX)? {
         if ends(state, id)? {
-            if record.kind == CeremonyKind::Generate {
-                record.credentials.iter().try_for_each(|id| credentials::forget(state, *id))?;
-            }
-            record.step = CeremonyStep::Failed;
-            ed25519::generation::finish(state, id, &record)?;
+            ed25519::generation::fail(state, id, record)?;
         }
     }
     for (id, record) in state.open_imports(usize::MAX)? {

@@ -23,6 +23,7 @@ use crate::registry::nodes::check_signature;
 use crate::registry::old_rules::Rule;
 use crate::registry::reader::{Registry, decode, encode, key, read, table};
 use crate::registry::records::{CredentialRecord, StoreNumbers};
+use crate::registry::refusals::too_large;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// Why the shares of a key are to be refreshed.
@@ -216,11 +217,7 @@ pub(in crate::registry) fn start<S: StateStore>(
         return Err(Refusal::CeremonyDuplicate { node }.into());
     }
     if due_refreshes_open(state)? >= DUE_REFRESHES_OPEN_MAX {
-        return Err(Refusal::TooLarge {
-            what: "the number of open automatic refreshes".to_owned(),
-            limit: DUE_REFRESHES_OPEN_MAX as u64,
-        }
-        .into());
+        return Err(too_large("the number of open automatic refreshes", DUE_REFRESHES_OPEN_MAX).into());
     }
     let rules = RefreshRules::read(state)?;
     ed25519::refresh::open(state, context, (ceremony, Some(node)), &body.credentials, |credential, record| {

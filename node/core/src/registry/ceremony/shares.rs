@@ -2,7 +2,7 @@
 
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{CredentialId, Epoch, NodeId, NodeSigned, Refusal, SharesFound, SharesLost};
+use warifu_protocol::{NodeId, NodeSigned, Refusal, SharesFound, SharesLost};
 
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
@@ -11,6 +11,7 @@ use crate::registry::nodes::{self, check_signature};
 use crate::registry::other_keys;
 use crate::registry::reader::Registry;
 use crate::registry::records::NodeRecord;
+use crate::registry::refusals::check_ascending;
 use crate::registry::store::{Overlay, StateStore};
 
 /// A node has these shares no more: they count as missing from now on, so that coordinators ask others and the node may
@@ -22,7 +23,7 @@ pub(in crate::registry) fn lose<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     check_signature(context, message)?;
     let (node, shares) = (message.node, &message.body.shares);
-    check_named(shares)?;
+    check_ascending(shares, "shares", CEREMONY_CREDENTIALS_MAX)?;
     let record = record_after_report(state, node, message.body.number)?;
     let mut found = false;
     for (id, epoch) in shares {
@@ -59,7 +60,7 @@ pub(in crate::registry) fn find<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     check_signature(context, message)?;
     let (node, shares) = (message.node, &message.body.shares);
-    check_named(shares)?;
+    check_ascending(shares, "shares", CEREMONY_CREDENTIALS_MAX)?;
     let record = record_after_report(state, node, message.body.number)?;
     let stores = state.store_numbers()?;
     let holding = stores.holding(node).ok_or(Refusal::NodeUnknown { node })?;
@@ -71,10 +72,7 @@ pub(in crate::registry) fn find<S: StateStore>(
         if !credential.may_hold_share(node) || !state.may_find_share(*id, &credential, node, &stores)? {
             continue;
         }
-        credential.share_nodes.retain(|held| held.node != node);
-        credential.share_nodes.push(holding);
-        credential.share_nodes.sort_unstable();
-        credential.epoch_made.give(node);
+        credential.add_share(holding);
         credentials::write_unversioned(state, *id, &credential)?;
         found = true;
     }
@@ -98,15 +96,4 @@ fn record_after_report<S: StateStore>(
         return Err(Refusal::SharesWordNumber { node, found: number, expected }.into());
     }
     Ok(NodeRecord { share_report_seq: expected, ..record })
-}
-
-fn check_named(shares: &[(CredentialId, Epoch)]) -> Result<(), Refusal> {
-    if shares.is_empty() || shares.len() > CEREMONY_CREDENTIALS_MAX || !shares.is_sorted_by(|left, right| left < right)
-    {
-        return Err(Refusal::TooLarge {
-            what: "the number of shares (at least 1, in ascending order)".to_owned(),
-            limit: CEREMONY_CREDENTIALS_MAX as u64,
-        });
-    }
-    Ok(())
 }

@@ -3,8 +3,7 @@
 use std::collections::BTreeSet;
 
 use warifu_pki::{Certificate, Crl};
-use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CertificateHash, CredentialId, Refusal, Sha256, SpkiHash};
+use warifu_protocol::{CredentialId, Refusal, Sha256, SpkiHash};
 
 use super::issuers::{Issuer, Voucher, refused};
 use super::{holds, last_numbers, lookup, serials};
@@ -109,7 +108,7 @@ fn suspend<S: StateStore>(
     revoked: Sha256,
 ) -> Result<(), ApplyAbort> {
     if let Some(mut credential) = state.credential(id)?
-        && matches!(credential.state, CredentialState::Certified | CredentialState::Active | CredentialState::Suspended)
+        && credential.is_certified()
         && is_its_certificate(&credential, issuer, revoked)
         && (is_its_issuer(&credential, issuer) || !Rule::ListedIssuer.holds(state)?)
     {
@@ -134,7 +133,7 @@ fn is_its_certificate(credential: &CredentialRecord, issuer: &Certificate, diges
 
 fn end_card<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId, digest: Sha256) -> Result<(), ApplyAbort> {
     let Some(mut credential) = state.credential(id)? else { return Ok(()) };
-    let card = card_of(&credential, digest);
+    let card = credential.card_with_serial(digest);
     if bindings::end_pending(state, id, &mut credential, |pending| pending.authenticator.serial_digest == digest) {
         credentials::write_changed(state, id, credential);
     }
@@ -153,8 +152,4 @@ fn end_authority<S: StateStore>(state: &mut Overlay<'_, S>, authority: SpkiHash)
         serials::forget(state, series)?;
     }
     Ok(())
-}
-
-fn card_of(credential: &CredentialRecord, digest: Sha256) -> Option<CertificateHash> {
-    credential.authenticators.iter().find(|bound| bound.serial_digest == digest).map(|bound| bound.card)
 }

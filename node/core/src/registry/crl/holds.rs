@@ -10,7 +10,7 @@ use super::lookup::covering;
 use super::serials::is_listed;
 use crate::registry::context::Context;
 use crate::registry::old_rules::StampRule;
-use crate::registry::reader::{Registry as _, key, prefix_end, table};
+use crate::registry::reader::{Registry as _, key, scan_prefix, table};
 use crate::registry::records::{CertificateRecord, SerialOwner};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 use crate::registry::switch;
@@ -25,8 +25,7 @@ pub(super) fn record<S: StateStore>(
     if !context.stamp.has(StampRule::HoldsReleased) {
         return Ok(());
     }
-    let prefix = key(table::CERTIFICATE_HELD, &[issuer.as_ref()]);
-    let held = state.scan(&prefix, &prefix_end(&prefix), usize::MAX)?;
+    let held = scan_prefix(state, &key(table::CERTIFICATE_HELD, &[issuer.as_ref()]), usize::MAX)?;
     let held: BTreeSet<Vec<u8>> = held.into_iter().map(|(key, _)| key).collect();
     for entry in crl.revoked() {
         let is_hold = entry.reason == Some(RevocationReason::CertificateHold);

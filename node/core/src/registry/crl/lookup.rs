@@ -10,13 +10,14 @@ use serde::{Deserialize, Serialize};
 use warifu_pki::{Certificate, CrlNumber, ListedAt};
 use warifu_protocol::limits::{CRLS_AT_POINT_MAX, CRLS_MAX};
 use warifu_protocol::wire::CrlPlace;
-use warifu_protocol::{Policy, Refusal, SessionId, Sha256, SpkiHash};
+use warifu_protocol::{Policy, SessionId, Sha256, SpkiHash};
 
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::old_rules::StampRule;
-use crate::registry::reader::{Registry, decode, encode, key, prefix_end, read, table};
+use crate::registry::reader::{Registry, decode, encode, key, read, records_under, scan_prefix, table};
 use crate::registry::records::CrlRecord;
-use crate::registry::store::{Overlay, StateStore, StateStoreError};
+use crate::registry::refusals::too_large;
+use crate::registry::store::{Overlay, Pairs, StateStore, StateStoreError};
 
 /// The number of active CRLs and of changes to them, by which a cache can tell whether it is still valid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
@@ -107,8 +108,7 @@ pub(in crate::registry) fn covering<S: StateStore + ?Sized>(
     }
     let mut found = BTreeMap::new();
     for point in listed.places() {
-        let prefix = key(table::CRL_POINT, &[issuer.as_ref(), point.as_ref()]);
-        for (entry, _) in state.scan(&prefix, &prefix_end(&prefix), CRLS_AT_POINT_MAX)? {
+        for (entry, _) in at_point(state, issuer, point)? {
             let series = last_hash(&entry)?;
             let list: Option<CrlRecord> = read(state, &list_key(issuer, series))?;
             found.extend(list.filter(&covers).map(|list| (series, list)));
@@ -169,11 +169,7 @@ pub(in crate::registry) fn forget_session_card<S: StateStore>(
     state: &mut Overlay<'_, S>,
     session: SessionId,
 ) -> Result<(), StateStoreError> {
-    let listed = session_card_key(session);
-    if state.get(&listed)?.is_some() {
-        state.delete(listed);
-    }
-    Ok(())
+    state.delete_existing(session_card_key(session))
 }
 
 fn session_card_key(session: SessionId) -> Vec<u8> {
@@ -185,8 +181,7 @@ pub(in crate::registry) fn has_crl<S: StateStore + ?Sized>(
     state: &S,
     issuer: SpkiHash,
 ) -> Result<bool, StateStoreError> {
-    let prefix = key(table::CRL, &[issuer.as_ref()]);
-    Ok(!state.scan(&prefix, &prefix_end(&prefix), 1)?.is_empty())
+    Ok(!scan_prefix(state, &key(table::CRL, &[issuer.as_ref()]), 1)?.is_empty())
 }
 
 pub(in crate::registry) fn list_key(issuer: SpkiHash, series: Sha256) -> Vec<u8> {
@@ -209,22 +204,17 @@ pub(in crate::registry) fn keep<S: StateStore>(
     let number_key = key(table::CRL_NUMBER, &[series.as_ref()]);
     if number.to_u64().is_none() {
         state.put(number_key, encode(&number));
-    } else if state.get(&number_key)?.is_some() {
-        state.delete(number_key);
+    } else {
+        state.delete_existing(number_key)?;
     }
     if is_new {
         if tally.lists >= CRLS_MAX {
-            return Err(Refusal::TooLarge {
-                what: "the number of CRLs (one for each distribution point)".to_owned(),
-                limit: CRLS_MAX.into(),
-            }
-            .into());
+            return Err(too_large("the number of CRLs (one for each distribution point)", CRLS_MAX as usize).into());
         }
         for point in list.scope.places() {
-            let prefix = key(table::CRL_POINT, &[issuer.as_ref(), point.as_ref()]);
-            if state.scan(&prefix, &prefix_end(&prefix), CRLS_AT_POINT_MAX)?.len() >= CRLS_AT_POINT_MAX {
+            if at_point(state, issuer, point)?.len() >= CRLS_AT_POINT_MAX {
                 let what = format!("the number of CRLs of {} for one distribution point", list.issuer);
-                return Err(Refusal::TooLarge { what, limit: CRLS_AT_POINT_MAX as u64 }.into());
+                return Err(too_large(&what, CRLS_AT_POINT_MAX).into());
             }
             state.put(point_key(issuer, point, series), Vec::new());
         }
@@ -237,9 +227,7 @@ pub(in crate::registry) fn keep<S: StateStore>(
 
 /// Returns every active CRL of a CA with its series, without the bound of [`Registry::crls_of`].
 pub(super) fn all_of<S: StateStore>(state: &S, issuer: SpkiHash) -> Result<Vec<(Sha256, CrlRecord)>, StateStoreError> {
-    let prefix = key(table::CRL, &[issuer.as_ref()]);
-    let found = state.scan(&prefix, &prefix_end(&prefix), usize::MAX)?;
-    found.iter().map(|(key, value)| Ok((last_hash(key)?, decode(value)?))).collect()
+    records_under(state, &key(table::CRL, &[issuer.as_ref()]), usize::MAX)
 }
 
 /// Forgets a CA's lists, and returns their series.
@@ -284,6 +272,11 @@ fn tally_or_index<S: StateStore>(
         tally.lists += 1;
     }
     Ok(Some(tally))
+}
+
+/// Returns the index's entries for one distribution point of a CA.
+fn at_point<S: StateStore + ?Sized>(state: &S, issuer: SpkiHash, point: Sha256) -> Result<Pairs, StateStoreError> {
+    scan_prefix(state, &key(table::CRL_POINT, &[issuer.as_ref(), point.as_ref()]), CRLS_AT_POINT_MAX)
 }
 
 fn point_key(issuer: SpkiHash, point: Sha256, series: Sha256) -> Vec<u8> {

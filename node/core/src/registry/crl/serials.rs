@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use warifu_protocol::Sha256;
 
 use super::lookup::crl_tally;
-use crate::registry::reader::{key, prefix_end, table};
+use crate::registry::reader::{key, scan_prefix, table};
 use crate::registry::store::{Changes, Overlay, StateStore, StateStoreError};
 
 /// Enough of a digest that no other serial is ever taken for a revoked one.
@@ -45,8 +45,7 @@ pub(in crate::registry) fn replace<S: StateStore>(
     if crl_tally(state)?.is_none() {
         return replace_records(state, series, digests);
     }
-    let prefix = key(table::CRL_SERIALS, &[series.as_ref()]);
-    let old_blocks = state.scan(&prefix, &prefix_end(&prefix), usize::MAX)?;
+    let old_blocks = scan_prefix(state, &key(table::CRL_SERIALS, &[series.as_ref()]), usize::MAX)?;
     let mut known: BTreeSet<Digest> = BTreeSet::new();
     for (_, block) in &old_blocks {
         known.extend(block.as_chunks::<DIGEST_BYTES>().0);
@@ -98,12 +97,8 @@ pub(in crate::registry) fn forget<S: StateStore>(
     state: &mut Overlay<'_, S>,
     series: Sha256,
 ) -> Result<(), StateStoreError> {
-    let prefix = key(table::CRL_SERIALS, &[series.as_ref()]);
-    for (block, _) in state.scan(&prefix, &prefix_end(&prefix), usize::MAX)? {
-        state.delete(block);
-    }
-    records(state, series)?.into_iter().for_each(|record| state.delete(record));
-    Ok(())
+    state.delete_prefix(&key(table::CRL_SERIALS, &[series.as_ref()]))?;
+    state.delete_prefix(&key(table::CRL_ENTRY, &[series.as_ref()]))
 }
 
 /// As [`replace`], with a record for each serial.
@@ -126,8 +121,8 @@ fn replace_records<S: StateStore>(
 }
 
 fn records<S: StateStore>(state: &S, series: Sha256) -> Result<Vec<Vec<u8>>, StateStoreError> {
-    let prefix = key(table::CRL_ENTRY, &[series.as_ref()]);
-    Ok(state.scan(&prefix, &prefix_end(&prefix), usize::MAX)?.into_iter().map(|(record, _)| record).collect())
+    let found = scan_prefix(state, &key(table::CRL_ENTRY, &[series.as_ref()]), usize::MAX)?;
+    Ok(found.into_iter().map(|(record, _)| record).collect())
 }
 
 fn short(digest: Sha256) -> Digest {

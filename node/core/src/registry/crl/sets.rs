@@ -23,6 +23,7 @@ use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::old_rules::Rule;
 use crate::registry::reader::{decode, encode, key, read, table};
 use crate::registry::records::{CrlRecord, CrlSetNamed, CrlSetUpload};
+use crate::registry::refusals::too_large;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// A set of CRLs as its order announces it.
@@ -95,8 +96,7 @@ fn make_room<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>) -
     if left < CRL_SETS_MAX {
         Ok(())
     } else {
-        Err(Refusal::TooLarge { what: "the number of CRL sets being uploaded".to_owned(), limit: CRL_SETS_MAX as u64 }
-            .into())
+        Err(too_large("the number of CRL sets being uploaded", CRL_SETS_MAX).into())
     }
 }
 

@@ -12,7 +12,7 @@ use super::lookup::covering;
 use super::serials::is_listed;
 use crate::registry::context::Context;
 use crate::registry::old_rules::{Rule, StampRule};
-use crate::registry::reader::{Registry as _, encode, key, prefix_end, read, table};
+use crate::registry::reader::{Registry as _, encode, key, read, scan_prefix, table};
 use crate::registry::records::CrlRecord;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
@@ -28,7 +28,7 @@ pub(super) fn record<S: StateStore>(
         return Ok(());
     }
     let prefix = key(table::ROUTINE_REVOCATION, &[crl.series().as_ref()]);
-    let mut earlier = BTreeMap::from_iter(state.scan(&prefix, &prefix_end(&prefix), usize::MAX)?);
+    let mut earlier = BTreeMap::from_iter(scan_prefix(state, &prefix, usize::MAX)?);
     let keeps_ends = Rule::RoutineEnds.holds(state)?;
     for entry in crl.revoked() {
         let end = if keeps_ends { entry.effect.routine_end() } else { entry.routine_since() };

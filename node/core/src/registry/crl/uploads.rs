@@ -22,8 +22,9 @@ use super::issuers::{Issuers, refused};
 use super::sets;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::old_rules::StampRule;
-use crate::registry::reader::{Registry, decode, encode, key, prefix_end, table};
+use crate::registry::reader::{Registry, decode, encode, key, scan_prefix, table};
 use crate::registry::records::CrlUpload;
+use crate::registry::refusals::too_large;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// A CRL as its order announces it.
@@ -88,11 +89,7 @@ fn make_room<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>) -
     }
     match running.into_iter().min() {
         Some((heard, upload_key)) if heard.plus(CRL_UPLOAD_IDLE_MILLIS) < context.now => give_up(state, upload_key),
-        _ => Err(Refusal::TooLarge {
-            what: "the number of CRLs being uploaded".to_owned(),
-            limit: CRL_UPLOADS_MAX as u64,
-        }
-        .into()),
+        _ => Err(too_large("the number of CRLs being uploaded", CRL_UPLOADS_MAX).into()),
     }
 }
 
@@ -150,10 +147,8 @@ pub(in crate::registry) fn leave<S: StateStore>(
     order: OrderId,
 ) -> Result<(), StateStoreError> {
     drop_chunks(state, order.as_ref())?;
-    for upload in [table::CRL_UPLOAD, table::CRL_SET, table::CRL_SET_NAMED].map(|table| key(table, &[order.as_ref()])) {
-        if state.get(&upload)?.is_some() {
-            state.delete(upload);
-        }
+    for table in [table::CRL_UPLOAD, table::CRL_SET, table::CRL_SET_NAMED] {
+        state.delete_existing(key(table, &[order.as_ref()]))?;
     }
     Ok(())
 }
@@ -183,21 +178,13 @@ fn activate<S: StateStore>(
 
 /// The pieces of a list, put together.
 pub(in crate::registry) fn gather<S: StateStore>(state: &S, order: OrderId) -> Result<Vec<u8>, StateStoreError> {
-    let prefix = key(table::CRL_CHUNK, &[order.as_ref()]);
     let mut der = Vec::new();
-    for (_, piece) in state.scan(&prefix, &prefix_end(&prefix), usize::MAX)? {
+    for (_, piece) in scan_prefix(state, &key(table::CRL_CHUNK, &[order.as_ref()]), usize::MAX)? {
         der.extend_from_slice(&piece);
     }
     Ok(der)
 }
 
-pub(in crate::registry) fn drop_chunks<S: StateStore>(
-    state: &mut Overlay<'_, S>,
-    order: &[u8],
-) -> Result<(), StateStoreError> {
-    let prefix = key(table::CRL_CHUNK, &[order]);
-    for (chunk, _) in state.scan(&prefix, &prefix_end(&prefix), usize::MAX)? {
-        state.delete(chunk);
-    }
-    Ok(())
+pub(super) fn drop_chunks<S: StateStore>(state: &mut Overlay<'_, S>, order: &[u8]) -> Result<(), StateStoreError> {
+    state.delete_prefix(&key(table::CRL_CHUNK, &[order]))
 }

@@ -11,7 +11,7 @@ use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{AuthenticatorKind, CertificateHash, PublicKey, Refusal, UnixMillis};
 
 use super::{records, recovery, voiding};
-use crate::registry::cards::{self, Evidence};
+use crate::registry::cards::{self, CheckedCard, Evidence};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials::{existing, write_changed, wrong_state};
 use crate::registry::reader::{read, table};
@@ -25,9 +25,7 @@ pub(in crate::registry) fn apply<S: StateStore>(
     signed: &SignedHandover,
 ) -> Result<Applied, ApplyAbort> {
     let statement = &signed.statement;
-    if statement.cluster != context.cluster.cluster {
-        return Err(Refusal::WrongCluster { found: statement.cluster }.into());
-    }
+    context.check_cluster(statement.cluster)?;
     check_fresh(&*state, context, statement)?;
     let terminal = sessions::terminal_key(&*state, &statement.facility, statement.terminal)?;
     if terminal.verify(&statement.terminal_message(), signed.terminal_signature.as_slice()).is_err() {
@@ -90,14 +88,7 @@ fn make<S: StateStore>(
         return Err(times("a handover must end within the next 120 days"));
     }
     // A handover can bind a new card, so the old one must pass every check of a login.
-    let evidence = Evidence {
-        kind: AuthenticatorKind::MyNumberCard,
-        certificate: signed.card_certificate.as_slice(),
-        intermediates: &signed.intermediates,
-        message: &statement.message(),
-        signature: signed.card_signature.as_slice(),
-    };
-    let checked = cards::check(&*state, context, &evidence)?;
+    let checked = check_card(&*state, context, signed, AuthenticatorKind::MyNumberCard)?;
     card_validity::keep(state, context, &checked)?;
     let made = Handover {
         card: checked.certificate.hash(),
@@ -108,9 +99,9 @@ fn make<S: StateStore>(
         not_after,
         state: HandoverState::Open,
     };
-    let is_bound = |card| credential.authenticators.iter().any(|bound| bound.card == card);
     Ok(records::edit(state, statement.credential, |all| {
-        all.handovers.retain(|old| old.card != made.card && is_bound(records::successor(old).unwrap_or(old.card)));
+        all.handovers
+            .retain(|old| old.card != made.card && credential.has_card(records::successor(old).unwrap_or(old.card)));
         all.handovers.push(made);
     })?)
 }
@@ -137,14 +128,7 @@ fn cancel_card<S: StateStore>(
     if credential.state != CredentialState::Active {
         return Err(wrong_state(&credential, "an active credential").into());
     }
-    let evidence = Evidence {
-        kind,
-        certificate: signed.card_certificate.as_slice(),
-        intermediates: &signed.intermediates,
-        message: &signed.statement.message(),
-        signature: signed.card_signature.as_slice(),
-    };
-    cards::check(&*state, context, &evidence)?;
+    check_card(&*state, context, signed, kind)?;
     let id = signed.statement.credential;
     if !bindings::end_pending(state, id, &mut credential, |pending| pending.authenticator.card == waiting) {
         let reason = "the card to cancel is not waiting: it is cancelled already, or in effect; ask the CA's desk";
@@ -152,6 +136,22 @@ fn cancel_card<S: StateStore>(
     }
     write_changed(state, id, credential);
     Ok(())
+}
+
+fn check_card<S: StateStore>(
+    state: &S,
+    context: &Context<'_>,
+    signed: &SignedHandover,
+    kind: AuthenticatorKind,
+) -> Result<CheckedCard, ApplyAbort> {
+    let evidence = Evidence {
+        kind,
+        certificate: signed.card_certificate.as_slice(),
+        intermediates: &signed.intermediates,
+        message: &signed.statement.message(),
+        signature: signed.card_signature.as_slice(),
+    };
+    cards::check(state, context, &evidence)
 }
 
 fn times(reason: &str) -> ApplyAbort {

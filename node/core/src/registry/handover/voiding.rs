@@ -9,7 +9,7 @@ use warifu_protocol::{CertificateHash, CredentialId, Sha256, SpkiHash};
 
 use super::records;
 use crate::registry::context::Context;
-use crate::registry::reader::{Registry as _, decode, encode, key, prefix_end, table};
+use crate::registry::reader::{Registry as _, decode, encode, key, scan_prefix, table};
 use crate::registry::records::{CredentialRecord, SerialOwner};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
@@ -43,12 +43,11 @@ pub(in crate::registry) fn follow_changes<S: StateStore>(
 }
 
 fn cause_in(old: &CredentialRecord, new: &CredentialRecord, card: CertificateHash) -> Option<HandoverVoid> {
-    let was_bound = |card| old.authenticators.iter().any(|bound| bound.card == card);
     if new.suspended_by_order || matches!(new.state, CredentialState::Revoked | CredentialState::Destroyed) {
         Some(HandoverVoid::CredentialStopped)
     } else if !new.authenticators.iter().any(|bound| bound.card == card && !bound.suspended) {
         Some(HandoverVoid::CardStopped)
-    } else if !new.authenticators.iter().all(|bound| was_bound(bound.card)) {
+    } else if !new.authenticators.iter().all(|bound| old.has_card(bound.card)) {
         Some(HandoverVoid::CardBound)
     } else {
         None
@@ -64,7 +63,7 @@ pub(in crate::registry) fn follow_crl<S: StateStore>(
     mut cards: BTreeSet<Sha256>,
 ) -> Result<(), StateStoreError> {
     let series = key(table::HANDOVER_SUPERSEDED, &[crl.series().as_ref()]);
-    for (place, digest) in state.scan(&series, &prefix_end(&series), usize::MAX)? {
+    for (place, digest) in scan_prefix(state, &series, usize::MAX)? {
         cards.insert(decode(&digest)?);
         state.delete(place);
     }
@@ -106,7 +105,7 @@ fn with_handover<S: StateStore>(
 ) -> Result<Option<(CredentialId, CertificateHash)>, StateStoreError> {
     let Some(SerialOwner::Card(id)) = state.serial_owner(digest)? else { return Ok(None) };
     let Some(credential) = state.credential(id)? else { return Ok(None) };
-    let card = credential.authenticators.iter().find(|bound| bound.serial_digest == digest).map(|bound| bound.card);
+    let card = credential.card_with_serial(digest);
     let all = records::handovers(state, id)?.handovers;
     Ok(all.iter().find(|one| Some(one.card) == card && one.holds_at(context.now)).map(|one| (id, one.card)))
 }

@@ -11,8 +11,9 @@ use super::entries::{self, new_entry};
 use super::{new_keys, redrafts};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
-use crate::registry::orders::{check_cluster, check_not_lost, check_time};
+use crate::registry::orders::{check_not_lost, check_time};
 use crate::registry::reader::{Registry as _, encode};
+use crate::registry::refusals::{check_count, too_large};
 use crate::registry::replacements::logged_consents;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
@@ -78,7 +79,7 @@ pub(in crate::registry) fn note_consented<S: StateStore>(
 fn post<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, posting: &Posting) -> Result<(), ApplyAbort> {
     let Posting { order, batch, by } = posting;
     let digest = order.body.digest();
-    check_cluster(context, order)?;
+    context.check_cluster(order.body.cluster)?;
     context.cluster.verify_officer(by, &Posting::message(digest, *batch))?;
     if let Some(found) = entries::find(state, digest)? {
         return endorse(state, context, found, &order.approvals, &order.consents);
@@ -117,7 +118,7 @@ fn endorse<S: StateStore>(
     consents: &[NodeSigned<Consent>],
 ) -> Result<(), ApplyAbort> {
     if approvals.len() > APPROVALS_MAX || consents.len() > usize::from(NodeId::MAX) {
-        return Err(Refusal::TooLarge { what: "approvals or consents".to_owned(), limit: APPROVALS_MAX as u64 }.into());
+        return Err(too_large("approvals or consents", APPROVALS_MAX).into());
     }
     let Some(stored) = collecting(&entry, context.now) else { return Ok(()) };
     context.cluster.check_key_rules(&stored.body.command)?;
@@ -239,11 +240,8 @@ fn existing<S: StateStore>(state: &S, digest: Sha256) -> Result<(u64, InboxEntry
 }
 
 fn bounded<T>(orders: &[T]) -> Result<&[T], Refusal> {
-    if (1..=INBOX_COMMAND_ORDERS_MAX).contains(&orders.len()) {
-        return Ok(orders);
-    }
-    let what = "the number of orders in one change to the inbox (at least 1)".to_owned();
-    Err(Refusal::TooLarge { what, limit: INBOX_COMMAND_ORDERS_MAX as u64 })
+    check_count(orders, "orders in one change to the inbox", INBOX_COMMAND_ORDERS_MAX)?;
+    Ok(orders)
 }
 
 const fn refused(reason: String) -> ApplyAbort {

@@ -11,7 +11,7 @@ use warifu_protocol::limits::{
 use warifu_protocol::{InboxEntry, InboxState, Name, OfficerSignature, Order, OrderCertificates, Sha256, UnixMillis};
 
 use crate::registry::old_rules::Rule;
-use crate::registry::reader::{encode, key, read, table};
+use crate::registry::reader::{encode, key, place_in, placed, read, table};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// Entries that one log entry removes; the rest waits for the next ones, so that none takes long to apply.
@@ -188,19 +188,10 @@ fn count<S: StateStore>(
     Ok(())
 }
 
-fn placed(index: u8, place: u64) -> Vec<u8> {
-    key(index, &[&place.to_be_bytes()])
-}
-
 fn expiry_key(entry: &InboxEntry, place: u64) -> Vec<u8> {
     key(table::INBOX_EXPIRY, &[&entry.not_after.0.to_be_bytes(), &place.to_be_bytes()])
 }
 
 fn usage_key(counter: u8, officer: &Name) -> Vec<u8> {
     key(counter, &[officer.as_str().as_bytes()])
-}
-
-fn place_in(key: &[u8]) -> Result<u64, StateStoreError> {
-    let place = key.last_chunk().copied().map(u64::from_be_bytes);
-    place.ok_or_else(|| StateStoreError { reason: "a key of the inbox is damaged".to_owned() })
 }

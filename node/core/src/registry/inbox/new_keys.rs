@@ -20,6 +20,7 @@ use crate::registry::credentials;
 use crate::registry::old_rules::Rule;
 use crate::registry::orders::check_time;
 use crate::registry::reader::Registry as _;
+use crate::registry::refusals::check_count;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// Checks that the keys could be dealt now.
@@ -29,10 +30,7 @@ pub(in crate::registry) fn order_new_keys<S: StateStore>(
     order: &Order,
     (enrolments, bits, dealer): (&[Enrolment], u16, &Name),
 ) -> Result<Applied, ApplyAbort> {
-    if !(1..=DEALING_KEYS_MAX).contains(&enrolments.len()) {
-        let what = "the number of keys to deal (at least 1)".to_owned();
-        return Err(Refusal::TooLarge { what, limit: DEALING_KEYS_MAX as u64 }.into());
-    }
+    check_count(enrolments, "keys to deal", DEALING_KEYS_MAX)?;
     if KeySize::from_bits(bits.into()).is_none() {
         return Err(refused(format!("RSA keys have 2048, 3072 or 4096 bits, not {bits}")));
     }

@@ -60,6 +60,21 @@ pub struct NodeRecord {
 }
 
 impl NodeRecord {
+    /// Returns the record of a node before its first start on a store. `index` is that of the entry which admits it.
+    pub(in crate::registry) const fn admitted(store: StoreId, store_number: u32, index: u64) -> Self {
+        Self {
+            store,
+            store_number,
+            incarnation: 0,
+            boot: BootId::new([0; BootId::LEN]),
+            started_at: 0,
+            raft_index: 0,
+            audit_size: 0,
+            audit_root: None,
+            share_report_seq: index,
+        }
+    }
+
     /// Whether it has started on its store; if not, an order admitted the store and nothing is known of it yet.
     #[must_use]
     pub const fn has_started(&self) -> bool {

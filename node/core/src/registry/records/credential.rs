@@ -113,6 +113,16 @@ impl StoreNumbers {
         self.0.get(&node).map(|store_number| Holding { node, store_number: *store_number })
     }
 
+    /// Returns the holdings of those of these nodes that are in the roster.
+    pub(in crate::registry) fn holdings(&self, nodes: &[NodeId]) -> Vec<Holding> {
+        nodes.iter().filter_map(|node| self.holding(*node)).collect()
+    }
+
+    /// Whether every one of these shares is still on its node's store.
+    pub(in crate::registry) fn holds_all(&self, holdings: &[Holding]) -> bool {
+        holdings.iter().all(|holding| self.holding(holding.node) == Some(*holding))
+    }
+
     /// Whether a node of the roster has its share still.
     #[must_use]
     pub fn holds(&self, holdings: &[Holding], node: NodeId) -> bool {
@@ -285,6 +295,29 @@ impl CredentialRecord {
             }
             (_, Some(_), Some(_)) => CredentialState::Active,
         };
+    }
+
+    /// Whether it has a certificate and is neither revoked nor destroyed.
+    pub(in crate::registry) const fn is_certified(&self) -> bool {
+        matches!(self.state, CredentialState::Certified | CredentialState::Active | CredentialState::Suspended)
+    }
+
+    /// Whether this card is bound, suspended or not.
+    pub(in crate::registry) fn has_card(&self, card: CertificateHash) -> bool {
+        self.authenticators.iter().any(|bound| bound.card == card)
+    }
+
+    /// Returns the bound card with this digest of issuer and serial.
+    pub(in crate::registry) fn card_with_serial(&self, digest: Sha256) -> Option<CertificateHash> {
+        self.authenticators.iter().find(|bound| bound.serial_digest == digest).map(|bound| bound.card)
+    }
+
+    /// Records a node's share of the current epoch, in place of any on an earlier store.
+    pub(in crate::registry) fn add_share(&mut self, holding: Holding) {
+        self.share_nodes.retain(|held| held.node != holding.node);
+        self.share_nodes.push(holding);
+        self.share_nodes.sort_unstable();
+        self.epoch_made.give(holding.node);
     }
 
     /// Returns the nodes that received a share of an epoch that signs now: the current one, or the one before while it

@@ -5,11 +5,12 @@ use warifu_protocol::wire::{Applied, Round2};
 use warifu_protocol::{Blob, CeremonyAccusation, NodeId, NodeSigned, Refusal, Round1, Round2Hashes, Sha256};
 use warifu_threshold::ed25519::dkg::{round1_is_right, round2_is_right};
 
-use super::generation::{at_attempt, check_participant, restart};
+use super::generation::{at_attempt, restart};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{CeremonyMessage, Registry};
 use crate::registry::records::{CeremonyRecord, CeremonyStep};
+use crate::registry::refusals::{check_participant, malformed};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// Leaves the culprit out of the next attempt, or the accuser if the package is right. What is no evidence at all is
@@ -22,8 +23,8 @@ pub(in crate::registry) fn judge<S: StateStore>(
     let (accuser, body) = (message.node, &message.body);
     check_signature(context, message)?;
     let record = at_attempt(state, body.ceremony, body.attempt)?;
-    check_participant(&record, accuser)?;
-    check_participant(&record, body.culprit)?;
+    check_participant(&record.participants, accuser)?;
+    check_participant(&record.participants, body.culprit)?;
     if accuser == body.culprit {
         return Err(Refusal::CeremonyParticipant { node: accuser }.into());
     }
@@ -69,8 +70,8 @@ impl Case<'_> {
             && (sent.body.ceremony, sent.body.attempt, sent.body.to)
                 == (self.body.ceremony, self.body.attempt, self.accuser);
         if !belongs {
-            let reason = "it is not of the accused, for the accuser, in this attempt".to_owned();
-            return Err(Refusal::Malformed { what: "the round-2 message".to_owned(), reason });
+            let reason = "it is not of the accused, for the accuser, in this attempt";
+            return Err(malformed("the round-2 message", reason));
         }
         check_signature(context, sent)
     }

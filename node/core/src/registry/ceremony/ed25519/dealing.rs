@@ -3,7 +3,7 @@
 use warifu_protocol::limits::IMPORTS_OPEN_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
-    CeremonyId, ImportAbort, ImportConfirm, ImportFailure, KeyImport, NodeId, NodeSigned, Order, Origin, Refusal,
+    CeremonyId, ImportAbort, ImportConfirm, ImportFailure, KeyImport, NodeSigned, Order, Origin, Refusal,
 };
 
 use super::generation;
@@ -14,7 +14,8 @@ use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{Registry, encode, key, table};
-use crate::registry::records::{CredentialKey, EpochMade, ImportRecord, ImportStep, ImportTerms, StoreNumbers};
+use crate::registry::records::{CredentialKey, EpochMade, ImportRecord, ImportStep, ImportTerms};
+use crate::registry::refusals::{check_participant, malformed, too_large};
 use crate::registry::store::{Overlay, StateStore};
 
 /// For how many times the policy's deadline of a ceremony an import waits for all nodes: their packets come from a
@@ -30,11 +31,7 @@ pub(in crate::registry) fn start<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let id = credentials::new_ceremony(state, order.body.id)?;
     if state.open_imports(IMPORTS_OPEN_MAX)?.len() >= IMPORTS_OPEN_MAX {
-        return Err(Refusal::TooLarge {
-            what: "the number of open imports".to_owned(),
-            limit: IMPORTS_OPEN_MAX as u64,
-        }
-        .into());
+        return Err(too_large("the number of open imports", IMPORTS_OPEN_MAX).into());
     }
     let unusable = || Refusal::ImportRefused { reason: "it has no public key".to_owned() };
     let package = check_import(import, context.cluster.threshold, &context.cluster.node_ids())?;
@@ -51,7 +48,7 @@ pub(in crate::registry) fn start<S: StateStore>(
     let public_key_package = package.encode().map_err(|_| unusable())?.into();
     let record = ImportRecord {
         credential,
-        participants: context.cluster.node_ids().into_iter().filter_map(|node| stores.holding(node)).collect(),
+        participants: stores.holdings(&context.cluster.node_ids()),
         deadline: context.now.plus(IMPORT_DEADLINES * context.cluster.policy.ceremony_millis_max),
         step: ImportStep::Open,
         confirmed: Vec::new(),
@@ -72,10 +69,9 @@ pub(in crate::registry) fn confirm<S: StateStore>(
     check_signature(context, message)?;
     let (node, id) = (message.node, message.body.ceremony);
     let (mut record, terms) = open(state, id)?;
-    check_participant(&record, node)?;
+    check_participant(&record.nodes(), node)?;
     if message.body.transcript != terms.import.transcript(context.cluster.cluster, id) {
-        let reason = "it is of another import than was ordered".to_owned();
-        return Err(Refusal::Malformed { what: "the confirmation".to_owned(), reason }.into());
+        return Err(malformed("the confirmation", "it is of another import than was ordered").into());
     }
     generation::note(&mut record.confirmed, node)?;
     if record.confirmed != record.nodes() {
@@ -84,7 +80,7 @@ pub(in crate::registry) fn confirm<S: StateStore>(
     }
     // A site that has left or lost its disk since has no share, whatever it confirmed: only what all have is a key with
     // n shares.
-    if !are_there(&record, &state.store_numbers()?) {
+    if !state.store_numbers()?.holds_all(&record.participants) {
         fail(state, id, record)?;
         return Ok(Applied::Done);
     }
@@ -109,7 +105,7 @@ pub(in crate::registry) fn abort<S: StateStore>(
     check_signature(context, message)?;
     let (node, id) = (message.node, message.body.ceremony);
     let (record, _) = open(state, id)?;
-    check_participant(&record, node)?;
+    check_participant(&record.nodes(), node)?;
     match message.body.cause {
         ImportFailure::Overdue if context.now < record.deadline => {
             return Err(Refusal::CeremonyNotOverdue { deadline: record.deadline }.into());
@@ -130,15 +126,6 @@ fn open<S: StateStore>(state: &S, ceremony: CeremonyId) -> Result<(ImportRecord,
         (ImportStep::Open, Some(terms)) => Ok((record, terms)),
         (ImportStep::Open | ImportStep::Done | ImportStep::Failed, _) => Err(Refusal::CeremonyStep.into()),
     }
-}
-
-fn check_participant(record: &ImportRecord, node: NodeId) -> Result<(), Refusal> {
-    let takes_part = record.participants.iter().any(|holding| holding.node == node);
-    if takes_part { Ok(()) } else { Err(Refusal::CeremonyParticipant { node }) }
-}
-
-fn are_there(record: &ImportRecord, stores: &StoreNumbers) -> bool {
-    record.participants.iter().all(|holding| stores.holding(holding.node) == Some(*holding))
 }
 
 /// The credential is forgotten and its holder and key are free again; nodes delete what they stored.

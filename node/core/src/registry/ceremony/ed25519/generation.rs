@@ -17,7 +17,8 @@ use crate::registry::credentials;
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{CeremonyMessage, Registry, ceremony_message_key, encode, key, table};
 use crate::registry::records::{CeremonyKind, CeremonyRecord, CeremonyStep, CredentialKey, EpochMade};
-use crate::registry::store::{Overlay, StateStore};
+use crate::registry::refusals::{check_participant, malformed};
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 pub(in crate::registry) fn start<S: StateStore>(
     state: &mut Overlay<'_, S>,
@@ -40,7 +41,7 @@ pub(in crate::registry) fn round1<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let body = &message.body;
     let mut record = current(state, context, message, body.ceremony, body.attempt, CeremonyStep::Round1)?;
-    check_count(&record, body.packages.len())?;
+    check_packages(&record, body.packages.len())?;
     note(&mut record.round1, message.node)?;
     state
         .put(ceremony_message_key(body.ceremony, body.attempt, CeremonyMessage::Round1, message.node), encode(message));
@@ -83,7 +84,7 @@ pub(in crate::registry) fn confirm<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let body = &message.body;
     let mut record = current(state, context, message, body.ceremony, body.attempt, CeremonyStep::Confirm)?;
-    check_count(&record, body.public_key_packages.len())?;
+    check_packages(&record, body.public_key_packages.len())?;
     let outcome = Sha256::new(sha256(&encode(&(body.transcript, &body.public_key_packages))));
     note(&mut record.confirmed, message.node)?;
     let place = record.confirmed.partition_point(|node| *node < message.node);
@@ -108,7 +109,7 @@ pub(in crate::registry) fn confirm<S: StateStore>(
         let group_key = group_key(&record, context, package)?;
         credential.key = Some(CredentialKey { group_key, public_key_package: package.clone() });
         state.put(key(table::GROUP_KEY, &[&group_key]), encode(id));
-        credential.share_nodes = record.participants.iter().filter_map(|node| stores.holding(*node)).collect();
+        credential.share_nodes = stores.holdings(&record.participants);
         credential.epoch_made = EpochMade { index: context.index, at: context.now, given: record.participants.clone() };
         credential.state = CredentialState::Generated;
         credentials::write_changed(state, *id, credential);
@@ -127,7 +128,7 @@ pub(in crate::registry) fn abort<S: StateStore>(
     let body = &message.body;
     check_signature(context, message)?;
     let record = at_attempt(state, body.ceremony, body.attempt)?;
-    check_participant(&record, message.node)?;
+    check_participant(&record.participants, message.node)?;
     restart(state, context, body.ceremony, record, &[message.node])?;
     Ok(Applied::Done)
 }
@@ -142,7 +143,7 @@ pub(in crate::registry) fn overdue<S: StateStore>(
     let body = &message.body;
     check_signature(context, message)?;
     let record = at_attempt(state, body.ceremony, body.attempt)?;
-    check_participant(&record, message.node)?;
+    check_participant(&record.participants, message.node)?;
     if context.now < record.deadline {
         return Err(Refusal::CeremonyNotOverdue { deadline: record.deadline }.into());
     }
@@ -192,11 +193,7 @@ pub(in crate::registry) fn restart<S: StateStore>(
     record.confirmed.clear();
     record.outcomes.clear();
     if record.attempt > CEREMONY_ATTEMPTS_MAX || record.participants.len() < enough {
-        record.step = CeremonyStep::Failed;
-        if record.kind == CeremonyKind::Generate {
-            forget_credentials(state, &record)?;
-        }
-        finish(state, id, &record)
+        fail(state, id, record)
     } else {
         write(state, id, &record);
         Ok(())
@@ -228,14 +225,14 @@ fn current<S: StateStore, T: NodeStatement>(
 ) -> Result<CeremonyRecord, ApplyAbort> {
     check_signature(context, message)?;
     let record = at_attempt(state, id, attempt)?;
-    check_participant(&record, message.node)?;
+    check_participant(&record.participants, message.node)?;
     if record.step != step {
         return Err(Refusal::CeremonyStep.into());
     }
     Ok(record)
 }
 
-pub(in crate::registry) fn at_attempt<S: StateStore>(
+pub(super) fn at_attempt<S: StateStore>(
     state: &S,
     ceremony: CeremonyId,
     attempt: u32,
@@ -250,11 +247,7 @@ pub(in crate::registry) fn at_attempt<S: StateStore>(
     }
 }
 
-pub(in crate::registry) fn check_participant(record: &CeremonyRecord, node: NodeId) -> Result<(), Refusal> {
-    if record.participants.contains(&node) { Ok(()) } else { Err(Refusal::CeremonyParticipant { node }) }
-}
-
-fn check_count(record: &CeremonyRecord, count: usize) -> Result<(), Refusal> {
+fn check_packages(record: &CeremonyRecord, count: usize) -> Result<(), Refusal> {
     let expected = record.credentials.len();
     if count == expected { Ok(()) } else { Err(Refusal::CeremonyPackages { expected: expected as u64 }) }
 }
@@ -268,23 +261,27 @@ pub(in crate::registry) fn note(spoken: &mut Vec<NodeId>, node: NodeId) -> Resul
     Ok(())
 }
 
-pub(in crate::registry) fn group_key(
-    record: &CeremonyRecord,
-    context: &Context<'_>,
-    package: &Blob,
-) -> Result<[u8; 32], Refusal> {
-    let malformed =
-        |reason: &str| Refusal::Malformed { what: "a public key package".to_owned(), reason: reason.to_owned() };
-    let package = PublicPackage::decode(package.as_slice()).map_err(|_| malformed("it cannot be decoded"))?;
+pub(super) fn group_key(record: &CeremonyRecord, context: &Context<'_>, package: &Blob) -> Result<[u8; 32], Refusal> {
+    let unusable = |reason| malformed("a public key package", reason);
+    let package = PublicPackage::decode(package.as_slice()).map_err(|_| unusable("it cannot be decoded"))?;
     if package.len() != record.participants.len() || package.threshold() != Some(u16::from(context.cluster.threshold.0))
     {
-        return Err(malformed("it is for other participants or another threshold"));
+        return Err(unusable("it is for other participants or another threshold"));
     }
-    package.group_key().ok_or_else(|| malformed("it has no group key"))
+    package.group_key().ok_or_else(|| unusable("it has no group key"))
 }
 
-fn forget_credentials<S: StateStore>(state: &mut Overlay<'_, S>, record: &CeremonyRecord) -> Result<(), ApplyAbort> {
-    record.credentials.iter().try_for_each(|id| credentials::forget(state, *id))
+/// Gives a ceremony up. The credentials of a key generation are deleted, so that their holders can be enrolled again.
+pub(in crate::registry) fn fail<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    id: CeremonyId,
+    mut record: CeremonyRecord,
+) -> Result<(), ApplyAbort> {
+    record.step = CeremonyStep::Failed;
+    if record.kind == CeremonyKind::Generate {
+        record.credentials.iter().try_for_each(|id| credentials::forget(state, *id))?;
+    }
+    finish(state, id, &record)
 }
 
 pub(in crate::registry) fn finish<S: StateStore>(
@@ -309,15 +306,8 @@ pub(in crate::registry) fn finish<S: StateStore>(
     Ok(())
 }
 
-pub(in crate::registry) fn drop_messages<S: StateStore>(
-    state: &mut Overlay<'_, S>,
-    id: CeremonyId,
-) -> Result<(), ApplyAbort> {
-    let prefix = key(table::CEREMONY_MESSAGE, &[id.as_ref()]);
-    for (message, _) in state.scan(&prefix, &crate::registry::reader::prefix_end(&prefix), usize::MAX)? {
-        state.delete(message);
-    }
-    Ok(())
+pub(super) fn drop_messages<S: StateStore>(state: &mut Overlay<'_, S>, id: CeremonyId) -> Result<(), StateStoreError> {
+    state.delete_prefix(&key(table::CEREMONY_MESSAGE, &[id.as_ref()]))
 }
 
 /// Returns the id of a ceremony that no order names: the index of the entry that opens it. It never recurs, so messages

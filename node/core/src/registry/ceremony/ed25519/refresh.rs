@@ -31,6 +31,7 @@ use crate::registry::reader::{Registry, encode, key, table};
 use crate::registry::records::{
     CeremonyKind, CeremonyRecord, CeremonyStep, CredentialRecord, EpochMade, PreviousEpoch, StoreNumbers,
 };
+use crate::registry::refusals::{check_ascending, check_participant, malformed};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// For how many times the policy's deadline of a ceremony the old epoch waits for a participant that has not said that
@@ -72,19 +73,13 @@ pub(in crate::registry) fn start<S: StateStore>(
             (true, false) => "an Ed25519 key: RSA keys can be refreshed only after every node has been upgraded",
             (false, _) => "a key that is in use",
         };
-        Err(Refusal::CredentialState { state: record.state.to_string(), needs: needs.to_owned() })
+        Err(credentials::wrong_state(record, needs))
     })
 }
 
 /// The credentials of a refresh are 1 or more, ascending, and not too many.
 pub(in crate::registry) fn check_named(ids: &[CredentialId]) -> Result<(), Refusal> {
-    if ids.is_empty() || ids.len() > CEREMONY_CREDENTIALS_MAX || !ids.is_sorted_by(|left, right| left < right) {
-        return Err(Refusal::TooLarge {
-            what: "the number of credentials (at least 1, in ascending order)".to_owned(),
-            limit: CEREMONY_CREDENTIALS_MAX as u64,
-        });
-    }
-    Ok(())
+    check_ascending(ids, "credentials", CEREMONY_CREDENTIALS_MAX)
 }
 
 /// Opens a refresh of credentials that are all held by the same nodes, at least t + 1, and that `check` lets through.
@@ -156,16 +151,13 @@ pub(in crate::registry) fn switch<S: StateStore>(
         };
         let group_key = generation::group_key(&record, context, package)?;
         let key = credential.key.as_mut().filter(|key| key.group_key == group_key);
-        let key = key.ok_or_else(|| Refusal::Malformed {
-            what: "a public key package".to_owned(),
-            reason: "it belongs to another key".to_owned(),
-        })?;
+        let key = key.ok_or_else(|| malformed("a public key package", "it belongs to another key"))?;
         key.public_key_package = package.clone();
         credential.previous =
             Some(PreviousEpoch { epoch: credential.epoch, share_nodes: std::mem::take(&mut credential.share_nodes) });
         credential.epoch.0 += 1;
         credential.epoch_made = EpochMade { index: context.index, at: context.now, given: record.participants.clone() };
-        credential.share_nodes = record.participants.iter().filter_map(|node| stores.holding(*node)).collect();
+        credential.share_nodes = stores.holdings(&record.participants);
         credentials::write_unversioned(state, *credential_id, &credential)?;
     }
     record.step = CeremonyStep::Switch;
@@ -249,6 +241,6 @@ fn switching<S: StateStore, T: NodeStatement>(
         .ceremony(ceremony)?
         .filter(|record| record.attempt == attempt)
         .ok_or(Refusal::CeremonyUnknown { ceremony })?;
-    generation::check_participant(&record, message.node)?;
+    check_participant(&record.participants, message.node)?;
     if record.step == CeremonyStep::Switch { Ok(record) } else { Err(Refusal::CeremonyStep.into()) }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, REPAIR_ATTEMPTS_MAX, REPAIRS_OPEN_MAX};
+use warifu_protocol::limits::{REPAIR_ATTEMPTS_MAX, REPAIRS_OPEN_MAX};
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{
     Blob, CeremonyId, CredentialId, NodeId, NodeSigned, Refusal, RepairAbort, RepairAccusation, RepairCommitments,
@@ -12,14 +12,15 @@ use warifu_protocol::{
 use warifu_threshold::ed25519::PublicPackage;
 use warifu_threshold::ed25519::repair::{PointBytes, commitments_fit, interpolate, scalar_fits};
 
-use super::generation;
+use super::{generation, refresh};
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials;
 use crate::registry::key_reads::KeyReads as _;
 use crate::registry::nodes::check_signature;
 use crate::registry::old_rules::StampRule;
-use crate::registry::reader::{Registry, encode, key, prefix_end, repair_message_key, table};
+use crate::registry::reader::{Registry, encode, key, repair_message_key, table};
 use crate::registry::records::{CredentialRecord, RepairBasis, RepairRecord};
+use crate::registry::refusals::{malformed, too_large};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 pub(in crate::registry) fn start<S: StateStore>(
@@ -34,20 +35,9 @@ pub(in crate::registry) fn start<S: StateStore>(
     if !started {
         return Err(Refusal::NodeUnknown { node: receiver }.into());
     }
-    let ascending = body.credentials.is_sorted_by(|left, right| left < right);
-    if body.credentials.is_empty() || body.credentials.len() > CEREMONY_CREDENTIALS_MAX || !ascending {
-        return Err(Refusal::TooLarge {
-            what: "the number of credentials (at least 1, in ascending order)".to_owned(),
-            limit: CEREMONY_CREDENTIALS_MAX as u64,
-        }
-        .into());
-    }
+    refresh::check_named(&body.credentials)?;
     if state.open_repairs()?.iter().filter(|(_, record)| record.receiver == receiver).count() >= REPAIRS_OPEN_MAX {
-        return Err(Refusal::TooLarge {
-            what: "the number of open repairs for one node".to_owned(),
-            limit: REPAIRS_OPEN_MAX as u64,
-        }
-        .into());
+        return Err(too_large("the number of open repairs for one node", REPAIRS_OPEN_MAX).into());
     }
     let stores = state.store_numbers()?;
     let holding = stores.holding(receiver).ok_or(Refusal::NodeUnknown { node: receiver })?;
@@ -60,8 +50,8 @@ pub(in crate::registry) fn start<S: StateStore>(
         if context.stamp.has(StampRule::NewSitesWait)
             && record.waits_for_refresh(receiver, &stores, context.cluster.threshold)
         {
-            let needs = "a refresh first, because a removed node holds some of the current shares".to_owned();
-            return Err(Refusal::CredentialState { state: record.state.to_string(), needs }.into());
+            let needs = "a refresh first, because a removed node holds some of the current shares";
+            return Err(credentials::wrong_state(&record, needs).into());
         }
         if state.ceremony_of(*id)?.is_some() {
             return Err(Refusal::CredentialInCeremony { credential: *id }.into());
@@ -194,10 +184,7 @@ pub(in crate::registry) fn confirm<S: StateStore>(
         else {
             continue;
         };
-        credential.share_nodes.retain(|held| held.node != record.receiver);
-        credential.share_nodes.push(holding);
-        credential.share_nodes.sort_unstable();
-        credential.epoch_made.give(record.receiver);
+        credential.add_share(holding);
         if let Some(key) = &mut credential.key {
             key.public_key_package = with_share(&key.public_key_package, record.receiver, verifying_share)?;
         }
@@ -279,10 +266,7 @@ fn basis(
         receiver: Vec::with_capacity(records.len()),
     };
     for (id, record) in records {
-        let unusable = || Refusal::Malformed {
-            what: format!("the public key package of {id}"),
-            reason: "a share is missing".to_owned(),
-        };
+        let unusable = || malformed(&format!("the public key package of {id}"), "a share is missing");
         let package = record.key.as_ref().and_then(|key| PublicPackage::decode(key.public_key_package.as_slice()).ok());
         let package = package.ok_or_else(unusable)?;
         let share = |node: NodeId| package.verifying_share(node.get());
@@ -298,13 +282,12 @@ fn basis(
 
 /// The package with a node's verifying share, which it lacks when the node was absent from the key generation.
 fn with_share(package: &Blob, node: NodeId, share: &PointBytes) -> Result<Blob, Refusal> {
-    let malformed =
-        |_| Refusal::Malformed { what: "a public key package".to_owned(), reason: "it cannot be decoded".to_owned() };
-    let read = PublicPackage::decode(package.as_slice()).map_err(malformed)?;
+    let unusable = |_| malformed("a public key package", "it cannot be decoded");
+    let read = PublicPackage::decode(package.as_slice()).map_err(unusable)?;
     if read.verifying_share(node.get()).is_some() {
         return Ok(package.clone());
     }
-    read.with_verifying_share(node.get(), share).and_then(|read| read.encode()).map(Blob).map_err(malformed)
+    read.with_verifying_share(node.get(), share).and_then(|read| read.encode()).map(Blob).map_err(unusable)
 }
 
 /// Ends the repairs for a node that has left the roster or lost its store, and replaces it as a helper. Waiting for the
@@ -375,10 +358,7 @@ fn next_attempt<S: StateStore>(
 }
 
 fn end<S: StateStore>(state: &mut Overlay<'_, S>, id: CeremonyId, record: &RepairRecord) -> Result<(), ApplyAbort> {
-    let prefix = key(table::REPAIR_MESSAGE, &[id.as_ref()]);
-    for (message, _) in state.scan(&prefix, &prefix_end(&prefix), usize::MAX)? {
-        state.delete(message);
-    }
+    state.delete_prefix(&key(table::REPAIR_MESSAGE, &[id.as_ref()]))?;
     for (credential, _) in &record.credentials {
         state.delete(key(table::CREDENTIAL_CEREMONY, &[credential.as_ref()]));
     }

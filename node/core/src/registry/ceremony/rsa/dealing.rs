@@ -15,11 +15,12 @@ use warifu_threshold::rsa::{KeyOrder, KeyState, Members, PublicKey, SiteSet};
 
 use crate::registry::ceremony::orders::Kept;
 use crate::registry::ceremony::{ed25519, orders};
-use crate::registry::context::{ApplyAbort, Context};
+use crate::registry::context::{ApplyAbort, Context, verdict_of};
 use crate::registry::nodes::check_signature;
 use crate::registry::old_rules::Rule;
 use crate::registry::reader::{Registry, encode, key, table};
 use crate::registry::records::{CredentialKey, DealingKey, DealingRecord, EpochMade};
+use crate::registry::refusals::{check_ascending, check_count, check_participant, malformed, too_large};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 use crate::registry::{cards, credentials};
 use warifu_pki::{Certificate, check_signing_certificate};
@@ -45,19 +46,9 @@ pub(in crate::registry) fn open_for<S: StateStore>(
     (ordered_by, officers): (OrderId, &[Name]),
 ) -> Result<Applied, ApplyAbort> {
     let id = order.body.id;
-    if keys.is_empty() || keys.len() > DEALING_KEYS_MAX {
-        return Err(Refusal::TooLarge {
-            what: "the number of keys to deal (at least 1)".to_owned(),
-            limit: DEALING_KEYS_MAX as u64,
-        }
-        .into());
-    }
+    check_count(keys, "keys to deal", DEALING_KEYS_MAX)?;
     if state.open_dealings(DEALINGS_OPEN_MAX)?.len() >= DEALINGS_OPEN_MAX {
-        return Err(Refusal::TooLarge {
-            what: "the number of open dealings".to_owned(),
-            limit: DEALINGS_OPEN_MAX as u64,
-        }
-        .into());
+        return Err(too_large("the number of open dealings", DEALINGS_OPEN_MAX).into());
     }
     let current = context.cluster.roster_version;
     if let Some(written) = order.body.dealing_roster()
@@ -102,7 +93,7 @@ pub(in crate::registry) fn open_for<S: StateStore>(
         digest: order.body.digest(),
         epoch,
         deadline: context.now.plus(DEALING_MILLIS_MAX),
-        share_nodes: context.cluster.node_ids().into_iter().filter_map(|node| stores.holding(node)).collect(),
+        share_nodes: stores.holdings(&context.cluster.node_ids()),
         one_time_keys: Vec::new(),
         left: keys.len() as u32,
     };
@@ -123,11 +114,9 @@ pub(in crate::registry) fn one_time_key<S: StateStore>(
     let open = state.open_dealings(DEALINGS_OPEN_MAX)?;
     let (id, mut record) =
         open.into_iter().find(|(_, record)| record.digest == message.body.order).ok_or(Refusal::CeremonyStep)?;
-    check_participant(&record, node)?;
+    check_participant(&record.nodes(), node)?;
     if message.body.public.len() > warifu_protocol::packet::PUBLIC_KEY_BYTES {
-        return Err(
-            Refusal::Malformed { what: "a one-time key".to_owned(), reason: "it is too long".to_owned() }.into()
-        );
+        return Err(malformed("a one-time key", "it is too long").into());
     }
     if record.one_time_keys.iter().any(|known| known.node == node) {
         return Err(Refusal::CeremonyDuplicate { node }.into());
@@ -172,19 +161,10 @@ pub(in crate::registry) fn ready<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     check_signature(context, message)?;
     let (node, KeysReady { order, credentials }) = (message.node, &message.body);
-    if credentials.is_empty()
-        || credentials.len() > DEALING_KEYS_MAX
-        || !credentials.is_sorted_by(|left, right| left < right)
-    {
-        return Err(Refusal::TooLarge {
-            what: "the number of keys (at least 1, in ascending order)".to_owned(),
-            limit: DEALING_KEYS_MAX as u64,
-        }
-        .into());
-    }
+    check_ascending(credentials, "keys", DEALING_KEYS_MAX)?;
     for credential in credentials {
         let (record, mut dealing_key) = open_key(state, *order, *credential)?;
-        check_participant(&record, node)?;
+        check_participant(&record.nodes(), node)?;
         if dealing_key.state.is_none() {
             return Err(Refusal::CeremonyStep.into());
         }
@@ -201,9 +181,8 @@ pub(in crate::registry) fn tested<S: StateStore>(
     tested: &TestedKey,
 ) -> Result<Applied, ApplyAbort> {
     let (mut record, mut dealing_key) = open_key(state, tested.order, tested.credential)?;
-    let stores = state.store_numbers()?;
     // A node whose store was replaced has lost the shares that it reported as ready.
-    let are_there = record.share_nodes.iter().all(|holding| stores.holding(holding.node) == Some(*holding));
+    let are_there = state.store_numbers()?.holds_all(&record.share_nodes);
     let Some(public) = dealing_key.state.take().filter(|_| dealing_key.ready == record.nodes() && are_there) else {
         return Err(Refusal::CeremonyStep.into());
     };
@@ -223,12 +202,9 @@ pub(in crate::registry) fn tested<S: StateStore>(
     credentials::write_changed(state, id, credential);
     if let Some(certificate) = dealing_key.certificate.take() {
         let intermediates = std::mem::take(&mut dealing_key.intermediates);
-        match credentials::install_certificate(state, context, id, &certificate, &intermediates) {
-            // The certificate was valid when the dealing began. If it is refused now, the key stays and an operator can
-            // install another.
-            Ok(_) | Err(ApplyAbort::Refused(_) | ApplyAbort::ListRefused { .. }) => {}
-            Err(ApplyAbort::Store(error)) => return Err(error.into()),
-        }
+        // The certificate was valid when the dealing began. If it is refused now, the key stays and an operator can
+        // install another.
+        _ = verdict_of(credentials::install_certificate(state, context, id, &certificate, &intermediates))?;
     }
     dealing_key.in_use = true;
     write_key(state, tested.order, id, &dealing_key);
@@ -246,7 +222,7 @@ pub(in crate::registry) fn overdue<S: StateStore>(
     check_signature(context, message)?;
     let id = message.body.order;
     let record = state.dealing(id)?.filter(|record| record.left > 0).ok_or(Refusal::CeremonyStep)?;
-    check_participant(&record, message.node)?;
+    check_participant(&record.nodes(), message.node)?;
     if context.now < record.deadline {
         return Err(Refusal::CeremonyNotOverdue { deadline: record.deadline }.into());
     }
@@ -315,11 +291,6 @@ fn open_key<S: StateStore>(
     let record = state.dealing(order)?.ok_or_else(|| Refusal::CeremonyUnknown { ceremony: order.into() })?;
     let dealing_key = state.dealing_key(order, credential)?.ok_or(Refusal::CredentialUnknown { credential })?;
     if record.left == 0 || dealing_key.in_use { Err(Refusal::CeremonyStep.into()) } else { Ok((record, dealing_key)) }
-}
-
-fn check_participant(record: &DealingRecord, node: NodeId) -> Result<(), Refusal> {
-    let takes_part = record.share_nodes.iter().any(|holding| holding.node == node);
-    if takes_part { Ok(()) } else { Err(Refusal::CeremonyParticipant { node }) }
 }
 
 fn finish<S: StateStore>(

@@ -17,6 +17,7 @@ use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
 use crate::registry::reader::{Registry as _, encode, key, table};
 use crate::registry::records::{CredentialKey, EpochMade, GenerationAttempt, GenerationRecord};
+use crate::registry::refusals::malformed;
 use crate::registry::store::{Overlay, StateStore};
 use crate::registry::{KeyReads as _, credentials, next_keys};
 
@@ -119,7 +120,7 @@ fn advance<S: StateStore>(
         }
         GenerationStep::Confirm { context: confirmed, key } if attempt.not_joined.is_empty() => {
             if *confirmed != attempt.context {
-                return Err(malformed("it is for another order, credential or roster").into());
+                return Err(malformed("the confirmation", "it is for another order, credential or roster").into());
             }
             if attempt.confirmed.insert(node, signed.signature.clone()).is_some() {
                 return Err(Refusal::CeremonyDuplicate { node }.into());
@@ -149,7 +150,8 @@ fn confirm<S: StateStore>(
     key: &Blob,
 ) -> Result<Outcome, ApplyAbort> {
     let (credential, order, ordered) = first(state, context, attempt.epoch)?;
-    let decoded = ordered.decode(key.as_slice()).ok_or_else(|| malformed("its key is not as ordered"))?;
+    let decoded =
+        ordered.decode(key.as_slice()).ok_or_else(|| malformed("the confirmation", "its key is not as ordered"))?;
     if attempt.key.get_or_insert_with(|| key.clone()) != key {
         return Ok(Outcome::Void(GenerationFailure::CheckFailed, attempt.confirmed.keys().copied().collect()));
     }
@@ -177,7 +179,7 @@ fn activate<S: StateStore>(
     let (stores, members) = (state.store_numbers()?, context.cluster.node_ids());
     let mut credential = credentials::existing_key(state, id)?;
     credential.key = Some(CredentialKey { group_key, public_key_package: Blob(checked.encode()) });
-    credential.share_nodes = members.iter().filter_map(|node| stores.holding(*node)).collect();
+    credential.share_nodes = stores.holdings(&members);
     credential.epoch = proof.epoch;
     // An order to refresh that came after the start is not served by seeds that were drawn before it.
     credential.epoch_made = EpochMade { index: started, at: context.now, given: members };
@@ -205,8 +207,4 @@ fn first<S: StateStore>(
     let (credential, order) = state.first_queued()?.ok_or_else(|| damaged("it is empty"))?;
     let ordered = OrderedKey::of(context.cluster, &order.body, credential, epoch);
     Ok((credential, order, ordered.ok_or_else(|| damaged("an order does not have its key"))?))
-}
-
-fn malformed(reason: &str) -> Refusal {
-    Refusal::Malformed { what: "the confirmation".to_owned(), reason: reason.to_owned() }
 }

@@ -4,12 +4,13 @@ use warifu_protocol::generation::{AbandonedKeys, ORDER_KEYS_MAX, QUEUE_KEYS_MAX,
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Order, Origin, Refusal, UnixMillis};
 
-use super::reads::{GenerationReads as _, damaged, first_place, orders_in, place_key, placed};
+use super::reads::{GenerationReads as _, damaged, first_place, orders_in, place_key};
 use super::waiting;
 use crate::origin::parameters;
 use crate::registry::context::{ApplyAbort, Context};
-use crate::registry::reader::{encode, key, read, table};
+use crate::registry::reader::{encode, key, placed, read, table};
 use crate::registry::records::{GenerationRecord, QueuedOrder};
+use crate::registry::refusals::{check_count, malformed, too_large};
 use crate::registry::store::{Overlay, StateStore};
 use crate::registry::{KeyReads as _, credentials, next_keys};
 
@@ -24,17 +25,14 @@ pub(in crate::registry) fn enqueue<S: StateStore>(
     bits: u16,
 ) -> Result<Applied, ApplyAbort> {
     let keys = order.body.generated_keys();
-    let too_large = |what: &str, limit| Refusal::TooLarge { what: what.to_owned(), limit };
-    let malformed = |reason| Refusal::Malformed { what: "the order".to_owned(), reason };
-    if !(1..=ORDER_KEYS_MAX).contains(&keys.len()) {
-        return Err(too_large("the number of keys to generate (at least 1)", ORDER_KEYS_MAX as u64).into());
-    }
+    check_count(&keys, "keys to generate", ORDER_KEYS_MAX)?;
     let (id, current) = (order.body.id, context.cluster.roster_version);
-    let written = order.body.dealing_roster().ok_or_else(|| malformed("its identifier names no roster".to_owned()))?;
+    let written =
+        order.body.dealing_roster().ok_or_else(|| malformed("the order", "its identifier names no roster"))?;
     if written != current {
         return Err(Refusal::ObjectVersionMoved { written, current }.into());
     }
-    parameters(context.cluster, bits).map_err(|error| malformed(error.to_string()))?;
+    parameters(context.cluster, bits).map_err(|error| malformed("the order", &error.to_string()))?;
     let mut record = state.generation()?;
     let is_lasting = state.is_queue_lasting()?;
     let is_single = is_lasting && order.body.is_single();
@@ -44,7 +42,7 @@ pub(in crate::registry) fn enqueue<S: StateStore>(
             credentials::new_ceremony(state, id)?;
             let limit = QUEUE_KEYS_MAX + if is_single { SINGLE_KEYS_RESERVE } else { 0 };
             if record.queued + state.waiting_keys()?.count + keys.len() as u32 > limit {
-                return Err(too_large("the number of keys that wait for their generation", limit.into()).into());
+                return Err(too_large("the number of keys that wait for their generation", limit as usize).into());
             }
             admit(state, context, order, bits)?;
             (context.index, keys)
@@ -156,7 +154,7 @@ pub(super) fn remove<S: StateStore>(
     let place = read(state, &ordered)?.ok_or_else(|| damaged("an order has no place"))?;
     if state.first_queued()?.is_some_and(|(first, _)| first == credential) {
         (record.attempt, record.failed_attempts) = (None, 0);
-        unmark(state, table::GENERATION_BEGUN, place)?;
+        state.delete_existing(placed(table::GENERATION_BEGUN, place))?;
     }
     let waits = state.get(&placed(table::GENERATION_WAITING, place))?.is_some();
     let entry = placed(if waits { table::GENERATION_WAITING } else { table::GENERATION_QUEUE }, place);
@@ -165,7 +163,7 @@ pub(super) fn remove<S: StateStore>(
     if queued.left.is_empty() {
         state.delete(entry);
         state.delete(ordered);
-        unmark(state, table::GENERATION_SINGLE, place)?;
+        state.delete_existing(placed(table::GENERATION_SINGLE, place))?;
     } else {
         state.put(entry, encode(&queued));
     }
@@ -194,14 +192,6 @@ pub(super) fn abandon<S: StateStore>(
 
 pub(super) fn write<S: StateStore>(state: &mut Overlay<'_, S>, record: &GenerationRecord) {
     state.put(key(table::GENERATION, &[]), encode(record));
-}
-
-/// Deletes a mark only if it exists, so that a log of version 4 makes exactly the changes of that release.
-fn unmark<S: StateStore>(state: &mut Overlay<'_, S>, index: u8, place: u64) -> Result<(), ApplyAbort> {
-    if state.get(&placed(index, place))?.is_some() {
-        state.delete(placed(index, place));
-    }
-    Ok(())
 }
 
 const fn emptied(record: &GenerationRecord) -> GenerationRecord {

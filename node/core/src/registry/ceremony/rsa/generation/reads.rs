@@ -4,7 +4,7 @@ use warifu_protocol::generation::{AbandonedKeys, GenerationStatus, OriginProof, 
 use warifu_protocol::{CredentialId, Order, OrderId, Sha256, UnixMillis};
 
 use crate::registry::old_rules::Rule;
-use crate::registry::reader::{decode, key, read, table};
+use crate::registry::reader::{decode, key, page, place_in, placed, read, table};
 use crate::registry::records::{GenerationRecord, QueuedOrder, Redrafts};
 use crate::registry::store::{StateStore, StateStoreError};
 
@@ -81,12 +81,7 @@ pub trait GenerationReads: StateStore {
         after: Option<CredentialId>,
         limit: usize,
     ) -> Result<Vec<(CredentialId, Sha256)>, StateStoreError> {
-        let from = key(table::ORIGIN_DIGEST, &[after.as_ref().map_or(&[], AsRef::as_ref), &[0]]);
-        let entry = |(key, value): (Vec<u8>, Vec<u8>)| {
-            let id = key.last_chunk().ok_or_else(|| damaged("the key of a proof is too short"))?;
-            Ok((CredentialId::new(*id), decode(&value)?))
-        };
-        self.scan(&from, &[table::ORIGIN_DIGEST + 1], limit)?.into_iter().map(entry).collect()
+        page(self, table::ORIGIN_DIGEST, after, limit)
     }
 }
 
@@ -118,15 +113,7 @@ pub(super) fn redrafts<S: StateStore + ?Sized>(state: &S) -> Result<Option<Redra
     read(state, &[table::GENERATION_REDRAFTS])
 }
 
-/// An order's place is the log index at which it first entered the queue.
-pub(super) fn placed(table: u8, place: u64) -> Vec<u8> {
-    key(table, &[&place.to_be_bytes()])
-}
-
-fn place_in(entry: &[u8]) -> Result<u64, StateStoreError> {
-    entry.last_chunk().copied().map(u64::from_be_bytes).ok_or_else(|| damaged("a place is too short"))
-}
-
+/// Returns the key of an order's place, which is the log index at which it first entered the queue.
 pub(super) fn place_key(order: OrderId) -> Vec<u8> {
     key(table::GENERATION_PLACE, &[order.as_ref()])
 }

@@ -7,11 +7,11 @@ use warifu_protocol::generation::WaitingKeys;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{ClusterRecord, Order, OrderBody, OrderCommand, OrderId, UnixMillis};
 
-use super::reads::{damaged, orders_in, place_key, placed, redrafts};
+use super::reads::{damaged, orders_in, place_key, redrafts};
 use crate::origin::can_generate;
 use crate::registry::inbox;
 use crate::registry::key_reads::KeyReads as _;
-use crate::registry::reader::{Registry as _, encode, read, table};
+use crate::registry::reader::{Registry as _, encode, placed, read, table};
 use crate::registry::records::{QueuedOrder, Redrafts};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 

@@ -13,6 +13,7 @@ use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::key_reads::KeyReads as _;
 use crate::registry::reader::{Registry, encode, key, table};
 use crate::registry::records::{CredentialRecord, RsaRefreshRecord, RsaRefreshStep, StoreNumbers};
+use crate::registry::refusals::too_large;
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// The keys of an attempt that is about to start. The registry judges a start by it, and the leader fills one.
@@ -34,10 +35,7 @@ impl RsaRefreshBatch {
     /// When the store fails.
     pub fn new<S: StateStore>(state: &S, now: UnixMillis) -> Result<Result<Self, Refusal>, StateStoreError> {
         if state.rsa_refresh()?.is_some() {
-            return Ok(Err(Refusal::TooLarge {
-                what: "the number of open refreshes of RSA keys".to_owned(),
-                limit: 1,
-            }));
+            return Ok(Err(too_large("the number of open refreshes of RSA keys", 1)));
         }
         if let Some(failures) = state.rsa_refresh_failures()?.filter(|failures| now < failures.paused_until) {
             return Ok(Err(Refusal::CeremonyNotOverdue { deadline: failures.paused_until }));
@@ -76,8 +74,7 @@ impl RsaRefreshBatch {
         let is_alone = state.get(&key(table::RSA_REFRESH_ALONE, &[id.as_ref()]))?.is_some();
         let weight = self.weight + if is_alone { WEIGHT_MAX } else { weight(size, self.members) };
         if weight > WEIGHT_MAX && !self.keys.is_empty() {
-            let what = "the weight of the keys in one refresh".to_owned();
-            return Ok(Err(Refusal::TooLarge { what, limit: WEIGHT_MAX.into() }));
+            return Ok(Err(too_large("the weight of the keys in one refresh", WEIGHT_MAX as usize)));
         }
         (self.share_nodes, self.weight) = (share_nodes, weight);
         self.keys.push((id, record.epoch));

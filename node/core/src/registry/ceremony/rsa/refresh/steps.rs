@@ -17,6 +17,7 @@ use crate::registry::reader::{Registry as _, encode, key, read, table};
 use crate::registry::records::{
     EpochMade, MemberKeys, PreviousEpoch, RsaRefreshFailures, RsaRefreshRecord, RsaRefreshStep, VoidCause,
 };
+use crate::registry::refusals::{check_participant, malformed};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
 /// Pause after every set of dealers has failed, so that a refresh which cannot succeed does not fill the log.
@@ -113,9 +114,7 @@ fn pieces<S: StateStore>(
     dealer: NodeId,
     logged: &[Blob],
 ) -> Result<(), ApplyAbort> {
-    if !record.dealers.contains(&dealer) {
-        return Err(Refusal::CeremonyParticipant { node: dealer }.into());
-    }
+    check_participant(&record.dealers, dealer)?;
     heard(&mut record, dealer)?;
     if logged.len() != record.keys.len() {
         return Err(Refusal::CeremonyPackages { expected: record.keys.len() as u64 }.into());
@@ -153,8 +152,7 @@ fn switch<S: StateStore>(
         };
         state.put(Item::Previous(*id).key(), encode(public));
         public.public_key_package = Blob(candidate.state().encode());
-        let holdings = record.members.iter().filter_map(|node| stores.holding(*node)).collect();
-        let share_nodes = std::mem::replace(&mut credential.share_nodes, holdings);
+        let share_nodes = std::mem::replace(&mut credential.share_nodes, stores.holdings(&record.members));
         // Nodes apply the switch at different times, so the old epoch signs until all have sent their receipts.
         credential.previous = Some(PreviousEpoch { epoch: credential.epoch, share_nodes });
         credential.epoch = record.epoch;
@@ -198,12 +196,12 @@ fn abort<S: StateStore>(
     node: NodeId,
     fault: RsaRefreshFault,
 ) -> Result<(), ApplyAbort> {
-    check_member(record, node)?;
+    check_participant(&record.members, node)?;
     let (cause, named) = match fault {
         RsaRefreshFault::Own => (VoidCause::Aborted, vec![node]),
         RsaRefreshFault::ForeignKey => (VoidCause::ForeignKey, vec![node]),
         RsaRefreshFault::Site(accused) => {
-            check_member(record, accused)?;
+            check_participant(&record.members, accused)?;
             // Only these two saw the seeds, so the log cannot tell which of them lies, and names both.
             (VoidCause::Disputed, record.members.iter().copied().filter(|it| [node, accused].contains(it)).collect())
         }
@@ -280,18 +278,10 @@ pub(in crate::registry) fn key_destroyed<S: StateStore>(
 
 /// Notes a member's message of this step. Only its first one counts.
 fn heard(record: &mut RsaRefreshRecord, node: NodeId) -> Result<(), Refusal> {
-    check_member(record, node)?;
+    check_participant(&record.members, node)?;
     let place = record.awaited.iter().position(|awaited| *awaited == node);
     record.awaited.remove(place.ok_or(Refusal::CeremonyDuplicate { node })?);
     Ok(())
-}
-
-fn check_member(record: &RsaRefreshRecord, node: NodeId) -> Result<(), Refusal> {
-    if record.members.contains(&node) { Ok(()) } else { Err(Refusal::CeremonyParticipant { node }) }
-}
-
-fn malformed(what: &str, reason: &str) -> Refusal {
-    Refusal::Malformed { what: what.to_owned(), reason: reason.to_owned() }
 }
 
 fn write<S: StateStore>(state: &mut Overlay<'_, S>, record: &RsaRefreshRecord) {
@@ -300,8 +290,5 @@ fn write<S: StateStore>(state: &mut Overlay<'_, S>, record: &RsaRefreshRecord) {
 
 /// Deletes the open attempt with all that it keeps.
 fn close<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), StateStoreError> {
-    for (item, _) in state.scan(&[table::RSA_REFRESH], &[table::RSA_REFRESH + 1], usize::MAX)? {
-        state.delete(item);
-    }
-    Ok(())
+    state.delete_prefix(&[table::RSA_REFRESH])
 }
