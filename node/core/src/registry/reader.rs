@@ -48,12 +48,9 @@ pub enum CeremonyMessage {
     Round2Hashes,
 }
 
-/// Typed reads. Implemented for every store.
+/// Typed reads, implemented for every store. Each fails if the store does, and those that need the cluster fail if the
+/// store holds no genesis.
 pub trait Registry: StateStore {
-    /// The cluster.
-    ///
-    /// # Errors
-    /// When the store fails or holds no genesis.
     fn cluster(&self) -> Result<ClusterRecord, StateStoreError> {
         let bytes = self
             .get(&[table::CLUSTER])?
@@ -62,43 +59,27 @@ pub trait Registry: StateStore {
     }
 
     /// The orders that changed the cluster after a revision, in the order in which they were applied.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn roster_orders(&self, after: u64, limit: usize) -> Result<Vec<Order>, StateStoreError> {
         let from = key(table::ROSTER_ORDER, &[&after.saturating_add(1).to_be_bytes()]);
         self.scan(&from, &[table::ROSTER_ORDER + 1], limit)?.iter().map(|(_, value)| decode(value)).collect()
     }
 
     /// Returns the planned Raft membership.
-    ///
-    /// # Errors
-    /// When the store fails or holds no genesis.
     fn membership_plans(&self) -> Result<MembershipPlans, StateStoreError> {
         read(self, &key(table::MEMBERSHIP_PLAN, &[]))?
             .ok_or_else(|| StateStoreError { reason: "the state has no membership plan".to_owned() })
     }
 
     /// The largest entry time so far.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn time(&self) -> Result<UnixMillis, StateStoreError> {
         Ok(read(self, &key(table::TIME, &[]))?.unwrap_or_default())
     }
 
-    /// A credential.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn credential(&self, id: CredentialId) -> Result<Option<CredentialRecord>, StateStoreError> {
         read(self, &key(table::CREDENTIAL, &[id.as_ref()]))
     }
 
     /// Credentials in ascending order after `after`.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn credentials(
         &self,
         after: Option<CredentialId>,
@@ -108,33 +89,21 @@ pub trait Registry: StateStore {
     }
 
     /// Returns a credential's history in order; empty if there is none.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn history(&self, id: CredentialId) -> Result<Vec<CredentialEvent>, StateStoreError> {
         Ok(read(self, &key(table::HISTORY, &[id.as_ref()]))?.unwrap_or_default())
     }
 
     /// The credential of a holder.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn credential_of(&self, holder: &Name) -> Result<Option<CredentialId>, StateStoreError> {
         read(self, &key(table::HOLDER, &[holder.as_str().as_bytes()]))
     }
 
     /// Returns the facilities at which a credential's holder has logged in, the latest first.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn workplaces(&self, id: CredentialId) -> Result<Vec<Workplace>, StateStoreError> {
         Ok(read(self, &workplaces_key(id))?.unwrap_or_default())
     }
 
     /// The credential of a holder or card, and where its holder works.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn holder_view(&self, whose: &CredentialSelector) -> Result<Option<HolderView>, StateStoreError> {
         let id = match whose {
             CredentialSelector::Holder(holder) => self.credential_of(holder)?,
@@ -148,19 +117,12 @@ pub trait Registry: StateStore {
         Ok(Some(HolderView { credential: record.view(id, &self.store_numbers()?), workplaces: self.workplaces(id)? }))
     }
 
-    /// A session.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn session(&self, id: SessionId) -> Result<Option<SessionRecord>, StateStoreError> {
         read(self, &key(table::SESSION, &[id.as_ref()]))
     }
 
     /// The sessions that are open for a credential by the log, at most [`warifu_protocol::limits::SESSIONS_OPEN_MAX`].
     /// Those that have run out are among them until the next login.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn open_sessions(&self, credential: CredentialId) -> Result<Vec<OpenSession>, StateStoreError> {
         let mut open = Vec::new();
         for (session, card) in open_sessions(self, credential)? {
@@ -174,9 +136,6 @@ pub trait Registry: StateStore {
     }
 
     /// A facility that is enrolled and not ended.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn facility(&self, id: &Name) -> Result<Option<FacilityRecord>, StateStoreError> {
         if facility_ended_at(self, id)?.is_some() {
             return Ok(None);
@@ -184,18 +143,11 @@ pub trait Registry: StateStore {
         read(self, &key(table::FACILITY, &[id.as_str().as_bytes()]))
     }
 
-    /// A terminal.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn terminal(&self, id: TerminalId) -> Result<Option<TerminalRecord>, StateStoreError> {
         read(self, &key(table::TERMINAL, &[id.as_ref()]))
     }
 
     /// The version of an object; 0 for one that is not there.
-    ///
-    /// # Errors
-    /// When the store fails or holds no genesis.
     fn object_version(&self, object: &ObjectRef) -> Result<ObjectVersion, StateStoreError> {
         Ok(match object {
             ObjectRef::Credential(id) => self.credential(*id)?.map(|record| record.version).unwrap_or_default(),
@@ -208,9 +160,6 @@ pub trait Registry: StateStore {
     }
 
     /// The version that an order must name as the state is now. For a stop it does not matter.
-    ///
-    /// # Errors
-    /// When the store fails or holds no genesis.
     fn version_for(&self, command: &OrderCommand) -> Result<ObjectVersion, StateStoreError> {
         match command.spec().object {
             // A new credential has a random identifier, and the rule that creates it refuses one that exists.
@@ -220,25 +169,16 @@ pub trait Registry: StateStore {
     }
 
     /// Returns the owner of the certificate with this issuer and serial.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn serial_owner(&self, digest: Sha256) -> Result<Option<SerialOwner>, StateStoreError> {
         read(self, &key(table::SERIAL, &[digest.as_ref()]))
     }
 
     /// A node, once it has started.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn node(&self, id: NodeId) -> Result<Option<NodeRecord>, StateStoreError> {
         read(self, &key(table::NODE, &[&[id.get()]]))
     }
 
     /// The nodes of the roster that have not started on their present store yet, ascending.
-    ///
-    /// # Errors
-    /// When the store fails or holds no genesis.
     fn nodes_not_started(&self) -> Result<Vec<NodeId>, StateStoreError> {
         let mut found = Vec::new();
         for id in self.cluster()?.node_ids() {
@@ -250,18 +190,12 @@ pub trait Registry: StateStore {
     }
 
     /// Returns the current store number of each node in the roster.
-    ///
-    /// # Errors
-    /// When the store fails or holds no genesis.
     fn store_numbers(&self) -> Result<StoreNumbers, StateStoreError> {
         Ok(StoreNumbers::of(&self.cluster()?))
     }
 
     /// Whether a node that has its share of a credential's current epoch after all may say so: the log says that it is
     /// missing, and no ceremony changes who has it.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn may_find_share(
         &self,
         id: CredentialId,
@@ -272,82 +206,49 @@ pub trait Registry: StateStore {
         Ok(record.is_share_missing(node, stores) && self.ceremony_of(id)?.is_none())
     }
 
-    /// A ceremony.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn ceremony(&self, id: CeremonyId) -> Result<Option<CeremonyRecord>, StateStoreError> {
         read(self, &key(table::CEREMONY, &[id.as_ref()]))
     }
 
     /// Ceremonies that are neither done nor failed.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn open_ceremonies(&self, limit: usize) -> Result<Vec<(CeremonyId, CeremonyRecord)>, StateStoreError> {
         indexed(self, table::CEREMONY_OPEN, limit, |id| self.ceremony(id))
     }
 
-    /// An import.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn import(&self, id: CeremonyId) -> Result<Option<ImportRecord>, StateStoreError> {
         read(self, &key(table::IMPORT, &[id.as_ref()]))
     }
 
     /// Imports that are open, ascending, at most `limit`.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn open_imports(&self, limit: usize) -> Result<Vec<(CeremonyId, ImportRecord)>, StateStoreError> {
         indexed(self, table::IMPORT_OPEN, limit, |id| self.import(id))
     }
 
-    /// A dealing.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn dealing(&self, order: OrderId) -> Result<Option<DealingRecord>, StateStoreError> {
         read(self, &key(table::DEALING, &[order.as_ref()]))
     }
 
     /// One key of a dealing.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn dealing_key(&self, order: OrderId, credential: CredentialId) -> Result<Option<DealingKey>, StateStoreError> {
         read(self, &key(table::DEALING_KEY, &[order.as_ref(), credential.as_ref()]))
     }
 
     /// All keys of a dealing, ascending by credential.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn dealing_keys(&self, order: OrderId) -> Result<Vec<(CredentialId, DealingKey)>, StateStoreError> {
         records_under(self, &key(table::DEALING_KEY, &[order.as_ref()]), DEALING_KEYS_MAX)
     }
 
     /// Dealings that are open, ascending, at most `limit`.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn open_dealings(&self, limit: usize) -> Result<Vec<(OrderId, DealingRecord)>, StateStoreError> {
         indexed(self, table::DEALING_OPEN, limit, |id| self.dealing(id))
     }
 
     /// Epoch of the latest dealing or attempt at a refresh of RSA keys.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn dealing_epoch(&self) -> Result<Epoch, StateStoreError> {
         Ok(read(self, &key(table::DEALING_EPOCH, &[]))?.unwrap_or(Epoch(0)))
     }
 
     /// The key that a credential is being dealt, from its public part until it is in use.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn key_being_dealt(&self, credential: CredentialId) -> Result<Option<KeyBeingDealt>, StateStoreError> {
         let Some(enrolled) = self.credential(credential)?.filter(|record| record.key.is_none()) else {
             return Ok(None);
@@ -361,17 +262,11 @@ pub trait Registry: StateStore {
     }
 
     /// The credential whose key this is, or was before it was destroyed.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn credential_with_key(&self, group_key: &[u8; 32]) -> Result<Option<CredentialId>, StateStoreError> {
         read(self, &key(table::GROUP_KEY, &[group_key]))
     }
 
     /// A message of a running ceremony, by its sender.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn ceremony_message<T: DeserializeOwned>(
         &self,
         id: CeremonyId,
@@ -383,33 +278,21 @@ pub trait Registry: StateStore {
     }
 
     /// Counts the pending bindings among the next `limit` scheduled events.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn pending_bindings(&self, limit: usize) -> Result<usize, StateStoreError> {
         count_due(self, limit, |due| matches!(due, Due::Binding { .. }))
     }
 
     /// Counts the automatic destructions among the next `limit` scheduled events.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn pending_destructions(&self, limit: usize) -> Result<usize, StateStoreError> {
         count_due(self, limit, |due| matches!(due, Due::Destruction { .. }))
     }
 
     /// All repairs under way, ascending.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn open_repairs(&self) -> Result<Vec<(CeremonyId, RepairRecord)>, StateStoreError> {
         records_under(self, &[table::REPAIR], REPAIRS_MAX)
     }
 
     /// A repair under way.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn repair(&self, id: CeremonyId) -> Result<Option<RepairRecord>, StateStoreError> {
         read(self, &key(table::REPAIR, &[id.as_ref()]))
     }
@@ -424,9 +307,6 @@ pub trait Registry: StateStore {
     }
 
     /// A helper's commitments of the current attempt.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn repair_commitments(
         &self,
         id: CeremonyId,
@@ -436,34 +316,22 @@ pub trait Registry: StateStore {
     }
 
     /// The ceremony that is changing who holds a credential's shares, if there is one.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn ceremony_of(&self, credential: CredentialId) -> Result<Option<CeremonyId>, StateStoreError> {
         read(self, &key(table::CREDENTIAL_CEREMONY, &[credential.as_ref()]))
     }
 
     /// Active CRLs of the CA with this key, with the name of their series: as many as the first release looked at.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn crls_of(&self, issuer: SpkiHash) -> Result<Vec<(Sha256, CrlRecord)>, StateStoreError> {
         records_under(self, &key(table::CRL, &[issuer.as_ref()]), CRL_SERIES_MAX)
     }
 
     /// Whether a pinned CA has revoked the intermediate CA with this key, so that nothing that it issued counts any
     /// more.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn authority_revoked(&self, issuer: SpkiHash) -> Result<bool, StateStoreError> {
         Ok(self.get(&key(table::AUTHORITY_REVOKED, &[issuer.as_ref()]))?.is_some())
     }
 
     /// The state root after the `NodeStarted` entry at `index`, if this store applied it itself.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn root_at(&self, index: u64) -> Result<Option<Sha256>, StateStoreError> {
         read(self, &key(table::ROOT, &[&index.to_be_bytes()]))
     }
@@ -471,9 +339,6 @@ pub trait Registry: StateStore {
     /// Credentials that were destroyed after the entry at `index`, in the order of the log, at most `limit`: all or
     /// none of those that one entry destroyed, so that whoever goes on after the last index skips none. `limit` must be
     /// above [`super::DESTROYED_PER_ENTRY_MAX`].
-    ///
-    /// # Errors
-    /// When the store fails.
     fn destroyed_after(&self, index: u64, limit: usize) -> Result<Vec<(u64, CredentialId)>, StateStoreError> {
         let from = key(table::DESTROYED, &[&index.saturating_add(1).to_be_bytes()]);
         let mut found = Vec::new();
@@ -491,17 +356,11 @@ pub trait Registry: StateStore {
 
     /// Whether the order with this [`warifu_protocol::OrderBody::digest`] was applied, which is known until it expires.
     /// The id would not do: an officer could reuse it to make another order look applied, or to block it.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn order_applied(&self, digest: Sha256) -> Result<bool, StateStoreError> {
         Ok(self.get(&key(table::ORDER, &[digest.as_ref()]))?.is_some_and(|expiry| !expiry.is_empty()))
     }
 
     /// A CRL on its way.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn crl_upload(&self, order: OrderId) -> Result<Option<CrlUpload>, StateStoreError> {
         read(self, &key(table::CRL_UPLOAD, &[order.as_ref()]))
     }

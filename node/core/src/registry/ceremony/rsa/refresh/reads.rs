@@ -32,20 +32,14 @@ impl Item {
     }
 }
 
-/// Typed reads of the refresh of RSA keys. Implemented for every store.
+/// Typed reads of the refresh of RSA keys, implemented for every store. Each fails if the store does.
 pub trait RsaRefreshReads: StateStore {
     /// The open attempt.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn rsa_refresh(&self) -> Result<Option<RsaRefreshRecord>, StateStoreError> {
         read(self, &key(table::RSA_REFRESH, &[]))
     }
 
     /// The latest attempts, if they were void.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn rsa_refresh_failures(&self) -> Result<Option<RsaRefreshFailures>, StateStoreError> {
         read(self, &key(table::RSA_REFRESH_FAILURES, &[]))
     }
@@ -59,9 +53,6 @@ pub trait RsaRefreshReads: StateStore {
     }
 
     /// The key of a credential as it is in one of its epochs that sign.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn key_in_epoch(
         &self,
         id: CredentialId,
@@ -80,9 +71,6 @@ pub trait RsaRefreshReads: StateStore {
     /// Whether shares of this epoch of a credential are to be erased: the epoch has ended, or its attempt was void.
     ///
     /// An epoch above the cluster's counter is not over. This view may be older than the shares.
-    ///
-    /// # Errors
-    /// When the store fails.
     fn is_epoch_over(&self, record: &CredentialRecord, epoch: Epoch) -> Result<bool, StateStoreError> {
         if record.key.is_none() && record.state != CredentialState::Generating {
             return Ok(true);
