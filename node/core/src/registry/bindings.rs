@@ -1,9 +1,9 @@
 //! Bindings of cards to credentials: bound, pending, suspended, unbound.
 //!
-//! A first card is bound on the word of two operators, a further one on that of a bound card too. A credential that
-//! ever had a card has no first one again: else two operators could unbind a holder's cards and bind their own.
-//! Without a bound card's word a binding waits for the policy's delay, with notice. Suspending or revoking the
-//! credential, suspending or unbinding the card, or the card's revocation ends it before.
+//! A first card is bound with the approval of two operators, and a further one needs a bound card's signature too. If a
+//! credential ever had a card, no later one counts as its first: otherwise two operators could unbind a holder's cards
+//! and bind their own. Without a bound card's signature, a binding is announced and waits for the policy's delay. It is
+//! cancelled meanwhile if the credential is suspended or revoked, or if the card is suspended, unbound or revoked.
 
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
@@ -33,7 +33,7 @@ pub(super) struct BindingEvidence<'a> {
     pub(super) card_signature: &'a Blob,
 }
 
-/// Binds a first card, or a further one with a bound card's word.
+/// Binds a first card, or a further one that a bound card approves.
 pub(super) fn bind<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -92,7 +92,7 @@ pub(super) fn bind_with_notice<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// Makes a pending binding effective, its time having come.
+/// Makes a pending binding effective when its delay is over.
 pub(super) fn come_due<S: StateStore>(
     state: &mut Overlay<'_, S>,
     id: CredentialId,
@@ -100,8 +100,8 @@ pub(super) fn come_due<S: StateStore>(
     now: UnixMillis,
 ) -> Result<(), StateStoreError> {
     let Some(mut credential) = state.credential(id)? else { return Ok(()) };
-    let ripe = |pending: &PendingBinding| pending.authenticator.card == card && pending.effective_at <= now;
-    if let Some(place) = credential.pending.iter().position(ripe) {
+    let is_due = |pending: &PendingBinding| pending.authenticator.card == card && pending.effective_at <= now;
+    if let Some(place) = credential.pending.iter().position(is_due) {
         let pending = credential.pending.remove(place);
         take_effect(&mut credential, pending.authenticator);
         write_changed(state, id, credential);
@@ -216,6 +216,7 @@ fn admit<S: StateStore>(
             return Err(Refusal::CardSubjectMismatch.into());
         }
     }
+    // A card serves one credential, so that its revocation finds every session that it opened.
     if state.serial_owner(checked.serial_digest)?.is_some() {
         return Err(Refusal::CardBoundAlready.into());
     }
@@ -231,7 +232,7 @@ fn admit<S: StateStore>(
         spki: checked.certificate.spki_hash(),
         issuer: checked.issuer,
         // A recovery may have lost the binding but kept its stop. Binding the card again must not undo that stop.
-        suspended: super::recovery::is_buried(state, table::SERIAL, card.as_ref())?,
+        suspended: super::recovery::has_tombstone(state, table::SERIAL, card.as_ref())?,
     };
     Ok((credential, authenticator))
 }
@@ -273,7 +274,7 @@ fn place_of(credential: &CredentialRecord, card: CertificateHash) -> Result<usiz
     credential.authenticators.iter().position(|bound| bound.card == card).ok_or(Refusal::CardUnbound)
 }
 
-/// Says whether that changed anything.
+/// Returns whether the binding has changed.
 fn set_suspended(credential: &mut CredentialRecord, card: CertificateHash, suspended: bool) -> Result<bool, Refusal> {
     let bound = credential.authenticators.iter_mut().find(|bound| bound.card == card).ok_or(Refusal::CardUnbound)?;
     Ok(std::mem::replace(&mut bound.suspended, suspended) != suspended)

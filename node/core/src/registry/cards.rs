@@ -30,7 +30,7 @@ pub(super) struct CheckedCard {
     pub(super) issuer: SpkiHash,
 }
 
-/// Chain, validity, profile, revocation and signature; whether the card is bound is the caller's matter.
+/// Checks a card's chain, validity, profile, revocation and signature. The caller checks that the card is bound.
 pub(super) fn check<S: StateStore>(
     state: &S,
     context: &Context<'_>,

@@ -78,13 +78,13 @@ pub(super) fn admit<S: StateStore>(
 
 /// Refuses the identifier of a new credential or key if either has it already. Shares are stored under both.
 pub(super) fn check_unused<S: StateStore>(state: &S, id: KeyHandle) -> Result<(), ApplyAbort> {
-    if state.key_record(id)?.is_some() || super::recovery::is_buried(state, table::CREDENTIAL, id.as_ref())? {
+    if state.key_record(id)?.is_some() || super::recovery::has_tombstone(state, table::CREDENTIAL, id.as_ref())? {
         return Err(Refusal::CredentialExists { credential: id }.into());
     }
     Ok(())
 }
 
-/// Undoes [`admit`]: no key came of it.
+/// Undoes [`admit`] for a credential that got no key.
 pub(super) fn forget<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId) -> Result<(), ApplyAbort> {
     let credential = existing(state, id)?;
     state.delete(key(table::CREDENTIAL, &[id.as_ref()]));
@@ -163,7 +163,7 @@ pub(super) fn install_under<S: StateStore>(
         roles: checked.roles,
         issuer: issuer.spki_hash(),
     };
-    await_no_end(state, id, &credential);
+    unschedule_end(state, id, &credential);
     due::add(state, installed.ends_at(), &Due::CertificateEnd { credential: id });
     credential.certificate = Some(installed);
     // A new certificate lifts only the suspensions that the old one caused. An officer's suspension stays.
@@ -193,14 +193,13 @@ pub(super) fn rename<S: StateStore>(
 }
 
 /// Cancels the event that is scheduled for the end of the credential's certificate.
-fn await_no_end<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId, credential: &CredentialRecord) {
+fn unschedule_end<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId, credential: &CredentialRecord) {
     if let Some(certificate) = &credential.certificate {
         due::remove(state, certificate.ends_at(), &Due::CertificateEnd { credential: id });
     }
 }
 
-/// Suspends a credential whose certificate is past its end, as one whose certificate is on a list, until another is
-/// installed.
+/// Suspends a credential whose certificate has expired, until another is installed.
 pub(super) fn certificate_ended<S: StateStore>(
     state: &mut Overlay<'_, S>,
     id: CredentialId,
@@ -307,7 +306,7 @@ pub(super) fn revoke<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// Destroys a revoked credential, its time having come.
+/// Destroys a revoked credential when the policy's delay is over.
 pub(super) fn come_due<S: StateStore>(
     state: &mut Overlay<'_, S>,
     index: u64,
@@ -357,7 +356,7 @@ fn end_for_good<S: StateStore>(
     if let Some(at) = credential.destroy_at.take() {
         due::remove(state, at, &Due::Destruction { credential: id });
     }
-    await_no_end(state, id, &credential);
+    unschedule_end(state, id, &credential);
     bindings::end_pending(state, id, &mut credential, |_| true);
     for bound in credential.authenticators.drain(..) {
         card_validity::release(state, &bound);

@@ -1,8 +1,8 @@
 //! Scheduled events. They run on the time of log entries, the only clock that all nodes share.
 //!
 //! Bindings with notice, destructions after a revocation and the ends of certificates wait here. The first entry
-//! whose time is past them settles them, whatever that entry is and whether or not it is refused. Where more come
-//! due than one entry settles, logins and signatures are refused meanwhile all the same.
+//! whose time is past them settles them, whatever that entry is and whether or not it is refused. If more come
+//! due than one entry settles, logins and signatures under an expired certificate are refused all the same.
 
 use warifu_protocol::UnixMillis;
 
@@ -11,7 +11,7 @@ use super::records::Due;
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{bindings, credentials};
 
-/// Due things that one entry settles; the rest waits for the next entries, so that no entry takes long to apply.
+/// Events that one entry settles; the rest waits for the next entries, so that no entry takes long to apply.
 const SETTLED_PER_ENTRY: usize = 64;
 
 /// Credentials that one entry may destroy: those whose time has come, and its own.
@@ -36,9 +36,9 @@ pub(super) fn settle<S: StateStore>(
     // can wait.
     for table in [table::DUE, table::CERTIFICATE_END] {
         let to = key(table, &[&now.0.saturating_add(1).to_be_bytes()]);
-        let ripe = state.scan(&[table], &to, left)?;
-        left -= ripe.len();
-        for (due, _) in ripe {
+        let events = state.scan(&[table], &to, left)?;
+        left -= events.len();
+        for (due, _) in events {
             match Due::read(&due) {
                 Some(Due::Binding { credential, card }) => bindings::come_due(state, credential, card, now)?,
                 Some(Due::Destruction { credential }) => credentials::come_due(state, index, credential, now)?,

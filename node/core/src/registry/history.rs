@@ -20,8 +20,8 @@ use super::records::{CredentialRecord, Holding};
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{marks, past, reasons};
 
-/// Events kept of one credential. Beyond it the oldest after [`HISTORY_BEGINNING`] go: a life has tens, and refreshes
-/// go on for ever.
+/// Events kept of one credential. Beyond it the oldest after [`HISTORY_BEGINNING`] are dropped, because refreshes add
+/// events without end.
 pub const HISTORY_MAX: usize = 64;
 /// Events at the beginning that are always kept: how the key came to be.
 pub const HISTORY_BEGINNING: usize = 8;

@@ -22,7 +22,7 @@ pub(super) fn lose_later<S: StateStore>(
     }
     let record = if plan.follows_version_4 { orders::remember } else { orders::lose };
     for (digest, not_after) in expiries {
-        // One site's word must neither undo an applied order, nor shorten the memory of a lost one.
+        // A single site's claim must neither undo an applied order, nor shorten the memory of a lost one.
         if !state.order_applied(digest)? && !orders::is_order_lost(state, digest)? {
             record(state, digest, not_after);
         }
@@ -37,7 +37,7 @@ pub(super) fn recall_earlier<S: StateStore>(
 ) -> Result<(), StateStoreError> {
     for (digest, not_after, is_agreed) in plan.earlier_orders() {
         if !state.order_applied(digest)? && !orders::is_order_lost(state, digest)? {
-            // One site's word must not have an order called applied.
+            // A single site's claim must not have an order called applied.
             let record = if is_agreed { orders::remember } else { orders::lose };
             record(state, digest, not_after);
         }

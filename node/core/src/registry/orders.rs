@@ -236,7 +236,8 @@ fn enrol_terminal<S: StateStore>(
         return Err(Refusal::FacilityUnknown { facility: facility.clone() }.into());
     }
     // An id is never used again, so that no new enrolment revives a retired terminal or its sessions.
-    if state.terminal(terminal)?.is_some() || super::recovery::is_buried(state, table::TERMINAL, terminal.as_ref())? {
+    if state.terminal(terminal)?.is_some() || super::recovery::has_tombstone(state, table::TERMINAL, terminal.as_ref())?
+    {
         return Err(Refusal::TerminalExists { terminal }.into());
     }
     let record =

@@ -1,7 +1,7 @@
 //! The planned Raft membership. It follows from the roster and the stores that have started; a leader cannot choose it.
 //!
-//! A plan is made only when consensus has reached the one before, so that every membership entry of an honest log is of
-//! the plan that stands at that point of the log or of the one before it. Followers accept nothing else.
+//! A new plan is made only when Raft has reached the previous one. Every membership entry of an honest log therefore
+//! matches the current plan or the one before it, and followers accept nothing else.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,7 +45,7 @@ pub(super) fn follow<S: StateStore>(
     Ok(Ok(()))
 }
 
-/// Lets learners vote that have started on the store that the cluster knows, once consensus has reached the plan.
+/// Promotes the learners that have started on their admitted store, once Raft has reached the current plan.
 pub(super) fn settle<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), StateStoreError> {
     let plans = state.membership_plans()?;
     if !plans.reached {

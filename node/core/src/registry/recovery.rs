@@ -157,7 +157,7 @@ pub fn recover<S: StateStore>(
 }
 
 /// Returns true if this credential, terminal or card was stopped, and a recovery has lost its record.
-pub(super) fn is_buried<S: StateStore>(state: &S, record: u8, id: &[u8]) -> Result<bool, StateStoreError> {
+pub(super) fn has_tombstone<S: StateStore>(state: &S, record: u8, id: &[u8]) -> Result<bool, StateStoreError> {
     Ok(state.get(&key(table::TOMBSTONE, &[&[record], id]))?.is_some())
 }
 
@@ -322,7 +322,7 @@ fn suspend_instead<S: StateStore>(
     let Some(credential) = order.body.command.credential() else { return Ok(None) };
     let at = plan.time_of(order);
     let mut trial = Overlay::new(&*state);
-    // A mark can be withdrawn, so it needs no more vouchers than a suspension does.
+    // A mark can be withdrawn, so it needs no more evidence than a suspension does.
     reasons::recover_mark(&mut trial, &order.body, context.now)?;
     match credentials::suspend(&mut trial, credential) {
         Ok(_) | Err(ApplyAbort::Refused(_)) if plan.follows_version_4 => {}

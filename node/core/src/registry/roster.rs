@@ -93,8 +93,7 @@ fn check_anchors(context: &Context<'_>, anchors: &[AnchorEntry]) -> Result<(), R
     Ok(())
 }
 
-/// A node leaves the roster, or its store is lost, in the middle of whatever is under way. `context` has the cluster
-/// without it.
+/// Takes a node that leaves the roster or loses its store out of all open work. `context` has the cluster without it.
 fn leave<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>, gone: NodeId) -> Result<(), ApplyAbort> {
     super::backups::leave(state, gone)?;
     ed25519::generation::leave(state, context, gone)?;

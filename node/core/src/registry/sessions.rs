@@ -5,7 +5,7 @@
 //! list, its binding, the signatures of card, terminal and session key, and that the statement was never used. The
 //! session's id is the statement's hash, so after a lost answer anybody can ask whether the session is open.
 //!
-//! A login ends the session that the same credential has at the same terminal: whoever logs in there has lost it.
+//! A login ends the session that the same credential has at the same terminal, because that has lost its key.
 
 use warifu_protocol::limits::{SESSIONS_OPEN_MAX, STATEMENT_AGE_MILLIS_MAX};
 use warifu_protocol::wire::{Applied, CredentialState};
@@ -217,7 +217,7 @@ fn check_terms(context: &Context<'_>, statement: &Statement) -> Result<(), Refus
     check_key(&statement.session_key, "a session key")
 }
 
-/// Terminals and sessions use what browsers and TPMs have.
+/// Accepts only the algorithms that browsers and TPMs have, for the keys of terminals and sessions.
 pub(super) fn check_key(key: &PublicKey, what: &str) -> Result<(), Refusal> {
     match key {
         PublicKey::Ed25519(_) | PublicKey::EcdsaP256(_) => Ok(()),

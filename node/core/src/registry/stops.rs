@@ -140,8 +140,8 @@ pub(super) fn check_closing_signature(record: &SessionRecord, closing: &SessionC
     Ok(())
 }
 
-/// The card that opened the session must have signed its end. Nothing else is asked of the card: a holder may end what
-/// it opened.
+/// The card that opened the session must have signed its end. Its validity is not checked, because a holder must be
+/// able to end her session even with an expired or revoked card.
 pub(super) fn check_closing_card(record: &SessionRecord, closing: &CardClosing) -> Result<(), Refusal> {
     let refused = |reason: String| Refusal::CardRefused { reason };
     if closing.card_signature.len() > SIGNATURE_BYTES_MAX {

@@ -31,8 +31,8 @@ use crate::registry::store::{Overlay, StateStore, StateStoreError};
 pub enum RefreshCause {
     /// A node that was given one is not in the roster any more.
     ShareNodeRemoved(NodeId),
-    /// A node lost the store that its share was on and has one on another store again: whoever finds the lost disk must
-    /// find nothing of worth.
+    /// A node lost the store that its share was on and has one on another store again: the share on the lost disk must
+    /// become useless.
     StoreReplaced(NodeId),
     /// An order said so of every key, or of every key of a node.
     Ordered,
@@ -67,7 +67,7 @@ pub struct RefreshRules {
 }
 
 impl RefreshRules {
-    /// As the state stands.
+    /// Reads the rules from the state.
     ///
     /// # Errors
     /// When the store fails.
@@ -97,8 +97,8 @@ impl RefreshRules {
         })
     }
 
-    /// Rounds the time down to a hundredth of the longest age. Keys then come of age in groups, at all nodes alike, and
-    /// scans rest in between.
+    /// Rounds the time down to a hundredth of the longest age. Keys then become due in groups, at all nodes alike, and
+    /// no scan is needed in between.
     #[must_use]
     pub fn for_scans(self) -> Self {
         let now = if self.after_millis == 0 { 0 } else { self.now.0 - self.now.0 % self.after_millis.div_ceil(100) };
@@ -136,7 +136,7 @@ impl RefreshRules {
     /// Why an Ed25519 key is due, if it is.
     #[must_use]
     pub fn cause(&self, record: &CredentialRecord) -> Option<RefreshCause> {
-        // Repairs go first: what is short of shares needs them more than what has them all needs others.
+        // Repairs go first, because a missing share endangers a key more than a stale one does.
         let holds_again = |node| self.stores.holds(&record.share_nodes, node) && !self.in_repair.contains(&node);
         let cause = || self.exposure(record, holds_again).or_else(|| self.age(record));
         (record.needs_shares() && record.is_ed25519()).then(cause).flatten()
@@ -200,7 +200,7 @@ impl RefreshRules {
     }
 }
 
-/// A node opens a refresh of credentials that are due. Whoever asks, the state decides.
+/// Opens a refresh that a node asks for. It needs no order, because every node checks that the credentials are due.
 pub(in crate::registry) fn start<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,

@@ -51,7 +51,7 @@ pub(in crate::registry) fn lose<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// Counts these shares as present again, except those that a ceremony is changing. The node's word suffices: a false
+/// Counts these shares as present again, except those that a ceremony is changing. The report needs no proof: a false
 /// report only gives invalid signature shares, which the coordinator detects.
 pub(in crate::registry) fn find<S: StateStore>(
     state: &mut Overlay<'_, S>,

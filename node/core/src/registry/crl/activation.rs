@@ -17,12 +17,12 @@ use crate::registry::store::{Overlay, StateStore};
 use crate::registry::{bindings, cards, credentials, sessions, switch};
 use warifu_protocol::printable::error_chain;
 
-/// Reads a list by the rules that its entry goes by.
+/// Parses a CRL under the profile of its entry's version.
 pub(in crate::registry) fn read_list(context: &Context<'_>, der: &[u8]) -> Result<Crl, Refusal> {
     Crl::parse_in(context.profile(), der).map_err(|error| refused(&error_chain(&error)))
 }
 
-/// Makes a list active that this CA signed.
+/// Activates a CRL whose signature by this CA has been verified.
 pub(in crate::registry) fn take<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,

@@ -164,7 +164,7 @@ pub(in crate::registry) fn keep_session_card<S: StateStore>(
     Ok(())
 }
 
-/// Forgets that of a session that is cleared away.
+/// Forgets the CRL location of the card of a session that is cleared away.
 pub(in crate::registry) fn forget_session_card<S: StateStore>(
     state: &mut Overlay<'_, S>,
     session: SessionId,

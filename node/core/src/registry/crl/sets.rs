@@ -1,9 +1,8 @@
 //! Sets of CRLs. One order announces a set, pieces that contain whole CRLs upload it, and each CRL is checked on
 //! arrival.
 //!
-//! A list that is refused keeps no other out; whoever sent its piece is told. What a piece completes is done with its
-//! entry, so that nothing is done twice, and no entry has more to do than 60 KiB of lists give, or one list that is
-//! larger.
+//! A refused CRL keeps no other out, and the sender of its piece is told. Each CRL is checked by the entry that
+//! completes it, so that none is checked twice, and an entry checks at most 60 KiB of CRLs or one larger CRL.
 //!
 //! *A coordinator dies half way:* the lists that came are active, and the same pieces go on where the log is.
 
@@ -74,7 +73,8 @@ pub(in crate::registry) fn on_its_way<S: StateStore>(
     read(state, &set_key(order))
 }
 
-/// Gives up what has expired and, if that is not enough for one more, the set of which nothing was heard for longest.
+/// Drops expired uploads. If all slots are still taken, it drops the one that has been idle longest, provided that it
+/// is past the idle limit.
 fn make_room<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>) -> Result<(), ApplyAbort> {
     let mut running = Vec::new();
     for (set_key, value) in state.scan(&[table::CRL_SET], &[table::CRL_SET + 1], CRL_SETS_MAX + 1)? {

@@ -7,8 +7,8 @@
 //! credentials, revoked cards end their sessions, and a revoked intermediate CA ends whatever it issued.
 //!
 //! *A coordinator dies half way:* the same order and list go on where the log is. After ten minutes an upload is
-//! forgotten. One of which nothing came for 30 seconds makes room for another, so that lists which their senders
-//! have left keep no revocation out.
+//! forgotten. One that is idle for 30 seconds makes room for another, so that abandoned uploads cannot keep a
+//! revocation out.
 
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{
@@ -73,7 +73,8 @@ pub(in crate::registry) fn announce<S: StateStore>(
     Ok(Applied::CrlExpected { order, next: 0 })
 }
 
-/// Gives up what has expired and, if that is not enough for one more, the list of which nothing was heard for longest.
+/// Drops expired uploads. If all slots are still taken, it drops the one that has been idle longest, provided that it
+/// is past the idle limit.
 fn make_room<S: StateStore>(state: &mut Overlay<'_, S>, context: &Context<'_>) -> Result<(), ApplyAbort> {
     let mut running = Vec::new();
     for (upload_key, value) in state.scan(&[table::CRL_UPLOAD], &[table::CRL_UPLOAD + 1], CRL_UPLOADS_MAX + 1)? {

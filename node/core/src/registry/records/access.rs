@@ -27,9 +27,8 @@ pub struct FacilityRecord {
 pub struct TerminalRecord {
     /// Raised by each change.
     pub version: ObjectVersion,
-    /// Where it stands.
+    /// The only facility at which it may open sessions.
     pub facility: Name,
-    /// Its key.
     pub key: PublicKey,
     /// No session is opened at a retired terminal.
     pub retired: bool,
@@ -38,7 +37,6 @@ pub struct TerminalRecord {
 /// The cluster's record of a node.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct NodeRecord {
-    /// Its store.
     pub store: StoreId,
     /// How often the node was admitted on a new store in place of a lost one, from 0.
     pub store_number: u32,
@@ -48,14 +46,14 @@ pub struct NodeRecord {
     pub boot: BootId,
     /// Log index of its latest `NodeStarted`.
     pub started_at: u64,
-    /// Largest raft index that it has spoken of.
+    /// Largest raft index that it has reported.
     pub raft_index: u64,
     /// Its latest witnessed audit checkpoint; at least this many entries must be in its log.
     pub audit_size: u64,
     /// Root of the latest checkpoint.
     pub audit_root: Option<Sha256>,
-    /// Number of its last word about its shares that took effect. It begins at the log index of the entry that this
-    /// record came with, so that no number comes twice under one identifier, whatever store it is on.
+    /// The number of its last report of lost or found shares that took effect. It begins at the log index that created
+    /// this record, so that no number recurs under one node identifier, even on a new store.
     pub share_report_seq: u64,
 }
 
@@ -81,7 +79,7 @@ impl NodeRecord {
         self.started_at > 0
     }
 
-    /// The number of its next word about its shares ([`SharesLost`](warifu_protocol::SharesLost),
+    /// The number of its next report on its shares ([`SharesLost`](warifu_protocol::SharesLost),
     /// [`SharesFound`](warifu_protocol::SharesFound)).
     #[must_use]
     pub const fn next_share_report_seq(&self) -> u64 {

@@ -41,7 +41,6 @@ pub struct CeremonyRecord {
     pub participants: Vec<NodeId>,
     /// Entry time from which the present step of this attempt is overdue.
     pub deadline: UnixMillis,
-    /// Where it stands.
     pub step: CeremonyStep,
     /// Nodes whose round-1 packages of this attempt are in the log.
     pub round1: Vec<NodeId>,
@@ -130,7 +129,8 @@ pub struct RepairBasis {
     pub receiver: Vec<[u8; 32]>,
 }
 
-/// The import of a key. What it came to is kept, so that its order cannot be used again and everybody can ask.
+/// The import of a key. The record outlasts it, so that its order cannot be used again and clients can read the
+/// outcome.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ImportRecord {
     /// The credential that gets the key.
@@ -140,7 +140,6 @@ pub struct ImportRecord {
     pub participants: Vec<Holding>,
     /// Entry time from which the import may be given up.
     pub deadline: UnixMillis,
-    /// Where it stands.
     pub step: ImportStep,
     /// Participants that confirmed, ascending.
     pub confirmed: Vec<NodeId>,
@@ -164,7 +163,7 @@ pub enum ImportStep {
     Open,
     /// All confirmed; the key is in use.
     Done,
-    /// It came to nothing.
+    /// It was given up, and its credential is deleted.
     Failed,
 }
 

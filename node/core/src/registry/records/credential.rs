@@ -20,7 +20,6 @@ pub struct CredentialRecord {
     pub holder: Name,
     /// Subject of CSR and certificate.
     pub subject: SubjectFields,
-    /// Its state.
     pub state: CredentialState,
     /// Officers suspended it, and have not resumed it.
     pub suspended_by_order: bool,
@@ -101,7 +100,7 @@ pub struct Holding {
 pub struct StoreNumbers(BTreeMap<NodeId, u32>);
 
 impl StoreNumbers {
-    /// As the cluster stands.
+    /// Returns the store numbers of this cluster's roster.
     #[must_use]
     pub fn of(cluster: &ClusterRecord) -> Self {
         Self(cluster.nodes.iter().map(|node| (node.id, cluster.store_number(node.id))).collect())
@@ -135,8 +134,7 @@ impl StoreNumbers {
         holdings.iter().map(|holding| holding.node).filter(|node| self.holds(holdings, *node)).collect()
     }
 
-    /// Whether at least `needed` of the nodes that have their share still are left if only those for which `stays`
-    /// holds do.
+    /// Checks that at least `needed` nodes have their share and are among those for which `stays` is true.
     ///
     /// # Errors
     /// [`Refusal::SharesLost`]: the key could neither sign nor be repaired.
@@ -346,8 +344,8 @@ impl CredentialRecord {
     }
 
     /// Whether a node may be given a share in the next epoch only: it had none in this one, a site that had one has
-    /// left the roster, and enough others have theirs to make the next. Else t - 1 liars before and after would have t
-    /// shares of one epoch.
+    /// left the roster, and enough others have theirs to make the next. Otherwise t - 1 Byzantine sites of the old
+    /// roster and a new one could gather t shares of one epoch.
     #[must_use]
     pub fn waits_for_refresh(&self, node: NodeId, stores: &StoreNumbers, threshold: Threshold) -> bool {
         let given = &self.epoch_made.given;

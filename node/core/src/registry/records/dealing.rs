@@ -7,7 +7,7 @@ use warifu_protocol::{
 
 use super::credential::{CredentialKey, Holding};
 
-/// A dealing. What it came to is kept, so that everybody can ask.
+/// A dealing. The record outlasts it, so that clients can read the outcome.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct DealingRecord {
     /// [`warifu_protocol::OrderBody::digest`] of its order: what one-time keys are for.

@@ -13,8 +13,8 @@ use crate::registry::records::{CeremonyRecord, CeremonyStep};
 use crate::registry::refusals::{check_participant, malformed};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
-/// Leaves the culprit out of the next attempt, or the accuser if the package is right. What is no evidence at all is
-/// refused.
+/// Leaves the accused out of the next attempt, or the accuser if the package is right. An accusation without evidence
+/// is refused.
 pub(in crate::registry) fn judge<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -64,7 +64,7 @@ impl Case<'_> {
         Ok(logged.and_then(|message| message.body.packages.get(self.place).cloned()))
     }
 
-    /// The message is what the culprit signed for the accuser in this attempt.
+    /// Checks that the message is one that the accused signed for the accuser in this attempt.
     fn check_evidence(&self, context: &Context<'_>, sent: &NodeSigned<Round2>) -> Result<(), Refusal> {
         let belongs = sent.node == self.body.culprit
             && (sent.body.ceremony, sent.body.attempt, sent.body.to)

@@ -18,8 +18,8 @@ use crate::registry::records::{CredentialKey, EpochMade, ImportRecord, ImportSte
 use crate::registry::refusals::{check_participant, malformed, too_large};
 use crate::registry::store::{Overlay, StateStore};
 
-/// For how many times the policy's deadline of a ceremony an import waits for all nodes: their packets come from a
-/// person's machine, and whoever missed it must take the seed out again.
+/// An import waits for all nodes this many times the policy's deadline of a ceremony. Its packets come from a person's
+/// machine, and a missed deadline means that the seed must be taken out again.
 const IMPORT_DEADLINES: u64 = 10;
 
 /// Opens an import: the credential is there without a key, and its public key is taken, until every node has confirmed.
@@ -78,8 +78,8 @@ pub(in crate::registry) fn confirm<S: StateStore>(
         write(state, id, &record);
         return Ok(Applied::Done);
     }
-    // A site that has left or lost its disk since has no share, whatever it confirmed: only what all have is a key with
-    // n shares.
+    // A site that has left or lost its disk since has no share, whatever it confirmed. The import then fails, because a
+    // new key must have all n shares.
     if !state.store_numbers()?.holds_all(&record.participants) {
         fail(state, id, record)?;
         return Ok(Applied::Done);

@@ -133,8 +133,8 @@ pub(in crate::registry) fn abort<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// The deadline has passed by the log's time, whatever the clock of whoever says so: the attempt goes on without those
-/// it waits for.
+/// Goes on without the participants that have missed the deadline. The log's time decides, and not the clock of the
+/// node that reports it.
 pub(in crate::registry) fn overdue<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -174,6 +174,7 @@ pub(in crate::registry) fn restart<S: StateStore>(
     leaving: &[NodeId],
 ) -> Result<(), ApplyAbort> {
     drop_messages(state, id)?;
+    // With t + 1 shares, a key can still sign and be repaired after the loss of one.
     let enough = usize::from(context.cluster.threshold.0) + 1;
     record.participants.retain(|node| !leaving.contains(node));
     if record.participants.len() < enough {

@@ -34,8 +34,7 @@ use crate::registry::records::{
 use crate::registry::refusals::{check_ascending, check_participant, malformed};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
 
-/// For how many times the policy's deadline of a ceremony the old epoch waits for a participant that has not said that
-/// it has the new one.
+/// The old epoch waits for a participant's receipt this many times the policy's deadline of a ceremony.
 const SWITCH_DEADLINES: u64 = 3;
 
 /// Opens a refresh of the Ed25519 keys that an order names, and makes its RSA keys due, next keys included.
@@ -77,7 +76,7 @@ pub(in crate::registry) fn start<S: StateStore>(
     })
 }
 
-/// The credentials of a refresh are 1 or more, ascending, and not too many.
+/// Checks the list of credentials of a refresh or a repair.
 pub(in crate::registry) fn check_named(ids: &[CredentialId]) -> Result<(), Refusal> {
     check_ascending(ids, "credentials", CEREMONY_CREDENTIALS_MAX)
 }
@@ -117,8 +116,8 @@ pub(in crate::registry) fn open<S: StateStore>(
     Ok(Applied::CeremonyStarted(ceremony))
 }
 
-/// Leaves those candidates that hold their shares still: one whose store was replaced stays in the roster, but has
-/// nothing to refresh, and must not be waited for while its repair waits for the end of this.
+/// Keeps only the candidates that still hold their shares. A node whose store was replaced has nothing to refresh, and
+/// its repair waits for this refresh, so waiting for it would block both.
 pub(in crate::registry) fn keep_share_nodes<S: StateStore>(
     state: &S,
     context: &Context<'_>,
@@ -167,7 +166,7 @@ pub(in crate::registry) fn switch<S: StateStore>(
     Ok(())
 }
 
-/// A participant signs in the new epoch.
+/// Records that a participant can sign in the new epoch.
 pub(in crate::registry) fn receipt<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -208,8 +207,8 @@ pub(in crate::registry) fn retire<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// Why an old epoch cannot end, whatever the deadline: a key would be left with fewer than t shares, since stores were
-/// replaced whose nodes had said that they have the new one, and others that have it have not said so yet.
+/// Returns a refusal if ending the old epoch would leave a key with fewer than t shares. That happens when nodes that
+/// sent a receipt have lost their stores, and others have not sent theirs yet. No deadline overrides it.
 ///
 /// # Errors
 /// When the store fails.

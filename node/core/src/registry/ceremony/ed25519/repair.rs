@@ -125,7 +125,7 @@ pub(in crate::registry) fn commitments<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// A helper signed a scalar that its commitments, or those of all, contradict.
+/// Expels a helper that is shown to have signed a scalar which the logged commitments contradict.
 pub(in crate::registry) fn accuse<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -154,7 +154,7 @@ pub(in crate::registry) fn accuse<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// The receiver holds its shares from now on.
+/// Records that the receiver has its shares, and ends the repair.
 pub(in crate::registry) fn confirm<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,

@@ -103,7 +103,7 @@ pub(in crate::registry) fn open_for<S: StateStore>(
     Ok(Applied::CeremonyStarted(id.into()))
 }
 
-/// A site's first one-time key counts.
+/// Records a site's one-time key. Only its first counts, because the dealer may have sealed its packet to that already.
 pub(in crate::registry) fn one_time_key<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -126,7 +126,7 @@ pub(in crate::registry) fn one_time_key<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// The public part of a key; the first that holds counts.
+/// Records the public part of a key. Only the first that passes the checks counts.
 pub(in crate::registry) fn dealt<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
@@ -174,7 +174,8 @@ pub(in crate::registry) fn ready<S: StateStore>(
     Ok(Applied::Done)
 }
 
-/// The key has signed: all sites are ready, so it comes into use, with its certificate if it has one that still holds.
+/// Brings a key into use once all sites are ready and it has signed a test. Its certificate is installed if still
+/// valid.
 pub(in crate::registry) fn tested<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,

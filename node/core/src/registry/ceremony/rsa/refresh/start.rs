@@ -88,7 +88,7 @@ impl RsaRefreshBatch {
     }
 }
 
-/// Opens an attempt. Whoever asks, the state decides.
+/// Opens an attempt. Any site may ask for one, because every node checks that its keys are due.
 pub(super) fn start<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
