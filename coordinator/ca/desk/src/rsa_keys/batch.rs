@@ -60,10 +60,8 @@ impl KeyFiles {
             None => Holders::Specified(holder, subject),
         };
         let (sources, named) = (find(&self.keys)?, find(&self.certificates)?);
-        let (passphrases, activity) = (
-            Passphrases::new(own, self.passphrase.clone()),
-            Activity::start(progress, &Text::new("鍵を読み込んでいます", READING)),
-        );
+        let passphrases = Passphrases::new(own, self.passphrase.clone());
+        let activity = Activity::start(progress, &Text::new("鍵を読み込んでいます", READING));
         let mut files = read(&sources, &passphrases, moduli);
         let certificates = read(&named, &passphrases, &[]);
         files.extend(read_beside(&self.keys, &files, &certificates, &passphrases, progress));

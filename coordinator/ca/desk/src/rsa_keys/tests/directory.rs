@@ -6,11 +6,10 @@ use std::process::Command;
 use der::Encode as _;
 use der::asn1::UintRef;
 use pkcs1::RsaPrivateKey;
-use warifu_protocol::{CredentialId, Enrolment, KeyMaking};
 
 use super::*;
 use crate::Remedy;
-use crate::rsa_keys::{KeyStore, key_to_deal};
+use crate::rsa_keys::KeyStore;
 
 /// Holder and whether the certificate is theirs, for each key.
 fn holders(read: &[KeyToImport]) -> Vec<(&str, bool)> {
@@ -134,7 +133,7 @@ fn product(one: &[u8], other: &[u8]) -> Vec<u8> {
 fn a_holder_is_said_for_one_key_alone() {
     let (desk, holder) = (Desk::new(), "dr-0".parse().expect("a name"));
     let read = || desk.files(vec![desk.path("")]).read(Some(&holder), None, &[], &Silent).and_then(faultless);
-    desk.put("Key 7.pem", [pem("PRIVATE KEY", &KEYS[0].pkcs8), pem("CERTIFICATE", &KEYS[0].certificate)].concat());
+    desk.put("Key 7.pem", KEYS[0].with_certificate());
     assert!(desk.refusal("./").contains("`Key 7.pem`: the file name is not a holder identifier"));
     assert_eq!(read().unwrap_or_else(|error| panic!("{error}"))[0].holder, holder);
     desk.put("dr-1.key", &KEYS[1].pkcs8);
@@ -162,7 +161,7 @@ fn a_key_whose_certificate_or_line_is_in_doubt_has_a_fault_of_its_own() {
 #[test]
 fn a_named_pipe_is_opened_once_whatever_its_mode() {
     let desk = Desk::new();
-    let content = pem("PRIVATE KEY", &KEYS[0].pkcs8) + &pem("CERTIFICATE", &KEYS[0].certificate);
+    let content = KEYS[0].with_certificate();
     let through_pipe = |name: &str, mode: &str| {
         let (path, content) = (desk.path(name), content.clone());
         assert!(Command::new("mkfifo").args(["-m", mode]).arg(&path).status().expect("runs").success());
@@ -183,7 +182,7 @@ fn a_named_pipe_is_opened_once_whatever_its_mode() {
 #[test]
 fn a_file_descriptor_is_no_holders_name() {
     let desk = Desk::new();
-    let path = desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[0].pkcs8) + &pem("CERTIFICATE", &KEYS[0].certificate));
+    let path = desk.put("dr-0.pem", KEYS[0].with_certificate());
     let file = std::fs::File::open(&path).expect("opens");
     let files = desk.files(vec![format!("/dev/fd/{}", file.as_raw_fd()).into()]);
     for list in [None, Some(desk.put("list.csv", "holder,name,serial\ndr-0,A,7\n"))] {
@@ -196,7 +195,7 @@ fn a_file_descriptor_is_no_holders_name() {
 #[test]
 fn the_key_of_a_regular_file_is_not_kept_in_memory() {
     let desk = Desk::new();
-    let path = desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[0].pkcs8) + &pem("CERTIFICATE", &KEYS[0].certificate));
+    let path = desk.put("dr-0.pem", KEYS[0].with_certificate());
     let KeyBatch { keys, store, .. } = desk.batch("dr-0.pem", &[]).expect("read");
     std::fs::remove_file(path).expect("removes");
     assert!(store.load(&[keys[0].enrol()]).is_err());
@@ -212,32 +211,17 @@ fn a_list_gives_each_file_its_own_passphrase_for_both_readings() {
     let list = desk.put("list.csv", format!("holder;name;serial;パスワード\ndr-0;A;7;{first}\ndr-1;B;8;{second}\n"));
     let KeyBatch { keys, faults, store } = desk.batch("./ list.csv", &[]).expect("read");
     assert_eq!((keys.len(), faults.len()), (2, 0), "{faults:?}");
-    let enrolment =
-        Enrolment { credential: CredentialId::new([1; 16]), holder: keys[1].holder.clone(), subject: subject(1) };
-    let wanted = key_to_deal(enrolment, &keys[1].key, KeyMaking::Imported);
-    assert_eq!(
-        format!("{:?}", store.load(std::slice::from_ref(&wanted))),
-        "Ok(KeysInMemory(1 keys))",
-        "only the order's"
-    );
+    let wanted = keys[1].enrol();
+    let loaded = store.load(std::slice::from_ref(&wanted));
+    assert_eq!(format!("{loaded:?}"), "Ok(KeysInMemory(1 keys))", "only the order's");
 
     desk.put("list.csv", format!("holder,passphrase\ndr-0,wrong\ndr-1,{second}\n"));
-    let found = KeyStore::find(
-        &[desk.path("")],
-        Some(&list),
-        KeyPassphrase::Prompt(|| Err(std::io::Error::other("nobody to ask"))),
-        &[&wanted],
-        &Silent,
-    );
-    assert_eq!(
-        found.expect("another file's fault does not matter").path(wanted.key),
-        Some(desk.path("dr-1.p12").as_path())
-    );
+    let nobody = KeyPassphrase::Prompt(|| Err(std::io::Error::other("nobody to ask")));
+    let found = KeyStore::find(&[desk.path("")], Some(&list), nobody, &[&wanted], &Silent);
+    let found = found.expect("another file's fault does not matter");
+    assert_eq!(found.path(wanted.key), Some(desk.path("dr-1.p12").as_path()));
     assert!(desk.refusal("./ list.csv").contains("`dr-0.p12`: the passphrase does not open it"));
 
-    #[cfg(unix)]
-    {
-        std::fs::set_permissions(&list, std::os::unix::fs::PermissionsExt::from_mode(0o644)).expect("opens it");
-        assert!(desk.refusal("./ list.csv").contains("chmod 600"));
-    }
+    std::fs::set_permissions(&list, std::os::unix::fs::PermissionsExt::from_mode(0o644)).expect("opens it");
+    assert!(desk.refusal("./ list.csv").contains("chmod 600"));
 }

@@ -21,16 +21,8 @@ fn certificate_in_force_is_chosen_over_faulty_ones() {
     let judge = |certificates: String| {
         let read = desk.one(&desk.put("dr-0.pem", pem("PRIVATE KEY", &KEYS[0].pkcs8) + &certificates));
         let check = check_certificate(&read.enrol(), &anchors, now());
-        (
-            read.renewal.is_some(),
-            check
-                .faults
-                .into_iter()
-                .chain(check.foreign)
-                .map(|reason| reason.to_string())
-                .collect::<Vec<_>>()
-                .join("\n"),
-        )
+        let reasons = Vec::from_iter(check.faults.into_iter().chain(check.foreign).map(|reason| reason.to_string()));
+        (read.renewal.is_some(), reasons.join("\n"))
     };
     assert_eq!(judge(issue(&ca, 1, 50) + &issue(&ca, 119, 900) + &issue(&ca, 50, 120)), (true, String::new()));
     assert!(matches!(judge(issue(&ca, 119, 900)), (false, said) if said.contains("not valid before")));

@@ -52,6 +52,11 @@ impl Made {
         PrivateKeyInfo::try_from(self.pkcs8.as_slice()).expect("PKCS#8").private_key
     }
 
+    /// Returns the key and its certificate as one PEM text.
+    fn with_certificate(&self) -> String {
+        pem("PRIVATE KEY", &self.pkcs8) + &pem("CERTIFICATE", &self.certificate)
+    }
+
     /// Returns true if this is the key that was read.
     fn is(&self, read: &KeyToImport) -> bool {
         let own = warifu_threshold::rsa::SecretKey::from_der(&self.pkcs8).expect("a key");
@@ -129,7 +134,6 @@ fn faultless(KeyBatch { keys, faults, .. }: KeyBatch) -> Result<Vec<KeyToImport>
 
 /// Returns true if the import has this key's certificate and that of its CA.
 fn is_certified(read: &KeyToImport, key: &Made) -> bool {
-    let issuer = Certificate::parse(CA.der.as_slice()).expect("a certificate");
-    let intermediates: Vec<&[u8]> = read.intermediates.iter().map(|one| one.as_slice()).collect();
-    read.certificate.as_ref().is_some_and(|one| one.as_slice() == key.certificate) && intermediates == [issuer.der()]
+    let has_own = read.certificate.as_ref().is_some_and(|one| one.as_slice() == key.certificate);
+    has_own && read.intermediates == std::slice::from_ref(&CA.der)
 }

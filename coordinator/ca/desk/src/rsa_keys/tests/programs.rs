@@ -26,11 +26,22 @@ fn prepared(key: &Made) -> Desk {
     desk
 }
 
-/// Copies the tool's output to a file that only its owner can read.
-fn written(desk: &Desk) -> PathBuf {
-    let bytes = std::fs::read(desk.path("dr-0.out")).expect("written");
-    desk.put("dr-0.key", bytes)
+/// Runs a program that writes `dr-0.out`, and copies that to a key file that only its owner can read.
+fn written_by(desk: &Desk, program: &str, arguments: &str) -> PathBuf {
+    run(desk, program, arguments);
+    desk.put("dr-0.key", std::fs::read(desk.path("dr-0.out")).expect("written"))
 }
+
+#[track_caller]
+fn assert_refused(desk: &Desk, openssl_arguments: &str, says: &str) {
+    written_by(desk, "openssl", openssl_arguments);
+    let refusal = desk.refusal("dr-0.key");
+    assert!(refusal.contains(says), "{openssl_arguments}: {refusal}");
+}
+
+/// Write the key as PKCS#8, and in OpenSSL's traditional form.
+const PKCS8: &str = "pkcs8 -topk8 -in plain.key -out dr-0.out";
+const TRADITIONAL: &str = "rsa -traditional -in plain.key -out dr-0.out";
 
 #[test]
 #[ignore = "needs openssl"]
@@ -46,40 +57,21 @@ fn encrypted_keys_of_openssl_are_read() {
         "-v1 PBE-MD5-DES -provider legacy -provider default",
         "-outform DER",
     ] {
-        run(&desk, "openssl", &format!("pkcs8 -topk8 -in plain.key -out dr-0.out -passout file:.passphrase {how}"));
-        assert!(key.is(&desk.one(&written(&desk))), "{how}");
+        let file = written_by(&desk, "openssl", &format!("{PKCS8} -passout file:.passphrase {how}"));
+        assert!(key.is(&desk.one(&file)), "{how}");
     }
     for cipher in ["aes128", "aes256", "des3"] {
-        run(
-            &desk,
-            "openssl",
-            &format!("rsa -traditional -{cipher} -in plain.key -out dr-0.out -passout file:.passphrase"),
-        );
-        assert!(key.is(&desk.one(&written(&desk))), "{cipher}");
+        let file = written_by(&desk, "openssl", &format!("{TRADITIONAL} -{cipher} -passout file:.passphrase"));
+        assert!(key.is(&desk.one(&file)), "{cipher}");
     }
-    for (how, says) in [
-        ("pkcs8 -topk8 -in plain.key -out dr-0.out -passout pass:another", "the passphrase does not open it"),
-        (
-            "pkcs8 -topk8 -in plain.key -out dr-0.out -passout file:.passphrase -iter 10000001",
-            "key derivation is too expensive",
-        ),
-        (
-            "pkcs8 -topk8 -in plain.key -out dr-0.out -passout file:.passphrase -v2 camellia-256-cbc",
-            "which is not supported",
-        ),
-        (
-            "rsa -traditional -aes256 -in plain.key -out dr-0.out -passout pass:another",
-            "the passphrase does not open it",
-        ),
-        (
-            "rsa -traditional -camellia128 -in plain.key -out dr-0.out -passout pass:1234",
-            "`CAMELLIA-128-CBC`, which is not supported",
-        ),
+    for (form, how, says) in [
+        (PKCS8, "-passout pass:another", "the passphrase does not open it"),
+        (PKCS8, "-passout file:.passphrase -iter 10000001", "key derivation is too expensive"),
+        (PKCS8, "-passout file:.passphrase -v2 camellia-256-cbc", "which is not supported"),
+        (TRADITIONAL, "-aes256 -passout pass:another", "the passphrase does not open it"),
+        (TRADITIONAL, "-camellia128 -passout pass:1234", "`CAMELLIA-128-CBC`, which is not supported"),
     ] {
-        run(&desk, "openssl", how);
-        written(&desk);
-        let refusal = desk.refusal("dr-0.key");
-        assert!(refusal.contains(says), "{how}: {refusal}");
+        assert_refused(&desk, &format!("{form} {how}"), says);
     }
 }
 
@@ -87,15 +79,8 @@ fn encrypted_keys_of_openssl_are_read() {
 #[ignore = "needs openssl"]
 fn keys_of_other_shapes_are_refused() {
     let desk = Desk::new();
-    for (how, says) in [
-        ("-primes 3 -out dr-0.out 2048", "more than two primes"),
-        ("-traditional -out dr-0.out 1024", "keys of 1024 bits"),
-    ] {
-        run(&desk, "openssl", &format!("genrsa {how}"));
-        written(&desk);
-        let refusal = desk.refusal("dr-0.key");
-        assert!(refusal.contains(says), "{how}: {refusal}");
-    }
+    assert_refused(&desk, "genrsa -primes 3 -out dr-0.out 2048", "more than two primes");
+    assert_refused(&desk, "genrsa -traditional -out dr-0.out 1024", "keys of 1024 bits");
 }
 
 /// Writes a container of the key and its certificates.
@@ -116,13 +101,10 @@ fn containers_of_openssl_are_read_with_their_certificates() {
         "-legacy",
         "-legacy -certpbe PBE-SHA1-RC2-128",
     ] {
-        run(&desk, "openssl", &format!("{EXPORT} -passout file:.passphrase {how}"));
-        let read = desk.one(&written(&desk));
+        let read = desk.one(&written_by(&desk, "openssl", &format!("{EXPORT} -passout file:.passphrase {how}")));
         assert!(key.is(&read) && is_certified(&read, key), "{how}");
     }
-    run(&desk, "openssl", &format!("{EXPORT} -passout pass:another"));
-    written(&desk);
-    assert!(desk.refusal("dr-0.key").contains("`dr-0.key`: the passphrase does not open it"));
+    assert_refused(&desk, &format!("{EXPORT} -passout pass:another"), "`dr-0.key`: the passphrase does not open it");
 }
 
 #[test]
@@ -185,8 +167,7 @@ fn containers_of_java_are_read() {
     for how in ["", "-J-Dkeystore.pkcs12.legacy"] {
         let copy = "-importkeystore -srckeystore from.p12 -srcstorepass:file .passphrase -destkeystore dr-0.out -deststoretype pkcs12 \
                     -deststorepass:file .passphrase";
-        run(&desk, "keytool", &format!("{copy} {how}"));
-        let read = desk.one(&written(&desk));
+        let read = desk.one(&written_by(&desk, "keytool", &format!("{copy} {how}")));
         assert!(key.is(&read) && is_certified(&read, key), "{how}");
         std::fs::remove_file(desk.path("dr-0.out")).expect("removes");
     }
@@ -199,14 +180,10 @@ fn shift_jis_passphrase_with_pkcs7_certificates() {
     let desk = prepared(key);
     desk.put(".typed", encoding_rs::SHIFT_JIS.encode("秘密の鍵").0);
     desk.put(".passphrase", "秘密の鍵");
-    run(&desk, "openssl", "pkcs12 -export -nocerts -inkey plain.key -out dr-0.out -passout file:.typed");
-    written(&desk);
+    written_by(&desk, "openssl", "pkcs12 -export -nocerts -inkey plain.key -out dr-0.out -passout file:.typed");
     for form in ["DER", "PEM"] {
-        run(
-            &desk,
-            "openssl",
-            &format!("crl2pkcs7 -nocrl -certfile own.crt -certfile ca.crt -outform {form} -out dr-0.p7b"),
-        );
+        let arguments = format!("crl2pkcs7 -nocrl -certfile own.crt -certfile ca.crt -outform {form} -out dr-0.p7b");
+        run(&desk, "openssl", &arguments);
         let read = desk.read("dr-0.key dr-0.p7b").unwrap_or_else(|error| panic!("{error}"));
         assert!(key.is(&read[0]) && is_certified(&read[0], key), "{form}");
     }
@@ -222,7 +199,7 @@ fn nss_or_passwordless_keys_are_read() {
 
     // NSS leaves out the NULL after the function's identifier; its own files have 600,000 rounds, which take long here.
     const HMAC_SHA256_NULL: &[u8] = b"\x2a\x86\x48\x86\xf7\x0d\x02\x09\x05\x00";
-    run(&desk, "openssl", "pkcs8 -topk8 -in plain.key -outform DER -out dr-0.out -passout file:.passphrase");
+    run(&desk, "openssl", &format!("{PKCS8} -outform DER -passout file:.passphrase"));
     let mut file = Vec::new();
     open_lengths(&std::fs::read(desk.path("dr-0.out")).expect("written"), false, &mut file);
     let place = file.windows(HMAC_SHA256_NULL.len()).position(|part| part == HMAC_SHA256_NULL).expect("the function");
