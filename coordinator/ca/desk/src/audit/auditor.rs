@@ -107,7 +107,7 @@ impl Auditor {
             {
                 return outcome;
             }
-            if let Some((remote, officer)) = self.remote().zip(officer) {
+            if let Some((remote, officer)) = self.remote.as_ref().zip(officer) {
                 *remote.grant.lock() = officers_grant(&self.trust.genesis, officer)?;
             }
         }
@@ -221,23 +221,23 @@ impl Auditor {
     /// Returns the end of the grant; `None` for copies.
     #[must_use]
     pub fn expires(&self) -> Option<UnixMillis> {
-        self.remote().map(|remote| remote.grant.lock().0.grant.not_after)
+        self.remote.as_ref().map(|remote| remote.grant.lock().0.grant.not_after)
     }
 
     /// Returns the coordinator's client; `None` for copies.
     #[must_use]
     pub fn api(&self) -> Option<&ApiClient> {
-        self.remote().map(|remote| &remote.client)
+        self.remote.as_ref().map(|remote| &remote.client)
     }
 
     pub(super) fn is_officers(&self) -> bool {
-        self.remote().is_some_and(|remote| matches!(remote.grant.lock().0.grant.asker, Asker::Officer(_)))
+        self.remote.as_ref().is_some_and(|remote| matches!(remote.grant.lock().0.grant.asker, Asker::Officer(_)))
     }
 
     /// Returns whether a running cluster answers.
     #[must_use]
     pub const fn is_live(&self) -> bool {
-        self.remote().is_some()
+        self.remote.is_some()
     }
 
     /// Makes a call of these nodes, or of all if there are none. Each reply is signed by its node for this very call.
@@ -323,14 +323,20 @@ impl Auditor {
         Ok(None)
     }
 
+    /// Reads the registry as [`Self::agreed`] does.
+    pub(super) async fn agreed_view(&self, read: Read) -> Result<Option<View>, AuditError> {
+        let reply = self.agreed(&AuditCall::State(read)).await?;
+        Ok(if let Some(AuditReply::View(view)) = reply { view } else { None })
+    }
+
     /// Asks each site to describe itself.
     pub async fn facts(&self) -> Result<Answers<SiteFacts>, AuditError> {
         let answers = self.call(&AuditCall::Facts, &[]).await?;
         Ok(answers.filter_map(|reply| if let AuditReply::Facts(facts) = reply { Some(*facts) } else { None }))
     }
 
-    /// Returns the valid proofs of origin for at most 100 keys. A proof needs
-    /// nobody's word, so the first node that has it is enough.
+    /// Returns the valid proofs of origin for at most 100 keys. A proof verifies itself, so the first node that has it
+    /// is enough.
     pub(super) async fn origin_proofs(&self, mut keys: BTreeMap<KeyHandle, OwnedKey<'_>>) -> Vec<OriginProof> {
         let (mut valid, nodes) = (Vec::new(), self.cluster.node_ids());
         // Usually the first node has them all.
@@ -359,7 +365,7 @@ impl Auditor {
         valid
     }
 
-    /// A node speaks only for its own stores.
+    /// Returns true for a log of one of this node's stores. A node may answer for no other.
     pub(super) fn is_log_of(&self, node: NodeId, log: LogId) -> bool {
         log.node == node && self.cluster.log_key(log).is_some()
     }
@@ -379,12 +385,8 @@ impl Auditor {
                 tally.note_recovery(before, order.body.not_after);
             }
         }
-        let is_outdated = self.remote().is_some_and(|remote| remote.is_roster_outdated(&self.cluster));
+        let is_outdated = self.remote.as_ref().is_some_and(|remote| remote.is_roster_outdated(&self.cluster));
         tally.coverage(&self.cluster, &self.retirements, from, is_outdated)
-    }
-
-    const fn remote(&self) -> Option<&Remote> {
-        self.remote.as_ref()
     }
 }
 

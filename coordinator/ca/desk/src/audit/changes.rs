@@ -6,10 +6,10 @@ use warifu_pages::{Text, text};
 use warifu_pki::Certificate;
 use warifu_protocol::audit_query::{Filter, PAGE_ROWS_MAX, Record, Records, kind_of};
 use warifu_protocol::directory::Naming;
-use warifu_protocol::{CertificateHash, Command, CredentialId, Note, OrderCommand};
+use warifu_protocol::{CertificateHash, CredentialId, Note, OrderCommand};
 
 use super::auditor::Auditor;
-use super::entries::{FoundEntry, kept};
+use super::entries::{FoundEntry, kept_order};
 use crate::progress::Silent;
 
 const KINDS: [&str; 10] = [
@@ -57,9 +57,9 @@ impl Auditor {
 /// Describes what the event of these entries changed for a credential, if its record was asked for.
 pub(super) fn change(entries: &[&FoundEntry], credential: Option<CredentialId>) -> Option<Text> {
     let found = entries.iter().find(|found| found.record != Record::NotAsked)?;
-    match kept(found).map(|entry| entry.command) {
-        Some(Command::Order(order)) => of_order(&order.body.command, credential?),
-        _ => Some(text!("変更の内容は未確認（指示の原本を読めません）", "change unknown: its order was not read")),
+    match kept_order(found) {
+        Some(order) => of_order(&order.body.command, credential?),
+        None => Some(text!("変更の内容は未確認（指示の原本を読めません）", "change unknown: its order was not read")),
     }
 }
 

@@ -142,15 +142,9 @@ impl Copies {
         call: &AuditCall,
         nodes: &[NodeId],
     ) -> Result<BTreeMap<NodeId, Result<AuditReply, Unanswered>>, AuditError> {
-        if matches!(
-            call,
-            AuditCall::State(_)
-                | AuditCall::Facts
-                | AuditCall::Examine { .. }
-                | AuditCall::Histories { .. }
-                | AuditCall::Keys { .. }
-                | AuditCall::Due(_)
-        ) {
+        use AuditCall::{Count, LastSignatures, Prove, Search};
+
+        if !matches!(call, Search { .. } | Count { .. } | Prove { .. } | LastSignatures(_)) {
             return Err(AuditError::NeedsCluster);
         }
         let copied = self.logs.iter().map(|copied| copied.indexed.id().node);

@@ -10,7 +10,7 @@ use warifu_protocol::audit_query::{
 };
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{CRL_BYTES_MAX, CRL_SET_PIECE_BYTES};
-use warifu_protocol::{AuditEntry, Blob, Command, CrlSet, LogEntry, LogId, NodeId, Sha256, UnixMillis};
+use warifu_protocol::{AuditEntry, Blob, Command, CrlSet, LogEntry, LogId, NodeId, Order, Sha256, UnixMillis};
 
 use super::auditor::Auditor;
 use super::coverage::{Coverage, Tally};
@@ -58,6 +58,15 @@ pub(super) fn kept(found: &FoundEntry) -> Option<LogEntry> {
         Record::Kept(bytes) => LogEntry::decode(bytes.as_slice()).ok(),
         Record::NotAsked | Record::Missing { .. } => None,
     }
+}
+
+/// Returns the order that came with an audit entry.
+pub(super) fn kept_order(found: &FoundEntry) -> Option<Order> {
+    if let Command::Order(order) = kept(found)?.command { Some(order) } else { None }
+}
+
+pub(super) fn of_kinds(kinds: &[&str]) -> Filter {
+    Filter { kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(), ..Filter::default() }
 }
 
 /// The progress of one log.
@@ -196,13 +205,8 @@ impl Auditor {
     /// Returns the CRL with this hash from the first node that has all its pieces.
     pub async fn crl(&self, hash: Sha256) -> Result<Option<Vec<u8>>, AuditError> {
         let filter = Filter { crl: Some(hash), ..Filter::default() };
-        let mut holding: Vec<NodeId> = self
-            .entries(&filter, Records::Omit, 1, &Silent)
-            .await?
-            .entries
-            .iter()
-            .map(|found| found.log.node)
-            .collect();
+        let first = self.entries(&filter, Records::Omit, 1, &Silent).await?.entries;
+        let mut holding = Vec::from_iter(first.iter().map(|found| found.log.node));
         holding.dedup();
         for node in holding {
             // Most CRLs fit one piece, which is uploaded again with every set that has the CRL.
@@ -285,11 +289,8 @@ impl Auditor {
 /// Joins the pieces of each upload, and picks the CRL with this hash.
 fn assemble_crl(entries: &[FoundEntry], hash: Sha256) -> Option<Vec<u8>> {
     let mut uploads = BTreeMap::<_, BTreeMap<u32, Vec<u8>>>::new();
-    for found in entries {
-        if let Record::Kept(record) = &found.record
-            && let Ok(LogEntry { command: Command::CrlChunk { order, index, bytes }, .. }) =
-                LogEntry::decode(record.as_slice())
-        {
+    for entry in entries.iter().filter_map(kept) {
+        if let Command::CrlChunk { order, index, bytes } = entry.command {
             uploads.entry(order).or_default().insert(index, bytes.0);
         }
     }

@@ -1,9 +1,9 @@
 //! Calls to the nodes through a coordinator, which is trusted with nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use parking_lot::Mutex;
 use warifu_api::retry::patiently;
 use warifu_api::{ApiClient, AuditAnswers, AuditBody};
 use warifu_client::clock::now;
@@ -22,7 +22,7 @@ const UNREACHABLE_PAUSE: Duration = Duration::from_secs(30);
 /// A grant with its key, and the coordinator to use it through.
 pub(super) struct Remote {
     pub(super) client: ApiClient,
-    pub(super) grant: parking_lot::Mutex<(SignedGrant, LocalKey)>,
+    pub(super) grant: Mutex<(SignedGrant, LocalKey)>,
     nodes: Mutex<NodeNotes>,
 }
 
@@ -41,7 +41,7 @@ impl Remote {
 
     /// Returns whether an honest node has reported a later roster.
     pub(super) fn is_roster_outdated(&self, cluster: &ClusterRecord) -> bool {
-        self.notes().ahead.len() > usize::from(cluster.liars)
+        self.nodes.lock().ahead.len() > usize::from(cluster.liars)
     }
 
     pub(super) async fn call(
@@ -57,8 +57,9 @@ impl Remote {
                 break;
             }
             let body = AuditBody { call: self.sign(call)?, nodes: std::mem::take(&mut waiting) };
-            let (relayed, digest) = (self.relay(&body).await?, body.call.digest());
-            let mut notes = self.notes();
+            let relayed = patiently(|| self.client.audit(&body)).await?;
+            let digest = body.call.digest();
+            let mut notes = self.nodes.lock();
             for node in body.nodes {
                 let result = match verified_answer(cluster, digest, node, &relayed) {
                     Ok((roster, result)) => {
@@ -87,7 +88,7 @@ impl Remote {
 
     /// Returns the nodes that were just unreachable, unless that leaves none to ask.
     fn skipped(&self, nodes: &[NodeId]) -> BTreeMap<NodeId, Result<AuditReply, Unanswered>> {
-        let mut notes = self.notes();
+        let mut notes = self.nodes.lock();
         notes.unreachable.retain(|_, (since, _)| since.elapsed() < UNREACHABLE_PAUSE);
         let skip = |node: &NodeId| Some((*node, Err(Unanswered::Silent(notes.unreachable.get(node)?.1.clone()))));
         let skipped: BTreeMap<_, _> = nodes.iter().filter_map(skip).collect();
@@ -95,19 +96,11 @@ impl Remote {
     }
 
     fn sign(&self, call: &AuditCall) -> Result<SignedCall, AuditError> {
-        let (nonce, challenges) = (Challenge::new(rand::random()), self.notes().challenges.clone());
+        let (nonce, challenges) = (Challenge::new(rand::random()), self.nodes.lock().challenges.clone());
         let body = CallBody { at: now(), nonce, challenges, call: call.clone() }.encode();
         let (grant, key) = &*self.grant.lock();
         let signature = key.sign(&SignedCall::message(&grant.grant, &body))?;
         Ok(SignedCall { grant: grant.clone(), body, signature })
-    }
-
-    async fn relay(&self, body: &AuditBody) -> Result<AuditAnswers, AuditError> {
-        Ok(patiently(|| self.client.audit(body)).await?)
-    }
-
-    fn notes(&self) -> MutexGuard<'_, NodeNotes> {
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

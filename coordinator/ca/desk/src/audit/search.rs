@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use warifu_pages::Text;
 use warifu_protocol::audit_query::{
-    AuditCall, AuditReply, Filter, KIND_CERTIFICATE_LISTED, Labels, PAGE_ROWS_MAX, Records, kind_of, refusal_of,
+    Filter, KIND_CERTIFICATE_LISTED, Labels, PAGE_ROWS_MAX, Records, kind_of, refusal_of,
 };
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Lookup};
 use warifu_protocol::wire::{Read, View};
@@ -144,19 +144,17 @@ impl Auditor {
         let Some(key) = key.filter(|_| is_wanted && is_by_person) else { return Vec::new() };
         let mut rows = Vec::new();
         for row in self.holders(key).await {
-            let history = self.agreed(&AuditCall::State(Read::History(row.credential))).await;
-            let Ok(Some(AuditReply::View(Some(View::History(events))))) = history else { continue };
+            let Ok(Some(View::History(events))) = self.agreed_view(Read::History(row.credential)).await else {
+                continue;
+            };
             for event in events.iter().filter(|event| from <= Some(event.at) && to.is_none_or(|to| event.at < to)) {
                 let CredentialChange::CertificateListed { certificate } = event.change else { continue };
                 let then = events.iter().find_map(|later| match &later.change {
                     CredentialChange::Renamed { from, .. } if later.index > event.index => Some(from),
                     _ => None,
                 });
-                let (credential, holder, name) = (
-                    Some(row.credential),
-                    Some(row.holder.clone()),
-                    Some(then.unwrap_or(&row.subject).common_name().to_owned()),
-                );
+                let (credential, holder) = (Some(row.credential), Some(row.holder.clone()));
+                let name = Some(then.unwrap_or(&row.subject).common_name().to_owned());
                 let effect = if is_of_former_key(&events, event, certificate) {
                     "of a former key, which suspended nothing"
                 } else {
@@ -183,8 +181,8 @@ impl Auditor {
         if !self.is_officers() {
             return Vec::new();
         }
-        match self.agreed(&AuditCall::State(Read::Directory(DirectoryQuery::LookUp(vec![key])))).await {
-            Ok(Some(AuditReply::View(Some(View::Directory(DirectoryAnswer::Found(rows)))))) => rows.concat(),
+        match self.agreed_view(Read::Directory(DirectoryQuery::LookUp(vec![key]))).await {
+            Ok(Some(View::Directory(DirectoryAnswer::Found(rows)))) => rows.concat(),
             _ => Vec::new(),
         }
     }

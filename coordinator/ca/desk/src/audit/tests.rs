@@ -14,7 +14,7 @@ use warifu_protocol::{
 use warifu_testkit::{DAY, NOW, Recovery, World, cluster_record, identity, node};
 
 use super::coverage::{Coverage, Tally};
-use super::entries::{Found, Paging};
+use super::entries::{Found, FoundEntry, Paging};
 use super::remote::verified_answer;
 use super::revisions::Revisions;
 use super::search::SearchResult;
@@ -24,6 +24,12 @@ const CALL: Sha256 = Sha256::new([2; 32]);
 
 fn log(number: u8, store: u32) -> LogId {
     LogId { node: node(number), store }
+}
+
+/// Returns an entry of a site's first log, without labels or a record.
+pub(super) fn logged(number: u8, event: AuditEvent) -> FoundEntry {
+    let (entry, labels) = (AuditEntry::new(NOW, event), Labels::default());
+    FoundEntry { log: log(number, 0), position: 0, bytes: Blob::default(), entry, labels, record: Record::NotAsked }
 }
 
 fn state(log: LogId, gaps: Vec<Gap>) -> LogState {

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use warifu_pki::folding::{half_width, is_same_name};
 use warifu_protocol::Name;
-use warifu_protocol::audit_query::{AuditCall, AuditReply};
 use warifu_protocol::directory::{
     DirectoryAnswer, DirectoryQuery, HolderPage, HolderRow, Lookup, SEARCH_BYTES_MAX, Search,
 };
@@ -65,8 +64,8 @@ impl Auditor {
         }
         let search = Search { text, ..Search::default() };
         let query = DirectoryQuery::Search { search, after: None, limit: CANDIDATES_MAX };
-        Ok(match self.agreed(&AuditCall::State(Read::Directory(query))).await? {
-            Some(AuditReply::View(Some(View::Directory(DirectoryAnswer::Holders(page))))) => Some(page),
+        Ok(match self.agreed_view(Read::Directory(query)).await? {
+            Some(View::Directory(DirectoryAnswer::Holders(page))) => Some(page),
             _ => None,
         })
     }

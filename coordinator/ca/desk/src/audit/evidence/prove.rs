@@ -10,12 +10,12 @@ use warifu_client::clock::now;
 use warifu_client::error::ErrorKind;
 use warifu_client::files::json_bytes;
 use warifu_pages::text;
-use warifu_protocol::audit_query::{AuditCall, AuditReply, Filter, Gap, KIND_SIGNATURE, Record, Records};
+use warifu_protocol::audit_query::{Filter, Gap, KIND_SIGNATURE, Record, Records};
 use warifu_protocol::generation::{OriginProof, PROOFS_ASKED_MAX};
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    AuditEvent, Blob, CertificateHash, Command, CredentialChange, CredentialId, DocumentKind, LogEntry, LogId, Login,
+    AuditEvent, Blob, CertificateHash, Command, CredentialChange, CredentialId, DocumentKind, LogId, Login,
     OrderCommand, SessionId, Sha256, TerminalId,
 };
 
@@ -30,6 +30,7 @@ use super::logs::VerifiedLog;
 use super::testimonies::Weighed;
 use crate::Progress;
 use crate::audit::auditor::OwnedKey;
+use crate::audit::entries::{kept, kept_order, of_kinds};
 use crate::audit::{AuditError, Auditor, FoundEntry};
 
 /// The most entries of one log that a search returns. A document has one, and a credential a few orders of each kind.
@@ -301,13 +302,12 @@ impl Collector<'_> {
         let mut handles = BTreeSet::from([credential]);
         let filter = Filter { credential: Some(credential), ..of_kinds(&["key-switched"]) };
         for found in self.auditor.entries(&filter, Records::Include, ENTRIES_MAX, self.progress).await?.entries {
-            if let Some(OrderCommand::SwitchKey { key, .. }) = command_in(&found).as_ref().and_then(order_in) {
-                handles.insert(*key);
+            if let Some(OrderCommand::SwitchKey { key, .. }) = kept_order(&found).map(|order| order.body.command) {
+                handles.insert(key);
             }
         }
         // A key that was certified again can outlast the record of its switch.
-        let history = self.auditor.agreed(&AuditCall::State(Read::History(credential))).await;
-        if let Ok(Some(AuditReply::View(Some(View::History(events))))) = history {
+        if let Ok(Some(View::History(events))) = self.auditor.agreed_view(Read::History(credential)).await {
             for event in events {
                 if let CredentialChange::KeySwitched { to, .. } = event.change {
                     handles.insert(to);
@@ -459,10 +459,6 @@ impl Session {
     }
 }
 
-fn of_kinds(kinds: &[&str]) -> Filter {
-    Filter { kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(), ..Filter::default() }
-}
-
 /// Returns the Raft index and the command of a record.
 fn accepted(copies: &[FoundEntry]) -> Option<(u64, Command)> {
     let found = copies.first()?;
@@ -470,8 +466,7 @@ fn accepted(copies: &[FoundEntry]) -> Option<(u64, Command)> {
 }
 
 fn command_in(found: &FoundEntry) -> Option<Command> {
-    let Record::Kept(record) = &found.record else { return None };
-    LogEntry::decode(record.as_slice()).ok().map(|record| record.command)
+    kept(found).map(|record| record.command)
 }
 
 const fn order_in(command: &Command) -> Option<&OrderCommand> {

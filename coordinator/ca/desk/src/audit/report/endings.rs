@@ -9,7 +9,8 @@ use warifu_protocol::{AuditEvent, CredentialId, StopObject, UnixMillis};
 use warifu_report::facts::{Ending, EndingKind, Holder, OwedRevocation, REVOCATION_MILLIS_MAX};
 
 use super::events::RosterHistory;
-use super::reader::{Reader, holder_of, of_kinds};
+use super::reader::{Reader, holder_of};
+use crate::audit::entries::of_kinds;
 use crate::audit::{AuditError, FoundEntry};
 use crate::progress::Activity;
 

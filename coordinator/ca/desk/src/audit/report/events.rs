@@ -5,15 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use warifu_core::recovery::{begins_recovery, is_carried};
 use warifu_pages::text;
 use warifu_protocol::audit_query::{Filter, Records};
-use warifu_protocol::{
-    AuditEvent, ClusterRecord, Command, CredentialId, NodeId, Order, OrderCommand, Sha256, UnixMillis,
-};
+use warifu_protocol::{AuditEvent, ClusterRecord, CredentialId, NodeId, Order, OrderCommand, Sha256, UnixMillis};
 use warifu_report::facts::{Activity, Binding, EventCount, Incident, IncidentKind, RetentionChange};
 use warifu_report::plot::Buckets;
 
 use super::error::ReportError;
-use super::reader::{Reader, holder_of, of_kinds, shortened};
-use crate::audit::entries::kept;
+use super::reader::{Reader, holder_of, shortened};
+use crate::audit::entries::{kept, kept_order, of_kinds};
 use crate::audit::evidence::BINDINGS;
 use crate::audit::revisions::Revisions;
 use crate::audit::{AuditError, FoundEntry};
@@ -164,7 +162,7 @@ pub(super) async fn retention_orders(reader: &Reader<'_>) -> Result<Vec<Retentio
 
 fn retention_changes(reader: &Reader<'_>, mut found: Vec<FoundEntry>) -> Vec<RetentionChange> {
     let change = |found: &FoundEntry| {
-        let Command::Order(order) = kept(found)?.command else { return None };
+        let order = kept_order(found)?;
         let OrderCommand::Retention(what) = order.body.command else { return None };
         Some(RetentionChange {
             at: found.entry.at,
@@ -178,10 +176,7 @@ fn retention_changes(reader: &Reader<'_>, mut found: Vec<FoundEntry>) -> Vec<Ret
     found.retain(|one| kept(one).is_some());
     let changes = Vec::from_iter(applied_once(reader, &found).into_iter().filter_map(change));
     if changes.len() < all {
-        reader.note(
-            None,
-            warifu_pages::text!("保存期間に関する指示の原本がない。", "no site has kept an order about retention"),
-        );
+        reader.note(None, text!("保存期間に関する指示の原本がない。", "no site has kept an order about retention"));
     }
     changes
 }
@@ -203,8 +198,7 @@ async fn applications(reader: &Reader<'_>) -> Result<BTreeMap<CredentialId, Sha2
     let from = Some(reader.period.from.minus(APPLICATION_LEAD_MILLIS));
     let filter = Filter { from, ..of_kinds(&["credential-annotated", "credentials-annotated"]) };
     let mut notes = Vec::new();
-    for entry in reader.look_up(&filter, Records::Include, None).await?.iter().filter_map(kept) {
-        let Command::Order(order) = entry.command else { continue };
+    for order in reader.look_up(&filter, Records::Include, None).await?.iter().filter_map(kept_order) {
         match order.body.command {
             OrderCommand::Annotate { credential, note } => notes.push((credential, note)),
             OrderCommand::AnnotateAll { notes: all } => {
@@ -255,27 +249,24 @@ pub(super) async fn activity(reader: &Reader<'_>) -> Result<Activity, AuditError
 #[cfg(test)]
 mod tests {
     use warifu_protocol::audit_query::{Labels, Record};
-    use warifu_protocol::{AuditEntry, Blob, LogId};
     use warifu_report::Period;
-    use warifu_testkit::{NOW, Officers, node};
+    use warifu_testkit::{NOW, Officers};
 
     use super::*;
     use crate::Silent;
     use crate::audit::Auditor;
+    use crate::audit::tests::logged;
+
+    fn erasure(index: u64) -> FoundEntry {
+        let (entry, kind) = (Sha256::new([1; 32]), "log-erased".to_owned());
+        logged(1, AuditEvent::EntryApplied { index, entry, kind, refusal: None })
+    }
 
     #[tokio::test]
     async fn a_retention_order_that_no_site_has_kept_is_a_gap() -> Result<(), AuditError> {
         let auditor = Auditor::of_archives(&Officers::default().found(|_| {}), &[], &Silent).await?;
         let reader = Reader::new(&auditor, Period { from: NOW, to: NOW.plus(1) });
-        let (entry, kind) = (Sha256::new([1; 32]), "log-erased".to_owned());
-        let found = FoundEntry {
-            log: LogId { node: node(1), store: 0 },
-            position: 0,
-            bytes: Blob::default(),
-            entry: AuditEntry::new(NOW, AuditEvent::EntryApplied { index: 1, entry, kind, refusal: None }),
-            labels: Labels::default(),
-            record: Record::Missing { reason: "damaged".to_owned() },
-        };
+        let found = FoundEntry { record: Record::Missing { reason: "damaged".to_owned() }, ..erasure(1) };
         assert!(retention_changes(&reader, vec![found]).is_empty());
         assert!(reader.into_gaps()[0].iter().any(|gap| gap.reason.en.contains("an order about retention")));
         Ok(())
@@ -285,22 +276,8 @@ mod tests {
     async fn a_carried_order_counts_once() -> Result<(), AuditError> {
         let auditor = Auditor::of_archives(&Officers::default().found(|_| {}), &[], &Silent).await?;
         let reader = Reader::new(&auditor, Period { from: NOW, to: NOW.plus(1) });
-        let found = [9, (1 << 40) - 1].map(|index| FoundEntry {
-            log: LogId { node: node(1), store: 0 },
-            position: 0,
-            bytes: Blob::default(),
-            entry: AuditEntry::new(
-                NOW,
-                AuditEvent::EntryApplied {
-                    index,
-                    entry: Sha256::new([1; 32]),
-                    kind: "log-erased".to_owned(),
-                    refusal: None,
-                },
-            ),
-            labels: Labels { order: Some([1; 16].into()), ..Labels::default() },
-            record: Record::NotAsked,
-        });
+        let labels = Labels { order: Some([1; 16].into()), ..Labels::default() };
+        let found = [9, (1 << 40) - 1].map(|index| FoundEntry { labels: labels.clone(), ..erasure(index) });
         assert_eq!([&found[..], &found[1..]].map(|entries| applied_once(&reader, entries).len()), [1, 1]);
         Ok(())
     }

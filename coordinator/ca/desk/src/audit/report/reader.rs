@@ -1,8 +1,8 @@
 //! Searches for one report, with a record of everything that their answers lack.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 
+use parking_lot::Mutex;
 use warifu_pages::{Text, text};
 use warifu_protocol::audit_query::{Filter, Gap, Labels, Records};
 use warifu_protocol::{LogId, NodeId};
@@ -10,6 +10,7 @@ use warifu_report::facts::{Holder, Unread};
 use warifu_report::{Period, japan_time};
 
 use crate::audit::coverage::RETIRED;
+use crate::audit::entries::of_kinds;
 use crate::audit::{AuditError, Auditor, Coverage, FoundEntry};
 use crate::progress::Silent;
 
@@ -63,10 +64,7 @@ impl<'a> Reader<'a> {
             if self.is_current(log) || !coverage.sees_every_signature {
                 self.note(Some(log.node), reason);
             } else {
-                let (mut retired, gap) = (
-                    self.retired.lock().unwrap_or_else(PoisonError::into_inner),
-                    Unread { node: Some(log.node), reason },
-                );
+                let (mut retired, gap) = (self.retired.lock(), Unread { node: Some(log.node), reason });
                 if !retired.contains(&gap) {
                     retired.push(gap);
                 }
@@ -84,7 +82,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn note(&self, node: Option<NodeId>, reason: Text) {
-        let mut gaps = self.gaps.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut gaps = self.gaps.lock();
         let reasons = gaps.entry(node).or_default();
         if reasons.len() < REASONS_MAX && !reasons.contains(&reason) {
             reasons.push(reason);
@@ -92,15 +90,15 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) fn has_gap(&self, node: NodeId) -> bool {
-        self.gaps.lock().unwrap_or_else(PoisonError::into_inner).contains_key(&Some(node))
+        self.gaps.lock().contains_key(&Some(node))
     }
 
     /// Returns the gaps, and then those of retired stores.
     pub(super) fn into_gaps(self) -> [Vec<Unread>; 2] {
-        let gaps = self.gaps.into_inner().unwrap_or_else(PoisonError::into_inner).into_iter();
+        let gaps = self.gaps.into_inner().into_iter();
         [
             gaps.flat_map(|(node, reasons)| reasons.into_iter().map(move |reason| Unread { node, reason })).collect(),
-            self.retired.into_inner().unwrap_or_else(PoisonError::into_inner),
+            self.retired.into_inner(),
         ]
     }
 
@@ -145,10 +143,6 @@ fn described(gap: &Gap) -> Text {
         Gap::FacilityUnknown | Gap::HolderUnknown | Gap::RecordsMissing => "ログインや指示の原本の一部がない。",
     };
     Text::new(japanese, shortened(&gap.to_string()))
-}
-
-pub(super) fn of_kinds(kinds: &[&str]) -> Filter {
-    Filter { kinds: kinds.iter().map(|kind| (*kind).to_owned()).collect(), ..Filter::default() }
 }
 
 pub(super) fn holder_of(labels: &Labels) -> Holder {

@@ -9,7 +9,8 @@ use warifu_protocol::{AuditEvent, ClusterRecord, UnixMillis};
 use warifu_report::facts::{Erasure, HandoverEvent, HandoverStep, OwedRevocation, Switch, WithdrawnMark};
 
 use super::events::{RosterHistory, applied_once};
-use super::reader::{Reader, holder_of, of_kinds};
+use super::reader::{Reader, holder_of};
+use crate::audit::entries::of_kinds;
 use crate::audit::{AuditError, FoundEntry};
 
 /// Returns the revocations of the desk's work list, which also has the earlier certificates of each key. Without that
@@ -105,12 +106,12 @@ fn add_erasures<'c>(
 mod tests {
     use std::collections::BTreeSet;
 
-    use warifu_protocol::audit_query::{Labels, Record};
-    use warifu_protocol::{AuditEntry, Blob, CredentialId, DestructionReceipt, KeyDestructionReceipt, LogId, StoreId};
+    use warifu_protocol::{CredentialId, DestructionReceipt, KeyDestructionReceipt, StoreId};
     use warifu_report::facts::{Holder, KeyOrigin};
-    use warifu_testkit::{NOW, Officers, node};
+    use warifu_testkit::{NOW, Officers};
 
     use super::*;
+    use crate::audit::tests::logged;
 
     #[test]
     fn key_receipt_counts_only_for_its_key() {
@@ -138,14 +139,6 @@ mod tests {
             destroyed: vec![1],
             proves_destruction: true,
             at: NOW,
-        };
-        let logged = |number, event| FoundEntry {
-            log: LogId { node: node(number), store: 0 },
-            position: 0,
-            bytes: Blob::default(),
-            entry: AuditEntry::new(NOW, event),
-            labels: Labels::default(),
-            record: Record::NotAsked,
         };
         let mut found =
             Vec::from([1, 2, 3, 4, 4].map(|number| logged(number, AuditEvent::KeyGoneGiven { gone: first.clone() })));

@@ -11,9 +11,9 @@ use warifu_protocol::{AuditEvent, Blob, CertificateHash, Command, CredentialId, 
 use warifu_report::facts::{Sample, SampledSignature};
 
 use super::events::RosterHistory;
-use super::reader::{Reader, of_kinds};
+use super::reader::Reader;
 use crate::audit::AuditError;
-use crate::audit::entries::kept;
+use crate::audit::entries::{kept, kept_order, of_kinds};
 use crate::audit::evidence::{INSTALLATIONS, installed_by};
 
 /// Signatures that are drawn.
@@ -88,8 +88,7 @@ pub(super) async fn certificates(
 ) -> Result<BTreeMap<CertificateHash, Certificate>, AuditError> {
     let filter = Filter { credential: Some(credential), ..of_kinds(&INSTALLATIONS) };
     let mut found: Vec<Blob> = Vec::new();
-    for entry in reader.look_up(&filter, Records::Include, None).await?.iter().filter_map(kept) {
-        let Command::Order(order) = entry.command else { continue };
+    for order in reader.look_up(&filter, Records::Include, None).await?.iter().filter_map(kept_order) {
         found.extend(installed_by(&order.body.command, credential).map(|(certificate, _)| certificate.clone()));
     }
     // An earlier release kept no orders.

@@ -81,20 +81,20 @@ pub(super) async fn replacements_need_consent(auditor: &Auditor) -> Option<bool>
     if auditor.genesis().body().is_strict() {
         return Some(true);
     }
-    let view = agreed(auditor, Read::ConsentRule, &crate::Silent).await.ok()??;
+    let view = auditor.agreed_view(Read::ConsentRule).await.ok()??;
     if let View::ConsentRule(rule) = view { Some(rule.holds) } else { None }
 }
 
 /// As [`replacements_need_consent`].
 pub(super) async fn backups(auditor: &Auditor) -> Option<Backups> {
-    let view = agreed(auditor, Read::Backups, &crate::Silent).await.ok()??;
+    let view = auditor.agreed_view(Read::Backups).await.ok()??;
     if let View::Backups(backups) = view { Some(backups) } else { None }
 }
 
-/// Returns nothing for copies of archives, and an unknown light if the sites do not answer alike.
+/// Returns nothing for copies of archives, and an unknown status if the sites do not answer alike.
 pub(super) async fn recovery_status(auditor: &Auditor) -> Option<RecoveryStatus> {
-    match agreed(auditor, Read::RecoveryStatus, &crate::Silent).await {
-        Ok(Some(View::RecoveryStatus(light))) => Some(light),
+    match auditor.agreed_view(Read::RecoveryStatus).await {
+        Ok(Some(View::RecoveryStatus(status))) => Some(status),
         _ => auditor.is_live().then(RecoveryStatus::default),
     }
 }
@@ -103,7 +103,10 @@ pub(super) async fn crls(auditor: &Auditor, progress: &dyn Progress) -> Result<O
     let mut crls = Vec::new();
     let mut after = None;
     while crls.len() <= CRLS_MAX as usize {
-        let Some(View::CrlsAfter(page)) = agreed(auditor, Read::CrlsAfter(after), progress).await? else { break };
+        let Some(View::CrlsAfter(page)) = auditor.agreed_view(Read::CrlsAfter(after)).await? else {
+            warn_of_disagreement(auditor, progress);
+            break;
+        };
         let Some(last) = page.last() else { return Ok(Some(crls)) };
         after = Some(last.place);
         crls.extend(page);
@@ -138,7 +141,10 @@ pub(super) async fn keys(
     let (mut generated_rsa, mut proved_origins) = (0, 0);
     loop {
         step.update(&text!("鍵を読み込んでいます（{count} 本）", "reading keys: {count}"));
-        let Some(page) = credentials(auditor, after, progress).await? else { return Ok(None) };
+        let Some(AuditReply::Keys(page)) = auditor.agreed(&AuditCall::Keys { after }).await? else {
+            warn_of_disagreement(auditor, progress);
+            return Ok(None);
+        };
         let Some((last, _)) = page.last() else {
             return Ok(Some(Keys { generated_rsa, proved_origins, ..census.finish() }));
         };
@@ -158,22 +164,6 @@ pub(super) async fn keys(
     }
 }
 
-/// Returns a page of credentials, with their keys.
-async fn credentials(
-    auditor: &Auditor,
-    after: Option<CredentialId>,
-    progress: &dyn Progress,
-) -> Result<Option<Vec<(CredentialView, CredentialKeys)>>, AuditError> {
-    if !auditor.is_live() {
-        return Ok(None);
-    }
-    if let Some(AuditReply::Keys(page)) = auditor.agreed(&AuditCall::Keys { after }).await? {
-        return Ok(Some(page));
-    }
-    warn_of_disagreement(auditor, progress);
-    Ok(None)
-}
-
 /// Returns a credential's RSA keys that the registry shows as generated: the one in use, the next and the former ones.
 fn generated_keys<'a>(view: &'a CredentialView, keys: &CredentialKeys) -> Vec<(KeyHandle, OwnedKey<'a>)> {
     let package = view.public_key_package.as_ref().filter(|_| view.origin == Origin::Generated);
@@ -185,18 +175,11 @@ fn generated_keys<'a>(view: &'a CredentialView, keys: &CredentialKeys) -> Vec<(K
     former.map(|former| (former.handle, former.key)).chain(in_use).chain(next).map(owned).collect()
 }
 
-async fn agreed(auditor: &Auditor, read: Read, progress: &dyn Progress) -> Result<Option<View>, AuditError> {
-    if !auditor.is_live() {
-        return Ok(None);
-    }
-    if let Some(AuditReply::View(view)) = auditor.agreed(&AuditCall::State(read)).await? {
-        return Ok(view);
-    }
-    warn_of_disagreement(auditor, progress);
-    Ok(None)
-}
-
+/// Copies of archives have no registry, so they get no warning.
 fn warn_of_disagreement(auditor: &Auditor, progress: &dyn Progress) {
+    if !auditor.is_live() {
+        return;
+    }
     let needed = auditor.cluster().liars + 1;
     progress.warn(&text!(
         "同じ回答をするノードが {needed} に満たず、登録内容を読めません。",

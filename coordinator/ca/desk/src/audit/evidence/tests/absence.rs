@@ -6,8 +6,8 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 use warifu_client::cluster::Trust;
 use warifu_protocol::audit_query::{ExaminedLog, Presence, Testimony};
-use warifu_protocol::{LogId, Order, OrderCommand, StoreId, chain_hash};
-use warifu_testkit::{DAY, NOW, Recovery, World, identity, node, node_entry_of};
+use warifu_protocol::{LogId, Order, chain_hash};
+use warifu_testkit::{DAY, NOW, Recovery, World, identity, node};
 
 use super::super::absence::{FORMAT, STRICT_FORMAT};
 use super::super::document::SignedDocument;
@@ -52,12 +52,6 @@ pub(super) fn absence(story: &Story, orders: &[Order], edit: impl Fn(&mut Testim
 
 pub(super) fn verdict(story: &Story, file: &impl serde::Serialize) -> ReportVerdict {
     verify_either(&serde_json::to_vec(file).unwrap(), &story.document(), &story.world.genesis, None).verdict
-}
-
-pub(super) fn replacement(story: &mut Story, number: u8) -> Order {
-    story
-        .world
-        .order(OrderCommand::ReplaceStore { node: node_entry_of(node(number), 0x77), store: StoreId::new([9; 16]) })
 }
 
 #[test]
@@ -108,7 +102,7 @@ fn testimony_needs_whole_own_log_for_signature() {
 #[test]
 fn a_lost_store_counts_only_near_its_time() {
     let mut story = Story::new();
-    let orders = [replacement(&mut story, 2)];
+    let orders = [story.replacement(2)];
     assert_eq!(verdict(&story, &absence(&story, &orders, |_| {})), ReportVerdict::Incomplete);
     story.request.signing_time = NOW.plus(10 * DAY);
     assert_eq!(verdict(&story, &absence(&story, &orders, |_| {})), ReportVerdict::Absent);
@@ -130,7 +124,7 @@ fn the_old_stores_count_until_the_future_time_that_a_recovery_accepted() {
 #[test]
 fn only_a_pin_that_holds_lifts_the_caveat_about_officers() {
     let mut story = Story::of(World::legacy());
-    let orders = [replacement(&mut story, 2)];
+    let orders = [story.replacement(2)];
     let file = serde_json::to_vec(&absence(&story, &orders, |_| {})).unwrap();
     let pin_after = |orders| chain_hash(story.world.cluster(), orders);
     for (pin, has_caveat) in [(pin_after(&[]), true), (pin_after(&orders), false)] {
@@ -145,7 +139,7 @@ fn only_a_pin_that_holds_lifts_the_caveat_about_officers() {
 #[test]
 fn a_key_that_a_newer_roster_has_retired_does_not_testify() {
     let mut story = Story::new();
-    let (orders, file) = ([replacement(&mut story, 3)], serde_json::to_vec(&absence(&story, &[], |_| {})).unwrap());
+    let (orders, file) = ([story.replacement(3)], serde_json::to_vec(&absence(&story, &[], |_| {})).unwrap());
     let revisions =
         follow(story.world.cluster(), &orders, &absence(&story, &orders, |_| {}).consents, &story.world.genesis)
             .ok()

@@ -79,11 +79,10 @@ impl Story {
         self.opening = self.world.opening(statement, &self.card);
     }
 
-    /// Has the officers approve a changed order.
-    pub(super) fn reorder(&mut self, order: fn(&mut Self) -> &mut Order, edit: impl FnOnce(&mut OrderCommand)) {
-        let mut command = order(self).body.command.clone();
-        edit(&mut command);
-        *order(self) = self.world.order(command);
+    /// Has the officers order that a site's lost store be replaced.
+    pub(super) fn replacement(&mut self, site: u8) -> Order {
+        let node = node_entry_of(node(site), 0x77);
+        self.world.order(OrderCommand::ReplaceStore { node, store: StoreId::new([9; 16]) })
     }
 
     pub(super) fn document(&self) -> Vec<u8> {
@@ -94,8 +93,7 @@ impl Story {
 
     /// Returns evidence from the logs of nodes 1 and 3, of which the first has since lost its store.
     pub(super) fn evidence(&mut self) -> Evidence {
-        let node = node_entry_of(node(1), 0x77);
-        let replacement = self.world.order(OrderCommand::ReplaceStore { node, store: StoreId::new([9; 16]) });
+        let replacement = self.replacement(1);
         let order = |index, order: &Order| applied(index, Command::Order(order.clone()));
         let mut first = vec![order(10, &self.terminal), order(20, &self.installation), order(30, &self.binding)];
         first.push(applied(OPENING_INDEX, Command::SessionOpened(self.opening.clone())));

@@ -7,7 +7,7 @@ use warifu_testkit::{DAY, NOW, World};
 use super::super::absence::{FORMAT, STRICT_FORMAT};
 use super::super::file::FIRST_FORMAT;
 use super::super::{Absence, Check, Evidence, ReportVerdict, Verification};
-use super::absence::{absence, replacement, verdict};
+use super::absence::{absence, verdict};
 use super::story::Story;
 use super::{named, verified};
 use crate::audit::add_pin_check;
@@ -56,7 +56,7 @@ fn strict_evidence_needs_threshold_consents_but_no_pin() {
 #[test]
 fn strict_absence_proof_needs_consents_in_strict_format() {
     for (mut story, mut orders) in [(Story::new(), Vec::new()), converted()] {
-        let order = replacement(&mut story, 2);
+        let order = story.replacement(2);
         let consents = story.world.consent(order.clone(), &[1, 3, 4]).consents;
         orders.push(order);
         story.request.signing_time = NOW.plus(10 * DAY);

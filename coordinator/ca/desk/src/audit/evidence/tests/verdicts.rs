@@ -21,10 +21,27 @@ fn assert_refuted(story: &Story, evidence: &Evidence, check: &str, reason: &str)
     assert_eq!(verification.verdict, ReportVerdict::Refuted);
 }
 
+fn bind_card(story: &mut Story, cluster: ClusterId) {
+    story.binding = story.world.order(story.card.binding(cluster, CREDENTIAL, None));
+}
+
+fn bind_with_notice(story: &mut Story) {
+    let command = story.world.binding_with_notice(CREDENTIAL, &story.card);
+    story.binding = story.world.order(command);
+}
+
+/// Has the officers approve a binding that the card has not signed.
+fn spoil_binding_signature(story: &mut Story) {
+    let mut command = story.binding.body.command.clone();
+    let OrderCommand::BindAuthenticator { card_signature, .. } = &mut command else { panic!("a binding") };
+    card_signature.0[0] ^= 1;
+    story.binding = story.world.order(command);
+}
+
 /// Gives the story a card from another CA, which is bound and logs in.
 fn use_card_of(story: &mut Story, ca: &Ca) {
     story.card = Card::p384(ca, CARD_SERIAL, |_| {});
-    story.binding = story.world.order(story.card.binding(story.world.cluster(), CREDENTIAL, None));
+    bind_card(story, story.world.cluster());
     story.restate(|_| {});
 }
 
@@ -103,32 +120,9 @@ fn invalid_records_are_refuted_despite_cosigned_log() {
         (|it| it.restate(|said| said.facility = name("pharmacy-1")), "login", "another facility"),
         (|it| it.terminal.approvals.clear(), "login", "not approved"),
         (|it| it.binding.approvals.truncate(1), "binding", "not approved"),
-        (
-            |it| {
-                it.reorder(
-                    |it| &mut it.binding,
-                    |command| {
-                        let OrderCommand::BindAuthenticator { card_signature, .. } = command else { return };
-                        card_signature.0[0] ^= 1;
-                    },
-                );
-            },
-            "binding",
-            "did not sign the binding",
-        ),
-        (
-            |it| it.binding = it.world.order(it.card.binding(ClusterId::new([1; 32]), CREDENTIAL, None)),
-            "binding",
-            "another cluster",
-        ),
-        (
-            |it| {
-                let command = it.world.binding_with_notice(CREDENTIAL, &it.card);
-                it.binding = it.world.order(command);
-            },
-            "binding",
-            "notice period",
-        ),
+        (spoil_binding_signature, "binding", "did not sign the binding"),
+        (|it| bind_card(it, ClusterId::new([1; 32])), "binding", "another cluster"),
+        (bind_with_notice, "binding", "notice period"),
     ];
     for (spoil, check, reason) in rows {
         let mut story = Story::new();
@@ -149,7 +143,8 @@ fn mismatched_or_late_binding_does_not_count() {
     assert_eq!(named(&verified(&story, &evidence), ReportVerdict::Incomplete), ["binding"]);
 
     story.card.kind = AuthenticatorKind::HpkiCard;
-    story.binding = story.world.order(story.card.binding(story.world.cluster(), CREDENTIAL, None));
+    let cluster = story.world.cluster();
+    bind_card(&mut story, cluster);
     let evidence = story.evidence();
     assert_refuted(&story, &evidence, "card", "trust anchors");
 }
