@@ -1,9 +1,7 @@
-//! The messages and timers of a run.
+//! The parties, messages and faults of a run.
 
-use warifu_coordinator_core::AttemptId;
-use warifu_core::site::Parcel;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, SignCall, SignReply};
-use warifu_protocol::{BootId, Command, CredentialId, Epoch, Name, NodeId, StopCommand, StopId};
+use warifu_protocol::{Command, Name, NodeId};
 
 /// A process of a node: copies of a node have numbers of their own.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -55,148 +53,6 @@ pub(super) struct ReplyTo {
     pub(super) call: CallId,
 }
 
-#[derive(Debug)]
-pub(super) struct Call {
-    pub(super) from: Party,
-    /// Which process of it.
-    pub(super) generation: u64,
-    /// What goes on with the answer.
-    pub(super) then: Then,
-}
-
-/// What goes on with an answer, or without one.
-#[derive(Debug)]
-pub(super) enum Then {
-    /// A node: secret parts of a ceremony were taken.
-    Delivered {
-        to: NodeId,
-        parcel: Parcel,
-    },
-    /// A node: its message in the generation of an RSA key was taken.
-    Round {
-        to: NodeId,
-        epoch: Epoch,
-        round: u32,
-    },
-    /// A node: shares of RSA keys that it lacks, and this peer holds.
-    Shares(NodeId),
-    /// A node: a peer's root.
-    Root(NodeId),
-    /// A node: whether a peer has found its journal.
-    Journal(NodeId),
-    /// A node: a witness's answer to its checkpoint.
-    Witness(NodeId),
-    /// A node: what a peer's state was.
-    Mark(NodeId),
-    /// A node: what a peer remembers.
-    Remembered(NodeId),
-    /// A node: a command's verdict.
-    Proposed(Box<Proposal>),
-    /// A coordinator: fresh commitments.
-    Commitments {
-        node: NodeId,
-        wanted: usize,
-        asked: u64,
-    },
-    /// A coordinator: an item's answer.
-    Item {
-        job: u64,
-        /// How many further views it might have gathered by then: each gathering counts its signer sets from 0.
-        views_left: u32,
-        attempt: AttemptId,
-        node: NodeId,
-        wanted: usize,
-        asked: u64,
-    },
-    /// A lying coordinator: commitments to keep, whatever else was asked for.
-    Hoard(NodeId),
-    /// A coordinator: a node's status.
-    Status {
-        node: NodeId,
-        asked: u64,
-    },
-    /// A coordinator: a node's view of a credential.
-    View {
-        node: NodeId,
-        credential: CredentialId,
-    },
-    /// A coordinator: a stop's answer.
-    Stop {
-        node: NodeId,
-        stop: StopId,
-    },
-    /// A coordinator: a command's verdict for a client.
-    Order {
-        errand: u64,
-        /// Nodes that were tried.
-        tried: u32,
-    },
-    Nothing,
-}
-
-#[derive(Debug)]
-pub(super) enum Proposal {
-    /// To be confirmed under this boot id.
-    Announcement(BootId),
-    /// A ceremony's effect, for which so many shares were stored.
-    Effect(Command, u64),
-    /// For a coordinator.
-    Relay(ReplyTo),
-    /// What it holds, or a checkpoint: nothing depends on the answer.
-    Own,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Store {
-    Local,
-    State,
-}
-
-#[derive(Debug)]
-pub(super) enum Event {
-    Packet(Box<Packet>),
-    /// Nobody answered.
-    Expire(CallId),
-    Tick {
-        place: Place,
-        generation: u64,
-    },
-    Written {
-        place: Place,
-        generation: u64,
-        store: Store,
-    },
-    /// A node hears of the log.
-    Replicate(Place),
-    Commit,
-    Elect,
-    Start(Place),
-    /// The copy of a node is found out, and switched off.
-    EndCopy(NodeId),
-    /// A node that was removed is switched off.
-    SwitchOff(NodeId),
-    StartCoordinator(usize),
-    CoordinatorTick {
-        coordinator: usize,
-        generation: u64,
-    },
-    /// A job's instant has come.
-    Job {
-        coordinator: usize,
-        generation: u64,
-        job: u64,
-    },
-    /// The people do something.
-    Work,
-    /// The adversary asks once more.
-    Insist(Box<super::attack::Insistence>),
-    Fault(Fault),
-    /// A fault that comes once.
-    Strike(Fault),
-    /// A fault that is half present begins, goes on or ends.
-    OutageTick,
-}
-
 /// Faults that come by themselves, again and again.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Fault {
@@ -238,14 +94,4 @@ impl Fault {
             Self::Roster => "roster",
         }
     }
-}
-
-/// What a stop is on its way as.
-#[derive(Clone, Debug)]
-pub(super) struct StopErrand {
-    pub(super) stop: StopCommand,
-    /// Whether the client was told.
-    pub(super) is_acknowledged: bool,
-    /// Sent again until then.
-    pub(super) until: u64,
 }

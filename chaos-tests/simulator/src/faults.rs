@@ -6,7 +6,7 @@ use warifu_core::registry::{CredentialRecord, KeyReads as _, Registry as _, RsaR
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CredentialId, Epoch, NodeId, StopId, StopKind, StopObject};
 
-use super::event::{Event, Fault, Party, Place};
+use super::event::{Fault, Party, Place};
 use super::fact::Fact;
 use super::knowledge::{is_over_for_good, state_of};
 use super::people::desk;
@@ -49,17 +49,17 @@ impl World {
     pub(super) fn schedule_faults(&mut self) {
         for (every, fault) in self.recurring() {
             let after = self.dice.below(2 * every);
-            self.after(after, Event::Fault(fault));
+            self.after(after, move |world| world.fault(fault));
         }
         if self.plan.has_outages() {
-            self.after(1, Event::OutageTick);
+            self.after(1, Self::outage_tick);
         }
     }
 
-    pub(super) fn fault(&mut self, fault: Fault) {
+    fn fault(&mut self, fault: Fault) {
         let Some((every, _)) = self.recurring().find(|(_, on)| *on == fault) else { return };
         let after = 1 + self.dice.below(2 * every);
-        self.after(after, Event::Fault(fault));
+        self.after(after, move |world| world.fault(fault));
         self.strike(fault);
     }
 
@@ -150,7 +150,7 @@ impl World {
             {
                 site.image = Some(site.disk.clone());
                 let after = self.dice.within(IMAGE_MILLIS);
-                self.after(after, Event::Fault(Fault::Restore));
+                self.after(after, |world| world.fault(Fault::Restore));
             }
             return;
         };
@@ -230,7 +230,16 @@ impl World {
             return;
         }
         let Some(site) = self.sites.get(&place).filter(|site| !site.is_lost && site.mischief.is_none()) else { return };
-        let twin = site.twin(self.tree.rng("copy", u64::from(place.node.get()) << 40 | self.now));
+        let twin = Site {
+            disk: site.disk.clone(),
+            volume: site.volume.clone(),
+            mount: site.mount,
+            skew: site.skew,
+            lag: site.lag,
+            mischief: None,
+            dice: self.tree.rng("copy", u64::from(place.node.get()) << 40 | self.now),
+            ..self.new_site(place.node, site.store_number, site.roster.clone())
+        };
         let is_less =
             self.truth().node(place.node).ok().flatten().is_some_and(|record| twin.disk.is_less_than(&record));
         self.suspects.insert(place.node);
@@ -239,10 +248,10 @@ impl World {
         if self.dice.permille(700) {
             self.reached.insert(place.node, copy);
         }
-        self.after(1, Event::Start(copy));
-        self.after(1, Event::Replicate(copy));
+        self.after(1, move |world| world.start_site(copy));
+        self.after(1, move |world| world.replicate(copy));
         let after = self.dice.within(COPY_MILLIS);
-        self.after(after, Event::EndCopy(place.node));
+        self.after(after, move |world| world.end_copy(place.node));
         self.counters.injected("site copied", 1);
     }
 

@@ -9,7 +9,7 @@ use warifu_protocol::wire::OrderCall;
 use warifu_protocol::{Blob, CeremonyId, Command, Enrolment, ImportPacket, NodeId, OrderCommand, OrderId};
 
 use super::cost::{self, Of};
-use super::event::{Party, Request, Then};
+use super::event::{Party, Request};
 use super::fact::{Fact, Unshown};
 use super::world::World;
 
@@ -97,7 +97,7 @@ impl World {
         let wrong = if lies && self.faults.attack_every > 0 { self.mislead(site, sealed) } else { None };
         for (site, sealed) in wrong.into_iter().chain([(site, sealed.clone())]) {
             let request = Request::Order(call(site, sealed));
-            self.call(Party::Coordinator(coordinator), site, request, BRING_DEADLINE, Then::Nothing);
+            self.call(Party::Coordinator(coordinator), site, request, BRING_DEADLINE, |_, _| {});
         }
     }
 

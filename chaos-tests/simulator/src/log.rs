@@ -16,7 +16,7 @@ use warifu_protocol::{
 
 use super::cost;
 use super::disk::{changes_cluster, read_cluster};
-use super::event::{Event, Party, Place, Reply, ReplyTo};
+use super::event::{Party, Place, Reply, ReplyTo};
 use super::fact::{Fact, Unshown};
 use super::fork::Fork;
 use super::people::People;
@@ -251,10 +251,10 @@ impl World {
     fn append(&mut self, pending: Pending) {
         self.log.pending.push_back(pending);
         let delay = 2 + self.dice.below(2 * self.faults.delay_max);
-        self.after(delay, Event::Commit);
+        self.after(delay, Self::commit);
     }
 
-    pub(super) fn commit(&mut self) {
+    fn commit(&mut self) {
         let Some(pending) = self.log.pending.pop_front() else { return };
         if pending.term != self.log.term && self.dice.permille(500) {
             // A leader that was lost took it along; nobody can tell.
@@ -268,7 +268,7 @@ impl World {
             followed => {
                 self.wait_for_followers(followed);
                 self.log.pending.push_front(pending);
-                self.after(COMMIT_RETRY_MILLIS, Event::Commit);
+                self.after(COMMIT_RETRY_MILLIS, Self::commit);
                 return;
             }
         }
@@ -419,7 +419,7 @@ impl World {
             self.log.leader = Some(*leader);
             self.log.term += 1;
         } else {
-            self.after(500, Event::Elect);
+            self.after(500, Self::elect);
         }
     }
 
@@ -433,7 +433,7 @@ impl World {
     pub(super) fn depose(&mut self) {
         self.log.leader = None;
         let after = self.dice.within(ELECTION_MILLIS);
-        self.after(after, Event::Elect);
+        self.after(after, Self::elect);
     }
 
     /// A node hears of what is committed, unless nothing gets through to it.
@@ -441,7 +441,7 @@ impl World {
         let Some(site) = self.sites.get(&place) else { return };
         let lag = site.lag.min(self.faults.log_lag_max);
         let pause = REPLICATE_MILLIS + self.dice.below(REPLICATE_MILLIS);
-        self.after(pause, Event::Replicate(place));
+        self.after(pause, move |world| world.replicate(place));
         let Some(leader) = self.leader() else { return };
         if !self.is_connected(leader, place) || !self.is_running(leader) || !self.is_member(place) {
             return;

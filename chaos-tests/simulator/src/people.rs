@@ -44,11 +44,11 @@ impl People {
         let officers = Officers::with_keys(|id| TestSigner::Ed25519(key_of(seed, id, 0)));
         let coordinators = (0..plan.coordinators).map(|number| {
             let key = key_of(seed, "coordinator", u64::from(number));
-            Ok(CoordinatorEntry {
-                id: coordinator_name(number.into())?,
+            CoordinatorEntry {
+                id: coordinator_name(number.into()),
                 tls_spki: SpkiHash::new(sha256(&public_bytes(&key))),
                 identity: public(&key),
-            })
+            }
         });
         let mut body = GenesisBody {
             name: "simulated".parse()?,
@@ -58,7 +58,7 @@ impl People {
             minority_threshold: plan.minority,
             policy: policy(),
             nodes: (1..=plan.nodes).filter_map(NodeId::new).map(|id| node_entry(seed, id, 0)).collect(),
-            coordinators: coordinators.collect::<anyhow::Result<_>>()?,
+            coordinators: coordinators.collect(),
             anchors: TrialPki::get().anchors(),
             ..officers.genesis_body()
         };
@@ -148,8 +148,8 @@ pub(super) fn policy() -> Policy {
     Policy { ceremony_millis_max: CEREMONY_MILLIS, binding_delay_millis: BINDING_DELAY_MILLIS, ..Policy::default() }
 }
 
-pub(super) fn coordinator_name(number: usize) -> anyhow::Result<Name> {
-    Ok(format!("coordinator-{}", number + 1).parse()?)
+pub(super) fn coordinator_name(number: usize) -> Name {
+    warifu_testkit::name(&format!("coordinator-{}", number + 1))
 }
 
 pub(super) fn sign(key: &SigningKey, message: &[u8]) -> Blob {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use warifu_core::registry::ClusterRecord;
 use warifu_protocol::{Command, Consent, NodeEntry, NodeId, OrderCommand};
 
-use super::event::{Event, Place};
+use super::event::Place;
 use super::site::Site;
 use super::world::World;
 
@@ -151,12 +151,12 @@ impl World {
         }
         let before = self.sites.get(&place).map(|site| site.generation);
         if before.is_none() {
-            self.after(SET_UP_MILLIS, Event::Replicate(place));
+            self.after(SET_UP_MILLIS, move |world| world.replicate(place));
         }
         self.sites.insert(place, Site { generation: before.map_or(0, |generation| generation + 1), ..fresh });
         self.gone.remove(&place.node);
         self.reached.insert(place.node, place);
-        self.after(SET_UP_MILLIS, Event::Start(place));
+        self.after(SET_UP_MILLIS, move |world| world.start_site(place));
     }
 
     /// It runs on for a while, and the adversary can still reach it.
@@ -165,7 +165,7 @@ impl World {
         self.reached.remove(&node);
         self.gone.insert(node);
         let after = self.dice.within(GONE_MILLIS);
-        self.after(after, Event::SwitchOff(node));
+        self.after(after, move |world| world.switch_off(node));
     }
 
     /// A node that was removed is switched off, unless it is back on a new store.

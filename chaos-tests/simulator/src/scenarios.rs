@@ -13,7 +13,7 @@ use warifu_protocol::{
 };
 
 use super::attack::Stolen;
-use super::event::{Event, Party, Place, Proposal, Request as Ask, Then};
+use super::event::{Party, Place};
 use super::knowledge::state_of;
 use super::people::sign;
 use super::plan::{FaultPlan, Faults, Misbehaviour, SAFETY_MILLIS};
@@ -62,7 +62,7 @@ fn start_is_logged_again_after_snapshot_drops_root() {
     let mut world = quiet();
     let place = Place { node: NodeId::new(2).expect("a node"), copy: 0 };
     world.crash(place);
-    world.after(100, Event::Start(place));
+    world.after(100, move |world| world.start_site(place));
     let index = (0..20_000)
         .find_map(|_| {
             world.run_for(1);
@@ -171,7 +171,7 @@ fn sites_reclaim_shares_logged_as_lost() {
         .collect();
     let fewest = |world: &mut World| {
         for (place, word) in &words {
-            world.propose(*place, word.clone(), Proposal::Own);
+            world.propose(*place, word.clone());
         }
         let left = (0..2_000).map(|_| {
             world.run_for(1);
@@ -268,7 +268,7 @@ fn renumbered_site_skips_epochs_held_by_removed_sites() {
     assert!(gate.is_open(), "it is confirmed");
     let start = RepairStart { boot: gate.boot(), credentials: keys.iter().map(|(id, _)| *id).collect() };
     let ask = Command::RepairStarted(site.identity.sign(start));
-    world.propose(place, ask, Proposal::Own);
+    world.propose(place, ask);
     run_without_refreshes(&mut world, 10_000);
     assert_eq!(shares_at(&world, new), BTreeSet::new(), "site {removed} has shares of these epochs");
     world.run_for(40_000);
@@ -331,9 +331,7 @@ fn uninformed_site_cannot_finish_rsa_signature_after_stop() {
     };
     let ask = |world: &mut World, nodes: &[NodeId], item: &SignItem| {
         for node in nodes {
-            let call = SignCall::SignBatch { items: vec![item.clone()], refill: 0 };
-            let request = Ask::Sign(world.coordinators[0].name.clone(), call);
-            world.call(Party::Coordinator(0), *node, request, 3_000, Then::Hoard(*node));
+            world.ask_and_hoard(0, *node, SignCall::SignBatch { items: vec![item.clone()], refill: 0 });
         }
         world.run_for(500);
     };

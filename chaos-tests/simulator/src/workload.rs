@@ -17,7 +17,6 @@ use warifu_testkit::{Dice, SeedTree};
 use super::attack::Stolen;
 use super::coordinator::Wish;
 use super::dealings::Dealing;
-use super::event::Event;
 use super::fact::{AskedFor, Fact};
 use super::imports::Importing;
 use super::knowledge::is_retired;
@@ -244,7 +243,7 @@ impl Workload {
 impl World {
     pub(super) fn work(&mut self) {
         let pause = self.workload.dice.within(WORK_MILLIS);
-        self.after(pause, Event::Work);
+        self.after(pause, Self::work);
         self.tend();
         self.ask_again();
         self.replay_lost();

@@ -10,7 +10,7 @@ use super::agent::Response;
 use super::attack::Adversary;
 use super::coordinator::Coordinator;
 use super::counters::Counters;
-use super::event::{Call, CallId, Event, Packet, Party, Place, Reply, ReplyTo, Request, Then};
+use super::event::{CallId, Packet, Party, Place, Reply, ReplyTo, Request};
 use super::fact::Fact;
 use super::generation::Generating;
 use super::invariants::{Ground, Invariants, Violation};
@@ -38,6 +38,17 @@ const SWEPT_MILLIS: u64 = 5_000;
 
 /// What every run must do in the end.
 pub(super) const COMES_TO_REST: &str = "everything_is_well_again_once_faults_are_off";
+
+type Event = Box<dyn FnOnce(&mut World)>;
+/// What goes on with a result, or for want of one.
+pub(super) type Then<T> = Box<dyn FnOnce(&mut World, Option<T>)>;
+
+struct Call {
+    from: Party,
+    /// Which process of it.
+    generation: u64,
+    then: Then<Reply>,
+}
 
 pub(super) struct World {
     pub(super) plan: FaultPlan,
@@ -103,9 +114,7 @@ impl World {
     pub(super) fn found_with(plan: FaultPlan, tree: SeedTree, keep_facts: bool) -> anyhow::Result<Self> {
         let people = People::found(&plan)?;
         let log = OrderedLog::found(&people)?;
-        let coordinators = (0..usize::from(plan.coordinators))
-            .map(|number| Coordinator::new(number, &plan, &tree))
-            .collect::<Result<_, _>>()?;
+        let coordinators = (0..plan.coordinators).map(|number| Coordinator::new(number.into(), &plan, &tree)).collect();
         let workload = Workload::new(&plan, &tree)?;
         let suspects = plan.corrupt.keys().copied().collect();
         let mut world = Self {
@@ -160,14 +169,14 @@ impl World {
         let sites: Vec<Place> = self.sites.keys().copied().collect();
         for place in sites {
             let after = self.dice.below(200);
-            self.after(after, Event::Start(place));
-            self.after(after, Event::Replicate(place));
+            self.after(after, move |world| world.start_site(place));
+            self.after(after, move |world| world.replicate(place));
         }
         for coordinator in 0..self.coordinators.len() {
-            self.after(100, Event::StartCoordinator(coordinator));
+            self.after(100, move |world| world.start_coordinator(coordinator));
         }
-        self.after(0, Event::Elect);
-        self.after(300, Event::Work);
+        self.after(0, Self::elect);
+        self.after(300, Self::work);
     }
 
     /// Starts the cluster, and turns the faults on once it is set up, or after this time.
@@ -208,7 +217,7 @@ impl World {
     /// Lets what is under way end, and tells what is left.
     fn come_to_rest(&mut self) {
         // Time for every node to find what is over.
-        self.run_until(self.now + SWEPT_MILLIS, |_| false);
+        self.run_for(SWEPT_MILLIS);
         // A refresh that was due has ended meanwhile. So has a stop that was asked for meanwhile: a hold that stays
         // open is a breach, one that has just begun is none.
         self.run_until(self.now + self.plan.liveness_millis_max(), |world| {
@@ -242,7 +251,7 @@ impl World {
             let ((at, _), event) = next.remove_entry();
             self.now = self.now.max(at);
             self.counters.events += 1;
-            self.handle(event);
+            event(self);
             if !self.violations.is_empty() || self.counters.events > EVENTS_MAX {
                 return false;
             }
@@ -262,37 +271,14 @@ impl World {
         self.run_until(self.now + millis, |_| false);
     }
 
-    fn handle(&mut self, event: Event) {
-        match event {
-            Event::Packet(packet) => self.arrive(*packet),
-            Event::Expire(call) => self.answered(call, None),
-            Event::Tick { place, generation } => self.site_tick(place, generation),
-            Event::Written { place, generation, store } => self.written(place, generation, store),
-            Event::Replicate(place) => self.replicate(place),
-            Event::Commit => self.commit(),
-            Event::Elect => self.elect(),
-            Event::Start(place) => self.start_site(place),
-            Event::EndCopy(node) => self.end_copy(node),
-            Event::SwitchOff(node) => self.switch_off(node),
-            Event::StartCoordinator(coordinator) => self.start_coordinator(coordinator),
-            Event::CoordinatorTick { coordinator, generation } => self.coordinator_tick(coordinator, generation),
-            Event::Job { coordinator, generation, job } => self.job_due(coordinator, generation, job),
-            Event::Work => self.work(),
-            Event::Insist(insistence) => self.insist(*insistence),
-            Event::Fault(fault) => self.fault(fault),
-            Event::Strike(fault) => self.strike(fault),
-            Event::OutageTick => self.outage_tick(),
-        }
-    }
-
     /// The true time of day.
     pub(super) const fn unix(&self) -> UnixMillis {
         EPOCH.plus(self.now)
     }
 
-    pub(super) fn after(&mut self, millis: u64, event: Event) {
+    pub(super) fn after(&mut self, millis: u64, event: impl FnOnce(&mut Self) + 'static) {
         self.scheduled += 1;
-        self.queue.insert((self.now + millis, self.scheduled), event);
+        self.queue.insert((self.now + millis, self.scheduled), Box::new(event));
     }
 
     /// Records what happened, and has every invariant look at it.
@@ -320,12 +306,19 @@ impl World {
     }
 
     /// Calls a node. `then` hears of the answer, or that there was none by the deadline.
-    pub(super) fn call(&mut self, from: Party, to: NodeId, request: Request, deadline: u64, then: Then) {
+    pub(super) fn call(
+        &mut self,
+        from: Party,
+        to: NodeId,
+        request: Request,
+        deadline: u64,
+        then: impl FnOnce(&mut Self, Option<Reply>) + 'static,
+    ) {
         let Some(generation) = self.generation(from) else { return };
         self.next_call += 1;
         let call = self.next_call;
-        self.calls.insert(call, Call { from, generation, then });
-        self.after(deadline, Event::Expire(call));
+        self.calls.insert(call, Call { from, generation, then: Box::new(then) });
+        self.after(deadline, move |world| world.answered(call, None));
         let reached = self.reached.get(&to).copied().unwrap_or(Place { node: to, copy: 0 });
         self.send(from, Party::Site(reached), Packet::Request { from, to, call, request });
     }
@@ -372,7 +365,7 @@ impl World {
         self.counters
             .injected("message overtook another", u64::from(at < *last && self.faults.delay_max > DELAY_USUAL));
         *last = at.max(*last);
-        self.after(delay, Event::Packet(Box::new(packet)));
+        self.after(delay, |world| world.arrive(packet));
     }
 
     fn arrive(&mut self, packet: Packet) {
@@ -396,19 +389,14 @@ impl World {
 
     /// The adversary talks to anybody.
     fn talks_to(&self, caller: Party, place: Place) -> bool {
-        let is_liar =
-            matches!(caller, Party::Coordinator(number) if self.coordinators.get(number).is_some_and(|one| one.lies));
+        let is_liar = matches!(caller, Party::Coordinator(number) if self.coordinators[number].lies);
         is_liar || self.is_of_roster(caller, place)
     }
 
     fn answered(&mut self, call: CallId, reply: Option<Reply>) {
         let Some(Call { from, generation, then }) = self.calls.remove(&call) else { return };
-        if self.generation(from) != Some(generation) {
-            return;
-        }
-        match from {
-            Party::Site(place) => self.site_answered(place, then, reply),
-            Party::Coordinator(coordinator) => self.coordinator_answered(coordinator, then, reply),
+        if self.generation(from) == Some(generation) {
+            then(self, reply);
         }
     }
 
@@ -419,7 +407,7 @@ impl World {
                 self.sites.get(&place).filter(|site| site.process.is_some()).map(|site| site.generation)
             }
             Party::Coordinator(number) => {
-                self.coordinators.get(number).filter(|one| one.is_up).map(|one| one.generation)
+                self.coordinators[number].is_up.then_some(self.coordinators[number].generation)
             }
         }
     }

@@ -4,7 +4,7 @@ use warifu_protocol::wire::OrderCall;
 use warifu_protocol::{Command, CredentialId, LogEntry, NodeId, OrderCommand, OrderId};
 
 use super::shares::DEADLINE;
-use crate::event::{Party, Request, Then};
+use crate::event::{Party, Request};
 use crate::forgery::forge;
 use crate::log::Payload;
 use crate::world::World;
@@ -97,6 +97,6 @@ impl World {
         let sites: Vec<NodeId> = self.reached.keys().copied().collect();
         let Some(site) = self.adversary.dice.pick(&sites).copied() else { return };
         let request = Request::Order(OrderCall::Propose(Box::new(command)));
-        self.call(Party::Coordinator(liar), site, request, DEADLINE, Then::Nothing);
+        self.call(Party::Coordinator(liar), site, request, DEADLINE, |_, _| {});
     }
 }

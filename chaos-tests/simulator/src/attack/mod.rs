@@ -8,19 +8,19 @@ mod stops;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::wire::FreshCommitments;
+use warifu_protocol::wire::{FreshCommitments, SignCall};
 use warifu_protocol::{Command, CredentialId, DocumentKind, NodeId, SessionId, Sha256};
 use warifu_testkit::{Dice, SeedTree};
 
 use super::coordinator::Coordinator;
 use super::world::World;
 
-pub(super) use stops::Insistence;
-
 /// Of one node: nonces that it still knows are worth more than many.
 const HOARD_MAX: usize = 24;
 /// With fewer good ones, more are asked for.
 const HOARD_LEAST: usize = 4;
+/// Commitments that are asked for at once.
+const GATHERED: u16 = 6;
 /// Hoarded commitments are used for so long, mostly; afterwards the node should know nothing of them.
 const FRESH_MILLIS: u64 = 25_000;
 /// Answers to other coordinators, of a thousand, of which the lying one gets to know a commitment.
@@ -142,9 +142,8 @@ impl World {
         let Some(liar) = self.liar().filter(|liar| *liar != asked) else { return };
         if let Some(one) = commitments.first()
             && self.adversary.dice.permille(OVERHEARD)
-            && let Some(coordinator) = self.coordinators.get_mut(liar)
         {
-            hoard(coordinator.hoard.entry(site).or_default(), self.now, [one.clone()]);
+            hoard(self.coordinators[liar].hoard.entry(site).or_default(), self.now, [one.clone()]);
             self.counters.injected("commitment of another coordinator taken", 1);
         }
     }
@@ -154,10 +153,8 @@ impl World {
         // Nodes that were removed run on for a while, and know nonces.
         let sites: Vec<NodeId> = self.reached.keys().chain(&self.gone).copied().collect();
         let Some(site) = self.adversary.dice.pick(&sites).copied() else { return };
-        let now = self.now;
-        let Some(coordinator) = self.coordinators.get(liar) else { return };
-        if coordinator.is_short_of(site, now) {
-            self.ask_for_commitments(liar, site);
+        if self.coordinators[liar].is_short_of(site, self.now) {
+            self.ask_and_hoard(liar, site, SignCall::Commitments { count: GATHERED });
         }
     }
 }

@@ -1,13 +1,13 @@
 //! Signing requests of a Byzantine coordinator.
 
 use warifu_core::registry::{CredentialRecord, Registry as _};
-use warifu_protocol::wire::{CredentialState, SignCall, SignItem, SignWork, SignerCommitments};
+use warifu_protocol::wire::{CredentialState, SignCall, SignItem, SignReply, SignWork, SignerCommitments};
 use warifu_protocol::{
     CertificateHash, CredentialId, DocumentDigest, Epoch, NodeId, Request as SigningRequest, SignedRequest, UnixMillis,
 };
 
-use super::{FRESH_MILLIS, Stolen};
-use crate::event::{Party, Request, Then};
+use super::{FRESH_MILLIS, Stolen, hoard};
+use crate::event::{Party, Reply, Request};
 use crate::fact::{Fact, asked_for, judged};
 use crate::knowledge::{is_retired, state_of};
 use crate::people::sign;
@@ -23,14 +23,16 @@ const SIGNERS_REMOVED: u32 = 200;
 const STILL_OPEN: u32 = 150;
 /// Requests for the proof of a part instead of the part, of a thousand that an RSA key would sign.
 const PROOFS: u32 = 250;
-/// Commitments that are asked for at once.
-const GATHERED: u16 = 6;
 
 impl World {
-    pub(super) fn ask_for_commitments(&mut self, liar: usize, site: NodeId) {
-        let Some(coordinator) = self.coordinators.get(liar) else { return };
-        let request = Request::Sign(coordinator.name.clone(), SignCall::Commitments { count: GATHERED });
-        self.call(Party::Coordinator(liar), site, request, DEADLINE, Then::Hoard(site));
+    /// Calls a node on the signing path, and keeps the commitments that come with its answer.
+    pub(crate) fn ask_and_hoard(&mut self, liar: usize, site: NodeId, call: SignCall) {
+        let request = Request::Sign(self.coordinators[liar].name.clone(), call);
+        self.call(Party::Coordinator(liar), site, request, DEADLINE, move |world, reply| {
+            if let Some(Reply::Sign(SignReply { commitments, .. })) = reply {
+                hoard(world.coordinators[liar].hoard.entry(site).or_default(), world.now, commitments);
+            }
+        });
     }
 
     /// Asks one node for one thing that must not be given, or that it gives only once.
@@ -154,10 +156,8 @@ impl World {
                 self.tell(Fact::Asked { request: asked_for(&request.request), by_client: false });
             }
         }
-        let Some(coordinator) = self.coordinators.get(liar) else { return };
-        let refill = if coordinator.is_short_of(target, self.now) { 2 } else { 0 };
-        let request = Request::Sign(coordinator.name.clone(), SignCall::SignBatch { items, refill });
-        self.call(Party::Coordinator(liar), target, request, DEADLINE, Then::Hoard(target));
+        let refill = if self.coordinators[liar].is_short_of(target, self.now) { 2 } else { 0 };
+        self.ask_and_hoard(liar, target, SignCall::SignBatch { items, refill });
     }
 
     fn next_stolen_number(&mut self) -> u32 {
@@ -194,7 +194,7 @@ impl World {
             self.adversary.ambush.as_ref().filter(|ambush| now < ambush.until).map(|ambush| ambush.sites.clone());
         let dice = &mut self.adversary.dice;
         let is_patient = dice.permille(80);
-        let Some(coordinator) = self.coordinators.get_mut(liar) else { return Vec::new() };
+        let coordinator = &mut self.coordinators[liar];
         let mut kept: Vec<NodeId> =
             coordinator.hoard.iter().filter(|(_, kept)| !kept.is_empty()).map(|(node, _)| *node).collect();
         kept.retain(|node| holders.contains(node) && ambush.as_ref().is_none_or(|sites| sites.contains(node)));

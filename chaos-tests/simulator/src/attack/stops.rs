@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use warifu_protocol::{CredentialId, NodeId, SignedRequest, StopCommand, StopObject};
 
-use crate::event::{Event, Party};
+use crate::event::Party;
 use crate::world::World;
 
 /// How often it asks again for what was stopped.
@@ -14,14 +14,6 @@ const INSISTENCE: u32 = 10;
 const INSIST_MILLIS: (u64, u64) = (3, 400);
 /// How long an ambush lasts: longer than coordinators pause before they send a stop again.
 const AMBUSH_MILLIS: (u64, u64) = (1_000, 6_000);
-
-/// A request that is asked for again and again.
-#[derive(Clone, Debug)]
-pub(crate) struct Insistence {
-    credential: CredentialId,
-    request: SignedRequest,
-    left: u32,
-}
 
 /// Nodes that hear of nothing but what the adversary tells them, and those that are its own.
 #[derive(Clone, Debug)]
@@ -44,19 +36,18 @@ impl World {
             self.lay_ambush(liar);
         }
         let request = self.stolen_request(&stolen);
-        self.insist(Insistence { credential: stolen.credential, request, left: INSISTENCE });
+        self.insist(stolen.credential, request, INSISTENCE);
     }
 
-    /// Asks once more.
-    pub(crate) fn insist(&mut self, mut insistence: Insistence) {
+    /// Asks for the same document so many times.
+    fn insist(&mut self, credential: CredentialId, request: SignedRequest, times: u32) {
         let Some(liar) = self.liar() else { return };
         self.gather_commitments(liar);
-        let is_asked = self.ask_all(liar, insistence.credential, &insistence.request);
+        let is_asked = self.ask_all(liar, credential, &request);
         self.counters.injected("request under a stopped session", u64::from(is_asked));
-        insistence.left -= 1;
-        if insistence.left > 0 {
+        if times > 1 {
             let after = self.adversary.dice.within(INSIST_MILLIS);
-            self.after(after, Event::Insist(Box::new(insistence)));
+            self.after(after, move |world| world.insist(credential, request, times - 1));
         }
     }
 

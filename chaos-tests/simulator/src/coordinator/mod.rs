@@ -11,14 +11,14 @@ use warifu_core::registry::CredentialRecord;
 use warifu_protocol::health::clock_offset_millis;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::{CredentialView, OrderCall, OrderReply, SignCall, SignReply};
-use warifu_protocol::{Blob, Command, CredentialId, Epoch, Name, NodeId, OrderId, SignedRequest, StopId};
+use warifu_protocol::{Blob, Command, CredentialId, Epoch, Name, NodeId, OrderId, SignedRequest, StopCommand, StopId};
 use warifu_testkit::{Dice, SeedTree};
 
 use super::attack::{Hoard, hoard};
 use super::cost::{self, Of};
-use super::event::{Event, Party, Reply, Request, StopErrand, Then};
+use super::event::{Party, Reply, Request};
 use super::fact::{AskedFor, Fact, asked_for};
-use super::outages::{Answers, Service};
+use super::outages::Answers;
 use super::people::coordinator_name;
 use super::plan::FaultPlan;
 use super::world::World;
@@ -43,7 +43,7 @@ pub(crate) struct Coordinator {
     jobs: BTreeMap<u64, Pursuit>,
     views: BTreeMap<CredentialId, CachedView>,
     reading: BTreeMap<CredentialId, Reading>,
-    stops: BTreeMap<StopId, (StopProgress, StopErrand)>,
+    stops: BTreeMap<StopId, StopErrand>,
     errands: BTreeMap<u64, (Command, u64)>,
     status_at: u64,
     pursued_at: u64,
@@ -75,6 +75,16 @@ struct Pursuit {
     signing: Option<(Signing, Vec<u8>)>,
     views_left: u32,
     due_at: Option<u64>,
+}
+
+/// A stop on its way to the nodes.
+struct StopErrand {
+    stop: StopCommand,
+    progress: StopProgress,
+    /// Whether the client was told.
+    is_acknowledged: bool,
+    /// Sent again until then.
+    until: u64,
 }
 
 #[derive(Clone)]
@@ -111,9 +121,9 @@ impl Wish {
 }
 
 impl Coordinator {
-    pub(crate) fn new(number: usize, plan: &FaultPlan, tree: &SeedTree) -> anyhow::Result<Self> {
-        Ok(Self {
-            name: coordinator_name(number)?,
+    pub(crate) fn new(number: usize, plan: &FaultPlan, tree: &SeedTree) -> Self {
+        Self {
+            name: coordinator_name(number),
             generation: 0,
             is_up: false,
             lies: plan.faults.attack_every > 0 && number + 1 == usize::from(plan.coordinators),
@@ -128,7 +138,7 @@ impl Coordinator {
             errands: BTreeMap::new(),
             status_at: 0,
             pursued_at: 0,
-        })
+        }
     }
 }
 
@@ -149,7 +159,7 @@ impl World {
         coordinator.is_up = true;
         coordinator.fleet = Fleet::with_spare(nodes, usize::from(self.plan.spare));
         let generation = coordinator.generation;
-        self.after(1, Event::CoordinatorTick { coordinator: number, generation });
+        self.after(1, move |world| world.coordinator_tick(number, generation));
     }
 
     /// Its process dies: whoever waits for it hears nothing.
@@ -168,10 +178,10 @@ impl World {
         for errand in errands.into_keys() {
             self.errand_over(errand, None);
         }
-        self.after(1_000, Event::StartCoordinator(number));
+        self.after(1_000, move |world| world.start_coordinator(number));
     }
 
-    pub(crate) fn coordinator_tick(&mut self, number: usize, generation: u64) {
+    fn coordinator_tick(&mut self, number: usize, generation: u64) {
         let (clock, now, nodes) = (self.coordinator_clock(), self.now, self.log.cluster().node_ids());
         let Some(coordinator) = self.running_coordinator(number, generation) else { return };
         let asks_status = now >= coordinator.status_at + STATUS_EVERY;
@@ -183,19 +193,25 @@ impl World {
         if pursues {
             coordinator.pursued_at = now;
         }
-        self.after(UPKEEP_EVERY, Event::CoordinatorTick { coordinator: number, generation });
+        self.after(UPKEEP_EVERY, move |world| world.coordinator_tick(number, generation));
         for node in nodes {
-            let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+            let coordinator = &mut self.coordinators[number];
             let wanted = coordinator.fleet.commitments_wanted(node, clock);
             if wanted > 0 {
                 coordinator.fleet.call_started(node, 1);
                 let request = Request::Sign(coordinator.name.clone(), SignCall::Commitments { count: wanted as u16 });
-                let then = Then::Commitments { node, wanted, asked: now };
+                let then = move |world: &mut Self, reply| world.sign_replied(number, node, (wanted, now), reply);
                 self.call(Party::Coordinator(number), node, request, UPKEEP_CALL_DEADLINE, then);
             }
             if asks_status {
-                let (request, then) = (Request::Order(OrderCall::Health), Then::Status { node, asked: now });
-                self.call(Party::Coordinator(number), node, request, UPKEEP_CALL_DEADLINE, then);
+                let then = move |world: &mut Self, reply| world.health_answered(number, node, now, reply);
+                self.call(
+                    Party::Coordinator(number),
+                    node,
+                    Request::Order(OrderCall::Health),
+                    UPKEEP_CALL_DEADLINE,
+                    then,
+                );
             }
         }
         if pursues {
@@ -204,70 +220,9 @@ impl World {
         self.look_at_stops(number);
     }
 
-    pub(crate) fn coordinator_answered(&mut self, number: usize, then: Then, reply: Option<Reply>) {
-        let (clock, now) = (self.coordinator_clock(), self.unix());
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
-        match then {
-            Then::Commitments { node, wanted, asked } => self.sign_replied(number, node, (wanted, asked), reply),
-            Then::Item { job, views_left, attempt, node, wanted, asked } => {
-                let answer = match &reply {
-                    Some(Reply::Sign(SignReply { answers, .. })) if answers.len() == 1 => answers.first().cloned(),
-                    Some(_) | None => None,
-                };
-                // What was asked by another view is nothing that is waited for any more.
-                let pursuit = coordinator.jobs.get_mut(&job).filter(|pursuit| pursuit.views_left == views_left);
-                if let Some(Pursuit { signing: Some((signing, _)), .. }) = pursuit {
-                    match answer {
-                        Some(answer) => cost::of(Of::Threshold, || signing.handle_answer(attempt, node, answer, clock)),
-                        None => signing.handle_failure(attempt, node, clock),
-                    }
-                }
-                self.sign_replied(number, node, (wanted, asked), reply);
-                self.drive(number, job);
-            }
-            Then::Hoard(node) => {
-                let now = self.now;
-                if let Some(Reply::Sign(SignReply { commitments, .. })) = reply {
-                    hoard(coordinator.hoard.entry(node).or_default(), now, commitments);
-                }
-            }
-            Then::Status { node, asked } => self.health_answered(number, node, asked, reply),
-            Then::View { node, credential } => self.view_answered(number, node, credential, reply),
-            Then::Stop { node, stop } => {
-                let Some((progress, _)) = coordinator.stops.get_mut(&stop) else { return };
-                match reply {
-                    Some(Reply::Order(OrderReply::Stop(answer))) => {
-                        cost::count(1, 0);
-                        progress.answered(now, node, answer);
-                    }
-                    Some(_) | None => progress.failed(node, "no answer".to_owned()),
-                }
-                self.look_at_stops(number);
-            }
-            Then::Order { errand, tried } => match reply {
-                Some(Reply::Order(OrderReply::Verdict(verdict))) => {
-                    coordinator.errands.remove(&errand);
-                    self.note_request(number, Service::Log, true);
-                    self.errand_over(errand, Some(verdict));
-                }
-                Some(_) | None => self.propose_errand(number, errand, tried),
-            },
-            Then::Delivered { .. }
-            | Then::Round { .. }
-            | Then::Shares(_)
-            | Then::Root(_)
-            | Then::Journal(_)
-            | Then::Witness(_)
-            | Then::Mark(_)
-            | Then::Remembered(_)
-            | Then::Proposed(_)
-            | Then::Nothing => {}
-        }
-    }
-
     fn health_answered(&mut self, number: usize, node: NodeId, asked: u64, reply: Option<Reply>) {
         let (clock, now, millis) = (self.coordinator_clock(), self.unix(), self.now - asked);
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+        let coordinator = &mut self.coordinators[number];
         let Some(Reply::Order(OrderReply::Health(health))) = reply else {
             return coordinator.answers.note(node, None, self.plan.liars, clock);
         };
@@ -287,7 +242,7 @@ impl World {
         if let Some(Reply::Sign(SignReply { commitments, .. })) = &reply {
             self.overhear(number, node, commitments);
         }
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+        let coordinator = &mut self.coordinators[number];
         let asked_at = MonotonicMillis(asked + 1_000);
         match reply {
             Some(Reply::Sign(SignReply { mut commitments, .. })) => {

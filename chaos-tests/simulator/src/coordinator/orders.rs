@@ -3,10 +3,12 @@
 use std::sync::Arc;
 
 use warifu_coordinator_core::{StopProgress, StopRules, StopState};
-use warifu_protocol::wire::OrderCall;
-use warifu_protocol::{Command, ReceiptQuorum, StopCommand};
+use warifu_protocol::wire::{OrderCall, OrderReply};
+use warifu_protocol::{Command, NodeId, ReceiptQuorum, StopCommand, StopId};
 
-use crate::event::{Party, Request, StopErrand, Then};
+use super::StopErrand;
+use crate::cost;
+use crate::event::{Party, Reply, Request};
 use crate::fact::Fact;
 use crate::outages::Service;
 use crate::workload::Acknowledged;
@@ -29,10 +31,10 @@ impl World {
         self.propose_errand(number, errand, 0);
     }
 
-    pub(super) fn propose_errand(&mut self, number: usize, errand: u64, tried: u32) {
+    fn propose_errand(&mut self, number: usize, errand: u64, tried: u32) {
         let now = self.now;
         let clock = self.coordinator_clock();
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+        let coordinator = &mut self.coordinators[number];
         let Some((command, until)) = coordinator.errands.get(&errand).cloned() else { return };
         let order = coordinator.fleet.by_health(clock);
         let node = order.get(tried as usize % order.len().max(1)).copied();
@@ -43,7 +45,14 @@ impl World {
         };
         let deadline = PROPOSE_CALL_DEADLINE.min(until - now);
         let request = Request::Order(OrderCall::Propose(Box::new(command)));
-        self.call(Party::Coordinator(number), node, request, deadline, Then::Order { errand, tried: tried + 1 });
+        self.call(Party::Coordinator(number), node, request, deadline, move |world, reply| {
+            let Some(Reply::Order(OrderReply::Verdict(verdict))) = reply else {
+                return world.propose_errand(number, errand, tried + 1);
+            };
+            world.coordinators[number].errands.remove(&errand);
+            world.note_request(number, Service::Log, true);
+            world.errand_over(errand, Some(verdict));
+        });
     }
 
     /// A client stops something: at every node directly and through the log at the same time.
@@ -61,8 +70,8 @@ impl World {
             clock_skew_millis_max: cluster.policy.clock_skew_millis_max,
         };
         let Some(progress) = StopProgress::new(rules, stop.clone()) else { return };
-        let pursued = StopErrand { stop: stop.clone(), is_acknowledged: false, until };
-        coordinator.stops.insert(stop.id(), (progress, pursued));
+        let pursued = StopErrand { stop: stop.clone(), progress, is_acknowledged: false, until };
+        coordinator.stops.insert(stop.id(), pursued);
         self.errand(number, errand, stop.into_command());
         self.pursue_stops(number);
     }
@@ -70,37 +79,48 @@ impl World {
     /// Sends stops to the nodes that do not obey yet.
     pub(super) fn pursue_stops(&mut self, number: usize) {
         let now = self.now;
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
-        coordinator.stops.retain(|_, (_, errand)| now < errand.until);
-        let sends: Vec<_> = coordinator
-            .stops
-            .iter()
-            .flat_map(|(id, (progress, errand))| {
-                progress.missing().into_iter().map(|(node, _)| (node, *id, errand.stop.clone()))
-            })
-            .collect();
+        let coordinator = &mut self.coordinators[number];
+        coordinator.stops.retain(|_, errand| now < errand.until);
+        let mut sends = Vec::new();
+        for (id, errand) in &coordinator.stops {
+            sends.extend(errand.progress.missing().into_iter().map(|(node, _)| (node, *id, errand.stop.clone())));
+        }
         for (node, id, stop) in sends {
             let request = Request::Order(OrderCall::Stop(Box::new(stop)));
-            self.call(Party::Coordinator(number), node, request, STOP_CALL_DEADLINE, Then::Stop { node, stop: id });
+            let then = move |world: &mut Self, reply| world.stop_answered(number, node, id, reply);
+            self.call(Party::Coordinator(number), node, request, STOP_CALL_DEADLINE, then);
         }
+    }
+
+    fn stop_answered(&mut self, number: usize, node: NodeId, stop: StopId, reply: Option<Reply>) {
+        let now = self.unix();
+        let Some(errand) = self.coordinators[number].stops.get_mut(&stop) else { return };
+        match reply {
+            Some(Reply::Order(OrderReply::Stop(answer))) => {
+                cost::count(1, 0);
+                errand.progress.answered(now, node, answer);
+            }
+            Some(_) | None => errand.progress.failed(node, "no answer".to_owned()),
+        }
+        self.look_at_stops(number);
     }
 
     /// Tells clients of stops that are obeyed.
     pub(super) fn look_at_stops(&mut self, number: usize) {
         let now = self.unix();
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+        let coordinator = &mut self.coordinators[number];
         let mut told = Vec::new();
-        for (stop, (progress, errand)) in &mut coordinator.stops {
-            let until = match progress.state(now) {
+        for (stop, errand) in &mut coordinator.stops {
+            let until = match errand.progress.state(now) {
                 StopState::Incomplete => continue,
                 StopState::Draining { until } => until,
                 StopState::Done { since } => since,
             };
             if !std::mem::replace(&mut errand.is_acknowledged, true) {
-                let (object, kind) = progress.target();
+                let (object, kind) = errand.progress.target();
                 told.push(Fact::StopAcknowledged { stop: *stop, object, kind, until });
             }
-            if progress.missing().is_empty() {
+            if errand.progress.missing().is_empty() {
                 errand.until = 0;
             }
         }

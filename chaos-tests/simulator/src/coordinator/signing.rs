@@ -4,17 +4,19 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use warifu_coordinator_core::{Effect, GroupKey, Job, NodeNote, Rules, SignFailure, Signed, Signing, is_view_due};
+use warifu_coordinator_core::{
+    AttemptId, Effect, GroupKey, Job, NodeNote, Rules, SignFailure, Signed, Signing, is_view_due,
+};
 use warifu_core::registry::{ClusterRecord, CredentialRecord, StoreNumbers};
 use warifu_pki::{CertificateKey, render_csr};
 use warifu_protocol::renewal::KeyHandle;
-use warifu_protocol::wire::{OrderCall, OrderReply, Read, SignCall, View};
+use warifu_protocol::wire::{OrderCall, OrderReply, Read, SignCall, SignReply, View};
 use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, Refusal, Threshold};
 use warifu_threshold::rsa::KeyState;
 
 use super::{CachedView, Pursuit, Reading, Wish};
 use crate::cost::{self, Of};
-use crate::event::{Event, Party, Reply, Request, Then};
+use crate::event::{Party, Reply, Request};
 use crate::fact::{Fact, Released, Unshown};
 use crate::outages::Service;
 use crate::world::World;
@@ -50,7 +52,7 @@ impl World {
 
     fn begin_job(&mut self, number: usize, job: u64) {
         let (now, cluster) = (self.now, Arc::clone(self.log.cluster()));
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+        let coordinator = &mut self.coordinators[number];
         let Some(pursuit) = coordinator.jobs.get_mut(&job) else { return };
         if let Wish::KeyTest { credential, epoch, state, .. } = &pursuit.wish {
             let made = cost::of(Of::Threshold, || key_test(*credential, *epoch, state, cluster.threshold));
@@ -91,20 +93,17 @@ impl World {
         let Some((made, message)) = made else {
             return self.job_over(number, job, Err(NoSignature::words("there is nothing to gather")));
         };
-        let Some(pursuit) = self.coordinators.get_mut(number).and_then(|coordinator| coordinator.jobs.get_mut(&job))
-        else {
-            return;
-        };
+        let Some(pursuit) = self.coordinators[number].jobs.get_mut(&job) else { return };
         let rules = Rules { nodes: cluster.nodes.len(), threshold: cluster.threshold, liars: cluster.liars };
         pursuit.signing = Some((Signing::new(made, rules, clock), message));
         self.drive(number, job);
     }
 
     /// Does all that one signature asks for now.
-    pub(super) fn drive(&mut self, number: usize, job: u64) {
+    fn drive(&mut self, number: usize, job: u64) {
         let (clock, now) = (self.coordinator_clock(), self.now);
         loop {
-            let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+            let coordinator = &mut self.coordinators[number];
             let generation = coordinator.generation;
             let Some(pursuit) = coordinator.jobs.get_mut(&job) else { return };
             let views_left = pursuit.views_left;
@@ -121,7 +120,7 @@ impl World {
                     && pursuit.due_at.is_none_or(|at| at <= now || now + after < at)
                 {
                     pursuit.due_at = Some(now + after);
-                    self.after(after, Event::Job { coordinator: number, generation, job });
+                    self.after(after, move |world| world.job_due(number, generation, job));
                 }
                 return;
             };
@@ -130,8 +129,11 @@ impl World {
                     let wanted = coordinator.fleet.commitments_wanted(node, clock);
                     let call = SignCall::SignBatch { items: vec![item], refill: wanted as u16 };
                     let request = Request::Sign(coordinator.name.clone(), call);
-                    let then = Then::Item { job, views_left, attempt, node, wanted, asked: now };
-                    self.call(Party::Coordinator(number), node, request, SIGN_CALL_DEADLINE, then);
+                    self.call(Party::Coordinator(number), node, request, SIGN_CALL_DEADLINE, move |world, reply| {
+                        world.item_answered(number, job, (views_left, attempt), node, reply.as_ref());
+                        world.sign_replied(number, node, (wanted, now), reply);
+                        world.drive(number, job);
+                    });
                 }
                 Effect::Note { node, note } => {
                     coordinator.fleet.note(node, clock, note);
@@ -146,7 +148,20 @@ impl World {
         }
     }
 
-    pub(crate) fn job_due(&mut self, number: usize, generation: u64, job: u64) {
+    /// Each view counts its attempts from 0, so an answer counts only under the view that it was asked by.
+    fn item_answered(&mut self, number: usize, job: u64, asked: (u32, AttemptId), node: NodeId, reply: Option<&Reply>) {
+        let (clock, (views_left, attempt)) = (self.coordinator_clock(), asked);
+        let pursuit = self.coordinators[number].jobs.get_mut(&job).filter(|pursuit| pursuit.views_left == views_left);
+        let Some(Pursuit { signing: Some((signing, _)), .. }) = pursuit else { return };
+        match reply {
+            Some(Reply::Sign(SignReply { answers, .. })) if answers.len() == 1 => {
+                cost::of(Of::Threshold, || signing.handle_answer(attempt, node, answers[0].clone(), clock));
+            }
+            Some(_) | None => signing.handle_failure(attempt, node, clock),
+        }
+    }
+
+    fn job_due(&mut self, number: usize, generation: u64, job: u64) {
         let clock = self.coordinator_clock();
         let Some(coordinator) = self.running_coordinator(number, generation) else { return };
         if let Some((signing, _)) = coordinator.jobs.get_mut(&job).and_then(|pursuit| pursuit.signing.as_mut()) {
@@ -160,7 +175,7 @@ impl World {
         if matches!(outcome, Ok(_) | Err(SignFailure::Unavailable { .. })) {
             self.note_request(number, Service::Documents, outcome.is_ok());
         }
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+        let coordinator = &mut self.coordinators[number];
         let Some(pursuit) = coordinator.jobs.get_mut(&job) else { return };
         match outcome {
             Err(SignFailure::ViewStale) if pursuit.views_left > 0 => {
@@ -181,7 +196,7 @@ impl World {
     }
 
     fn job_over(&mut self, number: usize, job: u64, outcome: Result<(Vec<u8>, Signed), NoSignature>) {
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+        let coordinator = &mut self.coordinators[number];
         let Some(Pursuit { wish, .. }) = coordinator.jobs.remove(&job) else { return };
         let name = coordinator.name.clone();
         let request = wish.asked_for();
@@ -218,7 +233,7 @@ impl World {
     /// Asks every node for its view of a credential.
     fn read_view(&mut self, number: usize, job: u64) {
         let nodes: BTreeSet<NodeId> = self.log.cluster().node_ids().into_iter().collect();
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+        let coordinator = &mut self.coordinators[number];
         let Some(credential) = coordinator.jobs.get(&job).map(|pursuit| pursuit.wish.credential()) else { return };
         let reading = coordinator.reading.entry(credential).or_default();
         reading.jobs.push(job);
@@ -228,21 +243,16 @@ impl World {
         reading.waits.clone_from(&nodes);
         for node in nodes {
             let request = Request::Order(OrderCall::Read(Read::Credential(credential)));
-            self.call(Party::Coordinator(number), node, request, READ_CALL_DEADLINE, Then::View { node, credential });
+            let then = move |world: &mut Self, reply| world.view_answered(number, node, credential, reply);
+            self.call(Party::Coordinator(number), node, request, READ_CALL_DEADLINE, then);
         }
     }
 
     /// A reading counts when f+1 nodes agree on it; of several, the newest.
-    pub(super) fn view_answered(
-        &mut self,
-        number: usize,
-        node: NodeId,
-        credential: CredentialId,
-        reply: Option<Reply>,
-    ) {
+    fn view_answered(&mut self, number: usize, node: NodeId, credential: CredentialId, reply: Option<Reply>) {
         let (now, cluster) = (self.now, self.log.cluster());
         let (needed, threshold) = (usize::from(cluster.liars) + 1, cluster.threshold);
-        let Some(coordinator) = self.coordinators.get_mut(number) else { return };
+        let coordinator = &mut self.coordinators[number];
         let Some(reading) = coordinator.reading.get_mut(&credential) else { return };
         if !reading.waits.remove(&node) {
             return;
@@ -287,10 +297,9 @@ impl World {
 
     /// A certificate is about to come where there is none; no node would say that the view is old.
     fn forget_unfinished(&mut self, number: usize, credential: CredentialId) {
-        if let Some(coordinator) = self.coordinators.get_mut(number)
-            && coordinator.views.get(&credential).is_some_and(|cached| cached.view.certificate.is_none())
-        {
-            coordinator.views.remove(&credential);
+        let views = &mut self.coordinators[number].views;
+        if views.get(&credential).is_some_and(|cached| cached.view.certificate.is_none()) {
+            views.remove(&credential);
         }
     }
 }

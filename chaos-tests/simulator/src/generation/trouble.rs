@@ -7,7 +7,7 @@ use warifu_testkit::Dice;
 use warifu_threshold::rsa::KeyOrder;
 
 use crate::dealings::trial_key;
-use crate::event::{Event, Fault, Place};
+use crate::event::{Fault, Place};
 use crate::plan::Misbehaviour;
 use crate::world::World;
 
@@ -77,7 +77,7 @@ impl World {
         let trouble = &mut self.generating.trouble;
         if let Some((_, fault)) = trouble.aimed.take_if(|(moment, _)| !self.is_quiet && moment.has_come(&effect)) {
             self.counters.injected("generation: fault aimed at a step", 1);
-            self.after(0, Event::Strike(fault));
+            self.after(0, move |world| world.strike(fault));
         }
         let Some((mischief, round)) = self.sites.get(&place)?.mischief.zip(self.generating.trouble.false_round) else {
             return Some(effect);

@@ -10,7 +10,7 @@ pub(crate) use lights::{Answers, LASTING_FAILURES_ARE_SHOWN, Service};
 pub(crate) use stall::Stall;
 use warifu_core::site::DurableFile;
 
-use crate::event::{Event, Party, Place};
+use crate::event::{Party, Place};
 use crate::invariants::Violation;
 use crate::world::World;
 
@@ -42,12 +42,12 @@ impl World {
     pub(crate) fn outage_tick(&mut self) {
         if self.outage.as_ref().is_some_and(|outage| self.is_quiet || self.now >= outage.until) {
             self.end_outage();
-            return self.after(PAUSE_MILLIS, Event::OutageTick);
+            return self.after(PAUSE_MILLIS, Self::outage_tick);
         }
         if self.is_quiet {
             return;
         }
-        self.after(TICK_MILLIS, Event::OutageTick);
+        self.after(TICK_MILLIS, Self::outage_tick);
         if self.outage.is_none() && self.has_all_shares_everywhere() {
             let (kind, count) = (self.draw_kind(), self.dice.between(1, self.reached.len() as u64 - 1));
             self.begin_outage(kind, count as usize);

@@ -2,11 +2,10 @@
 //! end of holds.
 
 use warifu_core::registry::{EntryOutcome, Overlay};
-use warifu_core::site::{AuditWrite, Watcher, applied_event};
-use warifu_protocol::{AuditEntry, LogEntry};
+use warifu_core::site::{AuditWrite, HoldEnd, Watcher, applied_event};
+use warifu_protocol::{AuditEntry, LogEntry, StopId};
 
 use super::process::Process;
-use super::storage::{Ended, LocalWait};
 use crate::disk::{LocalWrite, StateWrite};
 use crate::event::Place;
 use crate::fact::Fact;
@@ -19,7 +18,6 @@ const ENTRIES_MAX: u64 = 32;
 pub(super) struct AppliedBatch {
     through: u64,
     commands: Vec<(Vec<u8>, EntryOutcome)>,
-    ended: Ended,
 }
 
 impl World {
@@ -58,22 +56,21 @@ impl World {
             }
         }
         let write = StateWrite { changes: overlay.into_changes(), applied: through, roots };
-        let batch = AppliedBatch { through, commands, ended: Ended::new() };
-        self.write_state(place, write, Box::new(batch));
+        self.write_state(place, write, AppliedBatch { through, commands });
     }
 
     /// The registry has the entries.
-    pub(super) fn state_written(&mut self, place: Place, mut batch: AppliedBatch) {
+    pub(super) fn state_written(&mut self, place: Place, batch: AppliedBatch) {
         let (now, boot_now) = (self.clock_of(place), self.boot_clock());
         let Some(site) = self.sites.get_mut(&place) else { return };
         let Some(Process { gate, holds, own_start, .. }) = site.process.as_mut() else { return };
         let starts = &site.disk.local.starts;
         let watcher = Watcher { node: place.node, store: starts.store, boots: Some(&starts.boots), gate, holds };
         let was_alarmed = gate.alarm().is_some();
-        let mut closed_by = None;
+        let (mut ended, mut closed_by) = (Vec::new(), None);
         for (bytes, outcome) in &batch.commands {
             let was_open = gate.is_open();
-            batch.ended.extend(watcher.notice(own_start, bytes, outcome, boot_now));
+            ended.extend(watcher.notice(own_start, bytes, outcome, boot_now));
             if was_open && !gate.is_open() {
                 closed_by = LogEntry::decode(bytes).ok().map(|entry| entry.command.kind());
             }
@@ -92,24 +89,26 @@ impl World {
         let event = |(bytes, outcome): &(Vec<u8>, EntryOutcome)| applied_event(outcome.verdict.index, bytes, outcome);
         let writes =
             batch.commands.iter().map(|command| AuditWrite::plain(AuditEntry::new(now, event(command)))).collect();
-        self.write_local(place, LocalWrite::Audit(writes), LocalWait::Applied(Box::new(batch)));
+        self.write_local_then(place, LocalWrite::Audit(writes), move |world, outcome| {
+            world.applied_recorded(place, batch.through, ended, outcome.is_some());
+        });
     }
 
     /// The audit log has them too. If it cannot be written, consensus stops at this node until it is started again.
-    pub(super) fn applied_recorded(&mut self, place: Place, batch: AppliedBatch, is_recorded: bool) {
+    fn applied_recorded(&mut self, place: Place, through: u64, ended: Vec<(StopId, HoldEnd)>, is_recorded: bool) {
         let (now, boot_now) = (self.clock_of(place), self.boot_clock());
         let Some(process) = self.process_mut(place) else { return };
         if !is_recorded {
             process.state_failed = true;
             return;
         }
-        if !batch.ended.is_empty() {
-            process.holds.end(batch.ended.iter().map(|(stop, _)| *stop), boot_now);
-            self.write_local(place, LocalWrite::EndHolds(batch.ended, now), LocalWait::Nothing);
+        if !ended.is_empty() {
+            process.holds.end(ended.iter().map(|(stop, _)| *stop), boot_now);
+            self.write_local(place, LocalWrite::EndHolds(ended, now));
         }
         let Some(process) = self.process_mut(place) else { return };
         process.is_applying = false;
-        debug_assert!(batch.through <= process.known);
+        debug_assert!(through <= process.known);
         self.apply_next(place);
         self.ceremony_step(place);
         self.generation_step(place);

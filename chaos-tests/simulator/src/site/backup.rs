@@ -7,7 +7,7 @@ use warifu_protocol::backup::{BackupStep, Placement, SiteCheck};
 use warifu_protocol::{Command, CredentialId, NodeId};
 
 use crate::disk::Disk;
-use crate::event::{Place, Proposal};
+use crate::event::Place;
 use crate::world::World;
 
 /// The time between two points. A second recovery often comes before the next.
@@ -40,7 +40,7 @@ impl World {
             return;
         };
         let command = Command::Backup(site.identity.sign(step));
-        self.propose(place, command, Proposal::Own);
+        self.propose(place, command);
     }
 
     /// Writes what the disk has and the journal lacks. Only a receipt and a point wait for this.

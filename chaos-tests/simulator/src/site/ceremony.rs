@@ -12,11 +12,10 @@ use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, Credent
 use warifu_protocol::{Blob, Command, NodeId, RepairPartKind, Sha256, StateRoot};
 
 use super::process::Process;
-use super::storage::LocalWait;
 use crate::byzantine;
 use crate::cost::{self, Of};
 use crate::disk::LocalWrite;
-use crate::event::{Party, Place, Proposal, Reply, ReplyTo, Request, Then};
+use crate::event::{Party, Place, Reply, ReplyTo};
 use crate::fact::{Fact, RepairOf, Sent, Unshown};
 use crate::fork::branch;
 use crate::invariants::Violation;
@@ -66,7 +65,7 @@ impl World {
             );
         }
         if !over.is_empty() {
-            self.write_local(place, LocalWrite::Drop(over), LocalWait::Nothing);
+            self.write_local(place, LocalWrite::Drop(over));
         }
         self.perform_effects(place);
     }
@@ -96,12 +95,16 @@ impl World {
                 CeremonyEffect::StorePending { shares, .. } => {
                     process.is_busy = true;
                     process.stored = shares.len() as u64;
-                    self.write_local(place, LocalWrite::Shares(shares), LocalWait::Ceremony);
+                    let then =
+                        move |world: &mut Self, outcome: Option<_>| world.shares_stored(place, outcome.is_some());
+                    self.write_local_then(place, LocalWrite::Shares(shares), then);
                 }
                 CeremonyEffect::Propose(command) => {
                     process.is_busy = true;
                     let stored = std::mem::take(&mut process.stored);
-                    self.propose(place, command.clone(), Proposal::Effect(command, stored));
+                    self.propose_then(place, command.clone(), move |world, reply| {
+                        world.effect_proposed(place, &command, stored, &reply);
+                    });
                 }
                 CeremonyEffect::SendRound2 { to, message, terms } => {
                     if self.sites.get(&place).is_some_and(|site| site.mischief.is_none()) {
@@ -120,11 +123,11 @@ impl World {
                 CeremonyEffect::Erase(mut over) => {
                     let stored = self.sites.get(&place).map(|site| &site.disk.local.shares);
                     over.retain(|key| stored.is_some_and(|stored| stored.contains_key(key)));
-                    self.write_local(place, LocalWrite::Drop(over), LocalWait::Nothing);
+                    self.write_local(place, LocalWrite::Drop(over));
                 }
                 CeremonyEffect::AskShares { of, keys, sealing } => {
-                    let request = Request::Ceremony(CeremonyCall::Shares { keys, sealing });
-                    self.call(Party::Site(place), of, request, DELIVERY_MILLIS, Then::Shares(of));
+                    let then = move |world: &mut Self, reply| world.shares_answered(place, of, reply);
+                    self.ask_peer(place, of, CeremonyCall::Shares { keys, sealing }, DELIVERY_MILLIS, then);
                 }
                 CeremonyEffect::SendRepair { to, message, terms } => {
                     let part = &message.part.body;
@@ -148,14 +151,18 @@ impl World {
 
     fn deliver(&mut self, place: Place, to: NodeId, secret: CeremonySecret, terms: Sha256) {
         let Some(site) = self.sites.get(&place) else { return };
-        let then = Then::Delivered { to, parcel: Parcel::of(&secret) };
+        let parcel = Parcel::of(&secret);
         let call =
             bind(&site.identity, &site.disk.state.registry, to, secret, terms).expect("a map in memory does not fail");
-        self.call(Party::Site(place), to, Request::Ceremony(call), DELIVERY_MILLIS, then);
+        self.ask_peer(place, to, call, DELIVERY_MILLIS, move |world, reply| {
+            if let (Some(process), Some(CeremonyReply::Taken)) = (world.process(place), reply) {
+                process.ceremonies.delivered(to, parcel);
+            }
+        });
     }
 
     /// Shares are durable, or not: then their confirmation is dropped.
-    pub(super) fn shares_stored(&mut self, place: Place, is_stored: bool) {
+    fn shares_stored(&mut self, place: Place, is_stored: bool) {
         let Some(process) = self.process_mut(place) else { return };
         process.is_busy = false;
         if !is_stored {
@@ -164,7 +171,7 @@ impl World {
         self.perform_effects(place);
     }
 
-    pub(super) fn effect_proposed(&mut self, place: Place, command: &Command, stored: u64, reply: &OrderReply) {
+    fn effect_proposed(&mut self, place: Place, command: &Command, stored: u64, reply: &OrderReply) {
         let Some(process) = self.process_mut(place) else { return };
         process.is_busy = false;
         if matches!(reply, OrderReply::Verdict(verdict) if verdict.outcome.is_ok()) {
@@ -173,17 +180,10 @@ impl World {
         self.perform_effects(place);
     }
 
-    pub(super) fn delivered(&self, place: Place, to: NodeId, parcel: Parcel, reply: Option<&Reply>) {
-        let Some(process) = self.process(place) else { return };
-        if matches!(reply, Some(Reply::Ceremony(CeremonyReply::Taken))) {
-            process.ceremonies.delivered(to, parcel);
-        }
-    }
-
     /// Another node gave shares of RSA keys that this one lacks.
-    pub(super) fn shares_answered(&self, place: Place, of: NodeId, reply: Option<Reply>) {
+    fn shares_answered(&self, place: Place, of: NodeId, reply: Option<CeremonyReply>) {
         let Some(site) = self.sites.get(&place) else { return };
-        let (Some(process), Some(Reply::Ceremony(CeremonyReply::Shares(shares)))) = (&site.process, reply) else {
+        let (Some(process), Some(CeremonyReply::Shares(shares))) = (&site.process, reply) else {
             return;
         };
         let taken = cost::of(Of::Threshold, || process.ceremonies.take_shares(of, &shares, &site.disk.state.registry));
@@ -192,14 +192,11 @@ impl World {
 
     pub(super) fn ceremony_called(&mut self, place: Place, from: ReplyTo, call: CeremonyCall) {
         let Party::Site(asker) = from.party else { return };
-        if let CeremonyCall::Generation(message) = call {
-            return self.round_called(place, from, asker.node, message);
-        }
-        if let CeremonyCall::FindJournal(question) = call {
-            return self.journal_called(place, from, question);
-        }
-        if let CeremonyCall::Witness(offer) = call {
-            return self.witness_called(place, from, asker.node, offer);
+        match call {
+            CeremonyCall::Generation(message) => return self.round_called(place, from, asker.node, message),
+            CeremonyCall::FindJournal(question) => return self.journal_called(place, from, question),
+            CeremonyCall::Witness(offer) => return self.witness_called(place, from, asker.node, offer),
+            _ => {}
         }
         let Some(site) = self.sites.get(&place) else { return };
         let Some(process) = &site.process else { return };

@@ -6,9 +6,8 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, Checkpoint, Command, NodeId, NodeStarted, Sha256};
 
-use super::storage::LocalWait;
 use crate::disk::LocalWrite;
-use crate::event::{Party, Place, Proposal, Reply, Request, Then};
+use crate::event::Place;
 use crate::fact::Fact;
 use crate::world::World;
 
@@ -29,12 +28,12 @@ impl World {
             Some(ConfirmStep::Announce) => {
                 let started = NodeStarted { log_version, ..site.disk.local.starts.announcement(boot) };
                 let command = Command::NodeStarted(site.identity.sign(started));
-                self.propose(place, command, Proposal::Announcement(boot));
+                self.propose_then(place, command, move |world, _| world.announced(place, boot));
             }
             Some(ConfirmStep::Ask { index, nodes }) => {
                 for node in nodes {
-                    let request = Request::Ceremony(CeremonyCall::StateRoot { boot, index });
-                    self.call(Party::Site(place), node, request, ANSWER_MILLIS, Then::Root(node));
+                    let then = move |world: &mut Self, reply| world.root_answered(place, node, reply);
+                    self.ask_peer(place, node, CeremonyCall::StateRoot { boot, index }, ANSWER_MILLIS, then);
                 }
             }
             Some(ConfirmStep::Journal(step)) => self.journal_step(place, step),
@@ -42,7 +41,9 @@ impl World {
                 process.confirming = None;
                 let event = AuditEvent::Confirmed { index: confirmed.index, root, by: confirmed.by.clone() };
                 let entry = AuditEntry::new(self.clock_of(place), event);
-                self.write_local(place, LocalWrite::Confirmed(entry), LocalWait::Confirmed { boot, confirmed });
+                self.write_local_then(place, LocalWrite::Confirmed(entry), move |world, outcome| {
+                    world.confirmation_recorded(place, boot, confirmed, outcome.is_some());
+                });
             }
             Some(ConfirmStep::Alarm { text }) => self.alarm(place, text),
             Some(ConfirmStep::BeginAgain { .. }) => self.begin_again(place),
@@ -62,7 +63,7 @@ impl World {
         self.tell(Fact::Unconfirmed { site: place.node, before, boot });
     }
 
-    pub(super) fn announced(&mut self, place: Place, boot: BootId) {
+    fn announced(&mut self, place: Place, boot: BootId) {
         let now = self.boot_clock();
         let process = self.process_mut(place).filter(|process| process.gate.boot() == boot);
         if let Some(confirming) = process.and_then(|process| process.confirming.as_mut()) {
@@ -70,26 +71,16 @@ impl World {
         }
     }
 
-    pub(super) fn root_answered(&mut self, place: Place, node: NodeId, reply: Option<Reply>) {
+    fn root_answered(&mut self, place: Place, node: NodeId, reply: Option<CeremonyReply>) {
         let now = self.boot_clock();
-        let signed = match reply {
-            Some(Reply::Ceremony(CeremonyReply::StateRoot(signed))) => Some(signed),
-            Some(_) | None => None,
-        };
-        let process = self.process_mut(place);
-        if let Some(confirming) = process.and_then(|process| process.confirming.as_mut()) {
+        let signed = if let Some(CeremonyReply::StateRoot(signed)) = reply { Some(signed) } else { None };
+        if let Some(confirming) = self.process_mut(place).and_then(|process| process.confirming.as_mut()) {
             confirming.hear(now, node, signed.as_ref());
             self.confirm_step(place);
         }
     }
 
-    pub(super) fn confirmation_recorded(
-        &mut self,
-        place: Place,
-        boot: BootId,
-        confirmed: Confirmed,
-        is_recorded: bool,
-    ) {
+    fn confirmation_recorded(&mut self, place: Place, boot: BootId, confirmed: Confirmed, is_recorded: bool) {
         let Some(site) = self.sites.get_mut(&place) else { return };
         let store = site.disk.local.starts.store;
         let Some(process) = site.process.as_mut() else { return };
@@ -105,7 +96,7 @@ impl World {
         let boot = process.gate.boot();
         process.confirming = None;
         let entry = AuditEntry::new(self.clock_of(place), AuditEvent::Alarm { text: text.clone() });
-        self.write_local(place, LocalWrite::Audit(vec![AuditWrite::plain(entry)]), LocalWait::Nothing);
+        self.write_local(place, LocalWrite::Audit(vec![AuditWrite::plain(entry)]));
         self.tell(Fact::Alarmed { site: place.node, boot, text });
     }
 
@@ -123,6 +114,6 @@ impl World {
         // The tree over the entries is the real store's; here a digest of the last entry stands for its root.
         let root = site.disk.local.audit.last().map(|entry| sha256(&entry.encode())).unwrap_or_default();
         let command = Command::CheckpointWitnessed(site.identity.sign(Checkpoint { size, root: Sha256::new(root) }));
-        self.propose(place, command, Proposal::Own);
+        self.propose(place, command);
     }
 }

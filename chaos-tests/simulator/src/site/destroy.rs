@@ -3,7 +3,6 @@
 use warifu_core::registry::{KeyReads as _, Registry as _};
 use warifu_protocol::DestructionReceipt;
 
-use super::storage::LocalWait;
 use crate::disk::LocalWrite;
 use crate::event::Place;
 use crate::world::World;
@@ -47,6 +46,10 @@ impl World {
             LocalWrite::Shredded(local.unshredded.iter().map(say).collect())
         };
         process.is_destroying = true;
-        self.write_local(place, write, LocalWait::Destroyed);
+        self.write_local_then(place, write, move |world, _| {
+            if let Some(process) = world.process_mut(place) {
+                process.is_destroying = false;
+            }
+        });
     }
 }

@@ -10,7 +10,7 @@ use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound};
 use warifu_protocol::{FinishedPlan, NodeId, NodeSigned, RosterChain};
 
 use super::Site;
-use crate::event::{Party, Place, Reply, ReplyTo, Request, Then};
+use crate::event::{Place, Reply, ReplyTo};
 use crate::volume::Volume;
 use crate::world::World;
 
@@ -75,8 +75,8 @@ impl World {
             },
             JournalStep::Ask { question, nodes } => {
                 for node in nodes {
-                    let request = Request::Ceremony(CeremonyCall::FindJournal(question));
-                    self.call(Party::Site(place), node, request, ANSWER_MILLIS, Then::Journal(node));
+                    let then = move |world: &mut Self, reply| world.journal_answered(place, node, reply);
+                    self.ask_peer(place, node, CeremonyCall::FindJournal(question), ANSWER_MILLIS, then);
                 }
             }
             JournalStep::Wait(_) => self.counters.injected("start held for its journal", 1),
@@ -89,11 +89,8 @@ impl World {
         self.reply(place, from, Reply::Ceremony(reply));
     }
 
-    pub(super) fn journal_answered(&mut self, place: Place, node: NodeId, reply: Option<Reply>) {
-        let signed = match reply {
-            Some(Reply::Ceremony(CeremonyReply::JournalFound(signed))) => Some(signed),
-            Some(_) | None => None,
-        };
+    fn journal_answered(&mut self, place: Place, node: NodeId, reply: Option<CeremonyReply>) {
+        let signed = if let Some(CeremonyReply::JournalFound(signed)) = reply { Some(signed) } else { None };
         self.tell_journal_check(place, |check| check.hear(node, signed.as_ref()));
     }
 

@@ -4,15 +4,14 @@ use std::sync::Arc;
 
 use warifu_core::ceremony::{GenerationEffect, GenerationInputs};
 use warifu_core::site::DELIVERY_MILLIS;
+use warifu_protocol::NodeId;
 use warifu_protocol::generation::RoundMessage;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
-use warifu_protocol::{Epoch, NodeId};
 use warifu_threshold::rsa::generate::OneThread;
 
-use super::storage::LocalWait;
 use crate::cost::{self, Of};
 use crate::disk::LocalWrite;
-use crate::event::{Party, Place, Proposal, Reply, ReplyTo, Request, Then};
+use crate::event::{Place, Reply, ReplyTo};
 use crate::fork::branch;
 use crate::world::World;
 
@@ -72,11 +71,15 @@ impl World {
 
     fn perform_for_generation(&mut self, place: Place, effect: GenerationEffect) {
         let write = match effect {
-            GenerationEffect::Propose(command) => return self.propose(place, command, Proposal::Own),
+            GenerationEffect::Propose(command) => return self.propose(place, command),
             GenerationEffect::Send { to, message } => {
-                let then = Then::Round { to, epoch: message.epoch, round: message.round };
-                let request = Request::Ceremony(CeremonyCall::Generation(message));
-                return self.call(Party::Site(place), to, request, DELIVERY_MILLIS, then);
+                let (epoch, round, call) = (message.epoch, message.round, CeremonyCall::Generation(message));
+                return self.ask_peer(place, to, call, DELIVERY_MILLIS, move |world, reply| {
+                    if let (Some(process), Some(CeremonyReply::Taken)) = (world.process(place), reply) {
+                        process.generations.acknowledged(to, epoch, round);
+                        world.generation_step(place);
+                    }
+                });
             }
             GenerationEffect::RecordEpoch(epoch) => LocalWrite::GenerationEpoch(epoch),
             GenerationEffect::Store(shares) => LocalWrite::Shares(vec![shares]),
@@ -84,12 +87,14 @@ impl World {
         };
         if let Some(process) = self.process_mut(place) {
             process.generation_writes += 1;
-            self.write_local(place, write, LocalWait::Generation);
+            self.write_local_then(place, write, move |world, outcome| {
+                world.generation_written(place, outcome.is_some())
+            });
         }
     }
 
     /// After a failed write, the next step waits for its tick.
-    pub(super) fn generation_written(&mut self, place: Place, is_written: bool) {
+    fn generation_written(&mut self, place: Place, is_written: bool) {
         let Some(process) = self.process_mut(place) else { return };
         process.generation_writes -= 1;
         if is_written {
@@ -103,13 +108,6 @@ impl World {
         let is_taken = reply == CeremonyReply::Taken;
         self.reply(place, from, Reply::Ceremony(reply));
         if is_taken {
-            self.generation_step(place);
-        }
-    }
-
-    pub(super) fn round_answered(&mut self, place: Place, to: NodeId, epoch: Epoch, round: u32, reply: Option<&Reply>) {
-        if let (Some(process), Some(Reply::Ceremony(CeremonyReply::Taken))) = (self.process(place), reply) {
-            process.generations.acknowledged(to, epoch, round);
             self.generation_step(place);
         }
     }

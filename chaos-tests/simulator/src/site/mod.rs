@@ -25,12 +25,12 @@ use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{ClusterRecord, Registry as _};
 use warifu_core::signer::MonotonicMillis;
 use warifu_core::site::{DurableFile, Reading};
-use warifu_protocol::wire::{OrderCall, OrderReply, Read, SignCall, View};
-use warifu_protocol::{NodeId, SpkiHash, StoreId, UnixMillis};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, Read, SignCall, View};
+use warifu_protocol::{Command, CredentialId, NodeId, StoreId, UnixMillis};
 use warifu_testkit::Dice;
 
 use super::disk::{Disk, Survive};
-use super::event::{Event, Party, Place, Proposal, Reply, ReplyTo, Request, Then};
+use super::event::{Party, Place, Reply, ReplyTo, Request};
 use super::fact::Fact;
 use super::outages::Stall;
 use super::plan::Misbehaviour;
@@ -46,7 +46,6 @@ const RESTART_MILLIS: (u64, u64) = (200, 6_000);
 
 pub(crate) struct Site {
     pub(crate) identity: NodeIdentity,
-    pub(crate) tls_spki: SpkiHash,
     /// Which of its stores this is, from 0.
     pub(crate) store_number: u32,
     pub(crate) disk: Disk,
@@ -88,31 +87,6 @@ impl Site {
     pub(crate) fn stall_of(&mut self, file: DurableFile) -> Option<&mut Stall> {
         self.stall.as_mut().filter(|stall| stall.file == file)
     }
-
-    /// A copy of the node as it is on its disk, not running.
-    pub(crate) fn twin(&self, dice: Dice) -> Self {
-        Self {
-            identity: self.identity.clone(),
-            tls_spki: self.tls_spki,
-            store_number: self.store_number,
-            disk: self.disk.clone(),
-            volume: self.volume.clone(),
-            mount: self.mount,
-            process: None,
-            generation: 0,
-            skew: self.skew,
-            lag: self.lag,
-            mischief: None,
-            tampering: None,
-            full_until: 0,
-            stall: None,
-            image: None,
-            is_lost: false,
-            is_tried_again: false,
-            roster: self.roster.clone(),
-            dice,
-        }
-    }
 }
 
 impl World {
@@ -136,7 +110,6 @@ impl World {
         let lag = dice.below(self.plan.faults.log_lag_max.max(1));
         Site {
             identity: self.people.identity(node, store_number),
-            tls_spki: self.people.entry(node, store_number).tls_spki,
             store_number,
             disk: Disk::new(node, self.people.cluster(), store, registry),
             volume: (self.plan.recoveries > 0 || self.plan.has_outages()).then(|| Volume::new(self.unix())),
@@ -248,7 +221,7 @@ impl World {
         }
         if place.copy == 0 {
             let after = self.dice.within(RESTART_MILLIS);
-            self.after(after, Event::Start(place));
+            self.after(after, move |world| world.start_site(place));
         }
     }
 
@@ -262,12 +235,12 @@ impl World {
         dies
     }
 
-    pub(super) fn site_tick(&mut self, place: Place, generation: u64) {
+    fn site_tick(&mut self, place: Place, generation: u64) {
         if self.sites.get(&place).is_none_or(|site| site.generation != generation || site.process.is_none()) {
             return;
         }
         let jitter = self.dice.below(20);
-        self.after(TICK_MILLIS + jitter, Event::Tick { place, generation });
+        self.after(TICK_MILLIS + jitter, move |world| world.site_tick(place, generation));
         if !self.is_running(place) {
             return;
         }
@@ -306,115 +279,56 @@ impl World {
             }
             Request::Order(OrderCall::Propose(command)) => match self.refusal_of_key(place, &command) {
                 Some(refusal) => self.reply(place, from, Reply::Order(refusal)),
-                None => self.propose(place, *command, Proposal::Relay(from)),
+                None => self
+                    .propose_then(place, *command, move |world, reply| world.reply(place, from, Reply::Order(reply))),
             },
             Request::Order(OrderCall::Stop(stop)) => self.obey(place, from, *stop),
-            Request::Order(OrderCall::Read(read)) => self.read(place, from, &read),
+            Request::Order(OrderCall::Read(Read::Credential(id))) => self.give_view(place, from, id),
             Request::Order(OrderCall::Health) => self.give_health(place, from),
             Request::Order(OrderCall::ImportPacket(packet)) => self.take_packet(place, from, &packet),
             Request::Order(OrderCall::KeyPacket(packet)) => self.take_key_packet(place, from, &packet),
-            Request::Order(
-                OrderCall::Receipts(_)
-                | OrderCall::Audit(_)
-                | OrderCall::Status
-                | OrderCall::LogVersion
-                | OrderCall::StorageFaults
-                | OrderCall::Clock
-                | OrderCall::ServingCoordinators
-                | OrderCall::StopsAfter(_)
-                | OrderCall::Plans
-                | OrderCall::ShowPlan { .. },
-            )
-            | Request::Sign(_, SignCall::Probe { .. }) => {}
+            // No simulated caller asks for anything else.
+            Request::Order(_) | Request::Sign(..) => {}
             Request::Ceremony(call) => self.ceremony_called(place, from, call),
             Request::Forward(command) => self.take_command(place, command, Some(from)),
         }
     }
 
-    /// An answer reaches a node, or its deadline passed.
-    pub(super) fn site_answered(&mut self, place: Place, then: Then, reply: Option<Reply>) {
-        match then {
-            Then::Delivered { to, parcel } => self.delivered(place, to, parcel, reply.as_ref()),
-            Then::Round { to, epoch, round } => self.round_answered(place, to, epoch, round, reply.as_ref()),
-            Then::Shares(node) => self.shares_answered(place, node, reply),
-            Then::Root(node) => self.root_answered(place, node, reply),
-            Then::Journal(node) => self.journal_answered(place, node, reply),
-            Then::Witness(node) => self.witness_answered(place, node, reply),
-            Then::Mark(node) => self.mark_answered(place, node, reply),
-            Then::Remembered(node) => self.remembered_answered(place, node, reply),
-            Then::Proposed(proposal) => self.proposed(place, *proposal, reply),
-            Then::Commitments { .. }
-            | Then::Item { .. }
-            | Then::Hoard(_)
-            | Then::Status { .. }
-            | Then::View { .. }
-            | Then::Stop { .. }
-            | Then::Order { .. }
-            | Then::Nothing => {}
-        }
+    /// Calls another node on `warifu-ceremony/1`.
+    fn ask_peer(
+        &mut self,
+        place: Place,
+        peer: NodeId,
+        call: CeremonyCall,
+        deadline: u64,
+        then: impl FnOnce(&mut Self, Option<CeremonyReply>) + 'static,
+    ) {
+        self.call(Party::Site(place), peer, Request::Ceremony(call), deadline, |world, reply| match reply {
+            Some(Reply::Ceremony(reply)) => then(world, Some(reply)),
+            Some(_) | None => then(world, None),
+        });
     }
 
-    /// Brings a command into the log. One that this node, up to date with its log, would refuse is refused without
-    /// filling the log.
-    pub(super) fn propose(&mut self, place: Place, command: warifu_protocol::Command, proposal: Proposal) {
-        let Some(leader) = self.log.leader else {
-            let reply = Reply::Order(OrderReply::Unknown { reason: "no leader".to_owned() });
-            return self.proposed(place, proposal, Some(reply));
-        };
-        let then = Then::Proposed(Box::new(proposal));
-        self.call(Party::Site(place), leader, Request::Forward(command), PROPOSE_DEADLINE, then);
+    /// Brings a command into the log, where nothing depends on the answer.
+    pub(super) fn propose(&mut self, place: Place, command: Command) {
+        self.propose_then(place, command, |_, _| {});
     }
 
-    fn proposed(&mut self, place: Place, proposal: Proposal, reply: Option<Reply>) {
-        let reply = match reply {
-            Some(Reply::Order(reply)) => reply,
-            Some(_) | None => OrderReply::Unknown { reason: "no answer".to_owned() },
-        };
-        match proposal {
-            Proposal::Announcement(boot) => self.announced(place, boot),
-            Proposal::Effect(command, stored) => self.effect_proposed(place, &command, stored, &reply),
-            Proposal::Relay(to) => self.reply(place, to, Reply::Order(reply)),
-            Proposal::Own => {}
-        }
+    fn propose_then(&mut self, place: Place, command: Command, then: impl FnOnce(&mut Self, OrderReply) + 'static) {
+        let unknown = |reason: &str| OrderReply::Unknown { reason: reason.to_owned() };
+        let Some(leader) = self.log.leader else { return then(self, unknown("no leader")) };
+        let request = Request::Forward(command);
+        self.call(Party::Site(place), leader, request, PROPOSE_DEADLINE, move |world, reply| match reply {
+            Some(Reply::Order(reply)) => then(world, reply),
+            Some(_) | None => then(world, unknown("no answer")),
+        });
     }
 
-    fn read(&mut self, place: Place, from: ReplyTo, read: &Read) {
+    fn give_view(&mut self, place: Place, from: ReplyTo, id: CredentialId) {
         let Some(site) = self.sites.get(&place) else { return };
         let state = &site.disk.state.registry;
-        let view = match read {
-            Read::Credential(id) => state.credential(*id).ok().flatten().map(|record| {
-                let stores = state.store_numbers().unwrap_or_default();
-                View::Credential(Box::new(record.view(*id, &stores)))
-            }),
-            Read::Session(id) => state.session(*id).ok().flatten().map(|record| View::Session(Box::new(record.view()))),
-            Read::Ceremony(_)
-            | Read::Dealing(_)
-            | Read::Directory(_)
-            | Read::Facts(_)
-            | Read::RosterConsents { .. }
-            | Read::ConsentRule
-            | Read::Intermediates(_)
-            | Read::Backups
-            | Read::NextKey(_)
-            | Read::KeyReceipt(_)
-            | Read::RecoveryStatus
-            | Read::SignerRevocations(_)
-            | Read::SessionWithCredential(_)
-            | Read::Generation
-            | Read::OriginProofs(_)
-            | Read::ObjectVersion(_)
-            | Read::Credentials { .. }
-            | Read::Crls
-            | Read::CrlsAfter(_)
-            | Read::OpenSessions(_)
-            | Read::RsaKeys
-            | Read::Revocations(_)
-            | Read::Inbox(_)
-            | Read::CredentialOf(_)
-            | Read::RosterOrders { .. }
-            | Read::OrderApplied(_)
-            | Read::History(_) => None,
-        };
-        self.reply(place, from, Reply::Order(OrderReply::View(view)));
+        let stores = state.store_numbers().unwrap_or_default();
+        let view = state.credential(id).ok().flatten().map(|record| Box::new(record.view(id, &stores)));
+        self.reply(place, from, Reply::Order(OrderReply::View(view.map(View::Credential))));
     }
 }

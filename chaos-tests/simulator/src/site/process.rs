@@ -13,18 +13,18 @@ use warifu_core::site::{
     ANSWER_MILLIS, Admission, AuditWrite, Ceremonies, Confirming, HoldRecord, JumpWatch, OwnStart,
     REFUSALS_AUDITED_PER_SECOND, RateBound, ShareIssuer,
 };
-use warifu_protocol::wire::CeremonyCall;
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, NodeId};
 use warifu_testkit::Dice;
 
 use super::apply::AppliedBatch;
 use super::ceremony::SWEEP_REST;
-use super::storage::{LocalWait, Queued};
-use crate::disk::{LocalWrite, StateWrite};
-use crate::event::{Event, Party, Place, Reply, Request, Then};
+use super::storage::Queued;
+use crate::disk::{LocalOutcome, LocalWrite, StateWrite};
+use crate::event::{Party, Place};
 use crate::fact::Fact;
 use crate::sealing::{Sealing, TrialKeys};
-use crate::world::World;
+use crate::world::{Then, World};
 
 pub(crate) struct Process {
     pub(crate) gate: Gate,
@@ -52,8 +52,8 @@ pub(crate) struct Process {
     /// Shares that were stored for the next command that is proposed.
     pub(super) stored: u64,
     pub(super) is_busy: bool,
-    pub(super) local: VecDeque<Queued<LocalWrite, LocalWait>>,
-    pub(super) state: VecDeque<Queued<StateWrite, Box<AppliedBatch>>>,
+    pub(super) local: VecDeque<Queued<LocalWrite, Then<LocalOutcome>>>,
+    pub(super) state: VecDeque<Queued<StateWrite, AppliedBatch>>,
     pub(super) local_done_at: u64,
     pub(super) state_done_at: u64,
     pub(super) local_failed: bool,
@@ -184,9 +184,9 @@ impl World {
         self.tell(Fact::Started { site: place.node, copy: place.copy, store, boot });
         let event = AuditEvent::Started { store, incarnation, boot, version: "simulated".to_owned() };
         let entry = AuditWrite::plain(AuditEntry::new(self.clock_of(place), event));
-        self.write_local(place, LocalWrite::Audit(vec![entry]), LocalWait::Nothing);
+        self.write_local(place, LocalWrite::Audit(vec![entry]));
         self.judge_self(place);
-        self.after(1, Event::Tick { place, generation });
+        self.after(1, move |world| world.site_tick(place, generation));
         self.ask_what_is_remembered(place);
     }
 
@@ -198,16 +198,12 @@ impl World {
         let call = CeremonyCall::Starting { boot: process.gate.boot(), earlier: site.disk.local.starts.earlier() };
         let others = process.admission.insert(Admission::new(place.node, &cluster)).silent().clone();
         for node in others {
-            let request = Request::Ceremony(call.clone());
-            self.call(Party::Site(place), node, request, ANSWER_MILLIS, Then::Remembered(node));
+            let then = move |world: &mut Self, reply| world.remembered_answered(place, node, reply);
+            self.ask_peer(place, node, call.clone(), ANSWER_MILLIS, then);
         }
     }
 
-    pub(super) fn remembered_answered(&mut self, place: Place, node: NodeId, reply: Option<Reply>) {
-        let reply = match reply {
-            Some(Reply::Ceremony(reply)) => Some(reply),
-            Some(_) | None => None,
-        };
+    fn remembered_answered(&mut self, place: Place, node: NodeId, reply: Option<CeremonyReply>) {
         let Some(site) = self.sites.get_mut(&place) else { return };
         let Some(admission) = site.process.as_mut().and_then(|process| process.admission.as_mut()) else { return };
         let starts = &site.disk.local.starts;
@@ -227,11 +223,10 @@ impl World {
 
     /// Whether the node still belongs to the cluster, as far as its own state says.
     pub(super) fn judge_self(&self, place: Place) {
-        let (Some(cluster), Some(site)) = (self.cluster_of(place), self.sites.get(&place)) else { return };
-        let Some(process) = &site.process else { return };
-        match cluster.node(place.node) {
-            Some(entry) if entry.identity == site.identity.public_key() && entry.tls_spki == site.tls_spki => {}
-            Some(_) | None => process.gate.retire("it was replaced or removed by order".to_owned()),
+        if let Some(process) = self.process(place)
+            && !self.is_of_roster(Party::Site(place), place)
+        {
+            process.gate.retire("it was replaced or removed by order".to_owned());
         }
     }
 }

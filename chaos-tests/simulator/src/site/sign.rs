@@ -2,12 +2,11 @@
 
 use warifu_core::ceremony::OpenShare as _;
 use warifu_core::registry::Registry as _;
-use warifu_core::site::AuditWrite;
+use warifu_core::site::{AuditWrite, ShareBatch};
 use warifu_protocol::limits::{COMMITMENTS_PER_REPLY_MAX, SIGN_BATCH_MAX};
 use warifu_protocol::wire::{FreshCommitments, SignAnswer, SignItem, SignReply, SignWork};
 use warifu_protocol::{AuditEvent, Name, Refusal, UnixMillis};
 
-use super::storage::{LocalWait, SignWait};
 use crate::byzantine;
 use crate::cost::{self, Of};
 use crate::disk::{Disk, LocalOutcome, LocalWrite};
@@ -15,6 +14,17 @@ use crate::event::{Place, Reply, ReplyTo};
 use crate::fact::{Checked, Contribution, Fact, ShareGiven, judged};
 use crate::knowledge::{is_retired, state_of};
 use crate::world::World;
+
+/// A batch that waits for its audit entries.
+struct SignWait {
+    batch: ShareBatch,
+    items: Vec<SignItem>,
+    /// What the state said of each when it was checked.
+    checked: Vec<Checked>,
+    coordinator: Name,
+    from: ReplyTo,
+    refill: u16,
+}
 
 impl World {
     pub(super) fn give_commitments(&mut self, place: Place, from: ReplyTo, coordinator: &Name, count: u16) {
@@ -68,11 +78,12 @@ impl World {
         };
         cost::count_points((writes.iter().filter(is_share).count() * 2 * usize::from(self.plan.threshold)) as u64);
         let wait = SignWait { batch, items, checked, coordinator, from, refill };
-        self.write_local(place, LocalWrite::Audit(writes), LocalWait::Shares(Box::new(wait)));
+        let then = move |world: &mut Self, outcome| world.sign_recorded(place, wait, outcome);
+        self.write_local_then(place, LocalWrite::Audit(writes), then);
     }
 
     /// The audit entries are on the disk, or cannot be written.
-    pub(super) fn sign_recorded(&mut self, place: Place, wait: SignWait, outcome: Option<LocalOutcome>) {
+    fn sign_recorded(&mut self, place: Place, wait: SignWait, outcome: Option<LocalOutcome>) {
         let SignWait { batch, items, checked, coordinator, from, refill } = wait;
         let boot_now = self.boot_clock();
         let Some(site) = self.sites.get_mut(&place) else { return };

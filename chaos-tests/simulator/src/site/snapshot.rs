@@ -13,7 +13,7 @@ use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CredentialState};
 use warifu_protocol::{AuthenticatorKind, NodeId, Sha256};
 
 use super::Site;
-use crate::event::{Party, Place, Reply, Request, Then};
+use crate::event::Place;
 use crate::fact::Fact;
 use crate::world::World;
 
@@ -123,19 +123,19 @@ impl World {
         let nodes: Vec<NodeId> = judging.tally.silent().iter().map(|node| node.id).collect();
         judging.waits = nodes.iter().copied().collect();
         for node in nodes {
-            let request = Request::Ceremony(CeremonyCall::StateMark { index });
-            self.call(Party::Site(place), node, request, ANSWER_MILLIS, Then::Mark(node));
+            let then = move |world: &mut Self, reply| world.mark_answered(place, node, reply);
+            self.ask_peer(place, node, CeremonyCall::StateMark { index }, ANSWER_MILLIS, then);
         }
     }
 
-    pub(super) fn mark_answered(&mut self, place: Place, node: NodeId, reply: Option<Reply>) {
+    fn mark_answered(&mut self, place: Place, node: NodeId, reply: Option<CeremonyReply>) {
         let again_at = self.now + RETRY_MILLIS;
         let Some(judging) = self.judging(place) else { return };
         if !judging.waits.remove(&node) {
             return;
         }
         judging.again_at = again_at;
-        if let Some(Reply::Ceremony(CeremonyReply::StateMark(signed))) = reply {
+        if let Some(CeremonyReply::StateMark(signed)) = reply {
             judging.tally.hear(node, &signed);
         }
         self.look_at_snapshot(place);

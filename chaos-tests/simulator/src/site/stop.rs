@@ -8,10 +8,9 @@ use warifu_protocol::{Receipt, StopCommand, StopId};
 
 use super::Site;
 use super::process::Process;
-use super::storage::LocalWait;
 use crate::byzantine;
 use crate::disk::{LocalOutcome, LocalWrite};
-use crate::event::{Place, Proposal, Reply, ReplyTo};
+use crate::event::{Place, Reply, ReplyTo};
 use crate::fact::Fact;
 use crate::world::World;
 
@@ -39,14 +38,15 @@ impl World {
                 let ended = record.ended;
                 self.counters
                     .injected("false receipt", u64::from(pretends && ended.is_none() && record.receipt.is_some()));
-                self.write_local(place, LocalWrite::Hold(Box::new(record)), LocalWait::Hold { stop, from, ended });
+                let then = move |world: &mut Self, outcome| world.hold_recorded(place, from, stop, ended, outcome);
+                self.write_local_then(place, LocalWrite::Hold(Box::new(record)), then);
             }
             Err(answer) => self.reply(place, from, Reply::Order(OrderReply::Stop(answer))),
         }
     }
 
     /// What the disk keeps of the stop, or that it could not be written: then nothing may be said.
-    pub(super) fn hold_recorded(
+    fn hold_recorded(
         &mut self,
         place: Place,
         from: ReplyTo,
@@ -95,7 +95,7 @@ impl World {
             !is_behind && process.gate.is_sound() && self.log.leader.is_some_and(|leader| leader != place.node),
         );
         for stop in due.propose {
-            self.propose(place, stop.into_command(), Proposal::Own);
+            self.propose(place, stop.into_command());
         }
         for (object, kind) in due.stranded {
             self.stop_again(object, kind);
@@ -114,7 +114,7 @@ impl World {
         let state = (&site.disk.state.registry, site.disk.state.applied);
         let ended = giver.settle(stops, state, boot_now).unwrap_or_default();
         if !ended.is_empty() {
-            self.write_local(place, LocalWrite::EndHolds(ended, now), LocalWait::Nothing);
+            self.write_local(place, LocalWrite::EndHolds(ended, now));
         }
     }
 }

@@ -1,15 +1,13 @@
 //! Pending disk writes, and the steps that follow their completion.
 
 use warifu_core::signer::{KeyShare, ShareRecord};
-use warifu_core::site::gate::Confirmed;
-use warifu_core::site::{DurableFile, HoldEnd, ShareBatch};
-use warifu_protocol::wire::SignItem;
-use warifu_protocol::{AuditEvent, BootId, Name, NonceId, Sha256, StopCommand, StopId};
+use warifu_core::site::DurableFile;
+use warifu_protocol::{AuditEvent, CredentialId, Epoch, NonceId, Sha256};
 
 use super::apply::AppliedBatch;
 use crate::disk::{LocalOutcome, LocalWrite, StateWrite};
-use crate::event::{Event, Place, ReplyTo, Store};
-use crate::fact::{Checked, Fact, SignatureOf, Unshown};
+use crate::event::Place;
+use crate::fact::{Fact, SignatureOf, Unshown};
 use crate::invariants::rsa_shares_in;
 use crate::world::World;
 
@@ -40,57 +38,34 @@ impl<W, T> Queued<W, T> {
     }
 }
 
-/// What goes on after a write to the local store.
-pub(super) enum LocalWait {
-    Nothing,
-    /// Signature shares may be made.
-    Shares(Box<SignWait>),
-    /// Applied entries are recorded.
-    Applied(Box<AppliedBatch>),
-    /// A ceremony's shares are stored.
-    Ceremony,
-    /// The generation of an RSA key goes on.
-    Generation,
-    /// A stop is recorded.
-    Hold {
-        stop: StopCommand,
-        from: ReplyTo,
-        ended: Option<HoldEnd>,
-    },
-    /// The confirmation is recorded.
-    Confirmed {
-        boot: BootId,
-        confirmed: Confirmed,
-    },
-    /// Destroyed shares are deleted, or said to be gone.
-    Destroyed,
-    /// A witnessed checkpoint is recorded.
-    Witnessed(Box<super::witness::WitnessWait>),
-}
-
-/// A batch that waits for its audit entries.
-pub(super) struct SignWait {
-    pub(super) batch: ShareBatch,
-    pub(super) items: Vec<SignItem>,
-    /// What the state said of each when it was checked.
-    pub(super) checked: Vec<Checked>,
-    pub(super) coordinator: Name,
-    pub(super) from: ReplyTo,
-    pub(super) refill: u16,
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Store {
+    Local,
+    State,
 }
 
 impl World {
-    pub(super) fn write_local(&mut self, place: Place, write: LocalWrite, wait: LocalWait) {
+    pub(super) fn write_local(&mut self, place: Place, write: LocalWrite) {
+        self.write_local_then(place, write, |_, _| {});
+    }
+
+    /// `then` hears what came of the write, or that it failed, unless the process dies first.
+    pub(super) fn write_local_then(
+        &mut self,
+        place: Place,
+        write: LocalWrite,
+        then: impl FnOnce(&mut Self, Option<LocalOutcome>) + 'static,
+    ) {
         if let LocalWrite::Shares(shares) = &write {
             self.note_secrets(shares);
         }
         let Some(fate) = self.begin_write(place, Store::Local) else { return };
         if let Some(process) = self.process_mut(place) {
-            process.local.push_back(Queued { write, wait, fate });
+            process.local.push_back(Queued { write, wait: Box::new(then), fate });
         }
     }
 
-    pub(super) fn write_state(&mut self, place: Place, write: StateWrite, wait: Box<AppliedBatch>) {
+    pub(super) fn write_state(&mut self, place: Place, write: StateWrite, wait: AppliedBatch) {
         let Some(fate) = self.begin_write(place, Store::State) else { return };
         if let Some(process) = self.process_mut(place) {
             process.state.push_back(Queued { write, wait, fate });
@@ -118,7 +93,7 @@ impl World {
         if !has_failed {
             self.count_write(fate, millis);
         }
-        self.after(after, Event::Written { place, generation, store });
+        self.after(after, move |world| world.written(place, generation, store));
         Some(fate)
     }
 
@@ -132,7 +107,7 @@ impl World {
     }
 
     /// The first write in the queue has ended.
-    pub(crate) fn written(&mut self, place: Place, generation: u64, store: Store) {
+    fn written(&mut self, place: Place, generation: u64, store: Store) {
         let Some(site) = self.sites.get_mut(&place).filter(|site| site.generation == generation) else { return };
         let Some(process) = site.process.as_mut() else { return };
         match store {
@@ -160,7 +135,7 @@ impl World {
                 if !self.violations.is_empty() || self.dies_here(place) {
                     return;
                 }
-                self.local_written(place, wait, outcome);
+                wait(self, outcome);
             }
             Store::State => {
                 let Some(Queued { write, wait, fate }) = process.state.pop_front() else { return };
@@ -175,31 +150,11 @@ impl World {
                         if !self.violations.is_empty() || self.dies_here(place) {
                             return;
                         }
-                        self.state_written(place, *wait);
+                        self.state_written(place, wait);
                     }
                     // Consensus stops at this node until it is started again.
                     Fate::FailsAndHappens => site.disk.failed_but_happened(None, Some(write)),
                     Fate::FailsAndIsLost => {}
-                }
-            }
-        }
-    }
-
-    fn local_written(&mut self, place: Place, wait: LocalWait, outcome: Option<LocalOutcome>) {
-        match wait {
-            LocalWait::Nothing => {}
-            LocalWait::Shares(wait) => self.sign_recorded(place, *wait, outcome),
-            LocalWait::Applied(batch) => self.applied_recorded(place, *batch, outcome.is_some()),
-            LocalWait::Ceremony => self.shares_stored(place, outcome.is_some()),
-            LocalWait::Generation => self.generation_written(place, outcome.is_some()),
-            LocalWait::Hold { stop, from, ended } => self.hold_recorded(place, from, stop, ended, outcome),
-            LocalWait::Confirmed { boot, confirmed } => {
-                self.confirmation_recorded(place, boot, confirmed, outcome.is_some())
-            }
-            LocalWait::Witnessed(wait) => self.witness_recorded(place, *wait, outcome.is_some()),
-            LocalWait::Destroyed => {
-                if let Some(process) = self.process_mut(place) {
-                    process.is_destroying = false;
                 }
             }
         }
@@ -264,18 +219,11 @@ fn scalar(share: &ShareRecord) -> Option<[u8; 32]> {
     share.key_package().ok()?.signing_share().serialize().try_into().ok()
 }
 
-fn deleted_by(write: &LocalWrite) -> Vec<(warifu_protocol::CredentialId, Option<warifu_protocol::Epoch>)> {
+fn deleted_by(write: &LocalWrite) -> Vec<(CredentialId, Option<Epoch>)> {
     match write {
         LocalWrite::Destroy(credentials, ..) => credentials.iter().map(|credential| (*credential, None)).collect(),
         LocalWrite::Drop(over) => over.iter().map(|(credential, epoch)| (*credential, Some(*epoch))).collect(),
-        LocalWrite::Audit(_)
-        | LocalWrite::Confirmed(_)
-        | LocalWrite::Shares(_)
-        | LocalWrite::GenerationEpoch(_)
-        | LocalWrite::Hold(_)
-        | LocalWrite::EndHolds(..)
-        | LocalWrite::Witnessed(..)
-        | LocalWrite::Shredded(_) => Vec::new(),
+        _ => Vec::new(),
     }
 }
 
@@ -291,6 +239,3 @@ fn draw(dice: &mut warifu_testkit::Dice, is_full: bool, fails: u32, slow: u32) -
         if dice.permille(slow) { dice.between(WRITE_MILLIS + 1, SLOW_MILLIS) } else { dice.between(1, WRITE_MILLIS) };
     (fate, millis)
 }
-
-/// Stops that end, and how.
-pub(super) type Ended = Vec<(StopId, HoldEnd)>;

@@ -7,9 +7,8 @@ use warifu_core::site::ANSWER_MILLIS;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEntry, CheckpointOffer, LogFault, LogId, NodeId, WitnessAnswer};
 
-use super::storage::LocalWait;
 use crate::disk::LocalWrite;
-use crate::event::{Party, Place, Reply, ReplyTo, Request, Then};
+use crate::event::{Place, Reply, ReplyTo};
 use crate::fact::Fact;
 use crate::world::World;
 
@@ -37,14 +36,6 @@ pub(super) struct Witnessing {
     next_round_at: u64,
     /// Logs whose records are being written.
     storing: BTreeSet<LogId>,
-}
-
-/// An answer that waits for its record to be durable.
-pub(super) struct WitnessWait {
-    from: ReplyTo,
-    log: LogId,
-    answer: WitnessAnswer,
-    fact: Fact,
 }
 
 impl World {
@@ -101,11 +92,11 @@ impl World {
     }
 
     fn offer(&mut self, place: Place, witness: NodeId, offer: CheckpointOffer) {
-        let request = Request::Ceremony(CeremonyCall::Witness(offer));
-        self.call(Party::Site(place), witness, request, ANSWER_MILLIS, Then::Witness(witness));
+        let then = move |world: &mut Self, reply| world.witness_answered(place, witness, reply);
+        self.ask_peer(place, witness, CeremonyCall::Witness(offer), ANSWER_MILLIS, then);
     }
 
-    pub(super) fn witness_answered(&mut self, place: Place, witness: NodeId, reply: Option<Reply>) {
+    fn witness_answered(&mut self, place: Place, witness: NodeId, reply: Option<CeremonyReply>) {
         let Some(cluster) = self.cluster_of(place).cloned() else { return };
         let Some(site) = self.sites.get_mut(&place) else { return };
         let Some(Witnessing { tree, round: Some(round), awaited, .. }) =
@@ -113,7 +104,7 @@ impl World {
         else {
             return;
         };
-        if let Some(Reply::Ceremony(CeremonyReply::Witness(answer))) = reply {
+        if let Some(CeremonyReply::Witness(answer)) = reply {
             let next = round.hear(witness, answer, &cluster, |size, old| consistency_proof(size, old, tree));
             if let Some(offer) = next.expect("a tree in memory has its hashes") {
                 return self.offer(place, witness, offer);
@@ -149,19 +140,16 @@ impl World {
                     None => Fact::LogCosigned { witness, log, size: checkpoint.size, root: checkpoint.root },
                 };
                 let write = LocalWrite::Witnessed(log, record, event.map(|event| AuditEntry::new(now, event)));
-                let wait = LocalWait::Witnessed(Box::new(WitnessWait { from, log, answer, fact }));
-                return self.write_local(place, write, wait);
+                return self.write_local_then(place, write, move |world, outcome| {
+                    let Some(process) = world.process_mut(place) else { return };
+                    process.witnessing.storing.remove(&log);
+                    if outcome.is_some() {
+                        world.tell(fact);
+                        world.reply(place, from, Reply::Ceremony(CeremonyReply::Witness(answer)));
+                    }
+                });
             }
         };
         self.reply(place, from, Reply::Ceremony(reply));
-    }
-
-    pub(super) fn witness_recorded(&mut self, place: Place, wait: WitnessWait, is_recorded: bool) {
-        let Some(process) = self.process_mut(place) else { return };
-        process.witnessing.storing.remove(&wait.log);
-        if is_recorded {
-            self.tell(wait.fact);
-            self.reply(place, wait.from, Reply::Ceremony(CeremonyReply::Witness(wait.answer)));
-        }
     }
 }
