@@ -24,11 +24,11 @@ const SESSION_MILLIS_BRIEF: (u64, u64) = (4_000, 20_000);
 
 impl World {
     /// A card that nobody had before, with its end a whole second.
-    pub(super) fn new_card(&mut self, ends: UnixMillis) -> Option<Card> {
+    pub(super) fn new_card(&mut self, ends: UnixMillis) -> Card {
         let serial = 100_000 + self.workload.next();
-        let card = TrialPki::get().card(serial, UnixMillis(ends.as_secs() * 1_000)).ok()?;
+        let card = TrialPki::get().card(serial, UnixMillis(ends.as_secs() * 1_000));
         self.know_card(&card);
-        Some(card)
+        card
     }
 
     /// Remembers a card for what may be done with it.
@@ -40,7 +40,7 @@ impl World {
 
     /// Binds a card: a first one, a further one with the word of a bound one, or one with notice.
     pub(super) fn bind(&mut self, number: usize, card: &Card, how: How) {
-        let Some(holder) = self.workload.holders.get(number) else { return };
+        let holder = &self.workload.holders[number];
         let (credential, bound) = (holder.credential, holder.card.clone());
         let nonce = Challenge::new(self.workload.dice.bytes());
         let (cluster, kind) = (self.people.cluster(), AuthenticatorKind::MyNumberCard);
@@ -67,8 +67,8 @@ impl World {
 
     /// The holder's card is lost or renewed: its CA lists it, and the holder gets another.
     pub(super) fn lose_card(&mut self, number: usize) {
-        let Some(card) = self.new_card(EPOCH.plus(YEAR)) else { return };
-        let Some(holder) = self.workload.holders.get_mut(number) else { return };
+        let card = self.new_card(EPOCH.plus(YEAR));
+        let holder = &mut self.workload.holders[number];
         let lost = std::mem::replace(&mut holder.card, card);
         holder.brief = None;
         self.workload.lost.push(lost.clone());
@@ -81,17 +81,15 @@ impl World {
     /// The holder gets a second card that ends soon.
     pub(super) fn take_brief_card(&mut self, number: usize) {
         let ends = self.unix().plus(self.workload.dice.within(BRIEF_MILLIS));
-        let Some(card) = self.new_card(ends) else { return };
-        if let Some(holder) = self.workload.holders.get_mut(number) {
-            holder.brief = Some(card.clone());
-        }
+        let card = self.new_card(ends);
+        self.workload.holders[number].brief = Some(card.clone());
         self.workload.lost.push(card.clone());
         self.bind(number, &card, How::Further);
     }
 
     /// Whether the holder's card opens sessions; if it is not bound and not announced, has it bound.
     pub(super) fn has_card(&mut self, number: usize, record: &CredentialRecord) -> bool {
-        let Some(card) = self.workload.holders.get(number).map(|holder| holder.card.clone()) else { return false };
+        let card = self.workload.holders[number].card.clone();
         let hash = card.hash();
         if record.authenticators.iter().any(|bound| bound.card == hash && !bound.suspended) {
             return true;
@@ -124,7 +122,7 @@ impl World {
         card: &Card,
         terminal: u8,
         key_number: u64,
-    ) -> Option<SessionOpening> {
+    ) -> SessionOpening {
         let (now, nonce) = (self.unix(), Challenge::new(self.workload.dice.bytes()));
         let is_brief = !self.is_quiet && self.workload.dice.permille(200);
         let drawn = if is_brief { self.workload.dice.within(SESSION_MILLIS_BRIEF) } else { SESSION_MILLIS };
@@ -134,7 +132,7 @@ impl World {
             cluster: self.people.cluster(),
             credential,
             session_key: public(&key),
-            facility: CLINIC.parse().ok()?,
+            facility: warifu_testkit::name(CLINIC),
             terminal: desk(terminal),
             purpose: Purpose::EPrescription,
             not_before: now,
@@ -142,7 +140,7 @@ impl World {
             max_signatures: SESSION_SIGNATURES,
             nonce,
         };
-        Some(SessionOpening {
+        SessionOpening {
             card_certificate: card.der.clone(),
             intermediates: Vec::new(),
             card_signature: TrialPki::get().card_sign(&statement.message()),
@@ -150,7 +148,7 @@ impl World {
             possession: sign(&key, &statement.possession_message()),
             ocsp: None,
             statement,
-        })
+        }
     }
 
     /// A login that must be refused, with all that the adversary has for it: a card that was lost or ended, a terminal
@@ -177,7 +175,7 @@ impl World {
             }
         };
         let key_number = self.workload.next();
-        let opening = self.login(credential, &card, terminal, key_number)?;
+        let opening = self.login(credential, &card, terminal, key_number);
         let (session, kind) = (opening.statement.session(), warifu_protocol::DocumentKind::Prescription);
         self.adversary.steal(Stolen { session, credential, key: key_number, kind });
         Some(opening)
@@ -194,14 +192,14 @@ impl World {
     }
 
     /// The list that the CA made, and what is on it.
-    pub(super) fn make_list(&mut self, wanted: &WantedList) -> Option<Vec<u8>> {
+    pub(super) fn make_list(&mut self, wanted: &WantedList) -> Vec<u8> {
         let is_renewed = |serial| self.known.cards.values().any(|life| life.serial == serial && life.is_renewed);
         let revoked = Vec::from_iter(wanted.revoked.iter().map(|serial| (*serial, is_renewed(*serial))));
-        let der = TrialPki::get().list(wanted.of_cards, wanted.number, &revoked).ok()?;
+        let der = TrialPki::get().list(wanted.of_cards, wanted.number, &revoked);
         if wanted.of_cards {
             self.known.lists.insert(sha256(der.as_slice()), wanted.revoked.clone());
         }
-        Some(der.0)
+        der.0
     }
 }
 

@@ -5,7 +5,7 @@
 //! the signatures that are verified are counted, and taken to cost what one costs on this machine now.
 
 use std::cell::RefCell;
-use std::sync::OnceLock;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use curve25519_dalek::edwards::CompressedEdwardsY;
@@ -14,10 +14,10 @@ use serde::Serialize;
 use warifu_core::site::CeremoniesStep;
 use warifu_measure::thread_time;
 use warifu_pki::{Certificate, verify_card_signature};
-use warifu_protocol::{Command, OrderCommand, UnixMillis};
+use warifu_protocol::{Command, OrderCommand};
 
 use super::people::public;
-use super::pki::TrialPki;
+use super::pki::{EPOCH, TrialPki};
 
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct Cost {
@@ -113,7 +113,7 @@ pub(super) fn signatures_in(command: &Command) -> (u64, u64) {
 pub(super) fn end(began: Duration) -> Cost {
     let total = thread_time().saturating_sub(began);
     let spent = SPENT.take();
-    let Units { ed25519, rsa, point } = *unit_costs();
+    let Units { ed25519, rsa, point } = *UNIT_COSTS;
     let counted = ed25519.mul_f64(spent.ed25519 as f64) + rsa.mul_f64(spent.rsa as f64);
     let threshold = spent.threshold + point.mul_f64(spent.points as f64);
     Cost {
@@ -144,35 +144,29 @@ struct Units {
 
 /// The time for one Ed25519 and one RSA signature to be verified, and for one point to be read: the least of many, so
 /// that a busy machine does not make it more.
-fn unit_costs() -> &'static Units {
-    static COSTS: OnceLock<Units> = OnceLock::new();
-    COSTS.get_or_init(|| {
-        let key = SigningKey::from_bytes(&[7; 32]);
-        let (message, signature) = ([1_u8; 300], key.sign(&[1; 300]).to_bytes());
-        let public = public(&key);
-        let card = TrialPki::get().card(1, UnixMillis(super::pki::EPOCH.0 + 1_000_000)).ok();
-        let card = card.and_then(|card| Certificate::parse(card.der.as_slice()).ok());
-        let card_signature = TrialPki::get().card_sign(&message);
-        let least = |verify: &dyn Fn() -> bool| {
-            let time = |_| {
-                let began = thread_time();
-                std::hint::black_box(verify());
-                thread_time().saturating_sub(began)
-            };
-            (0..60).map(time).min().unwrap_or_default()
+static UNIT_COSTS: LazyLock<Units> = LazyLock::new(|| {
+    let key = SigningKey::from_bytes(&[7; 32]);
+    let (message, signature) = ([1_u8; 300], key.sign(&[1; 300]).to_bytes());
+    let public = public(&key);
+    let card = TrialPki::get().card(1, EPOCH.plus(1_000_000));
+    let card = Certificate::parse(card.der.as_slice()).expect("a trial card is a certificate");
+    let card_signature = TrialPki::get().card_sign(&message);
+    let least = |verify: &dyn Fn() -> bool| {
+        let time = |_| {
+            let began = thread_time();
+            std::hint::black_box(verify());
+            thread_time().saturating_sub(began)
         };
-        let ed25519 = least(&|| public.verify(&message, &signature).is_ok());
-        let rsa = least(&|| {
-            card.as_ref()
-                .is_some_and(|card| verify_card_signature(card.key(), &message, card_signature.as_slice()).is_ok())
-        });
-        let encoded = key.verifying_key().to_bytes();
-        let point = least(&|| {
-            CompressedEdwardsY(std::hint::black_box(encoded)).decompress().is_some_and(|point| point.is_torsion_free())
-        });
-        Units { ed25519, rsa, point }
-    })
-}
+        (0..60).map(time).min().unwrap_or_default()
+    };
+    let ed25519 = least(&|| public.verify(&message, &signature).is_ok());
+    let rsa = least(&|| verify_card_signature(card.key(), &message, card_signature.as_slice()).is_ok());
+    let encoded = key.verifying_key().to_bytes();
+    let point = least(&|| {
+        CompressedEdwardsY(std::hint::black_box(encoded)).decompress().is_some_and(|point| point.is_torsion_free())
+    });
+    Units { ed25519, rsa, point }
+});
 
 #[cfg(test)]
 mod tests {

@@ -87,12 +87,12 @@ impl World {
         let credential = CredentialId::new(self.workload.dice.bytes());
         self.begin_anew(number, credential);
         let was_there = self.workload.dice.permille(500);
-        let Some(holder) = self.workload.holders.get(number) else { return false };
-        let Some(enrolment) = holder.enrolment() else { return false };
+        let holder = &self.workload.holders[number];
+        let enrolment = holder.enrolment();
         let public = CertificateKey::of_threshold(&PublicKeyBytes::Rsa(key.public_key().modulus()));
         let certify =
-            || TrialPki::get().certify(holder.serial, &public, &enrolment.subject, holder.role, EPOCH.plus(YEAR)).ok();
-        let certificate = was_there.then(certify).flatten();
+            || TrialPki::get().certify(holder.serial, &public, &enrolment.subject, holder.role, EPOCH.plus(YEAR));
+        let certificate = was_there.then(certify);
         let made = if was_there { KeyMaking::Imported } else { KeyMaking::Dealt };
         let (id, bits) = (Sha256::new(key.public_key().id().0), key.public_key().bits() as u16);
         let to_deal = KeyToDeal { enrolment, key: id, bits, made, certificate, intermediates: Vec::new() };

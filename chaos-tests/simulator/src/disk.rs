@@ -31,8 +31,6 @@ pub(super) struct LocalData {
     pub(super) destroyed_through: u64,
     /// Destroyed, but not shredded.
     pub(super) unshredded: BTreeSet<CredentialId>,
-    /// What was said of those that are gone.
-    pub(super) gone: BTreeMap<CredentialId, NodeSigned<DestructionReceipt>>,
     pub(super) holds: BTreeMap<StopId, HoldRecord>,
     pub(super) witnessed: BTreeMap<LogId, WitnessRecord>,
     /// The last attempt to generate an RSA key that the node joined.
@@ -57,14 +55,9 @@ pub(super) struct Disk {
     pub(super) state: StateData,
     /// Last index in its raft log.
     pub(super) log_through: u64,
-    /// What a write that nobody heard the end of left behind; it shows after the next start.
-    left: Vec<Left>,
-}
-
-#[derive(Clone)]
-enum Left {
-    Local(LocalWrite),
-    State(StateWrite),
+    /// Writes that were cut off or reported as failed, and happened all the same. They show after the next start.
+    pub(super) left_local: Vec<LocalWrite>,
+    pub(super) left_state: Vec<StateWrite>,
 }
 
 #[derive(Clone)]
@@ -147,35 +140,24 @@ impl Disk {
             tombstones: BTreeSet::new(),
             destroyed_through: 0,
             unshredded: BTreeSet::new(),
-            gone: BTreeMap::new(),
             holds: BTreeMap::new(),
             witnessed: BTreeMap::new(),
             generation_epoch: Epoch(0),
         };
-        Self { local, state: StateData::new(registry, 0, BTreeMap::new()), log_through: 0, left: Vec::new() }
+        let state = StateData::new(registry, 0, BTreeMap::new());
+        Self { local, state, log_through: 0, left_local: Vec::new(), left_state: Vec::new() }
     }
 
     /// The process died: of the writes that were under way to each store, in order, the first so many got to the disk.
     pub(super) fn crash(&mut self, local: VecDeque<LocalWrite>, state: VecDeque<StateWrite>, survive: Survive) {
-        self.left.extend(local.into_iter().take(survive.local).map(Left::Local));
-        self.left.extend(state.into_iter().take(survive.state).map(Left::State));
-    }
-
-    /// A write was reported as failed and is there all the same.
-    pub(super) fn failed_but_happened(&mut self, local: Option<LocalWrite>, state: Option<StateWrite>) {
-        self.left.extend(local.map(Left::Local));
-        self.left.extend(state.map(Left::State));
+        self.left_local.extend(local.into_iter().take(survive.local));
+        self.left_state.extend(state.into_iter().take(survive.state));
     }
 
     /// A process opens the disk: what was left is seen, and the start is counted. Gives the outcomes of what was left.
     pub(super) fn open(&mut self, boot: BootId) -> Vec<LocalOutcome> {
-        let mut outcomes = Vec::new();
-        for left in std::mem::take(&mut self.left) {
-            match left {
-                Left::Local(write) => outcomes.push(self.local.write(write)),
-                Left::State(write) => self.state.write(&write),
-            }
-        }
+        let outcomes = self.left_local.drain(..).map(|write| self.local.write(write)).collect();
+        self.left_state.drain(..).for_each(|write| self.state.write(&write));
         self.local.starts.begin(boot, self.local.audit.len() as u64, self.log_through);
         outcomes
     }
@@ -256,11 +238,9 @@ impl LocalData {
                 self.destroyed_through = through;
             }
             LocalWrite::Shredded(gone) => {
-                for signed in gone {
-                    self.unshredded.remove(&signed.body.credential);
-                    self.audit
-                        .push(AuditEntry::new(signed.body.at, AuditEvent::GoneGiven { gone: signed.body.clone() }));
-                    self.gone.insert(signed.body.credential, signed);
+                for NodeSigned { body: gone, .. } in gone {
+                    self.unshredded.remove(&gone.credential);
+                    self.audit.push(AuditEntry::new(gone.at, AuditEvent::GoneGiven { gone }));
                 }
             }
             LocalWrite::Witnessed(log, record, entry) => {
@@ -298,13 +278,13 @@ impl LocalData {
 
 #[cfg(test)]
 mod tests {
+    use warifu_testkit::{founded_store, node};
+
     use super::*;
 
     fn must_disk() -> Disk {
-        let node = NodeId::new(1).expect("a node id");
         let people = crate::people::People::found(&crate::plan::FaultPlan::draw(1, 1_000, None)).expect("a genesis");
-        let registry = crate::log::OrderedLog::found(&people).expect("founded").truth().clone();
-        Disk::new(node, ClusterId::new([1; 32]), StoreId::new([2; 16]), registry)
+        Disk::new(node(1), ClusterId::new([1; 32]), StoreId::new([2; 16]), founded_store(&people.genesis))
     }
 
     fn entry(number: u64) -> AuditWrite {

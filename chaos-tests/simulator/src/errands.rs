@@ -49,8 +49,8 @@ impl World {
     /// Gives the number of a new errand, which its holder waits for.
     fn note_errand(&mut self, holder: Option<usize>, command: Command) -> u64 {
         let errand = self.workload.next();
-        if let Some(holder) = holder.and_then(|number| self.workload.holders.get_mut(number)) {
-            holder.busy_until = self.now + PATIENCE_MILLIS;
+        if let Some(number) = holder {
+            self.workload.holders[number].busy_until = self.now + PATIENCE_MILLIS;
         }
         self.workload.errands.insert(errand, Errand { holder, command, tries: 0 });
         errand
@@ -67,7 +67,7 @@ impl World {
             if errand.tries < 3 {
                 let coordinator = self.pick_coordinator();
                 // A coordinator that is down is not asked in a circle.
-                if self.coordinators.get(coordinator).is_some_and(|one| one.is_up) {
+                if self.coordinators[coordinator].is_up {
                     let command = errand.command.clone();
                     self.workload.errands.insert(number, Errand { tries: errand.tries + 1, ..errand });
                     self.errand(coordinator, number, command);
@@ -75,8 +75,8 @@ impl World {
             }
             return;
         };
-        if let Some(holder) = errand.holder.and_then(|holder| self.workload.holders.get_mut(holder)) {
-            holder.busy_until = self.now;
+        if let Some(holder) = errand.holder {
+            self.workload.holders[holder].busy_until = self.now;
         }
         match (errand.command, verdict.outcome) {
             (Command::Order(order), Ok(applied)) => {
@@ -113,9 +113,8 @@ impl World {
     /// The one piece of a trial list.
     fn send_list(&mut self, order: OrderId) {
         let Some(wanted) = self.workload.lists_wanted.first().cloned() else { return };
-        if let Some(bytes) = self.make_list(&wanted) {
-            self.begin_errand(None, Command::CrlChunk { order, index: 0, bytes: Blob(bytes) });
-        }
+        let bytes = Blob(self.make_list(&wanted));
+        self.begin_errand(None, Command::CrlChunk { order, index: 0, bytes });
     }
 
     fn acknowledge(&mut self, what: Acknowledged) {
@@ -124,8 +123,7 @@ impl World {
     }
 
     pub(super) fn pick_coordinator(&mut self) -> usize {
-        let up: Vec<usize> =
-            self.coordinators.iter().enumerate().filter(|(_, one)| one.is_up).map(|(number, _)| number).collect();
+        let up: Vec<usize> = (0..self.coordinators.len()).filter(|number| self.coordinators[*number].is_up).collect();
         self.workload.dice.pick(&up).copied().unwrap_or_default()
     }
 

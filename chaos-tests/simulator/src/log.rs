@@ -19,7 +19,6 @@ use super::disk::{changes_cluster, read_cluster};
 use super::event::{Party, Place, Reply, ReplyTo};
 use super::fact::{Fact, Unshown};
 use super::fork::Fork;
-use super::people::People;
 use super::plan::LAG_USUAL;
 use super::world::World;
 
@@ -80,10 +79,6 @@ struct Pending {
 }
 
 impl OrderedLog {
-    pub(super) fn found(people: &People) -> anyhow::Result<Self> {
-        Self::beginning(0, people.first_registry()?)
-    }
-
     /// Begins a log with the state at this index.
     pub(super) fn beginning(first: u64, truth: MemoryStore) -> anyhow::Result<Self> {
         let (cluster, plans) = (read_cluster(&truth), truth.membership_plans()?);

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use ed25519_dalek::{Signer as _, SigningKey};
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{MemoryStore, Overlay, Registry as _, found};
+use warifu_core::registry::{MemoryStore, Registry as _};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{
     Approval, Blob, ClusterId, CoordinatorEntry, Genesis, GenesisBody, KeyRules, Name, NodeEntry, NodeId, OfficerRole,
@@ -68,16 +68,6 @@ impl People {
 
     pub(super) fn cluster(&self) -> ClusterId {
         self.genesis.cluster()
-    }
-
-    /// The registry before the first entry of the log.
-    pub(super) fn first_registry(&self) -> anyhow::Result<MemoryStore> {
-        let mut registry = MemoryStore::default();
-        let mut overlay = Overlay::new(&registry);
-        found(&mut overlay, &self.genesis)?;
-        let changes = overlay.into_changes();
-        registry.write(&changes);
-        Ok(registry)
     }
 
     /// A node's identity on its `store`th store.

@@ -2,12 +2,12 @@
 //! same bytes.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::LazyLock;
 
-use anyhow::Context as _;
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::rsa::KeyPair as CardKey;
 use aws_lc_rs::signature::{KeyPair as _, RSA_PKCS1_SHA256};
+use parking_lot::Mutex;
 use rcgen::{CertificateParams, DnType, DnValue, PKCS_ED25519, PKCS_RSA_SHA256};
 use warifu_pki::CertificateKey;
 use warifu_protocol::canonical::sha256;
@@ -55,21 +55,21 @@ impl Card {
 impl TrialPki {
     /// The PKI of this process; its keys are in the program.
     pub(super) fn get() -> &'static Self {
-        static PKI: OnceLock<TrialPki> = OnceLock::new();
-        PKI.get_or_init(|| Self::load().expect("the trial keys in the program are whole"))
+        static PKI: LazyLock<TrialPki> = LazyLock::new(TrialPki::load);
+        &PKI
     }
 
-    fn load() -> anyhow::Result<Self> {
+    fn load() -> Self {
         let ca = |kind, name, key| {
             Ca::of_key(kind, name, trial_key_pair(key), |params| params.serial_number = Some(1.into()))
         };
-        Ok(Self {
+        Self {
             signing: ca(AnchorKind::HpkiSigning, "TRIAL HPKI Signing CA", SIGNING_CA_KEY),
             cards: ca(AnchorKind::JpkiUserAuthentication, "TRIAL JPKI CA", CARD_CA_KEY),
-            card_key: CardKey::from_pkcs8(trial_key_der(CARD_KEY)).context("the key of the trial cards")?,
+            card_key: CardKey::from_pkcs8(trial_key_der(CARD_KEY)).expect("the trial keys are whole"),
             issued: Mutex::default(),
             lists: Mutex::default(),
-        })
+        }
     }
 
     pub(super) fn anchors(&self) -> Vec<AnchorEntry> {
@@ -77,20 +77,15 @@ impl TrialPki {
     }
 
     /// The card with this serial and this end of its certificate, a whole second.
-    pub(super) fn card(&self, serial: u64, ends: UnixMillis) -> anyhow::Result<Card> {
-        let mut issued = self.issued.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(der) = issued.get(&(serial, ends)) {
-            return Ok(Card { der: der.clone(), serial, ends });
-        }
-        let country = DnValue::PrintableString("JP".try_into()?);
+    pub(super) fn card(&self, serial: u64, ends: UnixMillis) -> Card {
         let edit = |params: &mut CertificateParams| {
             set_validity(params, ISSUED, ends);
+            let country = DnValue::PrintableString("JP".try_into().expect("it is printable"));
             params.distinguished_name.push(DnType::CountryName, country);
         };
         let public = RawKey(&PKCS_RSA_SHA256, self.card_key.public_key().as_ref().to_vec());
-        let der = cost::of(Of::Signatures, || self.cards.issue_card(serial, &public, edit));
-        issued.insert((serial, ends), der.clone());
-        Ok(Card { der, serial, ends })
+        let issue = || cost::of(Of::Signatures, || self.cards.issue_card(serial, &public, edit));
+        Card { der: self.issued.lock().entry((serial, ends)).or_insert_with(issue).clone(), serial, ends }
     }
 
     pub(super) fn card_sign(&self, message: &[u8]) -> Blob {
@@ -108,26 +103,21 @@ impl TrialPki {
         subject: &SubjectFields,
         role: &str,
         ends: UnixMillis,
-    ) -> anyhow::Result<Blob> {
+    ) -> Blob {
         let mut params = signing_params(subject, role, self.signing.policy());
         set_validity(&mut params, ISSUED, ends);
         params.serial_number = Some(serial.into());
         let key = match key {
             CertificateKey::Rsa { pkcs1, .. } => RawKey(&PKCS_RSA_SHA256, pkcs1.clone()),
             CertificateKey::Ed25519(key) => RawKey(&PKCS_ED25519, key.to_vec()),
-            other => anyhow::bail!("no site has a share of a key of the kind {}", other.kind()),
+            other => panic!("no site has a share of a key of the kind {}", other.kind()),
         };
-        Ok(cost::of(Of::Signatures, || self.signing.issue(&params, &key)))
+        cost::of(Of::Signatures, || self.signing.issue(&params, &key))
     }
 
     /// The revocation list of that number, of the signing CA or of the cards' one, with these serials. Those that
     /// are marked are listed as superseded.
-    pub(super) fn list(&self, of_cards: bool, number: u64, revoked: &[(u64, bool)]) -> anyhow::Result<Blob> {
-        let mut lists = self.lists.lock().unwrap_or_else(PoisonError::into_inner);
-        let key = (of_cards, number, revoked.to_vec());
-        if let Some(der) = lists.get(&key) {
-            return Ok(der.clone());
-        }
+    pub(super) fn list(&self, of_cards: bool, number: u64, revoked: &[(u64, bool)]) -> Blob {
         let ca = if of_cards { &self.cards } else { &self.signing };
         let serials = Vec::from_iter(revoked.iter().map(|(serial, _)| *serial));
         let give_reasons = |list: &mut rcgen::CertificateRevocationListParams| {
@@ -135,8 +125,7 @@ impl TrialPki {
                 entry.reason_code = Some(rcgen::RevocationReason::Superseded);
             }
         };
-        let der = Blob(cost::of(Of::Signatures, || ca.crl_with(number, EPOCH, &serials, give_reasons)));
-        lists.insert(key, der.clone());
-        Ok(der)
+        let issue = || Blob(cost::of(Of::Signatures, || ca.crl_with(number, EPOCH, &serials, give_reasons)));
+        self.lists.lock().entry((of_cards, number, revoked.to_vec())).or_insert_with(issue).clone()
     }
 }

@@ -205,7 +205,7 @@ mod tests {
     use warifu_protocol::OrderCommand;
 
     use super::super::invariants::check_rsa_signs;
-    use super::super::scenarios::{assert_well, quiet_with_rsa};
+    use super::super::scenarios::{assert_well, quiet_with_rsa, wait_for};
     use super::*;
 
     fn rsa_key(world: &World) -> (CredentialId, CredentialRecord) {
@@ -219,14 +219,8 @@ mod tests {
 
     #[track_caller]
     fn run_until(world: &mut World, what: &str, is_there: impl Fn(&World) -> bool) {
-        for _ in 0..200_000 {
-            assert!(world.violations.is_empty(), "{what}: {:?}", world.violations);
-            if is_there(world) {
-                return;
-            }
-            world.run_for(1);
-        }
-        panic!("{what}: it did not happen; {:?}, {}", open(world), world.why_not_well());
+        let end = world.now + 200_000;
+        wait_for(world, what, end, is_there);
     }
 
     fn order_refresh(world: &mut World) -> Epoch {

@@ -25,6 +25,22 @@ pub(super) fn faultless(nodes: u8, threshold: u8, liars: u8) -> FaultPlan {
     FaultPlan { nodes, threshold, liars, corrupt: BTreeMap::new(), faults: Faults::none(), ..drawn }
 }
 
+/// The same with one coordinator, for a run that sets its holders up and then lasts a second.
+pub(super) fn brief(nodes: u8, threshold: u8, liars: u8) -> FaultPlan {
+    let faultless = faultless(nodes, threshold, liars);
+    FaultPlan { warms_up: true, coordinators: 1, focus: None, safety_millis: 1_000, ..faultless }
+}
+
+/// Runs a millisecond at a time until something is so, which must be before `end` and without a violation.
+#[track_caller]
+pub(super) fn wait_for(world: &mut World, what: &str, end: u64, is_there: impl Fn(&World) -> bool) {
+    while world.violations.is_empty() && !is_there(world) {
+        world.run_for(1);
+        assert!(world.now < end, "{what}: it did not happen; {}; {:?}", world.why_not_well(), world.counters);
+    }
+    assert_eq!(world.violations, [], "{what}");
+}
+
 #[track_caller]
 pub(super) fn assert_well(world: &World) {
     assert!(world.violations.is_empty() && world.is_well(), "{:?} {}", world.violations, world.why_not_well());
@@ -37,15 +53,7 @@ fn quiet() -> World {
 /// Five honest nodes, three of which sign, that were set up, went through a second without faults and are well. So many
 /// holders have RSA keys.
 pub(super) fn quiet_with_rsa(rsa_holders: u8) -> World {
-    let plan = FaultPlan {
-        rsa_holders,
-        warms_up: true,
-        coordinators: 1,
-        focus: None,
-        safety_millis: 1_000,
-        ..faultless(5, 3, 1)
-    };
-    let mut world = World::found(plan, false).expect("a world");
+    let mut world = World::found(FaultPlan { rsa_holders, ..brief(5, 3, 1) }, false).expect("a world");
     world.run();
     // A refresh may have begun since all was well.
     for _ in 0..30 {
@@ -63,12 +71,10 @@ fn start_is_logged_again_after_snapshot_drops_root() {
     let place = Place { node: NodeId::new(2).expect("a node"), copy: 0 };
     world.crash(place);
     world.after(100, move |world| world.start_site(place));
-    let index = (0..20_000)
-        .find_map(|_| {
-            world.run_for(1);
-            world.process(place)?.gathers_at()
-        })
-        .expect("its start is logged");
+    let start = |world: &World| world.process(place)?.gathers_at();
+    let end = world.now + 20_000;
+    wait_for(&mut world, "its start is logged", end, |world| start(world).is_some());
+    let index = start(&world).expect("it is logged");
     // What a snapshot of a later entry leaves: the state, and no root of those before. The others apply that entry only
     // now.
     let root = [[table::ROOT].as_slice(), &index.to_be_bytes()].concat();
@@ -97,7 +103,7 @@ fn a_snapshot_that_all_corrupt_sites_vouch_for_is_not_installed() {
         world.run_for(100);
     }
     assert!(world.counters.faults.contains_key("snapshot forged by all corrupt sites"));
-    assert!(world.violations.is_empty(), "{:?}", world.violations);
+    assert_eq!(world.violations, []);
 }
 
 #[test]
@@ -121,11 +127,8 @@ fn leader_forking_log_during_repair_learns_nothing() {
         world.run_for(1_000);
         world.truth().open_repairs().is_ok_and(|open| open.is_empty()) && world.is_well()
     });
-    assert!(
-        is_forked && is_repaired && world.violations.is_empty(),
-        "{is_forked} {is_repaired} {:?}",
-        world.violations
-    );
+    assert_eq!(world.violations, []);
+    assert!(is_forked && is_repaired, "{is_forked} {is_repaired}");
 }
 
 #[test]
@@ -138,7 +141,7 @@ fn a_site_that_is_not_confirmed_is_not_among_those_that_make_a_key() {
     process.keep_unconfirmed(BootId::new([9; 16]));
     world.order(None, OrderCommand::RefreshAll { held_by: None });
     world.run_for(30_000);
-    assert!(world.violations.is_empty(), "{:?}", world.violations);
+    assert_eq!(world.violations, []);
     for other in places.iter().filter(|other| **other != place) {
         assert!(!shares_at(&world, other.node).is_subset(&before), "site {} has shares of new epochs", other.node);
     }
@@ -156,19 +159,14 @@ fn sites_reclaim_shares_logged_as_lost() {
     // Those of an epoch that has just ended may still be on the disk.
     let is_of_all =
         |key: &&(CredentialId, Epoch)| epoch_of(key.0) == Some(key.1) && holders(&world, key.0) == places.len();
-    let shares =
-        places.first().and_then(|place| world.sites.get(place)).map(|site| &site.disk.local.shares).expect("a site");
+    let shares = &world.sites[&places[0]].disk.local.shares;
     let (credential, epoch) = *shares.keys().find(is_of_all).expect("a key of all sites");
-    let words: Vec<(Place, Command)> = places
-        .iter()
-        .skip(1)
-        .map(|place| {
-            let number =
-                world.truth().node(place.node).ok().flatten().map_or(0, |record| record.next_share_report_seq());
-            let identity = &world.sites.get(place).expect("a site").identity;
-            (*place, Command::SharesLost(identity.sign(SharesLost { number, shares: vec![(credential, epoch)] })))
-        })
-        .collect();
+    let report_loss = |place: &Place| {
+        let number = world.truth().node(place.node).ok().flatten().map_or(0, |record| record.next_share_report_seq());
+        let lost = SharesLost { number, shares: vec![(credential, epoch)] };
+        (*place, Command::SharesLost(world.sites[place].identity.sign(lost)))
+    };
+    let words: Vec<(Place, Command)> = places[1..].iter().map(report_loss).collect();
     let fewest = |world: &mut World| {
         for (place, word) in &words {
             world.propose(*place, word.clone());
@@ -184,7 +182,7 @@ fn sites_reclaim_shares_logged_as_lost() {
     world.run_for(10_000);
     assert_eq!(holders(&world, credential), places.len());
     assert_eq!(fewest(&mut world), Some(places.len()), "brought in again");
-    assert!(world.violations.is_empty(), "{:?}", world.violations);
+    assert_eq!(world.violations, []);
 }
 
 #[test]
@@ -213,7 +211,7 @@ fn needed_site_is_not_replaced_on_doubtful_alarm() {
     world.suspects.retain(|node| !copied.contains(node));
     world.run_for(10_000);
     assert!(replaced(&world));
-    assert!(world.violations.is_empty(), "{:?}", world.violations);
+    assert_eq!(world.violations, []);
 }
 
 #[test]
@@ -232,7 +230,7 @@ fn abandoned_crl_uploads_delay_revocation_only_briefly() {
     assert!(!world.workload.lists_wanted.is_empty(), "their senders may still come back");
     world.run_for(20_000);
     assert!(world.workload.lists_wanted.is_empty(), "{}", world.why_not_well());
-    assert!(world.violations.is_empty(), "{:?}", world.violations);
+    assert_eq!(world.violations, []);
 }
 
 fn shares_at(world: &World, node: NodeId) -> BTreeSet<(CredentialId, Epoch)> {
@@ -365,23 +363,11 @@ fn interrupted_import_completes_or_can_be_redone() {
     for step in 0..=4 {
         // With the power of all nodes goes, every second time, the tool that has the key.
         let tool_dies = step % 2 == 1;
-        let plan = FaultPlan {
-            rsa_holders: 1,
-            holders: 1,
-            warms_up: true,
-            coordinators: 1,
-            focus: None,
-            ..faultless(3, 2, 0)
-        };
+        let plan = FaultPlan { rsa_holders: 1, holders: 1, ..brief(3, 2, 0) };
         let mut world = World::found(plan, false).expect("a world");
         world.start();
-        let is_there = (0..30_000).any(|_| {
-            world.run_for(1);
-            world.dealt_so_far() >= Some(step)
-        });
-        assert!(is_there, "step {step}");
-        let places: Vec<Place> = world.sites.keys().copied().collect();
-        places.into_iter().for_each(|place| world.crash(place));
+        wait_for(&mut world, &format!("step {step}"), 30_000, |world| world.dealt_so_far() >= Some(step));
+        world.places().into_iter().for_each(|place| world.crash(place));
         if tool_dies {
             world.workload.dealings.clear();
         }
@@ -403,7 +389,7 @@ fn sites_tampering_with_logs_are_reported() {
         world.tamper(Place { node, copy: 0 }, fault);
     }
     world.run_for(11_000);
-    assert!(world.violations.is_empty(), "{:?}", world.violations);
+    assert_eq!(world.violations, []);
     for (witness, site) in world.reached_sites() {
         let records = site.disk.local.witnessed.iter();
         let named = Vec::from_iter(records.filter_map(|(log, kept)| Some((log.node, kept.summary(*log).broken?))));

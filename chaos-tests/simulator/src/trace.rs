@@ -61,8 +61,7 @@ impl Trace {
 fn shorten(mut text: String) -> String {
     const LENGTH: usize = 400;
     if text.len() > LENGTH {
-        let end = (0..=LENGTH).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
-        text.truncate(end);
+        text.truncate(text.floor_char_boundary(LENGTH));
         text.push('…');
     }
     text

@@ -102,20 +102,10 @@ mod tests {
 
     use super::*;
     use crate::plan::{FaultPlan, Origin};
-    use crate::scenarios::{assert_well, faultless};
+    use crate::scenarios::{assert_well, brief};
 
     fn world(origin: Origin) -> World {
-        let plan = FaultPlan {
-            origin,
-            holders: 1,
-            rsa_holders: 1,
-            coordinators: 1,
-            warms_up: true,
-            focus: None,
-            safety_millis: 1_000,
-            ..faultless(3, 2, 0)
-        };
-        World::found(plan, false).expect("a world")
+        World::found(FaultPlan { origin, holders: 1, rsa_holders: 1, ..brief(3, 2, 0) }, false).expect("a world")
     }
 
     #[test]

@@ -12,7 +12,7 @@ use warifu_protocol::{
     Policy, Request, SessionClosing, SessionId, SignedRequest, StopCommand, StopId, StopKind, StopObject,
     SubjectFields, UnixMillis, card_closing_message, closing_message,
 };
-use warifu_testkit::{Dice, SeedTree};
+use warifu_testkit::{Dice, SeedTree, name};
 
 use super::attack::Stolen;
 use super::coordinator::Wish;
@@ -125,9 +125,28 @@ pub(super) struct Holder {
 }
 
 impl Holder {
-    pub(super) fn enrolment(&self) -> Option<Enrolment> {
-        let holder = format!("holder-{}", self.number).parse().ok()?;
-        Some(Enrolment { credential: self.credential, holder, subject: self.subject.clone() })
+    fn new(number: u64, credential: CredentialId) -> Self {
+        let clinic = Some("Trial Clinic".to_owned());
+        let subject = SubjectFields::new("JP", clinic, format!("Holder {number}"), format!("TRIAL-{number:04}"));
+        Self {
+            number,
+            credential,
+            card: TrialPki::get().card(1_000 + number, EPOCH.plus(YEAR)),
+            brief: None,
+            subject: subject.expect("a subject in the closed set"),
+            role: if number.is_multiple_of(2) { "Medical Doctor" } else { "Pharmacist" },
+            serial: 2_000 + 100 * number,
+            certificate: None,
+            session: None,
+            left: VecDeque::new(),
+            busy_until: 0,
+            has_signed: false,
+        }
+    }
+
+    pub(super) fn enrolment(&self) -> Enrolment {
+        let holder = name(&format!("holder-{}", self.number));
+        Enrolment { credential: self.credential, holder, subject: self.subject.clone() }
     }
 
     pub(super) const fn kind(&self) -> DocumentKind {
@@ -170,32 +189,11 @@ pub(super) enum Acknowledged {
 }
 
 impl Workload {
-    pub(super) fn new(plan: &FaultPlan, tree: &SeedTree) -> anyhow::Result<Self> {
+    pub(super) fn new(plan: &FaultPlan, tree: &SeedTree) -> Self {
         let mut dice = tree.rng("workload", 0);
-        let holders = (0..u64::from(plan.holders))
-            .map(|number| {
-                Ok(Holder {
-                    number,
-                    credential: CredentialId::new(dice.bytes()),
-                    card: TrialPki::get().card(1_000 + number, EPOCH.plus(YEAR))?,
-                    brief: None,
-                    subject: SubjectFields::new(
-                        "JP",
-                        Some("Trial Clinic".to_owned()),
-                        format!("Holder {number}"),
-                        format!("TRIAL-{number:04}"),
-                    )?,
-                    role: if number % 2 == 0 { "Medical Doctor" } else { "Pharmacist" },
-                    serial: 2_000 + 100 * number,
-                    certificate: None,
-                    session: None,
-                    left: VecDeque::new(),
-                    busy_until: 0,
-                    has_signed: false,
-                })
-            })
-            .collect::<anyhow::Result<_>>()?;
-        Ok(Self {
+        let holders =
+            (0..plan.holders).map(|number| Holder::new(number.into(), CredentialId::new(dice.bytes()))).collect();
+        Self {
             dice,
             holders,
             next: 0,
@@ -214,7 +212,7 @@ impl Workload {
             session_millis: None,
             refreshed_at: 0,
             last_signed_at: None,
-        })
+        }
     }
 
     /// Keeps the cards, the terminal and the CRLs from before a recovery. Holders find their keys in the new state.
@@ -254,10 +252,9 @@ impl World {
             return;
         }
         let number = self.workload.dice.below(self.workload.holders.len() as u64) as usize;
-        if self.now < self.workload.holders.get(number).map_or(0, |holder| holder.busy_until) {
-            return;
+        if self.now >= self.workload.holders[number].busy_until {
+            self.advance(number);
         }
-        self.advance(number);
     }
 
     /// Brings the CAs' lists into the log, before anything else. Says whether it is at it.
@@ -268,7 +265,7 @@ impl World {
         if !self.workload.errands.is_empty() {
             return is_first;
         }
-        let Some(der) = self.make_list(&wanted) else { return false };
+        let der = self.make_list(&wanted);
         let hash = sha256(&der);
         if self.active_lists().any(|active| active == hash) {
             self.workload.lists_wanted.remove(0);
@@ -284,8 +281,7 @@ impl World {
     }
 
     fn equip_clinic(&mut self) -> bool {
-        let Ok(facility) = CLINIC.parse() else { return false };
-        let terminal = desk(self.workload.desk);
+        let (facility, terminal) = (name(CLINIC), desk(self.workload.desk));
         let (has_facility, has_desk) = (self.truth().facility(&facility), self.truth().terminal(terminal));
         let order = match (has_facility, has_desk) {
             (Ok(None), _) => OrderCommand::EnrolFacility { facility },
@@ -326,14 +322,14 @@ impl World {
 
     /// The next step of one holder's life.
     fn advance(&mut self, number: usize) {
-        let Some(holder) = self.workload.holders.get(number) else { return };
+        let holder = &self.workload.holders[number];
         let credential = holder.credential;
         let Some(record) = self.truth().credential(credential).ok().flatten() else {
             if let Some(known) = self.key_of(number) {
                 return self.begin_anew(number, known);
             }
-            let Some(enrolment) = holder.enrolment().filter(|_| self.takes_keys()) else { return };
-            if self.order_generation(number) || (self.is_for_rsa(number) && self.deal(number)) {
+            let enrolment = holder.enrolment();
+            if !self.takes_keys() || self.order_generation(number) || (self.is_for_rsa(number) && self.deal(number)) {
                 return;
             }
             if self.workload.dice.permille(IMPORTS) {
@@ -394,7 +390,7 @@ impl World {
         for (_, holder) in self.workload.holders.iter_mut().enumerate().filter(|(other, _)| is_meant(*other)) {
             if now >= holder.busy_until && truth.credential(holder.credential).is_ok_and(|record| record.is_none()) {
                 holder.busy_until = now + TOGETHER_MILLIS;
-                enrolments.extend(holder.enrolment());
+                enrolments.push(holder.enrolment());
             }
         }
         enrolments
@@ -403,28 +399,27 @@ impl World {
     /// A credential that the log has for a holder: one that was ordered as a second, and applied once the first was
     /// destroyed.
     fn key_of(&self, number: usize) -> Option<CredentialId> {
-        let name = self.workload.holders.get(number)?.enrolment()?.holder;
+        let name = self.workload.holders[number].enrolment().holder;
         let is_theirs = |record: &CredentialRecord| record.holder == name && record.state != CredentialState::Destroyed;
         self.keys.iter().find(|(_, record)| is_theirs(record)).and_then(|(id, _)| self.truth().owner_of_key(*id).ok())
     }
 
     pub(super) fn begin_anew(&mut self, number: usize, credential: CredentialId) {
-        if let Some(holder) = self.workload.holders.get_mut(number) {
-            holder.credential = credential;
-            holder.certificate = None;
-            holder.brief = None;
-            holder.session = None;
-            holder.left.clear();
-            holder.serial += 1;
-        }
+        let holder = &mut self.workload.holders[number];
+        holder.credential = credential;
+        holder.certificate = None;
+        holder.brief = None;
+        holder.session = None;
+        holder.left.clear();
+        holder.serial += 1;
     }
 
     /// Officers who do not know of a holder's key order another one.
     fn enrol_twice(&mut self, number: usize) {
         let credential = CredentialId::new(self.workload.dice.bytes());
-        let Some(enrolment) = self.workload.holders.get(number).and_then(Holder::enrolment) else { return };
+        let enrolment = Enrolment { credential, ..self.workload.holders[number].enrolment() };
         self.counters.injected("second key ordered for a holder", 1);
-        self.order(None, OrderCommand::Enrol { enrolments: vec![Enrolment { credential, ..enrolment }] });
+        self.order(None, OrderCommand::Enrol { enrolments: vec![enrolment] });
     }
 
     fn be_active(&mut self, number: usize, credential: CredentialId, record: &CredentialRecord) {
@@ -433,8 +428,7 @@ impl World {
             return self.renew_certificate(number, credential, record);
         }
         let what = self.workload.dice.below(1_000);
-        let has_signed = self.workload.holders.get(number).is_some_and(|holder| holder.has_signed);
-        if self.is_quiet && has_signed {
+        if self.is_quiet && self.workload.holders[number].has_signed {
             return;
         }
         if !self.is_quiet && !self.is_warming {
@@ -460,8 +454,7 @@ impl World {
         if self.renew_card(number) {
             return;
         }
-        let session = self.workload.holders.get(number).and_then(|holder| holder.session.as_ref());
-        let is_usable = session.is_some_and(|session| {
+        let is_usable = self.workload.holders[number].session.as_ref().is_some_and(|session| {
             let known = self.truth().session(session.id).ok().flatten();
             let is_over = |record: &SessionRecord| {
                 let statement = &record.statement;
@@ -474,8 +467,7 @@ impl World {
         if !is_usable {
             return self.open_session(number);
         }
-        let is_rsa = record.is_rsa();
-        if is_rsa && !self.is_quiet && !self.workload.dice.permille(RSA_SIGNS) {
+        if record.is_rsa() && !self.is_quiet && !self.workload.dice.permille(RSA_SIGNS) {
             return;
         }
         for _ in 0..self.workload.dice.within(DOCUMENTS_AT_ONCE) {
@@ -487,10 +479,9 @@ impl World {
     fn renew_certificate(&mut self, number: usize, credential: CredentialId, record: &CredentialRecord) {
         let Some(key) = &record.key else { return };
         let ends = self.certificate_ends();
-        let Some(holder) = self.workload.holders.get_mut(number) else { return };
+        let holder = &mut self.workload.holders[number];
         holder.serial += 1;
-        let issued = TrialPki::get().certify(holder.serial, &key.public_key(), &record.subject, holder.role, ends);
-        let Ok(certificate) = issued else { return };
+        let certificate = TrialPki::get().certify(holder.serial, &key.public_key(), &record.subject, holder.role, ends);
         holder.certificate = Some(certificate.clone());
         self.install_certificate(number, credential, certificate);
     }
@@ -515,50 +506,43 @@ impl World {
     }
 
     fn suspend_card(&mut self, number: usize, credential: CredentialId) {
-        if let Some(card) = self.workload.holders.get(number).map(|holder| holder.card.hash()) {
-            self.stop_something(number, OrderCommand::SuspendBinding { credential, card });
-        }
+        let card = self.workload.holders[number].card.hash();
+        self.stop_something(number, OrderCommand::SuspendBinding { credential, card });
     }
 
     /// The card was found again.
     fn resume_card(&mut self, number: usize, credential: CredentialId, record: &CredentialRecord) {
-        let Some(card) = self.workload.holders.get(number).map(|holder| holder.card.hash()) else { return };
+        let card = self.workload.holders[number].card.hash();
         let is_suspended = record.authenticators.iter().any(|bound| bound.card == card && bound.suspended);
-        let is_idle = self.workload.holders.get(number).is_some_and(|holder| holder.busy_until <= self.now);
-        if is_suspended && is_idle {
+        if is_suspended && self.workload.holders[number].busy_until <= self.now {
             self.order(Some(number), OrderCommand::ResumeBinding { credential, card });
         }
     }
 
     fn open_session(&mut self, number: usize) {
-        if let Some(holder) = self.workload.holders.get_mut(number) {
-            holder.left.extend(holder.session.take());
-            if holder.left.len() > SESSIONS_LEFT_MAX
-                && let Some(oldest) = holder.left.pop_front()
-            {
-                return self.close(number, &oldest);
-            }
+        let holder = &mut self.workload.holders[number];
+        holder.left.extend(holder.session.take());
+        if holder.left.len() > SESSIONS_LEFT_MAX
+            && let Some(oldest) = holder.left.pop_front()
+        {
+            return self.close(number, &oldest);
         }
         let key = self.workload.next();
         let now = self.unix();
         let takes_brief = self.workload.dice.permille(500);
-        let Some(holder) = self.workload.holders.get(number) else { return };
+        let holder = &self.workload.holders[number];
         let (credential, kind) = (holder.credential, holder.kind());
         let brief = holder.brief.clone().filter(|card| takes_brief && now.plus(1_000) < card.ends);
         let card = brief.filter(|card| self.is_bound(credential, card)).unwrap_or_else(|| holder.card.clone());
-        let terminal = self.workload.desk;
-        let Some(opening) = self.login(credential, &card, terminal, key) else { return };
+        let opening = self.login(credential, &card, self.workload.desk, key);
         let session = opening.statement.session();
-        if let Some(holder) = self.workload.holders.get_mut(number) {
-            holder.session = Some(OpenSession { id: session, key, next: 1, is_open: false });
-        }
+        self.workload.holders[number].session = Some(OpenSession { id: session, key, next: 1, is_open: false });
         self.adversary.steal(Stolen { session, credential, key, kind });
         self.begin_errand(Some(number), Command::SessionOpened(opening));
     }
 
     fn close_session(&mut self, number: usize) {
-        let session = self.workload.holders.get(number).and_then(|holder| holder.session.clone());
-        if let Some(session) = session.filter(|session| session.is_open) {
+        if let Some(session) = self.workload.holders[number].session.clone().filter(|session| session.is_open) {
             self.close(number, &session);
         }
     }
@@ -566,19 +550,14 @@ impl World {
     fn close(&mut self, number: usize, session: &OpenSession) {
         let id = session.id;
         let Some(record) = self.truth().session(id).ok().flatten().filter(|record| !record.closed) else { return };
-        let holder = self.workload.holders.get(number);
-        let card = holder
-            .filter(|holder| session.key.is_multiple_of(CLOSED_BY_CARD_EVERY) && holder.card.hash() == record.card);
-        let stop = match card.map(|holder| holder.card.der.clone()) {
+        let card = &self.workload.holders[number].card;
+        let stop = if session.key.is_multiple_of(CLOSED_BY_CARD_EVERY) && card.hash() == record.card {
             // The session's key is lost, with the terminal's file.
-            Some(card_certificate) => {
-                let card_signature = TrialPki::get().card_sign(&card_closing_message(id));
-                StopCommand::CardClosing(CardClosing { session: id, card_certificate, card_signature })
-            }
-            None => {
-                let key = self.people.session(session.key);
-                StopCommand::SessionClosing(SessionClosing { session: id, signature: sign(&key, &closing_message(id)) })
-            }
+            let card_signature = TrialPki::get().card_sign(&card_closing_message(id));
+            StopCommand::CardClosing(CardClosing { session: id, card_certificate: card.der.clone(), card_signature })
+        } else {
+            let key = self.people.session(session.key);
+            StopCommand::SessionClosing(SessionClosing { session: id, signature: sign(&key, &closing_message(id)) })
         };
         self.begin_stop(number, stop);
     }
@@ -586,7 +565,7 @@ impl World {
     fn sign_document(&mut self, number: usize) {
         let seconds = self.unix().as_secs();
         let digest = DocumentDigest::new(self.workload.dice.bytes());
-        let Some(holder) = self.workload.holders.get_mut(number) else { return };
+        let holder = &mut self.workload.holders[number];
         let (credential, kind) = (holder.credential, holder.kind());
         let Some(session) = holder.session.as_mut() else { return };
         let (seq, key) = (session.next, self.people.session(session.key));
@@ -622,9 +601,8 @@ impl World {
     /// Asks a coordinator for a signature.
     pub(super) fn want(&mut self, number: usize, wish: Wish) {
         let job = self.workload.next();
-        let until = self.now + PATIENCE_MILLIS;
-        if let (Wish::Csr(_), Some(holder)) = (&wish, self.workload.holders.get_mut(number)) {
-            holder.busy_until = until;
+        if matches!(wish, Wish::Csr(_)) {
+            self.workload.holders[number].busy_until = self.now + PATIENCE_MILLIS;
         }
         self.counters.requests += 1;
         if let Some(request) = wish.asked_for() {
@@ -654,7 +632,7 @@ impl World {
             None => self.counters.unknown += 1,
         }
         self.note_outcome(number, &wish, outcome.as_ref());
-        let Some(holder) = self.workload.holders.get_mut(number) else { return };
+        let holder = &mut self.workload.holders[number];
         match (wish, outcome) {
             (Wish::Csr(credential), outcome) => {
                 holder.busy_until = now;
@@ -664,7 +642,7 @@ impl World {
                 }
                 let verified = assemble_csr(&info, &signature).and_then(|csr| verify_csr(&csr));
                 let Ok((subject, key)) = verified else { return };
-                holder.certificate = TrialPki::get().certify(holder.serial, &key, &subject, holder.role, ends).ok();
+                holder.certificate = Some(TrialPki::get().certify(holder.serial, &key, &subject, holder.role, ends));
             }
             (Wish::KeyTest { order, credential, .. }, Some(Ok((_, signature)))) => {
                 self.key_has_signed(order, credential, signature)

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_core::registry::{CredentialRecord, MemoryStore};
 use warifu_protocol::{CredentialId, NodeId, ObjectVersion, UnixMillis};
-use warifu_testkit::{Dice, SeedTree};
+use warifu_testkit::{Dice, SeedTree, founded_store};
 
 use super::agent::Response;
 use super::attack::Adversary;
@@ -113,9 +113,8 @@ impl World {
     /// Founds it with the same people, and with these draws.
     pub(super) fn found_with(plan: FaultPlan, tree: SeedTree, keep_facts: bool) -> anyhow::Result<Self> {
         let people = People::found(&plan)?;
-        let log = OrderedLog::found(&people)?;
+        let log = OrderedLog::beginning(0, founded_store(&people.genesis))?;
         let coordinators = (0..plan.coordinators).map(|number| Coordinator::new(number.into(), &plan, &tree)).collect();
-        let workload = Workload::new(&plan, &tree)?;
         let suspects = plan.corrupt.keys().copied().collect();
         let mut world = Self {
             faults: plan.faults.clone(),
@@ -135,7 +134,7 @@ impl World {
             last_arrivals: BTreeMap::new(),
             network: tree.rng("network", 0),
             dice: tree.rng("world", 0),
-            workload,
+            workload: Workload::new(&plan, &tree),
             adversary: Adversary::new(&tree),
             known: Knowledge::default(),
             generating: Generating::default(),

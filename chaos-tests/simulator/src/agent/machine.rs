@@ -343,7 +343,7 @@ impl<'a> Machine<'a> {
         let (key, holder) = (self.world.workload.next(), &self.world.workload.holders[0]);
         let (credential, card) = (holder.credential, holder.card.clone());
         self.world.workload.session_millis = Some(millis);
-        let opening = self.world.login(credential, &card, 0, key).expect("the clinic has a name");
+        let opening = self.world.login(credential, &card, 0, key);
         let (session, numbers) = (opening.statement.session(), Numbers::new(policy().clock_skew_millis_max));
         self.sessions.insert(session, (opening.statement.clone(), numbers, key));
         self.step()?;

@@ -54,7 +54,7 @@ impl World {
         }
         let credential = CredentialId::new(self.workload.dice.bytes());
         self.begin_anew(number, credential);
-        let enrolments = Vec::from_iter(self.workload.holders[number].enrolment());
+        let enrolments = vec![self.workload.holders[number].enrolment()];
         let id = OrderId::of_dealing(self.log.cluster().roster_version, self.workload.dice.bytes());
         let Some(order) = self.approved(id, OrderCommand::GenerateRsaKeys { enrolments, bits: BITS }) else {
             return false;
@@ -164,7 +164,7 @@ impl World {
 #[cfg(test)]
 mod tests {
     use super::super::plan::{FaultPlan, Focus};
-    use super::super::scenarios::faultless;
+    use super::super::scenarios::{faultless, wait_for};
     use super::*;
 
     fn started(nodes: u8, threshold: u8) -> World {
@@ -178,10 +178,7 @@ mod tests {
 
     #[track_caller]
     fn run_until(world: &mut World, is_there: fn(&World) -> bool) {
-        while !is_there(world) {
-            world.run_for(1);
-            assert!(world.violations.is_empty() && world.now < 60_000, "{:?}", world.violations);
-        }
+        wait_for(world, "within the first minute", 60_000, is_there);
     }
 
     #[test]

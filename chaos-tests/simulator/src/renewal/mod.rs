@@ -41,7 +41,7 @@ impl World {
 #[cfg(test)]
 mod tests {
     use crate::plan::{FaultPlan, Focus};
-    use crate::scenarios::faultless;
+    use crate::scenarios::{faultless, wait_for};
     use crate::world::World;
 
     #[test]
@@ -51,10 +51,8 @@ mod tests {
         let mut world = World::found(plan, false).expect("a world");
         world.start();
         world.is_warming = false;
-        let awaited = ["key-switched", "signed-after-switch", "authenticator-handed-over"];
-        while !awaited.iter().all(|kind| world.counters.renewals.contains_key(kind)) {
-            world.run_for(1_000);
-            assert!(world.violations.is_empty() && world.now < 300_000, "{:?} {:?}", world.violations, world.counters);
+        for kind in ["key-switched", "signed-after-switch", "authenticator-handed-over"] {
+            wait_for(&mut world, kind, 300_000, |world| world.counters.renewals.contains_key(kind));
         }
     }
 }

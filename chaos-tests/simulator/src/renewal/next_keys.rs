@@ -60,7 +60,7 @@ impl World {
         let holder = &mut self.workload.holders[number];
         holder.serial += 1;
         let issued = TrialPki::get().certify(holder.serial, &public, &subject, holder.role, EPOCH.plus(YEAR));
-        self.renewing.certificates.extend(issued.ok().map(|certificate| (key, certificate)));
+        self.renewing.certificates.insert(key, issued);
     }
 
     /// Counts a signed document if its holder has changed her key.

@@ -27,7 +27,7 @@ use warifu_core::signer::MonotonicMillis;
 use warifu_core::site::{DurableFile, Reading};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, Read, SignCall, View};
 use warifu_protocol::{Command, CredentialId, NodeId, StoreId, UnixMillis};
-use warifu_testkit::Dice;
+use warifu_testkit::{Dice, founded_store};
 
 use super::disk::{Disk, Survive};
 use super::event::{Party, Place, Reply, ReplyTo, Request};
@@ -104,14 +104,13 @@ impl World {
     pub(super) fn new_site(&self, node: NodeId, store_number: u32, roster: Option<Arc<ClusterRecord>>) -> Site {
         let mut dice = self.tree.rng("site", u64::from(node.get()) << 32 | u64::from(store_number));
         let store = self.store_id(node, store_number);
-        let registry = self.people.first_registry().expect("a map in memory does not fail");
         let most = self.faults.skew_max;
         let skew = dice.below(2 * most + 1) as i64 - most as i64;
         let lag = dice.below(self.plan.faults.log_lag_max.max(1));
         Site {
             identity: self.people.identity(node, store_number),
             store_number,
-            disk: Disk::new(node, self.people.cluster(), store, registry),
+            disk: Disk::new(node, self.people.cluster(), store, founded_store(&self.people.genesis)),
             volume: (self.plan.recoveries > 0 || self.plan.has_outages()).then(|| Volume::new(self.unix())),
             mount: Mount::Whole,
             process: None,

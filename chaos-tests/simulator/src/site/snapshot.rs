@@ -1,12 +1,12 @@
 //! Snapshots, as the daemon verifies and installs them. A leader's snapshot is untrusted until enough other nodes vouch
 //! for it. Until then the state is unchanged, and afterwards the node must be confirmed again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use warifu_core::confirmation::{FORGER_PAUSE_MILLIS, MarkTally, MarkVerdict, VOUCH_MILLIS};
 use warifu_core::registry::{
-    AuthenticatorRecord, CredentialRecord, MemoryStore, Overlay, Registry as _, StateStore as _, applied_consents,
-    encode, key, state_root, table,
+    AuthenticatorRecord, CredentialRecord, MemoryStore, Registry as _, StateStore as _, applied_consents, encode, key,
+    state_root, table,
 };
 use warifu_core::site::{ANSWER_MILLIS, RETRY_MILLIS, SnapshotSummary, mark};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CredentialState};
@@ -189,10 +189,7 @@ impl World {
 fn examine(sent: &MemoryStore, after: u64) -> Option<(MemoryStore, SnapshotSummary)> {
     let pairs = sent.scan(&[table::HASHED_FROM], &[u8::MAX], usize::MAX).ok()?;
     let mut registry = MemoryStore::default();
-    let mut overlay = Overlay::new(&registry);
-    let root = state_root::load(&mut overlay, pairs).ok()?;
-    let changes: BTreeMap<_, _> = overlay.into_changes();
-    registry.write(&changes);
+    let root = warifu_testkit::change(&mut registry, |overlay| state_root::load(overlay, pairs)).ok()?;
     let examined = SnapshotSummary {
         root,
         cluster: registry.cluster().ok()?,

@@ -127,7 +127,7 @@ impl World {
                         Some(outcome)
                     }
                     Fate::FailsAndHappens => {
-                        site.disk.failed_but_happened(Some(write), None);
+                        site.disk.left_local.push(write);
                         None
                     }
                     Fate::FailsAndIsLost => None,
@@ -153,7 +153,7 @@ impl World {
                         self.state_written(place, wait);
                     }
                     // Consensus stops at this node until it is started again.
-                    Fate::FailsAndHappens => site.disk.failed_but_happened(None, Some(write)),
+                    Fate::FailsAndHappens => site.disk.left_state.push(write),
                     Fate::FailsAndIsLost => {}
                 }
             }
