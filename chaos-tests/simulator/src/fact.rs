@@ -6,7 +6,7 @@ use std::fmt;
 use serde::Serialize;
 use warifu_protocol::wire::{CredentialState, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{
-    Blob, BootId, CeremonyId, CredentialId, Epoch, LogFault, LogId, Name, NodeId, NonceId, OrderId, Request,
+    Blob, BootId, CeremonyId, Command, CredentialId, Epoch, LogFault, LogId, Name, NodeId, NonceId, OrderId, Request,
     RequestHash, SessionId, Sha256, StopId, StopKind, StopObject, StoreId, UnixMillis,
 };
 use warifu_threshold::rsa::Members;
@@ -79,6 +79,9 @@ pub enum Fact {
         root: Sha256,
         #[serde(skip)]
         bytes: Unshown,
+        /// What the bytes decode to; none for a change of membership.
+        #[serde(skip)]
+        command: Unshown<Option<Command>>,
     },
     Applied {
         site: NodeId,

@@ -171,7 +171,7 @@ pub(super) fn apply_payload(
 
 /// The stop that an entry is, unless it was refused for what is wrong with it or its approvals: another copy of it may
 /// be in order.
-fn settled(bytes: &[u8], refusal: Option<&Refusal>) -> Option<StopId> {
+fn settled(command: &Command, refusal: Option<&Refusal>) -> Option<StopId> {
     let is_of_object = |refusal: &Refusal| {
         matches!(
             refusal,
@@ -185,7 +185,7 @@ fn settled(bytes: &[u8], refusal: Option<&Refusal>) -> Option<StopId> {
     if !refusal.is_none_or(is_of_object) {
         return None;
     }
-    LogEntry::decode(bytes).ok()?.command.as_stop().map(|stop| stop.id())
+    command.as_stop().map(|stop| stop.id())
 }
 
 impl World {
@@ -339,9 +339,11 @@ impl World {
         self.counters.entries += 1;
         let refusal = outcome.as_ref().and_then(|outcome| outcome.verdict.outcome.as_ref().err());
         let refused = refusal.map(Refusal::to_string);
-        let settles = outcome.as_ref().and_then(|_| settled(&bytes, refusal));
+        let command = LogEntry::decode(&bytes).ok().map(|entry| entry.command);
+        let settles = command.as_ref().and_then(|command| settled(command, refusal));
         self.known.settled.extend(settles);
-        self.tell(Fact::Committed { index, kind, void, refused, settles, root, bytes: Unshown(bytes) });
+        let (bytes, command) = (Unshown(bytes), Unshown(command));
+        self.tell(Fact::Committed { index, kind, void, refused, settles, root, bytes, command });
         outcome.map(|outcome| outcome.verdict)
     }
 

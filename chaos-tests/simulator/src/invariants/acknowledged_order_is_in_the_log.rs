@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::{Command, LogEntry, OrderId};
+use warifu_protocol::{Command, OrderId};
 
-use super::{Fact, Ground, Invariant};
+use super::{Fact, Ground, Invariant, Unshown};
 
 #[derive(Debug, Default)]
 pub(super) struct Promise {
@@ -14,10 +14,8 @@ pub(super) struct Promise {
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, _: &Ground<'_>) -> Result<(), String> {
         match fact {
-            Fact::Committed { index, refused: None, bytes, .. } => {
-                if let Ok(LogEntry { command: Command::Order(order), .. }) = LogEntry::decode(&bytes.0) {
-                    self.taken.insert(*index, order.body.id);
-                }
+            Fact::Committed { index, refused: None, command: Unshown(Some(Command::Order(order))), .. } => {
+                self.taken.insert(*index, order.body.id);
             }
             Fact::OrderAcknowledged { order, index } if self.taken.get(index) != Some(order) => {
                 return Err(format!(

@@ -3,9 +3,9 @@
 //! signature in time, which is excluded although it may be honest and merely late.
 
 use warifu_core::registry::{CeremonyKind, CeremonyRecord, KeyReads as _, Registry as _, RepairRecord};
-use warifu_protocol::{CeremonyId, Command, CredentialId, LogEntry, NodeId};
+use warifu_protocol::{CeremonyId, Command, CredentialId, NodeId};
 
-use super::{Fact, Ground, Invariant};
+use super::{Fact, Ground, Invariant, Unshown};
 
 #[derive(Debug, Default)]
 pub(super) struct Promise;
@@ -16,10 +16,8 @@ impl Invariant for Promise {
             Fact::Blamed { coordinator, site } if !ground.suspects.contains(site) => {
                 Err(format!("{coordinator} blamed node {site}, which is honest"))
             }
-            Fact::Committed { index, refused: None, bytes, .. } => {
-                let Ok(command) = LogEntry::decode(&bytes.0).map(|entry| entry.command) else { return Ok(()) };
-                let expelled = expelled(&command, ground);
-                let honest = expelled.into_iter().find(|site| !ground.suspects.contains(site));
+            Fact::Committed { index, refused: None, command: Unshown(Some(command)), .. } => {
+                let honest = expelled(command, ground).into_iter().find(|site| !ground.suspects.contains(site));
                 honest.map_or(Ok(()), |site| {
                     Err(format!("entry {index} ({}) expels node {site}, which is honest", command.kind()))
                 })

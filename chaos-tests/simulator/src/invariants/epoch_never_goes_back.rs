@@ -13,9 +13,7 @@ pub(super) struct Promise {
 
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
-        if !matches!(fact, Fact::Committed { .. }) {
-            return Ok(());
-        }
+        let Fact::Committed { .. } = fact else { return Ok(()) };
         for (id, record) in ground.keys {
             if self.epochs.insert(*id, record.epoch).is_some_and(|before| before > record.epoch) {
                 return Err(format!("credential {id} went back to epoch {}", record.epoch.0));

@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_protocol::{Command, LogEntry, NodeId, OrderCommand, StoreId};
+use warifu_protocol::{Command, NodeId, OrderCommand, StoreId};
 
-use super::{Fact, Ground, Invariant};
+use super::{Fact, Ground, Invariant, Unshown};
 
 #[derive(Debug, Default)]
 pub(super) struct Promise {
@@ -18,12 +18,9 @@ pub(super) struct Promise {
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, _: &Ground<'_>) -> Result<(), String> {
         match fact {
-            Fact::Committed { index, refused: None, bytes, .. } => {
-                let Ok(LogEntry { command: Command::Order(order), .. }) = LogEntry::decode(&bytes.0) else {
-                    return Ok(());
-                };
-                match order.body.command {
-                    OrderCommand::ReplaceStore { node, store } => self.replaced.push((node.id, *index, store)),
+            Fact::Committed { index, refused: None, command: Unshown(Some(Command::Order(order))), .. } => {
+                match &order.body.command {
+                    OrderCommand::ReplaceStore { node, store } => self.replaced.push((node.id, *index, *store)),
                     OrderCommand::UpdateRoster { nodes, .. } => {
                         let gone = self.stores.iter().filter(|(site, _)| nodes.iter().all(|node| node.id != **site));
                         self.replaced.retain(|(site, ..)| nodes.iter().any(|node| node.id == *site));

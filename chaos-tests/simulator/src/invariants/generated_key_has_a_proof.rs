@@ -20,9 +20,7 @@ impl Invariant for Promise {
         if matches!(fact, Fact::Recovered(_)) {
             self.seen.extend(ground.keys.iter().filter(|(_, record)| record.key.is_some()).map(|(id, _)| *id));
         }
-        if !matches!(fact, Fact::Committed { .. }) {
-            return Ok(());
-        }
+        let Fact::Committed { .. } = fact else { return Ok(()) };
         for (id, record) in ground.keys {
             if record.origin == Origin::Generated && record.key.is_some() && self.seen.insert(*id) && record.is_rsa() {
                 verify(*id, record, ground.truth).map_err(|error| format!("the proof of origin of {id}: {error}"))?;

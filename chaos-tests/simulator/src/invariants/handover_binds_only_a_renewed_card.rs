@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use warifu_core::registry::Registry as _;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::handover::HandoverAction;
-use warifu_protocol::{CertificateHash, Command, CredentialId, LogEntry, OrderCommand, PublicKey};
+use warifu_protocol::{CertificateHash, Command, CredentialId, OrderCommand, PublicKey};
 
-use super::{Fact, Ground, Invariant};
+use super::{Fact, Ground, Invariant, Unshown};
 
 /// The keys of the open handovers, by credential and card. A recovered cluster begins with none.
 #[derive(Debug, Default)]
@@ -16,9 +16,8 @@ pub(super) struct Promise(BTreeMap<CredentialId, BTreeMap<CertificateHash, Publi
 
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
-        let Fact::Committed { index, refused: None, bytes, .. } = fact else { return Ok(()) };
-        let Ok(entry) = LogEntry::decode(&bytes.0) else { return Ok(()) };
-        self.follow(&entry.command, ground).map_err(|reason| format!("entry {index} binds by a handover, but {reason}"))
+        let Fact::Committed { index, refused: None, command: Unshown(Some(command)), .. } = fact else { return Ok(()) };
+        self.follow(command, ground).map_err(|reason| format!("entry {index} binds by a handover, but {reason}"))
     }
 }
 
@@ -68,6 +67,7 @@ fn check_old_card(credential: CredentialId, card: CertificateHash, ground: &Grou
 
 #[cfg(test)]
 mod tests {
+    use warifu_protocol::LogEntry;
     use warifu_testkit::{Card, DAY, World};
 
     use super::super::testing::ground;

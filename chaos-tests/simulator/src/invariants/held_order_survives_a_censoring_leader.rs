@@ -16,7 +16,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_core::registry::{Registry as _, is_stop_object_known};
-use warifu_protocol::{LogEntry, NodeId, StopCommand, StopId, StopKind, StopObject, StoreId, UnixMillis};
+use warifu_protocol::{Command, NodeId, StopCommand, StopId, StopKind, StopObject, StoreId, UnixMillis};
 
 use super::{Fact, Ground, Invariant};
 use crate::knowledge::is_over_for_good;
@@ -51,10 +51,10 @@ impl Invariant for Promise {
             Fact::StopAcknowledged { stop, .. } if is_bound(ground) => {
                 self.acknowledged.insert(*stop);
             }
-            Fact::Committed { settles: Some(stop), refused, bytes, .. } => {
+            Fact::Committed { settles: Some(stop), refused, command, .. } => {
                 self.settled.insert(*stop);
-                let taken = LogEntry::decode(&bytes.0).ok().filter(|_| refused.is_none());
-                self.settle_earlier(taken.and_then(|entry| entry.command.as_stop()).as_ref(), ground);
+                let taken = command.0.as_ref().filter(|_| refused.is_none());
+                self.settle_earlier(taken.and_then(Command::as_stop).as_ref(), ground);
             }
             Fact::Healed { open_holds, stores } => return self.look(open_holds, stores, ground),
             _ => {}
@@ -111,8 +111,8 @@ mod tests {
     use super::super::testing::*;
     use super::*;
     use warifu_core::registry::MemoryStore;
+    use warifu_protocol::OrderCommand;
     use warifu_protocol::wire::CredentialState;
-    use warifu_protocol::{Command, OrderCommand};
 
     const OBJECT: StopObject = StopObject::Credential(CREDENTIAL);
 

@@ -7,7 +7,7 @@ use warifu_core::directory::{HolderIndex, answer_all};
 use warifu_core::registry::{MemoryStore, Registry as _};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::wire::SignWork;
-use warifu_protocol::{Command, LogEntry, Refusal, SessionId, Sha256};
+use warifu_protocol::{Command, Refusal, SessionId, Sha256};
 
 use super::{Fact, Ground, Invariant};
 
@@ -26,7 +26,7 @@ impl Invariant for Promise {
                 self.check_state(ground.truth)
             }
             Fact::Healed { .. } => self.check_state(ground.truth),
-            Fact::Committed { index, refused, bytes, .. } if self.is_lost(&bytes.0) => match refused {
+            Fact::Committed { index, refused, command, .. } if self.is_lost(command.0.as_ref()) => match refused {
                 None => Err(format!("entry {index} took effect, and is from before the recovery")),
                 Some(reason) if *reason == Refusal::OrderReplayed.to_string() => {
                     Err(format!("entry {index} is a lost order, and its refusal calls it applied"))
@@ -45,10 +45,10 @@ impl Invariant for Promise {
 }
 
 impl Promise {
-    fn is_lost(&self, entry: &[u8]) -> bool {
-        match LogEntry::decode(entry).map(|entry| entry.command) {
-            Ok(Command::Order(order)) => self.orders.contains(&order.body.digest()),
-            Ok(Command::SessionOpened(opening)) => self.sessions.contains(&opening.statement.session()),
+    fn is_lost(&self, command: Option<&Command>) -> bool {
+        match command {
+            Some(Command::Order(order)) => self.orders.contains(&order.body.digest()),
+            Some(Command::SessionOpened(opening)) => self.sessions.contains(&opening.statement.session()),
             _ => false,
         }
     }

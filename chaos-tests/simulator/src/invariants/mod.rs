@@ -66,7 +66,7 @@ use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::wire::SignWork;
 use warifu_protocol::{CertificateHash, CredentialId, NodeId, StopObject, UnixMillis};
 
-use super::fact::{CardLife, Fact, ShareGiven};
+use super::fact::{CardLife, Fact, ShareGiven, Unshown};
 #[cfg(test)]
 pub(super) use rsa_key_is_never_lost::check_signs as check_rsa_signs;
 pub(super) use rsa_shares::shares_in as rsa_shares_in;

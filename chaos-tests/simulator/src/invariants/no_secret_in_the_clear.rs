@@ -67,12 +67,7 @@ mod tests {
             |bytes| committed(1, "enrol", None, None, bytes),
             |bytes| round_sent(1, 2, bytes),
             |bytes| Fact::DiskRead { site: node(1), bytes: Unshown(bytes) },
-            |bytes| Fact::RsaSharesStored {
-                site: node(1),
-                credential: CREDENTIAL,
-                epoch: warifu_protocol::Epoch(1),
-                record: Unshown(bytes),
-            },
+            |bytes| rsa_stored(1, bytes),
         ];
         for place in places {
             let (mut invariant, leak) = (Promise::default(), place([vec![1; 3], vec![5; 32]].concat()));

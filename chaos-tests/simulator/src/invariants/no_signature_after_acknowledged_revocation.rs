@@ -6,12 +6,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_protocol::{
-    Command, LogEntry, NodeId, OrderCommand, Sha256, StopId, StopKind, StopObject, UnixMillis, canonical,
-};
+use warifu_protocol::{Command, NodeId, OrderCommand, Sha256, StopId, StopKind, StopObject, UnixMillis, canonical};
 
 use super::{Ground, Invariant};
-use crate::fact::{Fact, ShareGiven};
+use crate::fact::{Fact, ShareGiven, Unshown};
 
 #[derive(Debug, Default)]
 pub(super) struct Promise {
@@ -37,8 +35,7 @@ impl Invariant for Promise {
                 }
             }
             // A resume lifts the suspensions that the log has before it, and nothing else does.
-            Fact::Committed { index, refused: None, bytes, .. } => {
-                let Ok(command) = LogEntry::decode(&bytes.0).map(|entry| entry.command) else { return Ok(()) };
+            Fact::Committed { index, refused: None, command: Unshown(Some(command)), .. } => {
                 if let Some(stop) = command.as_stop() {
                     self.logged.entry(stop.id()).or_insert(*index);
                 } else if let Command::Order(order) = command

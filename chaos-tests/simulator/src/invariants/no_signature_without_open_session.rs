@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 
 use warifu_core::registry::{CredentialRecord, Registry as _};
 use warifu_protocol::wire::{CredentialState, SignWork};
-use warifu_protocol::{Command, CredentialId, LogEntry, SessionId, TerminalId};
+use warifu_protocol::{Command, CredentialId, SessionId, TerminalId};
 
-use super::{Fact, Ground, Invariant};
+use super::{Fact, Ground, Invariant, Unshown};
 
 #[derive(Debug, Default)]
 pub(super) struct Promise {
@@ -18,21 +18,15 @@ pub(super) struct Promise {
     replaced: BTreeMap<SessionId, u64>,
 }
 
-impl Promise {
-    fn log_in(&mut self, index: u64, bytes: &[u8]) {
-        let Ok(LogEntry { command: Command::SessionOpened(opening), .. }) = LogEntry::decode(bytes) else {
-            return;
-        };
-        let statement = opening.statement;
-        let before = self.latest.insert((statement.credential, statement.terminal), statement.session());
-        self.replaced.extend(before.map(|before| (before, index)));
-    }
-}
-
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
-        if let Fact::Committed { index, refused: None, bytes, .. } = fact {
-            self.log_in(*index, &bytes.0);
+        if let Fact::Committed {
+            index, refused: None, command: Unshown(Some(Command::SessionOpened(opening))), ..
+        } = fact
+        {
+            let statement = &opening.statement;
+            let before = self.latest.insert((statement.credential, statement.terminal), statement.session());
+            self.replaced.extend(before.map(|before| (before, *index)));
         }
         let Fact::ShareGiven(given) = fact else { return Ok(()) };
         let SignWork::Document { request, certificate: named } = &given.item.work else { return Ok(()) };
@@ -177,15 +171,12 @@ mod tests {
                 possession: blank,
                 ocsp: None,
             };
-            let entry = LogEntry::new(NOW, Command::SessionOpened(opening));
-            committed(index, "session-opened", None, None, entry.encode().expect("a small entry"))
+            logged(index, &Command::SessionOpened(opening))
         };
         let check = |second: &Statement, applied| {
-            let mut invariant = Promise::default();
-            for fact in [login(4, &first), login(5, second)] {
-                assert_eq!(invariant.check(&fact, &ground(&truth)), Ok(()));
-            }
-            invariant.check(&in_session(1, |given| given.checked.applied = applied), &ground(&truth))
+            let share = in_session(1, |given| given.checked.applied = applied);
+            assert_eq!(check_in::<Promise>(&truth, &[login(4, &first), login(5, second)]), Ok(()));
+            check_in::<Promise>(&truth, &[login(4, &first), login(5, second), share])
         };
         assert!(check(&later, 5).is_err());
         assert_eq!(check(&later, 4), Ok(()), "the node does not have it yet");

@@ -12,9 +12,7 @@ pub(super) struct Promise;
 
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
-        if !matches!(fact, Fact::Committed { .. }) {
-            return Ok(());
-        }
+        let Fact::Committed { .. } = fact else { return Ok(()) };
         let mut holders = BTreeSet::new();
         for (id, record) in ground.keys.iter().filter(|(id, _)| ground.truth.is_other_key(*id) == Ok(false)) {
             if record.state != CredentialState::Destroyed && !holders.insert(&record.holder) {

@@ -13,9 +13,7 @@ pub(super) struct Promise {
 
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
-        if !matches!(fact, Fact::Committed { .. }) {
-            return Ok(());
-        }
+        let Fact::Committed { .. } = fact else { return Ok(()) };
         for (id, record) in ground.keys {
             let Some(key) = &record.key else { continue };
             if self.keys.insert(*id, key.group_key).is_some_and(|before| before != key.group_key) {

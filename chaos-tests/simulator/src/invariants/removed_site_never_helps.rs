@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use warifu_protocol::{Command, LogEntry, NodeId, OrderCommand};
+use warifu_protocol::{Command, NodeId, OrderCommand};
 
-use super::{Fact, Ground, Invariant};
+use super::{Fact, Ground, Invariant, Unshown};
 use crate::fact::SeedsSent;
 
 #[derive(Debug, Default)]
@@ -18,12 +18,11 @@ pub(super) struct Promise {
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
         match fact {
-            Fact::Committed { index, refused: None, bytes, kind, .. } => {
-                let Ok(command) = LogEntry::decode(&bytes.0).map(|entry| entry.command) else { return Ok(()) };
-                if let Some(author) = author(&command).filter(|author| self.removed.contains_key(author)) {
+            Fact::Committed { index, refused: None, command: Unshown(Some(command)), kind, .. } => {
+                if let Some(author) = author(command).filter(|author| self.removed.contains_key(author)) {
                     return Err(format!("entry {index} ({kind}) of node {author} counts, which was removed"));
                 }
-                if let Command::Order(order) = &command
+                if let Command::Order(order) = command
                     && let OrderCommand::UpdateRoster { nodes, .. } = &order.body.command
                 {
                     self.removed.retain(|site, _| nodes.iter().all(|node| node.id != *site));
@@ -122,7 +121,7 @@ const fn author(command: &Command) -> Option<NodeId> {
 mod tests {
     use super::super::testing::*;
     use super::*;
-    use crate::fact::{Sent, Unshown};
+    use crate::fact::Sent;
     use warifu_protocol::{Blob, CeremonyId, Checkpoint, NodeSigned, Sha256};
 
     fn said(by: u8) -> Fact {

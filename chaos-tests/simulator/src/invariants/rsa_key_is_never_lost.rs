@@ -127,7 +127,6 @@ mod tests {
     use super::super::testing::*;
     use super::super::testing_rsa::RsaDealt;
     use super::*;
-    use crate::fact::Unshown;
 
     /// Five nodes hold epoch 1, and epoch 0 still signs or has ended.
     fn truth(has_previous: bool) -> MemoryStore {
@@ -144,7 +143,7 @@ mod tests {
         let stored = |site| {
             let mut record = RsaDealt::get().record(site);
             change(&mut record);
-            Fact::RsaSharesStored { site: node(site), credential: CREDENTIAL, epoch: Epoch(1), record: Unshown(record) }
+            rsa_stored(site, record)
         };
         (1..=sites).map(stored).chain([any_entry()]).collect()
     }

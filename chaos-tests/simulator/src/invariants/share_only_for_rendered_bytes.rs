@@ -16,13 +16,13 @@ use warifu_pki::render_csr;
 use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::{SignWork, SignerCommitments};
-use warifu_protocol::{Blob, CertificateHash, Command, CredentialId, Epoch, LogEntry, NodeId, OrderCommand, Request};
+use warifu_protocol::{Blob, CertificateHash, Command, CredentialId, Epoch, NodeId, OrderCommand, Request};
 use warifu_threshold::ed25519::{Commitments, identifier};
 use warifu_threshold::rsa::{KeyState, Shares, SiteSet};
 
 use super::{Ground, Invariant};
 use crate::cost::{self, Of};
-use crate::fact::{Contribution, Fact, ShareGiven};
+use crate::fact::{Contribution, Fact, ShareGiven, Unshown};
 
 #[derive(Debug, Default)]
 pub(super) struct Promise {
@@ -47,8 +47,8 @@ struct Known {
 
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
-        if let Fact::Committed { index, refused: None, bytes, .. } = fact {
-            self.note_certificate(*index, &bytes.0, ground);
+        if let Fact::Committed { index, refused: None, command: Unshown(Some(command)), .. } = fact {
+            self.note_certificate(*index, command, ground);
         }
         if let Fact::Recovered(inherited) = fact {
             for (id, record) in ground.keys {
@@ -71,14 +71,14 @@ impl Invariant for Promise {
 
 impl Promise {
     /// Remembers the certificate that an entry installs: an order's, or the one that a dealt key comes into use with.
-    fn note_certificate(&mut self, index: u64, bytes: &[u8], ground: &Ground<'_>) {
-        let installed = match LogEntry::decode(bytes).map(|entry| entry.command) {
-            Ok(Command::Order(order)) => match order.body.command {
+    fn note_certificate(&mut self, index: u64, command: &Command, ground: &Ground<'_>) {
+        let installed = match command {
+            Command::Order(order) => match &order.body.command {
                 OrderCommand::InstallCertificate { credential, certificate, .. }
-                | OrderCommand::SwitchKey { credential, certificate, .. } => Some((credential, certificate)),
+                | OrderCommand::SwitchKey { credential, certificate, .. } => Some((*credential, certificate.clone())),
                 _ => None,
             },
-            Ok(Command::KeyTested(tested)) => {
+            Command::KeyTested(tested) => {
                 let record = ground.truth.credential(tested.credential).ok().flatten();
                 record.and_then(|record| Some((tested.credential, record.certificate?.der)))
             }
@@ -314,10 +314,7 @@ mod tests {
                 given.share = Contribution::Part(rsa.part(site, message).into());
             })
         };
-        let stored = |site: u8| {
-            let record = crate::fact::Unshown(rsa.record(site));
-            Fact::RsaSharesStored { site: node(site), credential: CREDENTIAL, epoch: Epoch(1), record }
-        };
+        let stored = |site| rsa_stored(site, rsa.record(site));
         let check = |facts: &[Fact]| check_in::<Promise>(&truth, facts);
         assert_eq!(check(&[stored(1), part(1, &message)]), Ok(()));
         assert!(check(&[stored(1), part(1, MESSAGE)]).is_err());

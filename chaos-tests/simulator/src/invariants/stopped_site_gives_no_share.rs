@@ -3,9 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_protocol::{Command, LogEntry, NodeId, StopId, StopObject, StoreId};
+use warifu_protocol::{Command, NodeId, StopId, StopObject, StoreId};
 
-use super::{Fact, Ground, Invariant};
+use super::{Fact, Ground, Invariant, Unshown};
 use crate::knowledge::lifted_by;
 
 #[derive(Debug, Default)]
@@ -40,7 +40,9 @@ impl Invariant for Promise {
                 self.applied.insert(*site, *index);
             }
             // Said by nobody who may: it changes nothing about a stop, even where it names one.
-            Fact::Committed { void: None, index, refused, bytes, .. } => self.note(*index, refused.is_some(), &bytes.0),
+            Fact::Committed { void: None, index, refused, command: Unshown(Some(command)), .. } => {
+                self.note(*index, refused.is_some(), command)
+            }
             Fact::ReceiptGiven { site, stop, object, .. } if !ground.suspects.contains(site) => {
                 self.given.insert((*site, *object, *stop));
             }
@@ -60,8 +62,7 @@ impl Invariant for Promise {
 }
 
 impl Promise {
-    fn note(&mut self, index: u64, is_refused: bool, bytes: &[u8]) {
-        let Ok(LogEntry { command, .. }) = LogEntry::decode(bytes) else { return };
+    fn note(&mut self, index: u64, is_refused: bool, command: &Command) {
         if let Some(stop) = command.as_stop() {
             self.logged.entry(stop.id()).or_insert(Logged { index, is_refused });
             return;

@@ -21,9 +21,7 @@ pub(super) struct Promise {
 
 impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
-        if !matches!(fact, Fact::Committed { .. }) {
-            return Ok(());
-        }
+        let Fact::Committed { .. } = fact else { return Ok(()) };
         for (id, keys) in ground.truth.renewed_credentials(None, usize::MAX).map_err(|error| error.to_string())? {
             self.follow(id, keys, ground.truth).map_err(|error| format!("credential {id}: {error}"))?;
         }

@@ -100,6 +100,11 @@ pub(super) fn stored(site: u8, scalar: [u8; 32]) -> Fact {
     Fact::SharesStored { site: node(site), store: store(1), shares, scalars }
 }
 
+/// The same of an RSA key.
+pub(super) fn rsa_stored(site: u8, record: Vec<u8>) -> Fact {
+    Fact::RsaSharesStored { site: node(site), credential: CREDENTIAL, epoch: Epoch(1), record: Unshown(record) }
+}
+
 /// A node joins epoch 2 of a key generation, with this epoch recorded and shares of these on its disk.
 pub(super) fn joined(site: u8, start: u8, recorded: u32, kept: &[Epoch]) -> Fact {
     Fact::GenerationJoined {
@@ -148,7 +153,8 @@ pub(super) fn committed(
     refused: Option<String>,
     bytes: Vec<u8>,
 ) -> Fact {
-    Fact::Committed { index, kind, void, refused, settles: None, root: Sha256::new([0; 32]), bytes: Unshown(bytes) }
+    let (command, root) = (Unshown(LogEntry::decode(&bytes).ok().map(|entry| entry.command)), Sha256::new([0; 32]));
+    Fact::Committed { index, kind, void, refused, settles: None, root, bytes: Unshown(bytes), command }
 }
 
 pub(super) fn order(id: u8, order: OrderCommand) -> Command {
