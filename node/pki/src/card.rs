@@ -25,18 +25,10 @@ pub const ECDSA_P384_RAW_LEN: usize = 2 * P384_SCALAR_LEN;
 pub enum CardSignatureError {
     /// A key that cards do not have.
     #[error("the card's certificate has a {kind} key; only RSA and P-384 keys are accepted for cards")]
-    KeyKind {
-        /// Kind of the key.
-        kind: &'static str,
-    },
+    KeyKind { kind: &'static str },
     /// The wrong number of bytes for the key.
     #[error("the card's signature has {len} bytes, but its key produces signatures of {expected} bytes")]
-    Length {
-        /// How many there are.
-        len: usize,
-        /// How many there should be.
-        expected: usize,
-    },
+    Length { len: usize, expected: usize },
     /// Wrong key, changed statement, or another padding or hash.
     #[error("the card's signature does not verify")]
     Invalid,

@@ -68,17 +68,10 @@ impl Eq for SignedBy {}
 pub enum CertificateError {
     /// Longer than a certificate of the profile can be.
     #[error("the certificate has {len} bytes; it must have 1 to {}", Certificate::DER_LEN_MAX)]
-    Length {
-        /// How many bytes were given.
-        len: usize,
-    },
+    Length { len: usize },
     /// Not one DER certificate, whole and without trailing bytes.
     #[error("the certificate is not valid DER")]
-    Malformed {
-        /// What the decoder found.
-        #[source]
-        source: der::Error,
-    },
+    Malformed { source: der::Error },
     /// Not version 3.
     #[error("the certificate is not X.509 version 3")]
     Version,
@@ -87,22 +80,13 @@ pub enum CertificateError {
     AlgorithmMismatch,
     /// Key or signature algorithm outside the profile.
     #[error("the certificate's key or signature algorithm is not accepted")]
-    Key {
-        #[source]
-        source: CertificateKeyError,
-    },
+    Key { source: CertificateKeyError },
     /// Extension outside the profile.
     #[error("an extension of the certificate is not accepted")]
-    Extension {
-        #[source]
-        source: ExtensionError,
-    },
+    Extension { source: ExtensionError },
     /// Serial number outside RFC 5280.
     #[error("the certificate's serial number is not accepted")]
-    Serial {
-        #[source]
-        source: SerialError,
-    },
+    Serial { source: SerialError },
 }
 
 impl Certificate {

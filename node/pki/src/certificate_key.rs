@@ -66,11 +66,7 @@ pub enum SignatureAlgorithm {
 pub enum CertificateKeyError {
     /// Not DER of the right shape.
     #[error("the public key is not valid DER")]
-    Malformed {
-        /// What the decoder found.
-        #[source]
-        source: der::Error,
-    },
+    Malformed { source: der::Error },
     /// A key or curve that is not in the profile.
     #[error("public keys of algorithm {algorithm} are not accepted")]
     Algorithm {
@@ -79,39 +75,26 @@ pub enum CertificateKeyError {
     },
     /// Parameters where none may be, or the wrong ones.
     #[error("algorithm {algorithm} has parameters that its standard does not allow")]
-    Parameters {
-        /// Which algorithm.
-        algorithm: ObjectIdentifier,
-    },
+    Parameters { algorithm: ObjectIdentifier },
     /// Wrong length of a point or key.
     #[error("a public key of algorithm {algorithm} has {len} bytes or is a compressed point")]
     Length {
         /// The algorithm or curve.
         algorithm: ObjectIdentifier,
-        /// How many bytes there are.
         len: usize,
     },
     /// RSA modulus outside the bounds.
     #[error("the RSA modulus has {bits} bits; it must have {RSA_BITS_MIN} to {RSA_BITS_MAX}")]
-    RsaBits {
-        /// Its length.
-        bits: usize,
-    },
+    RsaBits { bits: usize },
     /// An even, small or huge RSA exponent.
     #[error("the RSA public exponent is not an odd number from 65537 to 2^32")]
     RsaExponent,
     /// A signature algorithm built on a broken hash.
     #[error("signature algorithm {algorithm} uses a broken hash; ask the issuer to sign with SHA-256 or stronger")]
-    BrokenHash {
-        /// Its object identifier.
-        algorithm: ObjectIdentifier,
-    },
+    BrokenHash { algorithm: ObjectIdentifier },
     /// A signature algorithm outside the profile.
     #[error("signature algorithm {algorithm} is not accepted")]
-    SignatureAlgorithm {
-        /// Its object identifier.
-        algorithm: ObjectIdentifier,
-    },
+    SignatureAlgorithm { algorithm: ObjectIdentifier },
 }
 
 /// A signature that does not verify.
@@ -122,17 +105,13 @@ pub enum SignatureError {
     /// The key is of another kind than the algorithm.
     #[error("a {key} key cannot verify a signature of algorithm {algorithm:?}")]
     WrongKeyKind {
-        /// Kind of the key.
         key: &'static str,
         /// What the signature claims to be.
         algorithm: SignatureAlgorithm,
     },
     /// Wrong signature, wrong key or changed message.
     #[error("the {algorithm:?} signature does not verify")]
-    Invalid {
-        /// Which algorithm was tried.
-        algorithm: SignatureAlgorithm,
-    },
+    Invalid { algorithm: SignatureAlgorithm },
 }
 
 /// `RSAPublicKey` of RFC 8017 appendix A.1.1.

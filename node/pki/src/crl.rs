@@ -124,17 +124,10 @@ pub enum RevocationReason {
 pub enum CrlError {
     /// Longer than a list may be.
     #[error("the CRL has {len} bytes; it must have 1 to {}", Crl::DER_LEN_MAX)]
-    Length {
-        /// How many bytes were given.
-        len: usize,
-    },
+    Length { len: usize },
     /// Not one DER list, whole and without trailing bytes.
     #[error("the CRL is not valid DER")]
-    Malformed {
-        /// What the decoder found.
-        #[source]
-        source: der::Error,
-    },
+    Malformed { source: der::Error },
     /// Not version 2.
     #[error("the CRL is not version 2")]
     Version,
@@ -143,22 +136,13 @@ pub enum CrlError {
     AlgorithmMismatch,
     /// Signature algorithm outside the profile.
     #[error("the CRL's signature algorithm is not accepted")]
-    Algorithm {
-        #[source]
-        source: CertificateKeyError,
-    },
+    Algorithm { source: CertificateKeyError },
     /// Extension outside the profile.
     #[error("an extension of the CRL is not accepted")]
-    Extension {
-        #[source]
-        source: ExtensionError,
-    },
+    Extension { source: ExtensionError },
     /// A serial number outside RFC 5280.
     #[error("a serial number in the CRL is not accepted")]
-    Serial {
-        #[source]
-        source: SerialError,
-    },
+    Serial { source: SerialError },
     /// Something mandatory is missing.
     #[error("the CRL has no {part}")]
     Missing { part: &'static str },
@@ -167,10 +151,7 @@ pub enum CrlError {
     NumberTooLarge,
     /// A delta list, an indirect one, or one for some reasons only.
     #[error("the CRL is {kind}; only complete, direct CRLs are accepted")]
-    NotComplete {
-        /// The kind of CRL.
-        kind: &'static str,
-    },
+    NotComplete { kind: &'static str },
     /// Names no issuer's certificate that was given.
     #[error("the CRL of `{list}` was not issued by `{issuer}`, or not with this key of that CA")]
     WrongIssuer {
@@ -184,24 +165,13 @@ pub enum CrlError {
     IssuerMayNotSign,
     /// The issuer's signature does not hold.
     #[error("the CRL's signature does not verify")]
-    Signature {
-        #[source]
-        source: SignatureError,
-    },
+    Signature { source: SignatureError },
     /// A list for other certificates of the same issuer.
     #[error("the CRL does not cover this certificate: {why}")]
-    OutOfScope {
-        /// The CRL's scope.
-        why: &'static str,
-    },
+    OutOfScope { why: &'static str },
     /// Issued after now.
     #[error("the CRL is not valid yet: it is dated {this_update}, and the time is {now}")]
-    FromTheFuture {
-        /// Its date.
-        this_update: UnixMillis,
-        /// The instant of the check.
-        now: UnixMillis,
-    },
+    FromTheFuture { this_update: UnixMillis, now: UnixMillis },
     /// Its successor is due, or it is older than the policy allows. Fetch a new one.
     #[error(
         "the CRL expired at {until}, by its nextUpdate or the policy's age limit, and the time is {now}; fetch a new one"
@@ -209,7 +179,6 @@ pub enum CrlError {
     Stale {
         /// The end of its use: nextUpdate or the policy's age, whichever is sooner.
         until: UnixMillis,
-        /// The instant of the check.
         now: UnixMillis,
     },
     /// The certificate is on the list.

@@ -24,41 +24,25 @@ pub struct CsrParts {
 pub enum CsrError {
     /// Longer than a request may be.
     #[error("the CSR has {len} bytes; it must have 1 to {CSR_DER_LEN_MAX}")]
-    Length {
-        /// How many bytes were given.
-        len: usize,
-    },
+    Length { len: usize },
     /// Not one DER request, whole and without trailing bytes.
     #[error("the CSR is not valid DER")]
-    Malformed {
-        /// What the decoder found.
-        #[source]
-        source: der::Error,
-    },
+    Malformed { source: der::Error },
     /// A key that cannot be read.
     #[error("the CSR's key is not accepted")]
-    Key {
-        #[source]
-        source: CertificateKeyError,
-    },
+    Key { source: CertificateKeyError },
     /// A key or signature of another kind than sites hold in shares.
     #[error("the CSR's key and signature are neither Ed25519 nor RSA with SHA-256")]
     KeyKind,
     /// A subject outside the profile.
     #[error("the CSR's subject is not a valid holder subject")]
-    Subject {
-        #[source]
-        source: SubjectMismatch,
-    },
+    Subject { source: SubjectMismatch },
     /// Attributes, another order of names, other string types: not what [`render_csr`] gives.
     #[error("the CSR is not in the exact form that Warifu renders")]
     NotCanonical,
     /// The signature does not hold.
     #[error("the CSR's signature does not verify under its own key")]
-    Signature {
-        #[source]
-        source: SignatureError,
-    },
+    Signature { source: SignatureError },
 }
 
 /// Renders the request for this subject and key: the same input gives the same bytes on every node.

@@ -60,25 +60,13 @@ impl std::fmt::Display for KeyUsage {
 pub enum ExtensionError {
     /// Critical, and nothing here honours it.
     #[error("critical extension {extension} is not supported")]
-    UnknownCritical {
-        /// Its object identifier.
-        extension: ObjectIdentifier,
-    },
+    UnknownCritical { extension: ObjectIdentifier },
     /// The same extension twice.
     #[error("extension {extension} occurs twice")]
-    Duplicate {
-        /// Its object identifier.
-        extension: ObjectIdentifier,
-    },
+    Duplicate { extension: ObjectIdentifier },
     /// Value that does not decode.
     #[error("extension {extension} is malformed")]
-    Malformed {
-        /// Its object identifier.
-        extension: ObjectIdentifier,
-        /// What the decoder found.
-        #[source]
-        source: der::Error,
-    },
+    Malformed { extension: ObjectIdentifier, source: der::Error },
 }
 
 /// The parsed extensions of a certificate.

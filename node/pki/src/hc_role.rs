@@ -31,26 +31,16 @@ pub const ROLE_LEN_MAX: usize = 64;
 pub enum HcRoleError {
     /// Not DER, or not of the shape above.
     #[error("the hcRole is not a DER-encoded HCActorData structure")]
-    Malformed {
-        /// What the decoder found.
-        #[source]
-        source: der::Error,
-    },
+    Malformed { source: der::Error },
     /// An element that the structure does not have, or that stands there twice.
     #[error("the hcRole has an unexpected element with tag {tag}")]
-    UnexpectedElement {
-        /// Its tag.
-        tag: Tag,
-    },
+    UnexpectedElement { tag: Tag },
     /// A part is missing.
     #[error("an HCActor of the hcRole has no {part}")]
     Missing { part: &'static str },
     /// A role that is empty, too long or not plain text.
     #[error("a role in the hcRole must be 1 to {ROLE_LEN_MAX} bytes of printable ASCII; this one has {len} bytes")]
-    Text {
-        /// Its length in bytes.
-        len: usize,
-    },
+    Text { len: usize },
     /// Too many roles.
     #[error("the hcRole has more than {ROLES_MAX} roles")]
     TooMany,

@@ -32,26 +32,16 @@ pub struct DistinguishedName {
 pub enum SubjectMismatch {
     /// One of the attributes that say who it is occurs twice.
     #[error("attribute {attribute} occurs twice in the subject")]
-    Twice {
-        /// Its type.
-        attribute: ObjectIdentifier,
-    },
+    Twice { attribute: ObjectIdentifier },
     /// An attribute that is not a text of a common string type.
     #[error("attribute {attribute} of the subject is not text")]
-    NotText {
-        /// Its type.
-        attribute: ObjectIdentifier,
-    },
+    NotText { attribute: ObjectIdentifier },
     /// A mandatory attribute is missing.
     #[error("the subject has no {attribute}")]
     Missing { attribute: &'static str },
     /// A text outside the profile.
     #[error("the subject has a field outside the profile")]
-    Field {
-        /// Which one and why.
-        #[source]
-        source: SubjectFieldsError,
-    },
+    Field { source: SubjectFieldsError },
 }
 
 impl DistinguishedName {

@@ -39,10 +39,7 @@ pub struct VerifiedPath<'a> {
 pub enum AnchorError {
     /// Its certificate is outside the profile.
     #[error("the anchor's certificate is not accepted")]
-    Certificate {
-        #[source]
-        source: CertificateError,
-    },
+    Certificate { source: CertificateError },
     /// A policy that is no dotted object identifier.
     #[error("the anchor's policy `{policy}` is not a dotted object identifier")]
     Policy { policy: String },
@@ -63,9 +60,7 @@ pub enum PathError {
     /// No pinned anchor of this kind, nor an intermediate under one, has the issuer's name and key.
     #[error("no pinned {kind:?} anchor issued certificate {certificate}; its issuer is `{issuer}`")]
     NoAnchor {
-        /// The end entity.
         certificate: CertificateHash,
-        /// What kind was asked for.
         kind: AnchorKind,
         /// Who claims to have issued it.
         issuer: String,
@@ -73,83 +68,39 @@ pub enum PathError {
     /// No pinned anchor has the name and key of a CA's issuer.
     #[error("no pinned anchor issued the CA certificate {certificate}; its issuer is `{issuer}`")]
     NoIssuer {
-        /// The CA's certificate.
         certificate: CertificateHash,
         /// Who claims to have issued it.
         issuer: String,
     },
     /// The end entity may issue certificates.
     #[error("certificate {certificate} is a CA certificate, not a holder's certificate")]
-    EndEntityIsCa {
-        /// The end entity.
-        certificate: CertificateHash,
-    },
+    EndEntityIsCa { certificate: CertificateHash },
     /// Missing or other key usage of the end entity.
     #[error("certificate {certificate} must have a critical keyUsage of exactly {expected}")]
-    EndEntityUsage {
-        /// The end entity.
-        certificate: CertificateHash,
-        /// What it must be.
-        expected: KeyUsage,
-    },
+    EndEntityUsage { certificate: CertificateHash, expected: KeyUsage },
     /// An extKeyUsage that leaves out what the certificate is used for.
     #[error("certificate {certificate} has an extKeyUsage that does not allow this use")]
-    EndEntityPurpose {
-        /// The end entity.
-        certificate: CertificateHash,
-    },
+    EndEntityPurpose { certificate: CertificateHash },
     /// Before its time.
     #[error("certificate {certificate} is not valid before {not_before}, and the time is {now}")]
-    NotYetValid {
-        /// Which one of the path.
-        certificate: CertificateHash,
-        /// Its first instant.
-        not_before: UnixMillis,
-        /// The instant of the check.
-        now: UnixMillis,
-    },
+    NotYetValid { certificate: CertificateHash, not_before: UnixMillis, now: UnixMillis },
     /// After its time.
     #[error("certificate {certificate} expired at {not_after}, and the time is {now}")]
-    Expired {
-        /// Which one of the path.
-        certificate: CertificateHash,
-        /// Its last second.
-        not_after: UnixMillis,
-        /// The instant of the check.
-        now: UnixMillis,
-    },
+    Expired { certificate: CertificateHash, not_after: UnixMillis, now: UnixMillis },
     /// An issuer that may not issue.
     #[error(
         "certificate {certificate} is used as an issuer but is not a CA certificate (basicConstraints and keyCertSign)"
     )]
-    NotACa {
-        /// The issuer.
-        certificate: CertificateHash,
-    },
+    NotACa { certificate: CertificateHash },
     /// An issuer that allows fewer CAs below it.
     #[error("certificate {certificate} allows {allowed} CAs below it, but the path has {below}")]
-    PathLength {
-        /// The issuer.
-        certificate: CertificateHash,
-        /// Its pathLenConstraint.
-        allowed: u8,
-        /// How many there are.
-        below: u8,
-    },
+    PathLength { certificate: CertificateHash, allowed: u8, below: u8 },
     /// None of the accepted policies.
     #[error("certificate {certificate} names none of the policies that the anchor is pinned with")]
-    Policy {
-        /// Which one of the path.
-        certificate: CertificateHash,
-    },
+    Policy { certificate: CertificateHash },
     /// The issuer's signature does not hold.
     #[error("the signature of certificate {certificate} does not verify under its issuer's key")]
-    Signature {
-        /// Which one of the path.
-        certificate: CertificateHash,
-        #[source]
-        source: SignatureError,
-    },
+    Signature { certificate: CertificateHash, source: SignatureError },
 }
 
 impl TrustAnchor {

@@ -24,36 +24,22 @@ pub struct CheckedSigningCertificate<'a> {
 pub enum SigningCertificateError {
     /// A key of another kind than the credential's.
     #[error("the certificate has a {kind} key, but the credential's key is {needs}")]
-    KeyKind {
-        /// Kind of its key.
-        kind: &'static str,
-        /// Kind of the credential's.
-        needs: &'static str,
-    },
+    KeyKind { kind: &'static str, needs: &'static str },
     /// Another key of the same kind.
     #[error("the certificate's public key is not the credential's key")]
     OtherKey,
     /// No valid path.
     #[error("the certificate does not chain to a pinned HPKI signing anchor")]
-    Path {
-        #[source]
-        source: PathError,
-    },
+    Path { source: PathError },
     /// An hcRole that cannot be read.
     #[error("the certificate's hcRole is not accepted")]
-    HcRole {
-        #[source]
-        source: HcRoleError,
-    },
+    HcRole { source: HcRoleError },
     /// No hcRole, without which it may sign nothing.
     #[error("the certificate has no hcRole that HPKI defines")]
     NoHcRole,
     /// A subject outside the profile.
     #[error("the certificate's subject is not a valid holder subject")]
-    Subject {
-        #[source]
-        source: SubjectMismatch,
-    },
+    Subject { source: SubjectMismatch },
     /// Another person's name or number.
     #[error("the certificate's subject is not the one that the enrolment order names")]
     OtherSubject,
