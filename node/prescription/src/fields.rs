@@ -36,18 +36,10 @@ pub enum RenderError {
     CertificateEmpty,
     /// The certificate is out of bounds.
     #[error("the certificate has {bytes} bytes; the limit is {max}")]
-    CertificateTooLarge {
-        /// Its length.
-        bytes: usize,
-        /// Largest length.
-        max: usize,
-    },
+    CertificateTooLarge { bytes: usize, max: usize },
     /// The instant has no four-digit year.
     #[error("the signing time, {millis} ms after 1970, is later than the year 9999")]
-    SigningTimeTooLate {
-        /// The instant.
-        millis: u64,
-    },
+    SigningTimeTooLate { millis: u64 },
 }
 
 impl SignatureFields<'_> {

@@ -163,20 +163,7 @@ fn rendering_is_deterministic_in_every_field() {
 
 #[test]
 fn prescription_ids_never_collide_with_dispensing_ids() {
-    let all = KINDS.map(|kind| {
-        let ids = must_render(kind).ids;
-        vec![
-            ids.signed_info,
-            ids.document_reference,
-            ids.key_info_reference,
-            ids.signed_properties_reference,
-            ids.signature_value,
-            ids.key_info,
-            ids.qualifying_properties,
-            ids.signed_properties,
-        ]
-    });
-    let mut ids = all.concat();
+    let mut ids = KINDS.map(|kind| must_render(kind).ids.all().map(String::clone)).concat();
     let count = ids.len();
     ids.sort();
     ids.dedup();

@@ -1,15 +1,16 @@
 //! Parsing of certificates.
 
+use std::assert_matches;
+
 use der::asn1::BitString;
 use der::{Any, Decode, Encode};
 use rcgen::{KeyPair, PKCS_ECDSA_P384_SHA384};
-use spki::AlgorithmIdentifierOwned;
+use spki::{AlgorithmIdentifierOwned, SubjectPublicKeyInfoOwned};
 use warifu_testkit::trial_key_pair;
 use x509_cert::Certificate as Parts;
-use x509_cert::ext::Extension;
 use x509_cert::serial_number::SerialNumber;
 
-use super::support::{Case, TestCa, assert_refused, card_params, extension, oid, resign};
+use super::support::{TestCa, card_params, extension, oid, resign};
 use crate::certificate_key::{CertificateKeyError as K, RSA_BITS_MAX};
 use crate::{Certificate, CertificateError as E, CertificateKey, ExtensionError as X, Profile, SignatureAlgorithm};
 
@@ -27,9 +28,9 @@ fn bytes_that_are_not_one_whole_certificate_are_refused() {
     let oversized = vec![0x30; Certificate::DER_LEN_MAX + 1];
     assert_eq!(Certificate::parse(&oversized), Err(E::Length { len: oversized.len() }));
     for len in 1..der.len() {
-        assert!(matches!(Certificate::parse(&der[..len]), Err(E::Malformed { .. })), "{len} bytes");
+        assert_matches!(Certificate::parse(&der[..len]), Err(E::Malformed { .. }), "{len} bytes");
     }
-    assert!(matches!(Certificate::parse(&[&der[..], &[0]].concat()), Err(E::Malformed { .. })));
+    assert_matches!(Certificate::parse(&[&der[..], &[0]].concat()), Err(E::Malformed { .. }));
 }
 
 #[test]
@@ -54,56 +55,36 @@ fn certificates_outside_the_profile_are_refused() {
         parts.tbs_certificate.signature = identifier.clone();
         parts.signature_algorithm = identifier;
     };
-    type Edit<'a> = Box<dyn Fn(&mut Parts) + 'a>;
-    let add = |extension: Extension| -> Edit<'_> {
-        Box::new(move |parts| parts.tbs_certificate.extensions.as_mut().unwrap().push(extension.clone()))
+    let edited = |edit: &dyn Fn(&mut Parts)| Certificate::parse(&resign(&der, &ca.0.key, edit));
+    let with_extension = |id: &str, critical, value: &[u8]| {
+        edited(&|parts| parts.tbs_certificate.extensions.as_mut().unwrap().push(extension(id, critical, value)))
     };
-    let cases: Vec<Case<Edit<'_>, E>> = vec![
-        ("version 1", Box::new(|parts| parts.tbs_certificate.version = x509_cert::certificate::Version::V1), |error| {
-            *error == E::Version
-        }),
-        ("RSASSA-PSS", Box::new(|parts| algorithm(parts, "1.2.840.113549.1.1.10")), |error| {
-            matches!(error, E::Key { source: K::SignatureAlgorithm { .. } })
-        }),
-        (
-            "two algorithms",
-            Box::new(|parts| parts.tbs_certificate.signature.oid = oid("1.2.840.10045.4.3.3")),
-            |error| *error == E::AlgorithmMismatch,
-        ),
-        (
-            "serial number zero",
-            Box::new(|parts| parts.tbs_certificate.serial_number = SerialNumber::new(&[0]).unwrap()),
-            |error| matches!(error, E::Serial { .. }),
-        ),
-        ("critical nameConstraints", add(extension("2.5.29.30", true, &[0x30, 0])), |error| {
-            matches!(error, E::Extension { source: X::UnknownCritical { .. } })
-        }),
-        ("critical subjectDirectoryAttributes", add(extension("2.5.29.9", true, &[0x30, 0])), |error| {
-            matches!(error, E::Extension { source: X::UnknownCritical { .. } })
-        }),
-        ("keyUsage twice", add(extension("2.5.29.15", true, &[3, 2, 7, 0x80])), |error| {
-            matches!(error, E::Extension { source: X::Duplicate { .. } })
-        }),
-        ("malformed basicConstraints", add(extension("2.5.29.19", true, &[0x30, 1])), |error| {
-            matches!(error, E::Extension { source: X::Malformed { .. } })
-        }),
-        ("basicConstraints with trailing bytes", add(extension("2.5.29.19", true, &[0x30, 0, 0])), |error| {
-            matches!(error, E::Extension { source: X::Malformed { .. } })
-        }),
-    ];
-    for (name, edit, expected) in cases {
-        assert_refused(name, Certificate::parse(&resign(&der, &ca.0.key, edit)), expected);
+    assert_eq!(edited(&|parts| parts.tbs_certificate.version = x509_cert::Version::V1), Err(E::Version));
+    let rsassa_pss = edited(&|parts| algorithm(parts, "1.2.840.113549.1.1.10"));
+    assert_matches!(rsassa_pss, Err(E::Key { source: K::SignatureAlgorithm { .. } }));
+    let two_algorithms = edited(&|parts| parts.tbs_certificate.signature.oid = oid("1.2.840.10045.4.3.3"));
+    assert_eq!(two_algorithms, Err(E::AlgorithmMismatch));
+    let serial_zero = edited(&|parts| parts.tbs_certificate.serial_number = SerialNumber::new(&[0]).unwrap());
+    assert_matches!(serial_zero, Err(E::Serial { .. }));
+    for (name, id) in [("nameConstraints", "2.5.29.30"), ("subjectDirectoryAttributes", "2.5.29.9")] {
+        let critical = with_extension(id, true, &[0x30, 0]);
+        assert_matches!(critical, Err(E::Extension { source: X::UnknownCritical { .. } }), "{name}");
+    }
+    let key_usage_twice = with_extension("2.5.29.15", true, &[3, 2, 7, 0x80]);
+    assert_matches!(key_usage_twice, Err(E::Extension { source: X::Duplicate { .. } }));
+    for (name, value) in [("cut off", &[0x30, 1][..]), ("with trailing bytes", &[0x30, 0, 0])] {
+        let basic_constraints = with_extension("2.5.29.19", true, value);
+        assert_matches!(basic_constraints, Err(E::Extension { source: X::Malformed { .. } }), "{name}");
     }
     for (name, id) in [
         ("sha1WithRSAEncryption", "1.2.840.113549.1.1.5"),
         ("ecdsa-with-SHA1", "1.2.840.10045.4.1"),
         ("md5WithRSAEncryption", "1.2.840.113549.1.1.4"),
     ] {
-        let parsed = Certificate::parse(&resign(&der, &ca.0.key, |parts| algorithm(parts, id)));
-        assert_refused(name, parsed, |error| matches!(error, E::Key { source: K::BrokenHash { .. } }));
+        assert_matches!(edited(&|parts| algorithm(parts, id)), Err(E::Key { source: K::BrokenHash { .. } }), "{name}");
     }
-    let unknown = resign(&der, &ca.0.key, add(extension("1.2.3.4", false, &[5, 0])));
-    assert!(Certificate::parse(&unknown).is_ok(), "an unknown extension that is not critical is passed over");
+    let unknown = with_extension("1.2.3.4", false, &[5, 0]);
+    assert!(unknown.is_ok(), "an unknown extension that is not critical is passed over");
 }
 
 #[test]
@@ -125,18 +106,15 @@ fn rsa_parameters_are_optional_except_in_first_profile() {
         parts.tbs_certificate.signature.parameters.clone_from(&other);
         parts.signature_algorithm.parameters = other;
     });
-    assert!(matches!(Certificate::parse(&wrong), Err(E::Key { source: K::Parameters { .. } })));
+    assert_matches!(Certificate::parse(&wrong), Err(E::Key { source: K::Parameters { .. } }));
 }
 
 #[test]
 fn keys_outside_the_profile_are_refused() {
-    let spki = |algorithm: &str, parameters: Option<Any>, key: &[u8]| {
-        spki::SubjectPublicKeyInfoOwned {
-            algorithm: AlgorithmIdentifierOwned { oid: oid(algorithm), parameters },
-            subject_public_key: BitString::from_bytes(key).unwrap(),
-        }
-        .to_der()
-        .unwrap()
+    let parse = |algorithm: &str, parameters: Option<Any>, key: &[u8]| {
+        let algorithm = AlgorithmIdentifierOwned { oid: oid(algorithm), parameters };
+        let spki = SubjectPublicKeyInfoOwned { algorithm, subject_public_key: BitString::from_bytes(key).unwrap() };
+        CertificateKey::parse_spki(&spki.to_der().unwrap())
     };
     const RSA: &str = "1.2.840.113549.1.1.1";
     const EC: &str = "1.2.840.10045.2.1";
@@ -149,33 +127,27 @@ fn keys_outside_the_profile_are_refused() {
         vec![integer(&modulus), integer(exponent)].to_der().unwrap()
     };
     let f4 = [1, 0, 1];
-    let null = Some(Any::null());
+    let null = || Some(Any::null());
     let (point, compressed) = ([&[4_u8][..], &[1; 64]].concat(), [&[2_u8][..], &[1; 32]].concat());
     let p256 = "1.2.840.10045.3.1.7";
 
-    let accepted = CertificateKey::parse_spki(&spki(RSA, null.clone(), &rsa(256, &f4))).unwrap();
-    assert!(matches!(accepted, CertificateKey::Rsa { bits: 2048, .. }));
-    assert!(CertificateKey::parse_spki(&spki(RSA, null.clone(), &rsa(RSA_BITS_MAX / 8, &f4))).is_ok());
+    assert_matches!(parse(RSA, null(), &rsa(256, &f4)), Ok(CertificateKey::Rsa { bits: 2048, .. }));
+    assert!(parse(RSA, null(), &rsa(RSA_BITS_MAX / 8, &f4)).is_ok());
 
-    let cases: Vec<Case<Vec<u8>, K>> = vec![
-        ("RSA-1024", spki(RSA, null.clone(), &rsa(128, &f4)), |error| *error == K::RsaBits { bits: 1024 }),
-        ("RSA-4104", spki(RSA, null.clone(), &rsa(513, &f4)), |error| *error == K::RsaBits { bits: 4104 }),
-        ("exponent 3", spki(RSA, null.clone(), &rsa(256, &[3])), |error| *error == K::RsaExponent),
-        ("even exponent", spki(RSA, null.clone(), &rsa(256, &[1, 0, 2])), |error| *error == K::RsaExponent),
-        ("huge exponent", spki(RSA, null.clone(), &rsa(256, &[1, 0, 0, 0, 1])), |error| *error == K::RsaExponent),
-        ("RSA without parameters", spki(RSA, None, &rsa(256, &f4)), |error| matches!(error, K::Parameters { .. })),
-        ("RSA key of rubbish", spki(RSA, null.clone(), &[0x30, 5]), |error| matches!(error, K::Malformed { .. })),
-        ("compressed point", spki(EC, curve(p256), &compressed), |error| matches!(error, K::Length { .. })),
-        ("short point", spki(EC, curve(p256), &point[..64]), |error| matches!(error, K::Length { .. })),
-        ("secp256k1", spki(EC, curve("1.3.132.0.10"), &point), |error| matches!(error, K::Algorithm { .. })),
-        ("no curve", spki(EC, null.clone(), &point), |error| matches!(error, K::Parameters { .. })),
-        ("Ed25519 with NULL", spki(ED25519, null, &[1; 32]), |error| matches!(error, K::Parameters { .. })),
-        ("Ed25519 of 31 bytes", spki(ED25519, None, &[1; 31]), |error| matches!(error, K::Length { .. })),
-        ("Ed448", spki("1.3.101.113", None, &[1; 57]), |error| matches!(error, K::Algorithm { .. })),
-    ];
-    for (name, der, expected) in cases {
-        assert_refused(name, CertificateKey::parse_spki(&der), expected);
-    }
+    assert_eq!(parse(RSA, null(), &rsa(128, &f4)), Err(K::RsaBits { bits: 1024 }));
+    assert_eq!(parse(RSA, null(), &rsa(513, &f4)), Err(K::RsaBits { bits: 4104 }));
+    assert_eq!(parse(RSA, null(), &rsa(256, &[3])), Err(K::RsaExponent), "small");
+    assert_eq!(parse(RSA, null(), &rsa(256, &[1, 0, 2])), Err(K::RsaExponent), "even");
+    assert_eq!(parse(RSA, null(), &rsa(256, &[1, 0, 0, 0, 1])), Err(K::RsaExponent), "huge");
+    assert_matches!(parse(RSA, None, &rsa(256, &f4)), Err(K::Parameters { .. }));
+    assert_matches!(parse(RSA, null(), &[0x30, 5]), Err(K::Malformed { .. }));
+    assert_matches!(parse(EC, curve(p256), &compressed), Err(K::Length { .. }));
+    assert_matches!(parse(EC, curve(p256), &point[..64]), Err(K::Length { .. }));
+    assert_matches!(parse(EC, curve("1.3.132.0.10"), &point), Err(K::Algorithm { .. }), "secp256k1");
+    assert_matches!(parse(EC, null(), &point), Err(K::Parameters { .. }), "no curve");
+    assert_matches!(parse(ED25519, null(), &[1; 32]), Err(K::Parameters { .. }));
+    assert_matches!(parse(ED25519, None, &[1; 31]), Err(K::Length { .. }));
+    assert_matches!(parse("1.3.101.113", None, &[1; 57]), Err(K::Algorithm { .. }), "Ed448");
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! CRLs: parsing, issuer, scope and freshness.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use der::asn1::{Int, OctetString};
@@ -78,15 +79,12 @@ fn a_list_of_another_ca_or_key_does_not_count() {
     let ca = TestCa::root("CA");
     let (issuer, card) = (ca.certificate(), card(&ca, &[]));
     let check = |list: &[u8]| Crl::parse(list).unwrap().check_not_revoked(&card, &issuer, NOW, DAY, 0);
-    assert!(matches!(check(&TestCa::root("Other").crl(&[])), Err(E::WrongIssuer { .. })));
+    assert_matches!(check(&TestCa::root("Other").crl(&[])), Err(E::WrongIssuer { .. }));
     let impostor = TestCa::root("CA");
-    assert!(matches!(check(&impostor.crl(&[])), Err(E::WrongIssuer { .. })), "same name, another key identifier");
+    assert_matches!(check(&impostor.crl(&[])), Err(E::WrongIssuer { .. }), "same name, another key identifier");
     let foreign = Crl::parse(&impostor.crl(&[])).unwrap();
-    assert!(matches!(foreign.verify(&issuer), Err(E::WrongIssuer { .. })), "the list's own check sees it too");
-    assert!(
-        matches!(check(&resign_crl(&ca.crl(&[]), &impostor.0.key, |_| {})), Err(E::Signature { .. })),
-        "signed by another key"
-    );
+    assert_matches!(foreign.verify(&issuer), Err(E::WrongIssuer { .. }), "the list's own check sees it too");
+    assert_matches!(check(&resign_crl(&ca.crl(&[]), &impostor.0.key, |_| {})), Err(E::Signature { .. }));
 
     // rcgen itself will not sign a list for such a CA, so the list is made over.
     let mute = TestCa::root_with("CA", |params| params.key_usages = vec![KeyUsagePurpose::KeyCertSign]);
@@ -110,7 +108,7 @@ fn a_list_counts_only_for_the_certificates_that_it_covers() {
     let authorities = scoped(&ca, NEAR, Some(CrlScope::CaCertsOnly));
     assert!(outside(&authorities, &near) && !outside(&authorities, &child));
     let refused = authorities.check_not_revoked(&near, &ca.certificate(), NOW, DAY, 0);
-    assert!(matches!(refused, Err(E::OutOfScope { .. })), "{refused:?}");
+    assert_matches!(refused, Err(E::OutOfScope { .. }));
     let holders = scoped(&ca, NEAR, Some(CrlScope::UserCertsOnly));
     assert!(!outside(&holders, &near) && outside(&holders, &child));
 
@@ -121,11 +119,8 @@ fn a_list_counts_only_for_the_certificates_that_it_covers() {
         assert!(!series[..index].contains(one), "series {index} is its own");
     }
     assert_eq!(whole.series(), Crl::parse(&ca.crl(&[&[1]])).unwrap().series(), "the next list of the same series");
-    assert_ne!(
-        whole.series(),
-        Crl::parse(&TestCa::root("CA").crl(&[])).unwrap().series(),
-        "another key of the same name"
-    );
+    let namesake = Crl::parse(&TestCa::root("CA").crl(&[])).unwrap();
+    assert_ne!(whole.series(), namesake.series(), "another key of the same name");
 }
 
 #[test]
@@ -146,7 +141,7 @@ fn partial_or_indirect_distribution_point_is_out_of_scope() {
     let some_reasons: fn(&mut DistributionPoint) = |point| point.reasons = Some(Reasons::KeyCompromise.into());
     let other_issuer: fn(&mut DistributionPoint) = |point| point.crl_issuer = Some(Vec::new());
     for edit in [some_reasons, other_issuer] {
-        assert!(matches!(with_point(edit), Err(E::OutOfScope { .. })));
+        assert_matches!(with_point(edit), Err(E::OutOfScope { .. }));
     }
 }
 
@@ -160,7 +155,7 @@ fn bytes_that_are_not_one_whole_list_are_refused() {
     for len in 1..der.len() {
         assert!(Crl::parse(&der[..len]).is_err(), "{len} bytes");
     }
-    assert!(matches!(Crl::parse(&[&der[..], &[0]].concat()), Err(E::Malformed { .. })));
+    assert_matches!(Crl::parse(&[&der[..], &[0]].concat()), Err(E::Malformed { .. }));
     let issuer = ca.certificate();
     for index in 0..der.len() {
         let mut changed = der.clone();
@@ -177,15 +172,15 @@ fn lists_outside_the_profile_are_refused() {
     assert_eq!(refusal(|list| list.tbs_cert_list.version = x509_cert::Version::V1), Some(E::Version));
     assert_eq!(refusal(|list| list.tbs_cert_list.next_update = None), Some(E::Missing { part: "nextUpdate" }));
     assert_eq!(refusal(|list| drop_extension(list, NUMBER)), Some(E::Missing { part: "CRLNumber" }));
-    assert!(matches!(refusal(|list| list.tbs_cert_list.crl_extensions = None), Some(E::Missing { .. })));
-    assert!(matches!(refusal(|list| drop_extension(list, AUTHORITY_KEY)), Some(E::Missing { .. })));
+    assert_matches!(refusal(|list| list.tbs_cert_list.crl_extensions = None), Some(E::Missing { .. }));
+    assert_matches!(refusal(|list| drop_extension(list, AUTHORITY_KEY)), Some(E::Missing { .. }));
     let sha1_with_rsa = refusal(|list| set_algorithm(list, "1.2.840.113549.1.1.5"));
-    assert!(matches!(sha1_with_rsa, Some(E::Algorithm { source: K::BrokenHash { .. } })), "{sha1_with_rsa:?}");
+    assert_matches!(sha1_with_rsa, Some(E::Algorithm { source: K::BrokenHash { .. } }));
     let two_algorithms = refusal(|list| list.tbs_cert_list.signature.oid = oid("1.2.840.10045.4.3.3"));
     assert_eq!(two_algorithms, Some(E::AlgorithmMismatch));
     assert_eq!(refusal(|list| set_number(list, &[1; 21])), Some(E::NumberTooLarge));
     let two_numbers = refusal(|list| add(list, NUMBER, false, &[2, 1, 8]));
-    assert!(matches!(two_numbers, Some(E::Extension { source: X::Duplicate { .. } })), "{two_numbers:?}");
+    assert_matches!(two_numbers, Some(E::Extension { source: X::Duplicate { .. } }));
     for (name, error) in [
         ("a delta", refusal(|list| add(list, "2.5.29.27", true, &[2, 1, 1]))),
         ("a delta that hides it", refusal(|list| add(list, "2.5.29.27", false, &[2, 1, 1]))),
@@ -195,13 +190,13 @@ fn lists_outside_the_profile_are_refused() {
         ("entry of another issuer", refusal(|list| add_to_entry(list, "2.5.29.29", true, &[0x30, 0]))),
         ("removeFromCRL", refusal(|list| set_reason(list, 8))),
     ] {
-        assert!(matches!(error, Some(E::NotComplete { .. })), "{name}: {error:?}");
+        assert_matches!(error, Some(E::NotComplete { .. }), "{name}");
     }
     for (name, error) in [
         ("unknown critical", refusal(|list| add(list, "1.2.392.1.1", true, &[5, 0]))),
         ("unknown critical in an entry", refusal(|list| add_to_entry(list, "1.2.392.1.1", true, &[5, 0]))),
     ] {
-        assert!(matches!(error, Some(E::Extension { source: X::UnknownCritical { .. } })), "{name}: {error:?}");
+        assert_matches!(error, Some(E::Extension { source: X::UnknownCritical { .. } }), "{name}");
     }
     let held = Crl::parse(&resign_crl(&der, &ca.0.key, |list| set_reason(list, 6))).unwrap();
     assert_eq!(

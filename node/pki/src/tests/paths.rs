@@ -1,5 +1,6 @@
 //! Certification paths to an anchor.
 
+use std::assert_matches;
 use std::str::FromStr as _;
 
 use rcgen::{
@@ -11,13 +12,16 @@ use x509_cert::ext::Extension;
 use x509_cert::name::Name;
 
 use super::support::{
-    CARD_POLICY, Case, DAY, NOW, SIGNING_POLICY, TestCa, assert_refused, card_params, policies, resign, resign_crl,
-    set_validity, signing_params,
+    CARD_POLICY, DAY, NOW, SIGNING_POLICY, TestCa, card_params, policies, resign, resign_crl, set_validity,
+    signing_params,
 };
 use crate::path::{AnchorError, INTERMEDIATES_MAX};
 use crate::{Certificate, Crl, PathError as E, Profile, TrustAnchor, parse_authority, verify_path};
 
 const MNC: AnchorKind = AnchorKind::JpkiUserAuthentication;
+const ANY_POLICY: &str = "2.5.29.32.0";
+
+type Edit = fn(&mut CertificateParams);
 
 fn card_key() -> KeyPair {
     KeyPair::generate_for(&PKCS_ECDSA_P384_SHA384).unwrap()
@@ -31,6 +35,16 @@ fn issue(ca: &TestCa, edit: impl FnOnce(&mut CertificateParams)) -> Certificate 
     let mut params = card_params();
     edit(&mut params);
     Certificate::parse(&ca.issue(&params, &card_key())).unwrap()
+}
+
+fn entry(certificate: &[u8], policies: &[&str]) -> AnchorEntry {
+    let policies = policies.iter().map(|policy| (*policy).to_owned()).collect();
+    AnchorEntry { kind: MNC, certificate: Blob::from(certificate), policies }
+}
+
+/// Verifies a card under one pinned CA.
+fn verify(card: &Certificate, intermediates: &[Certificate], pinned: &TestCa) -> Result<(), E> {
+    verify_path(card, intermediates, &[pinned.anchor(MNC, &[CARD_POLICY])], MNC, NOW).map(drop)
 }
 
 #[test]
@@ -92,43 +106,35 @@ fn validity_holds_to_the_second_for_every_certificate_of_the_path() {
     assert_eq!(check(&short, now), Err(E::Expired { certificate, not_after, now }));
 
     let long = issue(&ca, |params| set_validity(params, NOW.minus(30 * DAY), NOW.plus(30 * DAY)));
-    for (offset, expired) in [(7, intermediates[0].hash()), (10, intermediates[0].hash())] {
-        assert!(
-            matches!(check(&long, NOW.plus(offset * DAY)), Err(E::Expired { certificate, .. }) if certificate == expired)
-        );
-        assert!(
-            matches!(check(&long, NOW.minus(offset * DAY)), Err(E::NotYetValid { certificate, .. }) if certificate == expired)
-        );
+    let intermediate = intermediates[0].hash();
+    for days in [7, 10] {
+        let (late, early) = (check(&long, NOW.plus(days * DAY)), check(&long, NOW.minus(days * DAY)));
+        assert_matches!(late, Err(E::Expired { certificate, .. }) if certificate == intermediate);
+        assert_matches!(early, Err(E::NotYetValid { certificate, .. }) if certificate == intermediate);
     }
     let direct = issue(&root, |params| set_validity(params, NOW.minus(30 * DAY), NOW.plus(30 * DAY)));
     let anchor = anchors[0].certificate.hash();
-    assert!(matches!(check(&direct, NOW.plus(10 * DAY)), Err(E::Expired { certificate, .. }) if certificate == anchor));
+    assert_matches!(check(&direct, NOW.plus(10 * DAY)), Err(E::Expired { certificate, .. }) if certificate == anchor);
 }
 
 #[test]
 fn end_entities_outside_the_profile_of_a_card_are_refused() {
     let ca = TestCa::root("Card CA");
-    let anchors = [ca.anchor(MNC, &[CARD_POLICY])];
-    type Edit = fn(&mut CertificateParams);
-    let refusal = |edit: Edit| verify_path(&issue(&ca, edit), &[], &anchors, MNC, NOW).err();
-    for (name, error) in [
-        ("no keyUsage", refusal(|params| params.key_usages.clear())),
-        ("nonRepudiation", refusal(|params| params.key_usages = vec![KeyUsagePurpose::ContentCommitment])),
-        ("digitalSignature and more", refusal(|params| params.key_usages.push(KeyUsagePurpose::ContentCommitment))),
+    let check = |edit: Edit| verify(&issue(&ca, edit), &[], &ca);
+    for (name, verdict) in [
+        ("no keyUsage", check(|params| params.key_usages.clear())),
+        ("nonRepudiation", check(|params| params.key_usages = vec![KeyUsagePurpose::ContentCommitment])),
+        ("digitalSignature and more", check(|params| params.key_usages.push(KeyUsagePurpose::ContentCommitment))),
     ] {
-        assert!(matches!(error, Some(E::EndEntityUsage { .. })), "{name}: {error:?}");
+        assert_matches!(verdict, Err(E::EndEntityUsage { .. }), "{name}");
     }
-    for (name, error) in [
-        ("no policy", refusal(|params| params.custom_extensions.clear())),
-        ("another policy", refusal(|params| set_policy(params, "1.2.392.200149.8.5.1.1.20"))),
-        ("anyPolicy", refusal(|params| set_policy(params, "2.5.29.32.0"))),
-    ] {
-        assert!(matches!(error, Some(E::Policy { .. })), "{name}: {error:?}");
-    }
-    let of_a_ca = refusal(|params| params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained));
-    assert!(matches!(of_a_ca, Some(E::EndEntityIsCa { .. })), "{of_a_ca:?}");
-    let for_time_stamps = refusal(|params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::TimeStamping]);
-    assert!(matches!(for_time_stamps, Some(E::EndEntityPurpose { .. })), "{for_time_stamps:?}");
+    assert_matches!(check(|params| params.custom_extensions.clear()), Err(E::Policy { .. }));
+    assert_matches!(check(|params| set_policy(params, "1.2.392.200149.8.5.1.1.20")), Err(E::Policy { .. }));
+    assert_matches!(check(|params| set_policy(params, ANY_POLICY)), Err(E::Policy { .. }));
+    let of_a_ca = check(|params| params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained));
+    assert_matches!(of_a_ca, Err(E::EndEntityIsCa { .. }));
+    let for_time_stamps = check(|params| params.extended_key_usages = vec![ExtendedKeyUsagePurpose::TimeStamping]);
+    assert_matches!(for_time_stamps, Err(E::EndEntityPurpose { .. }));
     let fit: [Edit; 4] = [
         |params| params.custom_extensions = vec![policies(&[CARD_POLICY], false)],
         |params| params.custom_extensions = vec![policies(&["1.2.392.200149.8.5.1.3.31", CARD_POLICY], true)],
@@ -136,7 +142,7 @@ fn end_entities_outside_the_profile_of_a_card_are_refused() {
         |params| params.is_ca = IsCa::ExplicitNoCa,
     ];
     for (index, edit) in fit.into_iter().enumerate() {
-        assert_eq!(refusal(edit), None, "{index}");
+        assert_eq!(check(edit), Ok(()), "{index}");
     }
 
     let key_usage = |extension: &&mut Extension| extension.extn_id.to_string() == "2.5.29.15";
@@ -145,54 +151,31 @@ fn end_entities_outside_the_profile_of_a_card_are_refused() {
         parts.tbs_certificate.extensions.as_mut().unwrap().iter_mut().find(key_usage).unwrap().critical = false;
     });
     let lax = Certificate::parse(&lax).unwrap();
-    assert!(
-        matches!(verify_path(&lax, &[], &anchors, MNC, NOW), Err(E::EndEntityUsage { .. })),
-        "keyUsage must be critical"
-    );
+    assert_matches!(verify(&lax, &[], &ca), Err(E::EndEntityUsage { .. }), "keyUsage must be critical");
 }
 
 #[test]
 fn issuers_that_may_not_issue_are_refused() {
-    let with_policy = |params: &mut CertificateParams| set_policy(params, CARD_POLICY);
-    type Edit = fn(&mut CertificateParams);
-    let root = TestCa::root("Root");
-    let cases: Vec<Case<Edit, E>> = vec![
-        ("an end entity", |params| params.is_ca = IsCa::ExplicitNoCa, |error| matches!(error, E::NotACa { .. })),
-        ("no basicConstraints", |params| params.is_ca = IsCa::NoCa, |error| matches!(error, E::NotACa { .. })),
-        (
-            "no keyCertSign",
-            |params| params.key_usages = vec![KeyUsagePurpose::CrlSign],
-            |error| matches!(error, E::NotACa { .. }),
-        ),
-        ("no keyUsage", |params| params.key_usages.clear(), |error| matches!(error, E::NotACa { .. })),
-        ("no policy", |params| params.custom_extensions.clear(), |error| matches!(error, E::Policy { .. })),
-    ];
-    for (name, edit, expected) in cases {
+    let through = |root: &TestCa, edit: Edit| {
         let ca = root.under("CA", |params| {
-            with_policy(params);
+            set_policy(params, CARD_POLICY);
             edit(params);
         });
-        let anchors = [root.anchor(MNC, &[CARD_POLICY])];
-        assert_refused(name, verify_path(&issue(&ca, |_| {}), &[ca.certificate()], &anchors, MNC, NOW), expected);
-    }
-    let any_policy = root.under("CA", |params| set_policy(params, "2.5.29.32.0"));
-    let anchors = [root.anchor(MNC, &[CARD_POLICY])];
-    assert!(verify_path(&issue(&any_policy, |_| {}), &[any_policy.certificate()], &anchors, MNC, NOW).is_ok());
+        verify(&issue(&ca, |_| {}), &[ca.certificate()], root)
+    };
+    let root = TestCa::root("Root");
+    assert_matches!(through(&root, |params| params.is_ca = IsCa::ExplicitNoCa), Err(E::NotACa { .. }));
+    assert_matches!(through(&root, |params| params.is_ca = IsCa::NoCa), Err(E::NotACa { .. }));
+    assert_matches!(through(&root, |params| params.key_usages = vec![KeyUsagePurpose::CrlSign]), Err(E::NotACa { .. }));
+    assert_matches!(through(&root, |params| params.key_usages.clear()), Err(E::NotACa { .. }));
+    assert_matches!(through(&root, |params| params.custom_extensions.clear()), Err(E::Policy { .. }));
+    assert_eq!(through(&root, |params| set_policy(params, ANY_POLICY)), Ok(()));
 
     let narrow = TestCa::root_with("Narrow", |params| params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0)));
-    let ca = narrow.under("CA", with_policy);
-    let anchors = [narrow.anchor(MNC, &[CARD_POLICY])];
-    assert!(verify_path(&issue(&narrow, |_| {}), &[], &anchors, MNC, NOW).is_ok());
-    assert!(matches!(
-        verify_path(&issue(&ca, |_| {}), &[ca.certificate()], &anchors, MNC, NOW),
-        Err(E::PathLength { allowed: 0, below: 1, .. })
-    ));
+    assert_eq!(verify(&issue(&narrow, |_| {}), &[], &narrow), Ok(()));
+    assert_matches!(through(&narrow, |_| {}), Err(E::PathLength { allowed: 0, below: 1, .. }));
     let plain = TestCa::root_with("Plain", |params| params.is_ca = IsCa::NoCa);
-    let anchors = [plain.anchor(MNC, &[CARD_POLICY])];
-    assert!(
-        matches!(verify_path(&issue(&plain, |_| {}), &[], &anchors, MNC, NOW), Err(E::NotACa { .. })),
-        "the anchor is looked at too"
-    );
+    assert_matches!(verify(&issue(&plain, |_| {}), &[], &plain), Err(E::NotACa { .. }), "the anchor is looked at too");
 }
 
 #[test]
@@ -217,25 +200,19 @@ fn nothing_chains_to_a_stranger() {
 
     // Same name and no key identifier to tell them apart: the signature decides.
     let plain = issue(&ca, |params| params.use_authority_key_identifier_extension = false);
-    assert!(matches!(verify_path(&plain, &[], &anchor(&impostor, MNC), MNC, NOW), Err(E::Signature { .. })));
+    assert_matches!(verify(&plain, &[], &impostor), Err(E::Signature { .. }));
     // An intermediate that calls itself by the anchor's name is not the anchor.
     let forged = issue(&impostor, |_| {});
-    assert!(matches!(
-        verify_path(&forged, &[impostor.certificate()], &anchor(&ca, MNC), MNC, NOW),
-        Err(E::Signature { .. })
-    ));
+    assert_matches!(verify(&forged, &[impostor.certificate()], &ca), Err(E::Signature { .. }));
 
     let many = vec![ca.certificate(); INTERMEDIATES_MAX + 1];
-    assert_eq!(
-        verify_path(&card, &many, &anchor(&ca, MNC), MNC, NOW),
-        Err(E::TooManyIntermediates { given: many.len() })
-    );
+    assert_eq!(verify(&card, &many, &ca), Err(E::TooManyIntermediates { given: many.len() }));
     // Four certificates are one too many.
     let second = ca.under("Second", |params| set_policy(params, CARD_POLICY));
     let third = second.under("Third", |params| set_policy(params, CARD_POLICY));
     let deep = issue(&third, |_| {});
     let between = [third.certificate(), second.certificate()];
-    assert!(matches!(verify_path(&deep, &between, &anchor(&ca, MNC), MNC, NOW), Err(E::NoAnchor { .. })));
+    assert_matches!(verify(&deep, &between, &ca), Err(E::NoAnchor { .. }));
 }
 
 #[test]
@@ -248,12 +225,7 @@ fn issuer_name_matches_loosely_except_in_first_profile() {
         let card = resign(&card, &ca.0.key, |parts| parts.tbs_certificate.issuer.clone_from(&name));
         let list = resign_crl(&list, &ca.0.key, |parts| parts.tbs_cert_list.issuer.clone_from(&name));
         for (profile, expected) in [(Profile::Current, is_known), (Profile::First, false)] {
-            let entry = AnchorEntry {
-                kind: MNC,
-                certificate: Blob::from(ca.0.der.0.as_slice()),
-                policies: vec![CARD_POLICY.to_owned()],
-            };
-            let anchors = [TrustAnchor::from_entry_in(profile, &entry).unwrap()];
+            let anchors = [TrustAnchor::from_entry_in(profile, &entry(&ca.0.der.0, &[CARD_POLICY])).unwrap()];
             let card = Certificate::parse_in(profile, &card).unwrap();
             assert_eq!(verify_path(&card, &[], &anchors, MNC, NOW).is_ok(), expected, "{name} {profile:?}");
             let list = Crl::parse_in(profile, &list).unwrap();
@@ -283,14 +255,9 @@ fn cards_are_not_interchangeable_with_signing_certificates() {
 #[test]
 fn an_anchor_that_could_vouch_for_nothing_is_refused() {
     let ca = TestCa::root("CA");
-    let entry = |certificate: &[u8], policies: &[&str]| AnchorEntry {
-        kind: MNC,
-        certificate: Blob::from(certificate),
-        policies: policies.iter().map(|policy| (*policy).to_owned()).collect(),
-    };
     assert_eq!(TrustAnchor::from_entry(&entry(&ca.0.der.0, &[CARD_POLICY])).unwrap(), ca.anchor(MNC, &[CARD_POLICY]));
-    assert!(matches!(TrustAnchor::from_entry(&entry(&[], &[CARD_POLICY])), Err(AnchorError::Certificate { .. })));
-    assert!(matches!(TrustAnchor::from_entry(&entry(&ca.0.der.0, &["1.2.x"])), Err(AnchorError::Policy { .. })));
+    assert_matches!(TrustAnchor::from_entry(&entry(&[], &[CARD_POLICY])), Err(AnchorError::Certificate { .. }));
+    assert_matches!(TrustAnchor::from_entry(&entry(&ca.0.der.0, &["1.2.x"])), Err(AnchorError::Policy { .. }));
     assert_eq!(TrustAnchor::from_entry(&entry(&ca.0.der.0, &[])), Err(AnchorError::NoPolicy));
     let card = issue(&ca, |_| {});
     assert_eq!(TrustAnchor::from_entry(&entry(card.der(), &[CARD_POLICY])), Err(AnchorError::NotACa));

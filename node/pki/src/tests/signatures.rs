@@ -1,5 +1,7 @@
 //! Card signatures, requests, and certificates for installation.
 
+use std::assert_matches;
+
 use aws_lc_rs::rand::SystemRandom;
 use aws_lc_rs::signature::{
     ECDSA_P384_SHA384_ASN1_SIGNING, ECDSA_P384_SHA384_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _, RSA_PKCS1_SHA256,
@@ -63,10 +65,7 @@ fn a_p384_card_signs_with_sha384_in_the_raw_form() {
     assert_eq!(verify_card_signature(&key, STATEMENT, &[0; ECDSA_P384_RAW_LEN]), Err(C::Invalid));
     let der = asn1.sign(&random, STATEMENT).unwrap();
     let refused = verify_card_signature(&key, STATEMENT, der.as_ref());
-    assert!(
-        matches!(refused, Err(C::Length { expected: ECDSA_P384_RAW_LEN, .. })),
-        "DER is not the wire form: {refused:?}"
-    );
+    assert_matches!(refused, Err(C::Length { expected: ECDSA_P384_RAW_LEN, .. }), "DER is not the wire form");
     let converted = ecdsa_p384_raw_from_der(der.as_ref()).unwrap();
     assert_eq!(verify_card_signature(&key, STATEMENT, &converted), Ok(()));
 
@@ -116,8 +115,8 @@ fn requests_that_were_not_rendered_here_are_refused() {
     let key = group_key();
     let der = csr(&subject(), &key);
     assert_eq!(verify_csr(&[]), Err(CsrError::Length { len: 0 }));
-    assert!(matches!(verify_csr(&vec![0x30; 4096]), Err(CsrError::Length { len: 4096 })));
-    assert!(matches!(verify_csr(&[&der[..], &[0]].concat()), Err(CsrError::Malformed { .. })));
+    assert_matches!(verify_csr(&vec![0x30; 4096]), Err(CsrError::Length { len: 4096 }));
+    assert_matches!(verify_csr(&[&der[..], &[0]].concat()), Err(CsrError::Malformed { .. }));
     for len in 1..der.len() {
         assert!(verify_csr(&der[..len]).is_err(), "{len} bytes");
     }
@@ -129,7 +128,7 @@ fn requests_that_were_not_rendered_here_are_refused() {
     let info = render_csr(&subject(), &CertificateKey::Ed25519(key.verifying_key().to_bytes())).info;
     let stranger = SigningKey::from_bytes(&[8; 32]);
     let foreign = assemble_csr(&info, &stranger.sign(&info).to_bytes()).unwrap();
-    assert!(matches!(verify_csr(&foreign), Err(CsrError::Signature { .. })));
+    assert_matches!(verify_csr(&foreign), Err(CsrError::Signature { .. }));
 
     let other_kind = CertificateParams::default()
         .serialize_request(&KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap())
@@ -137,13 +136,13 @@ fn requests_that_were_not_rendered_here_are_refused() {
     assert_eq!(verify_csr(other_kind.der()), Err(CsrError::KeyKind));
     let ed25519 = KeyPair::generate_for(&PKCS_ED25519).unwrap();
     let other_subject = CertificateParams::default().serialize_request(&ed25519).unwrap();
-    assert!(matches!(verify_csr(other_subject.der()), Err(CsrError::Subject { .. })));
+    assert_matches!(verify_csr(other_subject.der()), Err(CsrError::Subject { .. }));
     let mut params = signing_params();
     params.custom_extensions.truncate(1);
     params.use_authority_key_identifier_extension = false;
     let with_attributes = params.serialize_request(&ed25519).unwrap();
     assert_eq!(verify_csr(with_attributes.der()), Err(CsrError::NotCanonical));
-    assert!(matches!(assemble_csr(&info[1..], &[0; 64]), Err(CsrError::Malformed { .. })));
+    assert_matches!(assemble_csr(&info[1..], &[0; 64]), Err(CsrError::Malformed { .. }));
 }
 
 #[test]
@@ -186,11 +185,11 @@ fn only_the_right_certificate_is_installed() {
     let no_role = check(&issue(|params| params.custom_extensions = vec![policies(&[SIGNING_POLICY], true)]));
     assert_eq!(no_role, Err(S::NoHcRole));
     let bad_role = check(&issue(|params| params.custom_extensions[1] = hc_roles(vec![0x30, 2, 0x30, 0])));
-    assert!(matches!(bad_role, Err(S::HcRole { source: HcRoleError::Malformed { .. } })), "{bad_role:?}");
+    assert_matches!(bad_role, Err(S::HcRole { source: HcRoleError::Malformed { .. } }));
     let card_usage = check(&issue(|params| params.key_usages = vec![rcgen::KeyUsagePurpose::DigitalSignature]));
-    assert!(matches!(card_usage, Err(S::Path { source: PathError::EndEntityUsage { .. } })), "{card_usage:?}");
+    assert_matches!(card_usage, Err(S::Path { source: PathError::EndEntityUsage { .. } }));
     let card_policy = check(&issue(|params| params.custom_extensions[0] = policies(&[CARD_POLICY], true)));
-    assert!(matches!(card_policy, Err(S::Path { source: PathError::Policy { .. } })), "{card_policy:?}");
+    assert_matches!(card_policy, Err(S::Path { source: PathError::Policy { .. } }));
     let other_person = check(&issue(|params| params.distinguished_name.push(DnType::CommonName, "Hanako Other")));
     assert_eq!(other_person, Err(S::OtherSubject));
     let other_organization = check(&issue(|params| _ = params.distinguished_name.remove(DnType::OrganizationName)));
@@ -200,9 +199,9 @@ fn only_the_right_certificate_is_installed() {
     let p256 = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap();
     assert_eq!(check(&ca.issue(&signing_params(), &p256)), Err(S::KeyKind { kind: "P-256", needs: "Ed25519" }));
     let stranger = TestCa::root("Signing CA");
-    assert!(matches!(check(&certify(&stranger, |_| {})), Err(S::Path { source: PathError::NoAnchor { .. } })));
+    assert_matches!(check(&certify(&stranger, |_| {})), Err(S::Path { source: PathError::NoAnchor { .. } }));
     let forged = resign(&issue(|_| {}), &stranger.0.key, |_| {});
-    assert!(matches!(check(&forged), Err(S::Path { source: PathError::Signature { .. } })));
+    assert_matches!(check(&forged), Err(S::Path { source: PathError::Signature { .. } }));
 }
 
 #[test]
@@ -232,5 +231,5 @@ fn holder_identity_ignores_encoding_or_extra_attributes() {
     ] {
         assert_eq!(check(&der), Ok(has_more), "{name}");
     }
-    assert!(matches!(check(&twice), Err(S::Subject { .. })), "two common names");
+    assert_matches!(check(&twice), Err(S::Subject { .. }), "two common names");
 }

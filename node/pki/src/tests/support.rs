@@ -1,7 +1,5 @@
 //! The kit's CAs, with certificates and anchors in this crate's own types.
 
-use std::fmt::Debug;
-
 use const_oid::ObjectIdentifier;
 use der::asn1::OctetString;
 use rcgen::{BasicConstraints, CertificateParams, CertificateRevocationListParams, IsCa, PublicKeyData, SerialNumber};
@@ -16,15 +14,6 @@ use crate::{Certificate, TrustAnchor};
 pub(super) const CARD_POLICY: &str = "1.2.392.200149.8.5.1.3.30";
 /// The policy of HPKI signing test certificates.
 pub(super) const SIGNING_POLICY: &str = "1.2.392.100495.1.5.1.1.0.1";
-
-/// A row of a table of bad input: its name, the input, and what the error must be.
-pub(super) type Case<Input, Error> = (&'static str, Input, fn(&Error) -> bool);
-
-#[track_caller]
-pub(super) fn assert_refused<T, E: Debug>(name: &str, outcome: Result<T, E>, expected: fn(&E) -> bool) {
-    let Err(error) = outcome else { panic!("{name} was accepted") };
-    assert!(expected(&error), "{name}: {error:?}");
-}
 
 pub(super) fn oid(text: &str) -> ObjectIdentifier {
     ObjectIdentifier::new(text).unwrap()
