@@ -4,16 +4,7 @@ use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED, UnparsedPublicKey};
 use der::asn1::UintRef;
 use der::{Decode, Sequence};
 
-use super::certificate_key::{CertificateKey, SignatureAlgorithm, SignatureError};
-
-/// The two signature algorithms of cards. The key decides which of them a card uses.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum CardAlgorithm {
-    /// RSASSA-PKCS1-v1_5 with SHA-256 and a key of 2048 to 4096 bits: the cards of today.
-    RsaPkcs1Sha256,
-    /// ECDSA on P-384 with SHA-384: the next generation of My Number Cards.
-    EcdsaP384Sha384,
-}
+use super::certificate_key::{CertificateKey, SignatureAlgorithm};
 
 /// Bytes of one P-384 coordinate or scalar.
 const P384_SCALAR_LEN: usize = 48;
@@ -44,27 +35,11 @@ struct EcdsaSignature<'a> {
     s: UintRef<'a>,
 }
 
-impl CardAlgorithm {
-    /// The algorithm that a card with this key signs with.
-    ///
-    /// # Errors
-    ///
-    /// [`CardSignatureError::KeyKind`] for keys that no card has.
-    pub const fn of(key: &CertificateKey) -> Result<Self, CardSignatureError> {
-        match key {
-            CertificateKey::Rsa { .. } => Ok(Self::RsaPkcs1Sha256),
-            CertificateKey::EcdsaP384(_) => Ok(Self::EcdsaP384Sha384),
-            CertificateKey::EcdsaP256(_) | CertificateKey::EcdsaP521(_) | CertificateKey::Ed25519(_) => {
-                Err(CardSignatureError::KeyKind { kind: key.kind() })
-            }
-        }
-    }
-}
-
 /// Verifies a card's signature over `message` (not over a digest of it) under its certificate's key.
 ///
-/// RSA signatures are as long as the modulus and their padding is compared whole, so no trailing garbage or other hash
-/// passes; P-384 signatures are [`ECDSA_P384_RAW_LEN`] bytes `r || s`.
+/// The key decides the algorithm, so a sender cannot choose a weaker one. Today's cards sign with RSASSA-PKCS1-v1_5 and
+/// SHA-256: a signature is as long as the modulus and its padding is compared whole, so no trailing garbage or other
+/// hash passes. The next My Number Cards sign with ECDSA on P-384 and SHA-384, in [`ECDSA_P384_RAW_LEN`] bytes `r || s`.
 ///
 /// # Errors
 ///
@@ -75,17 +50,13 @@ impl CardAlgorithm {
 /// ECDSA signatures are malleable (`s` and `n − s` both verify): the caller must recognise a used statement by the
 /// statement, never by its signature.
 pub fn verify_card_signature(key: &CertificateKey, message: &[u8], signature: &[u8]) -> Result<(), CardSignatureError> {
-    CardAlgorithm::of(key)?;
     match key {
         CertificateKey::Rsa { bits, .. } => {
             let expected = bits.div_ceil(8);
             if signature.len() != expected {
                 return Err(CardSignatureError::Length { len: signature.len(), expected });
             }
-            key.verify(SignatureAlgorithm::RsaPkcs1Sha256, message, signature).map_err(|error| match error {
-                SignatureError::Invalid { .. } | SignatureError::Algorithm => CardSignatureError::Invalid,
-                SignatureError::WrongKeyKind { key, .. } => CardSignatureError::KeyKind { kind: key },
-            })
+            key.verify(SignatureAlgorithm::RsaPkcs1Sha256, message, signature).map_err(|_| CardSignatureError::Invalid)
         }
         CertificateKey::EcdsaP384(point) => {
             if signature.len() != ECDSA_P384_RAW_LEN {

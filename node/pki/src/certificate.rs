@@ -14,9 +14,7 @@ use x509_cert::TbsCertificate;
 use x509_cert::certificate::Version;
 use x509_cert::time::Time;
 
-use super::certificate_key::{
-    CertificateKey, CertificateKeyError, SignatureAlgorithm, SignatureError, signature_bytes,
-};
+use super::certificate_key::{CertificateKey, CertificateKeyError, SignatureAlgorithm, SignatureError};
 use super::crl_scope::name_of_point;
 use super::extensions::{ExtensionError, Extensions, KeyUsage};
 use super::hc_role::{self, HcRoleError, HcRoles};
@@ -323,9 +321,9 @@ impl<'a> Signed<'a> {
         let parsed = reader.sequence(|inner| {
             let body = inner.tlv_bytes()?;
             let algorithm = AlgorithmIdentifierRef::decode(inner)?;
-            let signature = BitStringRef::decode(inner)?;
-            let signature = signature_bytes(signature).ok_or_else(|| der::Tag::BitString.value_error())?;
-            Ok(Self { body, algorithm, signature })
+            // A signature is whole octets.
+            let signature = BitStringRef::decode(inner)?.as_bytes().ok_or_else(|| der::Tag::BitString.value_error())?;
+            Ok(Self { body, algorithm, signature: signature.to_vec() })
         })?;
         reader.finish(parsed)
     }

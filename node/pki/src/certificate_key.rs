@@ -6,7 +6,7 @@ use aws_lc_rs::signature as aws;
 use const_oid::ObjectIdentifier;
 use const_oid::db::rfc5912;
 use const_oid::db::rfc8410::ID_ED_25519;
-use der::asn1::{Any, AnyRef, BitString, BitStringRef, UintRef};
+use der::asn1::{Any, AnyRef, BitString, UintRef};
 use der::{Decode, Encode as _, Sequence};
 use spki::{AlgorithmIdentifierOwned, AlgorithmIdentifierRef, SubjectPublicKeyInfoOwned, SubjectPublicKeyInfoRef};
 use warifu_threshold::rsa::KeySize;
@@ -263,12 +263,7 @@ impl CertificateKey {
             (Self::EcdsaP521(point), A::EcdsaSha384) => (&aws::ECDSA_P521_SHA384_ASN1, point),
             (Self::EcdsaP521(point), A::EcdsaSha512) => (&aws::ECDSA_P521_SHA512_ASN1, point),
             (Self::Ed25519(key), A::Ed25519) => return verify_ed25519(key, message, signature),
-            (
-                Self::Rsa { .. } | Self::EcdsaP256(_) | Self::EcdsaP384(_) | Self::EcdsaP521(_) | Self::Ed25519(_),
-                algorithm,
-            ) => {
-                return Err(SignatureError::WrongKeyKind { key: self.kind(), algorithm });
-            }
+            _ => return Err(SignatureError::WrongKeyKind { key: self.kind(), algorithm }),
         };
         aws::UnparsedPublicKey::new(parameters, key)
             .verify(message, signature)
@@ -355,11 +350,6 @@ impl SignatureAlgorithm {
         };
         if parameters_hold { Ok(found) } else { Err(CertificateKeyError::Parameters { algorithm }) }
     }
-}
-
-/// Bytes of a signature's BIT STRING, which must be whole octets.
-pub(super) fn signature_bytes(signature: BitStringRef<'_>) -> Option<Vec<u8>> {
-    signature.as_bytes().map(<[u8]>::to_vec)
 }
 
 fn verify_ed25519(key: &[u8; 32], message: &[u8], signature: &[u8]) -> Result<(), SignatureError> {

@@ -72,7 +72,7 @@ impl RevocationEffect {
         }
     }
 
-    /// Combines two listings that both count. A hold that was never released leaves no signature to spare.
+    /// Combines two listings that both count. A routine end after a hold that was never released voids every signature.
     #[must_use]
     pub fn and(self, other: Self) -> Self {
         match (self.min(other), self.max(other)) {

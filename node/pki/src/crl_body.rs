@@ -95,9 +95,10 @@ impl ListExtensions {
                 rfc5280::ID_CE_DELTA_CRL_INDICATOR if is_lenient => part.extend(b"delta"),
                 // The extension must be critical, but a CRL that lacks that flag is a delta CRL all the same.
                 rfc5280::ID_CE_DELTA_CRL_INDICATOR => return Err(CrlError::NotComplete { kind: "a delta CRL" }),
-                extension_id => extensions::refuse_critical(extension, extension_id).map_err(refused)?,
+                _ => extensions::refuse_critical(extension).map_err(refused)?,
             }
         }
+        // A node needs both: the key identifier names the series, and the number keeps an old CRL from coming back.
         if !is_lenient {
             authority_key_id
                 .as_ref()
@@ -183,7 +184,7 @@ fn parse_entry_extensions(list: &[Extension]) -> Result<Option<RevocationReason>
             rfc5280::ID_CE_CERTIFICATE_ISSUER => {
                 return Err(CrlError::NotComplete { kind: "an indirect CRL (certificateIssuer)" });
             }
-            extension_id => extensions::refuse_critical(extension, extension_id).map_err(refused)?,
+            _ => extensions::refuse_critical(extension).map_err(refused)?,
         }
     }
     Ok(reason)

@@ -1,7 +1,7 @@
 //! Verification of a card's enquiry, which a coordinator performs before it lists the holder's sessions.
 //!
-//! The sites tell every coordinator what it asks, so that the coordinator is who can keep it from others. What is shown
-//! opens nothing.
+//! The nodes answer every coordinator, so only the coordinator can keep that list from others. The list holds nothing
+//! that opens a session or signs.
 
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
@@ -28,6 +28,7 @@ pub fn check(
     if enquiry.at > now.plus(cluster.policy.clock_skew_millis_max) {
         return times("the card's enquiry is dated in the future; check the terminal's clock");
     }
+    // No enquiry is remembered, so only its age limits a replay.
     if enquiry.at < now.minus(STATEMENT_AGE_MILLIS_MAX) {
         return times("the card's enquiry is too old; check the terminal's clock and try again");
     }
@@ -39,6 +40,7 @@ pub fn check(
     if bound.suspended {
         return Err(Refusal::CardSuspended);
     }
+    // The hash above names exactly these bytes, and their path was verified when the card was bound.
     let certificate = Certificate::parse(signed.card_certificate.as_slice())
         .map_err(|error| Refusal::CardRefused { reason: error.to_string() })?;
     verify_card_signature(certificate.key(), &enquiry.message(), signed.card_signature.as_slice())

@@ -135,7 +135,7 @@ impl Extensions {
                 | rfc5280::ID_CE_INHIBIT_ANY_POLICY
                 | rfc5280::ID_CE_SUBJECT_ALT_NAME
                     if profile == Profile::RelyingParty => {}
-                extension_id => refuse_critical(extension, extension_id)?,
+                _ => refuse_critical(extension)?,
             }
         }
         Ok(parsed)
@@ -148,7 +148,7 @@ pub(super) fn authority_key_id(extension: &Extension) -> Result<Option<Vec<u8>>,
     Ok(identifier.key_identifier.map(|identifier| identifier.as_bytes().to_vec()))
 }
 
-/// Refuses lists in which an extension occurs twice (RFC 5280 section 4.2).
+/// Refuses lists in which an extension occurs twice (RFC 5280 section 4.2): two verifiers could read different ones.
 pub(super) fn check_unique(extensions: &[Extension]) -> Result<(), ExtensionError> {
     for (index, extension) in extensions.iter().enumerate() {
         if extensions.iter().take(index).any(|earlier| earlier.extn_id == extension.extn_id) {
@@ -163,10 +163,10 @@ pub(super) fn decode<'a, T: Decode<'a>>(extension: &'a Extension) -> Result<T, E
     T::from_der(extension.extn_value.as_bytes()).map_err(|source| malformed(extension, source))
 }
 
-/// Passes an extension that nothing here reads, unless it is critical.
-pub(super) fn refuse_critical(extension: &Extension, extension_id: ObjectIdentifier) -> Result<(), ExtensionError> {
+/// Passes an extension that nothing here reads, unless it is critical: its issuer may have limited the use by it.
+pub(super) fn refuse_critical(extension: &Extension) -> Result<(), ExtensionError> {
     if extension.critical {
-        return Err(ExtensionError::UnknownCritical { extension: extension_id });
+        return Err(ExtensionError::UnknownCritical { extension: extension.extn_id });
     }
     Ok(())
 }

@@ -30,7 +30,7 @@ mod tests;
 
 pub use alternative_name::{alternative_names, names_and_serial};
 pub use authorities::parse_authority;
-pub use card::{CardAlgorithm, CardSignatureError, ecdsa_p384_raw_from_der, verify_card_signature};
+pub use card::{CardSignatureError, ecdsa_p384_raw_from_der, verify_card_signature};
 pub use certificate::{Certificate, CertificateError};
 pub use certificate_key::{CertificateKey, CertificateKeyError, SignatureAlgorithm, SignatureError};
 pub use crl::{Crl, CrlError, RevocationEffect, RevocationReason, RevokedEntry};

@@ -115,6 +115,7 @@ impl DistinguishedName {
                 _ => continue,
             };
             let text = text.clone().ok_or(SubjectMismatch::NotText { attribute })?;
+            // With two values, a verifier could take the certificate for another holder's.
             if slot.replace(text).is_some() {
                 return Err(SubjectMismatch::Twice { attribute });
             }
@@ -127,6 +128,12 @@ impl DistinguishedName {
         )
         .map_err(|source| SubjectMismatch::Field { source })
     }
+
+    /// Whether it has attributes that [`Self::to_subject_fields`] passes over.
+    #[must_use]
+    pub fn has_more_than_a_holder(&self) -> bool {
+        !self.attributes.iter().all(|(attribute, _)| [COUNTRY_NAME, O, CN, SERIAL_NUMBER].contains(attribute))
+    }
 }
 
 impl PartialEq for DistinguishedName {
@@ -136,14 +143,6 @@ impl PartialEq for DistinguishedName {
 }
 
 impl Eq for DistinguishedName {}
-
-impl DistinguishedName {
-    /// Whether it has attributes that [`Self::to_subject_fields`] passes over.
-    #[must_use]
-    pub fn has_more_than_a_holder(&self) -> bool {
-        !self.attributes.iter().all(|(attribute, _)| [COUNTRY_NAME, O, CN, SERIAL_NUMBER].contains(attribute))
-    }
-}
 
 impl fmt::Display for DistinguishedName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -25,6 +25,7 @@ pub(super) fn prepared(name: &Name) -> der::Result<Vec<u8>> {
     Ok(all)
 }
 
+/// Each part has its kind and its length before it, so that two different names never give the same bytes.
 fn push(bytes: &mut Vec<u8>, kind: u8, part: &[u8]) {
     bytes.push(kind);
     bytes.extend_from_slice(&(part.len() as u64).to_be_bytes());

@@ -167,10 +167,11 @@ impl<'a> VerifiedPath<'a> {
 /// Finds a path of at most three certificates from `end_entity` to a pinned anchor of this kind that is
 /// valid at `now`.
 ///
-/// Every certificate, the anchor included, must be valid at `now`; names must chain byte for byte, key identifiers
-/// where both are there; issuers need basicConstraints and keyCertSign; the end entity must not be a CA and must have a
-/// critical keyUsage of exactly [`end_entity_usage`]; every certificate below the anchor must name one of the anchor's
-/// policies (an intermediate may name anyPolicy). Revocation is not looked at: see `Crl::check_not_revoked`.
+/// Every certificate, the anchor included, must be valid at `now`; names must chain as their [`Profile`] compares them,
+/// and key identifiers where both are there; issuers need basicConstraints and keyCertSign; the end entity must not be a
+/// CA and must have a critical keyUsage of exactly [`end_entity_usage`]; every certificate below the anchor must name one
+/// of the anchor's policies (an intermediate may name anyPolicy). Revocation is not looked at: see
+/// `Crl::check_not_revoked`.
 ///
 /// # Errors
 ///
@@ -315,9 +316,8 @@ fn check_chain(
     anchor: &TrustAnchor,
     now: UnixMillis,
 ) -> Result<(), PathError> {
-    let accepted =
-        |certificate: &Certificate| certificate.policies().iter().any(|policy| anchor.policies.contains(policy));
-    if !accepted(end_entity) {
+    // anyPolicy does not count here: a CA's test certificates differ from its real ones by their policy.
+    if !end_entity.policies().iter().any(|policy| anchor.policies.contains(policy)) {
         return Err(PathError::Policy { certificate: end_entity.hash() });
     }
     let Some(intermediate) = intermediate else {
@@ -340,11 +340,8 @@ fn check_issuer(subject: &Certificate, issuer: &Certificate, below: u8, now: Uni
     if !may_issue(issuer) {
         return Err(PathError::NotACa { certificate: issuer.hash() });
     }
-    match issuer.path_len() {
-        Some(allowed) if allowed < below => {
-            return Err(PathError::PathLength { certificate: issuer.hash(), allowed, below });
-        }
-        Some(_) | None => {}
+    if let Some(allowed) = issuer.path_len().filter(|allowed| *allowed < below) {
+        return Err(PathError::PathLength { certificate: issuer.hash(), allowed, below });
     }
     subject
         .verify_signature(issuer.key())
@@ -352,14 +349,13 @@ fn check_issuer(subject: &Certificate, issuer: &Certificate, below: u8, now: Uni
 }
 
 fn check_validity(certificate: &Certificate, now: UnixMillis) -> Result<(), PathError> {
-    let (certificate_hash, not_before, not_after) =
-        (certificate.hash(), certificate.not_before(), certificate.not_after());
+    let (hash, not_before, not_after) = (certificate.hash(), certificate.not_before(), certificate.not_after());
     if certificate.is_valid_at(now) {
         Ok(())
     } else if now < not_before {
-        Err(PathError::NotYetValid { certificate: certificate_hash, not_before, now })
+        Err(PathError::NotYetValid { certificate: hash, not_before, now })
     } else {
-        Err(PathError::Expired { certificate: certificate_hash, not_after, now })
+        Err(PathError::Expired { certificate: hash, not_after, now })
     }
 }
 
@@ -367,10 +363,7 @@ fn check_validity(certificate: &Certificate, now: UnixMillis) -> Result<(), Path
 /// name.
 #[must_use]
 pub fn names_issuer(subject: &Certificate, issuer: &Certificate) -> bool {
-    let same_key = match (subject.authority_key_id(), issuer.subject_key_id()) {
-        (Some(named), Some(own)) => named == own,
-        (Some(_), None) | (None, Some(_)) | (None, None) => true,
-    };
+    let same_key = subject.authority_key_id().zip(issuer.subject_key_id()).is_none_or(|(named, own)| named == own);
     same_key && subject.issuer() == issuer.subject()
 }
 

@@ -1,6 +1,5 @@
 //! Serial numbers of certificates.
 
-use std::cmp::Ordering;
 use std::fmt;
 
 use warifu_protocol::canonical::sha256;
@@ -12,8 +11,9 @@ use warifu_protocol::{Sha256, SpkiHash};
 ///
 /// The serial of a card certificate identifies a person and its use is restricted by law, so `Debug` hides it and there
 /// is no `Display`; whoever writes one out asks for the bytes.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CertificateSerial {
+    /// It comes first, because a longer serial is the larger one.
     len: u8,
     bytes: [u8; Self::LEN_MAX],
 }
@@ -52,22 +52,10 @@ impl CertificateSerial {
     }
 }
 
-/// Names a certificate by the key of its issuer and its serial, without saying that in plain.
+/// Names a certificate by the key of its issuer and its serial, without showing the serial.
 #[must_use]
 pub fn serial_digest(issuer: SpkiHash, serial: &CertificateSerial) -> Sha256 {
     Sha256::new(sha256(&[issuer.as_ref(), serial.as_bytes()].concat()))
-}
-
-impl Ord for CertificateSerial {
-    fn cmp(&self, other: &Self) -> Ordering {
-        (self.len, self.bytes).cmp(&(other.len, other.bytes))
-    }
-}
-
-impl PartialOrd for CertificateSerial {
-    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
-        Some(self.cmp(other))
-    }
 }
 
 impl fmt::Debug for CertificateSerial {
