@@ -15,7 +15,6 @@ pub enum ArchiveError {
         /// The operation, as a verb.
         action: &'static str,
         path: PathBuf,
-        #[source]
         source: io::Error,
     },
     /// A file is not as it was written.

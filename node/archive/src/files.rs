@@ -81,10 +81,7 @@ pub(crate) fn create_directory(path: &Path, file_mode: u32) -> Result<(), Archiv
 
 /// Deletes a file, if it exists.
 pub(crate) fn remove(path: &Path) -> Result<(), ArchiveError> {
-    match fs::remove_file(path) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(ArchiveError::io("delete", path)(error)),
-        _ => Ok(()),
-    }
+    atomic_file::remove_if_present(path).map_err(ArchiveError::io("delete", path))
 }
 
 /// Makes the creation or deletion of a file durable.

@@ -16,11 +16,10 @@ use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
 
-use aws_lc_rs::digest::{Context, SHA256};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warifu_protocol::Sha256;
-use warifu_protocol::canonical::sha256;
+use warifu_protocol::canonical::{Hasher, sha256};
 
 use crate::error::ArchiveError;
 use crate::files::{NewFile, SHARED};
@@ -35,7 +34,7 @@ const PIECE_BYTES: u64 = 1 << 20;
 
 pub(crate) struct ItemWriter {
     file: NewFile,
-    digest: Context,
+    digest: Hasher,
     offsets: Vec<u32>,
     len: u64,
 }
@@ -43,7 +42,7 @@ pub(crate) struct ItemWriter {
 impl ItemWriter {
     pub(crate) fn create(path: &Path, magic: &Magic) -> Result<Self, ArchiveError> {
         let file = NewFile::create(path, SHARED)?;
-        let mut writer = Self { file, digest: Context::new(&SHA256), offsets: Vec::new(), len: 0 };
+        let mut writer = Self { file, digest: Hasher::default(), offsets: Vec::new(), len: 0 };
         writer.push(magic)?;
         Ok(writer)
     }
@@ -69,7 +68,7 @@ impl ItemWriter {
         for part in [offsets.as_slice(), &tail, &sha256(&tail)[..8]] {
             self.write(part)?;
         }
-        let checksum = finish(self.digest);
+        let checksum = Sha256::new(self.digest.finish());
         self.file.write(checksum.as_bytes())?;
         self.file.commit()?;
         Ok(checksum)
@@ -125,11 +124,11 @@ impl ItemReader {
 
     /// Reads the whole file, and returns its checksum if it matches.
     pub(crate) fn verify(&self) -> Result<Sha256, ArchiveError> {
-        let (mut digest, end) = (Context::new(&SHA256), self.len - Sha256::LEN as u64);
+        let (mut digest, end) = (Hasher::default(), self.len - Sha256::LEN as u64);
         for piece in 0..end.div_ceil(PIECE_BYTES) {
-            digest.update(&self.read(piece * PIECE_BYTES, end.min((piece + 1) * PIECE_BYTES))?);
+            digest.update(self.read(piece * PIECE_BYTES, end.min((piece + 1) * PIECE_BYTES))?);
         }
-        let checksum = finish(digest);
+        let checksum = Sha256::new(digest.finish());
         if self.read(end, self.len)? != checksum.as_bytes() {
             return Err(self.damaged("it does not match its checksum"));
         }
@@ -154,8 +153,4 @@ impl ItemReader {
         read.map_err(ArchiveError::io("read", &self.path))?;
         Ok(bytes)
     }
-}
-
-fn finish(digest: Context) -> Sha256 {
-    Sha256::new(digest.finish().as_ref().try_into().expect("SHA-256 has 32 bytes"))
 }

@@ -31,11 +31,7 @@ impl AtomicFile {
     #[cfg_attr(not(unix), expect(unused_variables, reason = "only Unix has modes, and nodes run only there"))]
     pub fn create(path: &Path, temporary: PathBuf, mode: u32) -> io::Result<Self> {
         // A leftover is not reused, because it may have another mode or be a link.
-        if let Err(error) = fs::remove_file(&temporary)
-            && error.kind() != ErrorKind::NotFound
-        {
-            return Err(error);
-        }
+        remove_if_present(&temporary)?;
         let mut options = File::options();
         #[cfg(unix)]
         std::os::unix::fs::OpenOptionsExt::mode(&mut options, mode);
@@ -79,6 +75,10 @@ impl Drop for AtomicFile {
             let _ = fs::remove_file(&self.temporary);
         }
     }
+}
+
+pub(crate) fn remove_if_present(path: &Path) -> io::Result<()> {
+    fs::remove_file(path).or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
 /// Makes the creation, renaming or deletion of a file durable.

@@ -92,10 +92,7 @@ impl Index {
     /// Deletes the files of an index that is not open.
     pub(crate) fn delete(path: &Path) -> Result<(), IndexError> {
         for file in [path.with_extension("sqlite-wal"), path.to_owned()] {
-            match std::fs::remove_file(file) {
-                Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(IndexError::Delete(error)),
-                Ok(()) | Err(_) => {}
-            }
+            crate::atomic_file::remove_if_present(&file).map_err(IndexError::Delete)?;
         }
         Ok(())
     }
