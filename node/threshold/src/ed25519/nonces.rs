@@ -200,17 +200,13 @@ mod tests {
     fn commitment_outside_the_group_has_no_witness() {
         let witness = ED25519_BASEPOINT_POINT * Scalar::from(7_u64);
         let good = witness.mul_by_cofactor();
-        let with = |point: EdwardsPoint, witness: EdwardsPoint| {
-            Commitments::decode(
-                &[plain(point, good), encode::<2, 64>([witness, ED25519_BASEPOINT_POINT]).to_vec()].concat(),
-            )
-        };
         let other = ED25519_BASEPOINT_POINT.mul_by_cofactor();
-        let both = |point, witness| {
-            let bytes = [plain(point, other), encode::<2, 64>([witness, ED25519_BASEPOINT_POINT]).to_vec()].concat();
+        let decode = |first, second, witness| {
+            let bytes = [plain(first, second), encode::<2, 64>([witness, ED25519_BASEPOINT_POINT]).to_vec()].concat();
             Commitments::decode(&bytes)
         };
-        assert_eq!(with(good, witness), None, "the second is not eight times what it is said to be");
+        let both = |point, witness| decode(point, other, witness);
+        assert_eq!(decode(good, good, witness), None, "the second is not eight times what it is said to be");
         for small in EIGHT_TORSION {
             // A witness is not unique, and all of them show the same point.
             let read = both(good, witness + small).expect("eight times it is the point");

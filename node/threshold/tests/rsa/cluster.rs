@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
+use aws_lc_rs::signature::{RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents};
 use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 use warifu_threshold::rsa::{
-    CombineError, Gathering, KeySize, KeyState, Members, PartialSignature, SecretKey, Shares, SiteSet,
+    CombineError, Gathering, KeySize, KeyState, Members, PartialSignature, RepairShare, SecretKey, Shares, SiteSet,
 };
 
 pub(crate) fn random(seed: u64) -> ChaCha20Rng {
@@ -29,19 +30,7 @@ pub(crate) fn key(place: usize) -> &'static SecretKey {
 
 /// All t-sets of members.
 pub(crate) fn signer_sets(members: Members) -> Vec<SiteSet> {
-    let sites: Vec<u8> = members.sites().iter().collect();
-    let chosen = (0..1_u32 << sites.len()).filter(|mask| mask.count_ones() == u32::from(members.threshold()));
-    chosen
-        .map(|mask| {
-            sites
-                .iter()
-                .enumerate()
-                .filter(|(place, _)| mask >> place & 1 == 1)
-                .map(|(_, site)| *site)
-                .collect::<Vec<_>>()
-        })
-        .map(|sites| set(&sites))
-        .collect()
+    members.sites().subsets(members.threshold().into())
 }
 
 /// One key in one epoch, at all its members.
@@ -54,12 +43,8 @@ impl Cluster {
     pub(crate) fn import(key: &SecretKey, members: Members, epoch: u32) -> Self {
         let dealt = key.deal(members, &mut random(u64::from(epoch)));
         let state = dealt.order.check(epoch).unwrap();
-        let shares = dealt
-            .packets
-            .iter()
-            .map(|(site, packet)| (*site, Shares::from_packet(&state, *site, packet).unwrap()))
-            .collect();
-        Self { state, shares }
+        let shares = |site| Shares::from_packet(&state, site, &dealt.packets[&site]).unwrap();
+        Self { shares: members.sites().iter().map(|site| (site, shares(site))).collect(), state }
     }
 
     pub(crate) fn parts(&self, signers: SiteSet, message: &[u8]) -> BTreeMap<u8, PartialSignature> {
@@ -74,5 +59,24 @@ impl Cluster {
 
     pub(crate) fn sign(&self, signers: SiteSet, message: &[u8]) -> Result<Vec<u8>, CombineError> {
         self.gather(signers, message, self.parts(signers, message)).signature()
+    }
+
+    /// Another library's verdict.
+    pub(crate) fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
+        let key = RsaPublicKeyComponents { n: self.state.key().modulus(), e: vec![1, 0, 1] };
+        key.verify(&RSA_PKCS1_2048_8192_SHA256, message, signature).is_ok()
+    }
+
+    /// Returns the shares that a member which has lost all of them gets from the others.
+    pub(crate) fn repaired(&self, site: u8) -> Shares {
+        let mut repaired = Shares::empty(&self.state, site).unwrap();
+        let lacking = repaired.check(&self.state).unwrap();
+        assert_eq!(lacking, self.state.members().share_sets_of(site));
+        for share in lacking {
+            let helper = share.iter().find(|helper| *helper != site).unwrap();
+            let sent = self.shares[&helper].for_repair(&self.state, set(&[site]), site, share).unwrap();
+            repaired.repair(&self.state, share, &RepairShare::decode(&sent.encode()).unwrap()).unwrap();
+        }
+        repaired
     }
 }

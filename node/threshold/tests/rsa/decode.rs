@@ -46,8 +46,8 @@ fn decoders_accept_one_encoding_per_value() {
     let cluster = Cluster::import(key(0), members(2, 3), 1);
     let mut rng = random(6);
     for (place, (right, decode)) in decoders(&cluster).into_iter().enumerate() {
-        let (mut read, mut refused) = (0, 0);
-        for _ in 0..400 {
+        let (tries, mut refused) = (400, 0);
+        for _ in 0..tries {
             let mut bytes = right.clone();
             let at = rng.next_u32() as usize % bytes.len();
             match rng.next_u32() % 4 {
@@ -61,9 +61,8 @@ fn decoders_accept_one_encoding_per_value() {
                 Some(again) => assert_eq!(again, bytes, "decoder {place}"),
                 None => refused += 1,
             }
-            read += 1;
         }
-        assert!(refused > 0 && refused < read, "decoder {place} refused {refused}");
+        assert!(refused > 0 && refused < tries, "decoder {place} refused {refused}");
     }
 }
 

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use aws_lc_rs::signature::{RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents};
 use crypto_bigint::BoxedUint;
 use pkcs1::UintRef;
 use pkcs1::der::Encode as _;
@@ -18,7 +17,7 @@ use zeroize::Zeroizing;
 
 use crate::cluster::{Cluster, members, set, signer_sets};
 use crate::refresh::{attempt, refreshed};
-use crate::vectors::{Recorded, bytes};
+use crate::vectors::{Recorded, bytes, sites};
 
 /// The vectors have the contributions unsealed.
 struct Unsealed(Vec<u8>);
@@ -100,8 +99,7 @@ impl Run {
     }
 
     fn of_vector(vector: &Value) -> Self {
-        let sites: Vec<u8> = serde_json::from_value(vector["members"].clone()).unwrap();
-        let members = Members::new(vector["t"].as_u64().unwrap() as u8, set(&sites)).unwrap();
+        let members = Members::new(vector["t"].as_u64().unwrap() as u8, sites(&vector["members"])).unwrap();
         let size = KeySize::from_bits(vector["bits"].as_u64().unwrap() as usize).unwrap();
         let parameters = Parameters::new(members, size).unwrap();
         assert_eq!(context(parameters).to_vec(), bytes(&vector["context"]));
@@ -124,9 +122,8 @@ fn vectors() -> Vec<Value> {
 }
 
 fn assert_signs(cluster: &Cluster) {
-    let key = RsaPublicKeyComponents { n: cluster.state.key().modulus(), e: vec![1, 0, 1] };
     for signers in signer_sets(cluster.state.members()) {
-        key.verify(&RSA_PKCS1_2048_8192_SHA256, b"m", &cluster.sign(signers, b"m").unwrap()).unwrap();
+        assert!(cluster.verifies(b"m", &cluster.sign(signers, b"m").unwrap()), "sites {signers}");
     }
 }
 
@@ -156,17 +153,6 @@ fn rounds_match_the_reference_implementation() {
     }
 }
 
-fn assert_signs_after_repair_and_refresh(mut cluster: Cluster) {
-    let mut repaired = Shares::empty(&cluster.state, 3).unwrap();
-    for share in repaired.check(&cluster.state).unwrap() {
-        let sent = cluster.shares[&share.first().unwrap()].for_repair(&cluster.state, set(&[3]), 3, share).unwrap();
-        repaired.repair(&cluster.state, share, &sent).unwrap();
-    }
-    cluster.shares.insert(3, repaired);
-    assert_signs(&cluster);
-    assert_signs(&refreshed(attempt(2, 2, &[2, 3, 4, 5], &[2, 3]), &cluster));
-}
-
 #[test]
 fn supported_rosters_match_the_refusal() {
     assert_eq!(Parameters::new(members(2, 3), KeySize::Rsa4096), Err(Unsupported::Size { bits: 4096 }));
@@ -190,8 +176,11 @@ fn generated_3072_bit_key_survives_repair_then_refresh() {
     // With this label, the first batch has a pair of primes.
     let run = Run::new(Parameters::new(members(2, 3), KeySize::Rsa3072).unwrap(), "9");
     assert_eq!((run.batches, run.made[&1].0.key().bits()), (1, 3072));
-    assert_signs(&run.stored());
-    assert_signs_after_repair_and_refresh(run.stored());
+    let mut cluster = run.stored();
+    assert_signs(&cluster);
+    cluster.shares.insert(3, cluster.repaired(3));
+    assert_signs(&cluster);
+    assert_signs(&refreshed(attempt(2, 2, &[2, 3, 4, 5], &[2, 3]), &cluster));
 }
 
 fn openssl(arguments: &[&str], input: &[u8]) -> String {

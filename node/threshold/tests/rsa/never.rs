@@ -2,7 +2,6 @@
 
 use std::fmt::{Debug, Display};
 
-use rand_core::{CryptoRng, RngCore, SeedableRng as _};
 use warifu_threshold::rsa::generate::Generation;
 use warifu_threshold::rsa::{
     CombineError, KeyState, Members, MembersError, Packet, PartialSignature, RepairError, RepairShare, SecretKey,
@@ -11,6 +10,7 @@ use warifu_threshold::rsa::{
 use zeroize::ZeroizeOnDrop;
 
 use crate::cluster::{Cluster, key, members, random, set};
+use crate::vectors::Recorded;
 
 /// Does not compile if the type has one of the traits: the compiler cannot choose between two functions then.
 macro_rules! assert_has_none_of {
@@ -143,32 +143,13 @@ fn no_seed_is_dealt_twice() {
     assert_eq!(seeds.len(), 12);
 }
 
-/// A source that has broken and gives the same bytes for ever.
-struct Stuck;
-
-impl RngCore for Stuck {
-    fn next_u32(&mut self) -> u32 {
-        0
-    }
-    fn next_u64(&mut self) -> u64 {
-        0
-    }
-    fn fill_bytes(&mut self, bytes: &mut [u8]) {
-        bytes.fill(0);
-    }
-    fn try_fill_bytes(&mut self, bytes: &mut [u8]) -> Result<(), rand_core::Error> {
-        bytes.fill(0);
-        Ok(())
-    }
-}
-
-impl CryptoRng for Stuck {}
-
 #[test]
 fn proof_nonce_answers_one_challenge() {
     let cluster = Cluster::import(key(0), members(2, 3), 1);
     let commitment = |message: &[u8], signers: &[u8]| {
-        let proof = cluster.shares[&2].proof(&cluster.state, set(signers), message, &mut Stuck).unwrap().encode();
+        // A source that has broken, and gives the same bytes each time.
+        let mut stuck = Recorded([vec![0; 32]].into());
+        let proof = cluster.shares[&2].proof(&cluster.state, set(signers), message, &mut stuck).unwrap().encode();
         // g to the power of the secret number: before the other commitment and the answer.
         let end = proof.len() - 180 - 256;
         proof[end - 256..end].to_vec()
@@ -177,7 +158,7 @@ fn proof_nonce_answers_one_challenge() {
     assert_ne!(commitment(b"one", &[1, 2]), commitment(b"two", &[1, 2]));
     assert_ne!(commitment(b"one", &[1, 2]), commitment(b"one", &[2, 3]));
     // With a source that works the same proof is never made again.
-    let mut rng = rand_chacha::ChaCha20Rng::seed_from_u64(1);
+    let mut rng = random(1);
     let mut proof = || cluster.shares[&2].proof(&cluster.state, set(&[1, 2]), b"one", &mut rng).unwrap();
     assert_ne!(proof(), proof());
 }

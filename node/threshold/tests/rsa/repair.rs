@@ -7,14 +7,7 @@ use crate::cluster::{Cluster, key, members, set};
 #[test]
 fn member_signs_after_repair_of_all_its_shares() {
     let mut cluster = Cluster::import(key(0), members(3, 5), 1);
-    let mut repaired = Shares::empty(&cluster.state, 4).unwrap();
-    let lacking = repaired.check(&cluster.state).unwrap();
-    assert_eq!(lacking, members(3, 5).share_sets_of(4));
-    for share in lacking {
-        let helper = share.iter().find(|site| *site != 4).unwrap();
-        let sent = cluster.shares[&helper].for_repair(&cluster.state, set(&[4]), 4, share).unwrap();
-        repaired.repair(&cluster.state, share, &RepairShare::decode(&sent.encode()).unwrap()).unwrap();
-    }
+    let repaired = cluster.repaired(4);
     assert_eq!(*repaired.encode(), *cluster.shares[&4].encode());
     cluster.shares.insert(4, Shares::read_back(&repaired.encode(), &cluster.state).unwrap().0);
     cluster.sign(set(&[3, 4, 5]), b"m").unwrap();

@@ -2,19 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use aws_lc_rs::signature::{RSA_PKCS1_2048_8192_SHA256, RsaPublicKeyComponents};
 use crypto_bigint::BoxedUint;
 use warifu_threshold::rsa::{
     Blame, CombineError, Gathering, KeySize, PartError, PartialSignature, Proof, SecretKey, SignError, SiteSet,
 };
 
 use crate::cluster::{Cluster, key, members, random, set, signer_sets};
-
-/// Another library's word.
-fn verifies(cluster: &Cluster, message: &[u8], signature: &[u8]) -> bool {
-    let key = RsaPublicKeyComponents { n: cluster.state.key().modulus(), e: vec![1, 0, 1] };
-    key.verify(&RSA_PKCS1_2048_8192_SHA256, message, signature).is_ok()
-}
 
 #[test]
 fn any_t_sites_give_the_same_signature() {
@@ -26,9 +19,7 @@ fn any_t_sites_give_the_same_signature() {
             signatures.push(cluster.sign(signers, message.as_bytes()).unwrap());
         }
         assert!(signatures.len() > 2 && signatures.iter().all(|signature| *signature == signatures[0]));
-        assert!(
-            verifies(&cluster, message.as_bytes(), &signatures[0]) && !verifies(&cluster, b"another", &signatures[0])
-        );
+        assert!(cluster.verifies(message.as_bytes(), &signatures[0]) && !cluster.verifies(b"another", &signatures[0]));
         cluster.state.key().verify(message.as_bytes(), &signatures[0]).unwrap();
     }
 }
@@ -39,7 +30,7 @@ fn keys_of_each_length_sign() {
         let cluster = Cluster::import(&SecretKey::generate(size, &mut random(3)), members(2, 3), 1);
         let signature = cluster.sign(set(&[1, 3]), b"long").unwrap();
         assert_eq!(signature.len(), size.bytes());
-        assert!(verifies(&cluster, b"long", &signature));
+        assert!(cluster.verifies(b"long", &signature));
         cluster
     });
     let mut gathering = Gathering::new(&clusters[0].state, set(&[1, 3]), b"long").unwrap();
@@ -131,43 +122,43 @@ impl Dispute {
 
 #[test]
 fn a_signer_whose_part_is_wrong_is_named() {
-    let mut quarrel = Dispute::new();
-    let other = quarrel.cluster.parts(quarrel.signers, b"other");
-    quarrel.parts.insert(2, other[&2].clone());
+    let mut dispute = Dispute::new();
+    let other = dispute.cluster.parts(dispute.signers, b"other");
+    dispute.parts.insert(2, other[&2].clone());
     assert_eq!(
-        quarrel.cluster.gather(quarrel.signers, b"m", quarrel.parts.clone()).signature(),
+        dispute.cluster.gather(dispute.signers, b"m", dispute.parts.clone()).signature(),
         Err(CombineError::WrongPart)
     );
-    assert_eq!(quarrel.blame(&[]), Blame::Signers(set(&[2])));
+    assert_eq!(dispute.blame(&[]), Blame::Signers(set(&[2])));
     // A proof that fits the wrong part is about another message, and shows nothing of this one.
     let proof =
-        quarrel.cluster.shares[&2].proof(&quarrel.cluster.state, quarrel.signers, b"other", &mut random(9)).unwrap();
-    quarrel.proofs.insert(2, proof);
-    assert_eq!(quarrel.blame(&[]), Blame::Signers(set(&[2])));
+        dispute.cluster.shares[&2].proof(&dispute.cluster.state, dispute.signers, b"other", &mut random(9)).unwrap();
+    dispute.proofs.insert(2, proof);
+    assert_eq!(dispute.blame(&[]), Blame::Signers(set(&[2])));
 }
 
 #[test]
 fn missing_proof_is_blamed_unlike_a_refusal() {
-    let mut quarrel = Dispute::new();
-    assert_eq!(quarrel.blame(&[]), Blame::Key);
-    quarrel.proofs.remove(&4);
-    assert_eq!(quarrel.blame(&[]), Blame::Signers(set(&[4])));
-    assert_eq!(quarrel.blame(&[4, 5]), Blame::Refused(set(&[4])));
-    let others = quarrel.proofs[&1].clone();
-    quarrel.proofs.insert(2, others);
-    assert_eq!(quarrel.blame(&[4]), Blame::Signers(set(&[2])));
+    let mut dispute = Dispute::new();
+    assert_eq!(dispute.blame(&[]), Blame::Key);
+    dispute.proofs.remove(&4);
+    assert_eq!(dispute.blame(&[]), Blame::Signers(set(&[4])));
+    assert_eq!(dispute.blame(&[4, 5]), Blame::Refused(set(&[4])));
+    let others = dispute.proofs[&1].clone();
+    dispute.proofs.insert(2, others);
+    assert_eq!(dispute.blame(&[4]), Blame::Signers(set(&[2])));
 }
 
 #[test]
 fn proof_for_other_shares_is_blamed() {
-    let mut quarrel = Dispute::new();
+    let mut dispute = Dispute::new();
     // Another dealing of the same key: all is consistent but for the marks.
     let dealt = key(0).deal(members(3, 5), &mut random(77));
     let state = dealt.order.check(1).unwrap();
     let shares = warifu_threshold::rsa::Shares::from_packet(&state, 2, &dealt.packets[&2]).unwrap();
-    quarrel.parts.insert(2, shares.part(&state, quarrel.signers, b"m").unwrap());
-    quarrel.proofs.insert(2, shares.proof(&state, quarrel.signers, b"m", &mut random(1)).unwrap());
-    assert_eq!(quarrel.blame(&[]), Blame::Signers(set(&[2])));
+    dispute.parts.insert(2, shares.part(&state, dispute.signers, b"m").unwrap());
+    dispute.proofs.insert(2, shares.proof(&state, dispute.signers, b"m", &mut random(1)).unwrap());
+    assert_eq!(dispute.blame(&[]), Blame::Signers(set(&[2])));
 }
 
 #[test]
@@ -186,10 +177,10 @@ fn part_has_one_encoding_despite_its_negative() {
 
 #[test]
 fn encodings_round_trip() {
-    let quarrel = Dispute::new();
-    let own = quarrel.cluster.state.key();
-    for (site, part) in &quarrel.parts {
-        let proof = &quarrel.proofs[site];
+    let dispute = Dispute::new();
+    let own = dispute.cluster.state.key();
+    for (site, part) in &dispute.parts {
+        let proof = &dispute.proofs[site];
         assert_eq!(PartialSignature::decode(own, &part.encode()).as_ref(), Ok(part));
         assert_eq!(Proof::decode(own, &proof.encode()).as_ref(), Ok(proof));
         let mut long = proof.encode();

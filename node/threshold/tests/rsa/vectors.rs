@@ -37,6 +37,11 @@ pub(crate) fn bytes(value: &Value) -> Vec<u8> {
     hex::decode(value.as_str().unwrap()).unwrap()
 }
 
+/// A list of numbers as a set.
+pub(crate) fn sites(value: &Value) -> SiteSet {
+    set(&serde_json::from_value::<Vec<u8>>(value.clone()).unwrap())
+}
+
 fn own_vectors() -> Value {
     serde_json::from_str(include_str!("vectors.json")).unwrap()
 }
@@ -97,9 +102,7 @@ struct Epoch<'a> {
 
 impl<'a> Epoch<'a> {
     fn new(case: &'a Value, own: &'a Value) -> Self {
-        let sites: Vec<u8> =
-            own["members"].as_array().unwrap().iter().map(|site| site.as_u64().unwrap() as u8).collect();
-        let members = Members::new(case["t"].as_u64().unwrap() as u8, set(&sites)).unwrap();
+        let members = Members::new(case["t"].as_u64().unwrap() as u8, sites(&own["members"])).unwrap();
         Self { case, own, members, size: bytes(&case["n"]).len() }
     }
 
@@ -134,21 +137,21 @@ impl<'a> Epoch<'a> {
         [head, (held.len() as u16).to_be_bytes().to_vec(), shares].concat()
     }
 
+    fn cluster(&self) -> Cluster {
+        let state = KeyState::decode(&self.state()).unwrap();
+        let shares = |site| (site, Shares::read_back(&self.shares(site), &state).unwrap().0);
+        Cluster { shares: self.members.sites().iter().map(shares).collect(), state }
+    }
+
     /// Every set of signers gives these parts and this signature.
     fn check(&self) {
-        let state = KeyState::decode(&self.state()).unwrap();
-        let shares = |site| Shares::read_back(&self.shares(site), &state).unwrap().0;
-        let shares: BTreeMap<u8, Shares> = self.members.sites().iter().map(|site| (site, shares(site))).collect();
-        let message = self.own["message"].as_str().unwrap().as_bytes();
-        for (signers, parts) in by_set(&self.own["parts"]) {
-            let mut gathering = Gathering::new(&state, signers, message).unwrap();
-            for (site, expected) in parts.as_object().unwrap() {
-                let site = site.parse().unwrap();
-                let part = shares[&site].part(&state, signers, message).unwrap();
-                assert_eq!(part.encode(), padded(expected, self.size));
-                gathering.take(site, part).unwrap();
+        let (cluster, message) = (self.cluster(), self.own["message"].as_str().unwrap().as_bytes());
+        for (signers, expected) in by_set(&self.own["parts"]) {
+            let parts = cluster.parts(signers, message);
+            for (site, part) in &parts {
+                assert_eq!(part.encode(), padded(&expected[site.to_string()], self.size));
             }
-            assert_eq!(gathering.signature().unwrap(), bytes(&self.own["signature"]));
+            assert_eq!(cluster.gather(signers, message, parts).signature().unwrap(), bytes(&self.own["signature"]));
         }
     }
 }
@@ -182,8 +185,7 @@ fn the_reference_vectors_are_computed_again() {
         Epoch::new(case, &case["replacement_of_site_1"]["result"]).check();
 
         let proof = &case["proof"];
-        let (site, signers) = (proof["site"].as_u64().unwrap() as u8, proof["signers"].as_array().unwrap());
-        let signers = set(&signers.iter().map(|site| site.as_u64().unwrap() as u8).collect::<Vec<_>>());
+        let (site, signers) = (proof["site"].as_u64().unwrap() as u8, sites(&proof["signers"]));
         let shares = Shares::decode(&dealt.shares(site)).unwrap();
         let made = shares.proof(&state, signers, b"dealt", &mut Recorded([bytes(&proof["random"])].into())).unwrap();
         let numbers = by_set(&proof["images"]).into_values().chain([&proof["a"], &proof["b"]]);
@@ -198,9 +200,7 @@ fn the_reference_refresh_is_computed_again() {
     let data = reference_vectors();
     let case = data["cases"].as_array().unwrap().iter().find(|case| case["t"] == 3).unwrap();
     let vector: Value = serde_json::from_str(include_str!("reference/refresh-vectors.json")).unwrap();
-    let (before, after) = (Epoch::new(case, &case["dealt"]), Epoch::new(case, &vector));
-    let shares = before.members.sites().iter().map(|site| (site, Shares::decode(&before.shares(site)).unwrap()));
-    let old = Cluster { state: KeyState::decode(&before.state()).unwrap(), shares: shares.collect() };
+    let (old, after) = (Epoch::new(case, &case["dealt"]).cluster(), Epoch::new(case, &vector));
     let attempt = Attempt::new(u32::from_be_bytes(after.number()), after.members, set(&[2, 3, 4])).unwrap();
     let of_dealer = |site: u8| &vector["dealers"][site.to_string()];
 
