@@ -218,20 +218,13 @@ impl World {
         {
             self.counters.injected("command forged by the leader", 1);
             self.adversary.note_forged(&forged);
-            self.append(Pending { command: forged, at, stamp: None, reply: None, term: self.log.term });
+            self.append(forged, at, None, None);
         }
         let mut stamp = self.draw_old_stamp();
         if let Some(refused) = stamp.take_if(|version| *version < LOG_ENTRY_VERSION_SERVED) {
-            self.append(Pending {
-                command: command.clone(),
-                at,
-                stamp: Some(refused),
-                reply: None,
-                term: self.log.term,
-            });
+            self.append(command.clone(), at, Some(refused), None);
         }
-        let reply = reply.map(|reply| (leader, reply));
-        self.append(Pending { command, at, stamp, reply, term: self.log.term });
+        self.append(command, at, stamp, reply.map(|reply| (leader, reply)));
     }
 
     /// A lying leader tries to select an old rule by the version of an entry.
@@ -243,8 +236,8 @@ impl World {
         Some(self.dice.between(1, LOG_ENTRY_VERSION_SERVED.into()) as u16)
     }
 
-    fn append(&mut self, pending: Pending) {
-        self.log.pending.push_back(pending);
+    fn append(&mut self, command: Command, at: UnixMillis, stamp: Option<u16>, reply: Option<(Place, ReplyTo)>) {
+        self.log.pending.push_back(Pending { command, at, stamp, reply, term: self.log.term });
         let delay = 2 + self.dice.below(2 * self.faults.delay_max);
         self.after(delay, Self::commit);
     }
