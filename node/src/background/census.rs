@@ -2,8 +2,6 @@
 
 use std::time::Duration;
 
-use tokio::sync::watch;
-
 use crate::base::blocking;
 use crate::replicated::state::StateDatabase;
 
@@ -14,8 +12,7 @@ const IDLE_REST: Duration = Duration::from_secs(1);
 /// Rest after a failure of the store, which other parts report with more effect.
 const FAILURE_REST: Duration = Duration::from_secs(60);
 
-/// Works until the shutdown.
-pub(crate) async fn run(state: StateDatabase, mut shutdown: watch::Receiver<bool>) {
+pub(crate) async fn run(state: StateDatabase) {
     loop {
         let counting = state.clone();
         let rest = match blocking::run(move || counting.continue_census()).await {
@@ -26,9 +23,6 @@ pub(crate) async fn run(state: StateDatabase, mut shutdown: watch::Receiver<bool
                 FAILURE_REST
             }
         };
-        tokio::select! {
-            () = tokio::time::sleep(rest) => {}
-            _ = shutdown.wait_for(|is_due| *is_due) => return,
-        }
+        tokio::time::sleep(rest).await;
     }
 }

@@ -10,7 +10,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
 use tokio::time::Instant;
 use warifu_core::registry::{DESTROYED_PER_ENTRY_MAX, KeyReads as _, Registry as _, StateStore, StateStoreError};
 use warifu_protocol::{DestructionReceipt, KeyDestructionReceipt, Sha256, UnixMillis};
@@ -51,17 +50,13 @@ impl DestroyService {
         Self { context }
     }
 
-    /// Works until the shutdown. Nothing is deleted on the word of a state that is not confirmed: it may be
-    /// somebody's invention.
-    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
+    /// Deletes nothing while the node is unconfirmed, because its state may be forged.
+    pub async fn run(self: Arc<Self>) {
         let (mut shred_at, mut rotated) = (None, None);
         let mut changes = self.context.changes();
         let mut is_idle = false;
         loop {
-            tokio::select! {
-                _ = shutdown.wait_for(|is_due| *is_due) => return,
-                () = changes.tick(TICK, quiet_if(is_idle)) => {}
-            }
+            changes.tick(TICK, quiet_if(is_idle)).await;
             is_idle = false;
             if !self.context.gate.is_open() {
                 continue;

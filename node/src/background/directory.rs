@@ -3,8 +3,6 @@
 use std::time::Duration;
 use warifu_protocol::limits::DAY_MILLIS;
 
-use tokio::sync::watch;
-
 use crate::base::blocking;
 use crate::base::clock;
 use crate::disk::store::StoreError;
@@ -19,8 +17,7 @@ const FAILURE_REST: Duration = Duration::from_secs(60);
 /// The periods for which ending certificates are counted.
 const PERIOD_DAYS: [u64; 3] = [14, 30, 90];
 
-/// Works until the shutdown.
-pub(crate) async fn run(context: NodeContext, mut shutdown: watch::Receiver<bool>) {
+pub(crate) async fn run(context: NodeContext) {
     loop {
         let working = context.clone();
         let rest = match blocking::run(move || step(&working)).await {
@@ -31,10 +28,7 @@ pub(crate) async fn run(context: NodeContext, mut shutdown: watch::Receiver<bool
                 FAILURE_REST
             }
         };
-        tokio::select! {
-            () = tokio::time::sleep(rest) => {}
-            _ = shutdown.wait_for(|is_due| *is_due) => return,
-        }
+        tokio::time::sleep(rest).await;
     }
 }
 

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::sync::watch;
 use warifu_core::registry::{StateStoreError, inbox_revision, next_to_submit};
 use warifu_protocol::Command;
 use warifu_protocol::printable::error_chain;
@@ -24,48 +23,36 @@ const BLOCKED_FEW: usize = 64;
 /// The interval at which more blocked orders than that are tried again.
 const RETRY_MANY: Duration = Duration::from_secs(60);
 
-/// Works until the shutdown.
-pub(crate) async fn run(
-    orders: Arc<OrderService>,
-    state: StateDatabase,
-    mut changes: StoreChanges,
-    mut shutdown: watch::Receiver<bool>,
-) {
+pub(crate) async fn run(orders: Arc<OrderService>, state: StateDatabase, mut changes: StoreChanges) {
     let mut last_pass: Option<(u64, Instant)> = None;
     let (mut blocked, mut all_tried_at) = (BTreeSet::new(), Instant::now());
-    let work = async {
-        loop {
-            let quiet = match last_pass {
-                Some((_, at)) if orders.leads() => RETRY.saturating_sub(at.elapsed()),
-                // A follower that is elected applies an entry. A leader that regains its majority need not.
-                None if orders.follows() => QUIET_MAX,
-                Some(_) | None => Duration::ZERO,
-            };
-            changes.tick(TICK, quiet).await;
-            if !orders.leads() {
-                last_pass = None;
-                continue;
-            }
-            let Some(revision) = read(&state, inbox_revision).await else {
-                tokio::time::sleep(RETRY).await;
-                continue;
-            };
-            if last_pass.is_none_or(|(seen, at)| seen != revision || at.elapsed() >= RETRY) {
-                let tries_all = blocked.len() <= BLOCKED_FEW || all_tried_at.elapsed() >= RETRY_MANY;
-                if tries_all {
-                    blocked.clear();
-                }
-                submit_all(&orders, &state, &mut blocked).await;
-                if tries_all {
-                    all_tried_at = Instant::now();
-                }
-                last_pass = Some((revision, Instant::now()));
-            }
+    loop {
+        let quiet = match last_pass {
+            Some((_, at)) if orders.leads() => RETRY.saturating_sub(at.elapsed()),
+            // A follower that is elected applies an entry. A leader that regains its majority need not.
+            None if orders.follows() => QUIET_MAX,
+            Some(_) | None => Duration::ZERO,
+        };
+        changes.tick(TICK, quiet).await;
+        if !orders.leads() {
+            last_pass = None;
+            continue;
         }
-    };
-    tokio::select! {
-        () = work => {}
-        _ = shutdown.wait_for(|is_due| *is_due) => {}
+        let Some(revision) = read(&state, inbox_revision).await else {
+            tokio::time::sleep(RETRY).await;
+            continue;
+        };
+        if last_pass.is_none_or(|(seen, at)| seen != revision || at.elapsed() >= RETRY) {
+            let tries_all = blocked.len() <= BLOCKED_FEW || all_tried_at.elapsed() >= RETRY_MANY;
+            if tries_all {
+                blocked.clear();
+            }
+            submit_all(&orders, &state, &mut blocked).await;
+            if tries_all {
+                all_tried_at = Instant::now();
+            }
+            last_pass = Some((revision, Instant::now()));
+        }
     }
 }
 

@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
 use warifu_core::registry::MembershipPlan;
 use warifu_protocol::NodeId;
 
@@ -24,19 +23,11 @@ const LOOK: Duration = Duration::from_millis(200);
 /// Time for one step to be committed: several elections.
 const STEP_DEADLINE: Duration = Duration::from_secs(5);
 
-/// Works until the shutdown; does nothing while this node does not lead.
-pub(crate) async fn run(
-    raft: NodeRaft,
-    current: Arc<CurrentCluster>,
-    mut changes: StoreChanges,
-    mut shutdown: watch::Receiver<bool>,
-) {
+/// Does nothing while this node does not lead.
+pub(crate) async fn run(raft: NodeRaft, current: Arc<CurrentCluster>, mut changes: StoreChanges) {
     let mut is_reached = false;
     loop {
-        tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => return,
-            () = changes.tick(LOOK, quiet_if(is_reached)) => {}
-        }
+        changes.tick(LOOK, quiet_if(is_reached)).await;
         let status = raft.status();
         let plan = current.plans().current.clone();
         let nodes = roster_nodes(&plan.nodes);

@@ -4,35 +4,21 @@
 
 use std::sync::Arc;
 
-use tokio::sync::watch;
-
 use crate::replicated::adapter::NodeRaft;
 use crate::replicated::context::NodeContext;
 use crate::replicated::peer_watch::{INTERVAL, PeerWatch};
 
-/// Works until the shutdown.
-pub(crate) async fn run(
-    watch: Arc<PeerWatch>,
-    context: NodeContext,
-    raft: NodeRaft,
-    mut shutdown: watch::Receiver<bool>,
-) {
-    let work = async {
-        let mut reported = 0;
-        loop {
-            tokio::time::sleep(INTERVAL).await;
-            compare(&watch, &context, &raft).await;
-            let reasons = watch.reasons(raft.status().applied.map_or(0, |position| position.index));
-            match (std::mem::replace(&mut reported, reasons.len()) != reasons.len(), reasons.is_empty()) {
-                (true, true) => tracing::info!("this node's log, clock and links agree with its peers' again"),
-                (true, false) => tracing::warn!("{}", reasons.join("; ")),
-                (false, _) => {}
-            }
+pub(crate) async fn run(watch: Arc<PeerWatch>, context: NodeContext, raft: NodeRaft) {
+    let mut reported = 0;
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+        compare(&watch, &context, &raft).await;
+        let reasons = watch.reasons(raft.status().applied.map_or(0, |position| position.index));
+        match (std::mem::replace(&mut reported, reasons.len()) != reasons.len(), reasons.is_empty()) {
+            (true, true) => tracing::info!("this node's log, clock and links agree with its peers' again"),
+            (true, false) => tracing::warn!("{}", reasons.join("; ")),
+            (false, _) => {}
         }
-    };
-    tokio::select! {
-        _ = shutdown.wait_for(|is_due| *is_due) => {}
-        () = work => {}
     }
 }
 

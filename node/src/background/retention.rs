@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::watch;
 use warifu_core::registry::Registry as _;
 use warifu_protocol::{SessionId, UnixMillis};
 
@@ -40,8 +39,7 @@ impl Retention {
         Self { context, spent: Mutex::default() }
     }
 
-    /// Sweeps until the shutdown.
-    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
+    pub async fn run(self: Arc<Self>) {
         loop {
             let sweeping = Arc::clone(&self);
             let rest = match blocking::run(move || sweeping.step()).await {
@@ -53,10 +51,7 @@ impl Retention {
                 }
                 Err(_) => FAILURE_REST,
             };
-            tokio::select! {
-                () = tokio::time::sleep(rest) => {}
-                _ = shutdown.wait_for(|is_due| *is_due) => return,
-            }
+            tokio::time::sleep(rest).await;
         }
     }
 

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::watch;
 use warifu_core::site::ShredWatch;
 
 use crate::base::blocking;
@@ -36,24 +35,18 @@ impl ShredService {
         Self { context, kek, watch: Mutex::default() }
     }
 
-    /// Works until the shutdown. Nothing is deleted by a state that is not confirmed.
-    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
-        let work = async {
-            let mut changes = self.context.changes();
-            loop {
-                let is_open = self.context.gate.is_open();
-                let is_well = !is_open
-                    || self.step().await.unwrap_or_else(|error| {
-                        tracing::error!(error = &error as &dyn std::error::Error, "old shares cannot be shredded yet");
-                        false
-                    });
-                let is_idle = is_open && self.watch.lock().is_idle();
-                changes.tick(if is_well { TICK } else { RETRY }, quiet_if(is_idle)).await;
-            }
-        };
-        tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => {}
-            () = work => {}
+    /// Deletes nothing while the node is unconfirmed, because its state may be forged.
+    pub async fn run(self: Arc<Self>) {
+        let mut changes = self.context.changes();
+        loop {
+            let is_open = self.context.gate.is_open();
+            let is_well = !is_open
+                || self.step().await.unwrap_or_else(|error| {
+                    tracing::error!(error = &error as &dyn std::error::Error, "old shares cannot be shredded yet");
+                    false
+                });
+            let is_idle = is_open && self.watch.lock().is_idle();
+            changes.tick(if is_well { TICK } else { RETRY }, quiet_if(is_idle)).await;
         }
     }
 

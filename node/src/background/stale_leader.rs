@@ -9,28 +9,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
-
 use crate::replicated::adapter::NodeRaft;
 use crate::replicated::stale_entries::StaleEntries;
 
 /// Rest after a new term was begun: several elections.
 const REST: Duration = Duration::from_secs(5);
 
-/// Works until the shutdown.
-pub(crate) async fn run(raft: NodeRaft, stale: Arc<StaleEntries>, mut shutdown: watch::Receiver<bool>) {
+pub(crate) async fn run(raft: NodeRaft, stale: Arc<StaleEntries>) {
     loop {
-        tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => return,
-            () = stale.until_persistent() => {}
-        }
+        stale.until_persistent().await;
         tracing::warn!(
             "the leader's entries are held back because their time is too far from this node's clock; starting a new election"
         );
         raft.replace_leader().await;
-        tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => return,
-            () = tokio::time::sleep(REST) => {}
-        }
+        tokio::time::sleep(REST).await;
     }
 }

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 use warifu_core::site::gate::Drain;
 use warifu_protocol::NodeId;
@@ -24,19 +23,12 @@ const GRACE: Duration = Duration::from_millis(50);
 /// The time for the successor's election.
 const ELECTION_DEADLINE: Duration = Duration::from_secs(2);
 
-/// Works until the shutdown.
-pub(crate) async fn run(orders: Arc<OrderService>, mut shutdown: watch::Receiver<bool>) {
-    let work = async {
-        loop {
-            tokio::time::sleep(TICK).await;
-            if let Some(reason) = why_unfit(&orders) {
-                hand_over(&orders, reason).await;
-            }
+pub(crate) async fn run(orders: Arc<OrderService>) {
+    loop {
+        tokio::time::sleep(TICK).await;
+        if let Some(reason) = why_unfit(&orders) {
+            hand_over(&orders, reason).await;
         }
-    };
-    tokio::select! {
-        _ = shutdown.wait_for(|is_due| *is_due) => {}
-        () = work => {}
     }
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use tokio::sync::watch;
 use warifu_archive::{Archive, StoreInfo};
 use warifu_core::registry::Registry as _;
@@ -424,21 +425,27 @@ impl Node {
         }
     }
 
+    /// Runs a task until the shutdown, which drops it wherever it waits. Every task survives a crash at such a place.
+    fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        // Tokio's code for tasks is large, and without the box it would be compiled once for each type of future.
+        tokio::spawn(until_shutdown(self.shutdown.subscribe(), task.boxed()));
+    }
+
     /// Starts the tasks that a node needs even while it only waits.
     fn follow_log(&self) {
         let current = Arc::clone(&self.context.current);
-        spawn(membership::run(self.raft.clone(), current, self.context.changes(), self.shutdown.subscribe()));
-        spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale), self.shutdown.subscribe()));
-        spawn(clock_doubt::run(self.context.clone(), self.shutdown.subscribe()));
-        spawn(step_down::run(Arc::clone(&self.orders), self.shutdown.subscribe()));
+        self.spawn(membership::run(self.raft.clone(), current, self.context.changes()));
+        self.spawn(stale_leader::run(self.raft.clone(), Arc::clone(&self.stale)));
+        self.spawn(clock_doubt::run(self.context.clone()));
+        self.spawn(step_down::run(Arc::clone(&self.orders)));
         let (compared, context) = (Arc::clone(&self.orders.peer_watch), self.context.clone());
-        spawn(peer_comparison::run(compared, context, self.raft.clone(), self.shutdown.subscribe()));
+        self.spawn(peer_comparison::run(compared, context, self.raft.clone()));
         if let Some(confirm) = self.confirm.lock().take() {
-            spawn(confirm.run(self.replicated.progress(), self.shutdown.subscribe()));
+            self.spawn(confirm.run(self.replicated.progress()));
         }
-        spawn(Arc::clone(&self.journal_watch).run(self.shutdown.subscribe()));
+        self.spawn(Arc::clone(&self.journal_watch).run());
         if let Some(journal) = &self.backups.journal {
-            spawn(Arc::clone(journal).run(self.replicated.progress(), self.shutdown.subscribe()));
+            self.spawn(Arc::clone(journal).run(self.replicated.progress()));
         }
     }
 
@@ -449,27 +456,27 @@ impl Node {
             self.replicated.progress().wait_for(|_| self.context.gate.waiting().is_none()).await?;
             tracing::info!(version = self.context.current.log_version(), "the log has a version that this node serves");
         }
-        spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress(), self.shutdown.subscribe()));
-        spawn(Arc::clone(&self.key_generation).run(self.replicated.progress(), self.shutdown.subscribe()));
-        spawn(Arc::clone(&self.plans).run(self.shutdown.subscribe()));
-        spawn(Arc::clone(&self.origins).run(self.shutdown.subscribe()));
-        spawn(Arc::clone(&self.stops).run(self.shutdown.subscribe()));
-        spawn(Arc::clone(&self.witness).run(self.shutdown.subscribe()));
-        spawn(Arc::clone(&self.archiver).run(self.shutdown.subscribe()));
+        self.spawn(Arc::clone(&self.ceremonies).run(self.replicated.progress()));
+        self.spawn(Arc::clone(&self.key_generation).run(self.replicated.progress()));
+        self.spawn(Arc::clone(&self.plans).run());
+        self.spawn(Arc::clone(&self.origins).run());
+        self.spawn(Arc::clone(&self.stops).run());
+        self.spawn(Arc::clone(&self.witness).run());
+        self.spawn(Arc::clone(&self.archiver).run(self.shutdown.subscribe()));
         let (state, thread) =
             (self.context.state.clone(), BulkThread::start().context("the thread for the audit index")?);
-        spawn(Arc::clone(&self.searched).run(state, thread, self.context.changes(), self.shutdown.subscribe()));
-        spawn(Arc::clone(&self.backfill).run(self.shutdown.subscribe()));
-        spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.shutdown.subscribe()));
+        self.spawn(Arc::clone(&self.searched).run(state, thread, self.context.changes()));
+        self.spawn(Arc::clone(&self.backfill).run());
+        self.spawn(Arc::new(DestroyService::new(self.context.clone())).run());
         let shred = ShredService::new(self.context.clone(), Arc::clone(&self.kek_manager));
-        spawn(Arc::new(shred).run(self.shutdown.subscribe()));
-        spawn(Arc::new(Retention::new(self.context.clone())).run(self.shutdown.subscribe()));
-        spawn(census::run(self.context.state.clone(), self.shutdown.subscribe()));
+        self.spawn(Arc::new(shred).run());
+        self.spawn(Arc::new(Retention::new(self.context.clone())).run());
+        self.spawn(census::run(self.context.state.clone()));
         let (orders, state) = (Arc::clone(&self.orders), self.context.state.clone());
-        spawn(inbox::run(orders, state, self.context.changes(), self.shutdown.subscribe()));
-        spawn(directory::run(self.context.clone(), self.shutdown.subscribe()));
-        spawn(Arc::clone(&self.kek_manager).run(self.shutdown.subscribe()));
-        spawn(Arc::clone(&self.backups).run(self.shutdown.subscribe()));
+        self.spawn(inbox::run(orders, state, self.context.changes()));
+        self.spawn(directory::run(self.context.clone()));
+        self.spawn(Arc::clone(&self.kek_manager).run());
+        self.spawn(Arc::clone(&self.backups).run());
         Ok(())
     }
 
@@ -604,9 +611,11 @@ async fn record_start(local: &LocalStore) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Boxes a task, because Tokio's code for tasks is large and would be compiled once for each type of future.
-fn spawn(task: impl Future<Output = ()> + Send + 'static) {
-    tokio::spawn(task.boxed());
+async fn until_shutdown(mut shutdown: watch::Receiver<bool>, task: BoxFuture<'static, ()>) {
+    tokio::select! {
+            _ = shutdown.wait_for(|is_due| *is_due) => {}
+            () = task => {}
+    }
 }
 
 /// Creates the directory for a trial's first journal. Any other missing directory may be a volume that is not mounted.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use tokio::sync::{Notify, watch};
+use tokio::sync::Notify;
 use warifu_core::site::gate::Gate;
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::{ClusterId, NodeId};
@@ -144,15 +144,8 @@ impl KekManager {
         }
     }
 
-    /// Works until the shutdown.
-    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
-        tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => {}
-            () = self.keep() => {}
-        }
-    }
-
-    async fn keep(self: &Arc<Self>) {
+    /// Waits for the KEK, and then rotates it whenever that is due or requested.
+    pub async fn run(self: Arc<Self>) {
         let pauses = ExponentialBuilder::new().with_min_delay(RETRY_MIN).with_max_delay(RETRY_MAX).without_max_times();
         for pause in pauses.build().take_while(|_| !self.local.is_unlocked()) {
             tokio::time::sleep(pause).await;
@@ -320,7 +313,7 @@ mod tests {
             }
         };
         tokio::select! {
-            () = manager.keep() => unreachable!("it has no end"),
+            () = Arc::clone(&manager).run() => unreachable!("it has no end"),
             opened = tokio::time::timeout(Duration::from_secs(10), opened) => opened.expect("the gate opens"),
         }
         assert_eq!(manager.report.lock().trouble, None, "a rotation that fails for the same reason is news");

@@ -23,11 +23,9 @@ const RUNNING_TIME_INTERVAL: Duration = Duration::from_secs(300);
 /// A confirmation holds for a time that was shown this long ago at most.
 const CONFIRMATION_MILLIS_MAX: u64 = 600_000;
 
-/// Works until the shutdown.
-pub(crate) async fn run(context: NodeContext, mut shutdown: watch::Receiver<bool>) {
+pub(crate) async fn run(context: NodeContext) {
     let (doubt, to_store) = watch::channel(None);
     tokio::select! {
-        _ = shutdown.wait_for(|is_due| *is_due) => {}
         () = follow(&context, doubt) => {}
         () = store(&context, to_store) => {}
     }

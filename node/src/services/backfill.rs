@@ -53,21 +53,14 @@ impl Backfill {
         Self { context, progress, serving: Arc::default() }
     }
 
-    /// Fetches until the shutdown.
-    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
-        let work = async {
-            let mut changes = self.context.changes();
-            loop {
-                let rest = self.step().await.unwrap_or_else(|error| {
-                    tracing::debug!("cannot fetch skipped records: {error:#}");
-                    Some(IDLE_REST)
-                });
-                changes.tick(rest.unwrap_or(IDLE_REST), quiet_if(rest.is_none())).await;
-            }
-        };
-        tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => {}
-            () = work => {}
+    pub async fn run(self: Arc<Self>) {
+        let mut changes = self.context.changes();
+        loop {
+            let rest = self.step().await.unwrap_or_else(|error| {
+                tracing::debug!("cannot fetch skipped records: {error:#}");
+                Some(IDLE_REST)
+            });
+            changes.tick(rest.unwrap_or(IDLE_REST), quiet_if(rest.is_none())).await;
         }
     }
 

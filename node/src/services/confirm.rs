@@ -44,8 +44,7 @@ impl ConfirmService {
         Self { context, orders, signing, replicated, journal }
     }
 
-    /// Works until the shutdown.
-    pub async fn run(self, progress: watch::Receiver<Progress>, mut shutdown: watch::Receiver<bool>) {
+    pub async fn run(self, progress: watch::Receiver<Progress>) {
         let (mut installed, mut applied) = (progress.clone(), progress);
         loop {
             let snapshots = installed.borrow().snapshots;
@@ -57,7 +56,6 @@ impl ConfirmService {
                 self.context.gate.unconfirm(draw_boot());
             };
             tokio::select! {
-                _ = shutdown.wait_for(|is_due| *is_due) => return,
                 () = work => {}
                 changed = installed.wait_for(|progress| progress.snapshots > snapshots) => if changed.is_err() { return },
             }

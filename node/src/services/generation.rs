@@ -92,40 +92,33 @@ impl GenerationService {
         self.thread.run(move || service.generations.forget()).await;
     }
 
-    /// Works until the shutdown.
-    pub async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>, mut shutdown: watch::Receiver<bool>) {
+    pub async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>) {
         let mut calls = JoinSet::new();
         let mut changes = self.context.changes();
         let mut quiet_until = Instant::now();
-        let work = async {
-            loop {
-                let status = self.context.metrics.generation();
-                let tick = if status.as_ref().is_some_and(|status| status.queued == 0) { IDLE_TICK } else { TICK };
-                let is_busy = status.is_some_and(|status| status.batches.is_some());
-                let held = Some(self.pace.held(clock::now())).filter(|held| is_busy && !held.is_zero());
-                tokio::select! {
-                    Ok(()) = progress.changed(), if is_busy => {}
-                    () = self.again.notified() => quiet_until = Instant::now(),
-                    () = tokio::time::sleep(held.unwrap_or(tick).min(tick)) => {}
-                }
-                while calls.try_join_next().is_some() {}
-                let NodeContext { gate, metrics, .. } = &self.context;
-                let quiet_left = quiet_until.saturating_duration_since(Instant::now());
-                let away = self.orders.peer_watch.away();
-                if may_skip(metrics.generation(), changes.take(), quiet_left, gate.is_open(), away) {
-                    continue;
-                }
-                quiet_until = Instant::now() + QUIET_MAX;
-                if let Err(error) = self.step_and_perform(&mut calls).await {
-                    quiet_until = Instant::now();
-                    tracing::error!("this node cannot generate RSA keys: {error:#}");
-                    tokio::time::sleep(FAILURE_REST).await;
-                }
+        loop {
+            let status = self.context.metrics.generation();
+            let tick = if status.as_ref().is_some_and(|status| status.queued == 0) { IDLE_TICK } else { TICK };
+            let is_busy = status.is_some_and(|status| status.batches.is_some());
+            let held = Some(self.pace.held(clock::now())).filter(|held| is_busy && !held.is_zero());
+            tokio::select! {
+                Ok(()) = progress.changed(), if is_busy => {}
+                () = self.again.notified() => quiet_until = Instant::now(),
+                () = tokio::time::sleep(held.unwrap_or(tick).min(tick)) => {}
             }
-        };
-        tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => {}
-            () = work => {}
+            while calls.try_join_next().is_some() {}
+            let NodeContext { gate, metrics, .. } = &self.context;
+            let quiet_left = quiet_until.saturating_duration_since(Instant::now());
+            let away = self.orders.peer_watch.away();
+            if may_skip(metrics.generation(), changes.take(), quiet_left, gate.is_open(), away) {
+                continue;
+            }
+            quiet_until = Instant::now() + QUIET_MAX;
+            if let Err(error) = self.step_and_perform(&mut calls).await {
+                quiet_until = Instant::now();
+                tracing::error!("this node cannot generate RSA keys: {error:#}");
+                tokio::time::sleep(FAILURE_REST).await;
+            }
         }
     }
 

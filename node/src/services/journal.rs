@@ -76,11 +76,7 @@ impl Journal {
         }))
     }
 
-    pub(crate) async fn run(
-        self: Arc<Self>,
-        mut progress: watch::Receiver<Progress>,
-        mut shutdown: watch::Receiver<bool>,
-    ) {
+    pub(crate) async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>) {
         let mut written = Instant::now();
         loop {
             let trouble = self.sync().await.err().map(|error| format!("{error:#}"));
@@ -96,7 +92,6 @@ impl Journal {
                 }
             }
             tokio::select! {
-                _ = shutdown.wait_for(|is_due| *is_due) => return,
                 Ok(()) = progress.changed() => {}
                 () = tokio::time::sleep(TICK) => {}
             }

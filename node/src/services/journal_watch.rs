@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use futures::future::join_all;
-use tokio::sync::watch;
 use warifu_core::site::{ANSWER_MILLIS, JournalFinding, JournalTally, TooFewJournals};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound};
@@ -56,20 +55,14 @@ impl JournalWatch {
         }
     }
 
-    pub(crate) async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
-        let work = async {
-            while self.journal.is_some() {
-                let held_back = self.tick().await.err();
-                let before = std::mem::replace(&mut *self.held_back.lock(), held_back);
-                if let Some(too_few) = held_back.filter(|_| before != held_back) {
-                    tracing::warn!("the journal does not begin again: {too_few}");
-                }
-                tokio::time::sleep(TICK).await;
+    pub(crate) async fn run(self: Arc<Self>) {
+        while self.journal.is_some() {
+            let held_back = self.tick().await.err();
+            let before = std::mem::replace(&mut *self.held_back.lock(), held_back);
+            if let Some(too_few) = held_back.filter(|_| before != held_back) {
+                tracing::warn!("the journal does not begin again: {too_few}");
             }
-        };
-        tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => {}
-            () = work => {}
+            tokio::time::sleep(TICK).await;
         }
     }
 

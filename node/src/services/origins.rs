@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::watch;
 use tokio::time::Instant;
 use warifu_core::registry::GenerationReads as _;
 use warifu_protocol::generation::{OriginProof, PROOFS_ASKED_MAX};
@@ -63,29 +62,23 @@ impl OriginProofs {
         }
     }
 
-    /// Checks until the shutdown.
-    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
-        let work = async {
-            loop {
-                while !self.context.gate.is_open() {
-                    tokio::time::sleep(PAGE_REST).await;
+    /// Checks the proofs once a day, and restores those that are missing.
+    pub async fn run(self: Arc<Self>) {
+        loop {
+            while !self.context.gate.is_open() {
+                tokio::time::sleep(PAGE_REST).await;
+            }
+            let next = Instant::now() + CHECK_REST;
+            match self.lacking().await {
+                Ok(lacking) => {
+                    self.restore(lacking, next).await;
+                    tokio::time::sleep_until(next).await;
                 }
-                let next = Instant::now() + CHECK_REST;
-                match self.lacking().await {
-                    Ok(lacking) => {
-                        self.restore(lacking, next).await;
-                        tokio::time::sleep_until(next).await;
-                    }
-                    Err(error) => {
-                        tracing::warn!("cannot check the proofs of origin: {error:#}");
-                        tokio::time::sleep(RETRY_REST).await;
-                    }
+                Err(error) => {
+                    tracing::warn!("cannot check the proofs of origin: {error:#}");
+                    tokio::time::sleep(RETRY_REST).await;
                 }
             }
-        };
-        tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => {}
-            () = work => {}
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use tokio::sync::{Mutex, watch};
+use tokio::sync::Mutex;
 use warifu_core::recovery::{count_recoveries, judge_plan};
 use warifu_core::registry::{Registry as _, applied_consents};
 use warifu_protocol::finished_plan::PLANS_MAX;
@@ -63,28 +63,22 @@ impl PlanService {
     }
 
     /// Gets the proofs that this site missed from its peers, and ends: no recovery enters a confirmed node's chain.
-    pub(crate) async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
-        let work = async {
-            while !self.context.gate.is_open() {
-                tokio::time::sleep(PAUSE_MIN).await;
+    pub(crate) async fn run(self: Arc<Self>) {
+        while !self.context.gate.is_open() {
+            tokio::time::sleep(PAUSE_MIN).await;
+        }
+        let mut fetched = Vec::new();
+        let mut pause = Duration::ZERO;
+        loop {
+            let service = Arc::clone(&self);
+            match blocking::run(move || service.keep(fetched)).await {
+                Ok(Ok(true)) | Err(_) => return,
+                Ok(Ok(false)) => {}
+                Ok(Err(error)) => tracing::warn!("cannot keep the proofs of recovery plans: {error:#}"),
             }
-            let mut fetched = Vec::new();
-            let mut pause = Duration::ZERO;
-            loop {
-                let service = Arc::clone(&self);
-                match blocking::run(move || service.keep(fetched)).await {
-                    Ok(Ok(true)) | Err(_) => return,
-                    Ok(Ok(false)) => {}
-                    Ok(Err(error)) => tracing::warn!("cannot keep the proofs of recovery plans: {error:#}"),
-                }
-                tokio::time::sleep(pause).await;
-                pause = (2 * pause).clamp(PAUSE_MIN, PAUSE_MAX);
-                fetched = self.ask_peers().await;
-            }
-        };
-        tokio::select! {
-            () = work => {}
-            _ = shutdown.wait_for(|is_due| *is_due) => {}
+            tokio::time::sleep(pause).await;
+            pause = (2 * pause).clamp(PAUSE_MIN, PAUSE_MAX);
+            fetched = self.ask_peers().await;
         }
     }
 

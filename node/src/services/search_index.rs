@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use tokio::sync::watch;
 use warifu_archive::query::IndexedLog;
 use warifu_archive::{StoreArchive, StoreInfo};
 use warifu_core::registry::StateStore;
@@ -86,21 +85,12 @@ impl SearchedLogs {
         Ok(is_more)
     }
 
-    /// Fills the indexes at the lowest priority until the shutdown.
-    pub(crate) async fn run(
-        self: Arc<Self>,
-        state: StateDatabase,
-        thread: BulkThread,
-        mut changes: StoreChanges,
-        mut shutdown: watch::Receiver<bool>,
-    ) {
+    /// Fills the indexes at the lowest priority.
+    pub(crate) async fn run(self: Arc<Self>, state: StateDatabase, thread: BulkThread, mut changes: StoreChanges) {
         let (mut rest, mut last_full) = (REST, Instant::now());
         loop {
             let quiet = if rest == REST { INTERVAL.saturating_sub(last_full.elapsed()) } else { Duration::ZERO };
-            tokio::select! {
-                () = changes.tick(rest, quiet) => {}
-                _ = shutdown.wait_for(|is_due| *is_due) => return,
-            }
+            changes.tick(rest, quiet).await;
             let (logs, state, is_due) = (Arc::clone(&self), state.clone(), last_full.elapsed() >= INTERVAL);
             rest = match thread.run(move || logs.extend(&state.view()?, is_due)).await {
                 Some(Ok(true)) => Duration::ZERO,

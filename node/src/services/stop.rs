@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::sync::watch;
 use warifu_core::site::ReceiptIssuer;
 use warifu_protocol::wire::{StopAnswer, StopReceipts};
 use warifu_protocol::{PeerId, StopCommand, StopId, StopObject};
@@ -123,13 +122,10 @@ impl StopService {
         Ok((logged + open.iter().filter(|(_, stop)| local::journalled(stop).is_some()).count()) as u64)
     }
 
-    /// Works until the shutdown: what is held is brought into the log, whoever leads.
-    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
+    /// Brings the held stops into the log, whoever leads.
+    pub async fn run(self: Arc<Self>) {
         loop {
-            tokio::select! {
-                _ = shutdown.wait_for(|is_due| *is_due) => return,
-                () = tokio::time::sleep(TICK) => {}
-            }
+            tokio::time::sleep(TICK).await;
             let now = clock::boot_millis();
             self.context.holds.tidy(now);
             let open = self.context.holds.open();

@@ -6,7 +6,6 @@ use std::time::{Duration, Instant};
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use tokio::sync::watch;
 use warifu_core::audit::{Judgement, Round, judge};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
@@ -62,24 +61,18 @@ impl WitnessService {
         Self { context, latest: Mutex::new(None), cosigned_at: Mutex::new(Instant::now()), offering, judging }
     }
 
-    /// Has the log cosigned at intervals until the shutdown. An unchanged log is offered too, so that witnesses can
+    /// Has the log cosigned at intervals. An unchanged log is offered too, so that witnesses can
     /// tell an idle node from one that avoids them.
-    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
-        let work = async {
-            loop {
-                let round = {
-                    let _turn = self.offering.lock().await;
-                    self.round().await
-                };
-                if let Err(error) = &round {
-                    tracing::debug!(error = error as &dyn std::error::Error, "the audit log was not cosigned");
-                }
-                tokio::time::sleep(if round.is_ok() { ROUND_INTERVAL } else { RETRY_INTERVAL }).await;
+    pub async fn run(self: Arc<Self>) {
+        loop {
+            let round = {
+                let _turn = self.offering.lock().await;
+                self.round().await
+            };
+            if let Err(error) = &round {
+                tracing::debug!(error = error as &dyn std::error::Error, "the audit log was not cosigned");
             }
-        };
-        tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => {}
-            () = work => {}
+            tokio::time::sleep(if round.is_ok() { ROUND_INTERVAL } else { RETRY_INTERVAL }).await;
         }
     }
 

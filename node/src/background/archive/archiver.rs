@@ -56,9 +56,9 @@ impl Archiver {
         Self { context, genesis, witness, settings, check, turn: tokio::sync::Mutex::default() }
     }
 
-    /// Closes and checks segments until the shutdown.
-    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
-        let check = Arc::clone(&self.check).run(shutdown.clone());
+    /// Closes and checks segments. A check has a thread of its own, which only `shutdown` can end.
+    pub async fn run(self: Arc<Self>, shutdown: watch::Receiver<bool>) {
+        let check = Arc::clone(&self.check).run(shutdown);
         let work = async {
             let mut retry_at = Instant::now();
             let mut changes = self.context.changes();
@@ -77,7 +77,6 @@ impl Archiver {
             }
         };
         tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => {}
             () = work => {}
             () = check => {}
         }

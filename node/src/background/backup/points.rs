@@ -12,7 +12,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use serde::{Deserialize, Serialize};
-use tokio::sync::watch;
 use warifu_core::recovery::{JournalEntry, PointSummary};
 use warifu_core::registry;
 use warifu_metrics::whole;
@@ -145,7 +144,7 @@ enum Need {
 }
 
 impl BackupService {
-    pub(crate) async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
+    pub(crate) async fn run(self: Arc<Self>) {
         let work = async {
             let mut requested = None;
             loop {
@@ -170,7 +169,6 @@ impl BackupService {
         };
         tokio::select! {
             ((), ()) = futures::future::join(checks, devices) => {}
-            _ = shutdown.wait_for(|is_due| *is_due) => {}
             () = work => {}
         }
     }

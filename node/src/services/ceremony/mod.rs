@@ -199,22 +199,17 @@ impl CeremonyService {
         }
     }
 
-    /// Works until the shutdown.
-    pub async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>, mut shutdown: watch::Receiver<bool>) {
+    pub async fn run(self: Arc<Self>, mut progress: watch::Receiver<Progress>) {
         let (mut proposing, mut pause, mut read_back_pause) = (JoinSet::new(), TICK, READ_BACK_PAUSE);
         loop {
             tokio::select! {
-                _ = shutdown.wait_for(|is_due| *is_due) => return,
                 changed = progress.changed() => if changed.is_err() { return },
                 () = self.again.notified() => {}
                 () = tokio::time::sleep(pause) => {}
             }
             while proposing.try_join_next().is_some() {}
             while proposing.len() >= PROPOSING_MAX {
-                tokio::select! {
-                    _ = shutdown.wait_for(|is_due| *is_due) => return,
-                    _ = proposing.join_next() => {}
-                }
+                proposing.join_next().await;
             }
             self.bulk.pace.step_begins();
             let service = Arc::clone(&self);
