@@ -5,6 +5,7 @@ use std::io;
 use std::time::Duration;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
+use warifu_protocol::printable::error_chain;
 
 use crate::log::{Log, LogFilter};
 
@@ -66,8 +67,7 @@ impl Process {
                 }
             }
             Err(error) => {
-                let causes = std::iter::successors(Some(&*error as &dyn Error), |error| (*error).source());
-                let error = causes.map(ToString::to_string).collect::<Vec<_>>().join(": ");
+                let error = error_chain(&*error);
                 tracing::error!(
                     error,
                     "SIGHUP: the configuration is invalid; the {name} keeps running, but a restart would fail"

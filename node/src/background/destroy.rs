@@ -83,10 +83,7 @@ impl DestroyService {
     ) -> Result<(), LocalStoreError> {
         let rotated = match rotated {
             Some(known) => known,
-            None => {
-                let local = Arc::clone(&self.context.local);
-                rotated.insert(blocking::run(move || local.rotated()).await.map_err(|_| StoreError::Closed)??)
-            }
+            None => rotated.insert(self.on_store(LocalStore::rotated).await?),
         };
         let service = Arc::clone(self);
         let latest = rotated.last().map(|one| one.current);
@@ -114,9 +111,7 @@ impl DestroyService {
             return Ok(());
         }
         // Only what was deleted before the rotation began is out of reach after it.
-        let local = Arc::clone(&self.context.local);
-        let mut waiting =
-            blocking::run(move || local.unshredded(SHREDDED_MAX)).await.map_err(|_| StoreError::Closed)??;
+        let mut waiting = self.on_store(|local| local.unshredded(SHREDDED_MAX)).await?;
         waiting.retain(|ended| rotated.iter().all(|one| one.waiting.binary_search(ended).is_err()));
         tracing::info!(
             keys = waiting.len(),
@@ -133,9 +128,14 @@ impl DestroyService {
 
     /// Returns the retired generations, and [`Mark::SavedGeneration`].
     async fn kept_generations(&self) -> Result<(BTreeSet<KekGeneration>, u64), LocalStoreError> {
-        let local = Arc::clone(&self.context.local);
-        let look = move || Ok::<_, LocalStoreError>((local.kek_status()?.retired, local.mark(Mark::SavedGeneration)?));
-        blocking::run(look).await.map_err(|_| StoreError::Closed)?
+        self.on_store(|local| Ok((local.kek_status()?.retired, local.mark(Mark::SavedGeneration)?))).await
+    }
+
+    async fn on_store<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&LocalStore) -> Result<T, LocalStoreError> + Send + 'static,
+    ) -> Result<T, LocalStoreError> {
+        self.context.local.run_blocking(work).await.map_err(|_| StoreError::Closed)?
     }
 
     async fn take_complete(&self, rotated: &mut Vec<Rotated>) -> Result<Option<Rotated>, LocalStoreError> {
@@ -157,9 +157,7 @@ impl DestroyService {
             let receipts = blocking::run(sign).await.map_err(|_| StoreError::Closed)??;
             self.context.local.record_gone(receipts).await?;
         }
-        let local = Arc::clone(&self.context.local);
-        let note = move || local.set_mark(Mark::DestructionGeneration, current.0.into());
-        blocking::run(note).await.map_err(|_| StoreError::Closed)??;
+        self.on_store(move |local| local.set_mark(Mark::DestructionGeneration, current.0.into())).await?;
         self.context.local.forget_rotated(current).await
     }
 

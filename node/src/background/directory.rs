@@ -1,6 +1,7 @@
 //! Builds the search index of holders, and counts the certificates that end soon.
 
 use std::time::Duration;
+use warifu_metrics::whole;
 use warifu_protocol::limits::DAY_MILLIS;
 
 use crate::base::blocking;
@@ -40,7 +41,7 @@ fn step(context: &NodeContext) -> Result<bool, StoreError> {
             for days in PERIOD_DAYS {
                 let count = index.certificates_ending(now, now.plus(days * DAY_MILLIS));
                 let gauge = context.metrics.holder_certificates_ending.with_label_values(&[&format!("{days}d")]);
-                gauge.set(i64::try_from(count).unwrap_or(i64::MAX));
+                gauge.set(whole(count));
             }
         }
         index.is_complete()

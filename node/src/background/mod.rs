@@ -10,7 +10,7 @@ pub(crate) mod inbox;
 pub mod leader_changes;
 pub(crate) mod membership;
 pub(crate) mod peer_comparison;
-pub mod retention;
+pub(crate) mod retention;
 pub mod shred;
 pub(crate) mod stale_leader;
 pub(crate) mod step_down;

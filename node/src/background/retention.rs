@@ -15,7 +15,7 @@ use crate::replicated::state::StateView;
 
 /// The time for which a used request number is kept after its session expires: long enough to investigate a dispute on
 /// the same day.
-pub const SPENT_KEPT_MILLIS: u64 = 24 * 3600 * 1000;
+const SPENT_KEPT_MILLIS: u64 = 24 * 3600 * 1000;
 
 /// Rest between two pages, so that a long backlog never holds up the store's writer.
 const PAGE_REST: Duration = Duration::from_secs(1);
@@ -26,51 +26,40 @@ const ROUND_REST: Duration = Duration::from_secs(3600);
 /// Rest after a failure of the store, which other parts report with more effect.
 const FAILURE_REST: Duration = Duration::from_secs(60);
 
-/// Sweeps the node's own records.
-pub struct Retention {
-    context: NodeContext,
-    spent: Mutex<SweepCursor>,
-}
-
-impl Retention {
-    /// A sweep that has not begun.
-    #[must_use]
-    pub fn new(context: NodeContext) -> Self {
-        Self { context, spent: Mutex::default() }
-    }
-
-    pub async fn run(self: Arc<Self>) {
-        loop {
-            let sweeping = Arc::clone(&self);
-            let rest = match blocking::run(move || sweeping.step()).await {
-                Ok(Ok(true)) => ROUND_REST,
-                Ok(Ok(false)) => PAGE_REST,
-                Ok(Err(error)) => {
-                    tracing::error!(error = &error as &dyn std::error::Error, "cannot delete expired request numbers");
-                    FAILURE_REST
-                }
-                Err(_) => FAILURE_REST,
-            };
-            tokio::time::sleep(rest).await;
-        }
-    }
-
-    /// Considers one page; whether it was the last. Nothing is forgotten on the word of a state that is not confirmed.
-    fn step(&self) -> Result<bool, LocalStoreError> {
-        if !self.context.gate.is_open() {
-            return Ok(false);
-        }
-        let view = self.context.state.view()?;
-        let (count, is_last) =
-            self.context.local.drop_spent(&mut self.spent.lock(), |session| is_over(&view, session))?;
-        self.context.metrics.requests_forgotten.inc_by(count as u64);
-        Ok(is_last)
+pub(crate) async fn run(context: NodeContext) {
+    let cursor = Arc::new(Mutex::new(SweepCursor::default()));
+    loop {
+        let (context, cursor) = (context.clone(), Arc::clone(&cursor));
+        let rest = match blocking::run(move || step(&context, &mut cursor.lock())).await {
+            Ok(Ok(true)) => ROUND_REST,
+            Ok(Ok(false)) => PAGE_REST,
+            Ok(Err(error)) => {
+                tracing::error!(error = &error as &dyn std::error::Error, "cannot delete expired request numbers");
+                FAILURE_REST
+            }
+            Err(_) => FAILURE_REST,
+        };
+        tokio::time::sleep(rest).await;
     }
 }
 
-/// Whether no request of the session can ever be signed again: none of one that the state has cleared, whose statement
-/// opens no other. It goes by the time of the log and not by this node's clock: a node whose clock is behind the log
-/// does not sign, so a clock that is set back cannot bring a forgotten number's session to life.
+/// Sweeps one page, and returns true if it was the last. An unconfirmed node deletes nothing, because a forged state
+/// could make it forget a used number.
+fn step(context: &NodeContext, cursor: &mut SweepCursor) -> Result<bool, LocalStoreError> {
+    if !context.gate.is_open() {
+        return Ok(false);
+    }
+    let view = context.state.view()?;
+    let (count, is_last) = context.local.drop_spent(cursor, |session| is_over(&view, session))?;
+    context.metrics.requests_forgotten.inc_by(count as u64);
+    Ok(is_last)
+}
+
+/// Returns true if no request of the session can ever be signed again. That holds for a session which the state has
+/// deleted, because its statement cannot open another.
+///
+/// The log's time decides. A node does not sign while its clock is behind the log, so setting the clock back cannot revive
+/// the session of a forgotten number.
 fn is_over(view: &StateView, session: SessionId) -> Result<bool, LocalStoreError> {
     let damaged =
         |error: warifu_core::registry::StateStoreError| StoreError::Corrupt { what: "a session", detail: error.reason };

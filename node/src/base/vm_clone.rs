@@ -80,14 +80,11 @@ impl VmCloneWatch {
     pub fn start(file: Option<PathBuf>) -> Result<Self, GenerationIdError> {
         let unheard = |error: &std::io::Error| tracing::warn!(%error, "cannot listen for uevents: a new VM generation may go unnoticed");
         let uevents = listen().inspect_err(unheard).ok();
-        let file = match file {
-            Some(path) => Some(
-                read_id(&path)
-                    .map(|id| (path.clone(), Some(id)))
-                    .map_err(|source| GenerationIdError { path, source })?,
-            ),
-            None => None,
+        let first = |path: PathBuf| match read_id(&path) {
+            Ok(id) => Ok((path, Some(id))),
+            Err(source) => Err(GenerationIdError { path, source }),
         };
+        let file = file.map(first).transpose()?;
         let mut looks = interval(FILE_INTERVAL);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         Ok(Self { uevents, file, looks })

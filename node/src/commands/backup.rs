@@ -102,9 +102,8 @@ async fn status(socket: &Path) -> anyhow::Result<BackupStatus> {
 }
 
 pub(crate) async fn ask(socket: &Path, request: BackupRequest) -> anyhow::Result<BackupStatus> {
-    match admin::ask(socket, &AdminRequest::Backups(request)).await? {
+    match admin::exchange(socket, &AdminRequest::Backups(request)).await? {
         AdminReply::Backups(status) => Ok(*status),
-        AdminReply::Error(error) => bail!(error),
         other => bail!("the node sent an unexpected response: {other:?}"),
     }
 }

@@ -374,9 +374,6 @@ fn carry_out(arguments: Arguments) -> anyhow::Result<()> {
             };
             put(&text)
         }
-        Some(NodeCommand::Admin { socket, request: AdminCommand::Consent { order, yes } }) => {
-            runtime()?.block_on(consent::run(&socket, &order, yes))
-        }
         Some(NodeCommand::Admin { socket, request }) => runtime()?.block_on(ask(socket, request)),
         Some(NodeCommand::Entry { dir, id, address }) => {
             let id = NodeId::new(id).context("a node id must be 1 to 15")?;
@@ -465,10 +462,9 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
             anyhow::bail!("`admin backup` was removed: run `warifu-node backup --config FILE --to DIR --keys-to DIR`")
         }
         AdminCommand::Inbox { action } => return print(&AdminReply::Inbox(inbox::run(&socket, action).await?)),
-        AdminCommand::Consent { .. } => unreachable!("handled before"),
+        AdminCommand::Consent { order, yes } => return consent::run(&socket, &order, yes).await,
     };
-    match admin::ask(&socket, &request).await? {
-        AdminReply::Error(error) => anyhow::bail!(error),
+    match admin::exchange(&socket, &request).await? {
         AdminReply::Roster(file) => print(&file),
         AdminReply::Found(page) => print(&page),
         reply => {
@@ -479,7 +475,7 @@ async fn ask(socket: PathBuf, request: AdminCommand) -> anyhow::Result<()> {
 }
 
 async fn confirm_overrule(socket: &Path, yes: bool) -> anyhow::Result<()> {
-    let AdminReply::Preview(lines) = consent::exchange(socket, &AdminRequest::PreviewOverrule).await? else {
+    let AdminReply::Preview(lines) = admin::exchange(socket, &AdminRequest::PreviewOverrule).await? else {
         anyhow::bail!("the node sent an unexpected response instead of the reason why it waits")
     };
     let question = "Are you sure that no recovery has replaced this machine?";
@@ -489,7 +485,7 @@ async fn confirm_overrule(socket: &Path, yes: bool) -> anyhow::Result<()> {
 
 /// Returns the time that the administrator has confirmed.
 async fn confirm_time(socket: &Path, yes: bool) -> anyhow::Result<UnixMillis> {
-    let AdminReply::DoubtedTime { now, lines } = consent::exchange(socket, &AdminRequest::PreviewTime).await? else {
+    let AdminReply::DoubtedTime { now, lines } = admin::exchange(socket, &AdminRequest::PreviewTime).await? else {
         anyhow::bail!("the node sent an unexpected response instead of its time")
     };
     let is_right = consent::agrees(&lines, "Is that the right time?", yes)?;
@@ -518,9 +514,8 @@ async fn rotate_kek(socket: &Path) -> anyhow::Result<()> {
     let mut request = AdminRequest::RotateKek;
     let mut told = None;
     loop {
-        let status = match admin::ask(socket, &request).await? {
+        let status = match admin::exchange(socket, &request).await? {
             AdminReply::Kek(status) => status,
-            AdminReply::Error(error) => anyhow::bail!(error),
             other => anyhow::bail!("the node sent an unexpected response: {other:?}"),
         };
         if !status.rotation_pending {

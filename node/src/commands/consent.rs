@@ -22,12 +22,12 @@ const ORDER_FILE_BYTES_MAX: u64 = 2 * LOG_ENTRY_BYTES_MAX as u64;
 pub(crate) async fn run(socket: &Path, path: &Path, yes: bool) -> anyhow::Result<()> {
     let mut order = read_order(path)?;
     let AdminReply::Preview(lines) =
-        exchange(socket, &AdminRequest::PreviewConsent { order: Box::new(order.clone()) }).await?
+        admin::exchange(socket, &AdminRequest::PreviewConsent { order: Box::new(order.clone()) }).await?
     else {
         anyhow::bail!("the node sent an unexpected response instead of the order's description")
     };
     confirm(&lines, yes)?;
-    let consent = match exchange(socket, &AdminRequest::Consent { order: Box::new(order.clone()) }).await? {
+    let consent = match admin::exchange(socket, &AdminRequest::Consent { order: Box::new(order.clone()) }).await? {
         AdminReply::Consent(consent) => consent,
         AdminReply::ConsentLogged => {
             let _ =
@@ -69,13 +69,6 @@ pub(crate) fn agrees(lines: &[String], question: &str, yes: bool) -> anyhow::Res
     let mut answer = String::new();
     std::io::stdin().lock().read_line(&mut answer)?;
     Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
-}
-
-pub(crate) async fn exchange(socket: &Path, request: &AdminRequest) -> anyhow::Result<AdminReply> {
-    match admin::ask(socket, request).await? {
-        AdminReply::Error(error) => anyhow::bail!(error),
-        reply => Ok(reply),
-    }
 }
 
 /// Reads an order file. The holder beside the order is left out: the order commits to her, and the nodes check that.

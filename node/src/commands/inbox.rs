@@ -5,8 +5,8 @@ use std::path::Path;
 use anyhow::Context as _;
 use warifu_protocol::{Note, Reference};
 
-use super::consent::{confirm, exchange};
-use crate::daemon::admin::{AdminReply, AdminRequest};
+use super::consent::confirm;
+use crate::daemon::admin::{self, AdminReply, AdminRequest};
 use crate::services::site_inbox::{InboxRequest, SiteItem};
 
 #[derive(clap::Subcommand, Debug)]
@@ -61,7 +61,7 @@ pub(crate) async fn run(socket: &Path, action: Option<InboxAction>) -> anyhow::R
 }
 
 async fn ask(socket: &Path, request: InboxRequest) -> anyhow::Result<Vec<SiteItem>> {
-    match exchange(socket, &AdminRequest::Inbox(request)).await? {
+    match admin::exchange(socket, &AdminRequest::Inbox(request)).await? {
         AdminReply::Inbox(items) => Ok(items),
         _ => anyhow::bail!("the node sent an unexpected response instead of the inbox"),
     }

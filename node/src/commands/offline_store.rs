@@ -41,8 +41,9 @@ pub fn restore(config: &NodeConfig, from: &Path) -> anyhow::Result<Restored> {
     let kek = connect(&config.kek_source()?, cluster, config.node.id).context("the key-encryption key")?;
     std::fs::File::open(from).with_context(|| format!("the backup {}", from.display()))?;
     durable::create_directory(&config.node.data)?;
-    let database = Database::open(&config.local_store(), options(config))
-        .context("cannot open the local store; is the node stopped?")?;
+    let options = DatabaseOptions { cache_bytes: config.store.local_cache_bytes };
+    let database =
+        Database::open(&config.local_store(), options).context("cannot open the local store; is the node stopped?")?;
     let store = LocalStore::open_locked(database, config.node.id, cluster).context("the local store")?;
     let RestoredShares { backup, destroyed } = store.restore(from, &kek)?;
     Ok(Restored { store: store.meta().store, backup, destroyed })
@@ -90,8 +91,4 @@ pub fn check(config: &NodeConfig) -> anyhow::Result<CheckReport> {
     report.damage.extend(found.damage);
     (report.shares, report.audit_entries, report.locked) = (found.shares, found.audit_entries, found.locked);
     Ok(report)
-}
-
-fn options(config: &NodeConfig) -> DatabaseOptions {
-    DatabaseOptions { cache_bytes: config.store.local_cache_bytes }
 }

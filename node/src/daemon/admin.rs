@@ -6,16 +6,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::{bail, ensure};
 use serde::{Deserialize, Serialize};
-use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
-use tokio::net::unix::OwnedWriteHalf;
+use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::sync::{Semaphore, watch};
 use warifu_core::registry::{Registry as _, applied_consents};
 use warifu_core::site::gate::Drain;
 use warifu_protocol::directory::HolderPage;
 use warifu_protocol::limits::LOG_ENTRY_BYTES_MAX;
-use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::{NodeStatus, ObjectRef};
 use warifu_protocol::{
     ArchiveStatus, AuditEntry, Checkpoint, Consent, NodeSigned, ObjectVersion, Order, RosterFile, Sha256, UnixMillis,
@@ -29,8 +28,8 @@ use crate::base::blocking;
 use crate::disk::kek_manager::KekManager;
 pub use crate::disk::kek_manager::{CustodyStatus, RotationOutcome};
 use crate::disk::local::LocalStore;
-use crate::replicated::adapter::NodeRaft;
 use crate::replicated::clock_doubt;
+use crate::replicated::context::NodeContext;
 use crate::replicated::snapshot_offers::{SnapshotOffer, SnapshotOffers};
 use crate::replicated::state::StateDatabase;
 use crate::services::consent::{ConsentService, Given};
@@ -241,22 +240,17 @@ const CLIENT_DEADLINE_BACKUP: Duration = Duration::from_secs(600);
 
 /// Answers the administrator.
 pub struct AdminService {
-    /// Status.
+    pub context: NodeContext,
+    /// Status and snapshots.
     pub orders: Arc<OrderService>,
-    /// Audit log.
-    pub local: Arc<LocalStore>,
     /// Nonces.
     pub signing: Arc<SignService>,
-    /// Snapshots.
-    pub raft: NodeRaft,
     /// The key-encryption key.
     pub kek_manager: Arc<KekManager>,
     /// Cosignatures.
     pub witness: Arc<WitnessService>,
     /// The audit archive.
     pub archiver: Arc<Archiver>,
-    /// The registry.
-    pub state: StateDatabase,
     /// The journal check.
     pub journal: Arc<JournalWatch>,
     /// Snapshots that wait for vouchers.
@@ -334,7 +328,9 @@ impl AdminService {
                 return Ok(());
             }
             let reply = match serde_json::from_slice(line.as_bytes()) {
-                Ok(request) => self.answer(request).await,
+                Ok(request) => {
+                    self.answer(request).await.unwrap_or_else(|error| AdminReply::Error(format!("{error:#}")))
+                }
                 Err(error) => AdminReply::Error(format!("the request cannot be read: {error}")),
             };
             say(&mut write, &reply).await?;
@@ -342,14 +338,13 @@ impl AdminService {
     }
 
     async fn cosign(&self, since: Option<u64>) -> anyhow::Result<AdminReply> {
-        let local = Arc::clone(&self.local);
-        let size = blocking::run(move || local.checkpoint()).await??.size;
-        let cosigned = self.witness.cosigned(size).await?;
-        let (local, size) = (Arc::clone(&self.local), cosigned.checkpoint.size);
+        let local = &self.context.local;
+        let cosigned = self.witness.cosigned(local.run_blocking(LocalStore::checkpoint).await??.size).await?;
+        let size = cosigned.checkpoint.size;
         let proof = match since {
             Some(old) => {
-                anyhow::ensure!((1..=size).contains(&old), "the earlier size must be between 1 and {size}");
-                blocking::run(move || local.consistency_proof(size, old)).await??
+                ensure!((1..=size).contains(&old), "the earlier size must be between 1 and {size}");
+                local.run_blocking(move |local| local.consistency_proof(size, old)).await??
             }
             None => Vec::new(),
         };
@@ -357,178 +352,133 @@ impl AdminService {
     }
 
     fn why_refused(&self, request: &AdminRequest) -> Option<String> {
-        let waiting = || self.orders.waiting().filter(|_| !request.helps_to_start());
+        let waiting = || self.context.gate.waiting().filter(|_| !request.helps_to_start());
         self.orders.stopped_for_good().or_else(waiting).filter(|_| !request.outlasts_a_stop())
     }
 
-    async fn answer(&self, request: AdminRequest) -> AdminReply {
+    async fn answer(&self, request: AdminRequest) -> anyhow::Result<AdminReply> {
         if let Some(reason) = self.why_refused(&request) {
-            return AdminReply::Error(reason);
+            bail!(reason);
         }
-        match request {
+        let (local, state, consent) = (&self.context.local, self.context.state.clone(), self.consent.clone());
+        Ok(match request {
             AdminRequest::Status => AdminReply::Status(Box::new(self.orders.ask_status().await)),
             AdminRequest::PreviewTime => {
-                clock_doubt::preview().map_or_else(refused, |(now, lines)| AdminReply::DoubtedTime { now, lines })
+                let (now, lines) = clock_doubt::preview()?;
+                AdminReply::DoubtedTime { now, lines }
             }
             AdminRequest::ConfirmTime { shown } => {
-                clock_doubt::confirm(&self.orders.context, shown).await.map_or_else(refused, |()| AdminReply::Done)
+                clock_doubt::confirm(&self.context, shown).await?;
+                AdminReply::Done
             }
             AdminRequest::Drain => {
                 let _turn = self.drain_turn.lock().await;
-                drain::drain(&self.orders).await.map_or_else(refused, |()| AdminReply::Done)
+                drain::drain(&self.orders).await?;
+                AdminReply::Done
             }
             AdminRequest::CancelDrain => {
                 let _turn = self.drain_turn.lock().await;
-                self.orders.context.gate.set_drain(Drain::Off);
+                self.context.gate.set_drain(Drain::Off);
                 AdminReply::Done
             }
             AdminRequest::Work => AdminReply::Work(Box::new(self.orders.work())),
-            AdminRequest::Checkpoint => {
-                let local = Arc::clone(&self.local);
-                look(move || {
-                    local.checkpoint().map_or_else(|error| AdminReply::Error(error.to_string()), AdminReply::Checkpoint)
-                })
-                .await
-            }
-            AdminRequest::Cosign { since } => {
-                self.cosign(since).await.unwrap_or_else(|error| AdminReply::Error(format!("{error:#}")))
-            }
+            AdminRequest::Checkpoint => AdminReply::Checkpoint(local.run_blocking(LocalStore::checkpoint).await??),
+            AdminRequest::Cosign { since } => self.cosign(since).await?,
             AdminRequest::Witnessed => {
                 let witness = Arc::clone(&self.witness);
-                look(move || {
-                    witness.witnessed().map_or_else(|error| AdminReply::Error(error.to_string()), AdminReply::Witnessed)
-                })
-                .await
+                AdminReply::Witnessed(blocking::run(move || witness.witnessed()).await??)
             }
             AdminRequest::Audit { from, limit } => {
-                let (local, limit) = (Arc::clone(&self.local), limit.min(AUDIT_PAGE_MAX) as usize);
-                look(move || {
-                    local
-                        .entries(from, limit)
-                        .map_or_else(|error| AdminReply::Error(error_chain(&error)), AdminReply::Audit)
-                })
-                .await
+                let limit = limit.min(AUDIT_PAGE_MAX) as usize;
+                AdminReply::Audit(local.run_blocking(move |local| local.entries(from, limit)).await??)
             }
             AdminRequest::Archive(request) => {
-                self.archive(request).await.unwrap_or_else(|error| AdminReply::Error(format!("{error:#}")))
+                match request {
+                    ArchiveRequest::Status => {}
+                    ArchiveRequest::Close => self.archiver.close().await?,
+                    ArchiveRequest::Check => self.archiver.request_check(),
+                }
+                AdminReply::Archive(Box::new(self.archiver.status().await?))
             }
             AdminRequest::Snapshot => {
-                self.raft.snapshot_now().await;
+                self.orders.raft.snapshot_now().await;
                 AdminReply::Done
             }
             AdminRequest::WaitingSnapshots => AdminReply::WaitingSnapshots(self.snapshots.waiting()),
-            AdminRequest::StateHash { index } => {
-                let state = self.state.clone();
-                look(move || state_hash(&state, index)).await
-            }
+            AdminRequest::StateHash { index } => blocking::run(move || state_hash(&state, index)).await??,
             AdminRequest::AcceptSnapshot { index, hash } => {
-                let accepted = self.snapshots.accept(&self.local, index, hash).await;
-                accepted.map_or_else(|error| AdminReply::Error(error_chain(&error)), |()| AdminReply::Done)
+                self.snapshots.accept(local, index, hash).await?;
+                AdminReply::Done
             }
-            AdminRequest::PreviewOverrule => self.journal.preview_overrule().map_or_else(refused, AdminReply::Preview),
-            AdminRequest::OverruleJournal => self.journal.overrule().await.map_or_else(refused, |()| AdminReply::Done),
+            AdminRequest::PreviewOverrule => AdminReply::Preview(self.journal.preview_overrule()?),
+            AdminRequest::OverruleJournal => {
+                self.journal.overrule().await?;
+                AdminReply::Done
+            }
             AdminRequest::DropNonces => {
                 self.signing.drop_nonces();
                 AdminReply::Done
             }
-            AdminRequest::Kek => self.kek_status().await,
+            AdminRequest::Kek => self.kek_status().await?,
             AdminRequest::RotateKek => {
-                if !self.local.is_unlocked() {
-                    return AdminReply::Error(
-                        "the shares are locked: the key-encryption key has been unreachable since the node started"
-                            .to_owned(),
-                    );
-                }
+                ensure!(
+                    local.is_unlocked(),
+                    "the shares are locked: the key-encryption key has been unreachable since the node started"
+                );
                 self.kek_manager.rotate();
-                self.kek_status().await
+                self.kek_status().await?
             }
             AdminRequest::PreviewConsent { order } => {
-                let consent = self.consent.clone();
-                look(move || consent.preview(&order).map_or_else(refused, AdminReply::Preview)).await
+                AdminReply::Preview(blocking::run(move || consent.preview(&order)).await??)
             }
-            AdminRequest::Consent { order } => match self.consent.give(&order).await {
-                Ok(Given::ForOrder(consent)) => AdminReply::Consent(Box::new(consent)),
-                Ok(Given::Logged) => AdminReply::ConsentLogged,
-                Err(error) => refused(error),
+            AdminRequest::Consent { order } => match consent.give(&order).await? {
+                Given::ForOrder(consent) => AdminReply::Consent(Box::new(consent)),
+                Given::Logged => AdminReply::ConsentLogged,
             },
-            AdminRequest::Submit { order } => {
-                self.submissions.submit(*order).await.map(Box::new).map_or_else(refused, AdminReply::Submitted)
-            }
+            AdminRequest::Submit { order } => AdminReply::Submitted(Box::new(self.submissions.submit(*order).await?)),
             AdminRequest::Find { text } => {
-                let state = self.state.clone();
-                look(move || site_lookup::holders(&state, text).map_or_else(refused, AdminReply::Found)).await
+                AdminReply::Found(blocking::run(move || site_lookup::holders(&state, text)).await??)
             }
             AdminRequest::ObjectVersion(object) => {
-                let state = self.state.clone();
-                look(move || site_lookup::version(&state, &object).map_or_else(refused, AdminReply::ObjectVersion))
-                    .await
+                AdminReply::ObjectVersion(blocking::run(move || site_lookup::version(&state, &object)).await??)
             }
-            AdminRequest::Roster => {
-                let state = self.state.clone();
-                let read = move || {
-                    let view = state.view()?;
-                    let consents = applied_consents(&view)?;
-                    anyhow::Ok(RosterFile { orders: view.roster_orders(0, usize::MAX)?, consents })
-                };
-                look(move || read().map_or_else(refused, AdminReply::Roster)).await
-            }
-            AdminRequest::RosterPin => {
-                let consent = self.consent.clone();
-                look(move || consent.roster_pin().map_or_else(refused, AdminReply::RosterPin)).await
-            }
-            AdminRequest::Backups(request) => {
-                self.backups.answer(request).await.map(Box::new).map_or_else(refused, AdminReply::Backups)
-            }
-            AdminRequest::Inbox(request) => site_inbox::answer(&self.consent, request)
-                .await
-                .map_or_else(|error| AdminReply::Error(format!("{error:#}")), AdminReply::Inbox),
-        }
-    }
-}
-
-impl AdminService {
-    async fn archive(&self, request: ArchiveRequest) -> anyhow::Result<AdminReply> {
-        match request {
-            ArchiveRequest::Status => {}
-            ArchiveRequest::Close => self.archiver.close().await?,
-            ArchiveRequest::Check => self.archiver.request_check(),
-        }
-        Ok(AdminReply::Archive(Box::new(self.archiver.status().await?)))
+            AdminRequest::Roster => AdminReply::Roster(blocking::run(move || roster_file(&state)).await??),
+            AdminRequest::RosterPin => AdminReply::RosterPin(blocking::run(move || consent.roster_pin()).await??),
+            AdminRequest::Backups(request) => AdminReply::Backups(Box::new(self.backups.answer(request).await?)),
+            AdminRequest::Inbox(request) => AdminReply::Inbox(site_inbox::answer(&consent, request).await?),
+        })
     }
 
-    async fn kek_status(&self) -> AdminReply {
+    async fn kek_status(&self) -> anyhow::Result<AdminReply> {
         let kek_manager = Arc::clone(&self.kek_manager);
-        let status = move || match kek_manager.status() {
-            Ok(status) => AdminReply::Kek(Box::new(status)),
-            Err(error) => AdminReply::Error(error.to_string()),
-        };
-        look(status).await
+        Ok(AdminReply::Kek(Box::new(blocking::run(move || kek_manager.status()).await??)))
     }
 }
 
-async fn say(write: &mut OwnedWriteHalf, reply: &AdminReply) -> std::io::Result<()> {
-    let mut text = serde_json::to_string(reply).map_err(std::io::Error::other)?;
-    text.push('\n');
-    write.write_all(text.as_bytes()).await
+async fn say(stream: &mut (impl AsyncWrite + Unpin), message: &impl Serialize) -> std::io::Result<()> {
+    stream.write_all(format!("{}\n", serde_json::to_string(message)?).as_bytes()).await
 }
 
-/// Reads stores for an answer.
-async fn look(read: impl FnOnce() -> AdminReply + Send + 'static) -> AdminReply {
-    blocking::run(read).await.unwrap_or_else(|error| AdminReply::Error(error.to_string()))
-}
-
-fn state_hash(state: &StateDatabase, index: u64) -> AdminReply {
-    match state.mark_at(index) {
-        Ok(Some(hash)) => AdminReply::StateHash { index, hash },
-        Ok(None) => AdminReply::Error(format!(
+fn state_hash(state: &StateDatabase, index: u64) -> anyhow::Result<AdminReply> {
+    let Some(hash) = state.mark_at(index)? else {
+        bail!(
             "this node does not know its state at index {index}: it has not come so far, or that is too long ago; have the leader's site take a new snapshot"
-        )),
-        Err(error) => AdminReply::Error(error_chain(&error)),
-    }
+        )
+    };
+    Ok(AdminReply::StateHash { index, hash })
 }
 
-fn refused(error: impl Into<anyhow::Error>) -> AdminReply {
-    AdminReply::Error(format!("{:#}", error.into()))
+fn roster_file(state: &StateDatabase) -> anyhow::Result<RosterFile> {
+    let view = state.view()?;
+    Ok(RosterFile { consents: applied_consents(&view)?, orders: view.roster_orders(0, usize::MAX)? })
+}
+
+/// As [`ask`], but the node's refusal is an error too.
+pub async fn exchange(path: &Path, request: &AdminRequest) -> anyhow::Result<AdminReply> {
+    match ask(path, request).await? {
+        AdminReply::Error(error) => bail!(error),
+        reply => Ok(reply),
+    }
 }
 
 /// Asks a running node.
@@ -537,11 +487,9 @@ fn refused(error: impl Into<anyhow::Error>) -> AdminReply {
 /// When the socket cannot be opened or does not answer in time.
 pub async fn ask(path: &Path, request: &AdminRequest) -> Result<AdminReply, AdminError> {
     let failed = |source| AdminError { path: path.to_owned(), source };
-    let exchange = async {
+    let conversation = async {
         let mut stream = UnixStream::connect(path).await?;
-        let mut text = serde_json::to_string(request).map_err(std::io::Error::other)?;
-        text.push('\n');
-        stream.write_all(text.as_bytes()).await?;
+        say(&mut stream, request).await?;
         let mut line = String::new();
         BufReader::new(stream).read_line(&mut line).await?;
         serde_json::from_slice(line.as_bytes()).map_err(std::io::Error::other)
@@ -551,5 +499,5 @@ pub async fn ask(path: &Path, request: &AdminRequest) -> Result<AdminReply, Admi
         AdminRequest::Submit { .. } => CLIENT_DEADLINE_SUBMIT,
         _ => CLIENT_DEADLINE,
     };
-    tokio::time::timeout(deadline, exchange).await.map_err(|elapsed| failed(elapsed.into()))?.map_err(failed)
+    tokio::time::timeout(deadline, conversation).await.map_err(|elapsed| failed(elapsed.into()))?.map_err(failed)
 }

@@ -15,7 +15,7 @@ use warifu_core::site::holds::Holds;
 use warifu_daemon::connections::{Port, serve_plain};
 use warifu_daemon::health;
 use warifu_protocol::transport::{PeerClient, Role, Server};
-use warifu_protocol::{AuditEntry, AuditEvent, Checkpoint, Command, Genesis};
+use warifu_protocol::{AuditEvent, Checkpoint, Command, Genesis};
 
 use super::admin::AdminService;
 use super::http::{self, Pages};
@@ -30,7 +30,7 @@ use crate::background::directory;
 use crate::background::inbox;
 use crate::background::leader_changes::LeaderChanges;
 use crate::background::peer_comparison;
-use crate::background::retention::Retention;
+use crate::background::retention;
 use crate::background::shred::ShredService;
 use crate::background::stale_leader;
 use crate::background::{drain, membership, step_down};
@@ -47,7 +47,7 @@ use crate::daemon::run_markers;
 use crate::disk::config::NodeConfig;
 use crate::disk::kek_manager::KekManager;
 use crate::disk::local::Mark;
-use crate::disk::local::{AuditWrite, LocalStore, open_compacted};
+use crate::disk::local::{LocalStore, open_compacted};
 use crate::disk::placement;
 use crate::disk::placement::Storage;
 use crate::disk::store::DatabaseOptions;
@@ -96,7 +96,7 @@ pub const SHUTDOWN_DEADLINE: Duration = Duration::from_secs(10);
 /// Runs a node until `shutdown` becomes true.
 ///
 /// # Errors
-/// When the node cannot start; the error says whose move it is.
+/// When the node cannot start; the error says who must act.
 pub async fn run(config: NodeConfig, mut shutdown: watch::Receiver<bool>) -> anyhow::Result<()> {
     if warifu_protocol::versions::is_next() {
         tracing::warn!("this process is configured to simulate the next version; use this for tests only");
@@ -152,6 +152,7 @@ impl Node {
         let identity = keys.identity(id, genesis.cluster());
         fence::refuse_retired_start(&config, &identity.public_key()).await?;
         let founders_entry = genesis.node(id).filter(|entry| entry.identity == identity.public_key());
+        // Only a founder votes from the first entry on. Any other store may have forgotten a vote of its node.
         let founder = file.is_none() && founders_entry.is_some();
         let data = config.node.data.clone();
         if !config.local_store().exists() {
@@ -182,6 +183,7 @@ impl Node {
             let open = move || {
                 let view = state.view().context("the state store")?;
                 let applied = view.cluster().context("the state store")?;
+                // Under a legacy genesis, only a pin keeps a leader from hiding the conversion from a new store.
                 if trust.pin.is_none() && !applied.is_strict() && trust.is_new_store(&applied) {
                     trust.pin = store_pin::from_journal(&settings, &trust.genesis);
                 }
@@ -222,12 +224,11 @@ impl Node {
         kek_manager.reach().await;
         let roster = current.peers();
         let peers = PeerClient::new(&keys.tls, Arc::clone(&roster) as _).context("the QUIC client")?;
-        let reader = Arc::clone(&local);
-        let starts = blocking::run(move || reader.starts()).await.context("reading the starts")??;
+        let starts = local.run_blocking(LocalStore::starts).await.context("reading the starts")??;
         gate.note_shut_out(&admission::check(id, &gate, &current, &starts, &peers).await?);
         let rank = current.cluster().nodes.iter().filter(|node| node.id < id).count() as u64;
-        let (reader, started) = (Arc::clone(&local), clock::boot_millis());
-        let held = blocking::run(move || reader.open_holds()).await.context("reading the holds")??;
+        let started = clock::boot_millis();
+        let held = local.run_blocking(LocalStore::open_holds).await.context("reading the holds")??;
         let holds = Arc::new(Holds::new(held, rank, started));
         let context = NodeContext { identity, current, state, local, gate, holds, peers, metrics };
         let NodeContext { current, state, local, gate, holds, peers, metrics, .. } = context.clone();
@@ -279,13 +280,12 @@ impl Node {
         let batch = config.background.batch;
         let ceremonies =
             Arc::new(CeremonyService::new(context.clone(), Arc::clone(&orders), ceremonies, batch, keys.sealing));
-        let stops = Arc::new(StopService::new(
-            context.clone(),
-            Arc::clone(&orders),
-            raft.clone(),
-            Arc::clone(&refusals),
-            journal.clone(),
-        ));
+        let stops = Arc::new(StopService {
+            context: context.clone(),
+            orders: Arc::clone(&orders),
+            refusals: Arc::clone(&refusals),
+            journal: journal.clone(),
+        });
         let backups = Arc::new(BackupService {
             context: context.clone(),
             orders: Arc::clone(&orders),
@@ -295,13 +295,13 @@ impl Node {
             data: data.clone(),
         });
         let journal_watch = Arc::new(JournalWatch::new(context.clone(), backups.journal.clone()));
-        let confirm = ConfirmService::new(
-            context.clone(),
-            Arc::clone(&orders),
-            Arc::clone(&signing),
-            Arc::clone(&replicated),
-            Arc::clone(&journal_watch),
-        );
+        let confirm = ConfirmService {
+            context: context.clone(),
+            orders: Arc::clone(&orders),
+            signing: Arc::clone(&signing),
+            replicated: Arc::clone(&replicated),
+            journal: Arc::clone(&journal_watch),
+        };
         let witness = Arc::new(WitnessService::new(context.clone()));
         let archiver =
             Archiver::new(context.clone(), Arc::clone(&genesis), Arc::clone(&witness), config.archive.clone());
@@ -377,38 +377,25 @@ impl Node {
         let pages = Arc::new(Pages {
             stored: LastRead::default(),
             port: Arc::clone(&port),
-            metrics: self.context.metrics.clone(),
+            context: self.context.clone(),
             orders: Arc::clone(&self.orders),
-            local: Arc::clone(&self.context.local),
-            state: self.context.state.clone(),
-            raft: self.raft.clone(),
-            current: Arc::clone(&self.context.current),
             witness: Arc::clone(&self.witness),
-            peers: self.context.peers.clone(),
             data: self.config.node.data.clone(),
             archive: self.config.archive_directory(),
         });
         let admin = Arc::new(AdminService {
             orders: Arc::clone(&self.orders),
-            local: Arc::clone(&self.context.local),
+            context: self.context.clone(),
             signing: Arc::clone(&self.signing),
-            raft: self.raft.clone(),
             kek_manager: Arc::clone(&self.kek_manager),
             witness: Arc::clone(&self.witness),
             archiver: Arc::clone(&self.archiver),
-            state: self.context.state.clone(),
             snapshots: Arc::clone(&self.snapshots),
             journal: Arc::clone(&self.journal_watch),
             backups: Arc::clone(&self.backups),
             drain_turn: tokio::sync::Mutex::default(),
             submissions: SubmissionService { orders: Arc::clone(&self.orders), stops: Arc::clone(&self.stops) },
-            consent: ConsentService::new(
-                self.context.identity.clone(),
-                self.context.state.clone(),
-                Arc::clone(&self.context.local),
-                Arc::clone(&self.context.gate),
-                Arc::clone(&self.orders),
-            ),
+            consent: ConsentService { context: self.context.clone(), orders: Arc::clone(&self.orders) },
         });
         let address = self.config.listen.http;
         let listener =
@@ -470,7 +457,7 @@ impl Node {
         self.spawn(Arc::new(DestroyService::new(self.context.clone())).run());
         let shred = ShredService::new(self.context.clone(), Arc::clone(&self.kek_manager));
         self.spawn(Arc::new(shred).run());
-        self.spawn(Arc::new(Retention::new(self.context.clone())).run());
+        self.spawn(retention::run(self.context.clone()));
         self.spawn(census::run(self.context.state.clone()));
         let (orders, state) = (Arc::clone(&self.orders), self.context.state.clone());
         self.spawn(inbox::run(orders, state, self.context.changes()));
@@ -511,6 +498,7 @@ impl Node {
                     (Some(leader), _) => tracing::info!(%leader, term = raft.term, "the cluster has a leader"),
                 }
             }
+            // The machine may have been suspended and copied, and a nonce that is used twice reveals the share.
             if clocks.jumped() {
                 tracing::warn!("the clocks disagree on the elapsed time; dropping all nonces");
                 self.signing.drop_nonces();
@@ -521,8 +509,7 @@ impl Node {
             }
             if offered.0.elapsed() >= CHECKPOINT_INTERVAL {
                 offered.0 = tokio::time::Instant::now();
-                let local = Arc::clone(&self.context.local);
-                if let Ok(Ok(checkpoint)) = blocking::run(move || local.checkpoint()).await
+                if let Ok(Ok(checkpoint)) = self.context.local.run_blocking(LocalStore::checkpoint).await
                     && checkpoint.size > offered.1
                     && self.context.gate.is_open()
                 {
@@ -560,14 +547,12 @@ impl Node {
             }
             self.raft.shutdown().await;
             self.context.peers.shutdown().await;
-            let local = Arc::clone(&self.context.local);
             // The write below fails as this one does, and reports it.
-            let _ = blocking::run(move || local.store_clocks(clock::doubt())).await;
-            let entry = AuditEntry::new(clock::now(), AuditEvent::Stopped);
-            self.context.local.record(vec![AuditWrite::plain(entry)]).await
+            let _ = self.context.local.run_blocking(|local| local.store_clocks(clock::doubt())).await;
+            self.context.local.record_event(AuditEvent::Stopped).await
         });
         match ended.await {
-            Ok(Ok(_)) => tracing::info!("stopped"),
+            Ok(Ok(())) => tracing::info!("stopped"),
             Ok(Err(error)) => tracing::error!(
                 error = &error as &dyn std::error::Error,
                 "stopped, but could not write the final audit log entry"
@@ -606,15 +591,13 @@ async fn record_start(local: &LocalStore) -> anyhow::Result<()> {
         boot: meta.boot,
         version: env!("CARGO_PKG_VERSION").to_owned(),
     };
-    let write = AuditWrite::plain(AuditEntry::new(clock::now(), event));
-    local.record(vec![write]).await.context("the audit log cannot be written")?;
-    Ok(())
+    local.record_event(event).await.context("the audit log cannot be written")
 }
 
 async fn until_shutdown(mut shutdown: watch::Receiver<bool>, task: BoxFuture<'static, ()>) {
     tokio::select! {
-            _ = shutdown.wait_for(|is_due| *is_due) => {}
-            () = task => {}
+        _ = shutdown.wait_for(|is_due| *is_due) => {}
+        () = task => {}
     }
 }
 

@@ -15,17 +15,12 @@ use warifu_daemon::connections::Port;
 use warifu_daemon::health;
 use warifu_metrics::whole;
 use warifu_protocol::limits::CRLS_MAX;
-use warifu_protocol::transport::PeerClient;
 use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{NodeId, WitnessedLog};
 
 use crate::base::clock;
 use crate::base::last_read::LastRead;
-use crate::base::metrics::NodeMetrics;
-use crate::disk::local::LocalStore;
-use crate::replicated::adapter::NodeRaft;
-use crate::replicated::current::CurrentCluster;
-use crate::replicated::state::StateDatabase;
+use crate::replicated::context::NodeContext;
 use crate::services::crls::{CrlSummary, CrlsOfCa, Freshness};
 use crate::services::order::OrderService;
 use crate::services::witness::WitnessService;
@@ -48,22 +43,9 @@ pub(crate) struct Pages {
     pub(crate) stored: LastRead<Stored>,
     /// The port of the pages.
     pub(crate) port: Arc<Port>,
-    /// Metrics to render.
-    pub(crate) metrics: NodeMetrics,
-    /// For readiness.
+    pub(crate) context: NodeContext,
     pub(crate) orders: Arc<OrderService>,
-    /// For gauges.
-    pub(crate) local: Arc<LocalStore>,
-    /// For gauges.
-    pub(crate) state: StateDatabase,
-    /// For gauges.
-    pub(crate) raft: NodeRaft,
-    /// Tells how old a CRL may be.
-    pub(crate) current: Arc<CurrentCluster>,
-    /// For gauges.
     pub(crate) witness: Arc<WitnessService>,
-    /// Measures the links.
-    pub(crate) peers: PeerClient,
     /// The directory of the stores.
     pub(crate) data: PathBuf,
     /// The directory of the audit archive.
@@ -83,15 +65,15 @@ async fn metrics(State(pages): State<Arc<Pages>>) -> Response {
     let reader = Arc::clone(&pages);
     let stored = pages.stored.refresh(READ_PATIENCE, move || reader.read_stores());
     let (status, stored) = tokio::join!(pages.orders.ask_status(), stored);
-    health::metrics(pages.metrics.render(|| pages.update_gauges(&status, &stored)))
+    health::metrics(pages.context.metrics.render(|| pages.update_gauges(&status, &stored)))
 }
 
 impl Pages {
     /// Sets the gauges that need no disk.
     fn update_gauges(&self, status: &NodeStatus, stored: &Stored) {
-        let raft = self.raft.status();
-        let metrics = &self.metrics;
-        let cluster = self.current.cluster();
+        let raft = self.orders.raft.status();
+        let metrics = &self.context.metrics;
+        let cluster = self.context.current.cluster();
         metrics.cluster_nodes.set(whole(cluster.nodes.len()));
         metrics.cluster_threshold.set(cluster.threshold.0.into());
         metrics.raft_leader.set(i64::from(raft.is_leader));
@@ -100,12 +82,12 @@ impl Pages {
         metrics.members_changing.set(i64::from(!self.orders.work().is_settled()));
         metrics.confirmed.set(i64::from(status.confirmed));
         metrics.stores_failed.set(whole(self.orders.failed_stores(&raft).count()));
-        metrics.alarm.set(i64::from(self.orders.has_alarm()));
+        metrics.alarm.set(i64::from(self.context.gate.alarm().is_some()));
         metrics.audit_entries.set(whole(status.audit.size));
         metrics.roster_revision.set(whole(cluster.revision()));
         metrics.clock_doubted.set(clock::doubt().is_some().into());
         metrics.log_ahead.set(whole(self.orders.log_ahead().as_secs()));
-        metrics.draining.set((self.orders.context.gate.drain() == Drain::Done).into());
+        metrics.draining.set((self.context.gate.drain() == Drain::Done).into());
         metrics.checkpoint_age.set(whole(self.witness.uncosigned_for().as_secs()));
         metrics.connections.set([("metrics", &*self.port)]);
         for file in DurableFile::ALL {
@@ -124,32 +106,30 @@ impl Pages {
 
     /// Sets the gauges that need a disk and no reset, and returns what the others need. Blocks.
     fn read_stores(&self) -> Stored {
-        let (metrics, cluster) = (&self.metrics, self.current.cluster());
-        metrics.limit_used.with_label_values(&["snapshot"]).set(whole(self.raft.snapshot_used_percent()));
-        if let Ok(count) = self.local.share_count() {
+        let (NodeContext { metrics, local, state, .. }, cluster) = (&self.context, self.context.current.cluster());
+        metrics.limit_used.with_label_values(&["snapshot"]).set(whole(self.orders.raft.snapshot_used_percent()));
+        if let Ok(count) = local.share_count() {
             metrics.shares_stored.set(whole(count));
         }
-        if let Ok(damaged) = self.local.damaged_shares() {
+        if let Ok(damaged) = local.damaged_shares() {
             metrics.shares_damaged.set(whole(damaged.len()));
         }
-        if let Ok(lacks_backup) = self.local.lacks_backup() {
+        if let Ok(lacks_backup) = local.lacks_backup() {
             metrics.backup_missing.set(lacks_backup.into());
         }
-        if let Ok(Some(time)) = self.local.backup_time() {
+        if let Ok(Some(time)) = local.backup_time() {
             let seconds = clock::now().0.saturating_sub(time.0) / 1000;
             metrics.backup_age.with_label_values::<&str>(&[]).set(whole(seconds));
         }
-        if let Ok(kek) = self.local.kek_status() {
+        if let Ok(kek) = local.kek_status() {
             metrics.kek_unlocked.set(i64::from(kek.unlocked));
             metrics.kek_writable.set(i64::from(kek.unlocked && kek.unwritable.is_none()));
             metrics.kek_generation.set(kek.current.map_or(0, |generation| i64::from(generation.0)));
             metrics.kek_records_left.set(whole(kek.records_left));
             metrics.kek_retired.set(whole(kek.retired.len()));
-            metrics
-                .kek_awaits_daily_point
-                .set(self.local.awaits_daily_point(self.local.moment()).unwrap_or(false).into());
+            metrics.kek_awaits_daily_point.set(local.awaits_daily_point(local.moment()).unwrap_or(false).into());
         }
-        if let Ok(view) = self.state.view() {
+        if let Ok(view) = state.view() {
             metrics.replacements_need_consent.set(consent_rule(&view).is_ok_and(|rule| rule.holds).into());
             metrics.strict.set(view.cluster().is_ok_and(|applied| applied.is_strict()).into());
             let inbox = cluster.officers.iter().filter_map(|officer| inbox_used_percent(&view, &officer.id).ok());
@@ -159,13 +139,13 @@ impl Pages {
             metrics.destructions_pending.set(counted(view.pending_destructions(PENDING_COUNTED_MAX)));
         }
         self.update_disk_gauges();
-        let crls = self.state.view().ok().and_then(|view| self.orders.crls.look(&view).ok());
+        let crls = state.view().ok().and_then(|view| self.orders.crls.look(&view).ok());
         Stored { crls, witnessed: self.witness.witnessed().ok() }
     }
 
     fn update_link_gauges(&self) {
-        let (comparisons, metrics) = (self.orders.peer_watch.comparisons(), &self.metrics);
-        metrics.links.set(comparisons.iter().map(|(node, _)| (*node, self.peers.link(*node))));
+        let (comparisons, metrics) = (self.orders.peer_watch.comparisons(), &self.context.metrics);
+        metrics.links.set(comparisons.iter().map(|(node, _)| (*node, self.context.peers.link(*node))));
         metrics.link_up.reset();
         metrics.link_lag.reset();
         metrics.link_clock_offset.reset();
@@ -180,7 +160,7 @@ impl Pages {
     }
 
     fn update_disk_gauges(&self) {
-        let metrics = &self.metrics;
+        let metrics = &self.context.metrics;
         for (directory, path) in [("data", &self.data), ("archive", &self.archive)] {
             // The archive's directory is created with its first segment.
             if let Some(disk) = path.ancestors().find_map(|path| rustix::fs::statvfs(path).ok()) {
@@ -198,7 +178,7 @@ impl Pages {
 
     /// Shows only the logs of the other nodes' current stores, so that replacing a store ends its alerts.
     fn update_witness_gauges(&self, witnessed: &[WitnessedLog], own: NodeId) {
-        let (cluster, now, metrics) = (self.current.cluster(), clock::now(), &self.metrics);
+        let (cluster, now, metrics) = (self.context.current.cluster(), clock::now(), &self.context.metrics);
         metrics.log_broken.reset();
         metrics.log_witnessed_seconds.reset();
         for node in cluster.node_ids().into_iter().filter(|node| *node != own) {
@@ -215,8 +195,8 @@ impl Pages {
     /// more.
     fn update_crl_gauges(&self, crls: &[CrlsOfCa]) {
         let now = clock::now();
-        let policy = &self.current.cluster().policy;
-        let metrics = &self.metrics;
+        let policy = &self.context.current.cluster().policy;
+        let metrics = &self.context.metrics;
         let gauges = [&metrics.crl_fresh_seconds, &metrics.crls, &metrics.crls_stale];
         gauges.iter().for_each(|gauge| gauge.reset());
         let mut all = 0;

@@ -366,13 +366,7 @@ impl NodeConfig {
     /// [`ConfigError::Field`] if a field of the provider is missing, or one of another provider is given.
     pub fn kek_source(&self) -> Result<KekSource, ConfigError> {
         let kek = &self.kek;
-        let needed = |field, value: bool| {
-            if value {
-                Ok(())
-            } else {
-                Err(ConfigError::Field { field, reason: "is required by provider `pkcs11`".into() })
-            }
-        };
+        let missing = |field| ConfigError::Field { field, reason: "is required by provider `pkcs11`".into() };
         let foreign = |field, value: bool| {
             if value { Err(ConfigError::Field { field, reason: "belongs to another provider".into() }) } else { Ok(()) }
         };
@@ -386,13 +380,10 @@ impl NodeConfig {
             }
             KekProviderName::Pkcs11 => {
                 foreign("kek.directory", kek.directory.is_some())?;
-                needed("kek.module", kek.module.is_some())?;
-                needed("kek.token", kek.token.as_ref().is_some_and(|token| !token.is_empty()))?;
-                needed("kek.pin_file", kek.pin_file.is_some())?;
                 let token = Pkcs11Settings {
-                    module: kek.module.clone().unwrap_or_default(),
-                    token: kek.token.clone().unwrap_or_default(),
-                    pin_file: kek.pin_file.clone().unwrap_or_default(),
+                    module: kek.module.clone().ok_or_else(|| missing("kek.module"))?,
+                    token: kek.token.clone().filter(|token| !token.is_empty()).ok_or_else(|| missing("kek.token"))?,
+                    pin_file: kek.pin_file.clone().ok_or_else(|| missing("kek.pin_file"))?,
                 };
                 Ok(match kek.move_from.clone() {
                     Some(directory) => KekSource::Moving(directory, token),

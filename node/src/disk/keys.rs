@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use ed25519_dalek::SigningKey;
 use warifu_protocol::secret_file::{MODES, exposed_mode};
 use warifu_protocol::transport::{IdentityError, TlsIdentity};
-use warifu_protocol::{Blob, ClusterId, NodeEntry, NodeId, PacketError, PublicKey, SealingKey};
+use warifu_protocol::{ClusterId, NodeEntry, NodeId, PacketError, PublicKey, SealingKey};
 use zeroize::Zeroizing;
 
 use super::kek::{FileKek, KekError};
@@ -66,15 +66,9 @@ impl NodeKeys {
         let identity = SigningKey::generate(&mut rand_core::OsRng);
         let secret = Zeroizing::new(hex::encode(Zeroizing::new(identity.to_bytes())));
         write_secret(&directory.join("identity.key"), &[IDENTITY_HEADER, &secret])?;
-        let sealing_key = make_sealing_key(&directory.join("sealing.key"))?;
+        let sealing = make_sealing_key(&directory.join("sealing.key"))?;
         FileKek::init(&directory.join("kek")).map_err(KeysError::Kek)?;
-        Ok(NodeEntry {
-            id,
-            address: address.to_owned(),
-            tls_spki: tls.spki_hash(),
-            identity: PublicKey::Ed25519(identity.verifying_key().to_bytes()),
-            sealing_key,
-        })
+        Ok(Self { tls, sealing, identity }.entry(id, address))
     }
 
     /// Reads the keys.
@@ -113,12 +107,12 @@ pub(crate) fn load_identity_key(directory: &Path) -> Result<SigningKey, KeysErro
     Ok(SigningKey::from_bytes(&seed))
 }
 
-fn make_sealing_key(path: &Path) -> Result<Blob, KeysError> {
+fn make_sealing_key(path: &Path) -> Result<SealingKey, KeysError> {
     let key = SealingKey::generate().map_err(KeysError::Sealing)?;
     let [x25519, ml_kem] = key.secret().map_err(KeysError::Sealing)?;
     let lines = [Zeroizing::new(hex::encode(&*x25519)), Zeroizing::new(hex::encode(&*ml_kem))];
     write_secret(path, &[SEALING_HEADER, &lines[0], &lines[1]])?;
-    Ok(key.public().clone())
+    Ok(key)
 }
 
 fn load_sealing_key(path: &Path) -> Result<SealingKey, KeysError> {

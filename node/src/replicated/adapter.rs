@@ -26,6 +26,7 @@ use warifu_core::registry::EntryOutcome;
 use warifu_core::site::gate::Gate;
 use warifu_core::site::holds::Holds;
 use warifu_core::site::{OwnStart, Watcher};
+use warifu_metrics::whole;
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::EntryVerdict;
@@ -280,7 +281,7 @@ impl NodeState {
         }
         let applied = position.position.map_or(0, |position| position.index);
         *self.position.lock() = Some(position);
-        self.metrics.raft_applied.set(i64::try_from(applied).unwrap_or(i64::MAX));
+        self.metrics.raft_applied.set(whole(applied));
         self.progress.send_if_modified(|progress| {
             progress.applied = applied;
             !is_only_sessions
@@ -293,8 +294,9 @@ impl NodeState {
         if !outcomes.iter().flatten().any(|outcome| outcome.kind == NODE_STARTED) {
             return Ok(None);
         }
-        let local = Arc::clone(&self.local);
-        Ok(blocking::run(move || local.starts())
+        Ok(self
+            .local
+            .run_blocking(LocalStore::starts)
             .await
             .map_err(|error| StateError::new("reading its starts", error))?
             .ok())

@@ -1,6 +1,5 @@
 //! What a node does while it doubts its clock: it closes its gate, stores the doubt, and asks its peers for the time.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -9,12 +8,11 @@ use tokio::sync::watch;
 use warifu_core::site::{Doubt, JumpWatch};
 use warifu_protocol::health::SteadyClock;
 use warifu_protocol::wire::{OrderCall, OrderReply};
-use warifu_protocol::{AuditEntry, AuditEvent, NodeId, UnixMillis};
+use warifu_protocol::{AuditEvent, NodeId, UnixMillis};
 
 use super::context::NodeContext;
 use super::peer_watch::{call, speaks_newest};
-use crate::base::{blocking, clock};
-use crate::disk::local::AuditWrite;
+use crate::base::clock;
 
 /// The pause between two looks. Until the next one, the node goes on by its earlier clock.
 const TICK: Duration = Duration::from_millis(500);
@@ -56,8 +54,7 @@ async fn follow(context: &NodeContext, known: watch::Sender<Option<Doubt>>) {
 /// This is apart from [`follow`], which a hanging disk must not hold up.
 async fn store(context: &NodeContext, mut doubt: watch::Receiver<Option<Doubt>>) {
     loop {
-        let local = Arc::clone(&context.local);
-        if let Ok(Err(error)) = blocking::run(move || local.store_clocks(clock::doubt())).await {
+        if let Ok(Err(error)) = context.local.run_blocking(|local| local.store_clocks(clock::doubt())).await {
             tracing::error!(error = &error as &dyn std::error::Error, "cannot store the state of the clocks");
         }
         let _ = tokio::time::timeout(RUNNING_TIME_INTERVAL, doubt.changed()).await;
@@ -94,8 +91,7 @@ pub(crate) async fn confirm(context: &NodeContext, shown: UnixMillis) -> anyhow:
     let text = format!("the administrator has confirmed the time {now} after a jump of the clock");
     tracing::warn!("{text}");
     // The report lists an alarm as an incident.
-    let entry = AuditEntry::new(clock::now(), AuditEvent::Alarm { text });
-    context.local.record(vec![AuditWrite::plain(entry)]).await.context("cannot write the audit log")?;
+    context.local.record_event(AuditEvent::Alarm { text }).await.context("cannot write the audit log")?;
     clock::with_jump_watch(JumpWatch::trust);
     context.gate.doubt_clock(None);
     Ok(())

@@ -1,12 +1,14 @@
 //! The context that the services of one node share.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::Registry as _;
 use warifu_core::site::gate::Gate;
 use warifu_core::site::holds::Holds;
-use warifu_protocol::transport::PeerClient;
+use warifu_protocol::transport::{PeerClient, Role};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{ClusterRecord, NodeId};
 
 use super::current::CurrentCluster;
@@ -39,6 +41,17 @@ impl NodeContext {
     /// Returns the other nodes of the roster.
     pub(crate) fn peer_ids(&self) -> Vec<NodeId> {
         self.current.cluster().node_ids().into_iter().filter(|node| *node != self.identity.node()).collect()
+    }
+
+    /// Makes a call of the ceremony protocol at another node.
+    pub(crate) async fn ask_peer(
+        &self,
+        node: NodeId,
+        call: CeremonyCall,
+        deadline: Duration,
+    ) -> anyhow::Result<CeremonyReply> {
+        let reply = self.peers.call(node, Role::Ceremony, &postcard::to_vec(&call)?, deadline).await?;
+        Ok(postcard::from_bytes(&reply)?)
     }
 
     /// Returns applied state, unless a roster file has shown this node newer members: no secret moves under older ones.

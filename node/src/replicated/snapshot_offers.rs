@@ -8,10 +8,9 @@ use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use warifu_protocol::{AuditEntry, AuditEvent, NodeId, Sha256};
+use warifu_protocol::{AuditEvent, NodeId, Sha256};
 
-use crate::base::clock;
-use crate::disk::local::{AuditWrite, LocalStore, LocalStoreError};
+use crate::disk::local::{LocalStore, LocalStoreError};
 
 /// A snapshot that was refused only because too few nodes vouch for it. Its hash is not shown: that must come from the
 /// other sites.
@@ -69,7 +68,7 @@ impl SnapshotOffers {
         let (offer, _) =
             offers.into_iter().find(|(_, found)| *found == mark).ok_or(AcceptError::OtherHash { index })?;
         let event = AuditEvent::SnapshotAccepted { from: offer.from, index, mark, vouched_by: offer.vouched_by };
-        local.record(vec![AuditWrite::plain(AuditEntry::new(clock::now(), event))]).await?;
+        local.record_event(event).await?;
         *self.accepted.lock() = Some((index, mark));
         Ok(())
     }

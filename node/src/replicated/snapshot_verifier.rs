@@ -23,9 +23,8 @@ use tokio::time::Instant;
 use warifu_core::confirmation::{FORGER_PAUSE_MILLIS, MarkTally, MarkVerdict, VOUCH_MILLIS};
 use warifu_core::registry::{ClusterRecord, Registry as _};
 use warifu_core::site::{ANSWER_MILLIS, RETRY_MILLIS};
-use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
-use warifu_protocol::{AuditEntry, AuditEvent, NodeId, Sha256};
+use warifu_protocol::{AuditEvent, NodeId, Sha256};
 
 use super::context::NodeContext;
 use super::members::plan_members;
@@ -34,8 +33,6 @@ use super::roster_trust::{RosterTrust, TrustError};
 use super::snapshot_offers::{SnapshotOffer, SnapshotOffers};
 use super::state::{SnapshotError, mark};
 use crate::base::blocking;
-use crate::base::clock;
-use crate::disk::local::AuditWrite;
 
 /// Why a snapshot is not installed. The state is as it was.
 #[derive(Debug, thiserror::Error)]
@@ -162,12 +159,9 @@ impl SnapshotVerifier {
     ) -> Result<(), SnapshotRefused> {
         let Announced { index, position, members } = announced;
         let unable = |error: &dyn std::fmt::Display| SnapshotRefused::Unable { reason: error.to_string() };
-        if self
-            .forgers
-            .lock()
-            .get(&from)
-            .is_some_and(|since| since.elapsed() < Duration::from_millis(FORGER_PAUSE_MILLIS))
-        {
+        // A check costs this node a pass over the whole snapshot, so a proved forger gets no other for a while.
+        let pause = Duration::from_millis(FORGER_PAUSE_MILLIS);
+        if self.forgers.lock().get(&from).is_some_and(|since| since.elapsed() < pause) {
             return Err(SnapshotRefused::SenderPaused { from });
         }
         let _turn = self.turn.acquire().await.map_err(|error| unable(&error))?;
@@ -204,9 +198,7 @@ impl SnapshotVerifier {
         tracing::error!(%from, index, ?against, "ALARM: a forged snapshot was sent to this node; its state is unchanged");
         self.forgers.lock().insert(from, Instant::now());
         let event = AuditEvent::SnapshotForged { from, index, mark: found, against: against.clone() };
-        if let Err(error) =
-            self.context.local.record(vec![AuditWrite::plain(AuditEntry::new(clock::now(), event))]).await
-        {
+        if let Err(error) = self.context.local.record_event(event).await {
             tracing::error!(error = &error as &dyn std::error::Error, "a forged snapshot cannot be recorded");
         }
         Err(SnapshotRefused::Forged { index, against })
@@ -216,27 +208,15 @@ impl SnapshotVerifier {
     async fn ask(&self, cluster: &ClusterRecord, index: u64, found: Sha256) -> Asked {
         let end = Instant::now() + Duration::from_millis(VOUCH_MILLIS);
         let mut tally = MarkTally::new(cluster.clone(), self.context.identity.node(), index, found);
-        let request = postcard::to_vec(&CeremonyCall::StateMark { index }).unwrap_or_default();
+        let deadline = Duration::from_millis(ANSWER_MILLIS);
+        let ask = |node| async move {
+            (node, self.context.ask_peer(node, CeremonyCall::StateMark { index }, deadline).await)
+        };
         loop {
             if self.offers.is_accepted(index, found) {
                 tally = tally.accepted();
             }
-            let mut answers: FuturesUnordered<_> = tally
-                .silent()
-                .into_iter()
-                .map(|node| {
-                    let request = request.clone();
-                    async move {
-                        (
-                            node.id,
-                            self.context
-                                .peers
-                                .call(node.id, Role::Ceremony, &request, Duration::from_millis(ANSWER_MILLIS))
-                                .await,
-                        )
-                    }
-                })
-                .collect();
+            let mut answers: FuturesUnordered<_> = tally.silent().into_iter().map(|node| ask(node.id)).collect();
             loop {
                 // The verdict may be certain before every node has answered.
                 match tally.verdict(answers.len()) {
@@ -245,7 +225,7 @@ impl SnapshotVerifier {
                     None => {}
                 }
                 let Some((node, answer)) = answers.next().await else { break };
-                if let Ok(Ok(CeremonyReply::StateMark(signed))) = answer.map(|reply| postcard::from_bytes(&reply)) {
+                if let Ok(CeremonyReply::StateMark(signed)) = answer {
                     tally.hear(node, &signed);
                 }
             }

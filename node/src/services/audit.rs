@@ -18,14 +18,14 @@ use warifu_protocol::audit_query::{
 };
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::wire::OrderReply;
-use warifu_protocol::{AuditEntry, AuditEvent, Challenge, Name, NodeSigned, PeerId, chain_hash};
+use warifu_protocol::{AuditEvent, Challenge, Name, NodeSigned, PeerId, chain_hash};
 
 use super::order::OrderService;
 use super::refusals::Refusals;
 use super::search_index::SearchedLogs;
 use super::witness::WitnessService;
 use crate::base::{blocking, clock};
-use crate::disk::local::AuditWrite;
+use crate::disk::local::LocalStore;
 use crate::replicated::context::NodeContext;
 
 /// Calls that are worked on at once. Further ones wait for [`QUEUE_DEADLINE`], and are then refused as busy.
@@ -85,8 +85,7 @@ impl AuditService {
             Ok(call) => {
                 let asker = signed.grant.grant.asker.clone();
                 let event = AuditEvent::Queried { asker, what: call.to_string(), call: signed.digest(), coordinator };
-                let write = AuditWrite::plain(AuditEntry::new(clock::now(), event));
-                self.context.local.record(vec![write]).await.map_err(failed)?;
+                self.context.local.record_event(event).await.map_err(failed)?;
                 Ok(call)
             }
             Err(refusal) => {
@@ -167,8 +166,8 @@ impl AuditService {
     }
 
     async fn examine(self: &Arc<Self>, sought: Vec<Sought>, margin_millis: u64) -> Result<AuditReply, AuditRefusal> {
-        let (local, now) = (Arc::clone(&self.context.local), clock::now());
-        let size = blocking::run(move || local.positions()).await.map_err(failed)?.map_err(failed)?.end;
+        let now = clock::now();
+        let size = self.context.local.run_blocking(LocalStore::positions).await.map_err(failed)?.map_err(failed)?.end;
         let fresh = self.witness.cosigned(size).await.ok().map(|cosigned| cosigned.note);
         self.work(move |service| {
             let NodeContext { identity, state, gate, .. } = &service.context;

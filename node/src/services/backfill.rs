@@ -15,7 +15,6 @@ use warifu_archive::{AuditLog as _, is_to_be_kept};
 use warifu_core::registry;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::retention::{RecordPage, SharedRecord};
-use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEvent, LogEntry, NodeId, Sha256};
 
@@ -136,9 +135,8 @@ impl Backfill {
 
     async fn ask(&self, node: NodeId, range: &RangeInclusive<u64>) -> Option<(NodeId, RecordPage)> {
         let call = CeremonyCall::Records { from: *range.start(), through: *range.end() };
-        let request = postcard::to_vec(&call).expect("two numbers serialize");
-        let reply = self.context.peers.call(node, Role::Ceremony, &request, CALL_DEADLINE).await.ok()?;
-        let Ok(CeremonyReply::Records(page)) = postcard::from_bytes(&reply) else { return None };
+        let reply = self.context.ask_peer(node, call, CALL_DEADLINE).await;
+        let Ok(CeremonyReply::Records(page)) = reply else { return None };
         Some((node, page))
     }
 }

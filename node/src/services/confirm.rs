@@ -9,41 +9,27 @@ use warifu_core::site::gate::Confirmed;
 use warifu_core::site::{
     ANSWER_MILLIS, ConfirmStep, Confirming, JournalCheck, JournalFinding, JournalStep, RETRY_MILLIS,
 };
-use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderReply};
-use warifu_protocol::{AuditEntry, AuditEvent, BootId, Command, NodeId, NodeSigned, Sha256, StateRoot};
+use warifu_protocol::{AuditEvent, BootId, Command, NodeId, NodeSigned, Sha256, StateRoot};
 
 use super::journal_watch::JournalWatch;
 use super::order::OrderService;
 use super::sign::SignService;
-use crate::base::blocking;
 use crate::base::clock;
-use crate::disk::local::{AuditWrite, LocalStoreError, draw_boot};
+use crate::disk::local::{LocalStore, LocalStoreError, draw_boot};
 use crate::replicated::adapter::{NodeState, Progress};
 use crate::replicated::context::NodeContext;
 
 /// Gets this node confirmed.
 pub struct ConfirmService {
-    context: NodeContext,
-    orders: Arc<OrderService>,
-    signing: Arc<SignService>,
-    replicated: Arc<NodeState>,
-    journal: Arc<JournalWatch>,
+    pub(crate) context: NodeContext,
+    pub(crate) orders: Arc<OrderService>,
+    pub(crate) signing: Arc<SignService>,
+    pub(crate) replicated: Arc<NodeState>,
+    pub(crate) journal: Arc<JournalWatch>,
 }
 
 impl ConfirmService {
-    /// Puts the parts together.
-    #[must_use]
-    pub const fn new(
-        context: NodeContext,
-        orders: Arc<OrderService>,
-        signing: Arc<SignService>,
-        replicated: Arc<NodeState>,
-        journal: Arc<JournalWatch>,
-    ) -> Self {
-        Self { context, orders, signing, replicated, journal }
-    }
-
     pub async fn run(self, progress: watch::Receiver<Progress>) {
         let (mut installed, mut applied) = (progress.clone(), progress);
         loop {
@@ -131,9 +117,8 @@ impl ConfirmService {
 
     /// Has this start logged. Whether it is, this node's own applied entry says.
     async fn announce(&self, boot: BootId) -> Result<(), String> {
-        let local = Arc::clone(&self.context.local);
-        // Otherwise the process ends.
-        let Ok(starts) = blocking::run(move || local.starts()).await else { return Ok(()) };
+        // The task fails only while the process ends.
+        let Ok(starts) = self.context.local.run_blocking(LocalStore::starts).await else { return Ok(()) };
         let starts = starts.map_err(|error| format!("the local store cannot be read: {error}"))?;
         let command = Command::NodeStarted(self.context.identity.sign(starts.announcement(boot)));
         if let OrderReply::Unknown { reason } = self.orders.propose(command).await {
@@ -144,10 +129,9 @@ impl ConfirmService {
 
     /// A node's root after this node's start, if it gives one.
     async fn ask(&self, node: NodeId, boot: BootId, index: u64) -> (NodeId, Option<NodeSigned<StateRoot>>) {
-        let request = postcard::to_vec(&CeremonyCall::StateRoot { boot, index }).expect("a call of numbers serializes");
-        let reply = self.context.peers.call(node, Role::Ceremony, &request, Duration::from_millis(ANSWER_MILLIS)).await;
-        match reply.map(|reply| postcard::from_bytes(&reply)) {
-            Ok(Ok(CeremonyReply::StateRoot(signed))) => (node, Some(signed)),
+        let deadline = Duration::from_millis(ANSWER_MILLIS);
+        match self.context.ask_peer(node, CeremonyCall::StateRoot { boot, index }, deadline).await {
+            Ok(CeremonyReply::StateRoot(signed)) => (node, Some(signed)),
             _ => (node, None),
         }
     }
@@ -167,10 +151,12 @@ impl ConfirmService {
             tracing::error!("cannot end the journal: {error:#}");
         }
         let Confirmed { index, by } = confirmed.clone();
-        let recorded = match self.record(AuditEvent::Confirmed { index, root, by: by.clone() }).await {
-            Ok(()) => self.context.local.note_confirmed().await,
+        let local = &self.context.local;
+        let recorded = match local.record_event(AuditEvent::Confirmed { index, root, by: by.clone() }).await {
+            Ok(()) => local.note_confirmed().await,
             failed => failed,
         };
+        // The gate opens only after the audit log shows who confirmed this start, so that every share follows that entry.
         if let Err(error) = recorded {
             tracing::error!(error = &error as &dyn std::error::Error, "the confirmation cannot be recorded");
         } else if self.context.gate.confirm(boot, confirmed) {
@@ -181,13 +167,8 @@ impl ConfirmService {
     async fn alarm(&self, text: String) {
         tracing::error!(text, "ALARM: this node has stopped signing");
         self.context.gate.raise_alarm(text.clone());
-        if let Err(error) = self.record(AuditEvent::Alarm { text }).await {
+        if let Err(error) = self.context.local.record_event(AuditEvent::Alarm { text }).await {
             tracing::error!(error = &error as &dyn std::error::Error, "the alarm cannot be recorded");
         }
-    }
-
-    async fn record(&self, event: AuditEvent) -> Result<(), LocalStoreError> {
-        let write = AuditWrite::plain(AuditEntry::new(clock::now(), event));
-        self.context.local.record(vec![write]).await.map(|_| ())
     }
 }

@@ -4,26 +4,22 @@ use std::sync::Arc;
 
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{GenerationReads as _, Registry as _, StateStore};
-use warifu_core::site::gate::Gate;
 use warifu_core::{describe, officer_reserve, origin, registry};
 use warifu_protocol::{
-    AuditEntry, AuditEvent, Command, Consent, NodeSigned, Order, OrderCommand, Refusal, Sha256, UnixMillis, chain_hash,
+    AuditEvent, Command, Consent, NodeSigned, Order, OrderCommand, Refusal, Sha256, UnixMillis, chain_hash,
 };
 
 use super::order::OrderService;
 use crate::base::blocking;
 use crate::base::clock;
-use crate::disk::local::{AuditWrite, LocalStore, LocalStoreError};
+use crate::disk::local::LocalStoreError;
 use crate::disk::store::StoreError;
-use crate::replicated::state::StateDatabase;
+use crate::replicated::context::NodeContext;
 
 /// Checks an order as this site would apply it, records the consent, and signs it.
 #[derive(Clone)]
 pub struct ConsentService {
-    pub(crate) identity: NodeIdentity,
-    pub(crate) state: StateDatabase,
-    local: Arc<LocalStore>,
-    gate: Arc<Gate>,
+    pub(crate) context: NodeContext,
     pub(crate) orders: Arc<OrderService>,
 }
 
@@ -61,35 +57,24 @@ pub enum ConsentError {
 }
 
 impl ConsentService {
-    /// Puts the parts together.
-    #[must_use]
-    pub const fn new(
-        identity: NodeIdentity,
-        state: StateDatabase,
-        local: Arc<LocalStore>,
-        gate: Arc<Gate>,
-        orders: Arc<OrderService>,
-    ) -> Self {
-        Self { identity, state, local, gate, orders }
-    }
-
     /// The order in full words, with every difference to the cluster as this node knows it, if this site could consent
     /// to it now.
     ///
     /// # Errors
     /// [`ConsentError`].
     pub fn preview(&self, order: &Order) -> Result<Vec<String>, ConsentError> {
-        if !self.gate.is_open() {
+        if !self.context.gate.is_open() {
             return Err(ConsentError::Unconfirmed);
         }
-        let view = self.state.view()?;
-        check(&view, &self.identity, order, clock::now())?;
+        let view = self.context.state.view()?;
+        check(&view, &self.context.identity, order, clock::now())?;
         let mut lines = describe::order(&order.body);
         lines.push("changes to the cluster, as this node knows it:".to_owned());
         lines.extend(describe::change(&view.cluster()?, &order.body).into_iter().map(|line| format!("  {line}")));
         let mut warnings = officer_reserve::warnings_after(&view.cluster()?, &order.body.command);
-        let runs =
-            |node| if node == self.identity.node() { Some(true) } else { self.orders.peer_watch.has_answered(node) };
+        let runs = |node| {
+            if node == self.context.identity.node() { Some(true) } else { self.orders.peer_watch.has_answered(node) }
+        };
         let queued = view.generation()?.queued + view.waiting_keys()?.count;
         let mut departures = view.cluster()?.departure_warnings(&order.body.command, queued, runs);
         departures.extend(origin::warning_after(&view.cluster()?, &order.body.command));
@@ -114,11 +99,9 @@ impl ConsentService {
         blocking::run(move || service.preview(&asked).map(drop)).await.unwrap_or(Err(ConsentError::Unconfirmed))?;
         let digest = order.body.digest();
         let event = AuditEvent::Consented { order: order.body.id, digest, kind: order.body.command.kind().to_owned() };
-        self.local
-            .record(vec![AuditWrite::plain(AuditEntry::new(clock::now(), event))])
-            .await
-            .map_err(ConsentError::Audit)?;
-        let consent = self.identity.sign(Consent { order: digest });
+        self.context.local.record_event(event).await.map_err(ConsentError::Audit)?;
+        let consent = self.context.identity.sign(Consent { order: digest });
+        // The registry refuses a replacement that carries its consents, so the log keeps them apart.
         if order.body.command.class().needs_consent() {
             return Ok(Given::ForOrder(consent));
         }
@@ -128,8 +111,8 @@ impl ConsentService {
 
     /// Returns the hash of the applied roster chain.
     pub(crate) fn roster_pin(&self) -> anyhow::Result<Sha256> {
-        anyhow::ensure!(self.gate.is_open(), ConsentError::Unconfirmed);
-        let view = self.state.view()?;
+        anyhow::ensure!(self.context.gate.is_open(), ConsentError::Unconfirmed);
+        let view = self.context.state.view()?;
         Ok(chain_hash(view.cluster()?.cluster, &view.roster_orders(0, usize::MAX)?))
     }
 }

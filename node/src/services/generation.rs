@@ -127,12 +127,12 @@ impl GenerationService {
         let stepped = self.thread.run(move || service.step()).await;
         let (effects, kept) = stepped.ok_or_else(|| anyhow::anyhow!("a step panicked"))??;
         for effect in effects {
-            let local = Arc::clone(&self.context.local);
+            let local = &self.context.local;
             match effect {
                 GenerationEffect::Propose(command) => drop(calls.spawn(Arc::clone(self).propose(command))),
                 GenerationEffect::Send { to, message } => drop(calls.spawn(Arc::clone(self).send(to, message))),
                 GenerationEffect::RecordEpoch(epoch) => {
-                    blocking::run(move || local.set_mark(Mark::GenerationEpoch, epoch.0.into())).await??;
+                    local.run_blocking(move |local| local.set_mark(Mark::GenerationEpoch, epoch.0.into())).await??;
                 }
                 GenerationEffect::Store(shares) => local.store_shares(&[shares]).await?,
                 GenerationEffect::Erase(credential, epoch) => {

@@ -1,11 +1,10 @@
 //! The node's status, and the reasons why it is not ready.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use warifu_core::registry::{awaited_nodes, log_version};
-use warifu_protocol::health::{Cause, LogVersion, NodeHealth, Reason, StorageFault};
+use warifu_protocol::health::{Cause, LogVersion, NodeHealth, Reason};
 use warifu_protocol::limits::LOG_AHEAD_MILLIS_MAX;
 use warifu_protocol::wire::NodeStatus;
 use warifu_protocol::{Checkpoint, Sha256};
@@ -46,10 +45,6 @@ impl OrderService {
         blocking::run(read).await?
     }
 
-    pub(super) fn storage_faults(&self) -> BTreeSet<StorageFault> {
-        self.context.metrics.storage_faults()
-    }
-
     /// What refuses only some holders, as of the last status.
     pub(crate) fn remarks(&self) -> Vec<String> {
         let cluster = self.context.current.cluster();
@@ -61,20 +56,9 @@ impl OrderService {
         Duration::from_millis(self.last_status.get().log_time.map_or(0, |time| time.0.saturating_sub(clock::now().0)))
     }
 
-    /// Whether the node has raised an alarm.
-    #[must_use]
-    pub fn has_alarm(&self) -> bool {
-        self.context.gate.alarm().is_some()
-    }
-
     /// Why the node has stopped for good, if it has.
     pub(crate) fn stopped_for_good(&self) -> Option<String> {
         self.context.gate.stopped_for_good()
-    }
-
-    /// Why the node only waits, if its log is too old to serve from.
-    pub(crate) fn waiting(&self) -> Option<String> {
-        self.context.gate.waiting()
     }
 
     /// One reason for each store that takes no more writes.

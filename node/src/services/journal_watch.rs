@@ -10,14 +10,13 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use futures::future::join_all;
 use warifu_core::site::{ANSWER_MILLIS, JournalFinding, JournalTally, TooFewJournals};
-use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound};
-use warifu_protocol::{AuditEntry, AuditEvent, NodeId, NodeSigned};
+use warifu_protocol::{AuditEvent, NodeId, NodeSigned};
 
 use super::fence::{MOUNT_PATIENCE, marker_name, stop_for_good};
 use super::journal::{self, Journal};
-use crate::base::{blocking, clock, durable};
-use crate::disk::local::{AuditWrite, Mark, draw_boot};
+use crate::base::{blocking, durable};
+use crate::disk::local::{Mark, draw_boot};
 use crate::replicated::context::NodeContext;
 
 /// The interval at which the node looks for the marker.
@@ -92,11 +91,9 @@ impl JournalWatch {
 
     /// Returns a node's statement that it has its journal, if it gives one.
     pub(crate) async fn ask(&self, node: NodeId, question: JournalFound) -> (NodeId, Option<NodeSigned<JournalFound>>) {
-        let request = postcard::to_vec(&CeremonyCall::FindJournal(question)).expect("a call of numbers serializes");
         let deadline = Duration::from_millis(ANSWER_MILLIS);
-        let reply = self.context.peers.call(node, Role::Ceremony, &request, deadline).await;
-        match reply.map(|reply| postcard::from_bytes(&reply)) {
-            Ok(Ok(CeremonyReply::JournalFound(signed))) => (node, Some(signed)),
+        match self.context.ask_peer(node, CeremonyCall::FindJournal(question), deadline).await {
+            Ok(CeremonyReply::JournalFound(signed)) => (node, Some(signed)),
             _ => (node, None),
         }
     }
@@ -104,8 +101,7 @@ impl JournalWatch {
     /// Looks at the journal now. The error says why it counts as missing.
     pub(crate) async fn look(self: &Arc<Self>) -> anyhow::Result<JournalFinding> {
         // The file grows before the mark does, so the mark is read first.
-        let local = Arc::clone(&self.context.local);
-        let remembered = blocking::run(move || local.mark(Mark::JournalBytes)).await??;
+        let remembered = self.context.local.run_blocking(|local| local.mark(Mark::JournalBytes)).await??;
         let length = self.length().await;
         match JournalFinding::of(remembered, length.as_ref().ok().copied()) {
             JournalFinding::Missing => Err(LostLines { length: length?, remembered }.into()),
@@ -133,8 +129,7 @@ impl JournalWatch {
         let text = format!("the administrator has overruled the journal check: {}", self.why_waiting()?);
         tracing::warn!("{text}");
         // The report lists an alarm as an incident.
-        let entry = AuditEntry::new(clock::now(), AuditEvent::Alarm { text });
-        self.context.local.record(vec![AuditWrite::plain(entry)]).await.context("cannot write the audit log")?;
+        self.context.local.record_event(AuditEvent::Alarm { text }).await.context("cannot write the audit log")?;
         if let Some(journal) = self.cut_journal().await {
             // A journal that cannot be written must not keep the node from signing.
             let _ = journal.begin_again().await;
@@ -152,8 +147,7 @@ impl JournalWatch {
         if self.journal.is_some() {
             return Ok(());
         }
-        let local = Arc::clone(&self.context.local);
-        blocking::run(move || journal::end(&local)).await?
+        self.context.local.run_blocking(journal::end).await?
     }
 
     fn why_waiting(&self) -> anyhow::Result<String> {

@@ -9,7 +9,6 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 use warifu_core::registry::GenerationReads as _;
 use warifu_protocol::generation::{OriginProof, PROOFS_ASKED_MAX};
-use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{CredentialId, NodeId, Sha256};
 
@@ -104,9 +103,7 @@ impl OriginProofs {
     /// Asks the other nodes for these proofs until it has them all, or the next check is due.
     async fn restore(self: &Arc<Self>, mut pages: Vec<Lacking>, until: Instant) {
         loop {
-            let mut others = self.context.current.cluster().node_ids();
-            others.retain(|node| *node != self.context.identity.node());
-            for node in others {
+            for node in self.context.peer_ids() {
                 pages.retain(|page| !page.is_empty());
                 for page in &mut pages {
                     if let Err(error) = self.fetch(node, page).await {
@@ -126,9 +123,9 @@ impl OriginProofs {
     }
 
     async fn fetch(self: &Arc<Self>, node: NodeId, lacking: &mut Lacking) -> anyhow::Result<()> {
-        let request = postcard::to_vec(&CeremonyCall::OriginProofs(lacking.keys().copied().collect()))?;
-        let reply = self.context.peers.call(node, Role::Ceremony, &request, CALL_DEADLINE).await?;
-        let CeremonyReply::OriginProofs(proofs) = postcard::from_bytes(&reply)? else { anyhow::bail!("it sent none") };
+        let call = CeremonyCall::OriginProofs(lacking.keys().copied().collect());
+        let reply = self.context.ask_peer(node, call, CALL_DEADLINE).await?;
+        let CeremonyReply::OriginProofs(proofs) = reply else { anyhow::bail!("it sent none") };
         for proof in genuine(proofs, lacking) {
             let (credential, service) = (proof.credential, Arc::clone(self));
             let keep = move || {

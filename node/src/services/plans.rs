@@ -89,8 +89,7 @@ impl PlanService {
     }
 
     async fn ask_peers(&self) -> Vec<PlanProof> {
-        let mut peers = self.context.current.cluster().node_ids();
-        peers.retain(|node| *node != self.context.identity.node());
+        let peers = self.context.peer_ids();
         join_all(peers.into_iter().map(|node| self.ask(node))).await.into_iter().flatten().flatten().collect()
     }
 

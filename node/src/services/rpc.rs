@@ -63,7 +63,7 @@ impl NodeRpc {
         let what = Call::from(&call);
         let reply = match call {
             _ if self.orders.stopped_for_good().is_some() => CeremonyReply::NotYet,
-            _ if self.orders.waiting().is_some() && !helps_to_start(&call) => CeremonyReply::NotYet,
+            _ if self.orders.context.gate.waiting().is_some() && !helps_to_start(&call) => CeremonyReply::NotYet,
             CeremonyCall::FindJournal(question) => self.journal.vouch(question).await,
             CeremonyCall::Witness(offer) => self.witness.handle(node, offer).await,
             CeremonyCall::Records { from, through } => self.backfill.handle(from, through).await,
@@ -87,7 +87,7 @@ impl NodeRpc {
             | OrderCall::LogVersion
             | OrderCall::Plans
             | OrderCall::ShowPlan { .. }) => Ok(call),
-            call => self.orders.waiting().map_or(Ok(call), |reason| Err(RpcRefusal::failed(reason))),
+            call => self.orders.context.gate.waiting().map_or(Ok(call), |reason| Err(RpcRefusal::failed(reason))),
         }
     }
 
@@ -112,7 +112,7 @@ impl NodeRpc {
             OrderCall::LogVersion => OrderReply::LogVersion(
                 self.orders.ask_log_version().await.map_err(|error| RpcRefusal::failed(error.to_string()))?,
             ),
-            OrderCall::StorageFaults => OrderReply::StorageFaults(self.orders.storage_faults()),
+            OrderCall::StorageFaults => OrderReply::StorageFaults(self.orders.context.metrics.storage_faults()),
             OrderCall::Audit(call) => OrderReply::Audit(Box::new(self.audit.answer(coordinator, *call).await)),
             OrderCall::Plans => self.plans.proofs().await,
             OrderCall::ShowPlan { skipped, plan } => self.plans.show(coordinator, skipped, *plan).await,

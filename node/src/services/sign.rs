@@ -12,6 +12,7 @@ use warifu_core::signer::{KeyShare, NoncePools, ShareRecord};
 use warifu_core::site::gate::Gate;
 use warifu_core::site::holds::Holds;
 use warifu_core::site::{REFUSALS_AUDITED_PER_SECOND, RateBound, ShareIssuer, unconfirmed};
+use warifu_metrics::whole;
 use warifu_protocol::limits::{COMMITMENTS_PER_REPLY_MAX, SIGN_BATCH_MAX};
 use warifu_protocol::request_id::{RequestId, SLOW_REQUEST};
 use warifu_protocol::wire::{FreshCommitments, NotYet, SignAnswer, SignCall, SignItem, SignReply, SignWork};
@@ -159,7 +160,7 @@ impl SignService {
     pub fn tick(&self) {
         let mut pools = self.pools.lock();
         pools.drop_expired(clock::boot_millis());
-        self.metrics.nonces_unused.set(i64::try_from(pools.len()).unwrap_or(i64::MAX));
+        self.metrics.nonces_unused.set(whole(pools.len()));
     }
 
     fn commitments(&self, coordinator: &Name, count: u16) -> Vec<FreshCommitments> {
@@ -175,6 +176,7 @@ impl SignService {
             .flatten()
             .collect();
         let mut pools = self.pools.lock();
+        // Nonces that were made before a drop may also exist in a copy of this machine, so they are never used.
         if self.drops.load(Ordering::SeqCst) != drops || !self.gate.is_open() {
             return Vec::new();
         }

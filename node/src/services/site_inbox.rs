@@ -59,7 +59,7 @@ pub(crate) async fn answer(consent: &ConsentService, request: InboxRequest) -> a
         }
         InboxRequest::Decline { order, reason } => {
             waiting(consent, order).await?;
-            log(InboxCommand::Object(consent.identity.sign(SiteDeclining { order, reason }))).await?;
+            log(InboxCommand::Object(consent.context.identity.sign(SiteDeclining { order, reason }))).await?;
             order
         }
     };
@@ -77,7 +77,7 @@ async fn waiting(consent: &ConsentService, digest: Sha256) -> anyhow::Result<Ord
 async fn items(consent: &ConsentService, select: InboxSelection) -> anyhow::Result<Vec<(SiteItem, Order)>> {
     let consent = consent.clone();
     let read = move || {
-        let view = consent.state.view()?;
+        let view = consent.context.state.view()?;
         let cluster = view.cluster()?;
         let (mut query, mut found) = (InboxQuery { select, from: 0 }, Vec::new());
         loop {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use warifu_core::site::ReceiptIssuer;
+use warifu_metrics::whole;
 use warifu_protocol::wire::{StopAnswer, StopReceipts};
 use warifu_protocol::{PeerId, StopCommand, StopId, StopObject};
 
@@ -14,7 +15,6 @@ use crate::base::blocking;
 use crate::base::clock;
 use crate::disk::local;
 use crate::disk::local::{HoldEnd, HoldRecord};
-use crate::replicated::adapter::NodeRaft;
 use crate::replicated::context::NodeContext;
 use crate::replicated::state::StateView;
 
@@ -23,32 +23,20 @@ const TICK: Duration = Duration::from_millis(250);
 
 /// Obeys stops.
 pub struct StopService {
-    context: NodeContext,
-    orders: Arc<OrderService>,
-    raft: NodeRaft,
-    refusals: Arc<Refusals>,
-    journal: Option<Arc<Journal>>,
+    pub(crate) context: NodeContext,
+    pub(crate) orders: Arc<OrderService>,
+    pub(crate) refusals: Arc<Refusals>,
+    pub(crate) journal: Option<Arc<Journal>>,
 }
 
 impl StopService {
-    /// Puts the parts together.
-    #[must_use]
-    pub const fn new(
-        context: NodeContext,
-        orders: Arc<OrderService>,
-        raft: NodeRaft,
-        refusals: Arc<Refusals>,
-        journal: Option<Arc<Journal>>,
-    ) -> Self {
-        Self { context, orders, raft, refusals, journal }
-    }
-
     /// Obeys a stop if it is valid, durably, and says so. The same stop again gets the same receipt; the audit log says
     /// what was refused.
     pub async fn obey(self: &Arc<Self>, sender: PeerId, stop: StopCommand) -> StopAnswer {
         let command = stop.clone().into_command();
         let journal = local::journalled(&stop).and(self.journal.as_ref());
         let answer = self.answer(stop).await;
+        // A recovery from backups keeps only the stops that a journal has, so the receipt waits for that write.
         if let (StopAnswer::Obeyed(_), Some(journal)) = (&answer, journal) {
             journal.sync_for_receipt().await;
         }
@@ -80,11 +68,8 @@ impl StopService {
             // The object stays held in memory: a node that cannot write gives no share anyway.
             Err(error) => return StopAnswer::Failed { reason: error.to_string() },
         };
-        self.context
-            .metrics
-            .stops
-            .with_label_values(&[if kept.receipt.is_some() { "receipt" } else { "unconfirmed" }])
-            .inc();
+        let label = if kept.receipt.is_some() { "receipt" } else { "unconfirmed" };
+        self.context.metrics.stops.with_label_values(&[label]).inc();
         if is_open {
             // The log may have taken it between the look at the state and the hold.
             self.settle(vec![(stop.id(), stop)]).await;
@@ -115,9 +100,8 @@ impl StopService {
     }
 
     /// Counts the officers' stops that a node may lack if it has applied the log up to this index.
-    pub(crate) async fn count_after(self: &Arc<Self>, index: u64) -> anyhow::Result<u64> {
-        let service = Arc::clone(self);
-        let logged = blocking::run(move || service.context.local.stops_after(index)).await??;
+    pub(crate) async fn count_after(&self, index: u64) -> anyhow::Result<u64> {
+        let logged = self.context.local.run_blocking(move |local| local.stops_after(index)).await??;
         let open = self.context.holds.open();
         Ok((logged + open.iter().filter(|(_, stop)| local::journalled(stop).is_some()).count()) as u64)
     }
@@ -129,12 +113,12 @@ impl StopService {
             let now = clock::boot_millis();
             self.context.holds.tidy(now);
             let open = self.context.holds.open();
-            self.context.metrics.holds_open.set(i64::try_from(open.len()).unwrap_or(i64::MAX));
+            self.context.metrics.holds_open.set(whole(open.len()));
             if open.is_empty() {
                 continue;
             }
             self.settle(open).await;
-            let status = self.raft.status();
+            let status = self.orders.raft.status();
             let is_behind =
                 status.applied.map(|position| position.index) != status.committed.map(|position| position.index);
             // The stop may be among the missing entries, and an election would restart their transfer.
@@ -158,7 +142,7 @@ impl StopService {
             if let (true, Some(leader)) = (due.replace_leader, status.leader) {
                 tracing::warn!(%leader, term = status.term, "the leader has not logged a stop that this node enforces; replacing the leader");
                 self.context.metrics.leaders_replaced.inc();
-                self.raft.replace_leader().await;
+                self.orders.raft.replace_leader().await;
             }
         }
     }
@@ -183,7 +167,7 @@ impl StopService {
     /// Applied state, and the index of its last entry.
     fn view(&self) -> Result<(StateView, u64), String> {
         let view = self.context.state.view().map_err(|error| error.to_string())?;
-        Ok((view, self.raft.status().applied.map_or(0, |position| position.index)))
+        Ok((view, self.orders.raft.status().applied.map_or(0, |position| position.index)))
     }
 
     fn giver(&self) -> ReceiptIssuer<'_> {

@@ -7,14 +7,13 @@ use std::time::{Duration, Instant};
 use futures::future::join_all;
 use parking_lot::Mutex;
 use warifu_core::audit::{Judgement, Round, judge};
-use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{
     AuditEntry, AuditEvent, CheckpointOffer, ClusterRecord, CosignedCheckpoint, NodeId, WitnessAnswer, WitnessedLog,
 };
 
-use crate::base::{blocking, clock};
-use crate::disk::local::{AuditWrite, LocalStore, LocalStoreError};
+use crate::base::clock;
+use crate::disk::local::{LocalStore, LocalStoreError};
 use crate::replicated::context::NodeContext;
 
 /// The interval between rounds. A node could drop entries that are younger than this without being named.
@@ -180,8 +179,7 @@ impl WitnessService {
         if let Some(text) = alarm {
             tracing::error!(text, "ALARM: this node has stopped signing");
             gate.raise_alarm(text.clone());
-            let entry = AuditEntry::new(clock::now(), AuditEvent::Alarm { text });
-            self.context.local.record(vec![AuditWrite::plain(entry)]).await?;
+            self.context.local.record_event(AuditEvent::Alarm { text }).await?;
             return Err(Unwitnessed::Unconfirmed);
         }
         let Some(cosigned) = cosigned else {
@@ -201,9 +199,8 @@ impl WitnessService {
     ) -> Result<(), Unwitnessed> {
         let mut next = Some(round.lock().offer());
         while let Some(offer) = next {
-            let request = postcard::to_vec(&CeremonyCall::Witness(offer)).expect("an offer serializes");
-            let reply = self.context.peers.call(witness, Role::Ceremony, &request, WITNESS_DEADLINE).await;
-            let Ok(Ok(CeremonyReply::Witness(answer))) = reply.map(|reply| postcard::from_bytes(&reply)) else { break };
+            let reply = self.context.ask_peer(witness, CeremonyCall::Witness(offer), WITNESS_DEADLINE).await;
+            let Ok(CeremonyReply::Witness(answer)) = reply else { break };
             let (round, cluster) = (Arc::clone(round), Arc::clone(cluster));
             let hear = move |local: &LocalStore| {
                 round.lock().hear(witness, answer, &cluster, |size, old| local.consistency_proof(size, old))
@@ -217,8 +214,7 @@ impl WitnessService {
         &self,
         read: impl FnOnce(&LocalStore) -> Result<T, LocalStoreError> + Send + 'static,
     ) -> Result<T, Unwitnessed> {
-        let local = Arc::clone(&self.context.local);
         // The task fails only while the process ends.
-        Ok(blocking::run(move || read(&local)).await.map_err(|_| Unwitnessed::Unconfirmed)??)
+        Ok(self.context.local.run_blocking(read).await.map_err(|_| Unwitnessed::Unconfirmed)??)
     }
 }

@@ -8,6 +8,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use warifu_archive::AuditLog as _;
 use warifu_core::registry::{self, Registry as _};
+use warifu_metrics::whole;
 use warifu_protocol::{ArchiveStatus, AuditEntry, Genesis, Retention, RosterChain};
 
 use super::check::ArchiveCheck;
@@ -70,7 +71,7 @@ impl Archiver {
                 if due_in.is_zero()
                     && self.context.gate.is_open()
                     && Instant::now() >= retry_at
-                    && self.round().await.is_err()
+                    && self.close().await.is_err()
                 {
                     retry_at = Instant::now() + RETRY_INTERVAL;
                 }
@@ -80,14 +81,6 @@ impl Archiver {
             () = work => {}
             () = check => {}
         }
-    }
-
-    /// Moves the whole log into the archive now, under a cosigned checkpoint if witnesses respond.
-    ///
-    /// # Errors
-    /// When the archive cannot be written.
-    pub async fn close(&self) -> anyhow::Result<()> {
-        self.round().await
     }
 
     /// Starts a check of the whole archive in the background.
@@ -104,17 +97,16 @@ impl Archiver {
         self.on_store(|local| Ok(ArchiveStatus { retention, ..local.archive_status()? })).await
     }
 
-    /// Updates the gauges, and returns how soon a round can be due without a commit; zero if one is due now.
+    /// Updates the gauges, and returns how soon a close can be due without a commit; zero if one is due now.
     async fn look(&self) -> anyhow::Result<Duration> {
         let (metrics, settings) = (self.context.metrics.clone(), self.settings.clone());
         let witnessed = self.witness.latest().map_or(0, |latest| latest.checkpoint.size);
         let due_in = self.on_store(move |local| {
             let (archived, cosigned) = (local.mark(Mark::Archived)?, local.mark(Mark::Cosigned)?);
             let waiting = local.positions()?.end.saturating_sub(archived);
-            let gauge = |value: u64| i64::try_from(value).unwrap_or(i64::MAX);
-            metrics.archive_waiting.set(gauge(waiting));
-            metrics.archive_uncosigned.set(gauge(archived.saturating_sub(cosigned)));
-            metrics.archive_skipped.set(gauge(local.skipped_count()?));
+            metrics.archive_waiting.set(whole(waiting));
+            metrics.archive_uncosigned.set(whole(archived.saturating_sub(cosigned)));
+            metrics.archive_skipped.set(whole(local.skipped_count()?));
             if waiting >= settings.segment_entries
                 || (cosigned < archived && archived <= witnessed)
                 || local.note_archive(|status| status.failure.is_some())
@@ -130,12 +122,16 @@ impl Archiver {
         let due_in = due_in.await?;
         let retention = self.retention().await?;
         let known = self.turn.lock().await.retention.clone();
-        // Only an order calls for a round. One that sets the rule also sets `set_at`, and the founding does not.
+        // Only an order calls for a close. One that sets the rule also sets `set_at`, and the founding does not.
         Ok(if known == (Retention { rule: known.rule, ..retention }) { due_in } else { Duration::ZERO })
     }
 
-    /// Closes segments and carries out erasures, and reports the outcome in the status and the metrics.
-    async fn round(&self) -> anyhow::Result<()> {
+    /// Moves the whole log into the archive now, under a cosigned checkpoint if witnesses respond, and carries out
+    /// erasures. The status and the metrics show the outcome.
+    ///
+    /// # Errors
+    /// When the archive cannot be written.
+    pub async fn close(&self) -> anyhow::Result<()> {
         let mut erased = self.turn.lock().await;
         let outcome = self.close_and_erase(&mut erased).await;
         let failure = outcome.as_ref().err().map(|error| format!("{error:#}"));
@@ -216,8 +212,7 @@ impl Archiver {
         &self,
         work: impl FnOnce(&LocalStore) -> anyhow::Result<T> + Send + 'static,
     ) -> anyhow::Result<T> {
-        let local = Arc::clone(&self.context.local);
-        blocking::run(move || work(&local)).await.context("the archiver's task")?
+        self.context.local.run_blocking(work).await.context("the archiver's task")?
     }
 
     async fn behind_signing<T: Send + 'static>(

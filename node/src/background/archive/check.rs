@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};
 use warifu_archive::{ArchiveError, AuditLog as _, CheckProgress, Rotation};
+use warifu_metrics::whole;
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::{Genesis, UnixMillis};
 
@@ -164,7 +165,7 @@ impl ArchiveCheck {
     }
 
     fn report(&self, damage: &[String], checked_at: Option<UnixMillis>) {
-        self.context.metrics.archive_problems.set(i64::try_from(damage.len()).unwrap_or(i64::MAX));
+        self.context.metrics.archive_problems.set(whole(damage.len()));
         let damage = Vec::from_iter(damage.iter().take(NAMED_MAX).cloned());
         for problem in &damage {
             tracing::error!(problem, "the audit archive is damaged");

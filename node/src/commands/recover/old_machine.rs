@@ -9,12 +9,12 @@ use anyhow::Context as _;
 use clap::ValueEnum;
 use warifu_core::identity::NodeIdentity;
 use warifu_core::recovery::RecoveryPlan;
-use warifu_protocol::{AuditEntry, AuditEvent, OrderCommand, RosterChain};
+use warifu_protocol::{AuditEvent, OrderCommand, RosterChain};
 
 use super::site::Site;
-use crate::base::{clock, durable};
+use crate::base::durable;
 use crate::disk::keys::load_identity_key;
-use crate::disk::local::{AuditWrite, LocalStore};
+use crate::disk::local::LocalStore;
 
 const WARNING: &str = "warning: this site's old store is not here, and what became of its machine is unknown. If it \
     still runs, or starts with a copy of its journal, it can help to sign with revoked keys: find it and erase it.";
@@ -90,10 +90,8 @@ impl Site {
         let replacement = chain.orders().iter().rfind(|order| is_own(&order.body.command));
         let body = &replacement.expect("a plan replaces every store").body;
         let kind = format!("{} (old machine: {fate})", body.command.kind());
-        let entry =
-            AuditEntry::new(clock::now(), AuditEvent::Consented { order: body.id, digest: body.digest(), kind });
-        futures::executor::block_on(local.record(vec![AuditWrite::plain(entry)]))?;
-        Ok(())
+        let event = AuditEvent::Consented { order: body.id, digest: body.digest(), kind };
+        Ok(futures::executor::block_on(local.record_event(event))?)
     }
 
     fn has_old_store(&self, plan: &RecoveryPlan) -> anyhow::Result<bool> {

@@ -7,10 +7,11 @@ use redb::{ReadableTable, Table, TableDefinition, WriteTransaction};
 use tlog_tiles::{Hash, HashReader};
 use warifu_core::audit;
 use warifu_core::site::{AuditWrite, SpendOutcome};
-use warifu_protocol::{AuditEntry, Checkpoint, Sha256};
+use warifu_protocol::{AuditEntry, AuditEvent, Checkpoint, Sha256};
 
 use super::spent::{SPENT, spend};
 use super::{LocalStore, LocalStoreError, meta};
+use crate::base::clock;
 use crate::disk::store::StoreError;
 
 /// Encoded entries by position.
@@ -27,7 +28,12 @@ impl LocalStore {
         Ok(self.database.write(move |transaction| append(transaction, &writes)).await?)
     }
 
-    /// The same on a thread that may wait, doing something else meanwhile. Says how long the disk took.
+    /// Appends one event with the present time. Fails as [`Self::record`] does.
+    pub async fn record_event(&self, event: AuditEvent) -> Result<(), LocalStoreError> {
+        self.record(vec![AuditWrite::plain(AuditEntry::new(clock::now(), event))]).await.map(drop)
+    }
+
+    /// As [`Self::record`], on a thread that may wait, doing something else meanwhile. Says how long the disk took.
     ///
     /// # Errors
     /// As [`Self::record`].

@@ -51,6 +51,8 @@ use warifu_protocol::{ArchiveStatus, BootId, ClusterId, CredentialId, Epoch, Nod
 
 use super::kek::KekProvider;
 use super::store::{Database, DatabaseOptions, StoreHealth};
+use crate::base::blocking;
+use crate::base::blocking::Running;
 use crate::disk::kek;
 use crate::disk::store;
 
@@ -125,6 +127,15 @@ impl LocalStore {
     #[must_use]
     pub const fn meta(&self) -> &StoreMeta {
         &self.meta
+    }
+
+    /// Works with the store on a thread that may wait. Async code must not read it directly.
+    pub(crate) fn run_blocking<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> Running<T> {
+        let local = Arc::clone(self);
+        blocking::run(move || work(&local))
     }
 
     pub(crate) const fn cluster(&self) -> ClusterId {

@@ -99,8 +99,8 @@ pub(crate) fn destruction_of(state: &impl StateStore, handle: KeyHandle) -> Resu
 }
 
 impl CeremonyService {
-    /// Counts what a command that took effect has repaired, which is what was `stored` before it was said, found or
-    /// lost.
+    /// Counts the shares that an applied command has repaired, found or lost. A repair is of the shares that were `stored`
+    /// before it was proposed.
     pub(super) fn count(&self, command: &Command, stored: u64) {
         match command {
             Command::RepairConfirmed(_) => self.context.metrics.shares_repaired.inc_by(stored),
@@ -110,8 +110,8 @@ impl CeremonyService {
         }
     }
 
-    /// Deletes shares of epochs that are over: a share that was stolen before is worth nothing with those that are
-    /// left. A share of a destroyed credential has no business here, however it came.
+    /// Deletes the shares of ended epochs, so that a share which was stolen earlier fits none that is left. It also deletes
+    /// any share of a destroyed credential, which a backup may have brought back.
     pub(super) fn sweep_shares(&self, now: UnixMillis) {
         let mut sweep = self.sweep.lock();
         if sweep.is_resting(now) {

@@ -13,6 +13,7 @@ use warifu_core::ceremony::{CeremonyEffect, CeremonyError, SystemKeys, bind};
 use warifu_core::registry::{Registry as _, RsaRefreshReads as _};
 use warifu_core::site::gate::Gate;
 use warifu_core::site::{Ceremonies, CeremoniesStep, DELIVERY_MILLIS, Parcel, SHARES_REST_MILLIS, Scans, StepBudget};
+use warifu_metrics::whole;
 use warifu_protocol::health::KeyGroup;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, CeremonySecret, OrderReply, PacketAnswer};
@@ -174,12 +175,8 @@ impl CeremonyService {
     /// Asks another site for shares that this one lost.
     async fn ask_shares(self: Arc<Self>, of: NodeId, keys: Vec<(CredentialId, Epoch)>, sealing: Blob) {
         let Ok(request) = postcard::to_vec(&CeremonyCall::Shares { keys, sealing }) else { return };
-        let reply = match self
-            .context
-            .peers
-            .call(of, Role::Ceremony, &request, Duration::from_millis(DELIVERY_MILLIS))
-            .await
-        {
+        let deadline = Duration::from_millis(DELIVERY_MILLIS);
+        let reply = match self.context.peers.call(of, Role::Ceremony, &request, deadline).await {
             Ok(reply) => postcard::from_bytes::<CeremonyReply>(&reply),
             Err(error) => {
                 return tracing::info!(%of, error = &error as &dyn std::error::Error, "cannot request lost shares from a node");
@@ -259,9 +256,9 @@ impl CeremonyService {
         let lacked =
             |group: &KeyGroup| if group.holders.contains(&self.context.identity.node()) { 0 } else { group.keys };
         let missing = missing.max(groups.map_or(1, |groups| groups.iter().map(lacked).sum()));
-        metrics.shares_missing.set(i64::try_from(missing).unwrap_or(i64::MAX));
+        metrics.shares_missing.set(whole(missing));
         if let Ok(rsa) = self.ceremonies.rsa_refresh(now, &view) {
-            metrics.refreshes_due.set(i64::try_from(due + rsa.due).unwrap_or(i64::MAX));
+            metrics.refreshes_due.set(whole(due + rsa.due));
             metrics.set_rsa_refresh(rsa);
         }
 
@@ -300,7 +297,7 @@ impl CeremonyService {
                     stored = shares.len() as u64;
                     if let Err(error) = self.context.local.store_shares(&shares).await {
                         tracing::error!(%ceremony, attempt, error = &error as &dyn std::error::Error, "shares cannot be stored");
-                        // The confirmation that they are.
+                        // The next effect would tell the log that they are stored, so it is skipped.
                         effects.next();
                     }
                     self.bulk.pace.worked(clock::now(), started.elapsed());
@@ -344,31 +341,16 @@ impl CeremonyService {
         let kind = command.kind();
         match self.orders.propose_bulk(command.clone(), &self.bulk.thread).await {
             OrderReply::Verdict(verdict) => {
-                if verdict.outcome.is_ok() {
-                    self.count(&command, stored);
-                    let service = Arc::clone(self);
-                    self.bulk.thread.run(move || service.ceremonies.applied(&command, stored)).await;
+                if let Err(refusal) = verdict.outcome {
+                    return tracing::info!(kind, %refusal, "ceremony step refused");
                 }
-                match verdict.outcome {
-                    Ok(_) => tracing::debug!(kind, "ceremony step logged"),
-                    Err(refusal) => tracing::info!(kind, %refusal, "ceremony step refused"),
-                }
+                self.count(&command, stored);
+                let service = Arc::clone(self);
+                self.bulk.thread.run(move || service.ceremonies.applied(&command, stored)).await;
+                tracing::debug!(kind, "ceremony step logged");
             }
             OrderReply::Unknown { reason } => tracing::warn!(kind, reason, "ceremony step not logged yet"),
-            OrderReply::View(_)
-            | OrderReply::Status(_)
-            | OrderReply::Health(_)
-            | OrderReply::Audit(_)
-            | OrderReply::Plans(_)
-            | OrderReply::PlanShown(_)
-            | OrderReply::LogVersion(_)
-            | OrderReply::StorageFaults(_)
-            | OrderReply::Clock(_)
-            | OrderReply::ServingCoordinators(_)
-            | OrderReply::StopsAfter(_)
-            | OrderReply::Stop(_)
-            | OrderReply::Receipts(_)
-            | OrderReply::ImportPacket(_) => {}
+            _ => {}
         }
     }
 
