@@ -3,8 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt};
-use std::path::Path;
+use std::os::unix::fs::PermissionsExt;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
@@ -12,34 +11,20 @@ use cryptoki::object::{Attribute, AttributeType, KeyType, ObjectClass};
 use cryptoki::session::{Session, UserType};
 use cryptoki::slot::Slot;
 use cryptoki::types::AuthPin;
-use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
+use tokio::runtime::Runtime;
 use warifu_core::signer::ShareRecord;
 use warifu_node::disk::config::KekSource;
 use warifu_node::disk::config::Pkcs11Settings;
-use warifu_node::disk::kek::{FileKek, KekError, KekGeneration, KekProvider, Pkcs11Kek};
+use warifu_node::disk::kek::{KekError, KekGeneration, KekProvider, Pkcs11Kek};
 use warifu_node::disk::kek_manager::connect;
-use warifu_node::disk::local::LocalStore;
-use warifu_node::disk::store::DatabaseOptions;
-use warifu_protocol::{ClusterId, CredentialId, Epoch};
+use warifu_protocol::Epoch;
 use warifu_testkit::{SoftHsm, USER_PIN, node, with_softhsm};
-use warifu_threshold::rsa::{Members, Shares, SiteSet};
 
-const CLUSTER: ClusterId = ClusterId::new([7; 32]);
+use crate::support::stores::{CLUSTER, PACKAGE, Site, credential, must_write_pin, rsa_share, token_settings};
+
 const CONTEXT: &[u8] = b"cluster, node 1";
 const ONE: KekGeneration = KekGeneration(1);
 const TWO: KekGeneration = KekGeneration(2);
-
-fn must_write_pin(path: &Path, pin: &str) {
-    use std::io::Write as _;
-    let mut file = fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path).unwrap();
-    writeln!(file, "{pin}").unwrap();
-}
-
-fn settings(hsm: &SoftHsm, directory: &Path) -> Pkcs11Settings {
-    let pin_file = directory.join("pin");
-    must_write_pin(&pin_file, USER_PIN);
-    Pkcs11Settings { module: hsm.module.clone(), token: "warifu".to_owned(), pin_file }
-}
 
 fn must_log_in(hsm: &SoftHsm, slot: Slot) -> Session {
     let session = hsm.pkcs11.open_rw_session(slot).unwrap();
@@ -53,7 +38,7 @@ fn generation_is_confined_to_token_until_destroyed() {
     with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         let slot = hsm.must_make_token("warifu");
-        let kek = Pkcs11Kek::new(settings(hsm, directory.path()), CLUSTER, node(1));
+        let kek = Pkcs11Kek::new(token_settings(hsm, directory.path()), CLUSTER, node(1));
         assert!(kek.generations().unwrap().is_empty());
         assert_eq!(kek.create(KekGeneration(0)).unwrap(), ONE);
         let record_key = [0x5a; 32];
@@ -86,7 +71,7 @@ fn generation_is_confined_to_token_until_destroyed() {
         drop(session);
 
         // Another node that shares the token has keys of its own.
-        let neighbour = Pkcs11Kek::new(settings(hsm, directory.path()), CLUSTER, node(2));
+        let neighbour = Pkcs11Kek::new(token_settings(hsm, directory.path()), CLUSTER, node(2));
         assert!(neighbour.generations().unwrap().is_empty());
         assert!(matches!(
             neighbour.unwrap(ONE, &wrapped, CONTEXT),
@@ -111,7 +96,7 @@ fn a_key_that_the_token_did_not_make_is_not_used() {
     with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         let slot = hsm.must_make_token("warifu");
-        let kek = Pkcs11Kek::new(settings(hsm, directory.path()), CLUSTER, node(1));
+        let kek = Pkcs11Kek::new(token_settings(hsm, directory.path()), CLUSTER, node(1));
         let session = must_log_in(hsm, slot);
         let template = |generation: u32| {
             [
@@ -142,7 +127,7 @@ fn token_faults_are_reported_without_retrying_pin() {
     with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         hsm.must_make_token("warifu");
-        let good = settings(hsm, directory.path());
+        let good = token_settings(hsm, directory.path());
         let refusal = |change: fn(&mut Pkcs11Settings)| {
             let mut settings = good.clone();
             change(&mut settings);
@@ -183,29 +168,22 @@ fn token_faults_are_reported_without_retrying_pin() {
 #[ignore = "needs SoftHSM2"]
 fn store_copies_are_unreadable_after_generation_is_destroyed() {
     with_softhsm(|hsm| {
-        let directory = tempfile::tempdir().unwrap();
-        hsm.must_make_token("warifu");
-        let provider = || Arc::new(Pkcs11Kek::new(settings(hsm, directory.path()), CLUSTER, node(1)));
-        let (path, copy) = (directory.path().join("local.redb"), directory.path().join("copy.redb"));
-        let open = |path: &Path| LocalStore::open(path, DatabaseOptions::default(), provider(), node(1), CLUSTER);
-        let (shares, _) = generate_with_dealer(3, 2, IdentifierList::Default, rand_core::OsRng).unwrap();
-        let package = KeyPackage::try_from(shares.into_values().next().unwrap()).unwrap();
-        let credential = CredentialId::new([1; 16]);
-        let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-
-        let store = open(&path).unwrap();
-        runtime.block_on(store.store_shares(&[ShareRecord::new(credential, Epoch(1), &package)])).unwrap();
-        drop(store);
-        fs::copy(&path, &copy).unwrap();
-        let store = open(&path).unwrap();
+        let (site, runtime, credential) = (Site::with_token(hsm), Runtime::new().unwrap(), credential(1));
+        // Each start logs in to the token anew.
+        let provider = || Arc::new(Pkcs11Kek::new(token_settings(hsm, site.directory.path()), CLUSTER, node(1)));
+        let open = |file| site.open_with(file, provider());
+        let share = ShareRecord::new(credential, Epoch(1), &PACKAGE);
+        runtime.block_on(open("local.redb").unwrap().store_shares(&[share])).unwrap();
+        fs::copy(site.path("local.redb"), site.path("copy.redb")).unwrap();
+        let store = open("local.redb").unwrap();
         let shredded = runtime.block_on(store.shred()).unwrap();
         assert_eq!((shredded.destroyed, shredded.current, shredded.proves_destruction), (vec![ONE], TWO, true));
-        assert_eq!(store.share(credential, Epoch(1)).unwrap(), Some(package));
-        let refused = open(&copy).err().map(|error| format!("{:#}", anyhow::Error::from(error)));
+        assert_eq!(store.share(credential, Epoch(1)).unwrap().as_ref(), Some(&*PACKAGE));
+        let refused = open("copy.redb").err().map(|error| format!("{:#}", anyhow::Error::from(error)));
         assert!(refused.as_deref().is_some_and(|text| text.contains("KEK generation 1 was not found")), "{refused:?}");
 
         // A token that goes away after the start is not needed to sign; a rotation says so and loses nothing.
-        let away = directory.path().join("away");
+        let away = site.path("away");
         fs::rename(&hsm.tokens, &away).unwrap();
         runtime.block_on(store.shred()).unwrap_err();
         assert!(store.share(credential, Epoch(1)).unwrap().is_some());
@@ -219,18 +197,11 @@ fn store_copies_are_unreadable_after_generation_is_destroyed() {
 #[ignore = "needs SoftHSM2"]
 fn a_rotation_moves_a_file_kek_into_the_token() {
     with_softhsm(|hsm| {
-        let (directory, runtime) = (tempfile::tempdir().unwrap(), tokio::runtime::Runtime::new().unwrap());
+        let (site, runtime) = (Site::new(), Runtime::new().unwrap());
         hsm.must_make_token("warifu");
-        let (files, token) = (directory.path().join("kek"), settings(hsm, directory.path()));
-        let open = |source| {
-            let kek = connect(&source, CLUSTER, node(1)).unwrap();
-            LocalStore::open(&directory.path().join("local.redb"), DatabaseOptions::default(), kek, node(1), CLUSTER)
-        };
-        FileKek::init(&files).unwrap();
-        let members = Members::new(2, SiteSet::new(&[1, 2, 3]).unwrap()).unwrap();
-        let dealt = warifu_testkit::trial_key(0).deal(members, &mut rand_core::OsRng);
-        let shares = Shares::from_packet(&dealt.order.check(1).unwrap(), 1, &dealt.packets[&1]).unwrap();
-        let share = ShareRecord::of_rsa(CredentialId::new([1; 16]), &shares);
+        let (files, token) = (site.path("kek"), token_settings(hsm, site.directory.path()));
+        let open = |source| site.open_with("local.redb", connect(&source, CLUSTER, node(1)).unwrap());
+        let share = rsa_share(credential(1), 2, &[1, 2, 3]);
         let (credential, epoch) = (share.credential, share.epoch);
         runtime.block_on(open(KekSource::File(files.clone())).unwrap().store_shares(&[share])).unwrap();
         assert!(open(KekSource::Pkcs11(token.clone())).is_err());
@@ -249,7 +220,7 @@ fn a_token_without_aes_gcm_is_refused_before_its_pin_is_tried() {
     with_softhsm(|hsm| {
         let directory = tempfile::tempdir().unwrap();
         hsm.must_make_token("warifu");
-        let check = || Pkcs11Kek::new(settings(hsm, directory.path()), CLUSTER, node(1)).check_mechanisms();
+        let check = || Pkcs11Kek::new(token_settings(hsm, directory.path()), CLUSTER, node(1)).check_mechanisms();
         check().unwrap();
         let file = std::env::var_os("SOFTHSM2_CONF").unwrap();
         fs::write(&file, fs::read_to_string(&file).unwrap() + "slots.mechanisms = CKM_AES_KEY_GEN\n").unwrap();

@@ -3,41 +3,26 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use std::collections::BTreeSet;
-use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
-use std::sync::Arc;
 
-use crate::support::thief::Thief;
-use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
-use rand_core::OsRng;
+use std::path::Path;
+
 use redb::{ReadableDatabase as _, ReadableTable as _, TableDefinition};
+use tokio::runtime::Runtime;
 use warifu_core::signer::ShareRecord;
 use warifu_node::base::clock;
-use warifu_node::disk::config::Pkcs11Settings;
-use warifu_node::disk::kek::{FileKek, KekGeneration, KekProvider, Pkcs11Kek};
+use warifu_node::disk::kek::KekGeneration;
 use warifu_node::disk::local::{
-    BackupError, Destruction, Ended, Gone, LocalStore, LocalStoreError, ShareStatus, SweepCursor, Swept,
+    BackupError, Destruction, Ended, Gone, LocalStoreError, ShareStatus, SweepCursor, Swept,
 };
-use warifu_node::disk::store::{Database, DatabaseOptions};
-use warifu_protocol::{ClusterId, CredentialId, Epoch, KeyDestructionReceipt};
-use warifu_testkit::{USER_PIN, identity, node, with_softhsm};
+use warifu_protocol::{CredentialId, Epoch, KeyDestructionReceipt};
+use warifu_testkit::{identity, node, with_softhsm};
 
-const CLUSTER: ClusterId = ClusterId::new([7; 32]);
-const OPTIONS: DatabaseOptions = DatabaseOptions { cache_bytes: 1 << 20 };
-const SHARES: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("shares");
+use crate::support::stores::{CLUSTER, PACKAGE, SHARES, Site, credential, must_found};
+use crate::support::thief::Thief;
+
 const WRAPPED: TableDefinition<'static, u32, &[u8]> = TableDefinition::new("wrapped_keys");
 /// Of the ten credentials, those that are destroyed.
 const DESTROYED: [CredentialId; 2] = [credential(3), credential(8)];
-
-const fn credential(number: u8) -> CredentialId {
-    CredentialId::new([number; 16])
-}
-
-/// Whose share it is plays no part here.
-fn must_deal() -> KeyPackage {
-    let (shares, _) = generate_with_dealer(3, 2, IdentifierList::Default, OsRng).unwrap();
-    shares.into_values().next().unwrap().try_into().unwrap()
-}
 
 /// The sealed bytes of these credentials, and all wrapped record keys, as they stand in a store that nobody has open.
 fn must_read(path: &Path, credentials: &[CredentialId]) -> (Vec<Vec<u8>>, BTreeSet<Vec<u8>>) {
@@ -54,19 +39,15 @@ fn must_read(path: &Path, credentials: &[CredentialId]) -> (Vec<Vec<u8>>, BTreeS
 /// Seals ten shares, destroys two and shreds, and looks through everything that lies about before and after. With
 /// `every_place`, record keys are looked for at every place in the bytes; otherwise only where the store and its backup
 /// ever had them, since a token is slow.
-fn story(kek: &Arc<dyn KekProvider>, directory: &Path, every_place: bool) {
-    let path = |name: &str| directory.join(name);
-    let (disk, before, after) = (path("local.redb"), path("before"), path("after"));
-    let package = must_deal();
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-    let open = || LocalStore::open(&disk, OPTIONS, Arc::clone(kek), node(1), CLUSTER).unwrap();
+fn story(site: &Site, every_place: bool) {
+    let (kek, disk, runtime) = (&site.kek, site.path("local.redb"), Runtime::new().unwrap());
     let all: Vec<CredentialId> = (0..10).map(credential).collect();
 
-    let store = open();
-    let mut records: Vec<_> = all.iter().map(|credential| ShareRecord::new(*credential, Epoch(1), &package)).collect();
-    records.push(ShareRecord::new(DESTROYED[0], Epoch(2), &package));
+    let store = site.open();
+    let mut records: Vec<_> = all.iter().map(|credential| ShareRecord::new(*credential, Epoch(1), &PACKAGE)).collect();
+    records.push(ShareRecord::new(DESTROYED[0], Epoch(2), &PACKAGE));
     runtime.block_on(store.store_shares(&records)).unwrap();
-    store.write_backup(std::fs::File::create(&before).unwrap(), &before).unwrap();
+    let (before, _) = site.back_up(&store, "before");
     drop(store);
     let (sealed_before, mut ever_wrapped) = must_read(&disk, &DESTROYED);
     assert_eq!(sealed_before.len(), 3);
@@ -87,23 +68,18 @@ fn story(kek: &Arc<dyn KekProvider>, directory: &Path, every_place: bool) {
         assert_eq!(found.len(), 11, "all of it opens as long as nothing is shredded: {found:?}");
     }
 
-    let store = open();
-    runtime
-        .block_on(store.destroy_shares(
-            DESTROYED.map(|id| Destruction::of_credential(id, vec![id])).to_vec(),
-            5,
-            clock::now(),
-        ))
-        .unwrap();
+    let store = site.open();
+    let destructions = DESTROYED.map(|id| Destruction::of_credential(id, vec![id])).to_vec();
+    runtime.block_on(store.destroy_shares(destructions, 5, clock::now())).unwrap();
     assert_eq!(store.share_count().unwrap(), 8);
     drop(store);
     let (found, _) = look(&[&disk, &before], &ever_wrapped);
     assert!(found.keys().any(|(credential, _)| DESTROYED.contains(credential)), "deleted is not shredded: {found:?}");
 
-    let store = open();
+    let store = site.open();
     let shredded = runtime.block_on(store.shred()).unwrap();
     assert_eq!((shredded.destroyed, shredded.proves_destruction), (vec![KekGeneration(1)], kek.proves_destruction()));
-    store.write_backup(std::fs::File::create(&after).unwrap(), &after).unwrap();
+    let (after, _) = site.back_up(&store, "after");
     drop(store);
     let (sealed_after, wrapped_after) = must_read(&disk, &DESTROYED);
     assert_eq!(sealed_after.len(), 0);
@@ -120,44 +96,27 @@ fn story(kek: &Arc<dyn KekProvider>, directory: &Path, every_place: bool) {
     assert_eq!(opened, living.collect(), "of the others every share opens, of the destroyed none");
     assert_eq!(look(&[&before], &ever_wrapped).0.len(), 0, "a backup from before is noise");
 
-    let memory = || Database::open_backend(redb::backends::InMemoryBackend::new(), OPTIONS).unwrap();
-    let fresh = || LocalStore::open_locked(memory(), node(1), CLUSTER);
-    let refused = fresh().unwrap().restore(&before, kek);
+    let refused = must_found(node(1), CLUSTER).restore(&before, kek);
     assert!(matches!(refused, Err(BackupError::Shredded { generation: KekGeneration(1) })), "{refused:?}");
-    assert_eq!(fresh().unwrap().restore(&after, kek).unwrap().backup.shares, 8);
+    assert_eq!(must_found(node(1), CLUSTER).restore(&after, kek).unwrap().backup.shares, 8);
 }
 
 #[test]
 fn destroyed_share_is_unrecoverable_with_file_kek() {
-    let (site, keys) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let kek: Arc<dyn KekProvider> = Arc::new(FileKek::init(&keys.path().join("kek")).unwrap());
-    story(&kek, site.path(), true);
+    story(&Site::new(), true);
 }
 
 #[test]
 #[ignore = "needs SoftHSM2"]
 fn destroyed_share_is_unrecoverable_with_token_kek() {
-    with_softhsm(|hsm| {
-        let site = tempfile::tempdir().unwrap();
-        hsm.must_make_token("warifu");
-        let pin_file = site.path().join("pin");
-        std::fs::write(&pin_file, format!("{USER_PIN}\n")).unwrap();
-        std::fs::set_permissions(&pin_file, PermissionsExt::from_mode(0o600)).unwrap();
-        let settings = Pkcs11Settings { module: hsm.module.clone(), token: "warifu".to_owned(), pin_file };
-        let kek: Arc<dyn KekProvider> = Arc::new(Pkcs11Kek::new(settings, CLUSTER, node(1)));
-        story(&kek, site.path(), false);
-    });
+    with_softhsm(|hsm| story(&Site::with_token(hsm), false));
 }
 
 #[test]
 fn a_share_of_a_destroyed_credential_that_is_found_is_buried_again() {
-    let directory = tempfile::tempdir().unwrap();
-    let kek: Arc<dyn KekProvider> = Arc::new(FileKek::init(&directory.path().join("kek")).unwrap());
-    let store =
-        LocalStore::open(&directory.path().join("local.redb"), OPTIONS, Arc::clone(&kek), node(1), CLUSTER).unwrap();
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-    let package = must_deal();
-    let share = |number, epoch| ShareRecord::new(credential(number), Epoch(epoch), &package);
+    let (site, runtime) = (Site::new(), Runtime::new().unwrap());
+    let store = site.open();
+    let share = |number, epoch| ShareRecord::new(credential(number), Epoch(epoch), &PACKAGE);
     runtime.block_on(store.store_shares(&[share(1, 2), share(3, 1), share(3, 2), share(4, 1), share(4, 2)])).unwrap();
     let status = |of, epoch: Epoch| -> Result<ShareStatus, LocalStoreError> {
         Ok(match of {
@@ -183,12 +142,10 @@ fn a_share_of_a_destroyed_credential_that_is_found_is_buried_again() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_end_of_a_first_key_is_not_the_end_of_its_credential() -> anyhow::Result<()> {
-    let directory = tempfile::tempdir()?;
-    let kek = Arc::new(FileKek::init(&directory.path().join("kek"))?);
-    let path = directory.path().join("local.redb");
-    let store = tokio::task::block_in_place(|| LocalStore::open(&path, OPTIONS, kek, node(1), CLUSTER))?;
+    let site = Site::new();
+    let store = site.open();
     let [first, next] = [1, 2].map(credential);
-    let shares = [first, next].map(|key| ShareRecord::new(key, Epoch(1), &must_deal()));
+    let shares = [first, next].map(|key| ShareRecord::new(key, Epoch(1), &PACKAGE));
     store.store_shares(&shares).await?;
     store.destroy_shares(vec![Destruction::of_key(first, first)], 5, clock::now()).await?;
     store.store_shares(&shares).await?;

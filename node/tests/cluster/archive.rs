@@ -4,23 +4,23 @@ use std::fs;
 use std::ops::ControlFlow;
 use std::path::Path;
 
-use anyhow::{Context as _, bail};
+use anyhow::bail;
 use warifu_archive::{Archive, AuditLog as _, Kept};
 use warifu_node::base::clock;
 use warifu_node::commands::backup;
-use warifu_node::daemon::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
+use warifu_node::daemon::admin::{AdminReply, AdminRequest, ArchiveRequest};
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{
     ArchiveStatus, AuditEvent, Command, LogEntry, Login, NodeId, OrderCommand, Period, RetentionOrder, RetentionRule,
 };
-use warifu_testkit::{ensure_contains, ensure_eq, eventually};
+use warifu_testkit::{ensure_contains, ensure_matches, eventually};
 
 use crate::cluster::clinic::Clinic;
-use crate::cluster::support::{TestCluster, node_id};
+use crate::cluster::support::{TestCluster, fails, node_id};
 use crate::cluster::vouching::log_until_purged;
 
 async fn ask(cluster: &TestCluster, node: NodeId, request: ArchiveRequest) -> anyhow::Result<ArchiveStatus> {
-    match admin::ask(&cluster.config(node).admin_socket(), &AdminRequest::Archive(request)).await? {
+    match cluster.ask(node, AdminRequest::Archive(request)).await? {
         AdminReply::Archive(status) => Ok(*status),
         other => bail!("{other:?}"),
     }
@@ -60,15 +60,14 @@ async fn evidence_lifecycle_from_archiving_to_erasure() -> anyhow::Result<()> {
     clinic.cluster.stop_node(third).await?;
     let session = clinic.session(&clinic.physician, 1);
     let opening = Command::SessionOpened(clinic.opening(&clinic.physician, &session));
-    clinic.cluster.until_proposed(first, opening.clone()).await?.outcome?;
+    clinic.cluster.apply(first, opening.clone()).await?;
     let missed = clinic.cluster.write(first, 100).await?;
     for id in 101..124 {
         clinic.cluster.write(first, id).await?;
     }
     until(&clinic.cluster, first, |status| status.cosigned > 0).await?;
     log_until_purged(&clinic.cluster, &[first, second], missed).await?;
-    clinic.cluster.start_node(third, false);
-    clinic.cluster.until_confirmed(&[third]).await?;
+    clinic.cluster.rejoin(&[third]).await?;
     let cluster = &clinic.cluster;
     until(cluster, third, |status| status.skipped == 0).await?;
     let (applied, fetched) = (logins(cluster, first).await?, logins(cluster, third).await?);
@@ -80,13 +79,12 @@ async fn evidence_lifecycle_from_archiving_to_erasure() -> anyhow::Result<()> {
     assert_eq!((same, kept), (login, &Kept::Record(record.clone())));
 
     // Signing continues while the archive cannot be written.
-    let (directory, away) = (cluster.config(second).archive_directory(), cluster.directory.path().join("away"));
+    let (directory, away) = (cluster.config(second).archive_directory(), cluster.path("away"));
     ask(cluster, second, ArchiveRequest::Close).await?;
     fs::rename(&directory, &away)?;
     fs::write(&directory, "not a directory")?;
     clinic.must_sign(&[second, third], &session.prescription(1, 1)?).await?;
-    let refused = ask(cluster, second, ArchiveRequest::Close).await.err().context("the close fails")?;
-    assert!(refused.to_string().contains("cannot create"), "{refused}");
+    fails(ask(cluster, second, ArchiveRequest::Close).await, "cannot create")?;
     until(cluster, second, |status| status.failure.is_some() && status.archived < status.entries).await?;
     clinic.must_sign(&[second, third], &session.prescription(2, 2)?).await?;
     fs::remove_file(&directory)?;
@@ -97,7 +95,7 @@ async fn evidence_lifecycle_from_archiving_to_erasure() -> anyhow::Result<()> {
     assert_eq!(events.iter().filter(|event| matches!(event, AuditEvent::DocumentShare { .. })).count(), 2);
 
     // Without a journal, a backup copies the archive and then fails.
-    let [to, keys_to] = ["backup", "key-backup"].map(|name| cluster.directory.path().join(name));
+    let [to, keys_to] = ["backup", "key-backup"].map(|name| cluster.path(name));
     let config = cluster.config(second).clone();
     let refusal = async |to: &Path, keys_to: &Path| {
         backup::run(&config, to, keys_to).await.err().map(|error| error.to_string()).unwrap_or_default()
@@ -119,8 +117,7 @@ async fn evidence_lifecycle_from_archiving_to_erasure() -> anyhow::Result<()> {
     ask(cluster, second, ArchiveRequest::Check).await?;
     until(cluster, second, |status| status.damage.iter().any(|text| text.contains("000000000000.segment"))).await?;
     clinic.cluster.stop_node(second).await?;
-    clinic.cluster.start_node(second, false);
-    clinic.cluster.until_confirmed(&[second]).await?;
+    clinic.cluster.rejoin(&[second]).await?;
     let cluster = &clinic.cluster;
     until(cluster, second, |status| !status.damage.is_empty() && status.checked_at.is_none()).await?;
     assert!(copies_archive().await);
@@ -144,16 +141,9 @@ async fn evidence_lifecycle_from_archiving_to_erasure() -> anyhow::Result<()> {
     clinic.must_apply(Command::Order(cluster.order(201, erase, 2))).await?;
     for node in [first, second, third] {
         let keys = cluster.config(node).archive_keys();
-        eventually(async || {
-            ensure_eq!(fs::read_dir(&keys)?.count(), 0, "keys remain");
-            Ok(())
-        })
-        .await?;
+        warifu_testkit::until("no key remains", async || Ok(fs::read_dir(&keys)?.count() == 0)).await?;
         let kept = Vec::from_iter(logins(cluster, node).await?.into_iter().map(|(_, _, kept)| kept));
-        assert!(
-            matches!(kept[..], [Kept::Erased { period }, Kept::Absent] if period <= Period::of(clock::now())),
-            "{kept:?}"
-        );
+        ensure_matches!(kept[..], [Kept::Erased { period }, Kept::Absent] if *period <= Period::of(clock::now()));
         let report =
             warifu_archive::check(&archive(cluster, node), Some(&cluster.genesis), &mut |_| ControlFlow::Continue(()))?;
         assert_eq!((report.problems.len(), report.stores[0].records_erased), (0, 3), "{report:?}");

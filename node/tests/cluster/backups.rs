@@ -8,17 +8,15 @@ use anyhow::{Context as _, bail, ensure};
 use warifu_node::background::backup::REQUEST_FILE;
 use warifu_node::background::backup::points::{BackupRequest, BackupStatus};
 use warifu_node::commands::backup::{self, SiteBackup};
-use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
+use warifu_node::daemon::admin::{AdminReply, AdminRequest};
+use warifu_protocol::Policy;
 use warifu_protocol::backup::BackupFault;
-use warifu_protocol::facts::{Answer, FactQuery, Question};
+use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::recovery_status::{LackingSite, Recoverable};
-use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
-use warifu_protocol::{Challenge, Policy};
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, until, until_some};
 
-use crate::cluster::replacements::fails;
-use crate::cluster::signing::{CREDENTIAL, enrol, metric, until_generated_at};
-use crate::cluster::support::{TestCluster, free_port, node_id};
+use crate::cluster::signing::{CREDENTIAL, enrol, until_generated_at};
+use crate::cluster::support::{TestCluster, fails, node_id};
 
 /// A cluster of 2 of 3, in which sites 1 and 2 back up. The tests damage site 1, and ask site 2.
 struct Sites(TestCluster);
@@ -34,7 +32,7 @@ impl Sites {
             sites.0.config_mut(node_id(site)).node.journal = Some(journal);
         }
         sites.0.configure(|config| config.node.allow_backups_on_data_disk = Some(true));
-        sites.0.config_mut(node_id(1)).listen.http.set_port(free_port()?);
+        sites.0.serve_pages(node_id(1))?;
         sites.0.start_all().await?;
         enrol(&sites.0).await?;
         until_generated_at(&sites.0, &[1, 2].map(node_id)).await?;
@@ -42,7 +40,7 @@ impl Sites {
     }
 
     fn volume(&self, site: u8, part: &str) -> PathBuf {
-        self.0.directory.path().join(format!("{part}-{site}"))
+        self.0.path(&format!("{part}-{site}"))
     }
 
     /// Returns the file on a volume of site 1 that has this text in its name.
@@ -76,19 +74,14 @@ impl Sites {
     }
 
     async fn status(&self, site: u8) -> anyhow::Result<BackupStatus> {
-        let request = AdminRequest::Backups(BackupRequest::Status);
-        match admin::ask(&self.0.config(node_id(site)).admin_socket(), &request).await? {
+        match self.0.ask(node_id(site), AdminRequest::Backups(BackupRequest::Status)).await? {
             AdminReply::Backups(status) => Ok(*status),
             other => bail!("{other:?}"),
         }
     }
 
     async fn backed_up(&self) -> anyhow::Result<Vec<Answer>> {
-        let query = FactQuery { nonce: Challenge::new([1; 32]), questions: vec![Question::BackedUp(CREDENTIAL)] };
-        match self.0.call(node_id(2), &OrderCall::Read(Read::Facts(query))).await? {
-            OrderReply::View(Some(View::Facts(signed))) => Ok(signed.body.answers),
-            other => bail!("{other:?}"),
-        }
+        self.0.facts(node_id(2), vec![Question::BackedUp(CREDENTIAL)]).await
     }
 
     async fn lacks(&self, asked: u8, reason: BackupFault) -> anyhow::Result<()> {
@@ -112,12 +105,11 @@ impl Sites {
 #[tokio::test(flavor = "multi_thread")]
 async fn site_counts_only_while_its_backup_is_intact() -> anyhow::Result<()> {
     let sites = Sites::start().await?;
-    let port = sites.0.config(node_id(1)).listen.http.port();
-    ensure_eq!(metric(port, "warifu_node_backup_missing").await?, 1);
+    ensure_eq!(sites.0.metric(node_id(1), "warifu_node_backup_missing").await?, 1);
     until("the node asks for its first backup", async || Ok(sites.request().exists())).await?;
     sites.complete_point(0).await?;
-    ensure_eq!(metric(port, "warifu_node_backup_missing").await?, 0);
-    ensure!(metric(port, "warifu_node_backup_age_seconds").await? < 3600);
+    ensure_eq!(sites.0.metric(node_id(1), "warifu_node_backup_missing").await?, 0);
+    ensure!(sites.0.metric(node_id(1), "warifu_node_backup_age_seconds").await? < 3600);
     ensure!(sites.file("backup", ".warifu").is_err(), "the shares were written alone");
     a_saved_kek_is_mended_from_a_sound_one(&sites).await?;
 
@@ -176,8 +168,7 @@ async fn a_daily_point_keeps_its_separate_files_until_it_can_be_packed() -> anyh
     }
     ensure_contains!(sites.back_up(1).await?.notes.concat(), "LACKS THE DAILY");
     ensure!(shares.exists(), "the daily point is gone");
-    let port = sites.0.config(node_id(1)).listen.http.port();
-    ensure_eq!(metric(port, "warifu_node_daily_points_behind").await?, 1);
+    ensure_eq!(sites.0.metric(node_id(1), "warifu_node_daily_points_behind").await?, 1);
     fs::remove_dir(&file)?;
     sites.back_up(1).await?;
     ensure!(file.is_file() && !shares.exists(), "the daily point is not packed");

@@ -77,24 +77,6 @@ impl Session {
     }
 }
 
-impl Holder {
-    /// Shares from these nodes, put together and verified under the holder's key.
-    async fn must_sign(&self, clinic: &Clinic, nodes: &[NodeId], request: &SignedRequest) -> anyhow::Result<()> {
-        let package = self.view.public_key_package.as_ref().context("a key")?;
-        let fields = SignatureFields {
-            kind: request.request.kind,
-            request: request.request.hash(),
-            document: request.request.digest,
-            signing_time: request.request.signing_time,
-            certificate: self.der.as_slice(),
-        };
-        let item = clinic.item(self, nodes, request).await?;
-        let suite = GroupKey::decode(package.as_slice())?.suite();
-        signature(&clinic.cluster, package, &item, &render_with(&fields, suite)?.signed_info).await?;
-        Ok(())
-    }
-}
-
 impl Clinic {
     /// Three nodes of which two sign.
     pub(crate) async fn open() -> anyhow::Result<Self> {
@@ -117,13 +99,11 @@ impl Clinic {
             orders.must(0, OrderCommand::EnrolTerminal { terminal, facility: facility.clone(), key }).await?;
         }
         let enrolled = [(0x0a, "doctor-1", "Hanako Iryo"), (0x0b, "pharmacist-1", "Taro Yakuzai")];
-        let enrolments = enrolled.map(|(id, holder, common_name)| {
+        for (id, holder, common_name) in enrolled {
             let subject = SubjectFields::new("JP", None, common_name, holder)?;
-            anyhow::Ok(Enrolment { credential: CredentialId::new([id; 16]), holder: name(holder), subject })
-        });
-        for enrolment in enrolments {
+            let enrolment = Enrolment { credential: CredentialId::new([id; 16]), holder: name(holder), subject };
             orders.last += 1;
-            give_key(&cluster, orders.last, enrolment?).await?;
+            give_key(&cluster, orders.last, enrolment).await?;
         }
         let physician = orders.equip(CredentialId::new([0x0a; 16]), 1, "Medical Doctor").await?;
         let pharmacist = orders.equip(CredentialId::new([0x0b; 16]), 2, "Pharmacist").await?;
@@ -155,12 +135,8 @@ impl Clinic {
 
     /// Brings a command into the log and waits for all nodes.
     pub(crate) async fn must_apply(&self, command: Command) -> anyhow::Result<()> {
-        let verdict = self.cluster.until_proposed(node_id(1), command).await?;
-        verdict.outcome.map_err(|refusal| anyhow::anyhow!("{refusal}"))?;
-        for node in [1, 2, 3].map(node_id) {
-            self.cluster.until(node, "up to date", |status| status.applied >= verdict.index).await?;
-        }
-        Ok(())
+        let index = self.cluster.apply(node_id(1), command).await?;
+        self.cluster.until_applied(&self.cluster.nodes(), index).await
     }
 
     /// What a coordinator sends to have a document signed with a holder's key.
@@ -176,7 +152,17 @@ impl Clinic {
 
     /// Has these nodes sign for the physician, and verifies what they made together.
     pub(crate) async fn must_sign(&self, nodes: &[NodeId], request: &SignedRequest) -> anyhow::Result<()> {
-        self.physician.must_sign(self, nodes, request).await
+        let package = self.physician.view.public_key_package.as_ref().context("a key")?;
+        let fields = SignatureFields {
+            kind: request.request.kind,
+            request: request.request.hash(),
+            document: request.request.digest,
+            signing_time: request.request.signing_time,
+            certificate: self.physician.der.as_slice(),
+        };
+        let item = self.item(&self.physician, nodes, request).await?;
+        let suite = GroupKey::decode(package.as_slice())?.suite();
+        signature(&self.cluster, package, &item, &render_with(&fields, suite)?.signed_info).await.map(drop)
     }
 }
 
@@ -205,8 +191,7 @@ impl Orders<'_> {
 
     async fn must_apply(&self, command: Command) -> anyhow::Result<()> {
         let kind = command.kind();
-        let verdict = self.cluster.until_proposed(node_id(1), command).await?;
-        verdict.outcome.map(drop).map_err(|refusal| anyhow::anyhow!("{kind}: {refusal}"))
+        self.cluster.apply(node_id(1), command).await.map(drop).context(kind)
     }
 
     async fn load_list(&mut self, der: &[u8]) -> anyhow::Result<()> {
@@ -220,7 +205,7 @@ impl Orders<'_> {
 
     /// Certifies a holder once the key is generated, and binds a card.
     async fn equip(&mut self, credential: CredentialId, serial: u64, role: &str) -> anyhow::Result<Holder> {
-        let generated = self.until(credential, "generated", |view| view.state == CredentialState::Generated).await?;
+        let generated = self.until(credential, CredentialState::Generated).await?;
         let package = generated.public_key_package.as_ref().context("a key")?;
         let group_key = match GroupKey::decode(package.as_slice())?.public_key() {
             PublicKeyBytes::Ed25519(key) => key.to_vec(),
@@ -235,19 +220,14 @@ impl Orders<'_> {
         self.must(generated.version.0, install).await?;
 
         let card = Card::p384(&self.cluster.cards_authority, 1000 + serial, |_| {});
-        let certified = self.until(credential, "certified", |view| view.state == CredentialState::Certified).await?;
+        let certified = self.until(credential, CredentialState::Certified).await?;
         let certificate = CertificateHash::new(sha256(der.as_slice()));
         self.must(certified.version.0, card.binding(self.cluster.genesis.cluster(), credential, None)).await?;
-        let view = self.until(credential, "active", |view| view.state == CredentialState::Active).await?;
+        let view = self.until(credential, CredentialState::Active).await?;
         Ok(Holder { view, certificate, der, card })
     }
 
-    async fn until(
-        &self,
-        credential: CredentialId,
-        what: &str,
-        reached: impl Fn(&CredentialView) -> bool,
-    ) -> anyhow::Result<CredentialView> {
-        self.cluster.until_credential(node_id(1), credential, what, reached).await
+    async fn until(&self, credential: CredentialId, state: CredentialState) -> anyhow::Result<CredentialView> {
+        self.cluster.until_credential(node_id(1), credential, &format!("{state:?}"), |view| view.state == state).await
     }
 }

@@ -1,23 +1,11 @@
 //! A Byzantine member can order, delay and ship state, but cannot forge it.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use crate::cluster::support::{CALL, TestCluster, node_id};
-use warifu_node::disk::keys::NodeKeys;
-use warifu_protocol::transport::{CallError, PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
+use crate::cluster::calls::CALL;
+use crate::cluster::support::{TestCluster, founders, node_id};
+use warifu_protocol::transport::{CallError, PeerClient, Role, TlsIdentity};
 use warifu_protocol::wire::OrderCall;
-
-/// Calls nodes with the keys of one that is corrupt, or of nobody.
-pub(crate) fn client(cluster: &TestCluster, tls: &TlsIdentity) -> anyhow::Result<PeerClient> {
-    let entries = cluster
-        .genesis
-        .body()
-        .nodes
-        .iter()
-        .map(|node| (PeerId::Node(node.id), PeerEntry { spki: node.tls_spki, address: node.address.clone() }));
-    Ok(PeerClient::new(tls, Arc::new(PeerRoster::new(cluster.genesis.cluster(), entries.collect())))?)
-}
 
 /// Changes the pairs of a snapshot and hashes anew, as a forger would.
 pub(crate) fn changed(snapshot: &[u8], change: impl FnOnce(&mut BTreeMap<Vec<u8>, Vec<u8>>)) -> Vec<u8> {
@@ -54,13 +42,13 @@ pub(crate) fn changed(snapshot: &[u8], change: impl FnOnce(&mut BTreeMap<Vec<u8>
 async fn unknown_or_wrong_role_peer_gets_no_stream() -> anyhow::Result<()> {
     let cluster = TestCluster::start(3, 2).await?;
     let status = postcard::to_vec(&OrderCall::Status)?;
-    let stranger = client(&cluster, &TlsIdentity::generate()?)?;
+    let stranger = PeerClient::new(&TlsIdentity::generate()?, founders(&cluster.genesis))?;
     stranger.call(node_id(1), Role::Order, &status, CALL).await.expect_err("a stranger is refused in the handshake");
     for role in [Role::Raft, Role::Ceremony] {
         let error = cluster.client.call(node_id(1), role, &status, CALL).await.expect_err("a coordinator is no node");
         assert!(matches!(error, CallError::NotAdmitted { .. }), "{role}: {error}");
     }
-    let node = client(&cluster, &NodeKeys::load(&cluster.config(node_id(2)).node.keys)?.tls)?;
+    let node = cluster.client_of(node_id(2))?;
     let error = node.call(node_id(1), Role::Sign, &status, CALL).await.expect_err("a node is no coordinator");
     assert!(matches!(error, CallError::NotAdmitted { .. }), "{error}");
     for garbage in [vec![], vec![0xff; 3], vec![0; 100_000]] {

@@ -1,6 +1,6 @@
 //! An RSA key is dealt to full nodes, signs, and gets new shares after a node lost its disk.
 
-use warifu_node::daemon::admin::{AdminRequest, RotationOutcome};
+use warifu_node::daemon::admin::RotationOutcome;
 use warifu_node::disk::kek::KekGeneration;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{CredentialState, CredentialView};
@@ -23,26 +23,18 @@ async fn dealt_key_is_refreshed_after_disk_loss() -> anyhow::Result<()> {
     let order = cluster.order(1, to_deal(doctor()?, &key), 1);
     let refused = cluster.until_proposed(node_id(1), Command::Order(order)).await?.outcome;
     assert!(matches!(refused, Err(Refusal::ApprovalsMissing { .. })), "one officer is not enough: {refused:?}");
-    let verdict =
-        cluster.until_proposed(node_id(1), Command::Order(cluster.order(1, to_deal(doctor()?, &key), 2))).await?;
-    verdict.outcome.map_err(|refusal| anyhow::anyhow!("{refusal}"))?;
+    cluster.apply_order(node_id(1), cluster.order(1, to_deal(doctor()?, &key), 2)).await?;
     let tested = deal(&cluster, ORDER, CREDENTIAL, &key).await?;
     let wrong = TestedKey { signature: Blob(vec![1; 256]), ..tested.clone() };
     let refused = cluster.until_proposed(node_id(1), Command::KeyTested(wrong)).await?.outcome;
     assert!(matches!(refused, Err(Refusal::SignatureInvalid { .. })), "{refused:?}");
-    cluster
-        .until_proposed(node_id(1), Command::KeyTested(tested))
-        .await?
-        .outcome
-        .map_err(|refusal| anyhow::anyhow!("{refusal}"))?;
+    cluster.apply(node_id(1), Command::KeyTested(tested)).await?;
     let view =
         until_credential(&cluster, node_id(1), "in use", |view| view.state == CredentialState::Generated).await?;
     assert_eq!(view.holders, [1, 2, 3, 4, 5].map(node_id));
     csr(&cluster, &view, &[2, 3, 4].map(node_id)).await?;
-    let again = cluster
-        .until_proposed(node_id(1), Command::Order(cluster.order(2, to_deal(doctor()?, &key), 2)))
-        .await?
-        .outcome;
+    let order = cluster.order(2, to_deal(doctor()?, &key), 2);
+    let again = cluster.until_proposed(node_id(1), Command::Order(order)).await?.outcome;
     assert!(matches!(again, Err(Refusal::KeyUsed { .. })), "{again:?}");
 
     lose_and_replace(&mut cluster, node_id(4), 1).await?;
@@ -52,8 +44,7 @@ async fn dealt_key_is_refreshed_after_disk_loss() -> anyhow::Result<()> {
     csr(&cluster, &refreshed, &[1, 4, 5].map(node_id)).await?;
 
     // A site that was never lost has erased its old shares and rotated its key-encryption key.
-    let socket = cluster.config(node_id(2)).admin_socket();
-    let rotation = until_some("a rotation", async || Ok(custody(&socket, AdminRequest::Kek).await?.last)).await?;
+    let rotation = until_some("a rotation", async || Ok(custody(&cluster, node_id(2)).await?.last)).await?;
     assert!(matches!(rotation, RotationOutcome::Done { current: KekGeneration(2), resealed: 1, .. }), "{rotation:?}");
     until("no key to be due", async || Ok(cluster.work(node_id(2)).await?.refreshes_due == 0)).await?;
     csr(&cluster, &refreshed, &[2, 3, 4].map(node_id)).await

@@ -4,19 +4,19 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
-use warifu_node::daemon::admin::{self, AdminRequest};
+use anyhow::Context as _;
+use warifu_node::daemon::admin::AdminRequest;
 use warifu_node::disk::kek::FileKek;
-use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, StopAnswer};
+use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    Command, CredentialId, Enrolment, NodeId, OrderCommand, Policy, StopCommand, StopKind, check_gone, check_receipts,
+    CredentialId, Enrolment, NodeId, OrderCommand, Policy, StopCommand, StopKind, check_gone, check_receipts,
 };
 use warifu_testkit::until;
 
 use crate::cluster::keys::give_key;
-use crate::cluster::signing::{CREDENTIAL, doctor, enrol, metric, until_credential, until_generated_at};
-use crate::cluster::stops::gone;
-use crate::cluster::support::{TestCluster, free_port, node_id};
+use crate::cluster::signing::{CREDENTIAL, doctor, enrol, until_credential, until_generated_at};
+use crate::cluster::stops::{gone, must_obey};
+use crate::cluster::support::{TestCluster, node_id};
 use crate::support::thief::Thief;
 
 const DELAY_MILLIS: u64 = 2_000;
@@ -38,7 +38,7 @@ fn shares_found(cluster: &TestCluster, node: NodeId, places: &[PathBuf]) -> anyh
 }
 
 async fn backup(cluster: &mut TestCluster, node: NodeId) -> anyhow::Result<PathBuf> {
-    let out = cluster.directory.path().join(format!("backup-{node}"));
+    let out = cluster.path(&format!("backup-{node}"));
     assert_eq!(cluster.back_up_shares(node, &out).await?.shares, 1);
     Ok(out)
 }
@@ -59,20 +59,13 @@ async fn policy_destroys_revoked_keys_at_every_node() -> anyhow::Result<()> {
 
     let order = cluster.order(2, OrderCommand::Revoke { credential: CREDENTIAL }, 2);
     let stop = StopCommand::Order(order.clone());
-    cluster
-        .until_proposed(node_id(1), Command::Order(order))
-        .await?
-        .outcome
-        .map_err(|refusal| anyhow::anyhow!("{refusal}"))?;
+    cluster.apply_order(node_id(1), order).await?;
     let revoked =
         until_credential(&cluster, node_id(1), "revoked", |view| view.state == CredentialState::Revoked).await?;
     assert!(revoked.destroy_at.is_some(), "whoever looks is told when");
     let mut receipts = Vec::new();
     for node in all {
-        match cluster.call(node, &OrderCall::Stop(Box::new(stop.clone()))).await? {
-            OrderReply::Stop(StopAnswer::Obeyed(receipt)) => receipts.push(receipt),
-            other => bail!("node {node} gives no receipt: {other:?}"),
-        }
+        receipts.push(must_obey(&cluster, node, &stop).await?);
     }
     let (id, nodes) = (cluster.genesis.cluster(), &cluster.genesis.body().nodes);
     assert!(receipts.iter().all(|receipt| receipt.body.kind == StopKind::Revoke), "{receipts:?}");
@@ -90,41 +83,38 @@ async fn policy_destroys_revoked_keys_at_every_node() -> anyhow::Result<()> {
     for (node, made) in all.into_iter().zip(backups) {
         cluster.stop_node(node).await?;
         let data = cluster.config(node).node.data.clone();
-        assert_eq!(
-            shares_found(&cluster, node, &[data, made])?,
-            0,
-            "node {node}: nothing opens, on its disk or in its backup"
-        );
+        let found = shares_found(&cluster, node, &[data, made])?;
+        assert_eq!(found, 0, "node {node}: nothing opens, on its disk or in its backup");
     }
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn later_destructions_of_a_day_share_one_rotation() -> anyhow::Result<()> {
-    let (mut cluster, node, port) = (TestCluster::found(3, 2, Policy::default())?, node_id(1), free_port()?);
-    cluster.config_mut(node).listen.http = ([127, 0, 0, 1], port).into();
+    let (mut cluster, node) = (TestCluster::found(3, 2, Policy::default())?, node_id(1));
+    cluster.serve_pages(node)?;
     cluster.start_all().await?;
-    let is_deferred = async || Ok(metric(port, "warifu_node_shredding_deferred").await? == 1);
+    let is_deferred =
+        async |cluster: &TestCluster| anyhow::Ok(cluster.metric(node, "warifu_node_shredding_deferred").await? == 1);
     let destroy = async |cluster: &TestCluster, number: u8| {
         let credential = CredentialId::new([number; 16]);
         give_key(cluster, number, Enrolment { credential, ..doctor()? }).await?;
         let order = cluster.order(10 + number, OrderCommand::Destroy { credential }, 2);
         let stop = StopCommand::Order(order.clone());
-        cluster.until_proposed(node, Command::Order(order)).await?.outcome?;
-        cluster.call(node, &OrderCall::Stop(Box::new(stop.clone()))).await?;
+        cluster.apply_order(node, order).await?;
+        cluster.send_stop(node, &stop).await?;
         anyhow::Ok(stop.id())
     };
     assert_eq!(gone(&cluster, node, destroy(&cluster, 1).await?).await?.body.destroyed, [1]);
     let second = destroy(&cluster, 2).await?;
-    until("the rotation is deferred", is_deferred).await?;
+    until("the rotation is deferred", async || is_deferred(&cluster).await).await?;
     let third = destroy(&cluster, 3).await?;
-    cluster.stop_node(node).await?;
-    cluster.start_node(node, false);
-    cluster.until(node, "confirmed", |status| status.confirmed).await?;
-    until("the wait outlasts a restart", is_deferred).await?;
-    admin::ask(&cluster.config(node).admin_socket(), &AdminRequest::RotateKek).await?;
+    cluster.restart(node).await?;
+    cluster.until_confirmed(&[node]).await?;
+    until("the wait outlasts a restart", async || is_deferred(&cluster).await).await?;
+    cluster.ask(node, AdminRequest::RotateKek).await?;
     let [second, third] = [gone(&cluster, node, second).await?, gone(&cluster, node, third).await?];
     assert_eq!(second.body.at, third.body.at);
-    assert!(!is_deferred().await?);
+    assert!(!is_deferred(&cluster).await?);
     Ok(())
 }

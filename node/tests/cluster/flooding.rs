@@ -3,15 +3,12 @@
 use std::time::Instant;
 
 use anyhow::Context as _;
-use warifu_node::disk::keys::NodeKeys;
 use warifu_node::replicated::budget::{REFUSED_BURST, REFUSED_FORGIVEN_AFTER};
 use warifu_protocol::transport::{CallError, Role, RpcRefusal};
-use warifu_protocol::wire::OrderReply;
-use warifu_protocol::{Blob, Command, OrderCommand, Policy};
-use warifu_testkit::ensure_matches;
+use warifu_protocol::{Blob, Command, Order, Policy};
 
-use crate::cluster::corrupt_members::client;
-use crate::cluster::support::{CALL, TestCluster, name, node_id};
+use crate::cluster::calls::CALL;
+use crate::cluster::support::{TestCluster, node_id};
 
 /// Commands beyond the budget.
 const BEYOND: u64 = 60;
@@ -26,9 +23,8 @@ async fn flooding_member_alone_is_held_to_budget() -> anyhow::Result<()> {
     else {
         anyhow::bail!("three nodes, one of them leads")
     };
-    let peer = client(&cluster, &NodeKeys::load(&cluster.config(liar).node.keys)?.tls)?;
-    let clinic = |id: &str| OrderCommand::EnrolFacility { facility: name(id) };
-    let unsigned = postcard::to_vec(&Command::Order(cluster.order(1, clinic("clinic-of-nobody"), 0)))?;
+    let peer = cluster.client_of(liar)?;
+    let unsigned = postcard::to_vec(&Command::Order(Order { approvals: Vec::new(), ..cluster.new_clinic(1) }))?;
     // As a member sends it to the leader: past every check of an honest node.
     const PROPOSE: u8 = 4;
     let request = [vec![PROPOSE], postcard::to_vec(&Blob(unsigned))?].concat();
@@ -49,11 +45,10 @@ async fn flooding_member_alone_is_held_to_budget() -> anyhow::Result<()> {
     );
 
     let before = cluster.status(leader).await?.last_log;
-    let verdict = cluster.propose(honest, Command::Order(cluster.order(2, clinic("clinic-1"), 1))).await?;
+    let verdict = cluster.propose(honest, Command::Order(cluster.new_clinic(2))).await?;
     assert!(verdict.outcome.is_ok(), "others are not disturbed: {verdict:?}");
-    let verdict = cluster.propose(liar, Command::Order(cluster.order(3, clinic("clinic-2"), 1))).await?;
+    let verdict = cluster.propose(liar, Command::Order(cluster.new_clinic(3))).await?;
     assert!(verdict.outcome.is_ok(), "what is sound is logged, whoever brings it: {verdict:?}");
     assert!(verdict.index > before, "{verdict:?} after {before}");
-    ensure_matches!(cluster.call(honest, &warifu_protocol::wire::OrderCall::Status).await?, OrderReply::Status(_));
-    Ok(())
+    cluster.status(honest).await.map(drop)
 }

@@ -32,7 +32,7 @@ fn refusal(config: &NodeConfig) -> String {
 fn node_is_founded_once_even_if_only_keys_or_kek_remain() -> anyhow::Result<()> {
     let runtime = tokio::runtime::Runtime::new()?;
     let mut cluster = runtime.block_on(async { TestCluster::found(3, 2, Policy::default()) })?;
-    let (node, kek) = (node_id(1), cluster.directory.path().join("kek-volume"));
+    let (node, kek) = (node_id(1), cluster.path("kek-volume"));
     cluster.config_mut(node).kek.directory = Some(kek.clone());
     let config = as_trial(cluster.config(node));
     let mut on_one_disk = config.clone();
@@ -57,8 +57,7 @@ fn node_is_founded_once_even_if_only_keys_or_kek_remain() -> anyhow::Result<()> 
         cluster.start_node(node, false);
         cluster.start_node(node_id(2), true);
         cluster.until_confirmed(&[node, node_id(2)]).await?;
-        cluster.stop_node(node).await?;
-        cluster.stop_node(node_id(2)).await
+        cluster.stop_nodes(&[node, node_id(2)]).await
     })?;
 
     let mode = |path| fs::metadata(path).map(|found| found.permissions().mode() & 0o777);
@@ -91,7 +90,7 @@ fn removed_option_fails_with_guidance() -> anyhow::Result<()> {
         let output = command.current_dir(cluster.directory.path()).args(line.split(' ')).output()?;
         assert_eq!(output.status.code(), Some(1), "{line}");
         ensure_contains!(String::from_utf8(output.stderr)?, step);
-        assert!(!cluster.directory.path().join("data").exists(), "{line}");
+        assert!(!cluster.path("data").exists(), "{line}");
     }
 
     let stored = toml::to_string(&as_trial(cluster.config(node_id(1))))?;

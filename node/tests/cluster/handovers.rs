@@ -1,11 +1,11 @@
 //! Handovers at a node that holds a stop which the log lacks.
 
 use anyhow::bail;
-use warifu_protocol::facts::{Answer, FactQuery, Question};
+use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::handover::{HandoverAction, HandoverState, HandoverStatement, HandoverVoid};
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::wire::{EntryVerdict, OrderCall, OrderReply, Read, View};
-use warifu_protocol::{AuditEvent, Challenge, Command, OrderCommand, Refusal, Statement, StopCommand};
+use warifu_protocol::wire::EntryVerdict;
+use warifu_protocol::{AuditEvent, Command, OrderCommand, Refusal, Statement, StopCommand};
 use warifu_testkit::{Card, TestSigner, ensure_eq, ensure_matches, until};
 
 use crate::cluster::clinic::Clinic;
@@ -13,10 +13,8 @@ use crate::cluster::support::node_id;
 
 async fn signed_state(clinic: &Clinic) -> anyhow::Result<HandoverState> {
     let questions = vec![Question::Handovers(clinic.physician.view.credential)];
-    let call = OrderCall::Read(Read::Facts(FactQuery { nonce: Challenge::new([1; 32]), questions }));
-    let reply = clinic.cluster.call(node_id(1), &call).await?;
-    let OrderReply::View(Some(View::Facts(signed))) = &reply else { bail!("no facts: {reply:?}") };
-    let [Answer::Handovers(all)] = &signed.body.answers[..] else { bail!("no handovers: {reply:?}") };
+    let answers = clinic.cluster.facts(node_id(1), questions).await?;
+    let [Answer::Handovers(all)] = &answers[..] else { bail!("no handovers: {answers:?}") };
     Ok(all.handovers[0].state)
 }
 
@@ -34,8 +32,7 @@ async fn a_held_stop_voids_a_handover_before_the_log_has_it() -> anyhow::Result<
         |event: &AuditEvent| matches!(event, AuditEvent::EntryApplied { kind, .. } if kind == "handover-made");
     until("audited", async || Ok(clinic.cluster.events(node_id(1)).await?.iter().any(is_made))).await?;
 
-    clinic.cluster.stop_node(node_id(2)).await?;
-    clinic.cluster.stop_node(node_id(3)).await?;
+    clinic.cluster.stop_nodes(&[node_id(2), node_id(3)]).await?;
     let card = clinic.physician.card.hash();
     let renewed = Card::p384(&clinic.cluster.cards_authority, 77, |_| {});
     let binding = clinic.cluster.order(200, renewed.binding_by_handover(cluster, credential, card, &code), 2);
@@ -44,7 +41,7 @@ async fn a_held_stop_voids_a_handover_before_the_log_has_it() -> anyhow::Result<
         (OrderCommand::Suspend { credential }, HandoverVoid::CredentialStopped),
     ] {
         let stop = StopCommand::Order(clinic.cluster.order(201, stop, 1));
-        clinic.cluster.call(node_id(1), &OrderCall::Stop(Box::new(stop))).await?;
+        clinic.cluster.send_stop(node_id(1), &stop).await?;
         ensure_eq!(signed_state(&clinic).await?, HandoverState::Void(cause));
         let verdict = clinic.cluster.propose(node_id(1), Command::Order(binding.clone())).await?;
         ensure_matches!(verdict, EntryVerdict { outcome: Err(Refusal::Stopped { .. }), .. });

@@ -49,8 +49,7 @@ async fn lagging_node_reports_lag_until_caught_up() -> anyhow::Result<()> {
 
     cluster.stop_node(lagging).await?;
     cluster.config_mut(lagging).listen.quic = listen;
-    cluster.start_node(lagging, false);
-    cluster.until_confirmed(&[lagging]).await?;
+    cluster.rejoin(&[lagging]).await?;
     assert!(!lags().await);
     until_counted(&cluster, lagging, KeyAlgorithm::Rsa, &[1, 2, 3]).await
 }
@@ -71,7 +70,7 @@ async fn a_leader_that_its_peers_cannot_call_hands_over() -> anyhow::Result<()> 
         ways_in.insert(to, link);
     }
     cluster.start_all().await?;
-    let leader = cluster.until(nodes[0], "led", |status| status.leader.is_some()).await?.leader.context("a leader")?;
+    let leader = cluster.until_led(nodes[0]).await?;
     let follower = nodes.into_iter().find(|node| *node != leader).context("a follower")?;
 
     ways_in.remove(&leader);

@@ -7,19 +7,17 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 use warifu_core::recovery::store_of;
 use warifu_node::background::backup::points::BackupRequest;
-use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
-use warifu_node::disk::keys::NodeKeys;
+use warifu_node::base::clock;
+use warifu_node::daemon::admin::AdminRequest;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, JournalFound, OrderCall, OrderReply, StopAnswer};
 use warifu_protocol::{AuditEvent, BootId, Genesis, NodeId, OrderCommand, Policy, RosterChain, StopCommand};
 use warifu_testkit::{Officers, Recovery, World, ensure_contains, ensure_eq, ensure_matches, eventually, until};
 
-use crate::cluster::corrupt_members::client;
-use crate::cluster::membership::copy_directory;
-use crate::cluster::replacements::{fails, start_fails};
-use crate::cluster::roster::{export, must};
+use crate::cluster::calls::CALL;
+use crate::cluster::roster::export;
 use crate::cluster::signing::{CREDENTIAL, csr, enrol, until_generated_at};
-use crate::cluster::support::{CALL, TestCluster, name, node_id};
+use crate::cluster::support::{TestCluster, copy_directory, fails, node_id};
 
 async fn with_journals() -> anyhow::Result<(TestCluster, [NodeId; 3])> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
@@ -37,7 +35,7 @@ async fn with_journals() -> anyhow::Result<(TestCluster, [NodeId; 3])> {
 }
 
 fn volume(cluster: &TestCluster, node: NodeId) -> PathBuf {
-    cluster.directory.path().join(format!("journal-{node}"))
+    cluster.path(&format!("journal-{node}"))
 }
 
 fn journal(cluster: &TestCluster, node: NodeId) -> anyhow::Result<PathBuf> {
@@ -54,12 +52,6 @@ async fn until_written(cluster: &TestCluster, node: NodeId) -> anyhow::Result<()
     until("the journal has a line", async || Ok(journal(cluster, node).is_ok_and(has_line))).await
 }
 
-async fn restart(cluster: &mut TestCluster, node: NodeId) -> anyhow::Result<()> {
-    cluster.stop_node(node).await?;
-    cluster.start_node(node, false);
-    Ok(())
-}
-
 async fn until_closed(cluster: &TestCluster, node: NodeId, reason: &str) -> anyhow::Result<()> {
     cluster.until(node, reason, |status| !status.confirmed && status.reasons.concat().contains(reason)).await.map(drop)
 }
@@ -70,7 +62,7 @@ async fn alarms(cluster: &TestCluster, node: NodeId, part: &str) -> anyhow::Resu
 }
 
 async fn find_journal(cluster: &TestCluster, asker: NodeId, node: NodeId) -> anyhow::Result<CeremonyReply> {
-    let peer = client(cluster, &NodeKeys::load(&cluster.config(asker).node.keys)?.tls)?;
+    let peer = cluster.client_of(asker)?;
     let question = JournalFound { boot: BootId::new([9; 16]), round: 1 };
     let request = postcard::to_vec(&CeremonyCall::FindJournal(question))?;
     Ok(postcard::from_bytes(&peer.call(node, Role::Ceremony, &request, CALL).await?)?)
@@ -95,7 +87,7 @@ async fn start_without_journal_needs_peers_or_administrator() -> anyhow::Result<
     fs::write(&lost, "")?;
     until_written(&cluster, first).await?;
     fs::remove_file(&lost)?;
-    restart(&mut cluster, first).await?;
+    cluster.restart(first).await?;
     cluster.until_confirmed(&[first]).await?;
     // A journal that fails later stops nothing.
     fs::remove_dir_all(volume(&cluster, second))?;
@@ -108,7 +100,7 @@ async fn start_without_journal_needs_peers_or_administrator() -> anyhow::Result<
     ensure_eq!(lost.metadata()?.len(), 0);
     ensure!(cluster.status(second).await?.confirmed);
     cluster.config_mut(second).node.journal = None;
-    restart(&mut cluster, second).await?;
+    cluster.restart(second).await?;
     until_closed(&cluster, second, "no longer set").await?;
 
     fails(overrule(&cluster, first, &[]), "keys that were revoked")?;
@@ -127,11 +119,11 @@ async fn start_without_journal_needs_peers_or_administrator() -> anyhow::Result<
     ensure_matches!(find_journal(&cluster, third, first).await?, CeremonyReply::JournalFound(_));
 
     // A node that keeps no journal vouches for nobody, and needs nobody's.
-    let unmounted = cluster.directory.path().join("unmounted");
+    let unmounted = cluster.path("unmounted");
     fs::rename(volume(&cluster, first), &unmounted)?;
-    restart(&mut cluster, first).await?;
+    cluster.restart(first).await?;
     until_closed(&cluster, first, "1 of the required 2").await?;
-    restart(&mut cluster, second).await?;
+    cluster.restart(second).await?;
     cluster.until_confirmed(&[second]).await?;
     fs::rename(&unmounted, volume(&cluster, first))?;
     cluster.until_confirmed(&[first]).await
@@ -142,22 +134,21 @@ async fn retirement_marker_stops_node_permanently() -> anyhow::Result<()> {
     let (mut cluster, [running, stopped, other]) = with_journals().await?;
     cluster.stop_node(stopped).await?;
     fs::write(marker(&cluster, stopped)?, "")?;
-    start_fails(&mut cluster, stopped, "has retired").await?;
+    cluster.start_fails(stopped, "has retired").await?;
     fs::remove_file(marker(&cluster, stopped)?)?;
-    start_fails(&mut cluster, stopped, "has retired").await?;
+    cluster.start_fails(stopped, "has retired").await?;
     cluster.until(other, "led", |status| status.leader.is_some_and(|leader| leader != stopped)).await?;
 
     fs::write(marker(&cluster, running)?, "")?;
     until_closed(&cluster, running, "stopped for good").await?;
     fs::remove_file(marker(&cluster, running)?)?;
     until("the stop is audited", async || Ok(alarms(&cluster, running, "stopped for good").await? == 1)).await?;
-    let order = cluster.order(2, OrderCommand::EnrolFacility { facility: name("clinic") }, 1);
-    let command = warifu_protocol::Command::Order(order);
+    let command = warifu_protocol::Command::Order(cluster.new_clinic(2));
     fails(cluster.propose(running, command.clone()).await, "stopped for good")?;
     ensure_eq!(find_journal(&cluster, stopped, running).await?, CeremonyReply::NotYet);
     fails(overrule(&cluster, running, &["--yes"]), "stopped for good")?;
     for request in [AdminRequest::Backups(BackupRequest::Status), AdminRequest::RotateKek] {
-        ensure_matches!(admin::ask(&cluster.config(running).admin_socket(), &request).await?, AdminReply::Error(_));
+        cluster.refusal(running, request).await?;
     }
     cluster.until(other, "without a majority", |status| status.leader.is_none()).await?;
     // An election has no leader either, but ends while a proposal waits.
@@ -166,13 +157,13 @@ async fn retirement_marker_stops_node_permanently() -> anyhow::Result<()> {
     ensure_eq!(reasons.len(), 1);
     ensure_contains!(reasons.concat(), "retired-");
 
-    let [to, keys_to] = ["backup", "saved-keys"].map(|name| cluster.directory.path().join(name));
+    let [to, keys_to] = ["backup", "saved-keys"].map(|name| cluster.path(name));
     [&to, &keys_to].into_iter().try_for_each(fs::create_dir)?;
     fs::write(keys_to.join(marker(&cluster, other)?.file_name().context("a name")?), "")?;
     fails(warifu_node::commands::backup::run(cluster.config(other), &to, &keys_to).await.map(drop), "has retired")?;
 
     cluster.stop_node(running).await?;
-    start_fails(&mut cluster, running, "stopped for good").await
+    cluster.start_fails(running, "stopped for good").await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -181,28 +172,25 @@ async fn node_stops_on_shortened_plan_completed_from_own_chain() -> anyhow::Resu
     enrol(&cluster).await?;
     until_generated_at(&cluster, &[first]).await?;
     let policy = Policy { session_signatures_max: 77, ..Policy::default() };
-    must(&cluster, 1, cluster.change(2, 1, OrderCommand::UpdatePolicy { policy }, &[1, 2]).await?).await?;
-    let orders = export(&cluster, 1, &cluster.directory.path().join("roster.json")).await?;
+    cluster
+        .apply_order(node_id(1), cluster.change(2, 1, OrderCommand::UpdatePolicy { policy }, &[1, 2]).await?)
+        .await?;
+    let orders = export(&cluster, 1, &cluster.path("roster.json")).await?;
     let mut world = World::founded();
     world.genesis = Genesis::clone(&cluster.genesis);
     world.officers = Officers::default();
-    world.now = warifu_node::base::clock::now();
-    let identity =
-        |node| NodeKeys::load(&cluster.config(node).node.keys).map(|keys| keys.identity(node, world.cluster()));
+    world.now = clock::now();
     let chain = RosterChain::verify(&world.genesis, orders, &[])?;
-    let mut plan = Box::new(Recovery::of(&world, &chain, &[identity(first)?, identity(second)?], 40).finished);
+    let mut plan =
+        Box::new(Recovery::of(&world, &chain, &[cluster.identity(first)?, cluster.identity(second)?], 40).finished);
     plan.orders.remove(0);
-    cluster.stop_node(second).await?;
-    cluster.stop_node(third).await?;
-    let stop = |id, command| OrderCall::Stop(Box::new(StopCommand::Order(cluster.order(id, command, 2))));
+    cluster.stop_nodes(&[second, third]).await?;
+    let stop = |id, command| StopCommand::Order(cluster.order(id, command, 2));
     let earlier = stop(3, OrderCommand::Revoke { credential: CREDENTIAL });
     let later = stop(4, OrderCommand::Destroy { credential: CREDENTIAL });
-    ensure_matches!(cluster.call(first, &earlier).await?, OrderReply::Stop(StopAnswer::Obeyed(_)));
-    until(
-        "the stop is journalled",
-        async || Ok(fs::read_to_string(journal(&cluster, first)?)?.contains(r#""revoke""#)),
-    )
-    .await?;
+    ensure_matches!(cluster.send_stop(first, &earlier).await?, StopAnswer::Obeyed(_));
+    let is_journalled = async || Ok(fs::read_to_string(journal(&cluster, first)?)?.contains(r#""revoke""#));
+    until("the stop is journalled", is_journalled).await?;
 
     let reply = cluster.call(first, &OrderCall::ShowPlan { skipped: 0, plan: plan.clone() }).await?;
     ensure_matches!(reply, OrderReply::PlanShown(Err(_)));
@@ -212,38 +200,32 @@ async fn node_stops_on_shortened_plan_completed_from_own_chain() -> anyhow::Resu
     ensure!(!cluster.status(first).await?.confirmed);
 
     // A repeated receipt would write the waiting lines, but the journal's directory is the successor's now.
-    ensure_matches!(cluster.call(first, &later).await?, OrderReply::Stop(StopAnswer::Unconfirmed));
-    ensure_matches!(cluster.call(first, &earlier).await?, OrderReply::Stop(StopAnswer::Obeyed(_)));
+    ensure_matches!(cluster.send_stop(first, &later).await?, StopAnswer::Unconfirmed);
+    ensure_matches!(cluster.send_stop(first, &earlier).await?, StopAnswer::Obeyed(_));
     let written = fs::read_to_string(journal(&cluster, first)?)?;
     ensure!(!written.contains(r#""destroy""#), "{written}");
     cluster.stop_node(first).await?;
-    start_fails(&mut cluster, first, "stopped for good").await
+    cluster.start_fails(first, "stopped for good").await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_never_confirmed_does_not_begin_an_empty_journal() -> anyhow::Result<()> {
     let (mut cluster, [node, peers @ ..]) = with_journals().await?;
     let data = cluster.config(node).node.data.clone();
-    let old_disk = cluster.directory.path().join("old-disk");
+    let old_disk = cluster.path("old-disk");
     cluster.stop_node(node).await?;
     copy_directory(&data, &old_disk)?;
-    cluster.start_node(node, false);
-    cluster.until_confirmed(&[node]).await?;
+    cluster.rejoin(&[node]).await?;
     cluster.stop_node(node).await?;
     fs::remove_dir_all(&data)?;
     fs::rename(old_disk, data)?;
     let emptied = journal(&cluster, node)?;
     fs::write(&emptied, "")?;
     // Peers that run would end its start at once.
-    for peer in peers {
-        cluster.stop_node(peer).await?;
-    }
+    cluster.stop_nodes(&peers).await?;
     cluster.start_node(node, false);
     until_closed(&cluster, node, "not been compared").await?;
-    for peer in peers {
-        cluster.start_node(peer, false);
-    }
-    cluster.until_confirmed(&peers).await?;
+    cluster.rejoin(&peers).await?;
 
     // The look that finds the marker follows one that has found the empty journal.
     fs::write(marker(&cluster, node)?, "")?;

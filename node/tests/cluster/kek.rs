@@ -1,32 +1,31 @@
 //! The key-encryption key of a running node: unreachable at the start, available later, and rotated during signing.
 
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use warifu_node::daemon::admin::{self, AdminReply, AdminRequest, CustodyStatus, RotationOutcome};
+use warifu_node::daemon::admin::{AdminReply, AdminRequest, CustodyStatus, RotationOutcome};
 use warifu_node::disk::kek::KekGeneration;
-use warifu_protocol::wire::{OrderCall, SignAnswer, SignCall};
-use warifu_protocol::{OrderCommand, StopCommand};
+use warifu_protocol::wire::{NodeStatus, SignCall};
+use warifu_protocol::{NodeId, OrderCommand, StopCommand};
 use warifu_testkit::{ensure_eq, ensure_matches, until};
 
-use crate::cluster::keys::{answer, sign};
-use crate::cluster::signing::{CREDENTIAL, csr_item, enrolled, metric, until_generated_at};
-use crate::cluster::support::{free_port, node_id};
+use crate::cluster::keys::sign;
+use crate::cluster::signing::{CREDENTIAL, enrolled, must_give_part, until_generated_at};
+use crate::cluster::support::{TestCluster, node_id};
 
-pub(crate) async fn custody(socket: &Path, request: AdminRequest) -> anyhow::Result<CustodyStatus> {
-    match admin::ask(socket, &request).await? {
+pub(crate) async fn custody(cluster: &TestCluster, node: NodeId) -> anyhow::Result<CustodyStatus> {
+    match cluster.ask(node, AdminRequest::Kek).await? {
         AdminReply::Kek(status) => Ok(*status),
         other => bail!("{other:?}"),
     }
 }
 
-async fn rotate(socket: &Path) -> anyhow::Result<RotationOutcome> {
-    custody(socket, AdminRequest::RotateKek).await?;
-    until("rotated", async || Ok(!custody(socket, AdminRequest::Kek).await?.rotation_pending)).await?;
-    custody(socket, AdminRequest::Kek).await?.last.context("an outcome")
+async fn rotate(cluster: &TestCluster, node: NodeId) -> anyhow::Result<RotationOutcome> {
+    ensure_matches!(cluster.ask(node, AdminRequest::RotateKek).await?, AdminReply::Kek(_));
+    until("rotated", async || Ok(!custody(cluster, node).await?.rotation_pending)).await?;
+    custody(cluster, node).await?.last.context("an outcome")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -40,25 +39,19 @@ async fn node_without_kek_signs_once_it_returns() -> anyhow::Result<()> {
     std::fs::rename(&keys, &away)?;
     cluster.start_node(victim, false);
 
-    let says_why = |status: &warifu_protocol::wire::NodeStatus| {
-        status.reasons.iter().any(|reason| reason.contains("the shares are locked"))
-    };
+    let says_why = |status: &NodeStatus| status.reasons.iter().any(|reason| reason.contains("the shares are locked"));
     cluster.until(victim, "up and locked", says_why).await?;
     cluster.write(victim, 77).await?;
     let status = cluster.status(victim).await?;
     assert!(!status.confirmed && says_why(&status), "{status:?}");
     let reply = sign(&cluster, victim, &SignCall::Commitments { count: 1 }).await?;
     ensure_matches!(reply.commitments[..], [], "it gives no commitments");
-    let socket = cluster.config(victim).admin_socket();
-    assert!(!custody(&socket, AdminRequest::Kek).await?.kek.unlocked);
-    ensure_matches!(admin::ask(&socket, &AdminRequest::RotateKek).await?, AdminReply::Error(_));
+    assert!(!custody(&cluster, victim).await?.kek.unlocked);
+    cluster.refusal(victim, AdminRequest::RotateKek).await?;
 
     std::fs::rename(&away, &keys)?;
     cluster.until_confirmed(&[victim]).await?;
-    let item = csr_item(&cluster, &both).await?;
-    let given = answer(&cluster, victim, &item).await?;
-    assert!(matches!(given, SignAnswer::Part(_)), "{given:?}");
-    Ok(())
+    must_give_part(&cluster, victim, &both).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,19 +62,18 @@ async fn locked_node_does_not_blame_the_leader_for_its_holds() -> anyhow::Result
     let keys = cluster.config(victim).kek_directory();
     cluster.stop_node(victim).await?;
     std::fs::rename(&keys, keys.with_extension("away"))?;
-    let port = free_port()?;
-    cluster.config_mut(victim).listen.http.set_port(port);
+    cluster.serve_pages(victim)?;
     cluster.until(node_id(1), "led by another", |status| status.leader.is_some_and(|one| one != victim)).await?;
     cluster.start_node(victim, false);
     cluster.until(victim, "following", |status| status.leader.is_some()).await?;
 
     // The node cannot end this hold, although the leader logs the stop.
     let stop = StopCommand::Order(cluster.order(2, OrderCommand::Revoke { credential: CREDENTIAL }, 2));
-    cluster.call(victim, &OrderCall::Stop(Box::new(stop))).await?;
-    until("held", async || Ok(metric(port, "warifu_node_holds_open").await? == 1)).await?;
+    cluster.send_stop(victim, &stop).await?;
+    until("held", async || Ok(cluster.metric(victim, "warifu_node_holds_open").await? == 1)).await?;
     // A node waits 5 s for the leader to log a stop.
     tokio::time::sleep(Duration::from_secs(7)).await;
-    ensure_eq!(metric(port, "warifu_node_leaders_replaced_total").await?, 0);
+    ensure_eq!(cluster.metric(victim, "warifu_node_leaders_replaced_total").await?, 0);
     Ok(())
 }
 
@@ -96,17 +88,14 @@ async fn signing_continues_through_rotations() -> anyhow::Result<()> {
         tokio::spawn(async move {
             let mut signed = 0_u32;
             while !done.load(Ordering::SeqCst) {
-                let item = csr_item(&cluster, &both).await?;
-                let given = answer(&cluster, node, &item).await?;
-                anyhow::ensure!(matches!(given, SignAnswer::Part(_)), "{given:?}");
+                must_give_part(&cluster, node, &both).await?;
                 signed += 1;
             }
-            Ok(signed)
+            anyhow::Ok(signed)
         })
     };
-    let socket = cluster.config(node).admin_socket();
     for round in 1..=3_u32 {
-        let outcome = rotate(&socket).await?;
+        let outcome = rotate(&cluster, node).await?;
         let RotationOutcome::Done { current, destroyed, resealed, proves_destruction } = outcome else {
             bail!("{outcome:?}")
         };

@@ -10,22 +10,23 @@ use rand_core::OsRng;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{
-    CredentialState, CredentialView, FreshCommitments, OrderCall, OrderReply, PacketAnswer, Read, SignAnswer, SignCall,
-    SignItem, SignReply, SignWork, SignerCommitments, View,
+    CredentialState, CredentialView, FreshCommitments, OrderCall, PacketAnswer, Read, SignAnswer, SignCall, SignItem,
+    SignReply, SignWork, SignerCommitments, View,
 };
 use warifu_protocol::{
     Blob, Command, CredentialId, DealingView, DealtKey, Enrolment, Epoch, KeyMaking, KeyPacket, KeyToDeal, NodeId,
     NonceId, OrderCommand, OrderId, Sha256, TestedKey, seal_packet,
 };
-use warifu_testkit::{eventually, trial_key, until_some};
+use warifu_testkit::{ensure_matches, eventually, trial_key, until_some};
 use warifu_threshold::ed25519::{Commitments, identifier};
 use warifu_threshold::rsa::{Gathering, KeyState, Members, PartialSignature, SecretKey, SiteSet};
 
-use crate::cluster::support::{BULK_CALL, CALL, TestCluster, node_id};
+use crate::cluster::calls::{BULK_CALL, CALL};
+use crate::cluster::support::{TestCluster, node_id};
 
 /// Gives a holder a key, by the order with this id. An RSA key is the trial key of the same number.
 pub(crate) async fn give_key(cluster: &TestCluster, id: u8, enrolment: Enrolment) -> anyhow::Result<CredentialView> {
-    let log = async |command| anyhow::Ok(cluster.until_proposed(node_id(1), command).await?.outcome?);
+    let log = async |command| cluster.apply(node_id(1), command).await;
     let credential = enrolment.credential;
     if cluster.algorithm == KeyAlgorithm::Rsa {
         let key = trial_key(id.into());
@@ -57,11 +58,7 @@ pub(crate) async fn deal(
     let view = until_dealing(cluster, order, "open", |view| view.one_time_keys.len() == nodes.len()).await?;
     let dealt = key.deal(Members::new(threshold, sites(&nodes))?, &mut OsRng);
     let public = DealtKey { order, credential, dealing: Blob(dealt.order.encode()) };
-    cluster
-        .until_proposed(node_id(1), Command::KeyDealt(public))
-        .await?
-        .outcome
-        .map_err(|refusal| anyhow::anyhow!("{refusal}"))?;
+    cluster.apply(node_id(1), Command::KeyDealt(public)).await?;
     for (place, one_time_key) in view.one_time_keys.iter().enumerate() {
         let node = one_time_key.node;
         let context = KeyPacket::context(cluster.genesis.cluster(), order, credential, node);
@@ -71,14 +68,10 @@ pub(crate) async fn deal(
         // The next one has none yet: whoever has its own says so to any other.
         if let Some(next) = view.one_time_keys.get(place + 1) {
             let foreign = KeyPacket { node: next.node, ..packet.clone() };
-            let answer = bring(cluster, next.node, foreign).await?;
-            anyhow::ensure!(
-                matches!(answer, PacketAnswer::Refused(_)),
-                "a packet of node {node} is taken at {}: {answer:?}",
-                next.node
-            );
+            let answer = cluster.bring(next.node, OrderCall::KeyPacket(Box::new(foreign))).await?;
+            ensure_matches!(answer, PacketAnswer::Refused(_), "a packet is taken at another node");
         }
-        let answer = bring(cluster, node, packet).await?;
+        let answer = cluster.bring(node, OrderCall::KeyPacket(Box::new(packet))).await?;
         anyhow::ensure!(answer == PacketAnswer::Taken, "node {node} does not take its packet: {answer:?}");
     }
     let ready =
@@ -98,20 +91,11 @@ async fn until_dealing(
     what: &str,
     reached: impl Fn(&DealingView) -> bool,
 ) -> anyhow::Result<DealingView> {
-    let look = async || match cluster.call(node_id(1), &OrderCall::Read(Read::Dealing(order))).await? {
-        OrderReply::View(Some(View::Dealing(view))) if reached(&view) => Ok(*view),
+    let look = async || match cluster.read(node_id(1), Read::Dealing(order)).await? {
+        Some(View::Dealing(view)) if reached(&view) => Ok(*view),
         other => anyhow::bail!("the dealing is not {what} in time: {other:?}"),
     };
     eventually(look).await
-}
-
-/// Brings a packet until the node has applied what it needs.
-async fn bring(cluster: &TestCluster, to: NodeId, packet: KeyPacket) -> anyhow::Result<PacketAnswer> {
-    let bring = async || match cluster.call(to, &OrderCall::KeyPacket(Box::new(packet.clone()))).await? {
-        OrderReply::ImportPacket(answer) => Ok((answer != PacketAnswer::NotYet).then_some(answer)),
-        other => anyhow::bail!("no answer to a packet: {other:?}"),
-    };
-    until_some("an answer to a packet", bring).await
 }
 
 pub(crate) async fn sign(cluster: &TestCluster, node: NodeId, call: &SignCall) -> anyhow::Result<SignReply> {
@@ -170,19 +154,15 @@ pub(crate) async fn signature(
                 SignAnswer::NotYet { .. } => Ok(None),
                 other => bail!("node {node} gives no part: {other:?}"),
             };
-            gathering.take(
-                node.get(),
-                PartialSignature::decode(state.key(), until_some("a part", ask).await?.as_slice())?,
-            )?;
+            let part = until_some("a part", ask).await?;
+            gathering.take(node.get(), PartialSignature::decode(state.key(), part.as_slice())?)?;
         }
         return Ok(gathering.signature()?);
     }
     let (mut all, mut shares) = (BTreeMap::new(), BTreeMap::new());
     for SignerCommitments { node, commitments, .. } in &item.signers {
-        all.insert(
-            identifier(*node),
-            SigningCommitments::deserialize(Commitments::without_witnesses(commitments.as_slice()))?,
-        );
+        let commitments = Commitments::without_witnesses(commitments.as_slice());
+        all.insert(identifier(*node), SigningCommitments::deserialize(commitments)?);
         let given = answer(cluster, *node, item).await?;
         let SignAnswer::CommittedShare { share, .. } = given else { bail!("node {node} gave no share: {given:?}") };
         shares.insert(identifier(*node), round2::SignatureShare::deserialize(&share)?);

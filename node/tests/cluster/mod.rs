@@ -3,6 +3,7 @@
 
 mod archive;
 mod backups;
+mod calls;
 mod clinic;
 mod corrupt_members;
 mod dealings;

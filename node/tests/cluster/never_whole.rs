@@ -10,12 +10,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use num_bigint::BigUint;
 use warifu_archive::Archive;
-use warifu_node::daemon::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
+use warifu_node::daemon::admin::{AdminReply, AdminRequest, ArchiveRequest};
 use warifu_node::disk::kek::FileKek;
 use warifu_node::disk::local::LocalStore;
 use warifu_node::disk::store::open_unchanged;
-use warifu_protocol::wire::{CredentialView, OrderCall, OrderReply, Read, View};
-use warifu_protocol::{ClusterRecord, Command, NodeId, OrderBody, OrderCommand, OrderId};
+use warifu_protocol::wire::{CredentialView, Read, View};
+use warifu_protocol::{ClusterRecord, NodeId, OrderBody, OrderCommand, OrderId};
 use warifu_testkit::{must_pass_with, until};
 use warifu_threshold::rsa::KeyState;
 
@@ -56,8 +56,7 @@ async fn generated_private_key_appears_in_no_file() -> anyhow::Result<()> {
     csr(&cluster, &view, &nodes[1..]).await?;
     for node in nodes {
         cluster.back_up_shares(node, &directory.join(format!("backup-{node}"))).await?;
-        let close = AdminRequest::Archive(ArchiveRequest::Close);
-        let reply = admin::ask(&cluster.config(node).admin_socket(), &close).await?;
+        let reply = cluster.ask(node, AdminRequest::Archive(ArchiveRequest::Close)).await?;
         ensure!(matches!(reply, AdminReply::Archive(_)), "{reply:?}");
     }
     let mut records = Vec::new();
@@ -97,12 +96,10 @@ async fn generate(cluster: &TestCluster) -> anyhow::Result<CredentialView> {
     let order = cluster.officers.approve(OrderBody { id, ..cluster.order(1, command, 0).body }, &[]);
     // The log takes this order only once it has the start of every node.
     cluster.write(node_id(1), 2).await?;
-    cluster.until_proposed(node_id(1), Command::Order(order)).await?.outcome?;
+    cluster.apply_order(node_id(1), order).await?;
     // The search takes a random time, so only a void attempt fails it.
     loop {
-        if let Ok(OrderReply::View(Some(View::Generation(status)))) =
-            cluster.call(node_id(1), &OrderCall::Read(Read::Generation)).await
-        {
+        if let Ok(Some(View::Generation(status))) = cluster.read(node_id(1), Read::Generation).await {
             ensure!(status.void.is_none(), "{status:?}");
             if status.generated == 1 {
                 return until_credential(cluster, node_id(1), "generated", |view| view.public_key_package.is_some())

@@ -3,22 +3,19 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Context as _;
+use tokio::task::block_in_place;
 use warifu_node::commands::offline_store;
 use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_node::daemon::assembly;
-use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::transport::Role;
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, SignAnswer};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{BootId, NodeId};
-use warifu_testkit::ensure_matches;
+use warifu_testkit::{ensure_contains, ensure_matches};
 
-use crate::cluster::corrupt_members::client;
-use crate::cluster::keys::answer;
-use crate::cluster::membership::copy_directory;
+use crate::cluster::calls::CALL;
 use crate::cluster::roster::admit_new_store;
-use crate::cluster::signing::{csr, csr_item, enrol, enrolled, until_credential, until_generated_at};
-use crate::cluster::support::{CALL, TestCluster, node_id};
+use crate::cluster::signing::{csr, enrol, enrolled, must_give_part, until_credential, until_generated_at};
+use crate::cluster::support::{TestCluster, copy_directory, fails, node_id};
 
 /// Changes bytes in the middle of what the file holds, so that pages that are in use are among them.
 fn must_damage(path: &Path) {
@@ -41,22 +38,19 @@ async fn damaged_store_prevents_start() -> anyhow::Result<()> {
     assert!(report.audit_entries > 3, "{report:?}");
     assert_eq!((report.damage.len(), report.files.len(), report.shares, report.locked), (0, 3, 1, None));
 
-    let (data, sound) = (config.node.data.clone(), cluster.directory.path().join("sound"));
+    let (data, sound) = (config.node.data.clone(), cluster.path("sound"));
     copy_directory(&data, &sound)?;
     for file in ["raft/raft.redb", "state.redb", "local.redb"] {
         let kept = std::fs::read(data.join(file))?;
         must_damage(&data.join(file));
         let report = offline_store::check(&config)?;
         assert!(report.damage.iter().any(|damage| damage.contains(file)), "{file}: {report:?}");
-        cluster.start_node(victim, false);
-        let error = format!("{:#}", cluster.ended_node(victim).await.expect_err("does not start"));
-        assert!(error.contains(file) && error.contains("damaged"), "{file}: {error}");
+        ensure_contains!(cluster.start_fails(victim, file).await?, "damaged");
         std::fs::write(data.join(file), kept)?;
     }
 
     // One commit less is damage, too: of each store something was acknowledged since the copy was made.
-    cluster.start_node(victim, false);
-    cluster.until_confirmed(&[victim]).await?;
+    cluster.rejoin(&[victim]).await?;
     cluster.stop_node(victim).await?;
     ensure_matches!(offline_store::check(&config)?.damage[..], []);
     for file in ["raft/raft.redb", "state.redb", "local.redb"] {
@@ -74,29 +68,23 @@ async fn restored_store_needs_order_to_join() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let victim = node_id(3);
     until_generated_at(&cluster, &[victim]).await?;
-    let backup = cluster.directory.path().join("backup");
+    let backup = cluster.path("backup");
     let config = cluster.config(victim).clone();
     let made = cluster.back_up_shares(victim, &backup).await?;
     assert_eq!(made.shares, 1);
-    let (running, from) = (config.clone(), backup.clone());
-    let refused = tokio::task::spawn_blocking(move || offline_store::restore(&running, &from)).await?;
-    ensure_matches!(refused.map(drop), Err(error) if format!("{error:#}").contains("is the node stopped?"));
+    let restore = |from: &Path| block_in_place(|| offline_store::restore(&config, from));
+    fails(restore(&backup), "is the node stopped?")?;
 
     cluster.stop_node(victim).await?;
     std::fs::remove_dir_all(&config.node.data)?;
-    let refused = offline_store::restore(&config, &backup).map(drop);
-    ensure_matches!(refused, Err(error) if format!("{error:#}").contains("has run before"));
+    fails(restore(&backup), "has run before")?;
     cluster.delete_markers(victim);
-    assert!(offline_store::restore(&config, &backup.with_extension("typo")).is_err());
+    assert!(restore(&backup.with_extension("typo")).is_err());
     assert!(!config.node.data.exists());
-    let restoring = config.clone();
-    let restored = tokio::task::spawn_blocking(move || offline_store::restore(&restoring, &backup)).await??;
+    let restored = restore(&backup)?;
     assert_eq!(restored.backup, made);
     assert_ne!(restored.store, made.store);
-    cluster.start_node(victim, false);
-    let error = format!("{:#}", cluster.ended_node(victim).await.expect_err("refuses to join"));
-    assert!(error.contains("a different store"), "{error}");
-    Ok(())
+    cluster.start_fails(victim, "a different store").await.map(drop)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -108,9 +96,9 @@ async fn a_backup_brings_signing_back_when_fewer_than_t_sites_are_left() -> anyh
     let credential = enrol(&cluster).await?;
     let victim = node_id(5);
     until_generated_at(&cluster, &[victim]).await?;
-    let backup = cluster.directory.path().join("backup");
+    let backup = cluster.path("backup");
     assert_eq!(cluster.back_up_shares(victim, &backup).await?.shares, 1);
-    admit_new_store(&mut cluster, victim, 1, move |config| {
+    admit_new_store(&mut cluster, victim, 1, |config| {
         let restored = offline_store::restore(config, &backup)?;
         anyhow::ensure!(restored.backup.shares == 1 && restored.destroyed == 0, "{restored:?}");
         Ok(())
@@ -142,20 +130,15 @@ async fn clone_of_running_node_is_refused() -> anyhow::Result<()> {
     let (original, both) = (node_id(3), [node_id(2), node_id(3)]);
     until_generated_at(&cluster, &both).await?;
     cluster.stop_node(original).await?;
-    let copy = cluster.directory.path().join("clone");
+    let copy = cluster.path("clone");
     copy_directory(&cluster.config(original).node.data, &copy)?;
-    cluster.start_node(original, false);
-    cluster.until_confirmed(&[original]).await?;
+    cluster.rejoin(&[original]).await?;
 
     let (_stop, stopped) = tokio::sync::watch::channel(false);
     let outcome =
         tokio::time::timeout(Duration::from_secs(20), assembly::run(twin(&cluster, original, &copy)?, stopped)).await?;
-    let error = format!("{:#}", outcome.expect_err("refuses to join"));
-    assert!(error.contains("older than the cluster remembers"), "{error}");
-    let item = csr_item(&cluster, &both).await?;
-    let given = answer(&cluster, original, &item).await?;
-    assert!(matches!(given, SignAnswer::Part(_)), "{given:?}");
-    Ok(())
+    fails(outcome, "older than the cluster remembers")?;
+    must_give_part(&cluster, original, &both).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -163,11 +146,11 @@ async fn of_two_clones_that_start_at_once_never_both_may_sign() -> anyhow::Resul
     let (mut cluster, _) = enrolled(3, 2).await?;
     until_generated_at(&cluster, &[1, 2, 3].map(node_id)).await?;
     // The worst case: the leader's place is free, and both stand for election at the same moments, before the others.
-    let original = cluster.until(node_id(1), "led", |status| status.leader.is_some()).await?.leader.context("led")?;
+    let original = cluster.until_led(node_id(1)).await?;
     let raft = &mut cluster.config_mut(original).raft;
     [raft.heartbeat, raft.election_min, raft.election_max] = [50, 200, 201].map(Duration::from_millis);
     cluster.stop_node(original).await?;
-    let copy = cluster.directory.path().join("clone");
+    let copy = cluster.path("clone");
     copy_directory(&cluster.config(original).node.data, &copy)?;
     let config = twin(&cluster, original, &copy)?;
     let sockets = [cluster.config(original).admin_socket(), config.admin_socket()];
@@ -201,12 +184,10 @@ async fn node_cannot_join_while_clone_start_is_pending() -> anyhow::Result<()> {
     let logged = cluster.status(original).await?.boot;
     cluster.stop_node(original).await?;
 
-    let clone = client(&cluster, &NodeKeys::load(&cluster.config(original).node.keys)?.tls)?;
+    let clone = cluster.client_of(original)?;
     let call = CeremonyCall::Starting { boot: BootId::new([9; 16]), earlier: vec![logged] };
     let reply = clone.call(other, Role::Ceremony, &postcard::to_vec(&call)?, CALL).await?;
     ensure_matches!(postcard::from_bytes::<CeremonyReply>(&reply)?, CeremonyReply::Remembered(Some(_)));
-    cluster.start_node(original, false);
-    let error = format!("{:#}", cluster.ended_node(original).await.expect_err("refuses to join"));
-    assert!(error.contains("a copy of it is starting elsewhere") && error.contains("30 s"), "{error}");
+    ensure_contains!(cluster.start_fails(original, "a copy of it is starting elsewhere").await?, "30 s");
     cluster.write(other, 2).await.map(drop)
 }

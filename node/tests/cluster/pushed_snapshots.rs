@@ -9,27 +9,30 @@ use anyhow::{Context as _, bail, ensure};
 use warifu_core::registry::{
     AuthenticatorRecord, ClusterRecord, CredentialRecord, MemoryStore, decode, encode, key, table,
 };
-use warifu_node::disk::keys::NodeKeys;
 use warifu_node::replicated::raft::{AppliedState, LogPosition};
 use warifu_node::replicated::state::mark;
 use warifu_protocol::transport::{CallError, Role};
-use warifu_protocol::wire::{NotYet, OrderCall, OrderReply, Read, SignAnswer, View};
+use warifu_protocol::wire::{NotYet, SignAnswer};
 use warifu_protocol::{AuthenticatorKind, CertificateHash, NodeId, OrderCommand, Policy, Sha256, SpkiHash};
-use warifu_testkit::{eventually, rebuilt_root, until};
+use warifu_testkit::{ensure_contains, eventually, rebuilt_root, until};
 
-use crate::cluster::corrupt_members::{changed, client};
+use crate::cluster::calls::CALL;
+use crate::cluster::corrupt_members::changed;
 use crate::cluster::keys::answer;
-use crate::cluster::roster::{must, must_in_time, roster};
-use crate::cluster::signing::{CREDENTIAL, csr_item, enrol, metric, until_generated_at};
-use crate::cluster::support::{CALL, TestCluster, free_port, node_id};
-use crate::cluster::vouching::refusal_of;
+use crate::cluster::roster::{must_in_time, roster};
+use crate::cluster::signing::{CREDENTIAL, csr_item, enrol, until_generated_at};
+use crate::cluster::support::{TestCluster, node_id};
 
 /// Entries after which these nodes make a snapshot.
 pub(crate) const SNAPSHOT_ENTRIES: u64 = 12;
 
 pub(crate) async fn cluster(nodes: u8, threshold: u8) -> anyhow::Result<TestCluster> {
-    let mut cluster = TestCluster::found(nodes, threshold, Policy::default())?;
-    cluster.configure(|config| config.raft.snapshot_entries = SNAPSHOT_ENTRIES);
+    start(TestCluster::found(nodes, threshold, Policy::default())?, SNAPSHOT_ENTRIES).await
+}
+
+/// Starts a cluster that keeps its leader, and takes a snapshot after so many entries.
+pub(crate) async fn start(mut cluster: TestCluster, snapshot_entries: u64) -> anyhow::Result<TestCluster> {
+    cluster.configure(|config| config.raft.snapshot_entries = snapshot_entries);
     cluster.keep_leader();
     cluster.start_all().await?;
     Ok(cluster)
@@ -56,9 +59,7 @@ pub(crate) async fn log_until_snapshot(
 ) -> anyhow::Result<u64> {
     for number in first..first + 60 {
         let last = cluster.write(at[0], number).await?;
-        for node in &at[1..] {
-            cluster.until(*node, "up to date", |status| status.applied >= last).await?;
-        }
+        cluster.until_applied(&at[1..], last).await?;
         if at.iter().all(|node| newest_snapshot(cluster, *node).is_some_and(|(index, _)| index > beyond)) {
             return Ok(last);
         }
@@ -115,19 +116,39 @@ impl Parts {
         Ok(mark(&postcard::to_vec(&applied)?, rebuilt_root(&content)))
     }
 
-    /// Streams it with a node's own keys, as the leader that this node is or says that it is.
-    pub(crate) async fn push(
+    /// Returns it with one pair of its content replaced.
+    pub(crate) fn with(mut self, place: Vec<u8>, value: Vec<u8>) -> Self {
+        self.content = changed(&self.content, |pairs| drop(pairs.insert(place, value)));
+        self
+    }
+
+    /// Returns it at a position of this leader that no honest node has reached, so that none contradicts it.
+    pub(crate) fn far_ahead(self, leader: NodeId) -> Self {
+        Self { position: (self.position.0 + 100, leader.get().into(), self.position.2 + 1_000), ..self }
+    }
+
+    /// Streams it with a node's own keys, as the leader of its term. The receiver must refuse it with these words.
+    pub(crate) async fn must_be_refused(
         &self,
         cluster: &TestCluster,
         from: NodeId,
         to: NodeId,
-        term: u64,
-    ) -> anyhow::Result<Result<Vec<u8>, CallError>> {
-        let peer = client(cluster, &NodeKeys::load(&cluster.config(from).node.keys)?.tls)?;
+        words: &str,
+    ) -> anyhow::Result<()> {
+        ensure_contains!(self.refusal(cluster, from, to, self.position.0).await?, words);
+        Ok(())
+    }
+
+    /// Streams it with a node's own keys, as the leader that this node is or says that it is.
+    async fn refusal(&self, cluster: &TestCluster, from: NodeId, to: NodeId, term: u64) -> anyhow::Result<String> {
+        let peer = cluster.client_of(from)?;
         let file = self.file()?;
         let vote = postcard::to_vec(&(term, u64::from(from.get()), true))?;
         let head = [vote, self.meta()?, postcard::to_vec(&(file.len() as u64))?].concat();
-        Ok(peer.call_streaming(to, Role::Raft, &head, &mut file.as_slice(), CALL * 2).await)
+        match peer.call_streaming(to, Role::Raft, &head, &mut file.as_slice(), CALL * 2).await {
+            Err(CallError::Refused { refusal, .. }) => Ok(refusal.to_string()),
+            other => bail!("node {to} does not refuse the snapshot: {other:?}"),
+        }
     }
 }
 
@@ -167,13 +188,6 @@ async fn keep_asking(
         }
     }
     Ok(())
-}
-
-async fn bound_cards(cluster: &TestCluster, node: NodeId) -> anyhow::Result<usize> {
-    match cluster.call(node, &OrderCall::Read(Read::Credential(CREDENTIAL))).await? {
-        OrderReply::View(Some(View::Credential(view))) => Ok(view.authenticators.len()),
-        other => bail!("no credential: {other:?}"),
-    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -222,12 +236,8 @@ async fn forged_snapshot_from_running_leader_is_harmless() -> anyhow::Result<()>
         ];
         for (from, snapshot, reason) in rows {
             let term = cluster.status(victim).await?.term;
-            match snapshot.push(&cluster, from, victim, term + u64::from(from != leader)).await? {
-                Err(CallError::Refused { refusal, .. }) => {
-                    ensure!(refusal.to_string().contains(reason), "{reason}: {refusal}")
-                }
-                other => bail!("{reason}: {other:?}"),
-            }
+            let refusal = snapshot.refusal(&cluster, from, victim, term + u64::from(from != leader)).await;
+            ensure_contains!(refusal.context(reason)?, reason);
         }
         let seen = shares.load(Ordering::Relaxed);
         while shares.load(Ordering::Relaxed) < seen + 9 {
@@ -242,12 +252,8 @@ async fn forged_snapshot_from_running_leader_is_harmless() -> anyhow::Result<()>
     tokio::time::timeout(Duration::from_secs(120), async { tokio::try_join!(attack, hammer) }).await??;
 
     let after = cluster.status(victim).await?;
-    assert!(
-        after.confirmed && after.boot == before.boot,
-        "it did not even have to be confirmed again: {:?}",
-        after.reasons
-    );
-    assert_eq!((bound_cards(&cluster, victim).await?, after.term), (0, before.term));
+    assert!(after.confirmed && after.boot == before.boot, "it had to be confirmed again: {:?}", after.reasons);
+    assert_eq!((cluster.credential(victim, CREDENTIAL).await?.authenticators.len(), after.term), (0, before.term));
     // Consensus goes on at the victim too.
     cluster.write(victim, 100).await?;
     let snapshots = cluster.config(victim).node.data.join("raft/snapshots");
@@ -263,7 +269,7 @@ async fn absent_node_catches_up_after_membership_change_with_purge() -> anyhow::
     // Two orders that it does not hear of, of which the second makes another membership.
     let policy = OrderCommand::UpdatePolicy { policy: Policy { session_signatures_max: 77, ..Policy::default() } };
     let order = cluster.change(1, 1, policy, &[1, 2, 3]).await?;
-    must(&cluster, 1, order).await?;
+    cluster.apply_order(node_id(1), order).await?;
     let mut nodes = cluster.genesis.body().nodes.clone();
     nodes.retain(|node| node.id != gone);
     let order = cluster.change(2, 1, roster(&cluster, nodes), &[1, 2, 3]).await?;
@@ -273,9 +279,8 @@ async fn absent_node_catches_up_after_membership_change_with_purge() -> anyhow::
     let others: Vec<NodeId> = (1..=3).map(node_id).collect();
     let last = log_until_snapshot(&cluster, &others, missed + 3 * SNAPSHOT_ENTRIES, 10).await?;
 
-    cluster.start_node(away, false);
-    cluster.until_confirmed(&[away]).await?;
-    cluster.until(away, "up to date", |status| status.applied >= last).await?;
+    cluster.rejoin(&[away]).await?;
+    cluster.until_applied(&[away], last).await?;
     let installed = newest_snapshot(&cluster, away).context("a snapshot")?.0;
     assert!(installed > missed, "it came as a snapshot: {installed} after {missed}");
     cluster.until_settled(away, 2).await?;
@@ -284,28 +289,24 @@ async fn absent_node_catches_up_after_membership_change_with_purge() -> anyhow::
     cluster.write(away, 100).await?;
 
     // No snapshot takes it back to the roster that it has left.
-    let mut older = Parts::newest(&cluster, node_id(3)).await?;
     let founded = encode(&ClusterRecord::founded(&cluster.genesis));
-    older.content = changed(&older.content, |pairs| drop(pairs.insert(key(table::CLUSTER, &[]), founded)));
-    older.position = (older.position.0 + 100, 3, older.position.2 + 1_000);
-    let refusal = refusal_of(&cluster, &older, node_id(3), away).await?;
-    ensure!(refusal.contains("older roster or log version"), "{refusal}");
-    Ok(())
+    let older = Parts::newest(&cluster, node_id(3)).await?.with(key(table::CLUSTER, &[]), founded);
+    older.far_ahead(node_id(3)).must_be_refused(&cluster, node_id(3), away, "older roster or log version").await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn snapshot_limit_is_enforced() -> anyhow::Result<()> {
     const LIMIT: u64 = 1 << 20;
-    let (mut cluster, port) = (TestCluster::found(3, 2, Policy::default())?, free_port()?);
+    let mut cluster = TestCluster::found(3, 2, Policy::default())?;
     let [receiver, sender] = [1, 2].map(node_id);
     cluster.configure(|config| {
         (config.raft.snapshot_entries, config.raft.snapshot_bytes_max) = (SNAPSHOT_ENTRIES, Some(LIMIT))
     });
-    cluster.config_mut(receiver).listen.http = ([127, 0, 0, 1], port).into();
+    cluster.serve_pages(receiver)?;
     cluster.start_all().await?;
     for number in 10.. {
         cluster.write(receiver, number).await?;
-        if metric(port, "warifu_node_limit_used_percent{limit=\"snapshot\"}").await? == 1 {
+        if cluster.metric(receiver, "warifu_node_limit_used_percent{limit=\"snapshot\"}").await? == 1 {
             break;
         }
         ensure!(number < u8::MAX, "the snapshot never reaches 1 % of the limit");
@@ -313,8 +314,5 @@ async fn snapshot_limit_is_enforced() -> anyhow::Result<()> {
     let mut large = Parts::newest(&cluster, receiver).await?;
     ensure!((LIMIT / 200..LIMIT / 50).contains(&(large.content.len() as u64)), "{} bytes", large.content.len());
     large.content.resize(LIMIT as usize, 0);
-    large.position = (large.position.0 + 100, sender.get().into(), large.position.2 + 1_000);
-    let refusal = refusal_of(&cluster, &large, sender, receiver).await?;
-    ensure!(refusal.contains("larger than 1048576 bytes"), "{refusal}");
-    Ok(())
+    large.far_ahead(sender).must_be_refused(&cluster, sender, receiver, "larger than 1048576 bytes").await
 }

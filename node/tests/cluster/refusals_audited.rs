@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
 use warifu_node::base::clock;
-use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::limits::{CRL_CHUNK_BYTES, LOG_ENTRY_BYTES_MAX, SIGN_BATCH_MAX};
@@ -15,16 +14,16 @@ use warifu_protocol::wire::{
 };
 use warifu_protocol::{
     AuditEvent, AuditSubject, Blob, BootId, CallRefusal, CeremonyId, ClusterId, Command, CredentialId, CrlSet,
-    DocumentKind, ImportPacket, NodeId, Order, OrderCommand, OrderId, Policy, Refusal, RepairPart, RepairPartKind,
-    Sha256, SignedRequest, StopCommand,
+    DocumentKind, ImportPacket, NodeId, ObjectVersion, Order, OrderCommand, OrderId, Policy, Refusal, RepairPart,
+    RepairPartKind, Sha256, SignedRequest, StopCommand,
 };
-use warifu_testkit::{Wait, eventually};
+use warifu_testkit::{Wait, ensure_matches, eventually};
 
+use crate::cluster::calls::{BULK_CALL, CALL};
 use crate::cluster::clinic::{Clinic, LISTS_AGE_MILLIS};
-use crate::cluster::corrupt_members::client;
 use crate::cluster::keys::sign;
 use crate::cluster::signing::{csr, enrolled, until_generated_at};
-use crate::cluster::support::{BULK_CALL, CALL, TestCluster, name, node_id};
+use crate::cluster::support::{TestCluster, name, node_id};
 
 /// More refused stops than a node records in the seconds that they take, of which it records 50 each.
 const MANY: u64 = 1000;
@@ -32,33 +31,46 @@ const RECORDED_PER_SECOND: u64 = 50;
 /// Time for an entry that is written after the answer to be seen.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-/// What is sent to the node.
+/// What is sent to the node, with what the audit entry of its refusal must say.
 enum Sent {
-    Items(Vec<SignItem>),
-    Command(Command),
-    Stop(StopCommand),
+    /// The request of a document, the credential of a CSR, or neither for a batch that is not looked at.
+    Items {
+        items: Vec<SignItem>,
+        request: Option<SignedRequest>,
+        credential: Option<CredentialId>,
+    },
+    /// A command, its kind and its subject.
+    Command(Command, &'static str, AuditSubject),
+    Stop(StopCommand, &'static str, AuditSubject),
 }
 
-/// Which entry says that it was refused.
-enum Entry {
-    /// For shares of a document, of a credential's CSR, or of a batch that was not looked at.
-    Share { request: Option<SignedRequest>, credential: Option<CredentialId> },
-    /// For a command of this kind, about this.
-    Command(&'static str, AuditSubject),
+impl Sent {
+    /// Returns the physician's request for a document.
+    async fn document(clinic: &Clinic, nodes: &[NodeId], request: SignedRequest) -> anyhow::Result<Self> {
+        let items = vec![clinic.item(&clinic.physician, nodes, &request).await?];
+        Ok(Self::Items { items, request: Some(request), credential: None })
+    }
+
+    fn entry(self, refusal: Refusal) -> anyhow::Result<AuditEvent> {
+        let (command, kind, subject) = match self {
+            Self::Items { request, credential, .. } => {
+                return Ok(AuditEvent::ShareRefused {
+                    request,
+                    credential,
+                    refusal,
+                    coordinator: name("coordinator-1"),
+                });
+            }
+            Self::Command(command, kind, subject) => (command, kind, subject),
+            Self::Stop(stop, kind, subject) => (stop.into_command(), kind, subject),
+        };
+        let command = Sha256::new(sha256(&postcard::to_vec(&command)?));
+        Ok(AuditEvent::CommandRefused { peer: coordinator(), kind: kind.to_owned(), subject, command, refusal })
+    }
 }
 
 fn coordinator() -> PeerId {
     PeerId::Coordinator(name("coordinator-1"))
-}
-
-/// What was sent is a command with this digest.
-fn digest(sent: &Sent) -> Option<Sha256> {
-    let command = match sent {
-        Sent::Items(_) => return None,
-        Sent::Command(command) => command.clone(),
-        Sent::Stop(stop) => stop.clone().into_command(),
-    };
-    Some(Sha256::new(sha256(&postcard::to_vec(&command).expect("a command serializes"))))
 }
 
 /// What the node refused to the test's coordinator without the log.
@@ -73,10 +85,10 @@ async fn refusals(cluster: &TestCluster, node: NodeId) -> anyhow::Result<Vec<Aud
 }
 
 /// What the node answers, of which all that it says is a refusal.
-async fn refused(cluster: &TestCluster, node: NodeId, sent: Sent) -> anyhow::Result<Refusal> {
+async fn refused(cluster: &TestCluster, node: NodeId, sent: &Sent) -> anyhow::Result<Refusal> {
     match sent {
-        Sent::Items(items) => {
-            let reply = sign(cluster, node, &SignCall::SignBatch { items, refill: 0 }).await?;
+        Sent::Items { items, .. } => {
+            let reply = sign(cluster, node, &SignCall::SignBatch { items: items.clone(), refill: 0 }).await?;
             let mut refusals = reply.answers.into_iter().map(|answer| match answer {
                 SignAnswer::Refused(refusal) => Ok(refusal),
                 other => bail!("it is not refused: {other:?}"),
@@ -88,17 +100,17 @@ async fn refused(cluster: &TestCluster, node: NodeId, sent: Sent) -> anyhow::Res
             }
             Ok(first)
         }
-        Sent::Command(command) => loop {
+        Sent::Command(command, ..) => loop {
             // A node that has not applied all of its log has the log refuse it, which is another entry.
             let verdict = eventually(async || cluster.propose(node, command.clone()).await).await?;
             let refusal = verdict.outcome.err().context("it is not refused")?;
             if verdict.index == 0 {
                 return Ok(refusal);
             }
-            cluster.until(node, "past the refused entry", |status| status.applied >= verdict.index).await?;
+            cluster.until_applied(&[node], verdict.index).await?;
         },
-        Sent::Stop(stop) => match cluster.call(node, &OrderCall::Stop(Box::new(stop))).await? {
-            OrderReply::Stop(StopAnswer::Refused(refusal)) => Ok(refusal),
+        Sent::Stop(stop, ..) => match cluster.send_stop(node, stop).await? {
+            StopAnswer::Refused(refusal) => Ok(refusal),
             other => bail!("it is not refused: {other:?}"),
         },
     }
@@ -108,23 +120,13 @@ async fn refused(cluster: &TestCluster, node: NodeId, sent: Sent) -> anyhow::Res
 async fn must_be_recorded(
     cluster: &TestCluster,
     node: NodeId,
-    table: Vec<(&'static str, Sent, &str, Entry)>,
+    table: Vec<(&'static str, Sent, &str)>,
 ) -> anyhow::Result<()> {
-    for (case, sent, code, entry) in table {
+    for (case, sent, code) in table {
         let before = refusals(cluster, node).await?.len();
-        let digest = digest(&sent);
-        let refusal = refused(cluster, node, sent).await.context(case)?;
+        let refusal = refused(cluster, node, &sent).await.context(case)?;
         assert_eq!(refusal.code(), code, "{case}: {refusal}");
-        let expected = match (entry, digest) {
-            (Entry::Share { request, credential }, _) => {
-                AuditEvent::ShareRefused { request, credential, refusal, coordinator: name("coordinator-1") }
-            }
-            (Entry::Command(kind, subject), Some(command)) => {
-                AuditEvent::CommandRefused { peer: coordinator(), kind: kind.to_owned(), subject, command, refusal }
-            }
-            (Entry::Command(..), None) => bail!("{case}: no command"),
-        };
-        assert_eq!(refusals(cluster, node).await?.split_off(before), [expected], "{case}");
+        assert_eq!(refusals(cluster, node).await?.split_off(before), [sent.entry(refusal)?], "{case}");
     }
     Ok(())
 }
@@ -183,15 +185,12 @@ async fn refusals_are_audited_with_reason_per_caller() -> anyhow::Result<()> {
     let foreign = session.sign(session.request(3, DocumentKind::Dispensing, 3)?);
     let late = ended.prescription(1, 4)?;
     let above = session.prescription(session.statement.max_signatures + 1, 5)?;
-    let item = |request: SignedRequest| {
-        let clinic = &clinic;
-        async move { anyhow::Ok(vec![clinic.item(physician, &nodes, &request).await?]) }
-    };
+    let document = async |request| Sent::document(&clinic, &nodes, request).await;
     let credential = physician.view.credential;
-    let mut placeholder = item(used.clone()).await?;
-    placeholder[0].work = SignWork::Csr { credential };
-    let too_many = vec![placeholder[0].clone(); SIGN_BATCH_MAX + 1];
-    let mut order = cluster.order(101, OrderCommand::EnrolFacility { facility: name("clinic-2") }, 1);
+    let csr = SignItem { work: SignWork::Csr { credential }, ..clinic.item(physician, &nodes, &used).await? };
+    let too_many = Sent::Items { items: vec![csr.clone(); SIGN_BATCH_MAX + 1], request: None, credential: None };
+    let placeholder = Sent::Items { items: vec![csr], request: None, credential: Some(credential) };
+    let mut order = cluster.new_clinic(101);
     order.approvals[0].signature.0[0] ^= 1;
     let unapproved = cluster.order(102, OrderCommand::Suspend { credential }, 0);
     let mut forged_stop = cluster.order(103, OrderCommand::Revoke { credential }, 2);
@@ -199,59 +198,32 @@ async fn refusals_are_audited_with_reason_per_caller() -> anyhow::Result<()> {
     let mut closing = session.closing();
     closing.signature.0[0] ^= 1;
     let closing = StopCommand::SessionClosing(closing);
-    let stop = |order: &Order| Sent::Stop(StopCommand::Order(order.clone()));
-    let about_stop = |order: &Order, id| AuditSubject {
-        stop: Some(StopCommand::Order(order.clone()).id()),
-        credential: Some(credential),
-        ..about_order(id)
+    let stop = |order: Order, kind, id| {
+        let stop = StopCommand::Order(order);
+        let subject = AuditSubject { stop: Some(stop.id()), credential: Some(credential), ..about_order(id) };
+        Sent::Stop(stop, kind, subject)
     };
     let about_closing = AuditSubject {
         session: Some(session.statement.session()),
         stop: Some(closing.id()),
         ..AuditSubject::default()
     };
-    let no_stop = cluster.order(104, OrderCommand::EnrolFacility { facility: name("clinic-2") }, 1);
-    let document = |request: &SignedRequest| Entry::Share { request: Some(request.clone()), credential: None };
+    let no_stop = StopCommand::Order(cluster.new_clinic(104));
     let facility = "facility-enrolled";
 
     let table = vec![
-        ("a bad signature", Sent::Items(item(forged.clone()).await?), "request-signature-invalid", document(&forged)),
-        ("a used number", Sent::Items(item(used.clone()).await?), "seq-used", document(&used)),
-        ("a foreign role", Sent::Items(item(foreign.clone()).await?), "role-missing", document(&foreign)),
-        ("a closed session", Sent::Items(item(late.clone()).await?), "session-closed", document(&late)),
-        ("over the session's limit", Sent::Items(item(above.clone()).await?), "seq-out-of-range", document(&above)),
-        (
-            "the placeholder for a CSR",
-            Sent::Items(placeholder),
-            "malformed",
-            Entry::Share { request: None, credential: Some(credential) },
-        ),
-        ("a batch too large", Sent::Items(too_many), "too-large", Entry::Share { request: None, credential: None }),
-        (
-            "a badly signed order",
-            Sent::Command(Command::Order(order)),
-            "signature-invalid",
-            Entry::Command(facility, about_order(101)),
-        ),
-        (
-            "a stop that nobody approved",
-            stop(&unapproved),
-            "approvals-missing",
-            Entry::Command("credential-suspended", about_stop(&unapproved, 102)),
-        ),
-        (
-            "a badly signed stop",
-            stop(&forged_stop),
-            "signature-invalid",
-            Entry::Command("credential-revoked", about_stop(&forged_stop, 103)),
-        ),
-        (
-            "a badly signed end",
-            Sent::Stop(closing),
-            "signature-invalid",
-            Entry::Command("session-closed", about_closing),
-        ),
-        ("no stop", stop(&no_stop), "not-stopping", Entry::Command(facility, about_order(104))),
+        ("a bad signature", document(forged).await?, "request-signature-invalid"),
+        ("a used number", document(used).await?, "seq-used"),
+        ("a foreign role", document(foreign).await?, "role-missing"),
+        ("a closed session", document(late).await?, "session-closed"),
+        ("over the session's limit", document(above).await?, "seq-out-of-range"),
+        ("the placeholder for a CSR", placeholder, "malformed"),
+        ("a batch too large", too_many, "too-large"),
+        ("a badly signed order", Sent::Command(Command::Order(order), facility, about_order(101)), "signature-invalid"),
+        ("a stop that nobody approved", stop(unapproved, "credential-suspended", 102), "approvals-missing"),
+        ("a badly signed stop", stop(forged_stop, "credential-revoked", 103), "signature-invalid"),
+        ("a badly signed end", Sent::Stop(closing, "session-closed", about_closing), "signature-invalid"),
+        ("no stop", Sent::Stop(no_stop, facility, about_order(104)), "not-stopping"),
     ];
     must_be_recorded(cluster, node, table).await?;
 
@@ -277,10 +249,7 @@ async fn refused_logins_certificates_or_crls_are_audited() -> anyhow::Result<()>
     let opened = |opening: &warifu_protocol::SessionOpening| {
         let (statement, command) = (&opening.statement, Command::SessionOpened(opening.clone()));
         let (session, credential) = (Some(statement.session()), Some(statement.credential));
-        (
-            Sent::Command(command),
-            Entry::Command("session-opened", AuditSubject { session, credential, ..AuditSubject::default() }),
-        )
+        Sent::Command(command, "session-opened", AuditSubject { session, credential, ..AuditSubject::default() })
     };
 
     let credential = physician.view.credential;
@@ -288,6 +257,7 @@ async fn refused_logins_certificates_or_crls_are_audited() -> anyhow::Result<()>
     let install = OrderCommand::InstallCertificate { credential, certificate: other_key, intermediates: Vec::new() };
     let install = cluster.order_at(101, physician.view.version.0, install, 1);
     let installing = AuditSubject { credential: Some(credential), ..about_order(101) };
+    let install = Sent::Command(Command::Order(install), "certificate-installed", installing);
 
     let revoking = cluster.cards_authority.crl(2, clock::now().minus(LISTS_AGE_MILLIS / 2), &[pharmacist.card.serial]);
     let no_list = [0x30; 40];
@@ -295,37 +265,15 @@ async fn refused_logins_certificates_or_crls_are_audited() -> anyhow::Result<()>
         clinic.must_apply(Command::Order(cluster.order(id, OrderCommand::update_crl(list, 2, None), 1))).await?;
     }
     let piece = |id, bytes: &[u8]| Command::CrlChunk { order: OrderId::new([id; 16]), index: 0, bytes: bytes.into() };
+    let chunk = |id, bytes: &[u8]| Sent::Command(piece(id, bytes), "crl-chunk", about_order(id));
 
-    let oversized = piece(106, &vec![0; LOG_ENTRY_BYTES_MAX]);
-
-    let ((unbound, about_unbound), (wrong_cluster, about_elsewhere)) = (opened(&foreign_card), opened(&elsewhere));
     let table = vec![
-        ("an unbound card", unbound, "card-unbound", about_unbound),
-        ("another cluster's session", wrong_cluster, "wrong-cluster", about_elsewhere),
-        (
-            "a certificate over another key",
-            Sent::Command(Command::Order(install)),
-            "certificate-refused",
-            Entry::Command("certificate-installed", installing),
-        ),
-        (
-            "a piece of no list",
-            Sent::Command(piece(103, b"piece")),
-            "crl-chunk-unexpected",
-            Entry::Command("crl-chunk", about_order(103)),
-        ),
-        (
-            "another piece",
-            Sent::Command(piece(102, b"piece")),
-            "crl-chunk-unexpected",
-            Entry::Command("crl-chunk", about_order(102)),
-        ),
-        (
-            "a command that fits into no entry",
-            Sent::Command(oversized),
-            "malformed",
-            Entry::Command("crl-chunk", about_order(106)),
-        ),
+        ("an unbound card", opened(&foreign_card), "card-unbound"),
+        ("another cluster's session", opened(&elsewhere), "wrong-cluster"),
+        ("a certificate over another key", install, "certificate-refused"),
+        ("a piece of no list", chunk(103, b"piece"), "crl-chunk-unexpected"),
+        ("another piece", chunk(102, b"piece"), "crl-chunk-unexpected"),
+        ("a command that fits into no entry", chunk(106, &vec![0; LOG_ENTRY_BYTES_MAX]), "malformed"),
     ];
     must_be_recorded(cluster, node, table).await?;
     // A whole list leaves its place, so the log has it refused.
@@ -335,8 +283,8 @@ async fn refused_logins_certificates_or_crls_are_audited() -> anyhow::Result<()>
     ensure!(revoking.len() <= CRL_CHUNK_BYTES, "the list has one piece");
     clinic.must_apply(piece(102, &revoking)).await?;
     let on_the_list = clinic.session(pharmacist, 3);
-    let (revoked, about_revoked) = opened(&clinic.opening(pharmacist, &on_the_list));
-    must_be_recorded(cluster, node, vec![("a revoked card", revoked, "card-revoked", about_revoked)]).await?;
+    let revoked = opened(&clinic.opening(pharmacist, &on_the_list));
+    must_be_recorded(cluster, node, vec![("a revoked card", revoked, "card-revoked")]).await?;
     clinic.must_apply(Command::SessionOpened(opening)).await?;
     clinic.must_sign(&[node, node_id(3)], &session.prescription(1, 1)?).await?;
 
@@ -344,14 +292,9 @@ async fn refused_logins_certificates_or_crls_are_audited() -> anyhow::Result<()>
     let policy = Policy { crl_age_millis_max: LISTS_AGE_MILLIS / 4, ..cluster.genesis.body().policy.clone() };
     let order = cluster.change(104, 1, OrderCommand::UpdatePolicy { policy }, &[1, 2]).await?;
     clinic.must_apply(Command::Order(order)).await?;
-    let (late, about_late) = opened(&clinic.opening(physician, &clinic.session(physician, 4)));
-    let request = session.prescription(2, 2)?;
-    let document = Sent::Items(vec![clinic.item(physician, &[node, node_id(3)], &request).await?]);
-    let of_document = Entry::Share { request: Some(request), credential: None };
-    let table = vec![
-        ("a stale list", late, "crl-stale", about_late),
-        ("a document on a stale list", document, "crl-stale", of_document),
-    ];
+    let late = opened(&clinic.opening(physician, &clinic.session(physician, 4)));
+    let document = Sent::document(&clinic, &[node, node_id(3)], session.prescription(2, 2)?).await?;
+    let table = vec![("a stale list", late, "crl-stale"), ("a document on a stale list", document, "crl-stale")];
     must_be_recorded(cluster, node, table).await
 }
 
@@ -420,9 +363,7 @@ async fn forbidden_peer_messages_are_audited() -> anyhow::Result<()> {
     let nodes = [1, 3].map(node_id);
     until_generated_at(&cluster, &nodes).await?;
     let (node, liar) = (nodes[0], node_id(2));
-    let keys = NodeKeys::load(&cluster.config(liar).node.keys)?;
-    let as_liar = client(&cluster, &keys.tls)?;
-    let identity = keys.identity(liar, cluster.genesis.cluster());
+    let (as_liar, identity) = (cluster.client_of(liar)?, cluster.identity(liar)?);
     let (ceremony, to, other) = (CeremonyId::new([1; 16]), node_id(3), PeerId::Node(liar));
 
     // Messages for another node, and a start of the liar that was not.
@@ -431,29 +372,16 @@ async fn forbidden_peer_messages_are_audited() -> anyhow::Result<()> {
     let index = cluster.confirmed_start(liar).await?;
     let about = AuditSubject { ceremony: Some(ceremony), node: Some(liar), ..AuditSubject::default() };
     let bound = |secret: CeremonySecret| {
-        let binding = SecretBinding {
-            to,
-            roster: warifu_protocol::ObjectVersion(1),
-            terms: [0; 32].into(),
-            secret: secret.digest(),
-        };
+        let binding = SecretBinding { to, roster: ObjectVersion(1), terms: [0; 32].into(), secret: secret.digest() };
         CeremonyCall::Bound(Box::new(BoundSecret { secret, binding: identity.sign(binding) }))
     };
+    let repair = CeremonySecret::Repair(RepairScalars { part, scalars: Vec::new() });
+    let state_root = CeremonyCall::StateRoot { boot: BootId::new([9; 16]), index };
     for (called, call, code, subject) in [
         ("secret without terms", CeremonyCall::Round2(Box::new(round2.clone())), "malformed", AuditSubject::default()),
         ("round-2 packages", bound(CeremonySecret::Round2(round2)), "malformed", about),
-        (
-            "parts of a repair",
-            bound(CeremonySecret::Repair(RepairScalars { part, scalars: Vec::new() })),
-            "malformed",
-            about,
-        ),
-        (
-            "state root",
-            CeremonyCall::StateRoot { boot: BootId::new([9; 16]), index },
-            "node-rolled-back",
-            AuditSubject::default(),
-        ),
+        ("parts of a repair", bound(repair), "malformed", about),
+        ("state root", state_root, "node-rolled-back", AuditSubject::default()),
     ] {
         let request = postcard::to_vec(&call)?;
         let time = if matches!(call, CeremonyCall::Bound(_)) { BULK_CALL } else { CALL };
@@ -478,8 +406,7 @@ async fn forbidden_peer_messages_are_audited() -> anyhow::Result<()> {
     let malformed: Expected = |refusal| matches!(refusal, CallRefusal::Malformed { .. });
     let denied: Expected = |refusal| matches!(refusal, CallRefusal::Denied { .. });
     let propose = |command: Command| postcard::to_vec(&OrderCall::Propose(Box::new(command)));
-    let order =
-        propose(Command::Order(cluster.order(9, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1)))?;
+    let order = propose(Command::Order(cluster.new_clinic(9)))?;
     let longer = [order.as_slice(), &[0]].concat();
     type Row<'a> = (&'a PeerClient, &'a PeerId, Role, &'a [u8], bool, Expected);
     let table: [Row<'_>; 8] = [
@@ -508,7 +435,7 @@ async fn refused_stops_do_not_fill_the_audit_log() -> anyhow::Result<()> {
     let stop = StopCommand::Order(cluster.order(1, OrderCommand::Suspend { credential }, 0));
     let started = Instant::now();
     for _ in 0..MANY {
-        refused(&cluster, node_id(1), Sent::Stop(stop.clone())).await?;
+        ensure_matches!(cluster.send_stop(node_id(1), &stop).await?, StopAnswer::Refused(_));
     }
     // A second of the wall clock is begun before the first and another after the last, and the clock may be a little
     // faster.

@@ -17,8 +17,7 @@ async fn node_absent_from_key_generation_is_repaired() -> anyhow::Result<()> {
     cluster.algorithm = KeyAlgorithm::Ed25519;
     let credential = enrol(&cluster).await?;
     assert_eq!(credential.holders, [1, 2, 3, 5].map(node_id));
-    cluster.start_node(node_id(4), false);
-    cluster.until_confirmed(&[node_id(4)]).await?;
+    cluster.rejoin(&[node_id(4)]).await?;
     for node in [2, 4, 5].map(node_id) {
         until_credential(&cluster, node, "completed", |view| view.holders.contains(&node_id(4))).await?;
     }
@@ -56,8 +55,7 @@ async fn old_shares_are_refreshed_automatically_under_any_leader() -> anyhow::Re
     cluster.algorithm = KeyAlgorithm::Ed25519;
     enrol(&cluster).await?;
     until_epoch(&cluster, node_id(1), Epoch(2), 2).await?;
-    let leader =
-        cluster.until(node_id(1), "led", |status| status.leader.is_some()).await?.leader.context("a leader")?;
+    let leader = cluster.until_led(node_id(1)).await?;
     cluster.stop_node(leader).await?;
     let other = (1..=5).map(node_id).find(|node| *node != leader).context("another node")?;
     let before = until_credential(&cluster, other, "there", |_| true).await?;

@@ -3,36 +3,27 @@
 use std::path::PathBuf;
 
 use anyhow::{Context as _, bail, ensure};
+use tokio::task::block_in_place;
 use warifu_core::registry::{encode, key, table};
 use warifu_node::commands::replacement::prepare;
 use warifu_node::daemon::admin::{AdminReply, AdminRequest};
-use warifu_node::disk::keys::NodeKeys;
+use warifu_node::daemon::start_files;
 use warifu_node::services::site_inbox::{InboxRequest, SiteItem};
 use warifu_protocol::{
-    Command, Consent, ConsentsFile, InboxCommand, InboxState, NodeEntry, NodeId, Order, OrderCommand, Posting,
-    RosterFile, Sha256, StoreId, chain_hash, verify_roster_chain,
+    Command, Consent, ConsentsFile, InboxCommand, InboxState, NodeEntry, Order, OrderCommand, Posting, RosterFile,
+    Sha256, StoreId, chain_hash, verify_roster_chain,
 };
-use warifu_testkit::{ensure_contains, ensure_eq, eventually, node_entry, until, until_some};
+use warifu_testkit::{ensure_eq, eventually, node_entry, until, until_some};
 
-use crate::cluster::corrupt_members::changed;
-use crate::cluster::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, log_until_snapshot, newest_snapshot};
-use crate::cluster::roster::{export, must, must_in_time, roster};
-use crate::cluster::support::{TestCluster, node_id};
-use crate::cluster::vouching::{ask, refusal_of};
+use crate::cluster::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, log_until_snapshot, newest_snapshot, start};
+use crate::cluster::roster::{export, must_in_time, roster};
+use crate::cluster::support::{TestCluster, as_trial, fails, node_id};
 
 /// Entries between two snapshots, so that a replacement fits in.
 const SELDOM: u64 = 4 * SNAPSHOT_ENTRIES;
 
-/// Starts a cluster that keeps its leader, and takes a snapshot after so many entries.
-pub(crate) async fn start(mut cluster: TestCluster, snapshot_entries: u64) -> anyhow::Result<TestCluster> {
-    cluster.configure(|config| config.raft.snapshot_entries = snapshot_entries);
-    cluster.keep_leader();
-    cluster.start_all().await?;
-    Ok(cluster)
-}
-
 async fn pin_at(cluster: &TestCluster, site: u8) -> anyhow::Result<Sha256> {
-    match ask(cluster, node_id(site), AdminRequest::RosterPin).await? {
+    match cluster.ask(node_id(site), AdminRequest::RosterPin).await? {
         AdminReply::RosterPin(pin) => Ok(pin),
         other => bail!("no pin: {other:?}"),
     }
@@ -47,12 +38,6 @@ pub(crate) async fn until_pinned(cluster: &TestCluster, sites: u8, orders: &[Ord
     Ok(pin)
 }
 
-pub(crate) fn fails<T>(outcome: anyhow::Result<T>, words: &str) -> anyhow::Result<()> {
-    let error = format!("{:#}", outcome.err().with_context(|| format!("no refusal with `{words}`"))?);
-    ensure!(error.contains(words), "{error}");
-    Ok(())
-}
-
 /// An order of two security officers that gives a site keys of theirs, and another address.
 pub(crate) fn takeover(cluster: &TestCluster, site: u8) -> Order {
     let port = cluster.config(node_id(site)).listen.quic.port();
@@ -61,14 +46,9 @@ pub(crate) fn takeover(cluster: &TestCluster, site: u8) -> Order {
 }
 
 pub(crate) fn roster_file(cluster: &TestCluster, name: &str, orders: &[Order]) -> anyhow::Result<PathBuf> {
-    let path = cluster.directory.path().join(name);
+    let path = cluster.path(name);
     std::fs::write(&path, serde_json::to_vec(&RosterFile { orders: orders.to_vec(), consents: Vec::new() })?)?;
     Ok(path)
-}
-
-pub(crate) async fn start_fails(cluster: &mut TestCluster, node: NodeId, words: &str) -> anyhow::Result<()> {
-    cluster.start_node(node, false);
-    fails(cluster.ended_node(node).await, words)
 }
 
 /// Returns the command by which an order's first approver puts it into the inbox.
@@ -79,8 +59,7 @@ pub(crate) fn posting(cluster: &TestCluster, order: &Order) -> Command {
 }
 
 async fn post(cluster: &TestCluster, order: &Order) -> anyhow::Result<()> {
-    cluster.until_proposed(node_id(1), posting(cluster, order)).await?.outcome?;
-    Ok(())
+    cluster.apply(node_id(1), posting(cluster, order)).await.map(drop)
 }
 
 async fn until_listed(
@@ -90,7 +69,7 @@ async fn until_listed(
     is_so: impl Fn(&SiteItem) -> bool,
 ) -> anyhow::Result<()> {
     let is_it = |item: &SiteItem| item.digest == order.body.digest() && is_so(item);
-    eventually(async || match ask(cluster, node_id(site), AdminRequest::Inbox(InboxRequest::List)).await? {
+    eventually(async || match cluster.ask(node_id(site), AdminRequest::Inbox(InboxRequest::List)).await? {
         AdminReply::Inbox(items) if items.iter().any(is_it) => Ok(()),
         other => bail!("the inbox of site {site} is not as expected: {other:?}"),
     })
@@ -113,53 +92,44 @@ async fn legacy_cluster_refuses_replacement_without_consent() -> anyhow::Result<
     until_listed(&cluster, 1, &order, warns).await?;
     let consent = AdminRequest::Consent { order: Box::new(order.clone()) };
     for site in 1..threshold {
-        ensure_eq!(ask(&cluster, node_id(site), consent.clone()).await?, AdminReply::ConsentLogged);
+        ensure_eq!(cluster.ask(node_id(site), consent.clone()).await?, AdminReply::ConsentLogged);
     }
     until_listed(&cluster, 1, &order, |item| item.state == InboxState::Waiting && item.consents_missing == 1).await?;
-    fails(ask(&cluster, node_id(1), consent).await, "already consented")?;
-    fails(must(&cluster, 1, order.clone()).await, &one_short)?;
+    fails(cluster.ask(node_id(1), consent).await, "already consented")?;
+    fails(cluster.apply_order(node_id(1), order.clone()).await, &one_short)?;
 
     let applied = cluster.write(last, 9).await?;
-    ask(&cluster, last, AdminRequest::Snapshot).await?;
+    cluster.ask(last, AdminRequest::Snapshot).await?;
     let made = async || Ok(newest_snapshot(&cluster, last).filter(|(index, _)| *index >= applied));
     let (_, path) = until_some("a snapshot is made", made).await?;
-    let mut replaced = Parts::read(&path)?;
     let revised = verify_roster_chain(&cluster.genesis, std::slice::from_ref(&order))?;
     let mut consents = Vec::new();
     for site in (1..threshold).map(node_id) {
-        let identity = NodeKeys::load(&cluster.config(site).node.keys)?.identity(site, revised.cluster);
-        consents.push(identity.sign(Consent { order: order.body.digest() }));
+        consents.push(cluster.identity(site)?.sign(Consent { order: order.body.digest() }));
     }
-    replaced.content = changed(&replaced.content, |pairs| {
-        pairs.insert(key(table::ROSTER_ORDER, &[&1_u64.to_be_bytes()]), encode(&order));
-        pairs.insert(key(table::ROSTER_CONSENTS, &[&1_u64.to_be_bytes()]), encode(&(1_u64, &consents)));
-        pairs.insert(key(table::CLUSTER, &[]), encode(&revised));
-    });
-    let mut downgraded = Parts::read(&path)?;
-    downgraded.content =
-        changed(&downgraded.content, |pairs| drop(pairs.insert(key(table::LOG_VERSION, &[]), encode(&5_u16))));
+    let replaced = Parts::read(&path)?
+        .with(key(table::ROSTER_ORDER, &[&1_u64.to_be_bytes()]), encode(&order))
+        .with(key(table::ROSTER_CONSENTS, &[&1_u64.to_be_bytes()]), encode(&(1_u64, &consents)))
+        .with(key(table::CLUSTER, &[]), encode(&revised));
+    let downgraded = Parts::read(&path)?.with(key(table::LOG_VERSION, &[]), encode(&5_u16));
     cluster.stop_node(last).await?;
     let unconsented = format!("with the consent of {one_short}");
-    for (mut forged, words) in [(replaced, unconsented.as_str()), (downgraded, "older roster or log version")] {
-        forged.position = (forged.position.0 + 100, nodes.into(), forged.position.2 + 1_000);
-        let refusal = refusal_of(&cluster, &forged, last, node_id(1)).await?;
-        ensure!(refusal.contains(words), "{refusal}");
+    for (forged, words) in [(replaced, unconsented.as_str()), (downgraded, "older roster or log version")] {
+        forged.far_ahead(last).must_be_refused(&cluster, last, node_id(1), words).await?;
     }
 
     std::fs::write(ConsentsFile::beside(&forged_file), serde_json::to_vec(&ConsentsFile { consents })?)?;
     cluster.config_mut(last).node.roster = Some(forged_file);
-    start_fails(&mut cluster, last, &unconsented).await
+    cluster.start_fails(last, &unconsented).await.map(drop)
 }
 
 /// Makes new keys and an empty store for a stopped node, and returns the order that admits them.
 async fn new_store(cluster: &mut TestCluster, site: u8, version: u64) -> anyhow::Result<Order> {
-    let (node, directory) = (node_id(site), cluster.directory.path().join(format!("new-{site}")));
+    let (node, directory) = (node_id(site), cluster.path(&format!("new-{site}")));
     let config = cluster.config_mut(node);
     (config.node.keys, config.node.data) = (directory.join("keys"), directory.join("data"));
     let (files, address) = (config.node.clone(), config.listen.quic.to_string());
-    let new =
-        tokio::task::spawn_blocking(move || prepare(&files.keys, &files.data, &files.genesis, node, &address, None))
-            .await??;
+    let new = block_in_place(|| prepare(&files.keys, &files.data, &files.genesis, node, &address, None))?;
     Ok(cluster.order_at(0xa0 + site, version, OrderCommand::ReplaceStore { node: new.node, store: new.store }, 2))
 }
 
@@ -167,9 +137,7 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
     let mut cluster = start(TestCluster::found_legacy(nodes, threshold)?, SELDOM).await?;
     let founded = until_pinned(&cluster, nodes, &[]).await?;
     let survivors = Vec::from_iter((1..=threshold).map(node_id));
-    for site in threshold + 1..=nodes {
-        cluster.stop_node(node_id(site)).await?;
-    }
+    cluster.stop_nodes(&cluster.nodes()[threshold.into()..]).await?;
     let before_admission = log_until_snapshot(&cluster, &survivors, SNAPSHOT_ENTRIES, 10).await?;
     let mut chain = Vec::new();
     for (site, version) in (threshold + 1..=nodes).zip(1..) {
@@ -184,7 +152,7 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
             } else {
                 AdminRequest::Consent { order: Box::new(order.clone()) }
             };
-            ask(&cluster, *survivor, request).await?;
+            cluster.ask(*survivor, request).await?;
         }
         if version > 1 {
             must_in_time(&cluster, threshold, &order).await?;
@@ -196,19 +164,10 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
         let file = roster_file(&cluster, &format!("roster-{site}.json"), &chain)?;
         cluster.config_mut(node).node.roster = Some(file.clone());
         cluster.config_mut(node).node.roster_pin = None;
-        ensure_contains!(
-            format!(
-                "{:?}",
-                warifu_node::daemon::start_files::check(
-                    &crate::cluster::support::as_trial(cluster.config(node)),
-                    &Default::default()
-                )
-            ),
-            "with the consent of 0"
-        );
+        fails(start_files::check(&as_trial(cluster.config(node)), &Default::default()), "with the consent of 0")?;
         for (pin, words) in [(Sha256::new([1; 32]), "does not go through"), (founded, "with the consent of 0")] {
             cluster.config_mut(node).node.roster_pin = Some(pin);
-            start_fails(&mut cluster, node, words).await?;
+            cluster.start_fails(node, words).await?;
         }
         // The first store takes the newest pin, and the second an older one with the consents since.
         if version == 1 {
@@ -216,8 +175,7 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
         } else {
             export(&cluster, 1, &file).await?;
         }
-        cluster.start_node(node, false);
-        cluster.until_confirmed(&[node]).await?;
+        cluster.rejoin(&[node]).await?;
         let (installed, _) = newest_snapshot(&cluster, node).context("the new store got a snapshot")?;
         ensure!(version > 1 || installed <= before_admission, "{installed} is after {before_admission}");
     }
@@ -243,32 +201,26 @@ async fn three_survivors_of_five_admit_two_pinned_stores() -> anyhow::Result<()>
 /// Has the first `sites` sites log their consents to a replacement, and waits until all of them have applied them.
 async fn consent(cluster: &TestCluster, sites: u8, order: &Order) -> anyhow::Result<()> {
     for site in (1..=sites).map(node_id) {
-        ask(cluster, site, AdminRequest::Consent { order: Box::new(order.clone()) }).await?;
+        cluster.ask(site, AdminRequest::Consent { order: Box::new(order.clone()) }).await?;
     }
     let applied = cluster.status(node_id(sites)).await?.applied;
-    for site in (1..sites).map(node_id) {
-        cluster.until(site, "past the consents", |status| status.applied >= applied).await?;
-    }
-    Ok(())
+    cluster.until_applied(&Vec::from_iter((1..sites).map(node_id)), applied).await
 }
 
 async fn a_running_node_is_kept(nodes: u8, threshold: u8) -> anyhow::Result<()> {
     let mut cluster = start(TestCluster::found(nodes, threshold, Default::default())?, SELDOM).await?;
-    for site in threshold + 1..=nodes {
-        cluster.stop_node(node_id(site)).await?;
-    }
+    cluster.stop_nodes(&cluster.nodes()[threshold.into()..]).await?;
     cluster.write(node_id(1), 9).await?;
-    let leader =
-        cluster.until(node_id(1), "led", |status| status.leader.is_some()).await?.leader.context("a leader")?;
+    let leader = cluster.until_led(node_id(1)).await?;
     let follower = if leader.get() == 1 { 2 } else { 1 };
     let (wrong, is_running) = (takeover(&cluster, follower), format!("node {follower} is running"));
     consent(&cluster, threshold, &wrong).await?;
-    fails(must(&cluster, follower, wrong.clone()).await, &is_running)?;
+    fails(cluster.apply_order(node_id(follower), wrong.clone()).await, &is_running)?;
     // Three nodes are the fewest that a roster may have.
     if nodes > 3 {
         let others = cluster.genesis.body().nodes.iter().filter(|node| node.id != leader).cloned().collect();
         let removal = cluster.change(0xe1, 1, roster(&cluster, others), &[1, 2, 3]).await?;
-        fails(must(&cluster, leader.get(), removal).await, &format!("node {leader} is running"))?;
+        fails(cluster.apply_order(leader, removal).await, &format!("node {leader} is running"))?;
     }
     post(&cluster, &wrong).await?;
     let is_blocked =

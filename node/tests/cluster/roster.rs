@@ -5,8 +5,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, bail};
-use warifu_core::registry::{MemoryStore, Overlay, Registry as _, found};
+use tokio::task::block_in_place;
+use warifu_core::registry::{MemoryStore, Registry as _};
 use warifu_core::site::gate::Gate;
+use warifu_node::base::clock;
+use warifu_node::commands::replacement::prepare;
 use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_node::disk::config::NodeConfig;
 use warifu_node::replicated::adapter::{Inspector, members};
@@ -15,32 +18,24 @@ use warifu_node::replicated::raft::{
     InspectEntries as _, InspectedEntry, InspectedPayload, LogPosition, MembershipView,
 };
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
-use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
+use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{
-    BootId, Command, LOG_ENTRY_VERSION, LogEntry, NodeEntry, NodeId, Order, OrderCommand, Policy, SpkiHash, StoreId,
-    UnixMillis, verify_roster_chain,
+    AuditEvent, BootId, Command, LOG_ENTRY_VERSION, LogEntry, NodeEntry, NodeId, Order, OrderCommand, Policy, SpkiHash,
+    StoreId, UnixMillis, verify_roster_chain,
 };
-use warifu_testkit::until_some;
+use warifu_testkit::{ensure_contains, founded_store, until_some};
 
-use crate::cluster::support::{TestCluster, name, node_id};
+use crate::cluster::support::{TestCluster, node_id};
 
 pub(crate) fn roster(cluster: &TestCluster, nodes: Vec<NodeEntry>) -> OrderCommand {
     let body = cluster.genesis.body();
     OrderCommand::UpdateRoster { nodes, coordinators: body.coordinators.clone(), officers: body.officers.clone() }
 }
 
-pub(crate) async fn must(cluster: &TestCluster, at: u8, order: Order) -> anyhow::Result<u64> {
-    let verdict = cluster.until_proposed(node_id(at), Command::Order(order)).await?;
-    match verdict.outcome {
-        Ok(_) => Ok(verdict.index),
-        Err(refusal) => bail!("refused: {refusal}"),
-    }
-}
-
 /// Again while consensus is still busy with the change before, or shares of a removed node still count.
 pub(crate) async fn must_in_time(cluster: &TestCluster, at: u8, order: &Order) -> anyhow::Result<u64> {
     let passes = |error: &str| error.contains("still in progress") || error.contains("are still valid");
-    let propose = async || match must(cluster, at, order.clone()).await {
+    let propose = async || match cluster.apply_order(node_id(at), order.clone()).await {
         Err(error) if passes(&error.to_string()) => Ok(None),
         outcome => outcome.map(Some),
     };
@@ -51,15 +46,15 @@ pub(crate) async fn must_in_time(cluster: &TestCluster, at: u8, order: &Order) -
 pub(crate) async fn export(cluster: &TestCluster, from: u8, to: &Path) -> anyhow::Result<Vec<Order>> {
     let mut orders: Vec<Order> = Vec::new();
     loop {
-        let read = OrderCall::Read(Read::RosterOrders { after: orders.len() as u64 });
-        match cluster.call(node_id(from), &read).await? {
-            OrderReply::View(Some(View::RosterOrders(more))) if more.is_empty() => break,
-            OrderReply::View(Some(View::RosterOrders(more))) => orders.extend(more),
+        match cluster.read(node_id(from), Read::RosterOrders { after: orders.len() as u64 }).await? {
+            Some(View::RosterOrders(more)) if more.is_empty() => break,
+            Some(View::RosterOrders(more)) => orders.extend(more),
             other => bail!("no orders: {other:?}"),
         }
     }
-    let socket = cluster.config(node_id(from)).admin_socket();
-    let AdminReply::Roster(file) = admin::ask(&socket, &AdminRequest::Roster).await? else { bail!("no roster file") };
+    let AdminReply::Roster(file) = cluster.ask(node_id(from), AdminRequest::Roster).await? else {
+        bail!("no roster file")
+    };
     assert_eq!(file.orders, orders);
     std::fs::write(to, serde_json::to_vec(&file)?)?;
     Ok(orders)
@@ -80,8 +75,7 @@ pub(crate) async fn lose_and_replace(
     version: u64,
 ) -> anyhow::Result<PathBuf> {
     let lost = admit_new_store(cluster, victim, version, |_| Ok(())).await?;
-    cluster.start_node(victim, false);
-    cluster.until_confirmed(&[victim]).await?;
+    cluster.rejoin(&[victim]).await?;
     Ok(lost)
 }
 
@@ -90,30 +84,25 @@ pub(crate) async fn admit_new_store(
     cluster: &mut TestCluster,
     victim: NodeId,
     version: u64,
-    fill: impl FnOnce(&NodeConfig) -> anyhow::Result<()> + Send + 'static,
+    fill: impl FnOnce(&NodeConfig) -> anyhow::Result<()>,
 ) -> anyhow::Result<PathBuf> {
     if cluster.is_running(victim) {
         cluster.stop_node(victim).await?;
     }
     let old = cluster.config(victim).clone();
-    let lost = cluster.directory.path().join(format!("lost-{version}"));
+    let lost = cluster.path(&format!("lost-{version}"));
     std::fs::rename(&old.node.data, &lost)?;
     let address = cluster.genesis.node(victim).context("a founder")?.address.clone();
-    let keys = cluster.directory.path().join(format!("new-keys-{version}"));
-    let (new_keys, node) = (keys.clone(), old.node.clone());
-    let prepare = move || {
-        warifu_node::commands::replacement::prepare(&new_keys, &node.data, &node.genesis, victim, &address, None)
-    };
-    let replacement = tokio::task::spawn_blocking(prepare).await??;
-    let filled = old.clone();
-    tokio::task::spawn_blocking(move || fill(&filled)).await??;
+    let keys = cluster.path(&format!("new-keys-{version}"));
+    let replacement = block_in_place(|| prepare(&keys, &old.node.data, &old.node.genesis, victim, &address, None))?;
+    block_in_place(|| fill(&old))?;
     let command = OrderCommand::ReplaceStore { node: replacement.node.clone(), store: replacement.store };
     let other = if victim == node_id(1) { 2 } else { 1 };
     // The proposer consents last, and so has applied all consents.
     let consents = |site: &u8| cluster.is_running(node_id(*site));
     let sites = Vec::from_iter((1..=NodeId::MAX).rev().filter(consents));
-    must(cluster, other, cluster.change(0xa0 + version as u8, version, command, &sites).await?).await?;
-    let file = cluster.directory.path().join(format!("roster-{version}.json"));
+    cluster.apply_order(node_id(other), cluster.change(0xa0 + version as u8, version, command, &sites).await?).await?;
+    let file = cluster.path(&format!("roster-{version}.json"));
     let orders = export(cluster, other, &file).await?;
     cluster.know(&verify_roster_chain(&cluster.genesis, &orders)?.nodes);
     let config = cluster.config_mut(victim);
@@ -124,16 +113,13 @@ pub(crate) async fn admit_new_store(
 #[tokio::test(flavor = "multi_thread")]
 async fn site_consents_locally_only_to_applicable_orders() -> anyhow::Result<()> {
     let cluster = TestCluster::start(3, 2).await?;
-    let socket = cluster.config(node_id(1)).admin_socket();
     let policy = || OrderCommand::UpdatePolicy { policy: Policy { session_signatures_max: 77, ..Policy::default() } };
-    let ask = async |order: &Order| {
-        admin::ask(&socket, &AdminRequest::PreviewConsent { order: Box::new(order.clone()) }).await
-    };
+    let preview = |order| AdminRequest::PreviewConsent { order: Box::new(order) };
     let good = cluster.order_at(1, 1, policy(), 1);
     let mut foreign = good.clone();
     foreign.body.cluster = warifu_protocol::ClusterId::new([9; 32]);
     let mut expired = good.clone();
-    expired.body.not_after = warifu_node::base::clock::now().minus(1);
+    expired.body.not_after = clock::now().minus(1);
     let mut forged = good.clone();
     forged.approvals[0].signature.0[3] ^= 1;
     let given = cluster.change(2, 1, policy(), &[1]).await?;
@@ -143,20 +129,14 @@ async fn site_consents_locally_only_to_applicable_orders() -> anyhow::Result<()>
         ("past its end", expired, "expired at"),
         ("a forged approval", forged, "does not verify"),
         ("another version", cluster.order_at(3, 7, policy(), 2), "written for version 7"),
-        (
-            "one that needs no consent",
-            cluster.order(4, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1),
-            "needs no site consents",
-        ),
+        ("one that needs no consent", cluster.new_clinic(4), "needs no site consents"),
         ("one that no node would apply", cluster.order_at(5, 1, small, 2), "session_signatures_max"),
         ("one that this site has consented to", given.clone(), "already"),
     ] {
-        match ask(&order).await? {
-            AdminReply::Error(error) => assert!(error.contains(said), "{case}: {error}"),
-            other => bail!("{case}: {other:?}"),
-        }
+        let reason = cluster.refusal(node_id(1), preview(order)).await.context(case)?;
+        assert!(reason.contains(said), "{case}: {reason}");
     }
-    let AdminReply::Preview(lines) = ask(&good).await? else { bail!("no preview") };
+    let AdminReply::Preview(lines) = cluster.ask(node_id(1), preview(good)).await? else { bail!("no preview") };
     let text = lines.join("\n");
     for part in [
         "UPDATE THE POLICY",
@@ -167,22 +147,9 @@ async fn site_consents_locally_only_to_applicable_orders() -> anyhow::Result<()>
         assert!(text.contains(part), "{part}: {text}");
     }
     let events = cluster.events(node_id(1)).await?;
-    let consented = |entry: &warifu_protocol::AuditEvent| matches!(entry, warifu_protocol::AuditEvent::Consented { order, digest, .. } if *order == given.body.id && *digest == given.body.digest());
-    assert_eq!(
-        events.iter().filter(|event| consented(event)).count(),
-        1,
-        "the one consent that was given is on record"
-    );
+    let consented = |event: &&AuditEvent| matches!(event, AuditEvent::Consented { order, digest, .. } if *order == given.body.id && *digest == given.body.digest());
+    assert_eq!(events.iter().filter(consented).count(), 1, "the one consent that was given is on record");
     Ok(())
-}
-
-pub(crate) fn founded(cluster: &TestCluster) -> anyhow::Result<MemoryStore> {
-    let mut store = MemoryStore::default();
-    let mut overlay = Overlay::new(&store);
-    found(&mut overlay, &cluster.genesis)?;
-    let changes = overlay.into_changes();
-    store.write(&changes);
-    Ok(store)
 }
 
 pub(crate) fn status(cluster: &TestCluster, store: &MemoryStore, founder: bool) -> anyhow::Result<Arc<CurrentCluster>> {
@@ -193,17 +160,23 @@ pub(crate) fn status(cluster: &TestCluster, store: &MemoryStore, founder: bool) 
     Ok(Arc::new(CurrentCluster::open(store, None, own, founder, BTreeMap::new(), gate)?))
 }
 
+/// Returns an entry that node 2 sends as the leader of its term, and does not call committed.
+fn entry(index: u64, payload: InspectedPayload<'_>) -> InspectedEntry<'_> {
+    let position = LogPosition { term: 1, leader: 2, index };
+    InspectedEntry { position, payload, claimed_committed: false, inherited: false }
+}
+
 #[tokio::test]
 async fn mistimed_entries_are_followed_only_when_safe() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
-    let inspector = Inspector::new(status(&cluster, &founded(&cluster)?, true)?);
+    let inspector = Inspector::new(status(&cluster, &founded_store(&cluster.genesis), true)?);
     let skew = Policy::default().clock_skew_millis_max;
-    let now = warifu_node::base::clock::now();
-    let clinic = cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1);
+    let now = clock::now();
+    let clinic = cluster.new_clinic(1);
     let judge = |at: UnixMillis, claimed_committed: bool, inherited: bool| {
         let bytes = LogEntry::new(at, Command::Order(clinic.clone())).encode().expect("a small entry");
-        let (position, payload) = (LogPosition { term: 1, leader: 2, index: 9 }, InspectedPayload::Command(&bytes));
-        inspector.inspect(node_id(2), &[InspectedEntry { position, payload, claimed_committed, inherited }]).is_ok()
+        let sent = entry(9, InspectedPayload::Command(&bytes));
+        inspector.inspect(node_id(2), &[InspectedEntry { claimed_committed, inherited, ..sent }]).is_ok()
     };
     let (old, new, future) = (now.minus(skew + 5_000), now, now.plus(skew + 60_000));
     let ahead = now.plus(skew - 10_000);
@@ -232,22 +205,13 @@ async fn mistimed_entries_are_followed_only_when_safe() -> anyhow::Result<()> {
 #[tokio::test]
 async fn entries_before_one_that_is_ahead_are_taken() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
-    let inspector = Inspector::new(status(&cluster, &founded(&cluster)?, true)?);
-    let clinic = Command::Order(cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1));
-    let now = warifu_node::base::clock::now();
-    let bytes: Vec<_> = [now.minus(1_000), now, now.plus(10_000), now.plus(11_000)]
-        .into_iter()
-        .map(|at| LogEntry::new(at, clinic.clone()).encode())
-        .collect::<Result<_, _>>()?;
-    let entries: Vec<_> = (9..)
-        .zip(&bytes)
-        .map(|(index, bytes)| InspectedEntry {
-            position: LogPosition { term: 1, leader: 2, index },
-            payload: InspectedPayload::Command(bytes),
-            claimed_committed: false,
-            inherited: false,
-        })
-        .collect();
+    let inspector = Inspector::new(status(&cluster, &founded_store(&cluster.genesis), true)?);
+    let clinic = Command::Order(cluster.new_clinic(1));
+    let now = clock::now();
+    let encode = |at| LogEntry::new(at, clinic.clone()).encode().expect("a small entry");
+    let bytes = [now.minus(1_000), now, now.plus(10_000), now.plus(11_000)].map(encode);
+    let entries =
+        Vec::from_iter((9..).zip(&bytes).map(|(index, bytes)| entry(index, InspectedPayload::Command(bytes))));
     let refusal = inspector.inspect(node_id(2), &entries).expect_err("two are ahead");
     assert_eq!(refusal.index, Some(11), "those before it are tried alone");
     inspector.inspect(node_id(2), &entries[..2])?;
@@ -257,11 +221,11 @@ async fn entries_before_one_that_is_ahead_are_taken() -> anyhow::Result<()> {
 #[tokio::test]
 async fn leader_backdates_entries_by_fixed_lag() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
-    let inspector = Inspector::new(status(&cluster, &founded(&cluster)?, true)?);
-    let clinic = Command::Order(cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1));
-    let before = warifu_node::base::clock::now();
+    let inspector = Inspector::new(status(&cluster, &founded_store(&cluster.genesis), true)?);
+    let clinic = Command::Order(cluster.new_clinic(1));
+    let before = clock::now();
     let bytes = inspector.admit(node_id(1), postcard::to_vec(&clinic)?)?;
-    let after = warifu_node::base::clock::now();
+    let after = clock::now();
     let at = LogEntry::decode(&bytes)?.at;
     assert!(
         (before.minus(ENTRY_LAG_MILLIS)..=after.minus(ENTRY_LAG_MILLIS)).contains(&at),
@@ -273,42 +237,33 @@ async fn leader_backdates_entries_by_fixed_lag() -> anyhow::Result<()> {
 #[tokio::test]
 async fn entry_of_unknown_version_is_not_appended() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
-    let inspector = Inspector::new(status(&cluster, &founded(&cluster)?, true)?);
-    let clinic = cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1);
+    let inspector = Inspector::new(status(&cluster, &founded_store(&cluster.genesis), true)?);
+    let clinic = cluster.new_clinic(1);
     let judge = |version: u16| {
-        let entry = LogEntry::new(warifu_node::base::clock::now(), Command::Order(clinic.clone())).in_version(version);
-        let bytes = entry.encode().expect("a small entry");
-        let (position, payload) = (LogPosition { term: 1, leader: 2, index: 9 }, InspectedPayload::Command(&bytes));
-        inspector.inspect(node_id(2), &[InspectedEntry { position, payload, claimed_committed: true, inherited: true }])
+        let logged = LogEntry::new(clock::now(), Command::Order(clinic.clone())).in_version(version);
+        let bytes = logged.encode().expect("a small entry");
+        let sent = entry(9, InspectedPayload::Command(&bytes));
+        inspector.inspect(node_id(2), &[InspectedEntry { claimed_committed: true, inherited: true, ..sent }])
     };
     judge(LOG_ENTRY_VERSION)?;
     let refusal = judge(LOG_ENTRY_VERSION + 1).expect_err("a newer version");
     assert_eq!(refusal.index, Some(9));
-    assert!(
-        refusal.reason.contains(&format!("version {}", LOG_ENTRY_VERSION + 1))
-            && refusal.reason.contains("upgrade this node"),
-        "{refusal}"
-    );
+    ensure_contains!(refusal.reason, &format!("version {}", LOG_ENTRY_VERSION + 1));
+    ensure_contains!(refusal.reason, "upgrade this node");
     Ok(())
 }
 
 #[tokio::test]
 async fn a_membership_that_no_order_planned_is_refused_by_every_follower() -> anyhow::Result<()> {
     let cluster = TestCluster::found(3, 2, Policy::default())?;
-    let store = founded(&cluster)?;
+    let store = founded_store(&cluster.genesis);
     let inspector = Inspector::new(status(&cluster, &store, true)?);
     let judge = |voters: &[&[u8]], edit: &dyn Fn(&mut BTreeMap<NodeId, warifu_node::replicated::raft::RosterNode>)| {
         let mut nodes = members(&cluster.genesis);
         edit(&mut nodes);
         let voters = voters.iter().map(|set| set.iter().map(|id| node_id(*id)).collect::<BTreeSet<_>>()).collect();
         let payload = InspectedPayload::Membership(MembershipView { voters, nodes });
-        let entry = InspectedEntry {
-            position: LogPosition { term: 1, leader: 2, index: 9 },
-            payload,
-            claimed_committed: true,
-            inherited: false,
-        };
-        inspector.inspect(node_id(2), &[entry])
+        inspector.inspect(node_id(2), &[InspectedEntry { claimed_committed: true, ..entry(9, payload) }])
     };
     judge(&[&[1, 2, 3]], &|_| {}).expect("the founders' own");
     let strangers_key = SpkiHash::new([7; 32]);

@@ -2,15 +2,13 @@
 
 use crate::cluster::clinic::load_lists;
 use crate::cluster::keys::{answer, give_key, item, signature};
-use crate::cluster::support::{TestCluster, free_port, name, node_id, page};
+use crate::cluster::support::{TestCluster, name, node_id};
 use anyhow::{Context as _, bail};
 use warifu_pki::{CertificateKey, assemble_csr, render_csr, verify_csr};
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::wire::{
-    CredentialState, CredentialView, NotYet, OrderCall, OrderReply, Read, SignAnswer, SignItem, SignWork, View,
-};
+use warifu_protocol::wire::{CredentialState, CredentialView, NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, Policy, SubjectFields};
-use warifu_testkit::{eventually, metric_value};
+use warifu_testkit::{ensure_matches, eventually, metric_value};
 use warifu_threshold::GroupKey;
 
 pub(crate) const CREDENTIAL: CredentialId = CredentialId::new([9; 16]);
@@ -50,15 +48,14 @@ pub(crate) async fn until_credential(
 }
 
 pub(crate) async fn csr_item(cluster: &TestCluster, nodes: &[NodeId]) -> anyhow::Result<SignItem> {
-    let read = cluster.call(nodes[0], &OrderCall::Read(Read::Credential(CREDENTIAL))).await?;
-    let OrderReply::View(Some(View::Credential(view))) = read else { bail!("{read:?}") };
+    let view = cluster.credential(nodes[0], CREDENTIAL).await?;
     item(cluster, SignWork::CsrAt { credential: CREDENTIAL, version: view.version }, Epoch(1), nodes).await
 }
 
 pub(crate) async fn until_generated_at(cluster: &TestCluster, nodes: &[NodeId]) -> anyhow::Result<()> {
     let applied = cluster.status(node_id(1)).await?.applied;
     for node in nodes {
-        cluster.until(*node, "up to date", |status| status.applied >= applied).await?;
+        cluster.until_applied(&[*node], applied).await?;
         // Node 1's state shows an entry before its status counts it.
         until_credential(cluster, *node, "generated", |view| view.state != CredentialState::Generating).await?;
     }
@@ -68,18 +65,17 @@ pub(crate) async fn until_generated_at(cluster: &TestCluster, nodes: &[NodeId]) 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_reports_why_it_is_not_ready() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
-    let port = free_port()?;
-    cluster.config_mut(node_id(1)).listen.http = ([127, 0, 0, 1], port).into();
+    cluster.serve_pages(node_id(1))?;
     cluster.start_node(node_id(1), true);
-    let reasons = until_page(port, "/readyz", |status, _| status == 503).await?;
+    let reasons = until_page(&cluster, "/readyz", |status, _| status == 503).await?;
     assert!(reasons.contains("not confirmed since it started"), "one node of three is never confirmed: {reasons}");
-    assert_eq!(metric(port, "warifu_node_confirmed").await?, 0);
+    assert_eq!(cluster.metric(node_id(1), "warifu_node_confirmed").await?, 0);
 
     for node in [2, 3] {
         cluster.start_node(node_id(node), true);
     }
     cluster.until_founded().await?;
-    let (status, reasons) = page(port, "/readyz").await?;
+    let (status, reasons) = cluster.page(node_id(1), "/readyz").await?;
     assert!(
         status == 503 && reasons.contains("there is no CRL of ") && !reasons.contains("not confirmed"),
         "{status}: {reasons}"
@@ -87,20 +83,20 @@ async fn node_reports_why_it_is_not_ready() -> anyhow::Result<()> {
     let credential = enrol(&cluster).await?;
     load_lists(&cluster, 1).await?;
     // A leader that is not known for a moment is a reason too.
-    let ready = until_page(port, "/readyz", |status, _| status == 200).await?;
+    let ready = until_page(&cluster, "/readyz", |status, _| status == 200).await?;
     assert_eq!(ready, "ready\n");
 
     let nodes = [node_id(1), node_id(3)];
     until_generated_at(&cluster, &nodes).await?;
-    assert_eq!(metric(port, "warifu_node_signature_shares_total").await?, 1, "the test signature");
+    assert_eq!(cluster.metric(node_id(1), "warifu_node_signature_shares_total").await?, 1, "the test signature");
     csr(&cluster, &credential, &nodes).await?;
-    assert_eq!(metric(port, "warifu_node_signature_shares_total").await?, 2);
-    assert_eq!(metric(port, "warifu_node_confirmed").await?, 1);
-    check_metrics(&mut cluster, port).await
+    assert_eq!(cluster.metric(node_id(1), "warifu_node_signature_shares_total").await?, 2);
+    assert_eq!(cluster.metric(node_id(1), "warifu_node_confirmed").await?, 1);
+    check_metrics(&mut cluster).await
 }
 
 /// Checks node 1's metrics of a cluster that has logged something, then after the loss of node 2.
-async fn check_metrics(cluster: &mut TestCluster, port: u16) -> anyhow::Result<()> {
+async fn check_metrics(cluster: &mut TestCluster) -> anyhow::Result<()> {
     let value = |page: &str, name: &str| metric_value(page, &format!("warifu_node_{name}"));
     let positive = [
         "link_up{peer=\"2\"}",
@@ -125,14 +121,14 @@ async fn check_metrics(cluster: &mut TestCluster, port: u16) -> anyhow::Result<(
         ("limit_used_percent{limit=\"inbox\"}", Some(0.0)),
         ("limit_used_percent{limit=\"crls\"}", Some(0.0)),
     ];
-    until_page(port, "/metrics", |_, page| {
+    until_page(cluster, "/metrics", |_, page| {
         positive.iter().all(|name| value(page, name) > Some(0.0))
             && exact.iter().all(|(name, expected)| value(page, name) == *expected)
     })
     .await?;
 
     cluster.stop_node(node_id(2)).await?;
-    let page = until_page(port, "/metrics", |_, page| {
+    let page = until_page(cluster, "/metrics", |_, page| {
         value(page, "link_up{peer=\"2\"}") == Some(0.0) && value(page, "checkpoint_age_seconds") > Some(0.0)
     })
     .await?;
@@ -142,16 +138,16 @@ async fn check_metrics(cluster: &mut TestCluster, port: u16) -> anyhow::Result<(
     Ok(())
 }
 
-/// Waits until a page is as it should be, and returns what stands on it.
-async fn until_page(port: u16, path: &str, reached: impl Fn(u16, &str) -> bool) -> anyhow::Result<String> {
+/// Waits until a page of node 1 is as it should be, and returns what stands on it.
+async fn until_page(cluster: &TestCluster, path: &str, reached: impl Fn(u16, &str) -> bool) -> anyhow::Result<String> {
     let judge = |(status, body): (u16, String)| if reached(status, &body) { Ok(body) } else { bail!("{path}: {body}") };
-    eventually(async || judge(page(port, path).await?)).await
+    eventually(async || judge(cluster.page(node_id(1), path).await?)).await
 }
 
-pub(crate) async fn metric(port: u16, name: &str) -> anyhow::Result<u64> {
-    let (status, body) = page(port, "/metrics").await?;
-    anyhow::ensure!(status == 200, "{status}: {body}");
-    Ok(metric_value(&body, name).with_context(|| format!("no {name}: {body}"))? as u64)
+/// Checks that a node gives its part of the CSR's signature, which these nodes would make together.
+pub(crate) async fn must_give_part(cluster: &TestCluster, node: NodeId, signers: &[NodeId]) -> anyhow::Result<()> {
+    ensure_matches!(answer(cluster, node, &csr_item(cluster, signers).await?).await?, SignAnswer::Part(_));
+    Ok(())
 }
 
 /// Has these nodes sign the credential's CSR and verifies it.
@@ -174,8 +170,7 @@ async fn restart_discards_nonces_but_keeps_share() -> anyhow::Result<()> {
     until_generated_at(&cluster, &nodes).await?;
     let item = csr_item(&cluster, &nodes).await?;
     cluster.stop_node(node_id(2)).await?;
-    cluster.start_node(node_id(2), false);
-    cluster.until_confirmed(&[node_id(2)]).await?;
+    cluster.rejoin(&[node_id(2)]).await?;
     let old = answer(&cluster, node_id(2), &item).await?;
     assert!(matches!(old, SignAnswer::NotYet { reason: NotYet::NonceUnknown, .. }), "{old:?}");
     let fresh = csr_item(&cluster, &nodes).await?;

@@ -1,20 +1,19 @@
 //! The effect of roster changes on votes and shares: a replaced store, a removed node and an added node.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::transport::{PeerClient, PeerRoster, Role};
+use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CredentialView, OrderCall, SignAnswer};
 use warifu_protocol::{Epoch, NodeEntry, NodeId, Order, Refusal, verify_roster_chain};
 use warifu_testkit::{eventually, for_both_algorithms, until};
 
+use crate::cluster::calls::CALL;
 use crate::cluster::keys::answer;
-use crate::cluster::roster::{admin_status, export, lose_and_replace, must, must_in_time, roster};
+use crate::cluster::roster::{admin_status, export, lose_and_replace, must_in_time, roster};
 use crate::cluster::signing::{csr, csr_item, enrolled_with, until_credential, until_generated_at};
-use crate::cluster::support::{CALL, TestCluster, node_id, peer_entries};
+use crate::cluster::support::{TestCluster, fails, node_id};
 
 /// Waits until each of these nodes sees that exactly these hold shares of this epoch. An RSA key may have a later
 /// one, since every change of its nodes or stores refreshes it.
@@ -31,7 +30,7 @@ async fn until_held(cluster: &TestCluster, at: &[NodeId], epoch: Epoch, by: &[u8
 
 /// Starts the fifth site, which an order has admitted to these, with the roster that node 1 exports.
 async fn join(cluster: &mut TestCluster, five: &[NodeEntry]) -> anyhow::Result<()> {
-    let file = cluster.directory.path().join("roster.json");
+    let file = cluster.path("roster.json");
     assert_eq!(verify_roster_chain(&cluster.genesis, &export(cluster, 1, &file).await?)?.nodes, five);
     cluster.know(five);
     cluster.config_mut(node_id(5)).node.roster = Some(file);
@@ -41,8 +40,7 @@ async fn join(cluster: &mut TestCluster, five: &[NodeEntry]) -> anyhow::Result<(
 
 /// Starts a stopped node on keys that count no more: node 2 lets it in to nothing, and it does not come to sign.
 async fn start_shut_out(cluster: &mut TestCluster, node: NodeId) -> anyhow::Result<()> {
-    let peers = PeerRoster::new(cluster.genesis.cluster(), peer_entries(&cluster.genesis.body().nodes));
-    let client = PeerClient::new(&NodeKeys::load(&cluster.config(node).node.keys)?.tls, Arc::new(peers))?;
+    let client = cluster.client_of(node)?;
     for role in [Role::Raft, Role::Ceremony, Role::Order] {
         client.call(node_id(2), role, &postcard::to_vec(&OrderCall::Status)?, CALL).await.expect_err("shut out");
     }
@@ -81,14 +79,12 @@ async fn a_replaced_store_votes_and_signs_and_the_old_disk_is_let_in_nowhere(
         csr(&cluster, &credential, &signers).await?;
     }
     // And with a leader that it has to elect, or be, itself.
-    cluster.start_node(other, false);
-    cluster.until_confirmed(&[other]).await?;
+    cluster.rejoin(&[other]).await?;
     cluster.stop_node(node_id(1)).await?;
     cluster.write(victim, 30).await?;
     csr(&cluster, &credential, &[other, victim]).await?;
 
-    cluster.start_node(node_id(1), false);
-    cluster.until_confirmed(&[node_id(1)]).await?;
+    cluster.rejoin(&[node_id(1)]).await?;
     cluster.stop_node(victim).await?;
     *cluster.config_mut(victim) = old.clone();
     start_shut_out(&mut cluster, victim).await?;
@@ -104,12 +100,10 @@ async fn a_new_site_votes_and_signs_and_a_removed_one_is_let_in_nowhere(algorith
     let five = [founders, vec![fifth]].concat();
     let order = cluster.change(2, 1, roster(&cluster, five.clone()), &[1, 2, 3]).await?;
     let lacking = Order { consents: order.consents[..2].to_vec(), ..order.clone() };
-    let refusal = must(&cluster, 1, lacking).await.expect_err("two consents of three").to_string();
-    assert!(refusal.contains("2 of 3 site consents"), "{refusal}");
-    must(&cluster, 1, order).await?;
+    fails(cluster.apply_order(node_id(1), lacking).await, "2 of 3 site consents")?;
+    cluster.apply_order(node_id(1), order).await?;
     cluster.start_node(node_id(5), true);
-    let error = format!("{:#}", cluster.ended_node(node_id(5)).await.expect_err("it does not stand in the genesis"));
-    assert!(error.contains("roster export"), "{error}");
+    fails(cluster.ended_node(node_id(5)).await, "roster export").context("it does not stand in the genesis")?;
     join(&mut cluster, &five).await?;
     let all = [1, 2, 3, 4, 5].map(node_id);
     let credential = until_held(&cluster, &all, Epoch(1), &[1, 2, 3, 4, 5]).await?;
@@ -120,9 +114,7 @@ async fn a_new_site_votes_and_signs_and_a_removed_one_is_let_in_nowhere(algorith
     let with_removed = [1, 2, 3].map(node_id);
     let order = cluster.change(3, 2, roster(&cluster, five[1..].to_vec()), &[2, 3, 4]).await?;
     let index = must_in_time(&cluster, 2, &order).await?;
-    for node in &all[1..] {
-        cluster.until(*node, "past the removal", |status| status.applied >= index).await?;
-    }
+    cluster.until_applied(&all[1..], index).await?;
     let item = csr_item(&cluster, &with_removed).await;
     if let Ok(mut item) = item {
         for node in &with_removed[1..] {
@@ -156,16 +148,14 @@ async fn a_site_is_replaced_by_removing_and_adding_it_and_what_the_old_one_had_i
     until_generated_at(&cluster, &all).await?;
     let founders = cluster.genesis.body().nodes.clone();
     let order = cluster.change(2, 1, roster(&cluster, founders[..4].to_vec()), &[1, 2, 3]).await?;
-    let index = must(&cluster, 1, order).await?;
+    let index = cluster.apply_order(node_id(1), order).await?;
     cluster.stop_node(node_id(5)).await?;
     // A site consents only to an order for the version of the roster that it has.
-    for node in &all[1..3] {
-        cluster.until(*node, "past the removal", |status| status.applied >= index).await?;
-    }
+    cluster.until_applied(&all[1..3], index).await?;
 
     // Another machine under the same identifier: not before the old one's shares are worth nothing.
     let directory = cluster.config(node_id(5)).node.data.parent().context("a site's directory")?.to_owned();
-    std::fs::rename(&directory, cluster.directory.path().join("the-old-site"))?;
+    std::fs::rename(&directory, cluster.path("the-old-site"))?;
     let another = cluster.prepare_node(node_id(5))?;
     let five = [&founders[..4], &[another]].concat();
     let order = cluster.change(3, 2, roster(&cluster, five.clone()), &[1, 2, 3]).await?;

@@ -1,30 +1,25 @@
 //! Stops sent directly to a node are enforced immediately, with or without a leader, and logged when there is one.
 
+use crate::cluster::calls::CALL;
 use crate::cluster::keys::answer;
-use crate::cluster::signing::{CREDENTIAL, csr_item, enrolled, until_generated_at};
-use crate::cluster::support::{CALL, TestCluster, node_id};
+use crate::cluster::signing::{CREDENTIAL, csr_item, enrolled, must_give_part, until_generated_at};
+use crate::cluster::support::{TestCluster, node_id};
 use anyhow::{Context as _, bail};
-use warifu_node::disk::keys::NodeKeys;
-use warifu_node::disk::local::LocalStore;
-use warifu_node::disk::store::{Database, DatabaseOptions};
 use warifu_protocol::facts::{FactQuery, Question};
-use warifu_protocol::transport::{CallError, PeerClient, PeerEntry, PeerId, PeerRoster, Role};
-use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, Read, SignAnswer, StopAnswer, StopReceipts, View};
+use warifu_protocol::transport::{CallError, Role};
+use warifu_protocol::wire::{CredentialState, OrderCall, OrderReply, Read, SignAnswer, StopAnswer, StopReceipts};
 use warifu_protocol::{
     Challenge, ClusterId, Command, DestructionReceipt, NodeId, NodeSigned, OrderCommand, Receipt, Refusal, StopCommand,
     StopId, StopKind, StopObject, check_gone, check_receipt,
 };
 use warifu_testkit::{eventually, until};
 
-async fn stop(cluster: &TestCluster, node: NodeId, stop: &StopCommand) -> anyhow::Result<StopAnswer> {
-    match cluster.call(node, &OrderCall::Stop(Box::new(stop.clone()))).await? {
-        OrderReply::Stop(answer) => Ok(answer),
-        other => bail!("no answer to a stop: {other:?}"),
-    }
-}
-
-async fn must_obey(cluster: &TestCluster, node: NodeId, command: &StopCommand) -> anyhow::Result<NodeSigned<Receipt>> {
-    match stop(cluster, node, command).await? {
+pub(crate) async fn must_obey(
+    cluster: &TestCluster,
+    node: NodeId,
+    command: &StopCommand,
+) -> anyhow::Result<NodeSigned<Receipt>> {
+    match cluster.send_stop(node, command).await? {
         StopAnswer::Obeyed(receipt) => Ok(receipt),
         other => bail!("node {node} gives no receipt: {other:?}"),
     }
@@ -50,13 +45,6 @@ pub(crate) async fn gone(
     eventually(async || kept(cluster, at, stop).await?.and_then(|kept| kept.gone).context("something is left")).await
 }
 
-async fn state(cluster: &TestCluster, node: NodeId) -> anyhow::Result<CredentialState> {
-    match cluster.call(node, &OrderCall::Read(Read::Credential(CREDENTIAL))).await? {
-        OrderReply::View(Some(View::Credential(view))) => Ok(view.state),
-        other => bail!("no credential: {other:?}"),
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn stop_without_leader_is_obeyed_then_logged() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
@@ -66,8 +54,7 @@ async fn stop_without_leader_is_obeyed_then_logged() -> anyhow::Result<()> {
         (csr_item(&cluster, &[alone, node_id(2)]).await?, csr_item(&cluster, &[alone, node_id(2)]).await?);
     let given = answer(&cluster, alone, &before).await?;
     assert!(matches!(given, SignAnswer::Part(_)), "{given:?}");
-    cluster.stop_node(node_id(2)).await?;
-    cluster.stop_node(node_id(3)).await?;
+    cluster.stop_nodes(&[node_id(2), node_id(3)]).await?;
 
     let command = StopCommand::Order(cluster.order(2, OrderCommand::Revoke { credential: CREDENTIAL }, 2));
     let object = StopObject::Credential(CREDENTIAL);
@@ -79,11 +66,10 @@ async fn stop_without_leader_is_obeyed_then_logged() -> anyhow::Result<()> {
         SignAnswer::Refused(Refusal::Stopped { object }),
         "no log entry says so yet"
     );
-    assert_eq!(state(&cluster, alone).await?, CredentialState::Generated);
+    assert_eq!(cluster.credential(alone, CREDENTIAL).await?.state, CredentialState::Generated);
     assert_eq!(must_obey(&cluster, alone, &command).await?, receipt, "the same stop, the same receipt");
 
-    cluster.stop_node(alone).await?;
-    cluster.start_node(alone, false);
+    cluster.restart(alone).await?;
     cluster.until(alone, "back", |_| true).await?;
     let kept_receipts = kept(&cluster, alone, command.id()).await?.context("the stop is remembered")?;
     assert_eq!(
@@ -110,13 +96,11 @@ async fn unconfirmed_node_holds_stop_without_receipt() -> anyhow::Result<()> {
     let (mut cluster, _) = enrolled(3, 2).await?;
     let all = [node_id(1), node_id(2), node_id(3)];
     until_generated_at(&cluster, &all).await?;
-    for node in all {
-        cluster.stop_node(node).await?;
-    }
+    cluster.stop_nodes(&all).await?;
     cluster.start_node(node_id(1), false);
     cluster.until(node_id(1), "back", |_| true).await?;
     let command = StopCommand::Order(cluster.order(2, OrderCommand::Revoke { credential: CREDENTIAL }, 2));
-    assert_eq!(stop(&cluster, node_id(1), &command).await?, StopAnswer::Unconfirmed);
+    assert_eq!(cluster.send_stop(node_id(1), &command).await?, StopAnswer::Unconfirmed);
     let held = kept(&cluster, node_id(1), command.id()).await?.context("it is held")?;
     assert_eq!((held.receipt, held.logged), (None, None));
     cluster.start_node(node_id(2), false);
@@ -134,10 +118,7 @@ async fn a_stop_that_the_credentials_state_refuses_is_not_held_for_ever() -> any
     until_generated_at(&cluster, &nodes).await?;
     let suspension = StopCommand::Order(cluster.order(2, OrderCommand::Suspend { credential: CREDENTIAL }, 1));
     must_obey(&cluster, nodes[0], &suspension).await?;
-    until("the node signs a CSR again", async || {
-        Ok(matches!(answer(&cluster, nodes[0], &csr_item(&cluster, &nodes).await?).await?, SignAnswer::Part(_)))
-    })
-    .await
+    eventually(async || must_give_part(&cluster, nodes[0], &nodes).await).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -162,17 +143,12 @@ async fn a_stop_without_its_authority_is_not_obeyed() -> anyhow::Result<()> {
         (resume, "not-stopping"),
     ];
     for (order, code) in table {
-        match stop(&cluster, node_id(1), &StopCommand::Order(order)).await? {
+        match cluster.send_stop(node_id(1), &StopCommand::Order(order)).await? {
             StopAnswer::Refused(refusal) => assert_eq!(refusal.code(), code),
             other => bail!("{code}: {other:?}"),
         }
     }
-    let entries = cluster.genesis.body().nodes.iter();
-    let entries =
-        entries.map(|node| (PeerId::Node(node.id), PeerEntry { spki: node.tls_spki, address: node.address.clone() }));
-    let keys = NodeKeys::load(&cluster.config(node_id(2)).node.keys)?;
-    let peer =
-        PeerClient::new(&keys.tls, std::sync::Arc::new(PeerRoster::new(cluster.genesis.cluster(), entries.collect())))?;
+    let peer = cluster.client_of(node_id(2))?;
     let call = postcard::to_vec(&OrderCall::Stop(Box::new(StopCommand::Order(revoke(7, 1)))))?;
     let relayed: OrderReply = postcard::from_bytes(&peer.call(node_id(1), Role::Order, &call, CALL).await?)?;
     assert!(matches!(relayed, OrderReply::Stop(StopAnswer::Refused(_))), "a node has no authority: {relayed:?}");
@@ -180,10 +156,7 @@ async fn a_stop_without_its_authority_is_not_obeyed() -> anyhow::Result<()> {
     let call = postcard::to_vec(&OrderCall::Read(Read::Facts(query)))?;
     let error = peer.call(node_id(1), Role::Order, &call, CALL).await.expect_err("a node asks only about journals");
     assert!(matches!(error, CallError::Refused { .. }), "{error}");
-    let item = csr_item(&cluster, &nodes).await?;
-    let given = answer(&cluster, node_id(1), &item).await?;
-    assert!(matches!(given, SignAnswer::Part(_)), "none of this stopped anything: {given:?}");
-    Ok(())
+    must_give_part(&cluster, node_id(1), &nodes).await.context("none of this stops anything")
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -210,16 +183,13 @@ async fn destroyed_key_is_shredded_even_at_absent_node() -> anyhow::Result<()> {
             !gone.body.destroyed.is_empty() && !gone.body.proves_destruction,
             "a KEK in a file proves nothing: {gone:?}"
         );
-        assert_eq!(state(&cluster, node).await?, CredentialState::Destroyed);
+        assert_eq!(cluster.credential(node, CREDENTIAL).await?.state, CredentialState::Destroyed);
     }
     for node in all {
         cluster.stop_node(node).await?;
-        let (path, genesis) = (cluster.config(node).node.data.join("local.redb"), cluster.genesis.cluster());
-        let count = tokio::task::spawn_blocking(move || -> anyhow::Result<u64> {
-            let database = Database::open(&path, DatabaseOptions::default())?;
-            Ok(LocalStore::open_locked(database, node, genesis)?.share_count()?)
-        });
-        assert_eq!(count.await??, 0, "node {node} has a share");
+        let path = cluster.config(node).local_store();
+        let count = tokio::task::block_in_place(|| anyhow::Ok(cluster.open_locked(node, &path)?.share_count()?))?;
+        assert_eq!(count, 0, "node {node} has a share");
     }
     Ok(())
 }

@@ -11,7 +11,7 @@ use warifu_protocol::{CredentialId, Enrolment};
 
 use crate::cluster::keys::give_key;
 use crate::cluster::signing::{csr, doctor, enrol};
-use crate::cluster::support::{TestCluster, free_port, name, node_id, page};
+use crate::cluster::support::{TestCluster, name, node_id};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_store_is_read_by_async_code() -> anyhow::Result<()> {
@@ -25,8 +25,7 @@ async fn no_store_is_read_by_async_code() -> anyhow::Result<()> {
         return Ok(());
     }
     let mut cluster = TestCluster::found(3, 2, Default::default())?;
-    let port = free_port()?;
-    cluster.config_mut(node_id(1)).listen.http = ([127, 0, 0, 1], port).into();
+    cluster.serve_pages(node_id(1))?;
     cluster.config_mut(node_id(3)).raft.snapshot_entries = 8;
     cluster.start_all().await?;
     let credential = enrol(&cluster).await?;
@@ -39,9 +38,9 @@ async fn no_store_is_read_by_async_code() -> anyhow::Result<()> {
     }
     // What they say is tested where keys sign.
     for path in ["/readyz", "/metrics"] {
-        page(port, path).await?;
+        cluster.page(node_id(1), path).await?;
     }
-    assert_eq!(page(port, "/healthz").await?, (200, "ok\n".to_owned()));
+    assert_eq!(cluster.page(node_id(1), "/healthz").await?, (200, "ok\n".to_owned()));
     let socket = cluster.config(node_id(1)).admin_socket();
     for request in [
         AdminRequest::Status,
@@ -56,8 +55,7 @@ async fn no_store_is_read_by_async_code() -> anyhow::Result<()> {
     }
     tokio::time::sleep(Duration::from_secs(3)).await;
     cluster.stop_node(node_id(3)).await?;
-    cluster.start_node(node_id(3), false);
-    cluster.until_confirmed(&[node_id(3)]).await?;
+    cluster.rejoin(&[node_id(3)]).await?;
     let found = reads_by_async_code();
     assert!(found.is_empty(), "{} places:\n{}", found.len(), found.join("\n"));
     Ok(())

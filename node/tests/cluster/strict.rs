@@ -5,37 +5,31 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 use warifu_node::commands::replacement::Replacement;
 use warifu_node::daemon::admin::AdminRequest;
-use warifu_node::disk::keys::NodeKeys;
-use warifu_protocol::facts::FactQuery;
 use warifu_protocol::strict::Unconverted;
 use warifu_protocol::transport::Role;
-use warifu_protocol::wire::{EntryVerdict, OrderCall, OrderReply, Read, View};
-use warifu_protocol::{Blob, Challenge, Conversion, Order, OrderCommand, Policy, chain_hash, verify_roster_chain};
-use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, trial_key, until};
+use warifu_protocol::wire::EntryVerdict;
+use warifu_protocol::{Blob, Conversion, Order, OrderCommand, Policy, chain_hash, verify_roster_chain};
+use warifu_testkit::{ensure_contains, ensure_eq, trial_key, until};
 
-use crate::cluster::corrupt_members::client;
+use crate::cluster::calls::CALL;
 use crate::cluster::keys::{give_key, to_deal};
-use crate::cluster::replacements::{fails, posting, roster_file, start_fails, takeover, until_pinned};
-use crate::cluster::roster::{export, must};
+use crate::cluster::replacements::{posting, roster_file, takeover, until_pinned};
+use crate::cluster::roster::export;
 use crate::cluster::signing::doctor;
-use crate::cluster::support::{CALL, TestCluster, free_port, node_id, page};
-use crate::cluster::vouching::ask;
+use crate::cluster::support::{TestCluster, fails, node_id};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn takeover_is_refused_while_one_site_is_late() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
     let [first, second, late] = [1, 2, 3].map(node_id);
-    let port = free_port()?;
-    cluster.config_mut(first).listen.http.set_port(port);
+    cluster.serve_pages(first)?;
     cluster.start_node(first, true);
     cluster.start_node(second, true);
     until_pinned(&cluster, 2, &[]).await?;
 
-    let query = FactQuery { nonce: Challenge::new([1; 32]), questions: Vec::new() };
-    let facts = cluster.call(first, &OrderCall::Read(Read::Facts(query))).await?;
-    ensure_matches!(facts, OrderReply::View(Some(View::Facts(_))));
-    ensure_contains!(page(port, "/metrics").await?.1, "warifu_node_strict 1");
-    fails(must(&cluster, 1, takeover(&cluster, 3)).await, "0 of 2 site")?;
+    cluster.facts(first, Vec::new()).await?;
+    ensure_contains!(cluster.page(first, "/metrics").await?.1, "warifu_node_strict 1");
+    fails(cluster.apply_order(node_id(1), takeover(&cluster, 3)).await, "0 of 2 site")?;
 
     let mut misled = cluster.config(late).clone();
     misled.node.roster = Some(roster_file(&cluster, "forged.json", &[takeover(&cluster, 2)])?);
@@ -53,7 +47,7 @@ async fn convert(cluster: &TestCluster) -> anyhow::Result<Order> {
         administrators: Vec::new(),
     });
     let conversion = cluster.change(1, 1, conversion, &[1, 2]).await?;
-    must(cluster, 1, conversion.clone()).await?;
+    cluster.apply_order(node_id(1), conversion.clone()).await?;
     Ok(conversion)
 }
 
@@ -67,12 +61,12 @@ async fn legacy_cluster_refuses_key_orders_until_converted() -> anyhow::Result<(
     let import = cluster.order(2, to_deal(doctor()?, &trial_key(2)), 2);
     let generation = cluster.order(3, OrderCommand::Enrol { enrolments: vec![doctor()?] }, 1);
     let submit = AdminRequest::Submit { order: Box::new(generation) };
-    ensure_contains!(format!("{:?}", ask(&cluster, leader, submit).await?), "make-strict");
+    ensure_contains!(format!("{:?}", cluster.ask(leader, submit).await?), "make-strict");
 
     let others = Vec::from_iter([1, 2, 3].map(node_id).into_iter().filter(|node| *node != leader));
     let commands = [warifu_protocol::Command::Order(import.clone()), posting(&cluster, &import)];
     // A node of the release before forwards them to the leader unchecked.
-    let forwarder = client(&cluster, &NodeKeys::load(&cluster.config(others[0]).node.keys)?.tls)?;
+    let forwarder = cluster.client_of(others[0])?;
     for command in &commands {
         const PROPOSE: u8 = 4;
         let request = postcard::to_vec(&(PROPOSE, Blob(postcard::to_vec(command)?)))?;
@@ -80,9 +74,7 @@ async fn legacy_cluster_refuses_key_orders_until_converted() -> anyhow::Result<(
         ensure_contains!(String::from_utf8_lossy(&reply), "make-strict");
     }
     // A node refuses them by itself too, because its leader may be of that release.
-    for node in [leader, others[0]] {
-        cluster.stop_node(node).await?;
-    }
+    cluster.stop_nodes(&[leader, others[0]]).await?;
     for command in commands {
         let verdict = cluster.propose(others[1], command).await?;
         ensure_eq!(verdict, EntryVerdict { index: 0, outcome: Err(Unconverted.into()) });
@@ -135,13 +127,13 @@ async fn a_converted_clusters_new_store_takes_its_pin_from_the_journal() -> anyh
     settings.data = directory.join("data");
     settings.roster = Some(forged);
     settings.journal = None;
-    start_fails(&mut cluster, lost, &pin).await?;
+    cluster.start_fails(lost, &pin).await?;
     // A store that was given no pin looks into the journal itself.
     std::fs::remove_file(directory.join("data/roster-pin.txt"))?;
     cluster.config_mut(lost).node.journal = Some(journal);
-    start_fails(&mut cluster, lost, &pin).await?;
+    cluster.start_fails(lost, &pin).await?;
 
-    must(&cluster, 1, cluster.change(3, 2, admission, &[2, 1]).await?).await?;
+    cluster.apply_order(node_id(1), cluster.change(3, 2, admission, &[2, 1]).await?).await?;
     let file = directory.join("roster.json");
     let orders = export(&cluster, 1, &file).await?;
     cluster.know(&verify_roster_chain(&cluster.genesis, &orders)?.nodes);

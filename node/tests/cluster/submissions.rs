@@ -3,8 +3,7 @@
 use std::fs;
 
 use anyhow::{Context as _, bail, ensure};
-use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
-use warifu_node::disk::keys::NodeKeys;
+use warifu_node::daemon::admin::{AdminReply, AdminRequest};
 use warifu_node::services::submission::{LogOutcome, SubmittedOrder};
 use warifu_protocol::directory::SEARCH_BYTES_MAX;
 use warifu_protocol::transport::Role;
@@ -12,13 +11,12 @@ use warifu_protocol::wire::{ObjectRef, OrderCall};
 use warifu_protocol::{Command, CredentialId, Order, OrderCommand, Policy};
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, name, until};
 
+use crate::cluster::calls::CALL;
 use crate::cluster::clinic::Clinic;
-use crate::cluster::corrupt_members::client;
-use crate::cluster::support::{CALL, TestCluster, node_id};
+use crate::cluster::support::{TestCluster, fails, node_id};
 
 async fn submit(cluster: &TestCluster, order: &Order) -> anyhow::Result<SubmittedOrder> {
-    let request = AdminRequest::Submit { order: Box::new(order.clone()) };
-    match admin::ask(&cluster.config(node_id(1)).admin_socket(), &request).await? {
+    match cluster.ask(node_id(1), AdminRequest::Submit { order: Box::new(order.clone()) }).await? {
         AdminReply::Submitted(submission) => Ok(*submission),
         other => bail!("{other:?}"),
     }
@@ -46,7 +44,7 @@ async fn command_ends(
     code: i32,
     words: &str,
 ) -> anyhow::Result<()> {
-    fs::write(cluster.directory.path().join("order.json"), serde_json::to_vec(order)?)?;
+    fs::write(cluster.path("order.json"), serde_json::to_vec(order)?)?;
     eventually(async || {
         let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_warifu-node"));
         command.args(["admin", "--socket"]).arg(cluster.config(node_id(1)).admin_socket());
@@ -63,7 +61,7 @@ async fn a_node_relays_no_closing(clinic: &Clinic) -> anyhow::Result<()> {
     let Clinic { cluster, physician, .. } = clinic;
     let closing = Command::SessionClosed(clinic.session(physician, 1).closing()).as_stop().context("it is a stop")?;
     let call = postcard::to_vec(&OrderCall::Stop(Box::new(closing)))?;
-    let peer = client(cluster, &NodeKeys::load(&cluster.config(node_id(2)).node.keys)?.tls)?;
+    let peer = cluster.client_of(node_id(2))?;
     let reply = peer.call(node_id(1), Role::Order, &call, CALL).await;
     ensure_contains!(format!("{reply:?}"), "only relay stop orders");
     Ok(())
@@ -72,7 +70,7 @@ async fn a_node_relays_no_closing(clinic: &Clinic) -> anyhow::Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_whose_journal_is_gone_does_not_take_the_leaders_word() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
-    let [trial, unmounted] = ["trial", "unmounted"].map(|name| cluster.directory.path().join(name));
+    let [trial, unmounted] = ["trial", "unmounted"].map(|name| cluster.path(name));
     cluster.config_mut(node_id(1)).node.journal = Some(trial.clone());
     cluster.config_mut(node_id(1)).node.allow_backups_on_data_disk = Some(true);
     cluster.config_mut(node_id(2)).node.journal = Some(unmounted.clone());
@@ -104,26 +102,24 @@ async fn socket_accepts_orders_including_stops_without_leader() -> anyhow::Resul
     command_ends(&cluster, &cluster.order(203, unknown, 2), &[], 1, "credential-unknown").await?;
     ends(&cluster, &cluster.change(204, 1, minority, &[1]).await?, "consents-missing").await?;
     let dealing = submit(&cluster, &cluster.order(205, OrderCommand::DealKeys { keys: Vec::new() }, 2)).await;
-    ensure_contains!(format!("{dealing:?}"), "only a coordinator delivers");
+    fails(dealing, "only a coordinator delivers")?;
 
     let suspension = cluster.order(206, OrderCommand::Suspend { credential }, 1);
     let receipts = ["--receipts", "receipts.json"];
     command_ends(&cluster, &suspension, &receipts, 0, "3 are needed").await?;
     command_ends(&cluster, &suspension, &receipts, 0, "is kept").await?;
     command_ends(&cluster, &suspension, &["--receipts", "order.json"], 1, "with a new file name").await?;
-    let socket = cluster.config(node_id(1)).admin_socket();
-    let long_search = admin::ask(&socket, &AdminRequest::Find { text: "x".repeat(SEARCH_BYTES_MAX + 1) }).await?;
-    ensure_contains!(format!("{long_search:?}"), "a search has at most");
-    let version_of = async |object| admin::ask(&socket, &AdminRequest::ObjectVersion(object)).await;
-    ensure!(matches!(version_of(ObjectRef::Facility(name("nowhere"))).await?, AdminReply::Error(_)));
-    let AdminReply::ObjectVersion(version) = version_of(ObjectRef::Credential(credential)).await? else {
+    let long_search = AdminRequest::Find { text: "x".repeat(SEARCH_BYTES_MAX + 1) };
+    ensure_contains!(cluster.refusal(node_id(1), long_search).await?, "a search has at most");
+    cluster.refusal(node_id(1), AdminRequest::ObjectVersion(ObjectRef::Facility(name("nowhere")))).await?;
+    let request = AdminRequest::ObjectVersion(ObjectRef::Credential(credential));
+    let AdminReply::ObjectVersion(version) = cluster.ask(node_id(1), request).await? else {
         bail!("the credential has no version")
     };
     ends(&cluster, &cluster.order_at(207, version.0, OrderCommand::Resume { credential }, 2), "done").await?;
     ends(&cluster, &suspension, "order-replayed").await?;
 
-    cluster.stop_node(node_id(2)).await?;
-    cluster.stop_node(node_id(3)).await?;
+    cluster.stop_nodes(&[node_id(2), node_id(3)]).await?;
     let revocation = cluster.order(208, revoke, 2);
     let alone = submit(&cluster, &revocation).await?;
     ensure!(matches!(alone.log, LogOutcome::Unknown { .. }), "{alone:?}");

@@ -7,41 +7,28 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, ensure};
 use futures::TryFutureExt as _;
 use tokio::runtime::{self, Runtime};
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use warifu_core::identity::NodeIdentity;
 use warifu_node::base::clock;
 use warifu_node::commands::found;
-use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_node::daemon::assembly;
 use warifu_node::disk::config::NodeConfig;
 use warifu_node::disk::keys::NodeKeys;
 use warifu_node::disk::local::{BackupSummary, LocalStore};
 use warifu_node::disk::placement::BackupPlaces;
 use warifu_node::disk::store::{Database, DatabaseOptions, StoreLock};
-use warifu_node::services::work::Work;
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
-use warifu_protocol::wire::{Applied, CredentialView, EntryVerdict, NodeStatus, OrderCall, OrderReply, Read, View};
-use warifu_protocol::{
-    AnchorKind, AuditEvent, Command, CredentialId, Genesis, GenesisBody, KeyRules, NodeEntry, NodeId, ObjectVersion,
-    Order, OrderCommand, Policy, Refusal, Threshold,
-};
-use warifu_testkit::{
-    Ca, Officers, cluster_directory, eventually, http, make_legacy, order_body, test_directory, until,
-};
+use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, TlsIdentity};
+use warifu_protocol::{AnchorKind, Genesis, GenesisBody, KeyRules, NodeEntry, NodeId, Policy, Threshold};
+use warifu_testkit::{Ca, Officers, cluster_directory, make_legacy, test_directory, until};
 pub(crate) use warifu_testkit::{name, node as node_id};
 
-/// Time for one call of a test.
-pub(crate) const CALL: Duration = Duration::from_secs(10);
-/// Time for a call that a node answers at the lowest priority, and so only when a busy machine has time left.
-pub(crate) const BULK_CALL: Duration = Duration::from_secs(120);
 /// Time for a cluster to get somewhere: several elections on a busy machine.
 const PATIENCE: Duration = Duration::from_secs(90);
-/// Life of an order: longer than anything that a test waits for.
-const ORDER_LIFE_MILLIS: u64 = 60 * 60 * 1000;
 
 /// A cluster with the keys of its founders.
 pub(crate) struct TestCluster {
@@ -104,7 +91,7 @@ impl TestCluster {
         self.until_founded().await
     }
 
-    fn nodes(&self) -> Vec<NodeId> {
+    pub(crate) fn nodes(&self) -> Vec<NodeId> {
         self.configs.keys().copied().collect()
     }
 
@@ -116,10 +103,7 @@ impl TestCluster {
         for node in &nodes {
             last_start = last_start.max(self.confirmed_start(*node).await?);
         }
-        for node in nodes {
-            self.until(node, "past the last start", |status| status.applied >= last_start).await?;
-        }
-        Ok(())
+        self.until_applied(&nodes, last_start).await
     }
 
     /// Founds a strict cluster that allows every kind of key.
@@ -156,7 +140,7 @@ impl TestCluster {
         for config in configs.values() {
             std::fs::write(&config.node.genesis, genesis.document().to_toml())?;
         }
-        let peers = Arc::new(PeerRoster::new(genesis.cluster(), peer_entries(&genesis.body().nodes)));
+        let peers = founders(&genesis);
         let client = PeerClient::new(&tls, Arc::clone(&peers) as _)?;
         Ok(Self {
             directory,
@@ -229,6 +213,38 @@ impl TestCluster {
         self.until_free(id).await
     }
 
+    pub(crate) async fn stop_nodes(&mut self, nodes: &[NodeId]) -> anyhow::Result<()> {
+        for node in nodes {
+            self.stop_node(*node).await?;
+        }
+        Ok(())
+    }
+
+    /// Stops a node and starts it again, without waiting for its confirmation.
+    pub(crate) async fn restart(&mut self, id: NodeId) -> anyhow::Result<()> {
+        self.stop_node(id).await?;
+        self.start_node(id, false);
+        Ok(())
+    }
+
+    /// Starts stopped nodes on their stores, and waits until they are confirmed.
+    pub(crate) async fn rejoin(&mut self, nodes: &[NodeId]) -> anyhow::Result<()> {
+        for node in nodes {
+            self.start_node(*node, false);
+        }
+        self.until_confirmed(nodes).await
+    }
+
+    /// Starts a stopped node that must end by itself, with these words in its error. Returns the error.
+    pub(crate) async fn start_fails(&mut self, id: NodeId, words: &str) -> anyhow::Result<String> {
+        self.start_node(id, false);
+        fails(self.ended_node(id).await, words)
+    }
+
+    pub(crate) fn has_ended(&self, id: NodeId) -> bool {
+        self.running.get(&id).is_some_and(|(_, task)| task.is_finished())
+    }
+
     pub(crate) fn is_running(&self, id: NodeId) -> bool {
         self.running.contains_key(&id)
     }
@@ -255,41 +271,45 @@ impl TestCluster {
         &self.configs[&id]
     }
 
-    pub(crate) async fn call(&self, node: NodeId, call: &OrderCall) -> anyhow::Result<OrderReply> {
-        let time = match call {
-            OrderCall::KeyPacket(_) | OrderCall::ImportPacket(_) => BULK_CALL,
-            OrderCall::Propose(command) if matches!(**command, Command::KeyDealt(_)) => BULK_CALL,
-            _ => CALL,
-        };
-        let reply = self.client.call(node, Role::Order, &postcard::to_vec(call)?, time).await?;
-        Ok(postcard::from_bytes(&reply)?)
+    /// Returns a place for a test's own file.
+    pub(crate) fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(name)
     }
 
-    pub(crate) async fn status(&self, node: NodeId) -> anyhow::Result<NodeStatus> {
-        match self.call(node, &OrderCall::Status).await? {
-            OrderReply::Status(status) => Ok(*status),
-            other => bail!("not a status: {other:?}"),
-        }
+    pub(crate) fn keys(&self, node: NodeId) -> anyhow::Result<NodeKeys> {
+        Ok(NodeKeys::load(&self.configs[&node].node.keys)?)
     }
 
-    pub(crate) async fn work(&self, node: NodeId) -> anyhow::Result<Work> {
-        match admin::ask(&self.configs[&node].admin_socket(), &AdminRequest::Work).await? {
-            AdminReply::Work(work) => Ok(*work),
-            other => bail!("not what is under way: {other:?}"),
-        }
+    pub(crate) fn identity(&self, node: NodeId) -> anyhow::Result<NodeIdentity> {
+        Ok(self.keys(node)?.identity(node, self.genesis.cluster()))
+    }
+
+    /// Returns a client that calls the founders with a node's keys, as that node could if it were corrupt.
+    pub(crate) fn client_of(&self, node: NodeId) -> anyhow::Result<PeerClient> {
+        Ok(PeerClient::new(&self.keys(node)?.tls, founders(&self.genesis))?)
+    }
+
+    /// Opens a stopped node's local store, or a copy of it, without the KEK. Blocks.
+    pub(crate) fn open_locked(&self, node: NodeId, path: &Path) -> anyhow::Result<LocalStore> {
+        let database = Database::open(path, DatabaseOptions::default())?;
+        Ok(LocalStore::open_locked(database, node, self.genesis.cluster())?)
+    }
+
+    /// Gives a node that is started later a known port for its pages.
+    pub(crate) fn serve_pages(&mut self, node: NodeId) -> anyhow::Result<()> {
+        self.config_mut(node).listen.http.set_port(free_port()?);
+        Ok(())
     }
 
     /// Stops a node, writes its sealed shares into a file as releases before 0.6.0 did, and starts it again.
     pub(crate) async fn back_up_shares(&mut self, node: NodeId, out: &Path) -> anyhow::Result<BackupSummary> {
         self.stop_node(node).await?;
         let summary = tokio::task::block_in_place(|| {
-            let database = Database::open(&self.configs[&node].local_store(), DatabaseOptions::default())?;
-            let store = LocalStore::open_locked(database, node, self.genesis.cluster())?;
+            let store = self.open_locked(node, &self.configs[&node].local_store())?;
             anyhow::Ok(store.write_backup(File::create(out)?, out)?)
         })?;
         self.until_free(node).await?;
-        self.start_node(node, false);
-        self.until_confirmed(&[node]).await?;
+        self.rejoin(&[node]).await?;
         Ok(summary)
     }
 
@@ -300,158 +320,6 @@ impl TestCluster {
             // A marker that stays makes the next step fail.
             let _ = std::fs::remove_file(directory.join(format!("has-run-{}", self.genesis.cluster())));
         }
-    }
-
-    /// Returns the events in a node's audit log.
-    pub(crate) async fn events(&self, node: NodeId) -> anyhow::Result<Vec<AuditEvent>> {
-        let mut events = Vec::new();
-        loop {
-            let request = AdminRequest::Audit { from: events.len() as u64, limit: 1000 };
-            match admin::ask(&self.configs[&node].admin_socket(), &request).await? {
-                AdminReply::Audit(entries) if entries.is_empty() => return Ok(events),
-                AdminReply::Audit(entries) => events.extend(entries.into_iter().map(|(_, entry)| entry.event)),
-                other => bail!("no entries: {other:?}"),
-            }
-        }
-    }
-
-    /// Returns the log index of a node's latest confirmed start.
-    pub(crate) async fn confirmed_start(&self, node: NodeId) -> anyhow::Result<u64> {
-        let start = self.events(node).await?.into_iter().rev().find_map(|event| match event {
-            AuditEvent::Confirmed { index, .. } => Some(index),
-            _ => None,
-        });
-        start.with_context(|| format!("node {node} has audited no confirmed start"))
-    }
-
-    /// Waits until a node sees every member vote, in this plan of the membership or a later one. Whoever only looks at
-    /// the voters may see those of long before: of an earlier plan, or of the part of the log that the node has read so
-    /// far.
-    pub(crate) async fn until_settled(&self, node: NodeId, plan: u64) -> anyhow::Result<()> {
-        self.until_work(node, "the members are settled", |work| work.plan >= plan && work.is_settled()).await
-    }
-
-    /// Waits until a node sees consensus have this plan of the membership, or a later one.
-    pub(crate) async fn until_reached(&self, node: NodeId, plan: u64) -> anyhow::Result<()> {
-        self.until_work(node, "the plan is reached", |work| work.plan >= plan && work.plan_reached).await
-    }
-
-    async fn until_work(&self, node: NodeId, what: &str, reached: impl Fn(&Work) -> bool) -> anyhow::Result<()> {
-        let judge = |work| if reached(&work) { Ok(()) } else { bail!("{work:?}") };
-        self.wait_at(node, what, async || judge(self.work(node).await?)).await
-    }
-
-    pub(crate) async fn propose(&self, node: NodeId, command: Command) -> anyhow::Result<EntryVerdict> {
-        match self.call(node, &OrderCall::Propose(Box::new(command))).await? {
-            OrderReply::Verdict(verdict) => Ok(verdict),
-            other => bail!("no verdict: {other:?}"),
-        }
-    }
-
-    /// Proposes again until there is a verdict, since a new leader may have to be found first, and waits until the node
-    /// has applied what was logged: as long as it has not heard of it, it refuses what builds on it.
-    pub(crate) async fn until_proposed(&self, node: NodeId, command: Command) -> anyhow::Result<EntryVerdict> {
-        let mut after_unknown = false;
-        let propose = async || self.propose(node, command.clone()).await.inspect_err(|_| after_unknown = true);
-        let mut verdict = eventually(propose).await?;
-        if after_unknown && verdict.outcome.as_ref().is_err_and(says_applied_before) {
-            let applied = self.until(node, "there", |_| true).await?.applied;
-            verdict = EntryVerdict { index: verdict.index.max(applied), outcome: Ok(Applied::Done) };
-        }
-        if verdict.outcome.is_ok() {
-            self.until(node, "past what it was asked to propose", |status| status.applied >= verdict.index).await?;
-        }
-        Ok(verdict)
-    }
-
-    /// Has one more entry logged, and applied at this node. Gives its index.
-    pub(crate) async fn write(&self, node: NodeId, id: u8) -> anyhow::Result<u64> {
-        let order = self.order(id, OrderCommand::EnrolFacility { facility: name(&format!("clinic-{id}")) }, 1);
-        let verdict = self.until_proposed(node, Command::Order(order)).await?;
-        Ok(verdict.outcome.map(|_| verdict.index)?)
-    }
-
-    pub(crate) async fn until_credential(
-        &self,
-        node: NodeId,
-        credential: CredentialId,
-        what: &str,
-        reached: impl Fn(&CredentialView) -> bool,
-    ) -> anyhow::Result<CredentialView> {
-        let look = async || match self.call(node, &OrderCall::Read(Read::Credential(credential))).await? {
-            OrderReply::View(Some(View::Credential(view))) if reached(&view) => Ok(*view),
-            other => bail!("{other:?}"),
-        };
-        self.wait_at(node, &format!("the credential is {what}"), look).await
-    }
-
-    /// An order that changes the cluster: approved by the security officers and with the consents of these sites, each
-    /// given at the site's own admin socket.
-    pub(crate) async fn change(
-        &self,
-        id: u8,
-        version: u64,
-        command: OrderCommand,
-        sites: &[u8],
-    ) -> anyhow::Result<Order> {
-        let mut order = self.order_at(id, version, command, 2);
-        for site in sites {
-            let socket = self.configs[&node_id(*site)].admin_socket();
-            match admin::ask(&socket, &AdminRequest::Consent { order: Box::new(order.clone()) }).await? {
-                AdminReply::Consent(consent) => order.consents.push(*consent),
-                AdminReply::ConsentLogged => {}
-                other => bail!("no consent: {other:?}"),
-            }
-        }
-        Ok(order)
-    }
-
-    /// An order for a new object, approved by the first `approvals` officers of the role that it needs.
-    pub(crate) fn order(&self, id: u8, command: OrderCommand, approvals: usize) -> Order {
-        self.order_at(id, 0, command, approvals)
-    }
-
-    pub(crate) fn order_at(&self, id: u8, version: u64, command: OrderCommand, approvals: usize) -> Order {
-        let mut body = order_body(self.genesis.cluster(), id, clock::now().plus(ORDER_LIFE_MILLIS), command);
-        body.object_version = ObjectVersion(version);
-        let approvals = self.officers.approvals(&body, body.command.class().default_approvals().role, approvals);
-        Order { body, approvals, consents: Vec::new() }
-    }
-
-    pub(crate) async fn until_confirmed(&self, nodes: &[NodeId]) -> anyhow::Result<()> {
-        for node in nodes {
-            self.until(*node, "confirmed", |status| status.confirmed).await?;
-        }
-        Ok(())
-    }
-
-    pub(crate) async fn until(
-        &self,
-        node: NodeId,
-        what: &str,
-        reached: impl Fn(&NodeStatus) -> bool,
-    ) -> anyhow::Result<NodeStatus> {
-        let look = async || match self.status(node).await? {
-            seen if reached(&seen) => Ok(seen),
-            seen => bail!("{seen:?}"),
-        };
-        self.wait_at(node, &format!("it is {what}"), look).await
-    }
-
-    /// Repeats a look at a node until it succeeds, and fails at once if the node has ended.
-    async fn wait_at<T>(
-        &self,
-        node: NodeId,
-        what: &str,
-        mut look: impl AsyncFnMut() -> anyhow::Result<T>,
-    ) -> anyhow::Result<T> {
-        let has_ended = || self.running.get(&node).is_some_and(|(_, task)| task.is_finished());
-        let look = async || match look().await {
-            Err(_) if has_ended() => Ok(None),
-            seen => seen.map(Some),
-        };
-        let seen = eventually(look).await.and_then(|seen| seen.context("the node has ended"));
-        seen.with_context(|| format!("waiting at node {node} until {what}"))
     }
 }
 
@@ -465,21 +333,16 @@ fn keep_log() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Whether a command is refused because it was applied already.
-fn says_applied_before(refusal: &Refusal) -> bool {
-    match refusal {
-        Refusal::OrderReplayed | Refusal::StatementUsed | Refusal::CeremonyStep => true,
-        // Nothing more is expected after the last piece.
-        Refusal::CrlChunkUnexpected { index, next } => next.is_none_or(|next| next > *index),
-        _ => false,
-    }
-}
-
-pub(crate) fn free_port() -> anyhow::Result<u16> {
+fn free_port() -> anyhow::Result<u16> {
     Ok(warifu_daemon::ports::free_address().context("no free port")?.port())
 }
 
-pub(crate) fn peer_entries(nodes: &[NodeEntry]) -> BTreeMap<PeerId, PeerEntry> {
+/// Returns the nodes of a genesis as peers.
+pub(crate) fn founders(genesis: &Genesis) -> Arc<PeerRoster> {
+    Arc::new(PeerRoster::new(genesis.cluster(), peer_entries(&genesis.body().nodes)))
+}
+
+fn peer_entries(nodes: &[NodeEntry]) -> BTreeMap<PeerId, PeerEntry> {
     nodes
         .iter()
         .map(|node| (PeerId::Node(node.id), PeerEntry { spki: node.tls_spki, address: node.address.clone() }))
@@ -508,8 +371,23 @@ fn prepare(directory: PathBuf, id: NodeId) -> anyhow::Result<(NodeEntry, NodeCon
     Ok((entry, NodeConfig::from_toml(&text)?))
 }
 
-/// What a monitoring system fetches: the status of a page and what stands on it.
-pub(crate) async fn page(port: u16, path: &str) -> anyhow::Result<(u16, String)> {
-    let page = http::get(([127, 0, 0, 1], port).into(), path).await?;
-    Ok((page.status, page.body))
+/// Checks that this is an error with these words, and returns its text.
+pub(crate) fn fails<T>(outcome: anyhow::Result<T>, words: &str) -> anyhow::Result<String> {
+    let error = format!("{:#}", outcome.err().with_context(|| format!("no refusal with `{words}`"))?);
+    ensure!(error.contains(words), "no `{words}` in: {error}");
+    Ok(error)
+}
+
+pub(crate) fn copy_directory(from: &Path, to: &Path) -> std::io::Result<()> {
+    std::fs::create_dir_all(to)?;
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        let target = to.join(entry.file_name());
+        if entry.file_type()?.is_dir() {
+            copy_directory(&entry.path(), &target)?;
+        } else if entry.file_type()?.is_file() {
+            std::fs::copy(entry.path(), target)?;
+        }
+    }
+    Ok(())
 }

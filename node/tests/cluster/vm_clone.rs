@@ -6,6 +6,7 @@ use anyhow::{Context as _, bail, ensure};
 use warifu_node::base::vm_clone::FILE_INTERVAL;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::wire::{NotYet, SignAnswer};
+use warifu_testkit::ensure_matches;
 
 use crate::cluster::keys::answer;
 use crate::cluster::signing::{csr, csr_item, enrol, until_generated_at};
@@ -20,7 +21,7 @@ const AGED: Duration = Duration::from_secs(25);
 #[tokio::test(flavor = "multi_thread")]
 async fn new_vm_generation_invalidates_earlier_nonces() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Default::default())?;
-    let (nodes, id) = ([node_id(1), node_id(3)], cluster.directory.path().join("generation-id"));
+    let (nodes, id) = ([node_id(1), node_id(3)], cluster.path("generation-id"));
     std::fs::write(&id, "first")?;
     cluster.config_mut(node_id(1)).node.vm_generation_id_file = Some(id.clone());
     cluster.start_all().await?;
@@ -49,16 +50,9 @@ async fn new_vm_generation_invalidates_earlier_nonces() -> anyhow::Result<()> {
         }
     }
     let dead = answer(&cluster, node_id(1), &last).await?;
-    assert!(
-        matches!(dead, SignAnswer::NotYet { reason: NotYet::NonceUnknown, .. }),
-        "a nonce of before the image still signs: {dead:?}"
-    );
+    ensure_matches!(dead, SignAnswer::NotYet { reason: NotYet::NonceUnknown, .. }, "an earlier nonce still signs");
     ensure!(started.elapsed() < AGED, "the machine was too busy: nonces end by themselves");
-    let before = last;
-    let untouched = answer(&cluster, node_id(3), &before).await?;
-    assert!(
-        matches!(untouched, SignAnswer::CommittedShare { .. }),
-        "the other site's machine is the same: {untouched:?}"
-    );
+    let untouched = answer(&cluster, node_id(3), &last).await?;
+    ensure_matches!(untouched, SignAnswer::CommittedShare { .. }, "the other site's machine is the same");
     csr(&cluster, &credential, &nodes).await
 }

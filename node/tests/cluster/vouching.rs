@@ -7,20 +7,18 @@ use bytes::Bytes;
 use redb::{ReadableDatabase as _, ReadableTable as _};
 use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{encode, key, table};
-use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
-use warifu_node::disk::keys::NodeKeys;
+use warifu_node::daemon::admin::{AdminReply, AdminRequest};
 use warifu_node::disk::store::DatabaseOptions;
 use warifu_node::replicated::state::StateDatabase;
-use warifu_protocol::transport::{CallError, PeerId, PeerRoster, Role, RpcHandler, RpcRefusal, Server};
+use warifu_protocol::transport::{PeerId, Role, RpcHandler, RpcRefusal, Server};
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEvent, KeyRules, NodeId, Sha256, StateMark, Strictness};
-use warifu_testkit::{ensure_contains, ensure_matches, eventually, until_some};
+use warifu_testkit::{ensure_matches, eventually, until_some};
 
 use crate::cluster::corrupt_members::changed;
 use crate::cluster::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, cluster, log_until_snapshot, newest_snapshot};
-use crate::cluster::replacements;
 use crate::cluster::roster::lose_and_replace;
-use crate::cluster::support::{TestCluster, node_id, peer_entries};
+use crate::cluster::support::{TestCluster, fails, founders, node_id};
 
 /// A site that signs this mark for whatever position it is asked about.
 struct FalseWitness(NodeIdentity, Sha256);
@@ -37,23 +35,9 @@ impl RpcHandler for FalseWitness {
 /// Runs a [`FalseWitness`] with a node's keys, in that node's place.
 async fn vouch_falsely(cluster: &mut TestCluster, node: NodeId, mark: Sha256) -> anyhow::Result<Server> {
     cluster.stop_node(node).await?;
-    let (config, id) = (cluster.config(node), cluster.genesis.cluster());
-    let keys = NodeKeys::load(&config.node.keys)?;
-    let roster = Arc::new(PeerRoster::new(id, peer_entries(&cluster.genesis.body().nodes)));
-    let witness = Arc::new(FalseWitness(keys.identity(node, id), mark));
-    Ok(Server::start(config.listen.quic, &keys.tls, roster, &Role::ALL, witness)?)
-}
-
-pub(crate) async fn refusal_of(
-    cluster: &TestCluster,
-    snapshot: &Parts,
-    from: NodeId,
-    to: NodeId,
-) -> anyhow::Result<String> {
-    match snapshot.push(cluster, from, to, snapshot.position.0).await? {
-        Err(CallError::Refused { refusal, .. }) => Ok(refusal.to_string()),
-        other => bail!("node {to} does not refuse the snapshot: {other:?}"),
-    }
+    let witness = Arc::new(FalseWitness(cluster.identity(node)?, mark));
+    let (address, tls) = (cluster.config(node).listen.quic, cluster.keys(node)?.tls);
+    Ok(Server::start(address, &tls, founders(&cluster.genesis), &Role::ALL, witness)?)
 }
 
 async fn liars_cannot_vouch_for_a_forgery(nodes: u8, threshold: u8) -> anyhow::Result<()> {
@@ -61,42 +45,28 @@ async fn liars_cannot_vouch_for_a_forgery(nodes: u8, threshold: u8) -> anyhow::R
     let (running, restarted, sender) = (node_id(1), node_id(2), node_id(nodes));
     let started = cluster.write(sender, 9).await?;
     log_until_snapshot(&cluster, &[sender], started, 10).await?;
-    let genuine = Parts::newest(&cluster, sender).await?;
-    let forge = |place: Vec<u8>, value: Vec<u8>| -> anyhow::Result<Parts> {
-        let mut forged = genuine.clone();
-        forged.content = changed(&forged.content, |pairs| drop(pairs.insert(place, value)));
-        // No honest node has come so far, so none contradicts it.
-        forged.position = (forged.position.0 + 100, u64::from(sender.get()), forged.position.2 + 1_000);
-        Ok(forged)
-    };
-    let forged = forge(key(table::SESSION, &[&[0x5e; 32]]), vec![1])?;
+    let ahead = Parts::newest(&cluster, sender).await?.far_ahead(sender);
+    let forge = |place, value| ahead.clone().with(place, value);
+    let forged = forge(key(table::SESSION, &[&[0x5e; 32]]), vec![1]);
     let strictness = key(table::CLUSTER, &[b"strict"]);
-    let other_rules = forge(strictness.clone(), encode(&Strictness { since: 0, key_rules: KeyRules::default() }))?;
-    let mut downgraded = forge(key(table::LOG_VERSION, &[]), encode(&3_u16))?;
+    let other_rules = forge(strictness.clone(), encode(&Strictness { since: 0, key_rules: KeyRules::default() }));
+    let mut downgraded = forge(key(table::LOG_VERSION, &[]), encode(&3_u16));
     downgraded.content = changed(&downgraded.content, |pairs| drop(pairs.remove(&strictness)));
-    let mut legacy = downgraded.clone();
-    legacy.content = changed(&legacy.content, |pairs| {
-        pairs.insert(key(table::LOG_VERSION, &[]), encode(&warifu_protocol::LOG_ENTRY_VERSION));
-    });
+    let legacy = downgraded.clone().with(key(table::LOG_VERSION, &[]), encode(&warifu_protocol::LOG_ENTRY_VERSION));
     let mut liars = Vec::new();
     for liar in (nodes + 2 - threshold..=nodes).map(node_id) {
         liars.push(vouch_falsely(&mut cluster, liar, forged.mark()?).await?);
     }
-    cluster.stop_node(restarted).await?;
-    cluster.start_node(restarted, false);
+    cluster.restart(restarted).await?;
     cluster.until(restarted, "up", |_| true).await?;
 
-    let refusals = tokio::try_join!(
-        refusal_of(&cluster, &forged, sender, running),
-        refusal_of(&cluster, &forged, sender, restarted)
-    )?;
     let reason = format!("vouched for by {} other nodes, and needs {threshold}", threshold - 1);
-    ensure!(refusals.0.contains(&reason) && refusals.1.contains(&reason), "{refusals:?}");
+    let push = |to| forged.must_be_refused(&cluster, sender, to, &reason);
+    tokio::try_join!(push(running), push(restarted))?;
     for (snapshot, words) in
         [(downgraded, "older roster or log version"), (legacy, "do not lead"), (other_rules, "do not lead")]
     {
-        let refusal = refusal_of(&cluster, &snapshot, sender, restarted).await?;
-        ensure!(refusal.contains(words), "{refusal}");
+        snapshot.must_be_refused(&cluster, sender, restarted, words).await?;
     }
     // A restart on its own store needs only f + 1, which the honest nodes are.
     cluster.until_confirmed(&[restarted]).await?;
@@ -150,7 +120,7 @@ pub(super) async fn log_until_purged(cluster: &TestCluster, nodes: &[NodeId], mi
 
 /// Returns the first index in a running node's Raft log, which it reads from a copy.
 fn first_entry(cluster: &TestCluster, node: NodeId) -> anyhow::Result<u64> {
-    let copy = cluster.directory.path().join("log-copy");
+    let copy = cluster.path("log-copy");
     std::fs::copy(cluster.config(node).node.data.join("raft/raft.redb"), &copy)?;
     let database = redb::Database::open(copy)?;
     let entries = database.begin_read()?.open_table(redb::TableDefinition::<u64, &[u8]>::new("entries"))?;
@@ -165,8 +135,7 @@ async fn leader_renews_snapshot_that_too_few_can_vouch_for() -> anyhow::Result<(
     // No snapshot becomes due from here on, so each one is older than `last`.
     cluster.configure(|config| config.raft.snapshot_entries = 1_000);
     for node in [first, second] {
-        cluster.stop_node(node).await?;
-        cluster.start_node(node, false);
+        cluster.restart(node).await?;
     }
     let last = cluster.write(second, 100).await?;
     for node in [second, first] {
@@ -189,32 +158,20 @@ async fn leader_renews_snapshot_that_too_few_can_vouch_for() -> anyhow::Result<(
     Ok(())
 }
 
-pub(crate) async fn ask(cluster: &TestCluster, node: NodeId, request: AdminRequest) -> anyhow::Result<AdminReply> {
-    match admin::ask(&cluster.config(node).admin_socket(), &request).await? {
-        AdminReply::Error(error) => bail!(error),
-        reply => Ok(reply),
-    }
-}
-
 /// Nodes 1 to t survive, and the last of them needs a snapshot.
 async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()> {
-    let mut cluster =
-        replacements::start(TestCluster::found(nodes, threshold, Default::default())?, SNAPSHOT_ENTRIES).await?;
+    let mut cluster = cluster(nodes, threshold).await?;
     let (behind, ahead) = (node_id(threshold), Vec::from_iter((1..threshold).map(node_id)));
     leave_behind(&mut cluster, behind, &ahead).await?;
-    for lost in (threshold + 1..=nodes).map(node_id) {
-        cluster.stop_node(lost).await?;
-    }
+    cluster.stop_nodes(&cluster.nodes()[threshold.into()..]).await?;
     cluster.start_node(behind, false);
     cluster.until(behind, "up", |_| true).await?;
 
-    let waiting = async || match ask(&cluster, behind, AdminRequest::WaitingSnapshots).await? {
+    let waiting = async || match cluster.ask(behind, AdminRequest::WaitingSnapshots).await? {
         AdminReply::WaitingSnapshots(offers) => Ok(offers),
         other => bail!("no snapshots: {other:?}"),
     };
-    let accept = async |index, hash| ask(&cluster, behind, AdminRequest::AcceptSnapshot { index, hash }).await;
-    let refusal =
-        async |index, hash| accept(index, hash).await.err().map(|error| error.to_string()).unwrap_or_default();
+    let accept = async |index, hash| cluster.ask(behind, AdminRequest::AcceptSnapshot { index, hash }).await;
     // A leader may renew its snapshot once, and then the administrator begins again. The new one may come after the
     // first was installed, so a moment without an offer is not the end.
     let (mut accepted, mut last_seen) = (Vec::new(), None);
@@ -222,15 +179,14 @@ async fn a_survivor_accepts_a_snapshot_and_a_lost_store_is_replaced(nodes: u8, t
         let offers = waiting().await?;
         for offer in &offers {
             let index = offer.index;
-            let AdminReply::StateHash { hash, .. } =
-                ask(&cluster, offer.from, AdminRequest::StateHash { index }).await?
+            let AdminReply::StateHash { hash, .. } = cluster.ask(offer.from, AdminRequest::StateHash { index }).await?
             else {
                 bail!("no hash")
             };
             if !accepted.contains(&(index, hash)) {
                 ensure!(offer.needed == usize::from(threshold) && offer.vouched_by.contains(&offer.from), "{offer:?}");
-                ensure_contains!(refusal(index + 1_000, hash).await, "is waiting");
-                ensure_contains!(refusal(index, Sha256::new([1; 32])).await, "different hash");
+                fails(accept(index + 1_000, hash).await, "is waiting")?;
+                fails(accept(index, Sha256::new([1; 32])).await, "different hash")?;
                 accept(index, hash).await?;
                 accepted.push((index, hash));
             }

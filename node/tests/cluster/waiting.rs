@@ -7,17 +7,11 @@ use warifu_node::replicated::raft::InspectEntries as _;
 use warifu_protocol::health::LogVersion;
 use warifu_protocol::transport::{PeerDirectory as _, Role};
 use warifu_protocol::wire::{OrderCall, OrderReply, Read};
-use warifu_protocol::{Command, LOG_ENTRY_VERSION, OrderCommand};
-use warifu_testkit::{ensure_contains, ensure_eq, eventually};
+use warifu_protocol::{Command, LOG_ENTRY_VERSION};
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, founded_store};
 
-use crate::cluster::replacements::fails;
-use crate::cluster::roster::{founded, status};
-use crate::cluster::support::{TestCluster, name, node_id};
-use crate::cluster::vouching::ask;
-
-fn new_clinic(cluster: &TestCluster) -> Command {
-    Command::Order(cluster.order(1, OrderCommand::EnrolFacility { facility: name("clinic-1") }, 1))
-}
+use crate::cluster::roster::status;
+use crate::cluster::support::{TestCluster, fails, node_id};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_wait_only_until_t_have_started() -> anyhow::Result<()> {
@@ -35,11 +29,11 @@ async fn nodes_wait_only_until_t_have_started() -> anyhow::Result<()> {
     let status = cluster.status(first).await?;
     ensure_eq!(status.confirmed, false);
     ensure_contains!(status.reasons.concat(), "only waits, because its log has version 1");
-    for call in [OrderCall::Propose(Box::new(new_clinic(&cluster))), OrderCall::Read(Read::Crls)] {
+    for call in [OrderCall::Propose(Box::new(Command::Order(cluster.new_clinic(1)))), OrderCall::Read(Read::Crls)] {
         fails(cluster.call(first, &call).await, "runbooks/upgrade.md")?;
     }
     for request in [AdminRequest::RotateKek, AdminRequest::RosterPin] {
-        fails(ask(&cluster, first, request).await, "only waits")?;
+        fails(cluster.ask(first, request).await, "only waits")?;
     }
 
     // The third site misses the jump, and the first starts again right after it.
@@ -63,9 +57,9 @@ async fn nodes_wait_only_until_t_have_started() -> anyhow::Result<()> {
 #[tokio::test]
 async fn applied_log_version_gates_raft_traffic() -> anyhow::Result<()> {
     let cluster = TestCluster::found_legacy(3, 2)?;
-    let mut store = founded(&cluster)?;
+    let mut store = founded_store(&cluster.genesis);
     let running = status(&cluster, &store, true)?;
-    let clinic = postcard::to_vec(&new_clinic(&cluster))?;
+    let clinic = postcard::to_vec(&Command::Order(cluster.new_clinic(1)))?;
     for (log_version, oldest_frame, serves) in [(1_u16, 6, false), (4, 6, false), (5, 5, true), (6, 6, true)] {
         store.0.insert(key(table::LOG_VERSION, &[]), encode(&log_version));
         running.refresh(&store)?;

@@ -2,24 +2,17 @@
 
 use anyhow::{Context as _, bail};
 use warifu_core::audit::{MemoryTree, Round, consistency_proof, open_cosigned, verify_consistency};
-use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
-use warifu_node::disk::keys::NodeKeys;
-use warifu_node::disk::local::LocalStore;
-use warifu_node::disk::store::{Database, DatabaseOptions};
+use warifu_node::daemon::admin::{AdminReply, AdminRequest};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply};
 use warifu_protocol::{AuditEvent, ClusterRecord, LogFault, NodeId, Policy, Sha256};
 use warifu_testkit::eventually;
 
-use crate::cluster::corrupt_members::client;
-use crate::cluster::support::{CALL, TestCluster, free_port, node_id, page};
-
-async fn ask(cluster: &TestCluster, node: NodeId, request: &AdminRequest) -> anyhow::Result<AdminReply> {
-    Ok(admin::ask(&cluster.config(node).admin_socket(), request).await?)
-}
+use crate::cluster::calls::CALL;
+use crate::cluster::support::{TestCluster, node_id};
 
 async fn cosign(cluster: &TestCluster, node: NodeId, since: Option<u64>) -> anyhow::Result<(String, Vec<Sha256>)> {
-    match ask(cluster, node, &AdminRequest::Cosign { since }).await? {
+    match cluster.ask(node, AdminRequest::Cosign { since }).await? {
         AdminReply::Cosigned { note, proof } => Ok((note, proof)),
         other => bail!("not cosigned: {other:?}"),
     }
@@ -29,8 +22,7 @@ async fn cosign(cluster: &TestCluster, node: NodeId, since: Option<u64>) -> anyh
 async fn restarted_witness_names_rewritten_log_but_still_signs() -> anyhow::Result<()> {
     let mut cluster = TestCluster::found(3, 2, Policy::default())?;
     let (witness, culprit) = (node_id(1), node_id(3));
-    let port = free_port()?;
-    cluster.config_mut(witness).listen.http.set_port(port);
+    cluster.serve_pages(witness)?;
     cluster.start_all().await?;
     let record = ClusterRecord::founded(&cluster.genesis);
 
@@ -43,18 +35,14 @@ async fn restarted_witness_names_rewritten_log_but_still_signs() -> anyhow::Resu
     assert!(cosign(&cluster, culprit, Some(u64::MAX)).await.is_err());
 
     // With its own keys, the site has one more entry cosigned. Its node will write another entry at that position.
-    let keys = NodeKeys::load(&cluster.config(culprit).node.keys)?;
-    let (peers, identity) = (client(&cluster, &keys.tls)?, keys.identity(culprit, record.cluster));
+    let (peers, identity) = (cluster.client_of(culprit)?, cluster.identity(culprit)?);
     // A round of its own before its log has grown would show a cut log instead.
     cluster.stop_node(culprit).await?;
     // The log grows until the node has stopped. It is read from a copy, since opening a store counts as a start.
-    let (copy, id) = (cluster.directory.path().join("copy.redb"), record.cluster);
-    std::fs::copy(cluster.config(culprit).node.data.join("local.redb"), &copy)?;
-    let read = move || {
-        let store = LocalStore::open_locked(Database::open(&copy, DatabaseOptions::default())?, culprit, id)?;
-        anyhow::Ok(store.entries(0, 1000)?)
-    };
-    let mut logged = warifu_node::base::blocking::run(read).await??;
+    let copy = cluster.path("copy.redb");
+    std::fs::copy(cluster.config(culprit).local_store(), &copy)?;
+    let read = || anyhow::Ok(cluster.open_locked(culprit, &copy)?.entries(0, 1000)?);
+    let mut logged = tokio::task::block_in_place(read)?;
     logged.pop().context("the entry of its stop")?;
     let mut tree = MemoryTree::default();
     logged.iter().for_each(|(_, entry)| tree.push(&entry.encode()));
@@ -72,10 +60,8 @@ async fn restarted_witness_names_rewritten_log_but_still_signs() -> anyhow::Resu
     })
     .await?;
     cluster.stop_node(witness).await?;
-    cluster.start_node(culprit, false);
-    cluster.until_confirmed(&[culprit]).await?;
-    cluster.start_node(witness, false);
-    cluster.until_confirmed(&[witness]).await?;
+    cluster.rejoin(&[culprit]).await?;
+    cluster.rejoin(&[witness]).await?;
 
     let mut order = 2;
     eventually(async || {
@@ -95,7 +81,7 @@ async fn restarted_witness_names_rewritten_log_but_still_signs() -> anyhow::Resu
         Vec::from_iter(cluster.events(witness).await?.into_iter().filter_map(named)),
         [(culprit, LogFault::Rewritten)]
     );
-    let (_, metrics) = page(port, "/metrics").await?;
+    let (_, metrics) = cluster.page(witness, "/metrics").await?;
     assert!(metrics.contains("warifu_node_audit_log_broken{fault=\"rewritten\",peer=\"3\"} 1"), "{metrics}");
     assert!(cluster.status(witness).await?.confirmed);
     eventually(async || cosign(&cluster, witness, None).await).await.map(drop)

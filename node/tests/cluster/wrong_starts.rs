@@ -2,19 +2,11 @@
 
 use std::path::Path;
 
-use anyhow::Context as _;
 use warifu_node::disk::keys::NodeKeys;
 use warifu_node::disk::store::{Database, DatabaseOptions};
-use warifu_protocol::{NodeId, Policy};
+use warifu_protocol::Policy;
 
 use crate::cluster::support::{TestCluster, node_id};
-
-/// Starts a node that must end by itself, and says why it did.
-async fn refused(cluster: &mut TestCluster, node: NodeId) -> anyhow::Result<String> {
-    cluster.start_node(node, false);
-    let error = cluster.ended_node(node).await.err().context("the node ended without an error")?;
-    Ok(format!("{error:#}"))
-}
 
 fn replace(keys: &Path, by: &Path, file: &str) -> anyhow::Result<()> {
     std::fs::remove_file(keys.join(file))?;
@@ -33,27 +25,23 @@ async fn foreign_store_or_keys_prevent_start() -> anyhow::Result<()> {
     let (genesis, local) = (std::fs::read(&config.genesis)?, config.data.join("local.redb"));
 
     std::fs::copy(&foreign.config(node).node.genesis, &config.genesis)?;
-    let said = refused(&mut cluster, node).await?;
-    assert!(said.contains(&format!("the store belongs to node 1 of cluster {own_id}")), "{said}");
+    cluster.start_fails(node, &format!("the store belongs to node 1 of cluster {own_id}")).await?;
     // Beside an empty local store, the state store still says whose it is.
     let (kept, beside, apart) =
         (config.data.join("kept.redb"), config.data.join("local.redb.acknowledged"), config.data.join("kept"));
     std::fs::rename(&local, &kept)?;
     std::fs::rename(&beside, &apart)?;
     drop(Database::open(&local, DatabaseOptions::default())?);
-    let said = refused(&mut cluster, node).await?;
-    assert!(said.contains(&format!("the state store belongs to cluster {own_id}")), "{said}");
+    cluster.start_fails(node, &format!("the state store belongs to cluster {own_id}")).await?;
     std::fs::rename(&kept, &local)?;
     std::fs::rename(&apart, &beside)?;
     std::fs::write(&config.genesis, genesis)?;
 
     cluster.config_mut(node).node.id = node_id(3);
-    let said = refused(&mut cluster, node).await?;
-    assert!(said.contains(&format!("the store belongs to node 1 of cluster {own_id}")), "{said}");
+    cluster.start_fails(node, &format!("the store belongs to node 1 of cluster {own_id}")).await?;
     cluster.config_mut(node).node.id = node;
 
-    let (keys, others, own) =
-        (config.keys.clone(), cluster.directory.path().join("others"), cluster.directory.path().join("own"));
+    let (keys, others, own) = (config.keys.clone(), cluster.path("others"), cluster.path("own"));
     NodeKeys::init(&others, node, "127.0.0.1:1")?;
     std::fs::create_dir(&own)?;
     for (files, named) in [
@@ -64,14 +52,12 @@ async fn foreign_store_or_keys_prevent_start() -> anyhow::Result<()> {
             std::fs::copy(keys.join(file), own.join(file))?;
             replace(&keys, &others, file)?;
         }
-        let said = refused(&mut cluster, node).await?;
-        assert!(said.contains(named), "{said}");
+        cluster.start_fails(node, named).await?;
         for file in files {
             replace(&keys, &own, file)?;
         }
     }
-    cluster.start_node(node, false);
-    cluster.until_confirmed(&[node]).await
+    cluster.rejoin(&[node]).await
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -9,7 +9,7 @@ use warifu_core::audit::verify_inclusion;
 use warifu_node::disk::local::{AuditWrite, LocalDamage, LocalStore, Mark, open_compacted};
 use warifu_node::disk::store::{DatabaseOptions, open_unchanged};
 use warifu_node::replicated::migrate::adopt_raft_log;
-use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, Genesis, Retention, UnixMillis};
+use warifu_protocol::{AuditEntry, AuditEvent, ClusterId, Genesis, Retention, RosterChain, UnixMillis};
 use warifu_testkit::node;
 
 const SEGMENT: u64 = 40;
@@ -62,11 +62,7 @@ fn migrate_with_a_crash_after_each_step(release: &str) {
     type Step<'a> = &'a dyn Fn(&LocalStore);
     let steps: [(&str, Step<'_>); 7] = [
         ("half of the files", &|local| {
-            local
-                .archive()
-                .unwrap()
-                .describe(&genesis, &warifu_protocol::RosterChain::founded(&genesis), &retention)
-                .unwrap();
+            local.archive().unwrap().describe(&genesis, &RosterChain::founded(&genesis), &retention).unwrap();
             [".segment.tmp", ".records.tmp"].iter().for_each(|name| fs::write(file(local, name), [7; 99]).unwrap());
         }),
         ("keys and records without their segment", &|local| {

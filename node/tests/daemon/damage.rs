@@ -7,7 +7,7 @@ use std::process::Command;
 use redb::{ReadableTable as _, TableDefinition, WriteTransaction};
 use warifu_node::disk::store::{Database, StoreError, verify};
 
-use super::support::OPTIONS;
+use crate::support::stores::OPTIONS;
 
 const RECORDS: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("records");
 const COUNT: u64 = 300;

@@ -12,5 +12,4 @@ mod sealing;
 mod spent;
 mod starts;
 mod store;
-mod support;
 mod transport;

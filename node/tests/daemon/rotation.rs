@@ -1,12 +1,10 @@
 //! KEK generations: the records that can and cannot be decrypted after a rotation, and a crash at any point of it.
 
 use std::collections::BTreeSet;
-use std::io;
-use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use redb::{ReadableTable as _, TableDefinition};
+use tokio::task::block_in_place;
 use warifu_core::signer::ShareRecord;
 use warifu_node::disk::kek::{FileKek, KekError, KekGeneration, KekProvider, RECORD_KEY_LEN, WrappedKey};
 use warifu_node::disk::local::{LocalStore, LocalStoreError};
@@ -15,10 +13,9 @@ use warifu_protocol::{AuditEvent, CredentialId, Epoch};
 use warifu_testkit::node;
 use zeroize::Zeroizing;
 
-use super::support::{CLUSTER, OPTIONS, PACKAGE, must_open_locked};
-use crate::support::disk::{Disk, Fate};
+use crate::support::disk::Disk;
+use crate::support::stores::{CLUSTER, OPTIONS, PACKAGE, Site, change_share, must_open_locked};
 
-const SHARES: TableDefinition<'static, &[u8], &[u8]> = TableDefinition::new("shares");
 /// More than one batch.
 const MANY: u16 = 600;
 
@@ -30,17 +27,6 @@ fn credential(number: u16) -> CredentialId {
 
 fn records(numbers: impl IntoIterator<Item = u16>) -> Vec<ShareRecord> {
     numbers.into_iter().map(|number| ShareRecord::new(credential(number), Epoch(1), &PACKAGE)).collect()
-}
-
-async fn must_open(path: &Path, kek: Arc<dyn KekProvider>) -> Arc<LocalStore> {
-    open(path, kek).await.unwrap()
-}
-
-async fn open(path: &Path, kek: Arc<dyn KekProvider>) -> Result<Arc<LocalStore>, LocalStoreError> {
-    let path = path.to_owned();
-    tokio::task::spawn_blocking(move || LocalStore::open(&path, OPTIONS, kek, node(1), CLUSTER).map(Arc::new))
-        .await
-        .unwrap()
 }
 
 fn must_hold(store: &LocalStore, numbers: impl IntoIterator<Item = u16>) {
@@ -59,20 +45,16 @@ fn events(store: &LocalStore) -> Vec<AuditEvent> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rotation_keeps_live_shares_but_invalidates_copies() {
-    let dir = tempfile::tempdir().unwrap();
-    let (path, copy) = (dir.path().join("local.redb"), dir.path().join("yesterday.redb"));
-    let kek = Arc::new(FileKek::init(&dir.path().join("kek")).unwrap());
-    let store = must_open(&path, kek.clone()).await;
-    store.store_shares(&records(0..MANY)).await.unwrap();
-    drop(store);
-    std::fs::copy(&path, &copy).unwrap();
+    let site = Site::new();
+    site.open().store_shares(&records(0..MANY)).await.unwrap();
+    std::fs::copy(site.path("local.redb"), site.path("yesterday.redb")).unwrap();
 
-    let store = must_open(&path, kek.clone()).await;
+    let store = site.open();
     let shredded = store.shred().await.unwrap();
     assert_eq!((shredded.destroyed, shredded.current), (vec![KekGeneration(1)], KekGeneration(2)));
     assert_eq!((shredded.resealed, shredded.proves_destruction), (u64::from(MANY), false));
     must_hold(&store, 0..MANY);
-    assert_eq!(kek.generations().unwrap(), generations([2]));
+    assert_eq!(site.kek.generations().unwrap(), generations([2]));
     let status = store.kek_status().unwrap();
     assert_eq!((status.current, status.records_left, status.rotating), (Some(KekGeneration(2)), 0, false));
     assert_eq!((status.retired, status.destroyed), (generations([]), generations([1])));
@@ -81,19 +63,18 @@ async fn rotation_keeps_live_shares_but_invalidates_copies() {
     assert_eq!(events(&store), [AuditEvent::KekRotating { generation: 2 }, destroyed]);
     assert_eq!(store.resume_rotation().await.unwrap(), None);
     drop(store);
-    must_hold(&*must_open(&path, Arc::new(FileKek::open(&dir.path().join("kek")).unwrap())).await, 0..MANY);
+    must_hold(&site.open_with("local.redb", reopened_kek(&site)).unwrap(), 0..MANY);
 
     // The copy has everything but the generation, with the KEK that survived beside it.
-    let refused = open(&copy, Arc::new(FileKek::open(&dir.path().join("kek")).unwrap())).await.err();
+    let refused = site.open_with("yesterday.redb", reopened_kek(&site)).err();
     let refused = format!("{:#}", anyhow::Error::from(refused.expect("it is refused")));
     assert!(refused.contains("KEK generation 1 was not found"), "{refused}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shares_stay_usable_during_rotations() {
-    let dir = tempfile::tempdir().unwrap();
-    let kek = Arc::new(FileKek::init(&dir.path().join("kek")).unwrap());
-    let store = must_open(&dir.path().join("local.redb"), kek.clone()).await;
+    let site = Site::new();
+    let store = Arc::new(site.open());
     store.store_shares(&records(0..MANY)).await.unwrap();
     let done = Arc::new(AtomicBool::new(false));
     let reader = {
@@ -127,44 +108,31 @@ async fn shares_stay_usable_during_rotations() {
     let stored = writer.await.unwrap();
     must_hold(&store, 0..stored);
     assert!(store.damaged_shares().unwrap().is_empty());
-    assert_eq!(kek.generations().unwrap(), generations([5]));
+    assert_eq!(site.kek.generations().unwrap(), generations([5]));
 }
 
-/// The disk stands still, as in a crash, after so many more fsyncs.
-#[derive(Debug, Clone)]
-struct FsyncsLeft(Arc<AtomicI64>);
-
-impl Fate for FsyncsLeft {
-    fn meet(&self, is_fsync: bool) -> io::Result<()> {
-        if is_fsync {
-            self.0.fetch_sub(1, Ordering::SeqCst);
-        }
-        if self.0.load(Ordering::SeqCst) < 0 { Err(io::Error::other("the machine is off")) } else { Ok(()) }
-    }
+fn must_open_on(disk: Disk, kek: Arc<dyn KekProvider>) -> LocalStore {
+    let database = Database::open_backend(disk, OPTIONS).unwrap();
+    block_in_place(|| LocalStore::open_on(database, kek, node(1), CLUSTER)).unwrap()
 }
 
-async fn must_open_on(backend: Disk<FsyncsLeft>, kek: Arc<dyn KekProvider>) -> LocalStore {
-    let open =
-        move || LocalStore::open_on(Database::open_backend(backend, OPTIONS).unwrap(), kek, node(1), CLUSTER).unwrap();
-    tokio::task::spawn_blocking(open).await.unwrap()
+/// Opens the site's KEK anew, as a start does.
+fn reopened_kek(site: &Site) -> Arc<dyn KekProvider> {
+    Arc::new(FileKek::open(&site.path("kek")).unwrap())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn crash_during_rotation_loses_no_share() {
     let mut crashes = 0;
     for fsyncs in 0..100 {
-        let dir = tempfile::tempdir().unwrap();
-        let kek = Arc::new(FileKek::init(dir.path().join("kek").as_path()).unwrap());
-        let forever = || FsyncsLeft(Arc::new(AtomicI64::new(i64::MAX)));
-        let disk = Disk::new(forever());
-        let store = must_open_on(disk.clone(), kek.clone()).await;
+        let (site, disk) = (Site::new(), Disk::default());
+        let store = must_open_on(disk.clone(), site.kek.clone());
         store.store_shares(&records(0..MANY)).await.unwrap();
-        disk.fate.0.store(fsyncs, Ordering::SeqCst);
+        disk.crash_after(fsyncs);
         let outcome = store.shred().await;
         drop(store);
-        let sound = Disk { fate: forever(), ..disk };
-        let kek = Arc::new(FileKek::open(dir.path().join("kek").as_path()).unwrap());
-        let store = must_open_on(sound, kek.clone()).await;
+        let kek = reopened_kek(&site);
+        let store = must_open_on(disk.restarted(), kek.clone());
         must_hold(&store, 0..MANY);
         store.resume_rotation().await.unwrap();
         must_hold(&store, 0..MANY);
@@ -183,7 +151,7 @@ async fn crash_during_rotation_loses_no_share() {
 
 /// A KEK whose token goes away at one of its calls.
 struct Leaving {
-    kek: FileKek,
+    kek: Arc<dyn KekProvider>,
     call: &'static str,
     away: AtomicBool,
 }
@@ -233,10 +201,9 @@ impl KekProvider for Leaving {
 #[tokio::test(flavor = "multi_thread")]
 async fn kek_outage_during_rotation_loses_no_share() {
     for call in ["create", "wrap", "unwrap", "generations", "destroy"] {
-        let dir = tempfile::tempdir().unwrap();
-        let kek = FileKek::init(&dir.path().join("kek")).unwrap();
-        let kek = Arc::new(Leaving { kek, call, away: AtomicBool::new(false) });
-        let store = must_open(&dir.path().join("local.redb"), kek.clone()).await;
+        let site = Site::new();
+        let kek = Arc::new(Leaving { kek: site.kek.clone(), call, away: AtomicBool::new(false) });
+        let store = site.open_with("local.redb", kek.clone()).unwrap();
         store.store_shares(&records(0..20)).await.unwrap();
         kek.away.store(true, Ordering::SeqCst);
         let error = store.shred().await.unwrap_err();
@@ -254,26 +221,17 @@ async fn kek_outage_during_rotation_loses_no_share() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn damaged_share_is_unused_until_replaced() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("local.redb");
-    let kek = Arc::new(FileKek::init(&dir.path().join("kek")).unwrap());
-    let store = must_open(&path, kek.clone()).await;
-    store.store_shares(&records(0..10)).await.unwrap();
-    drop(store);
+    let site = Site::new();
+    site.open().store_shares(&records(0..10)).await.unwrap();
     // One in its ciphertext, one in its version, one in the generation that it names.
     for (number, byte) in [(3, 40), (4, 0), (5, 4), (6, 40)] {
-        let database = redb::Database::open(&path).unwrap();
-        let write = database.begin_write().unwrap();
-        {
-            let mut table = write.open_table(SHARES).unwrap();
-            let key = table.iter().unwrap().nth(number).unwrap().unwrap().0.value().to_vec();
-            let mut sealed = table.get(key.as_slice()).unwrap().unwrap().value().to_vec();
+        let flip = |mut sealed: Vec<u8>| {
             sealed[byte] ^= 0x10;
-            table.insert(key.as_slice(), sealed.as_slice()).unwrap();
-        }
-        write.commit().unwrap();
+            Some(sealed)
+        };
+        change_share(&site.path("local.redb"), number, flip).unwrap();
     }
-    let store = must_open(&path, kek).await;
+    let store = site.open();
     let error = store.share(credential(3), Epoch(1)).unwrap_err();
     assert!(matches!(error, LocalStoreError::Share { credential: named, .. } if named == credential(3)), "{error:?}");
     assert_eq!(store.damaged_shares().unwrap(), BTreeSet::from([(credential(3), Epoch(1))]));
@@ -303,13 +261,9 @@ async fn damaged_share_is_unused_until_replaced() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn locked_store_refuses_only_kek_operations() {
-    let dir = tempfile::tempdir().unwrap();
-    let path = dir.path().join("local.redb");
-    let kek = Arc::new(FileKek::init(&dir.path().join("kek")).unwrap());
-    let store = must_open(&path, kek.clone()).await;
-    store.store_shares(&records(0..3)).await.unwrap();
-    drop(store);
-    let store = Arc::new(must_open_locked(&path).await);
+    let site = Site::new();
+    site.open().store_shares(&records(0..3)).await.unwrap();
+    let store = must_open_locked(&site.path("local.redb")).await;
     assert!(!store.is_unlocked());
     assert!(matches!(store.share(credential(1), Epoch(1)), Err(LocalStoreError::Locked)));
     assert!(matches!(store.store_shares(&records([4])).await, Err(LocalStoreError::Locked)));
@@ -318,13 +272,9 @@ async fn locked_store_refuses_only_kek_operations() {
     assert_eq!((store.share_count().unwrap(), store.kek_status().unwrap().current), (3, None));
     store.begin_again(warifu_node::disk::local::draw_boot()).await.unwrap();
 
-    let foreign = Arc::new(FileKek::init(&dir.path().join("other")).unwrap());
-    let unlock = |kek: Arc<FileKek>| {
-        let store = Arc::clone(&store);
-        tokio::task::spawn_blocking(move || store.unlock(kek))
-    };
-    assert!(unlock(foreign).await.unwrap().is_err());
+    let foreign = Site::new();
+    assert!(block_in_place(|| store.unlock(foreign.kek.clone())).is_err());
     assert!(!store.is_unlocked());
-    unlock(kek).await.unwrap().unwrap();
+    block_in_place(|| store.unlock(site.kek.clone())).unwrap();
     must_hold(&store, 0..3);
 }

@@ -4,7 +4,7 @@ use warifu_node::disk::local::{AuditWrite, LocalStoreError, SpendOutcome, SweepC
 use warifu_protocol::{AuditEntry, AuditEvent, RequestHash, SessionId, UnixMillis};
 use warifu_testkit::node;
 
-use super::support::{CLUSTER, must_found, must_open_locked};
+use crate::support::stores::{CLUSTER, must_found, must_open_locked};
 
 const OVER: SessionId = SessionId::new([0x0e; 32]);
 const ONGOING: SessionId = SessionId::new([0x55; 32]);

@@ -3,7 +3,7 @@
 use warifu_node::disk::local::{AuditWrite, LocalStore, StartRecord};
 use warifu_protocol::{AuditEntry, AuditEvent, BootId, UnixMillis};
 
-use super::support::must_open_locked;
+use crate::support::stores::must_open_locked;
 
 /// Entries of the audit log, with the outcomes of as many of the cluster's.
 async fn record(store: &LocalStore, entries: u64) {

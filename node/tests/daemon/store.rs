@@ -1,20 +1,16 @@
 //! The store under good and bad disks.
 
-use std::io;
-use std::sync::atomic::{AtomicU8, AtomicU32, Ordering};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Arc, Mutex};
 
 use redb::backends::InMemoryBackend;
-use redb::{
-    BackendError, ReadableDatabase, ReadableTable, ReadableTableMetadata, StorageBackend, TableDefinition,
-    WriteTransaction,
-};
+use redb::{ReadableDatabase, ReadableTable, ReadableTableMetadata, TableDefinition, WriteTransaction};
 use tokio::task::JoinHandle;
 use warifu_node::disk::store::{Database, StoreError, StoreHealth};
 
-use super::support::OPTIONS;
-use crate::support::disk::{Disk, Fate};
+use crate::support::disk::{BROKEN, Disk, FULL};
+use crate::support::stores::OPTIONS;
 
 const NUMBERS: TableDefinition<'_, u64, u64> = TableDefinition::new("numbers");
 
@@ -92,35 +88,16 @@ async fn declined_job_rolls_back_alone() {
     assert_eq!(database.health(), StoreHealth::Sound);
 }
 
-const WORKS: u8 = 0;
-const FULL: u8 = 1;
-const BROKEN: u8 = 2;
-
-/// The disk is full or broken while it is told so.
-#[derive(Debug, Clone)]
-struct Mode(Arc<AtomicU8>);
-
-impl Fate for Mode {
-    fn meet(&self, _: bool) -> io::Result<()> {
-        match self.0.load(Ordering::SeqCst) {
-            FULL => Err(io::Error::from_raw_os_error(28)),
-            BROKEN => Err(io::Error::from_raw_os_error(5)),
-            _ => Ok(()),
-        }
-    }
-}
-
 #[tokio::test]
 async fn failed_commit_fails_all_waiters_permanently() {
-    for (mode, code) in [(FULL, 28), (BROKEN, 5)] {
-        let works = || Mode(Arc::new(AtomicU8::new(WORKS)));
-        let backend = Disk::new(works());
+    for code in [FULL, BROKEN] {
+        let backend = Disk::default();
         let database = Database::open_backend(backend.clone(), OPTIONS).unwrap();
         insert(&database, 1).await.unwrap().unwrap();
         let (release, first) = hold_writer(&database);
         let waiters: Vec<_> = (10..30).map(|key| insert(&database, key)).collect();
         tokio::time::sleep(std::time::Duration::from_millis(50)).await;
-        backend.fate.0.store(mode, Ordering::SeqCst);
+        backend.fail(code);
         drop(release);
         for waiter in [first].into_iter().chain(waiters) {
             let outcome = waiter.await.unwrap();
@@ -129,12 +106,12 @@ async fn failed_commit_fails_all_waiters_permanently() {
         let StoreHealth::Failed { reason } = database.health() else { panic!("the failure is visible") };
         assert!(reason.contains(&format!("os error {code}")), "{reason}");
         // The disk recovers, but what it lost in between is unknown.
-        backend.fate.0.store(WORKS, Ordering::SeqCst);
+        backend.mend();
         let later = insert(&database, 99).await.unwrap();
         assert!(matches!(later, Err(StoreError::Latched { .. })), "{later:?}");
         drop(database);
-        if mode == FULL {
-            let reopened = redb::Builder::new().create_with_backend(Disk { fate: works(), ..backend }).unwrap();
+        if code == FULL {
+            let reopened = redb::Builder::new().create_with_backend(backend).unwrap();
             let table = reopened.begin_read().unwrap().open_table(NUMBERS).unwrap();
             assert!(table.get(1).unwrap().is_some());
             assert!(table.get(99).unwrap().is_none());
@@ -143,52 +120,13 @@ async fn failed_commit_fails_all_waiters_permanently() {
     }
 }
 
-/// A disk whose cache is lost when the power is cut: what is on it is what was there at the last sync.
-#[derive(Debug, Clone, Default)]
-struct Volatile {
-    cache: Arc<Mutex<Vec<u8>>>,
-    disk: Arc<Mutex<Vec<u8>>>,
-}
-
-impl Volatile {
-    /// What another process finds after the power came back.
-    fn after_a_power_cut(&self) -> Self {
-        let disk = self.disk.lock().unwrap().clone();
-        Self { cache: Arc::new(Mutex::new(disk.clone())), disk: Arc::new(Mutex::new(disk)) }
-    }
-}
-
-impl StorageBackend for Volatile {
-    fn len(&self) -> Result<u64, BackendError> {
-        Ok(self.cache.lock().unwrap().len() as u64)
-    }
-    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
-        let (cache, from) = (self.cache.lock().unwrap(), offset as usize);
-        out.copy_from_slice(&cache[from..from + out.len()]);
-        Ok(())
-    }
-    fn set_len(&self, len: u64) -> Result<(), BackendError> {
-        self.cache.lock().unwrap().resize(len as usize, 0);
-        Ok(())
-    }
-    fn sync_data(&self) -> Result<(), BackendError> {
-        self.disk.lock().unwrap().clone_from(&self.cache.lock().unwrap());
-        Ok(())
-    }
-    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        let from = offset as usize;
-        self.cache.lock().unwrap()[from..from + data.len()].copy_from_slice(data);
-        Ok(())
-    }
-}
-
 #[tokio::test]
 async fn what_was_acknowledged_is_there_after_a_power_cut() {
-    let backend = Volatile::default();
+    let backend = Disk::default();
     let database = Database::open_backend(backend.clone(), OPTIONS).unwrap();
     for key in 0..20 {
         insert(&database, key).await.unwrap().unwrap();
-        let found = Database::open_backend(backend.after_a_power_cut(), OPTIONS).unwrap();
+        let found = Database::open_backend(backend.after_a_power_cut().unwrap(), OPTIONS).unwrap();
         assert_eq!(keys(&found), (0..=key).collect::<Vec<_>>());
     }
 }

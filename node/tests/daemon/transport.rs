@@ -2,6 +2,7 @@
 
 mod bad_links;
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::ops::Range;
@@ -177,10 +178,7 @@ async fn an_unknown_key_cannot_open_a_stream() {
         let stranger = TlsIdentity::generate().unwrap();
         let answer = world.client(&stranger).call(node(1), role, b"hello", PATIENCE).await;
         // By TLS itself, before the server looks at anything else.
-        assert!(
-            matches!(&answer, Err(CallError::NotAdmitted { reason, .. }) if reason.contains("certificate")),
-            "{answer:?}"
-        );
+        assert_matches!(answer, Err(CallError::NotAdmitted { reason, .. }) if reason.contains("certificate"));
     }
     assert_eq!(world.asked(), 0);
 }
@@ -197,10 +195,7 @@ async fn a_known_peer_is_turned_away_from_a_role_that_is_not_its_own() {
     let mut told = Vec::new();
     for (identity, peer, role) in table {
         let answer = world.client(identity).call(node(1), role, b"hello", PATIENCE).await;
-        assert!(
-            matches!(&answer, Err(CallError::NotAdmitted { reason, .. }) if reason == "role not allowed"),
-            "{role}: {answer:?}"
-        );
+        assert_matches!(answer, Err(CallError::NotAdmitted { reason, .. }) if reason == "role not allowed", "{role}");
         let refusal = RpcRefusal::denied(format!("{peer} may not use {role}"));
         told.push((peer, role, None, refusal));
         assert_eq!(world.refused(told.len()).await, told, "the handler hears of it");
@@ -230,8 +225,7 @@ async fn a_peer_that_leaves_the_roster_loses_its_open_connection() {
     let mut entries = world.entries();
     entries.remove(&PeerId::Node(node(2)));
     world.roster.replace(entries);
-    let answer = hello(&client).await;
-    assert!(matches!(answer, Err(CallError::NotAdmitted { .. })), "{answer:?}");
+    assert_matches!(hello(&client).await, Err(CallError::NotAdmitted { .. }));
     assert_eq!(world.asked(), 1);
 }
 
@@ -572,10 +566,7 @@ async fn malformed_frames_get_typed_refusal() {
     send.reset(0_u32.into()).unwrap();
     let answer = recv.read_to_end(64 * 1024).await.unwrap();
     let taken_back = postcard::from_bytes::<RpcRefusal>(&answer[3..]).unwrap();
-    assert!(
-        matches!(taken_back, RpcRefusal::Failed { .. }),
-        "what the caller takes back is nobody's fault: {taken_back:?}"
-    );
+    assert_matches!(taken_back, RpcRefusal::Failed { .. }, "what the caller takes back is nobody's fault");
     let refused = [&[V, 1, 0], b"refuse".as_slice()].concat();
     let (_, refusal) = send_raw(&connection, &refused).await.unwrap();
     told.push((coordinator(), Role::Sign, None, taken_back));
