@@ -1,5 +1,7 @@
 //! The bytes of every Raft message on the wire, and of entries on disk.
 
+use std::collections::BTreeMap;
+
 use openraft::raft::{
     AppendEntriesRequest, SnapshotResponse, TransferLeaderError, TransferLeaderRequest, VoteRequest, VoteResponse,
 };
@@ -23,11 +25,7 @@ fn samples() -> Vec<(&'static str, Vec<u8>)> {
         spki: warifu_protocol::SpkiHash::new([1; 32]),
         roster: warifu_protocol::Sha256::new([2; 32]),
     };
-    let members = Membership::new(
-        vec![[1, 2].into()],
-        [(1, node.clone()), (2, node)].into_iter().collect::<std::collections::BTreeMap<_, _>>(),
-    );
-    let members = members.unwrap();
+    let members = Membership::new(vec![[1, 2].into()], BTreeMap::from([(1, node.clone()), (2, node)])).unwrap();
     let entries = vec![
         Entry { log_id: id(1, 6), payload: EntryPayload::Blank },
         normal(1, 7, 3),

@@ -37,7 +37,10 @@ const APPLIED: TableDefinition<'_, (), &[u8]> = TableDefinition::new("applied");
 /// The mutex counts transactions; whoever holds it stalls them.
 pub(super) struct Ledger(Database, pub(super) tokio::sync::Mutex<usize>);
 
-pub(super) struct LedgerView(ReadTransaction, AppliedState);
+pub(super) struct LedgerView(Rows, AppliedState);
+
+/// Commands with their indexes.
+type Rows = Vec<(u64, Vec<u8>)>;
 
 impl Ledger {
     pub(super) fn open(path: &std::path::Path) -> Self {
@@ -53,15 +56,18 @@ impl Ledger {
     }
 
     pub(super) fn commands(&self) -> Vec<Vec<u8>> {
-        self.0
-            .read(|tx| Ok(tx.open_table(COMMANDS)?.iter()?.map(|row| row.unwrap().1.value().to_vec()).collect()))
-            .unwrap()
+        self.0.read(read_rows).unwrap().into_iter().map(|(_, command)| command).collect()
     }
 
     fn set_applied(tx: &redb::WriteTransaction, applied: &AppliedState) -> Result<(), StoreError> {
         tx.open_table(APPLIED)?.insert((), postcard::to_vec(applied).unwrap().as_slice())?;
         Ok(())
     }
+}
+
+fn read_rows(tx: &ReadTransaction) -> Result<Rows, StoreError> {
+    let table = tx.open_table(COMMANDS)?;
+    Ok(table.iter()?.map(Result::unwrap).map(|(index, command)| (index.value(), command.value().to_vec())).collect())
 }
 
 fn read_applied(tx: &ReadTransaction) -> Result<AppliedState, StoreError> {
@@ -78,13 +84,7 @@ impl StateSnapshot for LedgerView {
     }
 
     fn write_to(&self, out: &mut dyn Write) -> Result<(), StateError> {
-        let rows = self.0.open_table(COMMANDS).unwrap();
-        for row in rows.iter().unwrap() {
-            let (index, command) = row.unwrap();
-            out.write_all(&index.value().to_be_bytes()).unwrap();
-            out.write_all(&u32::try_from(command.value().len()).unwrap().to_be_bytes()).unwrap();
-            out.write_all(command.value()).unwrap();
-        }
+        out.write_all(&postcard::to_vec(&self.0).unwrap()).unwrap();
         Ok(())
     }
 }
@@ -127,9 +127,7 @@ impl ReplicatedState for Ledger {
     }
 
     fn snapshot(&self) -> Result<LedgerView, StateError> {
-        let view = self.0.begin_read().map_err(failed)?;
-        let applied = read_applied(&view).map_err(failed)?;
-        Ok(LedgerView(view, applied))
+        self.0.read(|tx| Ok(LedgerView(read_rows(tx)?, read_applied(tx)?))).map_err(failed)
     }
 
     async fn judge(&self, _: NodeId, _: AppliedState, _: Box<dyn Read + Send>) -> Result<(), InspectRefusal> {
@@ -139,17 +137,13 @@ impl ReplicatedState for Ledger {
     async fn install(&self, applied: AppliedState, mut content: Box<dyn Read + Send>) -> Result<(), StateError> {
         let mut bytes = Vec::new();
         content.read_to_end(&mut bytes).unwrap();
+        let rows: Rows = postcard::from_bytes(&bytes).map_err(|error| StateError::new("reading a snapshot", error))?;
         self.0
             .write(move |tx| {
                 let mut table = tx.open_table(COMMANDS)?;
                 table.retain(|_, _| false)?;
-                let mut rest = bytes.as_slice();
-                while let Some((index, tail)) = rest.split_first_chunk::<8>() {
-                    let (len, tail) = tail.split_first_chunk::<4>().ok_or_else(|| StoreError::declined("cut off"))?;
-                    let len = u32::from_be_bytes(*len) as usize;
-                    let command = tail.get(..len).ok_or_else(|| StoreError::declined("cut off"))?;
-                    table.insert(u64::from_be_bytes(*index), command)?;
-                    rest = &tail[len..];
+                for (index, command) in &rows {
+                    table.insert(*index, command.as_slice())?;
                 }
                 Self::set_applied(tx, &applied)
             })

@@ -9,6 +9,7 @@ mod partitions;
 mod production;
 mod slow_links;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use openraft::StorageError;
@@ -99,10 +100,8 @@ fn normal(term: u64, index: u64, bytes: usize) -> Entry {
 #[test]
 fn entries_that_would_spoil_the_log_are_refused_before_raft_sees_them() {
     let members = |ids: &[u64]| {
-        let nodes = ids.iter().map(|&id| (id, super::RosterNode::default())).collect();
-        openraft::EntryPayload::Membership(
-            Membership::new(vec![ids.iter().copied().collect()], std::collections::BTreeMap::clone(&nodes)).unwrap(),
-        )
+        let nodes = BTreeMap::from_iter(ids.iter().map(|&id| (id, super::RosterNode::default())));
+        openraft::EntryPayload::Membership(Membership::new(vec![ids.iter().copied().collect()], nodes).unwrap())
     };
     let with = |index, payload| Entry { log_id: id(2, index), payload };
     let leader = LeaderId { term: 2, node_id: 1 };

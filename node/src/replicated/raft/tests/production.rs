@@ -7,6 +7,7 @@ use std::sync::Arc;
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
 use tempfile::TempDir;
+use tokio::task::block_in_place;
 use warifu_archive::{AuditLog as _, Kept};
 use warifu_core::site::gate::Gate;
 use warifu_core::site::holds::Holds;
@@ -41,12 +42,22 @@ impl Founded {
         Self { genesis: Arc::new(Officers::default().found(|_| {})) }
     }
 
-    /// What `daemon` puts together, without the network.
-    fn open(&self, directory: &Path) -> (RaftLog, StateMachine<NodeState>) {
-        let (node_state, _) = self.open_state(directory);
-        let log = RaftLog::open(&directory.join("raft.redb"), OPTIONS.cache_bytes).unwrap();
-        let snapshots = Arc::new(SnapshotDirectory::open(directory.join("snapshots")).unwrap());
-        (log, StateMachine { state: Arc::new(node_state), snapshots })
+    /// Applies each batch in one transaction and records none, as before a power loss. Returns what a start then opens.
+    async fn after_power_loss(&self, directory: &Path, batches: &[&[Vec<u8>]]) -> (NodeState, Arc<LocalStore>) {
+        let path = directory.join("state.redb");
+        let state = block_in_place(|| StateDatabase::open(&path, OPTIONS, Arc::clone(&self.genesis)).unwrap());
+        let mut indexes = 1..;
+        for batch in batches {
+            let entry = |(bytes, index): (&Vec<u8>, u64)| EntryBytes {
+                index,
+                payload: Some(Arc::from(bytes.as_slice())),
+                members: None,
+                position: Vec::new(),
+            };
+            state.apply(batch.iter().zip(&mut indexes).map(entry).collect()).await.unwrap();
+        }
+        drop(state);
+        block_in_place(|| self.open_state(directory))
     }
 
     /// The registry as consensus drives it, and the audit log that it writes.
@@ -72,8 +83,10 @@ impl StoreBuilder<TypeConfig, RaftLog, StateMachine<NodeState>, TempDir> for Fou
         let founded = self.clone();
         let build = move || {
             let directory = TempDir::new().unwrap();
-            let (log, machine) = founded.open(directory.path());
-            (directory, log, machine)
+            let (state, _) = founded.open_state(directory.path());
+            let log = RaftLog::open(&directory.path().join("raft.redb"), OPTIONS.cache_bytes).unwrap();
+            let snapshots = Arc::new(SnapshotDirectory::open(directory.path().join("snapshots")).unwrap());
+            (directory, log, StateMachine { state: Arc::new(state), snapshots })
         };
         Ok(blocking::run(build).await.unwrap())
     }
@@ -82,20 +95,8 @@ impl StoreBuilder<TypeConfig, RaftLog, StateMachine<NodeState>, TempDir> for Fou
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unrecorded_entries_are_recorded_once_after_power_loss() {
     let (founded, directory) = (Founded::new(), TempDir::new().unwrap());
-    let entry = |index| EntryBytes {
-        index,
-        payload: Some(Arc::from(index.to_be_bytes())),
-        members: None,
-        position: Vec::new(),
-    };
-    let path = directory.path().join("state.redb");
-    let state =
-        tokio::task::block_in_place(|| StateDatabase::open(&path, OPTIONS, Arc::clone(&founded.genesis)).unwrap());
-    state.apply(vec![entry(1), entry(2)]).await.unwrap();
-    state.apply(vec![entry(3), entry(4)]).await.unwrap();
-    drop(state);
-
-    let (node_state, local) = tokio::task::block_in_place(|| founded.open_state(directory.path()));
+    let malformed = [1_u64, 2, 3, 4].map(|index| index.to_be_bytes().to_vec());
+    let (node_state, local) = founded.after_power_loss(directory.path(), &[&malformed[..2], &malformed[2..]]).await;
     let recorded = || {
         let applied = local.entries(0, usize::MAX).unwrap().into_iter().filter_map(|(_, entry)| match entry.event {
             AuditEvent::EntryApplied { index, kind, refusal: Some(_), .. } => Some((index, kind)),
@@ -118,19 +119,7 @@ async fn login_record_survives_power_loss() {
     let (mut world, [holder, _]) = World::ready();
     let session = world.must_open(holder.credential, &holder.card);
     let (founded, directory) = (Founded { genesis: Arc::new(world.genesis.clone()) }, TempDir::new().unwrap());
-    let entries = (1..).zip(&world.entries).map(|(index, bytes)| EntryBytes {
-        index,
-        payload: Some(Arc::from(bytes.as_slice())),
-        members: None,
-        position: Vec::new(),
-    });
-    let path = directory.path().join("state.redb");
-    let state =
-        tokio::task::block_in_place(|| StateDatabase::open(&path, OPTIONS, Arc::clone(&founded.genesis)).unwrap());
-    state.apply(entries.collect()).await.unwrap();
-    drop(state);
-
-    let (node_state, local) = tokio::task::block_in_place(|| founded.open_state(directory.path()));
+    let (node_state, local) = founded.after_power_loss(directory.path(), &[&world.entries]).await;
     assert_eq!(node_state.record_missing().await.unwrap(), world.entries.len());
     let Kept::Record(record) = local.kept(world.entries.len() as u64 - 1).unwrap() else { panic!("no record") };
     let command = LogEntry::decode(&record).unwrap().command;
