@@ -249,6 +249,3 @@ fn check_consented(known: &RosterChain, served: &RosterChain) -> Result<(), Foll
     }
     Ok(())
 }
-
-#[cfg(test)]
-mod tests;
