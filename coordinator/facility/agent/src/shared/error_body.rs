@@ -232,13 +232,13 @@ impl From<&DocumentError> for ErrorBody {
 /// Returns what a problem means for a retry.
 pub(crate) fn cause_of(problem: &Problem) -> Cause {
     use ProblemCode::*;
-    match (problem.known_code(), problem.fault) {
-        (Some(SigningTimeSkew | StatementTimes), _) => Cause::SigningTime,
-        (Some(SessionUnknown | SessionClosed | SessionNotValid | SeqOutOfRange), _) => Cause::SessionEnded,
+    match problem.known_code() {
+        Some(SigningTimeSkew | StatementTimes) => Cause::SigningTime,
+        Some(SessionUnknown | SessionClosed | SessionNotValid | SeqOutOfRange) => Cause::SessionEnded,
         // Only the CA or an operator can end this, so a retry would keep the patient waiting for nothing.
-        (Some(CrlStale | CrlMissing | ApiVersion | CertificateRevoked | CertificateNotValid), _) => Cause::Refused,
-        (_, Fault::Coordinator | Fault::Node | Fault::Cluster) => Cause::Unknown,
-        (_, Fault::Request | Fault::Card | Fault::Order) => Cause::Refused,
+        Some(CrlStale | CrlMissing | ApiVersion | CertificateRevoked | CertificateNotValid) => Cause::Refused,
+        _ if ApiError::Problem(Box::new(problem.clone())).is_transient() => Cause::Unknown,
+        _ => Cause::Refused,
     }
 }
 
@@ -368,7 +368,13 @@ mod tests {
 
     #[test]
     fn cluster_errors_map_to_codes_with_retry_advice() {
-        let problem = |status, code, fault| ErrorBody::from(&Problem::new(status, code, fault, "detail"));
+        // A login gets the problem as the error of its request, and a document as its own result in a batch.
+        let problem = |status, code, fault| {
+            let problem = Box::new(Problem::new(status, code, fault, "detail"));
+            let of_login = ErrorBody::from(&ApiError::Problem(problem.clone()));
+            assert_eq!(ErrorBody::from(&TerminalError::Refused { problem }), of_login);
+            of_login
+        };
         let rows = [
             (problem(400, "signing-time-skew", Fault::Request), "clock-wrong", Retry::Same),
             (problem(403, "role-missing", Fault::Request), "wrong-role", Retry::No),
@@ -378,6 +384,8 @@ mod tests {
             (problem(403, "certificate-revoked", Fault::Card), "refused", Retry::Paper),
             (problem(403, "certificate-not-valid", Fault::Card), "refused", Retry::Paper),
             (problem(503, "signers-unavailable", Fault::Cluster), "outcome-unknown", Retry::Same),
+            (problem(429, "rate-limited", Fault::Request), "outcome-unknown", Retry::Same),
+            (problem(429, "busy", Fault::Coordinator), "outcome-unknown", Retry::Same),
             (problem(503, "crl-stale", Fault::Cluster), "refused", Retry::Paper),
             (problem(400, "already-signed", Fault::Request), "document-refused", Retry::No),
         ];
