@@ -131,8 +131,8 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
                         }
                     }
                     (certificate(app, holder, language))
-                    (waiting_cards(language, &state.signer.particulars().waiting_cards, Some(holder)))
-                    (card_warning(language, state.signer.particulars().renewal_to_prepare(now()), Some(holder)))
+                    (waiting_cards(language, &state.signer.details().waiting_cards, Some(holder)))
+                    (card_warning(language, state.signer.details().renewal_to_prepare(now()), Some(holder)))
                 }
                 div.actions {
                     @if session.is_none_or(|session| session.renew) {

@@ -83,7 +83,7 @@ async fn rehearse(app: &App, holder: &Name) -> Result<SignerDetails, ErrorBody> 
         agent.offer(&state, 1, shown, ahead_millis).await
     };
     match rehearsal.await {
-        Ok(offer) => Ok(offer.particulars),
+        Ok(offer) => Ok(offer.details),
         Err(failure) if failure.retry == Retry::Paper || failure.is(Code::Internal) || failure.is_card_stopped() => {
             Err(failure)
         }
@@ -223,7 +223,7 @@ pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form
 fn logged_in(app: &App, holder: &Name, language: Language, back: Option<&str>) -> Response {
     let (texts, home) = (Texts::of(language), home_address(language));
     let next = back.unwrap_or(&home);
-    let waiting = app.agent.holder(holder).map(|state| state.signer.particulars().waiting_cards).unwrap_or_default();
+    let waiting = app.agent.holder(holder).map(|state| state.signer.details().waiting_cards).unwrap_or_default();
     let content = html! {
         p.banner.good role="status" { (texts.logged_in) }
         (waiting_cards(language, &waiting, Some(holder)))

@@ -65,10 +65,10 @@ where
 
 async fn fields(gateway: Arc<Gateway>, request: FieldsRequest) -> Result<Next, ErrorBody> {
     let FieldsRequest { ticket, verifier, facility, card_certificate } = request;
-    let view = |offer: &LoginOffer| (offer.statement.clone(), offer.signer.clone(), offer.particulars.clone());
+    let view = |offer: &LoginOffer| (offer.statement.clone(), offer.signer.clone(), offer.details.clone());
     let of_card = |offer: &LoginOffer| (offer.card.card_certificate == card_certificate).then(|| view(offer));
     let status = gateway.logins.lock().status(ticket, verifier, &facility, of_card, now())?;
-    let (link, (statement, signer, particulars)) = match status {
+    let (link, (statement, signer, details)) = match status {
         LoginStatus::Signed(code) => return Ok(Next::Finish(code)),
         LoginStatus::Offered(link, viewed) => (link, viewed),
         LoginStatus::NewCard(link) => {
@@ -76,7 +76,7 @@ async fn fields(gateway: Arc<Gateway>, request: FieldsRequest) -> Result<Next, E
             (link, gateway.logins.lock().offer(ticket, offer, of_card, now())?)
         }
     };
-    let (has_handover, waiting_cards) = (particulars.handover_ends.is_some(), particulars.waiting_cards);
+    let (has_handover, waiting_cards) = (details.handover_ends.is_some(), details.waiting_cards);
     Ok(Next::Sign(Fields { statement, signer, application: link.application, has_handover, waiting_cards }))
 }
 

@@ -154,7 +154,7 @@ impl HolderState {
 
     /// The state of [`Self::session`].
     pub(crate) fn report(&self) -> Option<SessionResponse> {
-        let SignerDetails { certificate_ends, card_ends, waiting_cards, .. } = self.signer.particulars();
+        let SignerDetails { certificate_ends, card_ends, waiting_cards, .. } = self.signer.details();
         let signer = self.signer.current();
         self.session(|session| SessionResponse {
             holder: self.config.name.clone(),
@@ -205,9 +205,9 @@ impl HolderState {
 
     /// Stores new details of the signer.
     pub(crate) fn remember(&self, signer: Signer, certificate: &warifu_pki::Certificate) {
-        let mut particulars = self.signer.particulars();
-        particulars.certificate_ends = Some(certificate.not_after());
-        if let Err(error) = self.signer.store(signer.with_certificate(certificate), particulars) {
+        let mut details = self.signer.details();
+        details.certificate_ends = Some(certificate.not_after());
+        if let Err(error) = self.signer.store(signer.with_certificate(certificate), details) {
             let error = warifu_client::error::chain(&error);
             tracing::warn!(holder = %self.config.name, error, "cannot store the holder's credential");
         }

@@ -150,7 +150,7 @@ impl Agent {
         }
         self.check_holder(&found).await?;
         block_in_place(|| probe(&self.config.state, ROOM_BYTES)).map_err(|error| self.disk_failed(&error))?;
-        let particulars = SignerDetails {
+        let details = SignerDetails {
             certificate_ends: found.certificate_ends,
             waiting_cards: found.waiting_cards.clone(),
             card_ends: card_end(card.card_certificate.as_slice()),
@@ -170,7 +170,7 @@ impl Agent {
             max_signatures: self.session_limit(|policy| policy.session_signatures_max),
         };
         let key = LocalKey::generate(KeyKind::Ed25519).map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
-        Ok(LoginOffer { statement: terms.statement(&self.terminal, &key), signer, card, particulars, key })
+        Ok(LoginOffer { statement: terms.statement(&self.terminal, &key), signer, card, details, key })
     }
 
     /// Returns the end of a card's handover code. It asks the nodes only for a card whose holder would be reminded.
@@ -183,12 +183,12 @@ impl Agent {
     }
 
     fn countersign(&self, offer: LoginOffer, card_signature: Blob) -> Result<Login, ErrorBody> {
-        let LoginOffer { statement, signer, card, particulars, key } = offer;
+        let LoginOffer { statement, signer, card, details, key } = offer;
         let opening = countersign(statement.clone(), card, card_signature, &self.terminal, &key)
             .map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
         Ok(Login {
             signer,
-            particulars,
+            details,
             secret: SessionSecret::new(statement, key, self.roster.chain().cluster()),
             opening,
         })
@@ -245,7 +245,7 @@ impl Agent {
 
     /// Opens the session in the cluster, and replaces the holder's earlier sessions with it.
     async fn activate(&self, mut work: Work<'_>, login: Login) -> Result<(), ErrorBody> {
-        let (Login { signer, particulars, secret, opening }, state) = (login, work.state);
+        let (Login { signer, details, secret, opening }, state) = (login, work.state);
         for (outcome, request_id) in self.drive(&mut work, Vec::new()).await.outcomes {
             if let Outcome::NotSigned(_, ErrorBody { code, .. }) = outcome {
                 let (holder, request_id) = (&state.config.name, request_id.map(tracing::field::display));
@@ -273,7 +273,7 @@ impl Agent {
             state.core.lock().drop_documents();
             self.stores.results.remove_except(&state.config.name, &[]);
         }
-        let stored = self.stores.disk.erase_leftovers().and_then(|()| state.signer.store(signer, particulars));
+        let stored = self.stores.disk.erase_leftovers().and_then(|()| state.signer.store(signer, details));
         let session = stored
             .map_err(TerminalError::File)
             .and_then(|()| SessionFiles::open(path.clone(), self.roster.chain().cluster()));
@@ -371,14 +371,14 @@ pub(crate) struct LoginOffer {
     pub(crate) statement: Statement,
     pub(crate) signer: Signer,
     pub(crate) card: CardShown,
-    pub(crate) particulars: SignerDetails,
+    pub(crate) details: SignerDetails,
     key: LocalKey,
 }
 
 /// A login that the card has signed.
 struct Login {
     signer: Signer,
-    particulars: SignerDetails,
+    details: SignerDetails,
     secret: SessionSecret,
     opening: SessionOpening,
 }

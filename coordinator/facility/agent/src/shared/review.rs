@@ -30,7 +30,7 @@ impl Agent {
 
     /// Decides whether each document of one holder may be signed.
     pub(crate) async fn review(&self, state: &HolderState, documents: &[&Submitted]) -> Vec<Decision> {
-        let (verifier, name) = (&self.trust.authorities().verifier, state.signer.particulars().name);
+        let (verifier, name) = (&self.trust.authorities().verifier, state.signer.details().name);
         let signatory = Signatory { name: name.as_deref(), facility: self.config.facility.as_str() };
         let (mut reports, concerns): (Vec<Report>, Vec<Vec<Concern>>) = documents
             .iter()

@@ -89,7 +89,7 @@ struct Record {
     #[serde(flatten)]
     signer: Signer,
     #[serde(flatten)]
-    particulars: SignerDetails,
+    details: SignerDetails,
 }
 
 /// The signer of one name, in memory and in the state directory.
@@ -120,14 +120,14 @@ impl SignerFile {
         self.signer.lock().as_ref().map(|record| record.signer.clone())
     }
 
-    pub(crate) fn particulars(&self) -> SignerDetails {
-        self.signer.lock().as_ref().map(|record| record.particulars.clone()).unwrap_or_default()
+    pub(crate) fn details(&self) -> SignerDetails {
+        self.signer.lock().as_ref().map(|record| record.details.clone()).unwrap_or_default()
     }
 
     /// Records that the holder has made or ended a handover. It changes only a reminder, so a full disk is no failure.
     pub(crate) fn note_handover(&self, credential: CredentialId, ends: Option<UnixMillis>) {
         if let Some(record) = self.signer.lock().as_mut().filter(|record| record.signer.credential == credential) {
-            record.particulars.handover_ends = ends;
+            record.details.handover_ends = ends;
             let _ = files::replace(&self.path, &files::json_bytes(&*record), MODE_SECRET);
         }
     }
@@ -135,15 +135,15 @@ impl SignerFile {
     /// Records that the holder has cancelled a waiting card. It changes only a warning, so a full disk is no failure.
     pub(crate) fn note_cancelled(&self, card: CertificateHash) {
         if let Some(record) = self.signer.lock().as_mut()
-            && record.particulars.waiting_cards.extract_if(.., |one| one.card == card).count() > 0
+            && record.details.waiting_cards.extract_if(.., |one| one.card == card).count() > 0
         {
             let _ = files::replace(&self.path, &files::json_bytes(&*record), MODE_SECRET);
         }
     }
 
     /// Stores the signer if it has changed.
-    pub(crate) fn store(&self, signer: Signer, particulars: SignerDetails) -> Result<(), FileError> {
-        let (mut current, record) = (self.signer.lock(), Some(Record { signer, particulars }));
+    pub(crate) fn store(&self, signer: Signer, details: SignerDetails) -> Result<(), FileError> {
+        let (mut current, record) = (self.signer.lock(), Some(Record { signer, details }));
         if *current != record {
             files::replace(&self.path, &files::json_bytes(&record), MODE_SECRET)?;
             *current = record;
@@ -174,13 +174,13 @@ mod tests {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let open = || SignerFile::open(directory.path().join("of-dr-1.json")).expect("opens");
         let [own, other] = [1, 2].map(|byte| CredentialId::new([byte; 16]));
-        let particulars = SignerDetails { card_ends: Some(UnixMillis(9)), ..SignerDetails::default() };
-        open().store(Signer::new(own), particulars).expect("stores");
+        let details = SignerDetails { card_ends: Some(UnixMillis(9)), ..SignerDetails::default() };
+        open().store(Signer::new(own), details).expect("stores");
         for (credential, ends, reminds) in
             [(other, Some(5), true), (own, Some(5), false), (own, Some(4), true), (own, None, true)]
         {
             open().note_handover(credential, ends.map(UnixMillis));
-            assert_eq!(open().particulars().renewal_to_prepare(UnixMillis(5)).is_some(), reminds);
+            assert_eq!(open().details().renewal_to_prepare(UnixMillis(5)).is_some(), reminds);
         }
     }
 
