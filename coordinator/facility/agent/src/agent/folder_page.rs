@@ -11,7 +11,7 @@ use http::{HeaderMap, StatusCode};
 use maud::{Markup, html};
 use parking_lot::Mutex;
 use serde::Deserialize;
-use warifu_pages::{Language, negotiate_language};
+use warifu_pages::{Language, Localize as _, negotiate_language};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Sha256, printable};
 
@@ -21,7 +21,7 @@ use crate::agent::pages::{HOME, home_address, label, notice};
 use crate::shared::activity::{FolderState, ListedFile, Wait};
 use crate::shared::config::FolderConfig;
 use crate::shared::layout::{hidden, localized, page};
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 
 /// Waiting files on the page. The others follow when these are gone.
 const ROWS_MAX: usize = 200;
@@ -53,7 +53,7 @@ fn without_token(language: Language) -> Response {
 pub(crate) async fn show(State(app): State<Arc<App>>, Query(fields): Query<Fields>, headers: HeaderMap) -> Response {
     let language = negotiate_language(fields.lang.as_deref(), &headers);
     let Some((folder, state)) = folder_of(&app, &fields.token) else { return without_token(language) };
-    let (texts, here, state) = (Texts::of(language), [("token", fields.token.as_str())], state.lock().clone());
+    let (here, state) = ([("token", fields.token.as_str())], state.lock().clone());
     let card = |file: &ListedFile, reason: &str, action: Option<&str>| {
         html! {
             section.card {
@@ -75,7 +75,7 @@ pub(crate) async fn show(State(app): State<Arc<App>>, Query(fields): Query<Field
     let complete = language.pick("内容はすべてそろっています。署名する", "It is complete: sign it");
     let waive = language.pick("確認を免除して署名する", "Waive that, and sign it");
     let content = html! {
-        h2 { (texts.waiting) ": " (label(&app, &folder.holder)) }
+        h2 { (PageText::Waiting.localize(language)) ": " (label(&app, &folder.holder)) }
         p.quiet { (folder.path.display()) }
         @if state.waiting.is_empty() && state.refused.is_empty() {
             p.banner.good role="status" { (language.pick("待っているファイルはありません。", "No file is waiting.")) }
@@ -87,7 +87,7 @@ pub(crate) async fn show(State(app): State<Arc<App>>, Query(fields): Query<Field
         @if let more @ 1.. = state.waiting.len().saturating_sub(ROWS_MAX) {
             p.quiet { (language.pick("このほかに待っているファイル: ", "Further files that wait: ")) (more) }
         }
-        p { a href=(home_address(language)) { (texts.go_back) } }
+        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
     };
     page(language, None, (PATH, &here), &content).into_response()
 }
@@ -116,7 +116,7 @@ pub(crate) async fn release(State(app): State<Arc<App>>, headers: HeaderMap, For
     let back = format!("{PATH}?token={}&lang={}", fields.token, language.code());
     let content = html! {
         p.banner.good[version.is_some()].bad[version.is_none()] role="status" { (text) }
-        p { a href=(back) { (Texts::of(language).go_back) } }
+        p { a href=(back) { (PageText::GoBack.localize(language)) } }
     };
     page(language, Some((RETURN_SECONDS, &back)), HOME, &content).into_response()
 }

@@ -7,7 +7,7 @@ use http::HeaderMap;
 use maud::{Markup, html};
 use warifu_agent_core::Metadata;
 use warifu_client::clock::now;
-use warifu_pages::{Language, negotiate_language};
+use warifu_pages::{Language, Localize as _, negotiate_language};
 use warifu_protocol::{DocumentId, DocumentKind, Name};
 
 use crate::agent::app::App;
@@ -17,10 +17,10 @@ use crate::agent::pages::{
 use crate::agent::{apply, folder_page, relay};
 use crate::shared::activity::Wait;
 use crate::shared::error_body::ErrorBody;
-use crate::shared::error_texts::DISK;
+use crate::shared::error_texts::Message;
 use crate::shared::layout::{localized, page};
 use crate::shared::messages::StatusResponse;
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 
 pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
     let language = negotiate_language(query.lang.as_deref(), &headers);
@@ -52,22 +52,24 @@ type Waiting<'a> = (&'a Name, Option<DocumentId>, Wait);
 
 /// Renders a banner for each problem that blocks signing or soon will, or one that says that there is none.
 fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language: Language) -> Markup {
-    let texts = Texts::of(language);
-    let for_support = |detail: &str| html! { details { summary { (texts.for_support) } (detail) } };
+    let for_support =
+        |detail: &str| html! { details { summary { (PageText::ForSupport.localize(language)) } (detail) } };
     let mut problems = Vec::new();
     if let Some(failure) = app.agent.stores.disk.failure() {
-        problems.push(html! { (language.of_pair(DISK)) (for_support(&failure)) });
+        problems.push(html! { (Message::Disk.localize(language)) (for_support(&failure)) });
     } else if !status.cluster.reachable {
-        problems.push(html! { (texts.unreachable) });
+        problems.push(html! { (PageText::Unreachable.localize(language)) });
     } else if !status.cluster.reasons.is_empty() {
-        problems.push(html! { (texts.cluster_problem) (for_support(&status.cluster.reasons.join("; "))) });
+        problems.push(
+            html! { (PageText::ClusterProblem.localize(language)) (for_support(&status.cluster.reasons.join("; "))) },
+        );
     }
     if status.clock_wrong {
         problems.push(html! { (language.pick("このパソコンの時計が合っていません。時計を合わせてください。", "This computer's clock is wrong. Correct it.")) });
     }
     for folder in &status.folders {
         if let Some(problem) = &folder.problem {
-            problems.push(html! { (texts.folder_unusable) (folder.path) (for_support(problem)) });
+            problems.push(html! { (PageText::FolderUnusable.localize(language)) (folder.path) (for_support(problem)) });
         }
     }
     let to_release =
@@ -78,7 +80,7 @@ fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language
         let problem = match state.session(|session| session.is_nearly_used_up().then(|| session.remaining())).flatten()
         {
             Some(0) => localized(language, &ErrorBody::session_used_up()),
-            Some(remaining) => format!("{}{remaining}{}", texts.few_left[0], texts.few_left[1]),
+            Some(remaining) => PageText::FewLeft { count: remaining as usize }.localize(language),
             None if waiting.iter().any(|(whose, _, wait)| *whose == holder && *wait == Wait::Login) => language
                 .pick(
                     "ログインを待っているファイルがあります。ログインしてください。",
@@ -92,7 +94,7 @@ fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language
     html! {
         @for problem in &problems { div.banner.bad role="status" { (problem) } }
         @if problems.is_empty() {
-            p.banner.good role="status" { @if status.sessions.is_empty() { (texts.nobody) } @else { (texts.all_well) } }
+            p.banner.good role="status" { (if status.sessions.is_empty() { PageText::Nobody } else { PageText::AllWell }.localize(language)) }
         }
         @if !status.roster.problems.is_empty() {
             div.banner.quiet role="status" {
@@ -107,7 +109,6 @@ fn banners(app: &App, status: &StatusResponse, waiting: &[Waiting<'_>], language
 }
 
 fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
-    let texts = Texts::of(language);
     let form = app.logouts.issue(());
     html! {
         h2 { (language.pick("署名者", "Signers")) }
@@ -120,7 +121,7 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
                     p { strong { (label(app, holder)) } }
                     p.quiet {
                         @if let Some(session) = session {
-                            (texts.logged_in_until[0]) (clock_time(session.not_after)) (texts.logged_in_until[1])
+                            (PageText::LoggedInUntil { time: clock_time(session.not_after) }.localize(language))
                             @if session.renew { " " strong { (language.pick("まもなく終了します", "expires soon")) } }
                         } @else { (language.pick("ログインしていません", "not logged in")) }
                         @if let Some(ends) = session.and_then(|session| session.certificate_ends).filter(|ends| *ends < now().plus(CERTIFICATE_NOTICE_MILLIS)) {
@@ -137,7 +138,7 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
                 div.actions {
                     @if session.is_none_or(|session| session.renew) {
                         a.button href=(format!("/login?holder={holder}&lang={}", language.code())) {
-                            @if session.is_some() { (language.pick("延長する", "Renew")) } @else { (texts.log_in) }
+                            @if session.is_some() { (language.pick("延長する", "Renew")) } @else { (PageText::LogIn.localize(language)) }
                         }
                     }
                     @if state.has_session() {
@@ -145,7 +146,7 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
                             input type="hidden" name="holder" value=(holder);
                             input type="hidden" name="lang" value=(language.code());
                             input type="hidden" name="form" value=(form);
-                            button.plain { (texts.log_out) }
+                            button.plain { (PageText::LogOut.localize(language)) }
                         }
                     }
                 }
@@ -158,12 +159,11 @@ fn signers(app: &App, status: &StatusResponse, language: Language) -> Markup {
 }
 
 fn waiting_files(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup {
-    let texts = Texts::of(language);
     html! {
         @if !waiting.is_empty() {
-            h2 { (texts.waiting) }
+            h2 { (PageText::Waiting.localize(language)) }
             table {
-                thead { tr { th { (texts.signer) } th { (texts.reference) } th { (texts.reason) } } }
+                (column_titles(&[PageText::Signer, PageText::Reference, PageText::Reason], language))
                 tbody {
                     @for (holder, id, wait) in waiting.iter().take(ROWS_MAX) {
                         tr {
@@ -179,7 +179,6 @@ fn waiting_files(app: &App, waiting: &[Waiting<'_>], language: Language) -> Mark
 }
 
 fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup {
-    let texts = Texts::of(language);
     let mut refusals = app.agent.refusals.today(now());
     refusals.retain(|refusal| {
         !waiting
@@ -190,7 +189,7 @@ fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup 
         @if !refusals.is_empty() {
             h2 { (language.pick("本日署名されなかった文書", "Not signed today")) }
             table {
-                thead { tr { th { (texts.time) } th { (texts.signer) } th { (texts.reference) } th { (texts.reason) } } }
+                (column_titles(&[PageText::Time, PageText::Signer, PageText::Reference, PageText::Reason], language))
                 tbody {
                     @for refusal in &refusals {
                         tr {
@@ -207,14 +206,13 @@ fn not_signed(app: &App, waiting: &[Waiting<'_>], language: Language) -> Markup 
 }
 
 fn today(app: &App, signed: &[Metadata], language: Language) -> Markup {
-    let texts = Texts::of(language);
     html! {
         h2 { (language.pick("本日の署名", "Signed today")) }
         @if signed.is_empty() {
             p.quiet { (language.pick("本日の署名はまだありません。", "No documents have been signed today.")) }
         } @else {
             table {
-                thead { tr { th { (texts.time) } th { (texts.document) } th { (texts.signer) } th { (texts.reference) } } }
+                (column_titles(&[PageText::Time, PageText::Document, PageText::Signer, PageText::Reference], language))
                 tbody {
                     @for metadata in signed.iter().take(ROWS_MAX) {
                         tr {
@@ -229,9 +227,13 @@ fn today(app: &App, signed: &[Metadata], language: Language) -> Markup {
                     }
                 }
             }
-            p.quiet { (texts.in_all[0]) (signed.len()) (texts.in_all[1]) }
+            p.quiet { (PageText::InAll { count: signed.len() }.localize(language)) }
         }
     }
+}
+
+fn column_titles(titles: &[PageText], language: Language) -> Markup {
+    html! { thead { tr { @for title in titles { th { (title.localize(language)) } } } } }
 }
 
 /// Placeholder for a missing id. The file name is not shown, since it may be a patient's name.

@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use warifu_api::WaitingCard;
 use warifu_client::clock::now;
-use warifu_pages::{Language, negotiate_language};
+use warifu_pages::{Language, Localize as _, negotiate_language};
 use warifu_protocol::directory::CARD_NOTICE_MILLIS;
 use warifu_protocol::{Name, Sha256, UnixMillis};
 use zeroize::Zeroizing;
@@ -21,7 +21,7 @@ use crate::agent::pin_prompt::{PinPrompt, check_same_card};
 use crate::shared::cards::{read_card, typed_pin};
 use crate::shared::error_body::{Code, ErrorBody, Retry};
 use crate::shared::layout::{hidden, localized, page, refusal};
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 use crate::shared::server::run_to_completion;
 use crate::shared::signer::SignerDetails;
 
@@ -43,7 +43,7 @@ pub(crate) fn label(app: &App, holder: &Name) -> String {
 /// Renders the owner of the certificate that signs under a holder's name, once that is known.
 pub(crate) fn certificate(app: &App, holder: &Name, language: Language) -> Markup {
     let signer = app.agent.holder(holder).ok().and_then(|state| state.signer.current());
-    html! { @if let Some(signer) = signer { p.quiet { (Texts::of(language).certificate_of) (signer.display_name()) } } }
+    html! { @if let Some(signer) = signer { p.quiet { (PageText::CertificateOf.localize(language)) (signer.display_name()) } } }
 }
 
 /// The page on which a PIN is typed.
@@ -67,7 +67,7 @@ pub(crate) async fn ask_for_pin(
     };
     let content = html! {
         (refusal(language, &obstacle))
-        p { a href=(back.unwrap_or(&home_address(language))) { (Texts::of(language).go_back) } }
+        p { a href=(back.unwrap_or(&home_address(language))) { (PageText::GoBack.localize(language)) } }
     };
     (obstacle.status_code(), page(language, None, HOME, &content)).into_response()
 }
@@ -144,7 +144,6 @@ async fn pin_page(
     known: &SignerDetails,
     failure: Option<&str>,
 ) -> Markup {
-    let texts = Texts::of(language);
     let Ok(state) = app.agent.holder(holder) else {
         return notice(language, &localized(language, &ErrorBody::new(Code::HolderUnknown)));
     };
@@ -159,17 +158,17 @@ async fn pin_page(
         h2 { (label(app, holder)) }
         (certificate(app, holder, language))
         @if prompt.is_locked {
-            (reload_button(language, ("/login", &here), texts.other_card))
+            (reload_button(language, ("/login", &here), &PageText::OtherCard.localize(language)))
         } @else {
             form.sheet method="post" action="/login" autocomplete="off" {
                 (prompt.input)
                 (hidden(&here))
                 (prompt.hidden)
-                p.quiet { (texts.login_hours[0]) (app.agent.hours_of_next_login(&state)) (texts.login_hours[1]) }
-                button { (texts.log_in) }
+                p.quiet { (PageText::LoginHours { hours: app.agent.hours_of_next_login(&state).to_string() }.localize(language)) }
+                button { (PageText::LogIn.localize(language)) }
             }
         }
-        p { a href=(back.unwrap_or(&home_address(language))) { (texts.go_back) } }
+        p { a href=(back.unwrap_or(&home_address(language))) { (PageText::GoBack.localize(language)) } }
     };
     page(language, None, ("/login", &here), &content)
 }
@@ -221,14 +220,14 @@ pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form
 }
 
 fn logged_in(app: &App, holder: &Name, language: Language, back: Option<&str>) -> Response {
-    let (texts, home) = (Texts::of(language), home_address(language));
+    let home = home_address(language);
     let next = back.unwrap_or(&home);
     let waiting = app.agent.holder(holder).map(|state| state.signer.details().waiting_cards).unwrap_or_default();
     let content = html! {
-        p.banner.good role="status" { (texts.logged_in) }
+        p.banner.good role="status" { (PageText::LoggedIn.localize(language)) }
         (waiting_cards(language, &waiting, Some(holder)))
         (certificate(app, holder, language))
-        p { a href=(next) { (texts.go_back) } }
+        p { a href=(next) { (PageText::GoBack.localize(language)) } }
     };
     // She must have time to read of a waiting card.
     page(language, waiting.is_empty().then_some((1, next)), HOME, &content).into_response()
@@ -239,7 +238,7 @@ pub(crate) async fn log_out(State(app): State<Arc<App>>, headers: HeaderMap, For
     let language = negotiate_language(form.lang.as_deref(), &headers);
     // A page from before a sleep or a restart must still log out. The guard has checked its origin, if it gave one.
     if app.logouts.find(&form.form).is_none() && !headers.contains_key(ORIGIN) {
-        return (StatusCode::FORBIDDEN, notice(language, Texts::of(language).not_logged_out)).into_response();
+        return (StatusCode::FORBIDDEN, notice(language, &PageText::NotLoggedOut.localize(language))).into_response();
     }
     match run_to_completion(async move { app.agent.log_out(&form.holder).await }).await {
         Ok(()) => Redirect::to(&home_address(language)).into_response(),
@@ -250,7 +249,7 @@ pub(crate) async fn log_out(State(app): State<Arc<App>>, headers: HeaderMap, For
 pub(crate) fn notice(language: Language, text: &str) -> Markup {
     let content = html! {
         p.banner.bad role="alert" { (text) }
-        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
+        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
     };
     page(language, None, HOME, &content)
 }

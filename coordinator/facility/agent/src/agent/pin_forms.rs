@@ -10,10 +10,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use warifu_pages::Explain as _;
 use warifu_pages::forms::Forms;
 
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::{FORM_OUTDATED, FORM_REPEATED, FORM_SPENT};
+use crate::shared::error_texts::Message;
 use crate::shared::server::run_to_completion;
 
 /// What all PIN forms of a machine share.
@@ -112,7 +113,7 @@ impl<T: Send + Sync + 'static> PinForms<T> {
         // She may have typed another PIN this time, and must not conclude that it is wrong too.
         wait(pending).await.map_err(|failure| {
             if is_repeated && failure.is(Code::PinWrong) {
-                failure.after(FORM_REPEATED.0, FORM_REPEATED.1)
+                failure.after(Message::FormRepeated.text())
             } else {
                 failure
             }
@@ -132,8 +133,11 @@ impl<T: Send + Sync + 'static> PinForms<T> {
         tokio::spawn(async move {
             let _turn = readers.turn.lock().await;
             let is_outdated = readers.wrong_pins.load(Ordering::SeqCst) != shown;
-            let answer =
-                if is_outdated { Err(ErrorBody::form_refused(FORM_OUTDATED)) } else { run_to_completion(work).await };
+            let answer = if is_outdated {
+                Err(ErrorBody::form_refused(Message::FormOutdated))
+            } else {
+                run_to_completion(work).await
+            };
             match &answer {
                 Err(failure) if failure.is(Code::PinWrong) => {
                     readers.wrong_pins.fetch_add(1, Ordering::SeqCst);
@@ -154,7 +158,7 @@ async fn wait<T>(mut pending: Pending<T>) -> Answer<T> {
 
 /// Returns the answer to a form of which nothing is known any more. It may have cost a try, as before a restart.
 pub(crate) fn spent() -> ErrorBody {
-    ErrorBody::form_refused(FORM_SPENT)
+    ErrorBody::form_refused(Message::FormSpent)
 }
 
 /// Returns true if the remedy for a failure is a new form.
@@ -194,7 +198,7 @@ mod tests {
         assert!(forms.submit(&token, card.clone().gets(false)).now_or_never().is_none(), "the browser hangs up");
         for is_right in [false, false, true] {
             let failure = forms.submit(&token, card.clone().gets(is_right)).await.expect_err("the first answer");
-            assert_eq!(failure.en, format!("{}The PIN is wrong.", FORM_REPEATED.1));
+            assert_eq!(failure.en, format!("{}The PIN is wrong.", Message::FormRepeated));
         }
         assert_eq!(forms.submit("from before a restart", card.clone().gets(true)).await, Err(spent()));
         assert_eq!(card.tries(), 1);
@@ -237,7 +241,7 @@ mod tests {
             login.submit(&first, card.clone().gets(false)),
             logout.submit(&second, card.clone().gets(false))
         );
-        assert_eq!((answer, card.tries()), (Err(ErrorBody::form_refused(FORM_OUTDATED)), 1));
+        assert_eq!((answer, card.tries()), (Err(ErrorBody::form_refused(Message::FormOutdated)), 1));
         assert!(logout.submit(&logout.carry_over(&third), card.clone().gets(true)).await.is_ok());
     }
 }

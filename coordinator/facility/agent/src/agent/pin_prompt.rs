@@ -3,14 +3,14 @@
 use maud::{Markup, html};
 use tokio::task::block_in_place;
 use warifu_client::card::{CardChoice, PinEntry, PinState};
-use warifu_pages::{Language, text};
+use warifu_pages::{Language, Localize as _, text};
 use warifu_protocol::{AuthenticatorKind, Blob, Sha256, UnixMillis};
 
 use crate::shared::cards::{card_end, card_hash};
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::CARD_CHANGED;
+use crate::shared::error_texts::Message;
 use crate::shared::layout::{hidden, localized};
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 
 /// The parts of a PIN page that depend on the card.
 pub(crate) struct PinPrompt {
@@ -34,7 +34,6 @@ impl PinPrompt {
         failure: Option<&str>,
         is_required: bool,
     ) -> Self {
-        let texts = Texts::of(language);
         let mut certificate = None;
         let card = block_in_place(|| {
             choice.open(None).map(|mut card| {
@@ -51,19 +50,21 @@ impl PinPrompt {
         let mut banners: Vec<String> = failure.map(str::to_owned).into_iter().collect();
         match pin_state {
             PinState::Locked => banners.push(localized(language, &ErrorBody::new(Code::CardLocked))),
-            PinState::FinalTry | PinState::Tries(1) => banners.push(texts.last_try.to_owned()),
+            PinState::FinalTry | PinState::Tries(1) => banners.push(PageText::LastTry.localize(language)),
             _ => banners.extend(card.as_ref().err().map(|error| localized(language, &ErrorBody::from(error)))),
         }
         // The login error and the card's state may produce the same message.
         banners.dedup();
+        let typed_help = if is_mnc { PageText::PinHelpMnc } else { PageText::PinHelp };
+        let help = if on_reader { PageText::PinOnReader } else { typed_help };
         let input = html! {
-            p { @if on_reader { (texts.pin_on_reader) } @else if is_mnc { (texts.pin_help_mnc) } @else { (texts.pin_help) } }
+            p { (help.localize(language)) }
             @if !on_reader {
                 label for="pin" { (language.pick("カードの暗証番号", "Card PIN")) }
                 input #pin type="password" name="pin" inputmode="numeric" autocomplete="off" maxlength="64" required[is_required] autofocus;
             }
             (tries_left(language, pin_state))
-            p.quiet { (texts.take_card) }
+            p.quiet { (PageText::TakeCard.localize(language)) }
         };
         let banners = html! { @for text in &banners { p.banner.bad role="alert" { (text) } } };
         let hidden = html! {
@@ -93,7 +94,7 @@ pub(crate) fn tries_left(language: Language, state: PinState) -> Markup {
 /// Refuses another card than the one that the page was shown for, which would lose a try to somebody else's PIN.
 pub(crate) fn check_same_card(shown: Option<Sha256>, certificate: &Blob) -> Result<(), ErrorBody> {
     let is_changed = shown.is_some_and(|shown| shown != card_hash(certificate));
-    if is_changed { Err(ErrorBody::form_refused(CARD_CHANGED)) } else { Ok(()) }
+    if is_changed { Err(ErrorBody::form_refused(Message::CardChanged)) } else { Ok(()) }
 }
 
 #[cfg(test)]

@@ -19,7 +19,7 @@ use crate::shared::cards::Cards;
 use crate::shared::config::{AgentConfig, AnyAgentConfig, CardAgentConfig, MISMATCH_ALLOWED};
 use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::OUTAGE;
+use crate::shared::error_texts::Message;
 use crate::shared::obstacles::check_terminal;
 use crate::shared::roster::Roster;
 use crate::shared::server::{listen, serve};
@@ -109,7 +109,9 @@ pub async fn check_machine(config: &AnyAgentConfig) -> Result<Vec<Finding>, Agen
         Ok(none) if none.is_empty() => {
             check_terminal(&coordinators, &config.facility, &terminal).await.map(|()| coordinators.url().to_owned())
         }
-        Ok(reasons) => Err(ErrorBody::with_detail(Code::ClusterUnreachable, reasons.join("; ")).with_message(OUTAGE)),
+        Ok(reasons) => {
+            Err(ErrorBody::with_detail(Code::ClusterUnreachable, reasons.join("; ")).with_message(Message::Outage))
+        }
     }));
     all.extend(terminal_relay(config, &roster)?.check_gateways().await.0);
     all.push(check_clock(ahead, |ahead| suite_refuses_clock(Some("rsa-2048"), ahead)));

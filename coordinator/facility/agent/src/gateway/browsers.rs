@@ -15,7 +15,7 @@ use percent_encoding::{CONTROLS, utf8_percent_encode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use warifu_client::clock::now;
-use warifu_pages::{Language, negotiate_language};
+use warifu_pages::{Language, Localize as _, negotiate_language};
 use warifu_protocol::{Name, Sha256};
 
 use super::logins::Finished;
@@ -23,7 +23,7 @@ use super::state::Gateway;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::layout::{page, refusal, style};
 use crate::shared::login_steps::{ARRIVE, BEGIN, CANCEL, CONFIRM, FINISH, Nonce, PIN, cookie, url};
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 use crate::shared::server::run_to_completion;
 
 pub(super) fn routes() -> Router<Arc<Gateway>> {
@@ -128,7 +128,7 @@ async fn finish(State(gateway): State<Arc<Gateway>>, uri: Uri, headers: HeaderMa
         (Ok(()), Some(back)) => redirect_back(&back),
         (Ok(()), None) => {
             let content = html! {
-                p.banner.good role="status" { (Texts::of(language).logged_in) }
+                p.banner.good role="status" { (PageText::LoggedIn.localize(language)) }
                 p { (close_page(language)) }
             };
             page(language, None, NO_SWITCH, &content).into_response()
@@ -203,7 +203,7 @@ fn refusal_page(language: Language, back: Option<String>, failure: &ErrorBody) -
     let content = html! {
         (refusal(language, failure))
         @if let Some(back) = back {
-            p { a #back href=(with_error(&back, &failure.code)) { (Texts::of(language).go_back) } }
+            p { a #back href=(with_error(&back, &failure.code)) { (PageText::GoBack.localize(language)) } }
         } @else {
             p { (close_page(language)) }
         }

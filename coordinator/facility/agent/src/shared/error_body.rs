@@ -16,13 +16,14 @@ use warifu_client::files::FileError;
 use warifu_client::terminal::TerminalError;
 use warifu_client::verify::{Verdict, Waiver, Waivers};
 use warifu_document::{DataError, DocumentError};
+use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::Fault;
 use warifu_protocol::limits::SIGN_BATCH_MAX;
 use warifu_protocol::request_id::RequestId;
 
 use self::codes::Row;
 pub use self::codes::{Code, Retry};
-use crate::shared::error_texts::{self, Message};
+use crate::shared::error_texts::Message;
 
 /// The body of an error response, with a message for the user.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema, thiserror::Error)]
@@ -59,18 +60,16 @@ pub struct ErrorBody {
 impl ErrorBody {
     pub(crate) fn new(code: Code) -> Self {
         let Row { code, retry, ja, en, .. } = code.row();
-        let plain = |text: &str| text.replace("{n}", "").trim_end().to_owned();
-        let (ja, en, waive) = (plain(ja), plain(en), Waivers::default());
         Self {
             code: code.to_owned(),
-            ja,
-            en,
+            ja: ja.to_owned(),
+            en: en.to_owned(),
             retry,
             detail: None,
             login_url: None,
             request_id: None,
             verdict: None,
-            waive,
+            waive: Waivers::default(),
         }
     }
 
@@ -79,13 +78,22 @@ impl ErrorBody {
     }
 
     /// Replaces the code's default message with a more specific one. Applications rely on the code.
-    pub(crate) fn with_message(self, (ja, en): Message) -> Self {
-        Self { ja: ja.to_owned(), en: en.to_owned(), ..self }
+    pub(crate) fn with_message(self, message: Message) -> Self {
+        self.with_text(message.text())
+    }
+
+    pub(crate) fn with_text(self, Text { ja, en }: Text) -> Self {
+        Self { ja, en, ..self }
     }
 
     /// Puts words before the message.
-    pub(crate) fn after(self, ja: &str, en: &str) -> Self {
-        Self { ja: format!("{ja}{}", self.ja), en: format!("{en}{}", self.en), ..self }
+    pub(crate) fn after(self, Text { ja, en }: Text) -> Self {
+        Self { ja: ja + &self.ja, en: en + &self.en, ..self }
+    }
+
+    /// Adds a sentence to the message.
+    fn followed_by(self, Text { ja, en }: Text) -> Self {
+        Self { ja: format!("{}{ja}", self.ja), en: format!("{} {en}", self.en), ..self }
     }
 
     /// Returns the error of a PIN form that is not carried out.
@@ -94,23 +102,20 @@ impl ErrorBody {
     }
 
     pub(crate) fn session_used_up() -> Self {
-        Self::new(Code::LoginNeeded).with_message(error_texts::SESSION_USED_UP)
+        Self::new(Code::LoginNeeded).with_message(Message::SessionUsedUp)
     }
 
     /// Returns the error of a bound card that cannot log in, or cannot before a given time.
     pub(crate) fn card_stopped(detail: String, usable_from: Option<warifu_protocol::UnixMillis>) -> Self {
-        let error = Self::with_detail(Code::CardRefused, detail).with_message(error_texts::CARD_STOPPED);
-        let Some(from) = usable_from.map(|at| Outlook::From(at).text()) else { return error };
-        let (ja, en) = error_texts::CARD_PENDING;
-        Self { ja: format!("{}{ja}", from.ja), en: format!("{} {en}", from.en), ..error }
+        let error = Self::with_detail(Code::CardRefused, detail);
+        match usable_from {
+            Some(at) => error.with_text(Outlook::From(at).text()).followed_by(Message::CardPending.text()),
+            None => error.with_message(Message::CardStopped),
+        }
     }
 
     pub(crate) fn is_card_stopped(&self) -> bool {
-        self.en == error_texts::CARD_STOPPED.1 || self.en.ends_with(error_texts::CARD_PENDING.1)
-    }
-
-    pub(crate) fn card_of_another(detail: String) -> Self {
-        Self::with_detail(Code::CardRefused, detail).with_message(error_texts::CARD_OF_ANOTHER)
+        [Message::CardStopped, Message::CardPending].iter().any(|message| self.en.ends_with(&message.to_string()))
     }
 
     pub(crate) fn too_many_documents() -> Self {
@@ -125,29 +130,6 @@ impl ErrorBody {
     /// Returns the error for a document file that is too large, and `None` for any other read error.
     pub fn too_large(error: &FileError) -> Option<Self> {
         matches!(error, FileError::TooLarge { .. }).then(|| Self::with_detail(Code::CsvTooLarge, chain(error)))
-    }
-
-    fn wrong_pin(tries: TriesLeft) -> Self {
-        let (ja, en) = match tries {
-            TriesLeft::Exactly(1) | TriesLeft::Last => ("残り1回です。".to_owned(), "One try is left.".to_owned()),
-            TriesLeft::Exactly(tries) => (format!("残り{tries}回です。"), format!("{tries} tries are left.")),
-            TriesLeft::Few => ("残りわずかです。".to_owned(), "Only a few tries are left.".to_owned()),
-            TriesLeft::Unknown => Default::default(),
-        };
-        Self::wrong_pin_with(&ja, &en)
-    }
-
-    /// Returns the error for a PIN that was not sent to the card. `ja` and `en` describe the expected format.
-    fn untried_pin(error: &CardError, ja: &str, en: &str) -> Self {
-        let ja = format!("このカードの暗証番号は{ja}です。カードには送っていないため、残り回数は減っていません。");
-        let en = format!("This card's PIN has {en}. It was not sent to the card, so no try was used.");
-        Self { detail: Some(chain(error).into()), ..Self::wrong_pin_with(&ja, &en) }
-    }
-
-    fn wrong_pin_with(ja: &str, en: &str) -> Self {
-        let Row { ja: ja_text, en: en_text, .. } = Code::PinWrong.row();
-        let put = |text: &str, tries: &str| text.replace("{n}", tries).trim_end().to_owned();
-        Self { ja: put(ja_text, ja), en: put(en_text, en), ..Self::new(Code::PinWrong) }
     }
 
     /// Returns true if the error has this code.
@@ -174,41 +156,56 @@ impl IntoResponse for ErrorBody {
 
 impl From<&CardError> for ErrorBody {
     fn from(error: &CardError) -> Self {
-        let code = match error {
-            CardError::WrongPin { tries } => {
-                return Self { detail: Some(chain(error).into()), ..Self::wrong_pin(*tries) };
+        let of = |code| Self::with_detail(code, chain(error));
+        match error {
+            CardError::WrongPin { .. }
+            | CardError::PinShape { .. }
+            | CardError::PinLength { .. }
+            | CardError::Pin(_) => {
+                pin_advice(error).map_or_else(|| of(Code::PinWrong), |advice| of(Code::PinWrong).followed_by(advice))
             }
-            CardError::Locked { .. } => Code::CardLocked,
-            CardError::NoModule { .. }
-            | CardError::NoToken { .. }
-            | CardError::TokenRemoved { .. }
-            | CardError::Cancelled
-            | CardError::File { .. }
-            | CardError::Busy { .. } => Code::CardAbsent,
-            CardError::PinShape { shape: PinShape::FourDigits } => {
-                return Self::untried_pin(error, "数字4桁", "4 digits");
+            CardError::Locked { .. } => of(Code::CardLocked),
+            CardError::NoToken { .. } | CardError::File { .. } => of(Code::CardAbsent),
+            CardError::NoModule { .. } => of(Code::CardAbsent).with_message(Message::NoCardSoftware),
+            CardError::TokenRemoved { .. } => of(Code::CardAbsent).with_message(Message::CardRemoved),
+            CardError::Cancelled => of(Code::CardAbsent).with_message(Message::PinCancelled),
+            CardError::Busy { .. } => of(Code::CardAbsent).with_message(Message::CardBusy),
+            CardError::Token { .. } | CardError::UnsupportedMechanism { .. } => {
+                of(Code::CardRefused).with_message(Message::CardFailed)
             }
-            CardError::PinShape { shape: PinShape::SignaturePassword } => {
-                return Self::untried_pin(error, "英大文字と数字の6～16文字", "6 to 16 capital letters and digits");
-            }
-            CardError::PinShape { shape: PinShape::Ascii } => {
-                return Self::untried_pin(error, "半角の英数字・記号", "only ASCII letters, digits and symbols");
-            }
-            CardError::PinLength { min, max } if min == max => {
-                return Self::untried_pin(error, &format!("{min}文字"), &format!("{min} characters"));
-            }
-            CardError::PinLength { min, max } if min < max => {
-                return Self::untried_pin(error, &format!("{min}～{max}文字"), &format!("{min} to {max} characters"));
-            }
-            CardError::PinLength { .. } | CardError::Pin(_) => Code::PinWrong,
-            _ => Code::CardRefused,
-        };
-        let failure = Self::with_detail(code, chain(error));
-        match error_texts::of_card(error) {
-            Some(message) => failure.with_message(message),
-            None => failure,
+            CardError::SeveralTokens { .. } => of(Code::CardRefused).with_message(Message::SeveralCards),
+            CardError::PinNotReady => of(Code::CardRefused).with_message(Message::PinNotReady),
+            _ => of(Code::CardRefused),
         }
     }
+}
+
+/// Returns the tries that are left after a wrong PIN, or the form that a PIN lacked which was not sent to the card.
+fn pin_advice(error: &CardError) -> Option<Text> {
+    let untried = |Text { ja, en }| {
+        text!(
+            "このカードの暗証番号は{ja}です。カードには送っていないため、残り回数は減っていません。",
+            "This card's PIN has {en}. It was not sent to the card, so no try was used."
+        )
+    };
+    Some(match error {
+        CardError::WrongPin { tries } => match tries {
+            TriesLeft::Exactly(1) | TriesLeft::Last => text!("残り1回です。", "One try is left."),
+            TriesLeft::Exactly(tries) => text!("残り{tries}回です。", "{tries} tries are left."),
+            TriesLeft::Few => text!("残りわずかです。", "Only a few tries are left."),
+            TriesLeft::Unknown => return None,
+        },
+        CardError::PinShape { shape } => untried(match shape {
+            PinShape::FourDigits => text!("数字4桁", "4 digits"),
+            PinShape::SignaturePassword => text!("英大文字と数字の6～16文字", "6 to 16 capital letters and digits"),
+            PinShape::Ascii => text!("半角の英数字・記号", "only ASCII letters, digits and symbols"),
+        }),
+        CardError::PinLength { min, max } if min == max => untried(text!("{min}文字", "{min} characters")),
+        CardError::PinLength { min, max } if min < max => {
+            untried(text!("{min}～{max}文字", "{min} to {max} characters"))
+        }
+        _ => return None,
+    })
 }
 
 impl From<&DocumentError> for ErrorBody {
@@ -250,12 +247,12 @@ impl From<&Problem> for ErrorBody {
             (Cause::SigningTime, ..) => of(Code::ClockWrong),
             (Cause::SessionEnded, ..) => of(Code::LoginNeeded),
             (Cause::Unknown, ..) => of(Code::OutcomeUnknown),
-            (_, Some(CrlStale | CrlMissing | ApiVersion), _) => of(Code::Refused).with_message(error_texts::OUTAGE),
+            (_, Some(CrlStale | CrlMissing | ApiVersion), _) => of(Code::Refused).with_message(Message::Outage),
             // This is the certificate of the escrowed key, so neither another card nor a new login helps.
             (_, Some(CertificateRevoked | CertificateNotValid), _) => {
-                of(Code::Refused).with_message(error_texts::HOLDER_STOPPED)
+                of(Code::Refused).with_message(Message::HolderStopped)
             }
-            (_, Some(CardUnknown), _) => of(Code::CardRefused).with_message(error_texts::CARD_UNKNOWN),
+            (_, Some(CardUnknown), _) => of(Code::CardRefused).with_message(Message::CardUnknown),
             (_, Some(RoleMissing), _) => of(Code::WrongRole),
             (_, Some(PrescriptionUnverified), _) => of(Code::PrescriptionUnverified),
             (.., Fault::Card) => of(Code::CardRefused),
@@ -349,21 +346,25 @@ mod tests {
 
     #[test]
     fn a_wrong_pin_says_how_many_tries_are_left_if_the_card_does() {
-        let message = |tries| {
+        for (tries, ja, en) in [
+            (TriesLeft::Exactly(2), "暗証番号が違います。残り2回です。", "The PIN is wrong. 2 tries are left."),
+            (TriesLeft::Last, "暗証番号が違います。残り1回です。", "The PIN is wrong. One try is left."),
+            (TriesLeft::Unknown, "暗証番号が違います。", "The PIN is wrong."),
+        ] {
             let failure = ErrorBody::from(&CardError::WrongPin { tries });
-            (failure.ja, failure.en)
-        };
-        let texts = |ja: &str, en: &str| (ja.to_owned(), en.to_owned());
-        assert_eq!(
-            message(TriesLeft::Exactly(2)),
-            texts("暗証番号が違います。残り2回です。", "The PIN is wrong. 2 tries are left.")
-        );
-        assert_eq!(
-            message(TriesLeft::Last),
-            texts("暗証番号が違います。残り1回です。", "The PIN is wrong. One try is left.")
-        );
-        assert_eq!(message(TriesLeft::Unknown), texts("暗証番号が違います。", "The PIN is wrong."));
+            assert_eq!([failure.ja, failure.en], [ja, en]);
+        }
         assert_eq!(ErrorBody::from(&CardError::Locked { remedy: Remedy::Issuer }).retry, Retry::Paper);
+    }
+
+    #[test]
+    fn missing_module_is_not_reported_as_missing_card() {
+        let source = cryptoki::error::Error::NotSupported;
+        let module = ErrorBody::from(&CardError::NoModule { path: "missing.so".into(), source });
+        let card = ErrorBody::from(&CardError::NoToken { wanted: String::new(), present: String::new() });
+        assert_eq!((&module.code, module.retry), (&card.code, card.retry));
+        assert!(module.en.contains("PKCS#11 module") && module.ja.contains("ソフトウェア"), "{module:?}");
+        assert!(card.en.starts_with("No card was found"), "{card:?}");
     }
 
     #[test]

@@ -11,7 +11,7 @@ use warifu_protocol::handover::HandoverAction;
 use warifu_protocol::{Consent, NodeSigned, Order};
 
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::LOG_IN_FIRST;
+use crate::shared::error_texts::Message;
 use crate::shared::sessions::Agent;
 
 /// Takes a `SessionsRequest`, and returns the [`HandoverFields`].
@@ -48,5 +48,5 @@ impl Agent {
 }
 
 pub(crate) fn log_in_first() -> ErrorBody {
-    ErrorBody::new(Code::LoginNeeded).with_message(LOG_IN_FIRST)
+    ErrorBody::new(Code::LoginNeeded).with_message(Message::LogInFirst)
 }

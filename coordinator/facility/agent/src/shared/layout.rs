@@ -3,10 +3,10 @@
 use axum::response::IntoResponse;
 use http::header::CONTENT_TYPE;
 use maud::{DOCTYPE, Markup, html};
-use warifu_pages::Language;
+use warifu_pages::{Language, Localize as _};
 
 use crate::shared::error_body::ErrorBody;
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 
 /// Wraps content in the page layout. With `refresh`, the page loads a URL after some seconds. `here` is the path and
 /// query that the language switch submits; without a path, the page has no switch.
@@ -16,7 +16,6 @@ pub(crate) fn page(
     here: (&str, &[(&str, &str)]),
     content: &Markup,
 ) -> Markup {
-    let texts = Texts::of(language);
     let (name, code) = match language {
         Language::Japanese => ("English", "en"),
         Language::English => ("日本語", "ja"),
@@ -28,12 +27,12 @@ pub(crate) fn page(
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
                 @if let Some((seconds, url)) = refresh { meta http-equiv="refresh" content=(format!("{seconds}; url={url}")); }
-                title { (texts.title) }
+                title { (PageText::Title.localize(language)) }
                 link rel="stylesheet" href="/style.css";
             }
             body {
                 header {
-                    h1 { (texts.title) }
+                    h1 { (PageText::Title.localize(language)) }
                     @if !here.0.is_empty() {
                         form action=(here.0) {
                             (hidden(here.1))
@@ -60,7 +59,7 @@ pub(crate) fn refusal(language: Language, failure: &ErrorBody) -> Markup {
     html! {
         p.banner.bad role="alert" { (localized(language, failure)) }
         p.quiet { code #code { (failure.code) } }
-        @if let Some(detail) = &failure.detail { details { summary { (Texts::of(language).for_support) } (detail) } }
+        @if let Some(detail) = &failure.detail { details { summary { (PageText::ForSupport.localize(language)) } (detail) } }
     }
 }
 

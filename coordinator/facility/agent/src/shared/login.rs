@@ -23,9 +23,8 @@ use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
 use crate::shared::config::HolderConfig;
 use crate::shared::disk::{ROOM_BYTES, probe};
 use crate::shared::driver::Work;
-#[cfg(feature = "gateway")]
-use crate::shared::error_body::Code;
-use crate::shared::error_body::ErrorBody;
+use crate::shared::error_body::{Code, ErrorBody};
+use crate::shared::error_texts::Message;
 use crate::shared::holder_state::HolderState;
 use crate::shared::messages::{HOURS_DEFAULT, SessionResponse};
 use crate::shared::obstacles::answer;
@@ -397,10 +396,11 @@ fn names_nobody_else(found: Result<CredentialId, ApiError>, own: CredentialId) -
 }
 
 fn card_of_another(credential: CredentialId, reason: &str) -> ErrorBody {
-    ErrorBody::card_of_another(format!(
+    let detail = format!(
         "the card belongs to credential {credential}, but {reason}; if this is the right card, set `credential` for \
          this holder in the configuration and restart the agent or gateway"
-    ))
+    );
+    ErrorBody::with_detail(Code::CardRefused, detail).with_message(Message::CardOfAnother)
 }
 
 fn hours_of(statement: &Statement) -> u64 {

@@ -6,7 +6,7 @@ use tokio::task::block_in_place;
 use warifu_protocol::Name;
 
 use crate::shared::error_body::ErrorBody;
-use crate::shared::error_texts::LOGOUT_UNFINISHED;
+use crate::shared::error_texts::Message;
 use crate::shared::sessions::Agent;
 
 impl Agent {
@@ -19,7 +19,7 @@ impl Agent {
             self.stores.disk.erase_leftovers()
         });
         let _ = tokio::time::timeout(CONFIRMATION_WAIT, self.stores.closings.send(&self.coordinators)).await;
-        ended.map_err(|error| self.disk_failed(&error).with_message(LOGOUT_UNFINISHED))?;
+        ended.map_err(|error| self.disk_failed(&error).with_message(Message::LogoutUnfinished))?;
         tracing::info!(%holder, unconfirmed_logouts = self.stores.closings.count(), "logged out");
         Ok(())
     }

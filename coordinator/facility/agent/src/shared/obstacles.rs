@@ -13,7 +13,7 @@ use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{AnchorKind, Name, UnixMillis};
 
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::{CA_UNKNOWN, HOLDER_STOPPED, OUTAGE, TERMINAL_REFUSED};
+use crate::shared::error_texts::Message;
 use crate::shared::holder_state::HolderState;
 use crate::shared::sessions::Agent;
 
@@ -84,7 +84,10 @@ impl Agent {
         if causes.is_empty() {
             causes.push("the CA's desk must pin that CA, or load its CRL with its certificate".to_owned());
         }
-        Some(ErrorBody::with_detail(Code::Refused, format!("{error}; {}", causes.join("; "))).with_message(CA_UNKNOWN))
+        Some(
+            ErrorBody::with_detail(Code::Refused, format!("{error}; {}", causes.join("; ")))
+                .with_message(Message::CaUnknown),
+        )
     }
 
     /// Returns true if the roster shows a recovery after this time. A recovery replaces every store, by orders that
@@ -119,7 +122,7 @@ impl Agent {
         let ask = |one: ApiClient| async move { answer(one.status()).await };
         let all = join_all(self.coordinators.each().into_iter().map(ask)).await;
         let fewest = all.into_iter().flatten().map(reasons).min_by_key(Vec::len).filter(|fewest| !fewest.is_empty())?;
-        Some(ErrorBody::with_detail(Code::ClusterUnreachable, fewest.join("; ")).with_message(OUTAGE))
+        Some(ErrorBody::with_detail(Code::ClusterUnreachable, fewest.join("; ")).with_message(Message::Outage))
     }
 }
 
@@ -130,7 +133,9 @@ pub(crate) async fn check_terminal(
 ) -> Result<(), ErrorBody> {
     let body = TerminalsBody { terminals: vec![shown(facility, key)] };
     let problem = answer(coordinators.check_terminals(&body)).await.and_then(|mut all| all.problems.pop()?);
-    problem.map_or(Ok(()), |problem| Err(ErrorBody::with_detail(Code::Refused, problem).with_message(TERMINAL_REFUSED)))
+    problem.map_or(Ok(()), |problem| {
+        Err(ErrorBody::with_detail(Code::Refused, problem).with_message(Message::TerminalRefused))
+    })
 }
 
 fn check_credential(found: &HolderCredential) -> Result<(), ErrorBody> {
@@ -140,7 +145,7 @@ fn check_credential(found: &HolderCredential) -> Result<(), ErrorBody> {
         _ if found.certificate_ends.is_some_and(|ends| ends < now()) => "the certificate has expired".to_owned(),
         _ => return Ok(()),
     };
-    Err(ErrorBody::with_detail(Code::Refused, detail).with_message(HOLDER_STOPPED))
+    Err(ErrorBody::with_detail(Code::Refused, detail).with_message(Message::HolderStopped))
 }
 
 pub(crate) fn shown(facility: &Name, key: &TerminalKey) -> TerminalShown {

@@ -21,7 +21,7 @@ use crate::shared::config::{AgentConfig, FolderConfig};
 use crate::shared::disk::{ROOM_BYTES, probe};
 use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::{DISK, GATEWAY_CLOCK, GATEWAY_DISK};
+use crate::shared::error_texts::Message;
 use crate::shared::holder_state::{HolderState, Stores};
 use crate::shared::holders::Holders;
 use crate::shared::messages::{CardReport, ClusterReport, FolderReport, RosterReport, SessionResponse, StatusResponse};
@@ -122,8 +122,11 @@ impl Agent {
     /// Records a failure of the state directory, and returns its error. A gateway's sends the client to the other one.
     pub(crate) fn disk_failed(&self, error: &files::FileError) -> ErrorBody {
         self.stores.disk.note(error);
-        let (code, message) =
-            if self.at_gateway { (Code::GatewayUnreachable, GATEWAY_DISK) } else { (Code::Internal, DISK) };
+        let (code, message) = if self.at_gateway {
+            (Code::GatewayUnreachable, Message::GatewayDisk)
+        } else {
+            (Code::Internal, Message::Disk)
+        };
         ErrorBody::with_detail(code, warifu_client::error::chain(error)).with_message(message)
     }
 
@@ -157,7 +160,11 @@ impl Agent {
 
     /// Rewords `clock-wrong` at a gateway, where the clock of the holder's own machine is not the cause.
     pub(crate) fn name_clock(&self, failure: ErrorBody) -> ErrorBody {
-        if self.at_gateway && failure.is(Code::ClockWrong) { failure.with_message(GATEWAY_CLOCK) } else { failure }
+        if self.at_gateway && failure.is(Code::ClockWrong) {
+            failure.with_message(Message::GatewayClock)
+        } else {
+            failure
+        }
     }
 
     /// The holder's session, if it can sign.

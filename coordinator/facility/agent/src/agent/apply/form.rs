@@ -18,7 +18,7 @@ use crate::agent::pin_prompt::{PinPrompt, tries_left};
 use crate::shared::config::HolderConfig;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::layout::{hidden, localized, page};
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 
 messages! {
     /// The title of the form and the labels of its fields.
@@ -59,8 +59,8 @@ impl Label {
     }
 }
 
-pub(super) fn refused(Text { ja, en }: Text) -> ErrorBody {
-    ErrorBody { ja, en, ..ErrorBody::new(Code::Refused) }
+pub(super) fn refused(text: Text) -> ErrorBody {
+    ErrorBody::new(Code::Refused).with_text(text)
 }
 
 /// The button that was pressed.
@@ -194,7 +194,7 @@ pub(super) fn facts_page(
             (input(Label::Contact, text!("任意。お知らせを受け取るメールアドレス", "Optional: an e-mail address for notices"), "contact", &fields.contact))
             button name="step" value="review" { (language.pick("内容を確認する", "Review")) }
         }
-        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
+        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
     };
     page(language, None, ("/apply", &[]), &content)
 }
@@ -237,7 +237,7 @@ pub(super) fn review_page(
                 label { (Label::Code.caption(&code_help, language)) input name="code" maxlength="100" autocomplete="off" spellcheck="false"; }
                 (secret(Label::Pin, text!("マイナンバーカードでは数字4桁", "4 digits on a My Number Card"), "pin", prompt.pin_state))
                 (secret(Label::Password, text!("マイナンバーカードでは英大文字と数字の6～16文字", "6 to 16 capital letters and digits on a My Number Card"), "password", password_state))
-                p.quiet { (Texts::of(language).take_card) }
+                p.quiet { (PageText::TakeCard.localize(language)) }
                 button { (language.pick("署名して申請する", "Sign and apply")) } " "
             }
             button.plain name="step" value="edit" formnovalidate { (language.pick("修正する", "Edit")) }

@@ -35,7 +35,7 @@ use crate::shared::cards::{Cards, read_card};
 use crate::shared::config::{AgentConfig, CardAgentConfig, HolderConfig, PortalConfig, RegistrarConfig};
 use crate::shared::error_body::ErrorBody;
 use crate::shared::layout::{localized, page};
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 
 /// Longer than the registrar waits for a licence register.
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
@@ -231,9 +231,9 @@ fn status_page(language: Language, id: Sha256, status: Option<&ApplicationStatus
             p { (language.pick("受付番号", "Receipt number")) br; span #receipt translate="no" { (ReceiptNumber::of(id)) } }
             (language.pick("この番号を控えて、お問い合わせの際にお伝えください。", "Write this number down, and give it when you call the desk."))
         }
-        p { (Texts::of(language).take_card) }
-        details { summary { (Texts::of(language).for_support) } code { (id) } }
-        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
+        p { (PageText::TakeCard.localize(language)) }
+        details { summary { (PageText::ForSupport.localize(language)) } code { (id) } }
+        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
     };
     let path = format!("/apply/{id}");
     let again = format!("{path}?lang={}", language.code());
@@ -296,7 +296,7 @@ fn of_submission(file: &[u8], error: &RegistrarError) -> ErrorBody {
 /// Says which of the card's two secrets an error is about.
 fn of_card(field: &Label, error: &CardError) -> ErrorBody {
     let Text { ja, en } = field.text();
-    ErrorBody::from(error).after(&format!("{ja}: "), &format!("{en}: "))
+    ErrorBody::from(error).after(text!("{ja}: ", "{en}: "))
 }
 
 fn no_signature_certificate() -> ErrorBody {

@@ -24,17 +24,13 @@ use crate::agent::pin_forms::{PinForms, Repeat, needs_new_form, spent};
 use crate::agent::pin_prompt::{PinPrompt, check_same_card};
 use crate::agent::relay::Relay;
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::{HANDOVER_REFUSED, HANDOVER_UNCONFIRMED};
+use crate::shared::error_texts::Message;
 use crate::shared::layout::{hidden, localized, page, refusal};
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 use crate::shared::sessions::Agent;
 
 /// Marks the place of the code in a rendered page. Escaped text cannot contain it.
 const CODE_PLACE: &str = "<!--code-->";
-const NOT_CANCELLED: (&str, &str) = (
-    "カードを取り消せたことを確認できません。すぐに認証局の窓口へ連絡してください。",
-    "It is not confirmed that the card is cancelled. Call the CA's desk at once.",
-);
 
 messages! {
     enum Words {
@@ -222,7 +218,7 @@ fn printout(language: Language, name: &str, code: &HandoverCode, not_after: Unix
             ol { @for step in [Words::Keep, Words::Renew, Words::Apply] { li { (step.localize(language)) } } }
             p.quiet { (Words::Lost.localize(language)) }
         }
-        p.quiet { (Texts::of(language).take_card) }
+        p.quiet { (PageText::TakeCard.localize(language)) }
     };
     let rendered = page(language, None, ("", &[]), &content).into_string();
     let (before, after) = rendered.split_once(CODE_PLACE).expect("the page has a place for the code");
@@ -236,11 +232,11 @@ fn fail(language: Language, fields: &Fields, mut failure: ErrorBody) -> Response
     let is_general = of_documents.into_iter().any(|code| failure.is(code));
     let is_of_cluster = is_general || failure.is(Code::OutcomeUnknown) || failure.is(Code::CardRefused);
     if fields.cancel.is_some() && is_of_cluster {
-        failure = failure.with_message(NOT_CANCELLED);
+        failure = failure.with_message(Message::NotCancelled);
     } else if failure.is(Code::OutcomeUnknown) {
-        failure = failure.with_message(HANDOVER_UNCONFIRMED);
+        failure = failure.with_message(Message::HandoverUnconfirmed);
     } else if is_general {
-        failure = failure.with_message(HANDOVER_REFUSED);
+        failure = failure.with_message(Message::HandoverRefused);
     }
     let again = reload_button(language, (HANDOVER_PAGE, &fields.query()), language.pick("もう一度試す", "Try again"));
     (failure.status_code(), framed(language, fields, &html! { (refusal(language, &failure)) (again) })).into_response()
@@ -250,7 +246,7 @@ fn framed(language: Language, fields: &Fields, content: &Markup) -> Markup {
     let content = html! {
         h2 { @if fields.cancel.is_some() { (Words::Cancel.localize(language)) } @else { (handover_title(language)) } }
         (content)
-        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
+        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
     };
     page(language, None, (HANDOVER_PAGE, &fields.query()), &content)
 }

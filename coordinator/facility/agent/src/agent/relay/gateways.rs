@@ -19,7 +19,7 @@ use crate::shared::cards::Cards;
 use crate::shared::config::{GatewayEntry, PEM_BYTES_MAX, proxy_of};
 use crate::shared::error::AgentError;
 use crate::shared::error_body::{Code, ErrorBody};
-use crate::shared::error_texts::OUTAGE;
+use crate::shared::error_texts::Message;
 use crate::shared::login_steps::{GatewayStatus, Nonce, STATUS};
 use crate::shared::roster::Roster;
 
@@ -92,8 +92,8 @@ impl Gateway {
         let url = &self.entry.url;
         let ask = async {
             let status = self.ask::<GatewayStatus>(STATUS, &()).await?;
-            let unready =
-                ErrorBody::with_detail(Code::GatewayUnreachable, format!("{url} is not ready")).with_message(OUTAGE);
+            let unready = ErrorBody::with_detail(Code::GatewayUnreachable, format!("{url} is not ready"))
+                .with_message(Message::Outage);
             Ok((
                 Part::Network.found(status.is_ready.then(|| url.clone()).ok_or(unready)),
                 now().0.checked_signed_diff(status.now.0),

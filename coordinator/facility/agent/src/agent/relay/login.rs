@@ -12,7 +12,7 @@ use serde::Deserialize;
 use tokio::task::block_in_place;
 use warifu_client::card::{Card, CardChoice};
 use warifu_client::clock::now;
-use warifu_pages::{Language, negotiate_language};
+use warifu_pages::{Language, Localize as _, negotiate_language};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
 use warifu_protocol::{Blob, ClusterRecord, Name, SessionId, Sha256, Statement, UnixMillis};
@@ -28,7 +28,7 @@ use crate::shared::layout::{hidden, localized, page, refusal};
 use crate::shared::login_steps::{
     CANCEL, CONFIRM, FIELDS, FINISH, Fields, FieldsRequest, Next, Nonce, PIN, SIGNATURE, SignatureRequest, url,
 };
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 
 /// The query of these pages, and the PIN form. Any page on the web can make up a query.
 #[derive(Deserialize)]
@@ -206,7 +206,7 @@ impl<'a> Login<'a> {
             Ok((.., Next::Finish(code))) => return self.lead_on(code),
             Err(failure) => return self.fail(&failure),
         };
-        let (language, texts) = (self.language, Texts::of(self.language));
+        let language = self.language;
         let prompt = PinPrompt::of(&self.relay.logins.issue(), &choice, language, failure, true);
         let shown = fields.statement.session().to_string();
         let content = self.page(|here| {
@@ -217,14 +217,14 @@ impl<'a> Login<'a> {
                 h2 { (fields.signer.display_name()) }
                 (self.terms(&fields))
                 @if prompt.is_locked {
-                    (reload_button(language, (PIN, here), texts.other_card))
+                    (reload_button(language, (PIN, here), &PageText::OtherCard.localize(language)))
                 } @else {
                     form.sheet method="post" action=(PIN) autocomplete="off" {
                         (prompt.input)
                         (hidden(here))
                         (hidden(&[("shown", &shown)]))
                         (prompt.hidden)
-                        button { (texts.log_in) }
+                        button { (PageText::LogIn.localize(language)) }
                     }
                 }
                 (way_back(self.relay, self.parameters, language, if prompt.is_locked { "card-locked" } else { "" }))

@@ -10,7 +10,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use tokio::task::block_in_place;
 use warifu_client::terminal::close_by_card;
-use warifu_pages::{Language, negotiate_language};
+use warifu_pages::{Language, Localize as _, negotiate_language};
 use warifu_protocol::limits::SESSIONS_OPEN_MAX;
 use warifu_protocol::{Blob, Sha256};
 use zeroize::Zeroizing;
@@ -22,7 +22,7 @@ use crate::shared::cards::{card_hash, pin_for, read_card, typed_pin};
 use crate::shared::error_body::ErrorBody;
 use crate::shared::layout::{localized, page, refusal};
 use crate::shared::login_steps::{CLOSING, CardSession, SESSIONS, SessionsRequest};
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 
 pub(super) const PATH: &str = "/gateway/logout";
 
@@ -118,7 +118,6 @@ async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Respo
         Err(failure) => return fail(language, &failure),
     };
     let (found, failures) = sessions(relay, &certificate).await;
-    let texts = Texts::of(language);
     let prompt = PinPrompt::of(&relay.logouts.issue(), name, language, failure, true);
     let content = html! {
         @for failure in &failures { (refusal(language, failure)) }
@@ -134,7 +133,7 @@ async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Respo
             @for (gateway, session) in &found {
                 section.card {
                     p { strong { (gateway.name_of(&session.facility)) } }
-                    p.quiet { (texts.logged_in_until[0]) (clock_time(session.not_after)) (texts.logged_in_until[1]) }
+                    p.quiet { (PageText::LoggedInUntil { time: clock_time(session.not_after) }.localize(language)) }
                     p.quiet { (gateway.entry.url) }
                 }
             }
@@ -142,7 +141,7 @@ async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Respo
                 form.sheet method="post" action=(PATH) autocomplete="off" {
                     (prompt.input)
                     (prompt.hidden)
-                    button { (texts.log_out) }
+                    button { (PageText::LogOut.localize(language)) }
                 }
             }
         }
@@ -159,7 +158,7 @@ fn framed(language: Language, content: &Markup) -> Markup {
     let content = html! {
         h2 { (title(language)) }
         (content)
-        p { a href=(home_address(language)) { (Texts::of(language).go_back) } }
+        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
     };
     page(language, None, (PATH, &[]), &content)
 }

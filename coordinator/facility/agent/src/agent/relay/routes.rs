@@ -8,7 +8,7 @@ use axum::routing::get;
 use http::HeaderMap;
 use maud::{Markup, html};
 use warifu_client::verify::Check;
-use warifu_pages::negotiate_language;
+use warifu_pages::{Localize as _, negotiate_language};
 
 use super::gateways::Relay;
 use super::{login, logout};
@@ -16,7 +16,7 @@ use crate::agent::checkup::{Finding, Part};
 use crate::agent::pages::{HOME, PageQuery, handover_link};
 use crate::shared::layout::page;
 use crate::shared::login_steps::{ARRIVE, PIN};
-use crate::shared::page_texts::Texts;
+use crate::shared::page_texts::PageText;
 
 pub(crate) fn routes(relay: Arc<Relay>) -> Router {
     Router::new()
@@ -56,7 +56,7 @@ pub(crate) async fn home(
             } }
         } } } }
         details {
-            summary { (Texts::of(language).for_support) }
+            summary { (PageText::ForSupport.localize(language)) }
             @for one in findings.iter().filter(|one| !one.detail.is_empty()) { p { (one.part.texts().1) ": " (one.detail) } }
         }
         h2 { (language.pick("このパソコンの施設", "Facilities of this computer")) }

@@ -53,8 +53,8 @@ codes! {
         "本日のログインがまだです。カードを置いてログインしてください。",
         "This signer has not logged in yet today. Put the card on the reader and log in.";
     PinWrong = "pin-wrong", 403, Login,
-        "暗証番号が違います。{n}",
-        "The PIN is wrong. {n}";
+        "暗証番号が違います。",
+        "The PIN is wrong.";
     CardLocked = "card-locked", 403, Paper,
         "カードがロックされています。発行元に連絡してください。",
         "The card is locked. Contact its issuer.";

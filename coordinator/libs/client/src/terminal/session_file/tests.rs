@@ -1,4 +1,3 @@
-
 use tempfile::TempDir;
 use warifu_agent_core::PENDING_MAX;
 use warifu_api::StopReport;
