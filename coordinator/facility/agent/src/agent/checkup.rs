@@ -128,7 +128,7 @@ fn check_reader(choice: &CardChoice) -> [Finding; 2] {
     );
     let reader = match choice.readers() {
         Err(error @ CardError::NoModule { .. }) => {
-            return [Part::Module.found(Err(ErrorBody::from(&error))), Part::Reader.unchecked("")];
+            return [Part::Module.found(Err(ErrorBody::from(error))), Part::Reader.unchecked("")];
         }
         Err(error) => Part::Reader.failed(advice, chain(&error)),
         Ok(none) if none.is_empty() => match (&choice.reader, CardChoice::named(&choice.name).readers()) {

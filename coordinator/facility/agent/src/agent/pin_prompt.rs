@@ -51,7 +51,7 @@ impl PinPrompt {
         match pin_state {
             PinState::Locked => banners.push(localized(language, &ErrorBody::new(Code::CardLocked))),
             PinState::FinalTry | PinState::Tries(1) => banners.push(PageText::LastTry.localize(language)),
-            _ => banners.extend(card.as_ref().err().map(|error| localized(language, &ErrorBody::from(error)))),
+            _ => banners.extend(card.err().map(|error| localized(language, &ErrorBody::from(error)))),
         }
         // The login error and the card's state may produce the same message.
         banners.dedup();

@@ -18,7 +18,7 @@ use tokio::task::{JoinSet, block_in_place};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::Instrument as _;
-use warifu_client::card::{Card, CardError, Pin};
+use warifu_client::card::{Card, Pin};
 use warifu_client::files;
 use warifu_daemon::connections::Port;
 use warifu_daemon::{Process, ReloadError, Reloaded};
@@ -257,10 +257,9 @@ impl Running {
         card: &mut dyn Card,
         pin: &Pin,
     ) -> Result<(), ErrorBody> {
-        let failed = |error: CardError| ErrorBody::from(&error);
-        let certificate = Blob(card.certificate().map_err(failed)?);
+        let certificate = Blob(card.certificate()?);
         let offer = self.gateway.offer(facility, holder, HOURS_DEFAULT, certificate).await?;
-        let signature = block_in_place(|| card.sign(pin, &offer.statement.message())).map_err(failed)?;
+        let signature = block_in_place(|| card.sign(pin, &offer.statement.message()))?;
         self.gateway.accept(facility, holder, offer, Blob(signature)).await
     }
 

@@ -62,12 +62,11 @@ impl Cards {
 
 /// Opens a card and reads its certificate, without a PIN.
 pub(crate) fn read_card(choice: &CardChoice) -> Result<(Box<dyn Card>, CardShown), ErrorBody> {
-    let read = block_in_place(|| {
+    block_in_place(|| {
         let mut card = choice.open(None)?;
         let shown = show(card.as_mut(), Vec::new())?;
         Ok((card, shown))
-    });
-    read.map_err(|error: CardError| ErrorBody::from(&error))
+    })
 }
 
 /// Returns the hash by which a gateway knows the card with this certificate.

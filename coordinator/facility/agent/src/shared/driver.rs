@@ -70,13 +70,13 @@ impl Agent {
                             for position in positions {
                                 let draft = drafts[position].take().expect("a document is read once").check();
                                 let read = draft.map(|draft| (draft.digest, Arc::new(draft)));
-                                signing.handle_read(position, read.map_err(|error| ErrorBody::from(&error)));
+                                signing.handle_read(position, read.map_err(ErrorBody::from));
                             }
                         }),
                         Step::Record(session, requests) => {
                             let recorded =
                                 core.find(session).expect("the core has chosen it").files.file.record(requests);
-                            signing.handle_recorded(&mut core, recorded.map_err(|error| self.session_failed(&error)));
+                            signing.handle_recorded(&mut core, recorded.map_err(|error| self.session_failed(error)));
                         }
                         Step::Store(documents) => {
                             let stored = self.stores.results.store(&documents);
@@ -120,7 +120,7 @@ impl Agent {
             sign_all(&client, &Vec::from_iter(&documents), &authorities.signing, &[]).await.map_err(|error| {
                 let severity =
                     if let TerminalError::Api(error) = &error { error.severity() } else { Severity::Unknown };
-                (severity, cause(&error), ErrorBody::from(&error))
+                (severity, cause(&error), ErrorBody::from(error))
             })?;
         // The holder may have been renewed under a CA that was pinned since the last check.
         let is_roster_current = results.iter().any(|result| matches!(result, Err(TerminalError::Path(_))))
@@ -139,7 +139,7 @@ impl Agent {
             Err(TerminalError::Path(error)) if is_roster_current && let Some(advice) = self.unknown_ca(&error) => {
                 Err((Cause::UnknownCa, advice))
             }
-            Err(error) => Err((cause(&error), ErrorBody::from(&error))),
+            Err(error) => Err((cause(&error), ErrorBody::from(error))),
         });
         Ok(results.collect())
     }

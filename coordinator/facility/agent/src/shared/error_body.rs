@@ -154,15 +154,15 @@ impl IntoResponse for ErrorBody {
     }
 }
 
-impl From<&CardError> for ErrorBody {
-    fn from(error: &CardError) -> Self {
-        let of = |code| Self::with_detail(code, chain(error));
+impl From<CardError> for ErrorBody {
+    fn from(error: CardError) -> Self {
+        let of = |code| Self::with_detail(code, chain(&error));
         match error {
             CardError::WrongPin { .. }
             | CardError::PinShape { .. }
             | CardError::PinLength { .. }
             | CardError::Pin(_) => {
-                pin_advice(error).map_or_else(|| of(Code::PinWrong), |advice| of(Code::PinWrong).followed_by(advice))
+                pin_advice(&error).map_or_else(|| of(Code::PinWrong), |advice| of(Code::PinWrong).followed_by(advice))
             }
             CardError::Locked { .. } => of(Code::CardLocked),
             CardError::NoToken { .. } | CardError::File { .. } => of(Code::CardAbsent),
@@ -208,9 +208,9 @@ fn pin_advice(error: &CardError) -> Option<Text> {
     })
 }
 
-impl From<&DocumentError> for ErrorBody {
-    fn from(error: &DocumentError) -> Self {
-        let code = match error {
+impl From<DocumentError> for ErrorBody {
+    fn from(error: DocumentError) -> Self {
+        let code = match &error {
             DocumentError::Data(data) => match data {
                 DataError::Empty => Code::CsvEmpty,
                 DataError::TooLarge => Code::CsvTooLarge,
@@ -222,7 +222,7 @@ impl From<&DocumentError> for ErrorBody {
             },
             _ => Code::DocumentRefused,
         };
-        Self::with_detail(code, chain(error))
+        Self::with_detail(code, chain(&error))
     }
 }
 
@@ -239,11 +239,11 @@ pub(crate) fn cause_of(problem: &Problem) -> Cause {
     }
 }
 
-impl From<&Problem> for ErrorBody {
-    fn from(problem: &Problem) -> Self {
+impl From<Problem> for ErrorBody {
+    fn from(problem: Problem) -> Self {
         use ProblemCode::*;
         let of = |code| Self::with_detail(code, problem.detail.clone());
-        match (cause_of(problem), problem.known_code(), problem.fault) {
+        match (cause_of(&problem), problem.known_code(), problem.fault) {
             (Cause::SigningTime, ..) => of(Code::ClockWrong),
             (Cause::SessionEnded, ..) => of(Code::LoginNeeded),
             (Cause::Unknown, ..) => of(Code::OutcomeUnknown),
@@ -262,26 +262,26 @@ impl From<&Problem> for ErrorBody {
     }
 }
 
-impl From<&ApiError> for ErrorBody {
-    fn from(error: &ApiError) -> Self {
+impl From<ApiError> for ErrorBody {
+    fn from(error: ApiError) -> Self {
         match error {
-            ApiError::Problem(problem) => Self::from(&**problem),
-            error if error.was_never_sent() => Self::with_detail(Code::ClusterUnreachable, chain(error)),
+            ApiError::Problem(problem) => Self::from(*problem),
+            error if error.was_never_sent() => Self::with_detail(Code::ClusterUnreachable, chain(&error)),
             ApiError::Unreachable { .. } | ApiError::Deadline { .. } | ApiError::Unexpected { .. } => {
-                Self::with_detail(Code::OutcomeUnknown, chain(error))
+                Self::with_detail(Code::OutcomeUnknown, chain(&error))
             }
-            ApiError::Url { .. } | ApiError::Tls { .. } => Self::with_detail(Code::Internal, chain(error)),
+            ApiError::Url { .. } | ApiError::Tls { .. } => Self::with_detail(Code::Internal, chain(&error)),
         }
     }
 }
 
-impl From<&TerminalError> for ErrorBody {
-    fn from(error: &TerminalError) -> Self {
+impl From<TerminalError> for ErrorBody {
+    fn from(error: TerminalError) -> Self {
         let code = match error {
             TerminalError::Card(card) => return Self::from(card),
             TerminalError::Document(document) => return Self::from(document),
             TerminalError::Api(api) => return Self::from(api),
-            TerminalError::Refused { problem } => return Self::from(&**problem),
+            TerminalError::Refused { problem } => return Self::from(*problem),
             TerminalError::Clock { .. } => Code::ClockWrong,
             TerminalError::Prescription { .. } => Code::PrescriptionUnverified,
             TerminalError::SessionEnded { .. } | TerminalError::SessionSpent { .. } => Code::LoginNeeded,
@@ -292,7 +292,7 @@ impl From<&TerminalError> for ErrorBody {
             | TerminalError::SessionNotClosed { .. } => Code::OutcomeUnknown,
             _ => Code::Internal,
         };
-        Self::with_detail(code, chain(error))
+        Self::with_detail(code, chain(&error))
     }
 }
 
@@ -351,17 +351,17 @@ mod tests {
             (TriesLeft::Last, "暗証番号が違います。残り1回です。", "The PIN is wrong. One try is left."),
             (TriesLeft::Unknown, "暗証番号が違います。", "The PIN is wrong."),
         ] {
-            let failure = ErrorBody::from(&CardError::WrongPin { tries });
+            let failure = ErrorBody::from(CardError::WrongPin { tries });
             assert_eq!([failure.ja, failure.en], [ja, en]);
         }
-        assert_eq!(ErrorBody::from(&CardError::Locked { remedy: Remedy::Issuer }).retry, Retry::Paper);
+        assert_eq!(ErrorBody::from(CardError::Locked { remedy: Remedy::Issuer }).retry, Retry::Paper);
     }
 
     #[test]
     fn missing_module_is_not_reported_as_missing_card() {
         let source = cryptoki::error::Error::NotSupported;
-        let module = ErrorBody::from(&CardError::NoModule { path: "missing.so".into(), source });
-        let card = ErrorBody::from(&CardError::NoToken { wanted: String::new(), present: String::new() });
+        let module = ErrorBody::from(CardError::NoModule { path: "missing.so".into(), source });
+        let card = ErrorBody::from(CardError::NoToken { wanted: String::new(), present: String::new() });
         assert_eq!((&module.code, module.retry), (&card.code, card.retry));
         assert!(module.en.contains("PKCS#11 module") && module.ja.contains("ソフトウェア"), "{module:?}");
         assert!(card.en.starts_with("No card was found"), "{card:?}");
@@ -372,8 +372,8 @@ mod tests {
         // A login gets the problem as the error of its request, and a document as its own result in a batch.
         let problem = |status, code, fault| {
             let problem = Box::new(Problem::new(status, code, fault, "detail"));
-            let of_login = ErrorBody::from(&ApiError::Problem(problem.clone()));
-            assert_eq!(ErrorBody::from(&TerminalError::Refused { problem }), of_login);
+            let of_login = ErrorBody::from(ApiError::Problem(problem.clone()));
+            assert_eq!(ErrorBody::from(TerminalError::Refused { problem }), of_login);
             of_login
         };
         let rows = [

@@ -36,8 +36,7 @@ impl Agent {
         let statement = &request.statement;
         tracing::info!(credential = %statement.credential, kind = statement.kind(), "a card signed a handover statement");
         let chain = self.roster.chain();
-        let answers = request.clone().send(&self.terminal, &self.coordinators, &chain).await;
-        let answers = answers.map_err(|error| ErrorBody::from(&error))?;
+        let answers = request.clone().send(&self.terminal, &self.coordinators, &chain).await?;
         if let HandoverAction::CancelCard { card } = statement.action
             && request.is_applied(&chain, &answers)
         {

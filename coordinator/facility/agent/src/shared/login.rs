@@ -84,7 +84,7 @@ impl Agent {
             let pin = pin_for(card.as_ref(), pin, state.config.trial_pin_file.as_deref())?;
             card.sign(&pin, &offer.statement.message())
         });
-        self.countersign(offer, Blob(signature.map_err(|error| ErrorBody::from(&error))?))
+        self.countersign(offer, Blob(signature?))
     }
 
     /// Returns the holder's own card, if several lie on the readers.
@@ -105,18 +105,15 @@ impl Agent {
     /// Returns the CA's identifier of the holder whose card is on the reader.
     pub(crate) async fn holder_of_card(&self) -> Result<Name, ErrorBody> {
         let (_, shown) = read_card(&self.cards(None).first())?;
-        let shown = &shown;
-        let found = self.coordinators.credential_by_card(shown).await;
-        Ok(found.map_err(|error| ErrorBody::from(&error))?.holder)
+        Ok(self.coordinators.credential_by_card(&shown).await?.holder)
     }
 
     /// Refuses a cluster that takes no logins, and a clock that the policy does not allow. Returns the milliseconds by which
     /// that is ahead of the nodes'.
     pub(crate) async fn check_clock(&self) -> Result<i64, ErrorBody> {
-        let status = self.coordinators.status();
-        let status = status.await.map_err(|error| ErrorBody::from(&error))?;
+        let status = self.coordinators.status().await?;
         check_clock(&status, now(), self.roster.clock_skew_millis_max())
-            .map_err(|error| self.name_clock(ErrorBody::from(&error)))?;
+            .map_err(|error| self.name_clock(ErrorBody::from(error)))?;
         let (ahead_millis, start) = (clock_ahead(&status, now()).unwrap_or(0), Instant::now());
         while !status.login_reasons.is_empty()
             && let Some(outage) = self.outage(|status| status.login_reasons).await
@@ -158,7 +155,7 @@ impl Agent {
         };
         if signer.refuses_clock(ahead_millis) {
             *state.refused_for_clock.lock() = Some(signer);
-            return Err(self.name_clock(ErrorBody::from(&TerminalError::Clock { ahead_millis })));
+            return Err(self.name_clock(ErrorBody::from(TerminalError::Clock { ahead_millis })));
         }
         let terms = LoginTerms {
             cluster: self.roster.configured().cluster,
@@ -168,7 +165,7 @@ impl Agent {
             life_millis: self.life_millis(hours),
             max_signatures: self.session_limit(|policy| policy.session_signatures_max),
         };
-        let key = LocalKey::generate(KeyKind::Ed25519).map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
+        let key = LocalKey::generate(KeyKind::Ed25519).map_err(TerminalError::Key)?;
         Ok(LoginOffer { statement: terms.statement(&self.terminal, &key), signer, card, details, key })
     }
 
@@ -183,8 +180,8 @@ impl Agent {
 
     fn countersign(&self, offer: LoginOffer, card_signature: Blob) -> Result<Login, ErrorBody> {
         let LoginOffer { statement, signer, card, details, key } = offer;
-        let opening = countersign(statement.clone(), card, card_signature, &self.terminal, &key)
-            .map_err(|error| ErrorBody::from(&TerminalError::Key(error)))?;
+        let opening =
+            countersign(statement.clone(), card, card_signature, &self.terminal, &key).map_err(TerminalError::Key)?;
         Ok(Login {
             signer,
             details,
@@ -212,7 +209,7 @@ impl Agent {
 
     /// Finds the card's credential, and refuses it unless it may sign under this name.
     async fn identify(&self, state: &HolderState, card: &CardShown) -> Result<(Signer, HolderCredential), ErrorBody> {
-        let found = self.coordinators.credential_by_card(card).await.map_err(|error| ErrorBody::from(&error))?;
+        let found = self.coordinators.credential_by_card(card).await?;
         let name = &state.config.name;
         let reason = match state.config.credential.filter(|_| !state.by_card()) {
             Some(own) if own != found.credential => Some(format!("{name} is tied to credential {own}")),
@@ -238,7 +235,7 @@ impl Agent {
             state.signer.current().filter(|signer| credential.is_none() && signer.holder.as_ref() != Some(name));
         let Some(stored) = stored else { return Ok(()) };
         let found = self.coordinators.credential_of_holder(name).await.map(|found| found.credential);
-        let is_free = names_nobody_else(found, stored.credential).map_err(|error| ErrorBody::from(&error))?;
+        let is_free = names_nobody_else(found, stored.credential)?;
         if is_free { Ok(()) } else { Err(self.login_needed(name)) }
     }
 
@@ -262,7 +259,7 @@ impl Agent {
         let outcome = open_session(&secret, &path, call).await;
         let is_unopened = !path.exists() || matches!(outcome, Err(TerminalError::File(_)));
         let request_id = Some(RequestId::of_login(secret.session()));
-        let outcome = outcome.map_err(|error| ErrorBody { request_id, ..self.session_failed(&error) });
+        let outcome = outcome.map_err(|error| ErrorBody { request_id, ..self.session_failed(error) });
         if is_unopened {
             erase_session(&path, &self.stores.disk);
             return outcome.map(drop);
@@ -280,7 +277,7 @@ impl Agent {
             // No logout would find this session, and the next start would resume it.
             self.stores.closings.close(&secret);
             erase_session(&path, &self.stores.disk);
-            self.session_failed(&error)
+            self.session_failed(error)
         })?;
         let mut core = state.core.lock();
         match core.open(work.place(), session, outcome.is_ok()) {

@@ -131,8 +131,8 @@ impl Agent {
     }
 
     /// Returns the error for an operation on a session's file.
-    pub(crate) fn session_failed(&self, error: &TerminalError) -> ErrorBody {
-        if let TerminalError::File(error) = error { self.disk_failed(error) } else { ErrorBody::from(error) }
+    pub(crate) fn session_failed(&self, error: TerminalError) -> ErrorBody {
+        if let TerminalError::File(error) = &error { self.disk_failed(error) } else { ErrorBody::from(error) }
     }
 
     /// Returns the listed holders, and the others who have a session.
@@ -176,7 +176,7 @@ impl Agent {
     pub(crate) fn card(&self, state: &HolderState) -> CardReport {
         let (detail, failure) = match self.describe_card(state) {
             Ok(card) => (card.to_string(), None),
-            Err(error) => (warifu_client::error::chain(&error), Some(ErrorBody::from(&error))),
+            Err(error) => (warifu_client::error::chain(&error), Some(ErrorBody::from(error))),
         };
         CardReport { holder: state.config.name.clone(), present: failure.is_none(), detail, failure }
     }

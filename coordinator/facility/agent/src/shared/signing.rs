@@ -13,7 +13,9 @@ use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::terminal::{Draft, TerminalError};
 use warifu_client::verify::{Decision, Warning};
-use warifu_document::{Prescriber, check_not_cut_off, dispensing_of_data, prescription_of_data, to_utf8};
+use warifu_document::{
+    DocumentError, Prescriber, check_not_cut_off, dispensing_of_data, prescription_of_data, to_utf8,
+};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, DocumentKind, UnixMillis};
 
@@ -211,22 +213,21 @@ impl Job {
     fn read(position: usize, request: DocumentRequest) -> Result<Self, ErrorBody> {
         let DocumentRequest { holder, kind, id, csv, xml, prescription, accept_unverified_prescription, waive } =
             request;
-        let refused = |error| ErrorBody::from(&error);
-        let text = |xml: &Blob| to_utf8(xml.as_slice()).map(std::borrow::Cow::into_owned).map_err(refused);
+        let text = |xml: &Blob| to_utf8(xml.as_slice()).map(std::borrow::Cow::into_owned);
         let mut prescriber = None;
         let xml = match (kind, csv, xml, prescription) {
             (_, None, Some(xml), None) => {
                 let xml = text(&xml)?;
-                check_not_cut_off(&xml, kind).map_err(refused)?;
+                check_not_cut_off(&xml, kind)?;
                 xml
             }
             (DocumentKind::Prescription, Some(data), None, None) => {
-                let xml = prescription_of_data(data.as_slice()).map_err(|error| refused(error.into()))?;
+                let xml = prescription_of_data(data.as_slice()).map_err(DocumentError::from)?;
                 prescriber = Some(Prescriber::of_data(data.as_slice()));
                 xml
             }
             (DocumentKind::Dispensing, Some(data), None, Some(signed)) => {
-                dispensing_of_data(data.as_slice(), &text(&signed)?).map_err(refused)?
+                dispensing_of_data(data.as_slice(), &text(&signed)?)?
             }
             (DocumentKind::Dispensing, Some(_), None, None) => {
                 return Err(ErrorBody::with_detail(

@@ -187,7 +187,7 @@ async fn apply(
         applicant.fill_in(portal.cluster, credential, kind, card.as_mut(), &pin, now())
     });
     drop(card);
-    let mut application = application.map_err(|error| of_card(&Label::Pin, &error))?;
+    let mut application = application.map_err(|error| of_card(&Label::Pin, error))?;
     application.kana = kana;
     application.handover = code.map(|code| code.approve(&application.binding));
     let file = application.to_bytes();
@@ -198,7 +198,7 @@ async fn apply(
             no_signature_certificate()
         }
         CardError::File { source, .. } if source.kind() == std::io::ErrorKind::NotFound => no_signature_certificate(),
-        error => of_card(&Label::Password, &error),
+        error => of_card(&Label::Password, error),
     })?;
     let submission = Submission { cms: Blob(signed), application: None, contact };
     let status = registrar.submit(&submission).await.map_err(|error| of_submission(&file, &error))?;
@@ -294,7 +294,7 @@ fn of_submission(file: &[u8], error: &RegistrarError) -> ErrorBody {
 }
 
 /// Says which of the card's two secrets an error is about.
-fn of_card(field: &Label, error: &CardError) -> ErrorBody {
+fn of_card(field: &Label, error: CardError) -> ErrorBody {
     let Text { ja, en } = field.text();
     ErrorBody::from(error).after(text!("{ja}: ", "{en}: "))
 }

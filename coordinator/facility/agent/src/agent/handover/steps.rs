@@ -111,14 +111,13 @@ impl Machine {
         let request = block_in_place(|| {
             let pin = pin_for(present.card.as_ref(), typed, None)?;
             draft.sign(present.card.as_mut(), &pin)
-        });
+        })?;
         drop(present);
-        let request = request.map_err(|error| ErrorBody::from(&error))?;
         let answers = match &owner.terminal {
             Terminal::Own(agent) => agent.send_handover(request).await?,
             Terminal::Gateway { url } => self.relay.send_handover(url, &request).await?,
         };
-        let made = draft.confirm(&owner.chain, &answers).map_err(|error| ErrorBody::from(&error))?;
+        let made = draft.confirm(&owner.chain, &answers)?;
         if let (Terminal::Own(agent), Wish::Make | Wish::End) = (&owner.terminal, wish) {
             let ends = made.as_ref().map(|(_, ends)| *ends);
             block_in_place(|| agent.holders().for_each(|state| state.signer.note_handover(credential, ends)));
@@ -130,7 +129,7 @@ impl Machine {
 /// Returns `None` for a holder who does not sign at this terminal.
 async fn owner_at(agent: &Arc<Agent>, card: &CardShown) -> Result<Option<Owner>, ErrorBody> {
     agent.check_clock().await?;
-    let found = agent.coordinators.credential_by_card(card).await.map_err(|error| ErrorBody::from(&error))?;
+    let found = agent.coordinators.credential_by_card(card).await?;
     let credential = found.credential;
     let is_named = agent.holders().any(|state| state.signer.current().is_some_and(|own| own.credential == credential));
     if !is_named && !agent.holder(&found.holder).is_ok_and(|state| state.by_card()) {
@@ -138,8 +137,7 @@ async fn owner_at(agent: &Arc<Agent>, card: &CardShown) -> Result<Option<Owner>,
     }
     agent.roster.check_now(&agent.coordinators).await;
     let chain = agent.roster.chain();
-    let known =
-        read_handovers(&agent.coordinators, &chain, credential).await.map_err(|error| ErrorBody::from(&error))?;
+    let known = read_handovers(&agent.coordinators, &chain, credential).await?;
     Ok(Some(Owner {
         name: found.common_name.unwrap_or_else(|| found.holder.to_string()),
         known: Some(known),

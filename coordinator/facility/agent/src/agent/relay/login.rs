@@ -189,11 +189,10 @@ impl<'a> Login<'a> {
             return Err(ErrorBody::with_detail(Code::FieldsRefused, "the fields are not those that the page showed"));
         }
         let typed = typed_pin(&self.parameters.pin)?;
-        let signature = block_in_place(|| {
+        let card_signature = block_in_place(|| {
             let pin = pin_for(card.as_ref(), typed, None)?;
-            card.sign(&pin, &statement.message())
-        });
-        let card_signature = Blob(signature.map_err(|error| ErrorBody::from(&error))?);
+            card.sign(&pin, &statement.message()).map(Blob)
+        })?;
         tracing::info!(gateway = self.gateway.entry.url, facility = %statement.facility, session = %statement.session(), "a card signed a login");
         let request = SignatureRequest { ticket: self.parameters.ticket, verifier: self.verifier, card_signature };
         self.gateway.ask(SIGNATURE, &request).await

@@ -102,10 +102,9 @@ async fn end_all(
     let (found, mut failures) = sessions(&relay, &shown.card_certificate).await;
     let unlisted = failures.len();
     let typed = typed_pin(&pin)?;
-    let pin = block_in_place(|| pin_for(card.as_ref(), typed, None)).map_err(|error| ErrorBody::from(&error))?;
+    let pin = block_in_place(|| pin_for(card.as_ref(), typed, None))?;
     for (gateway, CardSession { session, .. }) in &found {
-        let closing = block_in_place(|| close_by_card(*session, card.as_mut(), &pin));
-        let closing = closing.map_err(|error| ErrorBody::from(&error))?;
+        let closing = block_in_place(|| close_by_card(*session, card.as_mut(), &pin))?;
         failures.extend(gateway.ask::<()>(CLOSING, &closing).await.err());
     }
     Ok((found.len() + unlisted - failures.len(), failures))
