@@ -1,6 +1,5 @@
 //! The gateway's configuration.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -10,7 +9,7 @@ use warifu_protocol::{CredentialId, Name, SpkiHash};
 
 use crate::shared::config::{
     ALLOWED_WITHOUT_CARDS, AgentConfig, CoordinatorsConfig, HolderConfig, TrustConfig, directory_of, gateway_url,
-    inconsistent, listen_default, origin_of, read,
+    inconsistent, listen_default, origin_of, read, require_some, unique,
 };
 use crate::shared::error::AgentError;
 
@@ -156,15 +155,9 @@ impl GatewayConfig {
     }
 
     fn check(&self) -> Result<(), AgentError> {
-        for (what, is_empty) in [
-            ("coordinator", self.coordinators.urls.is_empty()),
-            ("facility", self.facilities.is_empty()),
-            ("application", self.applications.is_empty()),
-        ] {
-            if is_empty {
-                return Err(AgentError::Missing { what });
-            }
-        }
+        require_some("coordinator", &self.coordinators.urls)?;
+        require_some("facility", &self.facilities)?;
+        require_some("application", &self.applications)?;
         let ids = unique("facility", self.facilities.iter().map(|facility| &facility.id))?;
         unique("application", self.applications.iter().map(|application| &application.name))?;
         for FacilityConfig { id, holders_by_card, allowed_holders, holders, .. } in &self.facilities {
@@ -209,13 +202,7 @@ impl GatewayConfig {
         let (tied, by_identifier): (Vec<_>, Vec<_>) =
             facility.holders.iter().cloned().partition(|holder| holder.credential.is_some());
         let allowed = if facility.holders_by_card { facility.allowed_holders.clone() } else { Some(Vec::new()) };
-        let holder = |ListedHolder { name, credential }| HolderConfig {
-            name,
-            label: None,
-            credential,
-            card: PathBuf::new(),
-            trial_pin_file: None,
-        };
+        let holder = |ListedHolder { name, credential }| HolderConfig::without_card(name, credential);
         let applications = self.applications.iter().filter(|application| application.facilities.contains(&facility.id));
         AgentConfig {
             listen: self.https.listen,
@@ -243,14 +230,6 @@ impl GatewayConfig {
     }
 }
 
-fn unique<'a>(what: &str, mut names: impl Iterator<Item = &'a Name>) -> Result<BTreeSet<&'a Name>, AgentError> {
-    let mut seen = BTreeSet::new();
-    match names.find(|name| !seen.insert(*name)) {
-        Some(twice) => Err(inconsistent(format!("lists the {what} {twice} twice"))),
-        None => Ok(seen),
-    }
-}
-
 /// Directory of the facilities' states, in the state directory.
 pub(super) const FACILITIES_DIRECTORY: &str = "facilities";
 
@@ -265,15 +244,9 @@ const fn agent_port_default() -> u16 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::shared::config::tests::{load_with, must_refuse};
 
     const SAMPLE: &str = include_str!("../../../../../deploy/config/gateway.toml");
-
-    fn load(text: &str) -> Result<GatewayConfig, AgentError> {
-        let directory = tempfile::tempdir().expect("a temporary directory");
-        let path = directory.path().join("gateway.toml");
-        std::fs::write(&path, text).expect("writes");
-        GatewayConfig::load(&path)
-    }
 
     /// Turns the sample's optional settings on that begin with these words.
     fn with(settings: &[&str]) -> String {
@@ -282,10 +255,11 @@ mod tests {
 
     #[test]
     fn sample_config_shows_defaults_with_working_options() {
-        let config = load(&format!("\u{feff}{}", SAMPLE.replace('\n', "\r\n"))).expect("the sample");
+        let config =
+            load_with(&format!("\u{feff}{}", SAMPLE.replace('\n', "\r\n")), GatewayConfig::load).expect("the sample");
         assert_eq!((config.metrics, config.agent_port), (metrics_default(), agent_port_default()));
         let all = ["roster", "mutual", "proxy", "allowed", "client", "[[", "name", "credential", "spki"];
-        let config = load(&with(&all)).expect("every setting");
+        let config = load_with(&with(&all), GatewayConfig::load).expect("every setting");
         let terminal = config.terminal(&config.facilities[0]);
         assert!(
             terminal.coordinators.key.is_absolute() && terminal.coordinators.key.ends_with("1310000001-client.key")
@@ -296,7 +270,7 @@ mod tests {
     #[test]
     fn lists_restrict_admitted_holders() {
         let admitted = |text: &str| {
-            let config = load(text).expect("valid");
+            let config = load_with(text, GatewayConfig::load).expect("valid");
             let terminal = config.terminal(&config.facilities[0]);
             assert!(terminal.holders.is_empty(), "no name goes to the first card");
             ["dr-1", "director", "dr-9"].map(|name| terminal.admits_by_card(&name.parse().expect("a name")))
@@ -324,9 +298,6 @@ mod tests {
             (with(&["spki"]), "needs `mutual_listen`"),
             (with(&["spki", "mutual", "token_file"]), "keep one"),
         ];
-        for (text, expected) in rows {
-            let message = warifu_client::error::chain(&load(&text).expect_err(expected));
-            assert!(message.contains(expected), "{message}");
-        }
+        must_refuse(&rows, GatewayConfig::load);
     }
 }

@@ -162,6 +162,13 @@ pub struct HolderConfig {
     pub trial_pin_file: Option<PathBuf>,
 }
 
+impl HolderConfig {
+    /// Returns the settings of a holder who has no card of her own in this machine's settings.
+    pub(crate) const fn without_card(name: Name, credential: Option<CredentialId>) -> Self {
+        Self { name, label: None, credential, card: PathBuf::new(), trial_pin_file: None }
+    }
+}
+
 /// A folder with `req` and `res` in it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -221,40 +228,34 @@ impl AgentConfig {
 
     fn check(&self) -> Result<(), AgentError> {
         check_loopback(self.listen)?;
-        let has_no_holder = self.holders.is_empty() && !self.holders_by_card;
-        for (what, is_empty) in [("coordinator", self.coordinators.urls.is_empty()), ("holder", has_no_holder)] {
-            if is_empty {
-                return Err(AgentError::Missing { what });
-            }
+        require_some("coordinator", &self.coordinators.urls)?;
+        if !self.holders_by_card {
+            require_some("holder", &self.holders)?;
         }
         if self.allowed_holders.is_some() && !self.holders_by_card {
             return Err(inconsistent(ALLOWED_WITHOUT_CARDS));
         }
-        let mut names = BTreeSet::new();
-        if let Some(twice) = self.holders.iter().find(|holder| !names.insert(&holder.name)) {
-            return Err(AgentError::Inconsistent { problem: format!("lists the holder {} twice", twice.name) });
-        }
+        let names = unique("holder", self.holders.iter().map(|holder| &holder.name))?;
         // Windows drops the dots at the end of a directory's name, so these two would share their sessions.
         let mut directories = BTreeSet::new();
         if let Some(twin) =
             names.iter().find(|name| cfg!(windows) && !directories.insert(name.as_str().trim_end_matches('.')))
         {
             let problem = format!("lists the holder {twin}, whose name differs from another only by trailing dots");
-            return Err(AgentError::Inconsistent { problem });
+            return Err(inconsistent(problem));
         }
         if let Some(folder) =
             self.folders.iter().find(|folder| !names.contains(&folder.holder) && !self.admits_by_card(&folder.holder))
         {
-            return Err(AgentError::Inconsistent {
-                problem: format!("has a folder for {}, who is not listed in `holders`", folder.holder),
-            });
+            return Err(inconsistent(format!("has a folder for {}, who is not listed in `holders`", folder.holder)));
         }
         self.check_folders()?;
         let with_pin = self.holders.iter().find(|holder| holder.trial_pin_file.is_some() && !holder.card.exists());
         if let Some(holder) = with_pin {
-            return Err(AgentError::Inconsistent {
-                problem: format!("sets `trial_pin_file` for {}, whose card is not a trial card", holder.name),
-            });
+            return Err(inconsistent(format!(
+                "sets `trial_pin_file` for {}, whose card is not a trial card",
+                holder.name
+            )));
         }
         Ok(())
     }
@@ -270,7 +271,7 @@ impl AgentConfig {
                 let path = path.display();
                 let problem =
                     format!("uses the folder `{path}` for both {other} and {holder}; each needs a separate folder");
-                return Err(AgentError::Inconsistent { problem });
+                return Err(inconsistent(problem));
             }
             let is_ending = |marker: &String| {
                 let is_taken = ["", "csv", "xml", "tmp"].iter().any(|taken| marker.eq_ignore_ascii_case(taken));
@@ -281,7 +282,7 @@ impl AgentConfig {
                     "has the invalid marker {marker:?}; use a file extension of letters and digits without a dot, such \
                      as \"done\", other than csv, xml and tmp"
                 );
-                return Err(AgentError::Inconsistent { problem });
+                return Err(inconsistent(problem));
             }
         }
         Ok(())
@@ -311,6 +312,21 @@ pub(crate) fn directory_of(path: &Path) -> &Path {
 
 pub(crate) fn inconsistent(problem: impl Into<String>) -> AgentError {
     AgentError::Inconsistent { problem: problem.into() }
+}
+
+pub(crate) const fn require_some<T>(what: &'static str, list: &[T]) -> Result<(), AgentError> {
+    if list.is_empty() { Err(AgentError::Missing { what }) } else { Ok(()) }
+}
+
+pub(crate) fn unique<'a>(
+    what: &str,
+    mut names: impl Iterator<Item = &'a Name>,
+) -> Result<BTreeSet<&'a Name>, AgentError> {
+    let mut seen = BTreeSet::new();
+    match names.find(|name| !seen.insert(*name)) {
+        Some(twice) => Err(inconsistent(format!("lists the {what} {twice} twice"))),
+        None => Ok(seen),
+    }
 }
 
 const fn check_loopback(address: SocketAddr) -> Result<(), AgentError> {
@@ -355,11 +371,11 @@ pub(crate) fn origin_of(address: &str) -> Result<String, AgentError> {
         let authority = if is_default_port { authority.host() } else { authority.as_str() };
         (!authority.contains(['*', '@'])).then(|| format!("{scheme}://{authority}"))
     });
-    origin.ok_or_else(|| AgentError::Inconsistent {
-        problem: format!(
+    origin.ok_or_else(|| {
+        inconsistent(format!(
             "has the origin {address:?}, which no browser sends; write it like \"https://ehr.example.jp\", in ASCII \
              and without wildcards"
-        ),
+        ))
     })
 }
 
@@ -374,7 +390,7 @@ pub(crate) const fn yes() -> bool {
     true
 }
 
-const fn prescription() -> DocumentKind {
+pub(crate) const fn prescription() -> DocumentKind {
     DocumentKind::Prescription
 }
 
@@ -394,7 +410,7 @@ const WHAT: &str = "agent's configuration";
 const CONFIG_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
 
     const GOOD: &str = r#"
@@ -414,23 +430,30 @@ name = "dr-1"
 card = "mnc"
 "#;
 
-    fn load(text: &str) -> Result<AgentConfig, AgentError> {
+    /// Loads a text from a directory that also has a trial card.
+    pub(crate) fn load_with<T>(text: &str, load: impl Fn(&Path) -> T) -> T {
         let directory = tempfile::tempdir().expect("a temporary directory");
         std::fs::write(directory.path().join("trial.json"), "{}").expect("writes");
-        let path = directory.path().join("agent.toml");
+        let path = directory.path().join("settings.toml");
         std::fs::write(&path, text).expect("writes");
-        load_there(&path)
+        load(&path)
     }
 
-    fn load_there(path: &Path) -> Result<AgentConfig, AgentError> {
-        let config = AgentConfig::load(path)?;
-        assert_eq!(config.state, path.with_file_name("agent"), "a relative path");
-        assert_eq!(
-            config.coordinators.key,
-            path.with_file_name("/keys/clinic.key"),
-            "one from the root, on the same drive"
-        );
-        Ok(config)
+    /// Each row has a text, and a part of the message with which it is refused.
+    pub(crate) fn must_refuse<T: std::fmt::Debug>(rows: &[(String, &str)], load: fn(&Path) -> Result<T, AgentError>) {
+        for (text, expected) in rows {
+            let message = warifu_client::error::chain(&load_with(text, load).expect_err(expected));
+            assert!(message.contains(expected), "{message}");
+        }
+    }
+
+    fn load(text: &str) -> Result<AgentConfig, AgentError> {
+        load_with(text, |path| {
+            let config = AgentConfig::load(path)?;
+            assert_eq!(config.state, path.with_file_name("agent"), "a relative path");
+            assert_eq!(config.coordinators.key, path.with_file_name("/keys/clinic.key"), "on the same drive");
+            Ok(config)
+        })
     }
 
     #[test]
@@ -464,10 +487,7 @@ card = "mnc"
         let own = folder.replace("dr-2", "dr-1");
         let twice = GOOD.split_once("[[holders]]").expect("a holder").1;
         let rows = [
-            (
-                GOOD.replace("state = \"agent\"", "state = \"agent\"\nlisten = \"0.0.0.0:1\""),
-                "must be a loopback address",
-            ),
+            (format!("listen = \"0.0.0.0:1\"{GOOD}"), "must be a loopback address"),
             (GOOD.replace("[\"https://localhost:1\"]", "[]"), "no coordinator"),
             (format!("{GOOD}{folder}"), "dr-2, who is not listed"),
             (format!("{GOOD}[[holders]]{twice}"), "dr-1 twice"),
@@ -483,10 +503,7 @@ card = "mnc"
             (GOOD.replace("facility", "facilty"), "facilty"),
             (GOOD.replace("\"agent\"", "\"C:\\temp\""), "line 2 has a path with single backslashes"),
         ];
-        for (text, expected) in rows {
-            let message = warifu_client::error::chain(&load(&text).expect_err(expected));
-            assert!(message.contains(expected), "{message}");
-        }
+        must_refuse(&rows, AgentConfig::load);
         assert!(load(&format!("{}trial_pin_file = \"pin\"", GOOD.replace("\"mnc\"", "\"trial.json\""))).is_ok());
     }
 }

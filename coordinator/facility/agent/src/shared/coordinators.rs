@@ -3,23 +3,24 @@
 use std::time::Duration;
 
 use warifu_agent_core::SILENCE;
-use warifu_api::{ApiClient, ApiClientConfig};
-use warifu_client::files;
+use warifu_api::ApiClient;
+use warifu_client::connection::Connection;
 
-use crate::shared::config::{CoordinatorsConfig, PEM_BYTES_MAX, proxy_of};
+use crate::shared::config::{CoordinatorsConfig, proxy_of};
 use crate::shared::error::AgentError;
 
 impl CoordinatorsConfig {
     /// Reads the TLS files, and creates the client without connecting.
     pub(crate) fn client(&self) -> Result<ApiClient, AgentError> {
-        let config = ApiClientConfig {
-            base: self.urls.join(","),
-            ca_pem: files::read_as_pem(&self.ca, "CA certificate", PEM_BYTES_MAX)?,
-            certificate_pem: files::read_as_pem(&self.certificate, "client certificate", PEM_BYTES_MAX)?,
-            key_pem: files::read_secret(&self.key, "client key", PEM_BYTES_MAX)?.to_vec(),
-            deadline: REQUEST_DEADLINE,
-        };
-        Ok(ApiClient::with_proxy(&config, proxy_of(self.proxy.as_deref())?)?.resending_after(SILENCE))
+        let proxy = proxy_of(self.proxy.as_deref())?;
+        Ok(Connection { proxy, ..self.connection(REQUEST_DEADLINE) }.client()?.resending_after(SILENCE))
+    }
+
+    /// An invalid `proxy` is left out, because [`Self::client`] reports it at the start.
+    pub(crate) fn connection(&self, timeout: Duration) -> Connection {
+        let Self { urls, ca, certificate, key, proxy } = self.clone();
+        let (url, proxy) = (Some(urls.join(",")), proxy.and_then(|proxy| proxy.parse().ok()));
+        Connection { url, ca: Some(ca), certificate: Some(certificate), key: Some(key), proxy, timeout }
     }
 }
 

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 
 use warifu_api::ApiError;
 use warifu_client::cluster::ClusterFileError;
+use warifu_client::connection::ConnectionError;
 use warifu_client::files::FileError;
-use warifu_pki::AnchorError;
 
 /// A problem with a configuration, its files or its ports.
 #[derive(Debug, thiserror::Error)]
@@ -20,10 +20,8 @@ pub enum AgentError {
     /// URL, certificates or key for the coordinators.
     #[error(transparent)]
     Api(#[from] ApiError),
-    /// A pinned CA cannot be read.
-    #[error("cannot read a CA certificate that the cluster pins")]
-    Anchor(#[from] AnchorError),
-    /// The listen address is not a loopback address.
+    #[error(transparent)]
+    Connection(#[from] ConnectionError),
     #[error("`listen` must be a loopback address such as 127.0.0.1:18750, not {address}")]
     NotLoopback { address: SocketAddr },
     /// A required list in the configuration is empty.
@@ -32,10 +30,8 @@ pub enum AgentError {
     /// The configuration has an invalid, duplicate or dangling entry.
     #[error("the configuration {problem}")]
     Inconsistent { problem: String },
-    /// Another agent uses the directory.
     #[error("another agent is already using this state directory; one agent serves all applications on a machine")]
     Running,
-    /// Another gateway uses the directory.
     #[error("another gateway is already using this state directory; give each gateway its own")]
     GatewayRunning,
     /// The gateway's certificate or key.
@@ -46,7 +42,6 @@ pub enum AgentError {
     #[error("cannot listen on {address}; if the port is in use, set `listen` to another port")]
     Listen {
         address: SocketAddr,
-        /// The operating system's error.
         #[source]
         source: io::Error,
     },

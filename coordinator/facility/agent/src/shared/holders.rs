@@ -51,7 +51,10 @@ impl Holders {
         }
         files::make_directory(&config.state.join(SIGNERS_DIRECTORY))?;
         let known = directories_of(&config.state.join(SESSIONS_DIRECTORY))?;
-        let others = known.keys().filter(|name| !listed.contains_key(name)).map(|name| (unlisted(name.clone()), true));
+        let others = known
+            .keys()
+            .filter(|name| !listed.contains_key(name))
+            .map(|name| (HolderConfig::without_card(name.clone(), None), true));
         // One holder's damaged file must not keep the others out.
         let mut outcome = Ok(());
         for (holder, by_card) in config.holders.iter().map(|holder| (holder.clone(), false)).chain(others) {
@@ -81,7 +84,7 @@ impl Holders {
                 .retain(|_, one| !one.by_card() || one.signer.current().is_some() || Arc::strong_count(one) > 1);
             table.added = 1;
         }
-        let new = || Arc::new(HolderState::new(unlisted(name.clone()), state));
+        let new = || Arc::new(HolderState::new(HolderConfig::without_card(name.clone(), None), state));
         Arc::clone(table.states.entry(name.clone()).or_insert_with(new))
     }
 
@@ -120,10 +123,6 @@ pub(crate) fn directories_of(directory: &Path) -> Result<BTreeMap<Name, PathBuf>
     let named =
         |entry: std::fs::DirEntry| Some((entry.file_name().to_str()?.strip_prefix("of-")?.parse().ok()?, entry.path()));
     Ok(entries.into_iter().filter_map(named).collect())
-}
-
-fn unlisted(name: Name) -> HolderConfig {
-    HolderConfig { name, label: None, credential: None, card: PathBuf::new(), trial_pin_file: None }
 }
 
 /// Names without a login that stay in memory. Forgetting one loses only the hours that an application asked for.

@@ -17,7 +17,7 @@ use warifu_client::terminal::{
 use warifu_protocol::directory::CARD_NOTICE_MILLIS;
 use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_protocol::request_id::RequestId;
-use warifu_protocol::{Blob, CredentialId, Name, Policy, SessionOpening, Statement, UnixMillis};
+use warifu_protocol::{Blob, CredentialId, Name, Policy, Statement, UnixMillis};
 
 use crate::shared::cards::{card_end, card_hash, pin_for, read_card};
 use crate::shared::config::HolderConfig;
@@ -54,10 +54,10 @@ impl Agent {
     }
 
     /// Activates a login that was signed, and logs the outcome.
-    async fn complete(&self, work: Work<'_>, login: Result<Login, ErrorBody>) -> Result<(), ErrorBody> {
+    async fn complete(&self, work: Work<'_>, signed: Result<(LoginOffer, Blob), ErrorBody>) -> Result<(), ErrorBody> {
         let state = work.state;
-        let outcome = match login {
-            Ok(login) => self.activate(work, login).await,
+        let outcome = match signed {
+            Ok((offer, card_signature)) => self.activate(work, offer, card_signature).await,
             Err(failure) => Err(failure),
         };
         let holder = &state.config.name;
@@ -76,15 +76,20 @@ impl Agent {
     }
 
     /// Checks the clock and the card's owner, and only then signs the login statement with the card.
-    async fn prepare_login(&self, state: &HolderState, hours: u64, pin: Option<Pin>) -> Result<Login, ErrorBody> {
+    async fn prepare_login(
+        &self,
+        state: &HolderState,
+        hours: u64,
+        pin: Option<Pin>,
+    ) -> Result<(LoginOffer, Blob), ErrorBody> {
         let ahead_millis = self.check_clock().await?;
         let (mut card, shown) = read_card(&self.card_of(state).await)?;
         let offer = self.offer(state, hours, shown, ahead_millis).await?;
         let signature = block_in_place(|| {
             let pin = pin_for(card.as_ref(), pin, state.config.trial_pin_file.as_deref())?;
             card.sign(&pin, &offer.statement.message())
-        });
-        self.countersign(offer, Blob(signature?))
+        })?;
+        Ok((offer, Blob(signature)))
     }
 
     /// Returns the holder's own card, if several lie on the readers.
@@ -178,18 +183,6 @@ impl Agent {
         own.map(|one| one.not_after)
     }
 
-    fn countersign(&self, offer: LoginOffer, card_signature: Blob) -> Result<Login, ErrorBody> {
-        let LoginOffer { statement, signer, card, details, key } = offer;
-        let opening =
-            countersign(statement.clone(), card, card_signature, &self.terminal, &key).map_err(TerminalError::Key)?;
-        Ok(Login {
-            signer,
-            details,
-            secret: SessionSecret::new(statement, key, self.roster.chain().cluster()),
-            opening,
-        })
-    }
-
     /// Opens the session of an offer that a card on another machine has signed.
     #[cfg(feature = "gateway")]
     pub(crate) async fn accept(&self, holder: &Name, offer: LoginOffer, card_signature: Blob) -> Result<(), ErrorBody> {
@@ -204,7 +197,7 @@ impl Agent {
         if !is_hers {
             return Err(ErrorBody::with_detail(Code::CardRefused, "the name now belongs to another credential"));
         }
-        self.complete(work, self.countersign(offer, card_signature)).await
+        self.complete(work, Ok((offer, card_signature))).await
     }
 
     /// Finds the card's credential, and refuses it unless it may sign under this name.
@@ -240,8 +233,11 @@ impl Agent {
     }
 
     /// Opens the session in the cluster, and replaces the holder's earlier sessions with it.
-    async fn activate(&self, mut work: Work<'_>, login: Login) -> Result<(), ErrorBody> {
-        let (Login { signer, details, secret, opening }, state) = (login, work.state);
+    async fn activate(&self, mut work: Work<'_>, offer: LoginOffer, card_signature: Blob) -> Result<(), ErrorBody> {
+        let (LoginOffer { statement, signer, card, details, key }, state) = (offer, work.state);
+        let opening =
+            countersign(statement.clone(), card, card_signature, &self.terminal, &key).map_err(TerminalError::Key)?;
+        let secret = SessionSecret::new(statement, key, self.roster.chain().cluster());
         for (outcome, request_id) in self.drive(&mut work, Vec::new()).await.outcomes {
             if let Outcome::NotSigned(_, ErrorBody { code, .. }) = outcome {
                 let (holder, request_id) = (&state.config.name, request_id.map(tracing::field::display));
@@ -369,14 +365,6 @@ pub(crate) struct LoginOffer {
     pub(crate) card: CardShown,
     pub(crate) details: SignerDetails,
     key: LocalKey,
-}
-
-/// A login that the card has signed.
-struct Login {
-    signer: Signer,
-    details: SignerDetails,
-    secret: SessionSecret,
-    opening: SessionOpening,
 }
 
 /// Waits for the holder's earlier logins. A logout from now on makes this one fail.

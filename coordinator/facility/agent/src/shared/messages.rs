@@ -12,6 +12,7 @@ use warifu_client::verify::{Waiver, Waivers, Warning};
 use warifu_protocol::request_id::RequestId;
 use warifu_protocol::{Blob, DocumentId, DocumentKind, Name, UnixMillis};
 
+use crate::shared::config::prescription;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::signer::Signer;
 
@@ -226,10 +227,6 @@ pub(crate) struct CardReport {
     /// The error to show on the page if no card was found.
     #[serde(skip)]
     pub(crate) failure: Option<ErrorBody>,
-}
-
-const fn prescription() -> DocumentKind {
-    DocumentKind::Prescription
 }
 
 /// Serializers of C# and Java write a field that was not set as `null`.

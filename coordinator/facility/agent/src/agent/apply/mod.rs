@@ -32,7 +32,9 @@ use crate::agent::pages::{PageQuery, home_address, notice};
 use crate::agent::pin_forms::{PinForms, Readers, Repeat};
 use crate::agent::pin_prompt::check_same_card;
 use crate::shared::cards::{Cards, read_card};
-use crate::shared::config::{AgentConfig, CardAgentConfig, HolderConfig, PortalConfig, RegistrarConfig};
+use crate::shared::config::{
+    AgentConfig, CardAgentConfig, CoordinatorsConfig, HolderConfig, PortalConfig, RegistrarConfig,
+};
 use crate::shared::error_body::ErrorBody;
 use crate::shared::layout::{localized, page};
 use crate::shared::page_texts::PageText;
@@ -55,19 +57,11 @@ pub(crate) struct Portal {
 
 impl Portal {
     pub(crate) fn of_terminal(config: &AgentConfig, cluster: ClusterId, readers: &Arc<Readers>) -> Self {
-        let own = &config.coordinators;
-        let registrar = config.registrar.clone().map(|RegistrarConfig { url, ca }| {
-            connection(PortalConfig {
-                url,
-                ca,
-                certificate: own.certificate.clone(),
-                key: own.key.clone(),
-                proxy: own.proxy.clone(),
-            })
-        });
+        let own = config.coordinators.connection(REQUEST_DEADLINE);
+        let connection = |RegistrarConfig { url, ca }| Connection { url: Some(url), ca: Some(ca), ..own };
         Self {
             cluster,
-            registrar,
+            registrar: config.registrar.clone().map(connection),
             holders: config.holders.clone(),
             cards: config.holders_by_card.then(|| config.cards.clone()),
             reader: config.reader.clone(),
@@ -76,6 +70,9 @@ impl Portal {
     }
 
     pub(crate) fn of_card_agent(config: &CardAgentConfig, cluster: ClusterId, readers: &Arc<Readers>) -> Self {
+        let connection = |PortalConfig { url, ca, certificate, key, proxy }| {
+            CoordinatorsConfig { urls: vec![url], ca, certificate, key, proxy }.connection(REQUEST_DEADLINE)
+        };
         Self {
             cluster,
             registrar: config.registrar.clone().map(connection),
@@ -102,17 +99,6 @@ impl Portal {
     fn ask_for_facts(&self, language: Language, fields: &Fields, failure: Option<&ErrorBody>) -> Response {
         let content = facts_page(&self.forms.issue(), &self.holders, self.cards.is_some(), language, fields, failure);
         (status(failure), content).into_response()
-    }
-}
-
-fn connection(PortalConfig { url, ca, certificate, key, proxy }: PortalConfig) -> Connection {
-    Connection {
-        url: Some(url),
-        ca: Some(ca),
-        certificate: Some(certificate),
-        key: Some(key),
-        proxy: proxy.and_then(|proxy| proxy.parse().ok()),
-        timeout: REQUEST_DEADLINE,
     }
 }
 

@@ -10,7 +10,7 @@ use warifu_protocol::Name;
 
 use super::{
     AgentConfig, CONFIG_BYTES_MAX, WHAT, check_loopback, directory_of, gateway_url, inconsistent, listen_default,
-    parse, resolve_card,
+    parse, require_some, resolve_card,
 };
 use crate::shared::error::AgentError;
 
@@ -97,9 +97,7 @@ impl AnyAgentConfig {
         }
         settle_cards(directory, &mut config.cards, &mut config.gateways)?;
         check_loopback(config.listen)?;
-        if config.gateways.is_empty() {
-            return Err(AgentError::Missing { what: "gateway" });
-        }
+        require_some("gateway", &config.gateways)?;
         Ok(Self::Card(config))
     }
 }
@@ -110,9 +108,7 @@ pub(super) fn settle_cards(
     cards: &mut [PathBuf],
     gateways: &mut [GatewayEntry],
 ) -> Result<(), AgentError> {
-    if cards.is_empty() {
-        return Err(AgentError::Missing { what: "card in `cards`" });
-    }
+    require_some("card in `cards`", cards)?;
     cards.iter_mut().for_each(|card| resolve_card(directory, card));
     let mut urls = BTreeSet::new();
     for gateway in gateways {
@@ -120,9 +116,7 @@ pub(super) fn settle_cards(
         if !urls.insert(gateway.url.clone()) {
             return Err(inconsistent(format!("lists the gateway {} twice", gateway.url)));
         }
-        if gateway.facilities.is_empty() {
-            return Err(AgentError::Missing { what: "facility for a gateway" });
-        }
+        require_some("facility for a gateway", &gateway.facilities)?;
     }
     Ok(())
 }
@@ -134,25 +128,21 @@ pub(super) fn cards_default() -> Vec<PathBuf> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::shared::config::tests::{load_with, must_refuse};
 
     const SAMPLE: &str = include_str!("../../../../../../deploy/config/agent-for-gateway.toml");
-
-    fn load(text: &str) -> Result<AnyAgentConfig, AgentError> {
-        let directory = tempfile::tempdir().expect("a temporary directory");
-        let path = directory.path().join("agent.toml");
-        std::fs::write(&path, text).expect("writes");
-        AnyAgentConfig::load(&path)
-    }
 
     #[test]
     fn the_samples_configure_the_two_kinds_of_agent() {
         let saved = format!("\u{feff}{}", SAMPLE.replace('\n', "\r\n").replace("jp:8445", "JP:443/"));
-        let Ok(AnyAgentConfig::Card(config)) = load(&saved) else { panic!("no card agent") };
+        let Ok(AnyAgentConfig::Card(config)) = load_with(&saved, AnyAgentConfig::load) else { panic!("no card agent") };
         assert_eq!((config.gateways[0].url.as_str(), config.cards), ("https://gateway.example.jp", cards_default()));
         assert!(config.genesis.is_absolute() && config.gateways[0].ca.is_absolute());
         let terminal = include_str!("../../../../../../deploy/config/agent.toml");
         let both = format!("{terminal}[[gateways]]{}", SAMPLE.split_once("[[gateways]]").expect("a gateway").1);
-        assert!(matches!(load(&both), Ok(AnyAgentConfig::Terminal(config)) if config.gateways.len() == 1));
+        assert!(
+            matches!(load_with(&both, AnyAgentConfig::load), Ok(AnyAgentConfig::Terminal(config)) if config.gateways.len() == 1)
+        );
     }
 
     #[test]
@@ -167,9 +157,6 @@ mod tests {
             (format!("{SAMPLE}[[gateways]]{gateway}"), "twice"),
             ("genesis = \"genesis.toml\"\ngateways = []".to_owned(), "no gateway"),
         ];
-        for (text, expected) in rows {
-            let message = warifu_client::error::chain(&load(&text).expect_err(expected));
-            assert!(message.contains(expected), "{message}");
-        }
+        must_refuse(&rows, AnyAgentConfig::load);
     }
 }
