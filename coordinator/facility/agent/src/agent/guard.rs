@@ -3,7 +3,6 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use axum::extract::{Request, State};
 use axum::middleware::Next;
@@ -13,12 +12,12 @@ use http::header::{
     ACCESS_CONTROL_EXPOSE_HEADERS, ORIGIN, VARY,
 };
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
-use parking_lot::Mutex;
 use warifu_client::files::{self, FileError};
 use warifu_pages::loopback::{OwnNames, protect_page, protect_response};
 use warifu_protocol::Name;
 use warifu_protocol::canonical::sha256;
 
+use crate::shared::activity::RefusalLog;
 use crate::shared::api::WARNINGS_HEADER;
 use crate::shared::config::AgentConfig;
 use crate::shared::error_body::{Code, ErrorBody};
@@ -32,8 +31,7 @@ pub(crate) struct Guard {
     origins: Vec<String>,
     /// SHA-256 of each application's token, so that the timing of a comparison reveals nothing.
     tokens: Vec<[u8; 32]>,
-    /// Time at which a refusal was last logged.
-    logged: Mutex<Option<Instant>>,
+    log: RefusalLog,
 }
 
 impl Guard {
@@ -50,7 +48,7 @@ impl Guard {
 
     /// Returns a guard that accepts no application.
     pub(crate) fn for_pages(listen: SocketAddr) -> Self {
-        Self { names: OwnNames::of(listen), origins: Vec::new(), tokens: Vec::new(), logged: Mutex::default() }
+        Self { names: OwnNames::of(listen), origins: Vec::new(), tokens: Vec::new(), log: RefusalLog::default() }
     }
 
     /// Returns true if a page of this origin may send requests to this path and read the responses.
@@ -59,32 +57,17 @@ impl Guard {
             || (path.starts_with(API_PREFIX) && self.origins.iter().any(|allowed| allowed == origin))
     }
 
-    fn log_refusal(&self, failure: &ErrorBody, origin: Option<&HeaderValue>) {
-        let mut logged = self.logged.lock();
-        if logged.is_none_or(|at| at.elapsed() >= LOG_PAUSE) {
-            *logged = Some(Instant::now());
-            let origin = origin.and_then(|origin| origin.to_str().ok());
-            tracing::warn!(code = failure.code, origin, "refused a request");
-        }
-    }
-
     fn check(&self, method: &Method, path: &str, headers: &HeaderMap) -> Result<(), ErrorBody> {
-        if !self.names.has_host_of(headers) {
-            return Err(ErrorBody::new(Code::PageRefused));
-        }
-        let is_api = path.starts_with(API_PREFIX);
-        if headers.get(ORIGIN).is_some_and(|origin| !self.allows(origin, path)) {
+        let is_foreign_page = headers.get(ORIGIN).is_some_and(|origin| !self.allows(origin, path));
+        if !self.names.has_host_of(headers) || is_foreign_page {
             return Err(ErrorBody::new(Code::PageRefused));
         }
         // A CORS preflight request has no token.
-        if !is_api || method == Method::OPTIONS {
-            return Ok(());
+        let needs_token = path.starts_with(API_PREFIX) && method != Method::OPTIONS;
+        if needs_token && !token_digest(headers).is_some_and(|token| self.tokens.contains(&token)) {
+            return Err(ErrorBody::new(Code::ApplicationUnknown));
         }
-        if token_digest(headers).is_some_and(|token| self.tokens.contains(&token)) {
-            Ok(())
-        } else {
-            Err(ErrorBody::new(Code::ApplicationUnknown))
-        }
+        Ok(())
     }
 
     /// Returns true if the PIN page may redirect to this URL after a login.
@@ -100,7 +83,7 @@ pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, nex
     let reader = origin.clone().filter(|origin| guard.allows(origin, request.uri().path()));
     let mut response = match guard.check(&method, request.uri().path(), request.headers()) {
         Err(failure) => {
-            guard.log_refusal(&failure, origin.as_ref());
+            guard.log.add(&failure, origin.as_ref().and_then(|origin| origin.to_str().ok()));
             failure.into_response()
         }
         Ok(()) if is_api && method == Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
@@ -128,8 +111,6 @@ pub(crate) async fn guard(State(guard): State<Arc<Guard>>, request: Request, nex
 
 /// Chromium asks for it before a page on the internet may call this machine (Private Network Access).
 const ALLOW_PRIVATE_NETWORK: HeaderName = HeaderName::from_static("access-control-allow-private-network");
-/// Any web page can cause refusals, and must not fill the log with them.
-const LOG_PAUSE: Duration = Duration::from_secs(10);
 /// Prefix of the API's paths.
 const API_PREFIX: &str = "/v1/";
 /// The application name of `warifu terminal sign`.
@@ -143,12 +124,8 @@ mod tests {
 
     #[test]
     fn only_local_applications_or_own_pages_are_accepted() {
-        let guard = Guard {
-            names: OwnNames::of(([127, 0, 0, 1], 1).into()),
-            origins: vec!["https://ehr.example".to_owned()],
-            tokens: vec![sha256(b"good")],
-            logged: Mutex::default(),
-        };
+        let (origins, tokens) = (vec!["https://ehr.example".to_owned()], vec![sha256(b"good")]);
+        let guard = Guard { origins, tokens, ..Guard::for_pages(([127, 0, 0, 1], 1).into()) };
         let check = |path: &str, headers: &[(HeaderName, &'static str)]| {
             let headers = headers.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value))).collect();
             guard.check(&Method::POST, path, &headers).map_err(|failure| failure.code)
@@ -158,31 +135,19 @@ mod tests {
         assert_eq!(check("/v1/sign", &[here.clone(), good.clone(), (ORIGIN, "https://ehr.example")]), Ok(()));
         assert_eq!(check("/login", &[here.clone(), (ORIGIN, "http://localhost:1")]), Ok(()), "its own page");
         assert_eq!(check("/v1/sign", &[(HOST, "LOCALHOST:1"), (AUTHORIZATION, "bearer good")]), Ok(()));
-        let refused = |code: &str| Err(code.to_owned());
+        let [unknown, refused] = ["application-unknown", "page-refused"].map(|code| Err(code.to_owned()));
         for token in ["Bearer bad", "Bearer ", "Basic good", "good", ""] {
-            assert_eq!(
-                check("/v1/sign", &[here.clone(), (AUTHORIZATION, token)]),
-                refused("application-unknown"),
-                "{token}"
-            );
+            assert_eq!(check("/v1/sign", &[here.clone(), (AUTHORIZATION, token)]), unknown, "{token}");
         }
         for origin in ["https://evil.example", "null", "http://127.0.0.1:2", "https://ehr.example.evil"] {
-            assert_eq!(
-                check("/v1/sign", &[here.clone(), good.clone(), (ORIGIN, origin)]),
-                refused("page-refused"),
-                "{origin}"
-            );
-            assert_eq!(check("/login", &[here.clone(), (ORIGIN, origin)]), refused("page-refused"), "{origin}");
+            assert_eq!(check("/v1/sign", &[here.clone(), good.clone(), (ORIGIN, origin)]), refused, "{origin}");
+            assert_eq!(check("/login", &[here.clone(), (ORIGIN, origin)]), refused, "{origin}");
         }
-        assert_eq!(
-            check("/login", &[here, (ORIGIN, "https://ehr.example")]),
-            refused("page-refused"),
-            "a PIN is for the agent's page alone"
-        );
+        assert_eq!(check("/login", &[here, (ORIGIN, "https://ehr.example")]), refused, "only its own page takes a PIN");
         for host in ["evil.example", "127.0.0.1", "127.0.0.1:2", ""] {
-            assert_eq!(check("/v1/sign", &[(HOST, host), good.clone()]), refused("page-refused"), "{host}");
+            assert_eq!(check("/v1/sign", &[(HOST, host), good.clone()]), refused, "{host}");
         }
-        assert_eq!(check("/", &[]), refused("page-refused"));
+        assert_eq!(check("/", &[]), refused);
         for (url, may) in [
             ("https://ehr.example/day?x=1", true),
             ("http://localhost:1", true),

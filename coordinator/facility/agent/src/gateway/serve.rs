@@ -35,6 +35,7 @@ use super::metrics::Metrics;
 use super::state::Gateway;
 use super::tenants::{self, Facility, Tenants};
 use super::{agents, applications, browsers, probes};
+use crate::shared::activity::RefusalLog;
 use crate::shared::api::with_fallbacks;
 use crate::shared::body::Bodies;
 use crate::shared::closings::Closings;
@@ -166,7 +167,7 @@ fn open(config: &GatewayConfig) -> Result<Gateway, AgentError> {
         link_key: LinkKey::generate(),
         logins: Mutex::new(Logins::new()),
         bodies: Bodies::new(),
-        logged: Mutex::default(),
+        log: RefusalLog::default(),
     })
 }
 

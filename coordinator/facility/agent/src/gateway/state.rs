@@ -1,7 +1,6 @@
 //! The state that the gateway's handlers share.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use parking_lot::{Mutex, RwLock};
 use tokio_util::sync::CancellationToken;
@@ -15,6 +14,7 @@ use super::links::{Link, LinkKey};
 use super::logins::Logins;
 use super::metrics::Metrics;
 use super::tenants::{Facility, Tenants};
+use crate::shared::activity::RefusalLog;
 use crate::shared::body::Bodies;
 use crate::shared::closings::Closings;
 use crate::shared::error_body::{Code, ErrorBody};
@@ -36,8 +36,7 @@ pub(super) struct Gateway {
     pub(super) metrics: Metrics,
     /// Receives the requests of agents, which are all small.
     pub(super) bodies: Bodies,
-    /// Time at which a refusal was last logged.
-    pub(super) logged: Mutex<Option<Instant>>,
+    pub(super) log: RefusalLog,
 }
 
 impl KnownKeys for Gateway {
@@ -103,13 +102,6 @@ impl Gateway {
     /// Counts a request that did not get as far as a facility.
     pub(super) fn record_refusal(&self, failure: &ErrorBody) {
         self.metrics.count_refusal(&failure.code);
-        let mut logged = self.logged.lock();
-        if logged.is_none_or(|at| at.elapsed() >= LOG_PAUSE) {
-            *logged = Some(Instant::now());
-            tracing::warn!(code = failure.code, "refused a request");
-        }
+        self.log.add(failure, None);
     }
 }
-
-/// Anybody on the network can cause refusals, and must not fill the log with them.
-const LOG_PAUSE: Duration = Duration::from_secs(10);

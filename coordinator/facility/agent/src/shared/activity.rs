@@ -58,6 +58,20 @@ impl Refusals {
     }
 }
 
+/// Logs requests that access control has refused. Anybody can cause those, and must not fill the log with them.
+#[derive(Debug, Default)]
+pub(crate) struct RefusalLog(Mutex<Option<Instant>>);
+
+impl RefusalLog {
+    pub(crate) fn add(&self, failure: &ErrorBody, origin: Option<&str>) {
+        let mut logged = self.0.lock();
+        if logged.is_none_or(|at| at.elapsed() >= LOG_PAUSE) {
+            *logged = Some(Instant::now());
+            tracing::warn!(code = failure.code, origin, "refused a request");
+        }
+    }
+}
+
 /// A watched folder as it was last seen.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct FolderState {
@@ -100,6 +114,7 @@ pub(crate) enum Wait {
     Retry,
 }
 
+const LOG_PAUSE: Duration = Duration::from_secs(10);
 /// Refusals on the page; older ones are in the log.
 const REFUSALS_MAX: usize = 100;
 /// A network share whose server is down may block forever without an error.
