@@ -17,7 +17,7 @@ use warifu_protocol::{Sha256, printable};
 
 use crate::agent::app::App;
 use crate::agent::folder::link::{LINK_FILE, PATH};
-use crate::agent::pages::{HOME, home_address, label, notice};
+use crate::agent::pages::{HOME, home_link, label, notice};
 use crate::shared::activity::{FolderState, ListedFile, Wait};
 use crate::shared::config::FolderConfig;
 use crate::shared::layout::{hidden, localized, page};
@@ -87,7 +87,7 @@ pub(crate) async fn show(State(app): State<Arc<App>>, Query(fields): Query<Field
         @if let more @ 1.. = state.waiting.len().saturating_sub(ROWS_MAX) {
             p.quiet { (language.pick("このほかに待っているファイル: ", "Further files that wait: ")) (more) }
         }
-        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
+        (home_link(language))
     };
     page(language, None, (PATH, &here), &content).into_response()
 }

@@ -2,17 +2,16 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Query, State};
-use http::HeaderMap;
+use axum::extract::State;
 use maud::{Markup, html};
 use warifu_agent_core::Metadata;
 use warifu_client::clock::now;
-use warifu_pages::{Language, Localize as _, negotiate_language};
+use warifu_pages::{Language, Localize as _};
 use warifu_protocol::{DocumentId, DocumentKind, Name};
 
 use crate::agent::app::App;
 use crate::agent::pages::{
-    HOME, PageQuery, card_warning, certificate, clock_time, day, handover_link, home_address, label, waiting_cards,
+    HOME, Wanted, card_warning, certificate, clock_time, day, handover_link, home_address, label, waiting_cards,
 };
 use crate::agent::{apply, folder_page, relay};
 use crate::shared::activity::Wait;
@@ -22,8 +21,7 @@ use crate::shared::layout::{localized, page};
 use crate::shared::messages::StatusResponse;
 use crate::shared::page_texts::PageText;
 
-pub(crate) async fn home(State(app): State<Arc<App>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Markup {
-    let language = negotiate_language(query.lang.as_deref(), &headers);
+pub(crate) async fn home(State(app): State<Arc<App>>, Wanted(language): Wanted) -> Markup {
     // The CA may have ended a session. The page does not wait for the answer: a later refresh shows it.
     let own = Arc::clone(&app);
     tokio::spawn(async move { own.agent.check_next_session().await });

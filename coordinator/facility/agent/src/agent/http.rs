@@ -5,7 +5,6 @@ use std::sync::Arc;
 use axum::extract::DefaultBodyLimit;
 use axum::routing::{get, post};
 use axum::{Router, middleware};
-use tower::limit::GlobalConcurrencyLimitLayer;
 use warifu_pages::forms::Forms;
 
 use crate::agent::app::App;
@@ -15,7 +14,7 @@ use crate::agent::home::home;
 use crate::agent::pin_forms::{PinForms, Repeat};
 use crate::agent::relay::Relay;
 use crate::agent::{apply, folder_page, handover, pages, relay};
-use crate::shared::api::{REQUESTS_MAX, with_fallbacks};
+use crate::shared::api::{limited, with_fallbacks};
 use crate::shared::body::SMALL_BYTES_MAX;
 use crate::shared::description::OPENAPI_PATH;
 use crate::shared::layout::style;
@@ -25,18 +24,16 @@ use crate::shared::{api, description};
 /// Builds the router of a terminal's agent: the API and all pages.
 pub(crate) fn router(agent: Arc<Agent>, relay: Relay, own: Guard, file_ids: Option<Arc<FileIds>>) -> Router {
     let own = Arc::new(own);
-    // The status page has its own limit, so that requests that hang there cannot block the PIN page or a logout.
-    let limited = |routes: Router<Arc<App>>| routes.route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
     let forms = Router::new()
         .route("/login", get(pages::ask_for_pin).post(pages::log_in))
         .route("/logout", post(pages::log_out));
     let portal = apply::Portal::of_terminal(&agent.config, agent.roster.configured().cluster, &relay.readers);
     let logins = PinForms::new(&relay.readers, Repeat::WhileRunning);
     let app = App { agent: Arc::clone(&agent), guard: Arc::clone(&own), file_ids, logins, logouts: Forms::default() };
+    let status =
+        Router::new().route("/", get(home)).route(link::PATH, get(folder_page::show).post(folder_page::release));
     let routes = limited(forms)
-        .merge(limited(
-            Router::new().route("/", get(home)).route(link::PATH, get(folder_page::show).post(folder_page::release)),
-        ))
+        .merge(limited(status))
         .with_state(Arc::new(app))
         .route(OPENAPI_PATH, description::route(&format!("http://{}", agent.config.listen), false))
         .merge(api::routes(Arc::clone(&agent)));
@@ -46,13 +43,8 @@ pub(crate) fn router(agent: Arc<Agent>, relay: Relay, own: Guard, file_ids: Opti
 /// Builds the router of an agent that only serves gateways.
 pub(crate) fn card_router(relay: Relay, portal: apply::Portal, own: Guard) -> Router {
     let relay = Arc::new(relay);
-    guarded(
-        Router::new().route("/", get(relay::home)).with_state(Arc::clone(&relay)),
-        None,
-        portal,
-        relay,
-        Arc::new(own),
-    )
+    let routes = Router::new().route("/", get(relay::home)).with_state(Arc::clone(&relay));
+    guarded(routes, None, portal, relay, Arc::new(own))
 }
 
 /// Adds the pages that every agent has, and the access control.
@@ -63,11 +55,9 @@ fn guarded(
     relay: Arc<Relay>,
     own: Arc<Guard>,
 ) -> Router {
-    let routes = routes.merge(portal.routes().route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX)));
-    let handovers =
-        handover::routes(agent, Arc::clone(&relay)).route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
-    let for_gateways = relay::routes(relay).route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX));
-    with_fallbacks(routes.merge(for_gateways).merge(handovers).route("/style.css", get(style)))
+    let handovers = limited(handover::routes(agent, Arc::clone(&relay)));
+    let routes = routes.merge(limited(portal.routes())).merge(limited(relay::routes(relay))).merge(handovers);
+    with_fallbacks(routes.route("/style.css", get(style)))
         .layer(DefaultBodyLimit::max(SMALL_BYTES_MAX))
         .layer(middleware::from_fn_with_state(own, guard))
 }

@@ -2,9 +2,11 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Form, Query, State};
+use axum::extract::rejection::QueryRejection;
+use axum::extract::{Form, FromRequestParts, Query, State};
 use axum::response::{IntoResponse, Redirect, Response};
 use http::header::ORIGIN;
+use http::request::Parts;
 use http::{HeaderMap, StatusCode};
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -32,7 +34,19 @@ pub(crate) struct PageQuery {
     /// The URL to return to after a login.
     #[serde(rename = "return")]
     back: Option<String>,
-    pub(crate) lang: Option<String>,
+    lang: Option<String>,
+}
+
+/// The language that a page's URL or its browser asks for.
+pub(crate) struct Wanted(pub(crate) Language);
+
+impl<S: Sync> FromRequestParts<S> for Wanted {
+    type Rejection = QueryRejection;
+
+    async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, QueryRejection> {
+        let Query(PageQuery { lang, .. }) = Query::try_from_uri(&parts.uri)?;
+        Ok(Self(negotiate_language(lang.as_deref(), &parts.headers)))
+    }
 }
 
 /// Returns the holder's label, or else the name.
@@ -50,9 +64,8 @@ pub(crate) fn certificate(app: &App, holder: &Name, language: Language) -> Marku
 pub(crate) async fn ask_for_pin(
     State(app): State<Arc<App>>,
     Query(query): Query<PageQuery>,
-    headers: HeaderMap,
+    Wanted(language): Wanted,
 ) -> Response {
-    let language = negotiate_language(query.lang.as_deref(), &headers);
     let holder = match query.holder {
         None if app.agent.config.holders_by_card => app.agent.holder_of_card().await,
         name => name.unwrap_or_default().parse().map_err(|_| ErrorBody::new(Code::HolderUnknown)),
@@ -204,15 +217,8 @@ pub(crate) async fn log_in(State(app): State<Arc<App>>, headers: HeaderMap, Form
     if let Err(failure) = app.logins.submit(&form.form, login).await {
         let has_worked_before = failure == spent() && app.agent.is_logged_in(&form.holder).await;
         if !has_worked_before {
-            let again = pin_page(
-                &app,
-                &form.holder,
-                back,
-                language,
-                &SignerDetails::default(),
-                Some(&localized(language, &failure)),
-            )
-            .await;
+            let (known, failure) = (SignerDetails::default(), localized(language, &failure));
+            let again = pin_page(&app, &form.holder, back, language, &known, Some(&failure)).await;
             return (StatusCode::FORBIDDEN, again).into_response();
         }
     }
@@ -242,20 +248,26 @@ pub(crate) async fn log_out(State(app): State<Arc<App>>, headers: HeaderMap, For
     }
     match run_to_completion(async move { app.agent.log_out(&form.holder).await }).await {
         Ok(()) => Redirect::to(&home_address(language)).into_response(),
-        Err(failure) => error_page(language, &failure),
+        Err(failure) => (failure.status_code(), notice(language, &localized(language, &failure))).into_response(),
     }
 }
 
-pub(crate) fn notice(language: Language, text: &str) -> Markup {
-    let content = html! {
-        p.banner.bad role="alert" { (text) }
-        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
-    };
-    page(language, None, HOME, &content)
+/// Renders the page at `here`, between its title and a link to the status page.
+pub(crate) fn titled(language: Language, title: &str, here: (&str, &[(&str, &str)]), content: &Markup) -> Markup {
+    page(language, None, here, &html! { h2 { (title) } (content) (home_link(language)) })
 }
 
-fn error_page(language: Language, failure: &ErrorBody) -> Response {
-    (failure.status_code(), notice(language, &localized(language, failure))).into_response()
+/// Renders a failure, with a button that loads the page at `here` again.
+pub(crate) fn try_again(language: Language, here: (&str, &[(&str, &str)]), failure: &ErrorBody) -> Markup {
+    html! { (refusal(language, failure)) (reload_button(language, here, language.pick("もう一度試す", "Try again"))) }
+}
+
+pub(crate) fn home_link(language: Language) -> Markup {
+    html! { p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } } }
+}
+
+pub(crate) fn notice(language: Language, text: &str) -> Markup {
+    page(language, None, HOME, &html! { p.banner.bad role="alert" { (text) } (home_link(language)) })
 }
 
 pub(crate) fn home_address(language: Language) -> String {

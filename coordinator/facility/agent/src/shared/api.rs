@@ -50,12 +50,8 @@ type Caller = Option<Extension<Arc<dyn Tenant>>>;
 
 /// Builds the routes under `/v1`. The caller adds access control.
 pub(crate) fn routes(agent: Arc<Agent>) -> Router {
-    // Each group has its own limit, so that requests that hang in one cannot block a logout. One holder could fill
-    // such a limit, so a gateway limits each holder instead.
-    let limited = |routes: Router<Arc<Api>>| match agent.at_gateway {
-        true => routes,
-        false => routes.route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX)),
-    };
+    // One holder could fill a group's limit, so a gateway limits each holder instead.
+    let limited = |routes| if agent.at_gateway { routes } else { limited(routes) };
     let documents = Router::new()
         .route("/v1/sign", post(sign))
         .route("/v1/sign-batch", post(sign_batch))
@@ -68,6 +64,11 @@ pub(crate) fn routes(agent: Arc<Agent>) -> Router {
         .merge(limited(sessions))
         .route("/v1/sessions", post(log_in))
         .with_state(Arc::new(Api { agent, bodies: Bodies::new(), waits: Semaphore::new(WAITS_MAX) }))
+}
+
+/// Gives a group of routes a limit of its own, so that requests that hang there cannot block the PIN page or a logout.
+pub(crate) fn limited<S: Clone + Send + Sync + 'static>(routes: Router<S>) -> Router<S> {
+    routes.route_layer(GlobalConcurrencyLimitLayer::new(REQUESTS_MAX))
 }
 
 /// Answers unknown paths and methods with error bodies.
@@ -306,7 +307,7 @@ pub(crate) struct Operations;
 /// The header with the codes of a response's warnings.
 pub(crate) const WARNINGS_HEADER: &str = "warifu-warnings";
 /// Concurrent requests per group at an agent; further ones wait. A large clinic has some twenty rooms.
-pub(crate) const REQUESTS_MAX: usize = 64;
+const REQUESTS_MAX: usize = 64;
 /// Requests that may wait for a login, such as one for each document of a batch; further ones get `busy`.
 const WAITS_MAX: usize = 256;
 /// More than half, so that one holder never has all of a facility's permits for large bodies.

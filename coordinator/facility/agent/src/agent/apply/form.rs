@@ -13,7 +13,7 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Note, Sha256};
 use zeroize::Zeroizing;
 
-use crate::agent::pages::home_address;
+use crate::agent::pages::home_link;
 use crate::agent::pin_prompt::{PinPrompt, tries_left};
 use crate::shared::config::HolderConfig;
 use crate::shared::error_body::{Code, ErrorBody};
@@ -194,7 +194,7 @@ pub(super) fn facts_page(
             (input(Label::Contact, text!("任意。お知らせを受け取るメールアドレス", "Optional: an e-mail address for notices"), "contact", &fields.contact))
             button name="step" value="review" { (language.pick("内容を確認する", "Review")) }
         }
-        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
+        (home_link(language))
     };
     page(language, None, ("/apply", &[]), &content)
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
-use axum::extract::{Form, Path, Query, State};
+use axum::extract::{Form, Path, State};
 use axum::response::{IntoResponse as _, Redirect, Response};
 use axum::routing::get;
 use http::{HeaderMap, StatusCode};
@@ -28,7 +28,7 @@ use warifu_protocol::{Blob, ClusterId, Sha256};
 
 use self::form::{Fields, Label, Stated, Step, facts_page, refused, review_page};
 use crate::agent::app::App;
-use crate::agent::pages::{PageQuery, home_address, notice};
+use crate::agent::pages::{Wanted, home_link, notice};
 use crate::agent::pin_forms::{PinForms, Readers, Repeat};
 use crate::agent::pin_prompt::check_same_card;
 use crate::shared::cards::{Cards, read_card};
@@ -110,8 +110,7 @@ pub(crate) fn link(app: &App, language: Language) -> Markup {
 }
 
 /// Shows the empty form.
-async fn ask(State(portal): State<Arc<Portal>>, Query(query): Query<PageQuery>, headers: HeaderMap) -> Response {
-    let language = negotiate_language(query.lang.as_deref(), &headers);
+async fn ask(State(portal): State<Arc<Portal>>, Wanted(language): Wanted) -> Response {
     match registrar(&portal) {
         Ok(_) => portal.ask_for_facts(language, &Fields::default(), None),
         Err(failure) => (StatusCode::NOT_FOUND, notice(language, &localized(language, &failure))).into_response(),
@@ -192,13 +191,7 @@ async fn apply(
 }
 
 /// Shows the state of an application.
-async fn show_status(
-    State(portal): State<Arc<Portal>>,
-    Path(id): Path<Sha256>,
-    Query(query): Query<PageQuery>,
-    headers: HeaderMap,
-) -> Markup {
-    let language = negotiate_language(query.lang.as_deref(), &headers);
+async fn show_status(State(portal): State<Arc<Portal>>, Path(id): Path<Sha256>, Wanted(language): Wanted) -> Markup {
     let ask = async { registrar(&portal)?.status(id).await.map_err(|error| of_registrar(&error)) };
     status_page(language, id, ask.await.ok().as_ref())
 }
@@ -219,7 +212,7 @@ fn status_page(language: Language, id: Sha256, status: Option<&ApplicationStatus
         }
         p { (PageText::TakeCard.localize(language)) }
         details { summary { (PageText::ForSupport.localize(language)) } code { (id) } }
-        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
+        (home_link(language))
     };
     let path = format!("/apply/{id}");
     let again = format!("{path}?lang={}", language.code());

@@ -19,13 +19,13 @@ use warifu_protocol::{Name, Sha256, UnixMillis};
 use zeroize::Zeroizing;
 
 use super::steps::{Machine, Wish};
-use crate::agent::pages::{HANDOVER_PAGE, day, handover_title, home_address, reload_button};
+use crate::agent::pages::{HANDOVER_PAGE, day, handover_title, titled, try_again};
 use crate::agent::pin_forms::{PinForms, Repeat, needs_new_form, spent};
 use crate::agent::pin_prompt::{PinPrompt, check_same_card};
 use crate::agent::relay::Relay;
 use crate::shared::error_body::{Code, ErrorBody};
 use crate::shared::error_texts::Message;
-use crate::shared::layout::{hidden, localized, page, refusal};
+use crate::shared::layout::{hidden, localized, page};
 use crate::shared::page_texts::PageText;
 use crate::shared::sessions::Agent;
 
@@ -238,15 +238,11 @@ fn fail(language: Language, fields: &Fields, mut failure: ErrorBody) -> Response
     } else if is_general {
         failure = failure.with_message(Message::HandoverRefused);
     }
-    let again = reload_button(language, (HANDOVER_PAGE, &fields.query()), language.pick("もう一度試す", "Try again"));
-    (failure.status_code(), framed(language, fields, &html! { (refusal(language, &failure)) (again) })).into_response()
+    let content = try_again(language, (HANDOVER_PAGE, &fields.query()), &failure);
+    (failure.status_code(), framed(language, fields, &content)).into_response()
 }
 
 fn framed(language: Language, fields: &Fields, content: &Markup) -> Markup {
-    let content = html! {
-        h2 { @if fields.cancel.is_some() { (Words::Cancel.localize(language)) } @else { (handover_title(language)) } }
-        (content)
-        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
-    };
-    page(language, None, (HANDOVER_PAGE, &fields.query()), &content)
+    let title = if fields.cancel.is_some() { &Words::Cancel.localize(language) } else { handover_title(language) };
+    titled(language, title, (HANDOVER_PAGE, &fields.query()), content)
 }

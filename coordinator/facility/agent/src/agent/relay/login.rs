@@ -19,7 +19,7 @@ use warifu_protocol::{Blob, ClusterRecord, Name, SessionId, Sha256, Statement, U
 use zeroize::Zeroizing;
 
 use super::gateways::{Gateway, Relay};
-use crate::agent::pages::{HOME, card_warning, clock_time, day, reload_button, waiting_cards};
+use crate::agent::pages::{HOME, card_warning, clock_time, day, reload_button, try_again, waiting_cards};
 use crate::agent::pin_forms::needs_new_form;
 use crate::agent::pin_prompt::PinPrompt;
 use crate::shared::cards::{pin_for, read_card, typed_pin};
@@ -103,14 +103,8 @@ pub(super) async fn sign(
         Ok(login) => login,
         Err(failure) => return refuse(&headers, None, &failure),
     };
-    let signing = {
-        let relay = Arc::clone(&relay);
-        let parameters = Arc::clone(&parameters);
-        async move {
-            let login = Login::of(&relay, &parameters, &headers)?;
-            login.sign().await
-        }
-    };
+    let (own_relay, own_parameters) = (Arc::clone(&relay), Arc::clone(&parameters));
+    let signing = async move { Login::of(&own_relay, &own_parameters, &headers)?.sign().await };
     match relay.logins.submit(&parameters.form, signing).await {
         Ok(code) => login.lead_on(*code),
         Err(failure) if needs_new_form(&failure) => login.show(Some(&localized(login.language, &failure))).await,
@@ -255,9 +249,8 @@ impl<'a> Login<'a> {
     /// Shows a failure, with a button to try again unless the login is over.
     fn fail(&self, failure: &ErrorBody) -> Response {
         let is_over = failure.is(Code::TicketRefused) || failure.is(Code::BrowserRefused);
-        let again = self.language.pick("もう一度試す", "Try again");
         let content = self.page(|here| {
-            html! { (refusal(self.language, failure)) @if !is_over { (reload_button(self.language, (PIN, here), again)) }
+            html! { @if is_over { (refusal(self.language, failure)) } @else { (try_again(self.language, (PIN, here), failure)) }
                 (way_back(self.relay, self.parameters, self.language, &failure.code)) }
         });
         (failure.status_code(), content).into_response()

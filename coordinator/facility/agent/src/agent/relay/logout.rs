@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use axum::extract::{Form, Query, State};
+use axum::extract::{Form, State};
 use axum::response::{IntoResponse as _, Response};
 use futures::future::join_all;
 use http::HeaderMap;
@@ -16,11 +16,11 @@ use warifu_protocol::{Blob, Sha256};
 use zeroize::Zeroizing;
 
 use super::gateways::{Gateway, Relay};
-use crate::agent::pages::{PageQuery, clock_time, home_address, reload_button};
+use crate::agent::pages::{Wanted, clock_time, titled, try_again};
 use crate::agent::pin_prompt::{PinPrompt, check_same_card};
 use crate::shared::cards::{card_hash, pin_for, read_card, typed_pin};
 use crate::shared::error_body::ErrorBody;
-use crate::shared::layout::{localized, page, refusal};
+use crate::shared::layout::{localized, refusal};
 use crate::shared::login_steps::{CLOSING, CardSession, SESSIONS, SessionsRequest};
 use crate::shared::page_texts::PageText;
 
@@ -41,12 +41,8 @@ pub(super) struct LogoutForm {
 }
 
 /// Lists the card's sessions, and asks for its PIN.
-pub(super) async fn ask_for_pin(
-    State(relay): State<Arc<Relay>>,
-    Query(query): Query<PageQuery>,
-    headers: HeaderMap,
-) -> Response {
-    show(&relay, negotiate_language(query.lang.as_deref(), &headers), None).await
+pub(super) async fn ask_for_pin(State(relay): State<Arc<Relay>>, Wanted(language): Wanted) -> Response {
+    show(&relay, language, None).await
 }
 
 /// Ends the card's sessions. It stops at the first wrong PIN.
@@ -114,7 +110,10 @@ async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Respo
     let name = &relay.cards.first();
     let certificate = match read_card(name) {
         Ok((_, shown)) => shown.card_certificate,
-        Err(failure) => return fail(language, &failure),
+        Err(failure) => {
+            return (failure.status_code(), framed(language, &try_again(language, (PATH, &[]), &failure)))
+                .into_response();
+        }
     };
     let (found, failures) = sessions(relay, &certificate).await;
     let prompt = PinPrompt::of(&relay.logouts.issue(), name, language, failure, true);
@@ -148,18 +147,8 @@ async fn show(relay: &Relay, language: Language, failure: Option<&str>) -> Respo
     framed(language, &content).into_response()
 }
 
-fn fail(language: Language, failure: &ErrorBody) -> Response {
-    let again = reload_button(language, (PATH, &[]), language.pick("もう一度試す", "Try again"));
-    (failure.status_code(), framed(language, &html! { (refusal(language, failure)) (again) })).into_response()
-}
-
 fn framed(language: Language, content: &Markup) -> Markup {
-    let content = html! {
-        h2 { (title(language)) }
-        (content)
-        p { a href=(home_address(language)) { (PageText::GoBack.localize(language)) } }
-    };
-    page(language, None, (PATH, &[]), &content)
+    titled(language, title(language), (PATH, &[]), content)
 }
 
 fn title(language: Language) -> &'static str {

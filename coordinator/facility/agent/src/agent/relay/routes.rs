@@ -3,17 +3,16 @@
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Query, State};
+use axum::extract::State;
 use axum::routing::get;
-use http::HeaderMap;
 use maud::{Markup, html};
 use warifu_client::verify::Check;
-use warifu_pages::{Localize as _, negotiate_language};
+use warifu_pages::Localize as _;
 
 use super::gateways::Relay;
 use super::{login, logout};
 use crate::agent::checkup::{Finding, Part};
-use crate::agent::pages::{HOME, PageQuery, handover_link};
+use crate::agent::pages::{HOME, Wanted, handover_link};
 use crate::shared::layout::page;
 use crate::shared::login_steps::{ARRIVE, PIN};
 use crate::shared::page_texts::PageText;
@@ -26,12 +25,7 @@ pub(crate) fn routes(relay: Arc<Relay>) -> Router {
         .with_state(relay)
 }
 
-pub(crate) async fn home(
-    State(relay): State<Arc<Relay>>,
-    Query(query): Query<PageQuery>,
-    headers: HeaderMap,
-) -> Markup {
-    let language = negotiate_language(query.lang.as_deref(), &headers);
+pub(crate) async fn home(State(relay): State<Arc<Relay>>, Wanted(language): Wanted) -> Markup {
     let findings = relay.check().await;
     let has_failed = |finding: &&Finding| finding.result == Check::Failed;
     // One gateway is enough, and the holder brings the card.
