@@ -9,18 +9,21 @@ use const_oid::ObjectIdentifier;
 use const_oid::db::rfc5912::{ID_EC_PUBLIC_KEY, RSA_ENCRYPTION, SECP_384_R_1};
 use der::asn1::{OctetStringRef, UintRef};
 use der::{Decode, Encode};
+use serde::{Deserialize, Serialize};
 use spki::SubjectPublicKeyInfoOwned;
 use x509_cert::Certificate;
 
 use super::error::CardError;
 use super::interface::CERTIFICATE_SIZE_MAX;
 
-/// A card's signature algorithm.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+/// A card's signature algorithm. Its serialized names are those in a trial card's file.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum CardAlgorithm {
     /// RSASSA-PKCS1-v1_5 with SHA-256 and a modulus of 2048 to 4096 bits: today's cards.
+    #[serde(rename = "rsa-2048-sha256")]
     RsaSha256,
     /// ECDSA over P-384 with SHA-384: the next generation of the My Number Card.
+    #[serde(rename = "ecdsa-p384-sha384")]
     EcdsaP384Sha384,
 }
 

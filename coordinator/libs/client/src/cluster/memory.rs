@@ -2,8 +2,8 @@
 //! finished recovery plans, which stop retired machines.
 
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
-use std::{env, io, thread};
+use std::time::Duration;
+use std::{env, io};
 
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
 use warifu_protocol::{ClusterId, FinishedPlan, Genesis, RosterChain, RosterFile, chain_hash};
@@ -13,7 +13,6 @@ use crate::files::{self, FileError, FileLock, MODE_PUBLIC};
 
 /// The wait for another process that is writing the memory. After it, the change fails.
 const LOCK_DEADLINE: Duration = Duration::from_secs(5);
-const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
 /// One cluster's remembered chain: a roster file with its consents, which several processes may share.
 #[derive(Clone, Debug)]
@@ -143,13 +142,7 @@ impl ChainMemory {
     }
 
     fn lock(&self) -> Result<FileLock, FileError> {
-        let until = Instant::now() + LOCK_DEADLINE;
-        loop {
-            match files::try_lock_beside(&self.path)? {
-                Some(lock) => return Ok(lock),
-                None if Instant::now() < until => thread::sleep(LOCK_PAUSE),
-                None => return Err(files::system("lock", &self.path, io::ErrorKind::TimedOut.into())),
-            }
-        }
+        files::lock_beside(&self.path, LOCK_DEADLINE)?
+            .ok_or_else(|| files::system("lock", &self.path, io::ErrorKind::TimedOut.into()))
     }
 }

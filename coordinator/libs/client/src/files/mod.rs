@@ -167,6 +167,15 @@ pub fn read_json<T: DeserializeOwned>(path: &Path, what: &'static str, limit: us
     from_json(&read(path, what, limit)?).map_err(|reason| malformed(path, what, &reason))
 }
 
+/// As [`read_json`], from a file that only its owner can read.
+pub(crate) fn read_secret_json<T: DeserializeOwned>(
+    path: &Path,
+    what: &'static str,
+    limit: usize,
+) -> Result<T, FileError> {
+    from_json(&read_secret(path, what, limit)?).map_err(|reason| malformed(path, what, &reason))
+}
+
 /// Reads a JSON value from a file's bytes, which may be secret.
 ///
 /// # Errors
@@ -289,6 +298,17 @@ pub fn try_lock_beside(path: &Path) -> Result<Option<FileLock>, FileError> {
     }
 }
 
+/// As [`try_lock_beside`], but returns `None` only after waiting this long.
+pub(crate) fn lock_beside(path: &Path, wait: Duration) -> Result<Option<FileLock>, FileError> {
+    let end = Instant::now() + wait;
+    loop {
+        match try_lock_beside(path)? {
+            None if Instant::now() < end => thread::sleep(LOCK_POLL),
+            lock => return Ok(lock),
+        }
+    }
+}
+
 /// A lock that [`try_lock_beside`] took.
 #[derive(Debug)]
 pub struct FileLock(File);
@@ -399,6 +419,7 @@ fn persist(mut file: NamedTempFile, path: &Path) -> io::Result<()> {
 
 /// Longer than a reader keeps the file open.
 const REPLACE_WAIT: Duration = Duration::from_secs(2);
+const LOCK_POLL: Duration = Duration::from_millis(10);
 const REPLACE_POLL: Duration = Duration::from_millis(20);
 
 /// The DOS end-of-file character, which medical billing software still writes.

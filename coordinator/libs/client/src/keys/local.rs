@@ -136,40 +136,24 @@ impl fmt::Debug for LocalKey {
 #[serde(deny_unknown_fields)]
 struct Stored {
     kind: KeyKind,
-    secret: SecretText,
-}
-
-/// Base64 of a secret, zeroized on drop.
-struct SecretText(Zeroizing<String>);
-
-impl Serialize for SecretText {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&self.0)
-    }
-}
-
-impl<'de> Deserialize<'de> for SecretText {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        String::deserialize(deserializer).map(|text| Self(Zeroizing::new(text)))
-    }
+    /// In base64.
+    secret: Zeroizing<String>,
 }
 
 /// For `#[serde(with)]` in files of mode 0600 only: writes the private key in plain.
 pub(crate) mod danger_plain {
     use base64::Engine as _;
 
-    use super::{
-        BASE64, Deserialize, Deserializer, LocalKey, SecretText, Serialize, Serializer, Stored, Zeroizing, de,
-    };
+    use super::{BASE64, Deserialize, Deserializer, LocalKey, Serialize, Serializer, Stored, Zeroizing, de};
 
     pub(crate) fn serialize<S: Serializer>(key: &LocalKey, serializer: S) -> Result<S::Ok, S::Error> {
-        let secret = SecretText(Zeroizing::new(BASE64.encode(key.secret())));
+        let secret = Zeroizing::new(BASE64.encode(key.secret()));
         Stored { kind: key.kind(), secret }.serialize(serializer)
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<LocalKey, D::Error> {
         let stored = Stored::deserialize(deserializer)?;
-        let secret = Zeroizing::new(BASE64.decode(stored.secret.0.as_bytes()).map_err(de::Error::custom)?);
+        let secret = Zeroizing::new(BASE64.decode(stored.secret.as_bytes()).map_err(de::Error::custom)?);
         LocalKey::from_secret(stored.kind, &secret).map_err(de::Error::custom)
     }
 }

@@ -2,21 +2,19 @@
 
 use std::path::{Path, PathBuf};
 
-use aws_lc_rs::aead::{Aad, NONCE_LEN, Nonce};
 use serde::{Deserialize, Serialize};
 use warifu_protocol::canonical::TAG_ATTESTATION;
 use warifu_protocol::{
     Approval, Blob, ClusterId, Declining, GenesisBody, GenesisSignature, Name, Note, OfficerEntry, OfficerRole,
     OfficerSignature, OrderBody, Posting, Sha256,
 };
-use zeroize::Zeroizing;
 
 use super::local::{KeyKind, LocalKey, LocalKeyError};
 use super::passphrase::{Passphrase, PassphraseError};
 use crate::card::{CardError, TokenKey, TokenKeyLocation};
 use crate::error::chain;
 use crate::files::{self, FileError, MODE_SECRET};
-use crate::kdf::Kdf;
+use crate::kdf::{Kdf, Sealed};
 
 /// An officer's key file. The officer's entry can be read without the passphrase.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -30,15 +28,6 @@ pub struct OfficerKeyFile {
 enum Secret {
     Sealed(Sealed),
     OnToken(TokenKeyLocation),
-}
-
-/// A private key that is encrypted under a passphrase.
-#[derive(Clone, PartialEq, Eq, Debug)]
-struct Sealed {
-    kdf: Kdf,
-    salt: Blob,
-    nonce: Blob,
-    key: Blob,
 }
 
 /// The JSON of a key file.
@@ -118,7 +107,9 @@ impl OfficerKeyFile {
         passphrase.check_length()?;
         let key = LocalKey::generate(KeyKind::Ed25519)?;
         let officer = OfficerEntry { id, role, key: key.public() };
-        let Sealed { kdf, salt, nonce, key: sealed_key } = Sealed::new(kdf, &key, &officer, passphrase)?;
+        let sealed = Sealed::new(kdf, &key.secret(), passphrase.as_bytes(), &bound(&officer));
+        let Sealed { kdf, salt, nonce, key: sealed_key } =
+            sealed.ok_or(LocalKeyError::Crypto { doing: "encrypting the key" })?;
         let stored = Stored::Sealed { officer: officer.clone(), kdf, salt, nonce, sealed_key };
         files::write_new(path, &files::json_bytes(&stored), MODE_SECRET)?;
         Ok(OfficerKey { officer, key: OfficerSigner::Local(key) })
@@ -151,13 +142,11 @@ impl OfficerKeyFile {
 
     /// Reads the file.
     pub fn read(path: &Path) -> Result<Self, OfficerKeyError> {
-        let bytes = files::read_secret(path, WHAT, KEY_FILE_BYTES_MAX)?;
-        match files::from_json(&bytes).map_err(|reason| files::malformed(path, WHAT, &reason))? {
-            Stored::Sealed { salt, nonce, .. } if salt.len() != SALT_BYTES || nonce.len() != NONCE_LEN => {
-                Err(files::malformed(path, WHAT, "its salt or nonce has the wrong length").into())
-            }
+        match files::read_secret_json(path, WHAT, KEY_FILE_BYTES_MAX)? {
             Stored::Sealed { officer, kdf, salt, nonce, sealed_key } => {
-                Ok(Self { officer, secret: Secret::Sealed(Sealed { kdf, salt, nonce, key: sealed_key }) })
+                let sealed = Sealed { kdf, salt, nonce, key: sealed_key };
+                sealed.check_lengths().map_err(|reason| files::malformed(path, WHAT, reason))?;
+                Ok(Self { officer, secret: Secret::Sealed(sealed) })
             }
             Stored::OnToken { officer, token } => Ok(Self { officer, secret: Secret::OnToken(token) }),
         }
@@ -175,9 +164,10 @@ impl OfficerKeyFile {
         let (officer, id) = (self.officer.clone(), self.officer.id.clone());
         let key = match &self.secret {
             Secret::Sealed(sealed) => {
-                let as_written = || sealed.open(&officer, &passphrase.as_written()?);
-                let key =
-                    sealed.open(&officer, passphrase).or_else(as_written).filter(|key| key.public() == officer.key);
+                let open = |passphrase: &Passphrase| sealed.open(passphrase.as_bytes(), &bound(&officer));
+                let secret = open(passphrase).or_else(|| open(&passphrase.as_written()?));
+                let key = secret.and_then(|secret| LocalKey::from_secret(KeyKind::Ed25519, &secret).ok());
+                let key = key.filter(|key| key.public() == officer.key);
                 OfficerSigner::Local(key.ok_or(OfficerKeyError::Passphrase { officer: id })?)
             }
             Secret::OnToken(location) => {
@@ -190,33 +180,10 @@ impl OfficerKeyFile {
     }
 }
 
-impl Sealed {
-    fn new(kdf: Kdf, key: &LocalKey, officer: &OfficerEntry, passphrase: &Passphrase) -> Result<Self, LocalKeyError> {
-        let failed = |doing| LocalKeyError::Crypto { doing };
-        let mut salt = vec![0; SALT_BYTES];
-        aws_lc_rs::rand::fill(&mut salt).map_err(|_| failed("generating random bytes"))?;
-        let secret = key.secret();
-        // Full capacity from the start: appending the tag must not leave a copy of the key behind.
-        let mut buffer = Zeroizing::new(Vec::with_capacity(secret.len() + TAG_BYTES));
-        buffer.extend_from_slice(&secret);
-        let sealing =
-            kdf.derive(&salt, passphrase.as_bytes()).ok_or_else(|| failed("deriving a key from the passphrase"))?;
-        let nonce =
-            sealing.seal_in_place_append_tag(aad(officer), &mut *buffer).map_err(|_| failed("encrypting the key"))?;
-        Ok(Self { kdf, salt: Blob(salt), nonce: Blob(nonce.as_ref().to_vec()), key: Blob(buffer.to_vec()) })
-    }
-
-    fn open(&self, officer: &OfficerEntry, passphrase: &Passphrase) -> Option<LocalKey> {
-        let nonce = Nonce::try_assume_unique_for_key(self.nonce.as_slice()).ok()?;
-        let mut buffer = Zeroizing::new(self.key.0.clone());
-        let sealing = self.kdf.derive(self.salt.as_slice(), passphrase.as_bytes())?;
-        LocalKey::from_secret(KeyKind::Ed25519, sealing.open_in_place(nonce, aad(officer), &mut buffer).ok()?).ok()
-    }
-}
-
-/// Binds name, role and public key to the private key, so that editing the file does not make another officer.
-fn aad(officer: &OfficerEntry) -> Aad<Vec<u8>> {
-    Aad::from(serde_json::to_vec(&(AAD_DOMAIN, officer)).expect("an officer entry serializes to JSON"))
+/// Binds name, role and public key to the private key, so that editing the file does not make another officer. The tag
+/// separates this encryption from every other.
+const fn bound(officer: &OfficerEntry) -> (&str, &OfficerEntry) {
+    ("warifu-officer-key-v1", officer)
 }
 
 impl OfficerKey {
@@ -280,15 +247,6 @@ const WHAT: &str = "officer's key file";
 
 /// Largest key file read; real ones have under 1 KiB.
 const KEY_FILE_BYTES_MAX: usize = 16 * 1024;
-
-/// Salt, in bytes (NIST SP 800-132 section 5.1 asks for 16 at least).
-const SALT_BYTES: usize = 16;
-
-/// Authentication tag of AES-GCM-SIV, in bytes (RFC 8452).
-const TAG_BYTES: usize = 16;
-
-/// Separates this encryption from every other.
-const AAD_DOMAIN: &str = "warifu-officer-key-v1";
 
 #[cfg(test)]
 mod tests {

@@ -46,8 +46,7 @@ impl TerminalKey {
 
     /// Reads the file.
     pub fn load(path: &Path) -> Result<Self, FileError> {
-        let bytes = files::read_secret(path, WHAT, KEY_FILE_BYTES_MAX)?;
-        files::from_json(&bytes).map_err(|reason| files::malformed(path, WHAT, &reason))
+        files::read_secret_json(path, "terminal's key file", KEY_FILE_BYTES_MAX)
     }
 
     /// Returns the public key, which an officer enrols.
@@ -56,9 +55,6 @@ impl TerminalKey {
         self.key.public()
     }
 }
-
-/// The name of the file's content in messages.
-const WHAT: &str = "terminal's key file";
 
 /// Largest key file read; real ones have under 1 KiB.
 const KEY_FILE_BYTES_MAX: usize = 16 * 1024;

@@ -151,7 +151,7 @@ pub async fn open_session(
         Some(before) => before.overwrite_with(secret)?,
         None => SessionFile::create(path, secret)?,
     }
-    let undo = || before.as_ref().map_or_else(|| files::remove(path), SessionFile::restore);
+    let undo = || before.as_ref().map_or_else(|| files::remove(path), SessionFile::save);
     let answer = match call.await {
         Ok(answer) => answer,
         Err(error) => {

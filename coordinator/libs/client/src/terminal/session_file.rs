@@ -160,19 +160,13 @@ impl SessionFile {
         Err(TerminalError::SessionThere { path: path.to_owned(), session: file.secret.session(), not_after })
     }
 
-    /// Restores this session's file after another session has overwritten it.
-    pub fn restore(&self) -> Result<(), FileError> {
-        self.save()
-    }
-
     /// Reads a session and locks its file.
     ///
     /// # Errors
     /// [`TerminalError::SessionBusy`] while another process holds it, or [`TerminalError::File`].
     pub fn open(path: &Path) -> Result<Self, TerminalError> {
         let lock = files::try_lock_beside(path)?.ok_or(TerminalError::SessionBusy)?;
-        let bytes = files::read_secret(path, WHAT, SESSION_FILE_BYTES_MAX)?;
-        let secret = files::from_json(&bytes).map_err(|reason| files::malformed(path, WHAT, &reason))?;
+        let secret = files::read_secret_json(path, "session file", SESSION_FILE_BYTES_MAX)?;
         Ok(Self { path: path.to_owned(), secret, _lock: lock, journal: None })
     }
 
@@ -269,8 +263,8 @@ impl SessionFile {
         }
     }
 
-    fn save(&self) -> Result<(), FileError> {
-        files::replace(&self.path, &files::json_bytes(&self.secret), MODE_SECRET)
+    pub(super) fn save(&self) -> Result<(), FileError> {
+        self.overwrite_with(&self.secret)
     }
 
     /// Removes the file and its key if the response confirms that the session is closed.
@@ -297,9 +291,6 @@ pub fn journal_path(path: &Path) -> PathBuf {
 
 /// A line for each document that a session may sign, of less than 1 KiB.
 const JOURNAL_BYTES_MAX: usize = SESSION_SIGNATURES_MAX as usize * 1024;
-
-/// The name of the file's content in messages.
-const WHAT: &str = "session file";
 
 /// Longest wait for other processes that sign in the same session. Their requests time out sooner.
 const LOCK_WAIT: Duration = Duration::from_secs(30);

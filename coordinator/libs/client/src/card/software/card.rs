@@ -64,11 +64,11 @@ impl SoftwareCard {
         let key = CardPublicKey::from_certificate(certificate)?;
         let storage = Storage::open(path)?;
         let locked = storage.lock()?;
-        let mut envelope = locked.read()?;
-        if key.spki() != envelope.spki() {
+        let mut envelope = storage.read()?;
+        if key.spki() != envelope.spki.as_slice() {
             return Err(CardError::KeyMismatch);
         }
-        envelope.set_certificate(certificate);
+        envelope.certificate = certificate.into();
         locked.replace(&envelope)
     }
 
@@ -109,12 +109,6 @@ impl SoftwareCard {
         card.with_extension("signature.json")
     }
 
-    /// The card's file.
-    #[must_use]
-    pub fn path(&self) -> &Path {
-        self.storage.path()
-    }
-
     /// Tries a PIN, and yields the PKCS#8 private key.
     fn unlock(&self, pin: &Pin) -> Result<(Zeroizing<Vec<u8>>, CardAlgorithm), CardError> {
         check_pin_length(pin)?;
@@ -132,7 +126,7 @@ impl SoftwareCard {
     /// Counts one try durably; from here on the try is spent whatever happens to this process.
     fn spend_try(&self) -> Result<SpentTry<'_>, CardError> {
         let locked = self.storage.lock()?;
-        let mut envelope = locked.read()?;
+        let mut envelope = self.storage.read()?;
         if envelope.tries_left == 0 {
             return Err(CardError::Locked { remedy: Remedy::NewTrialCard });
         }
@@ -152,7 +146,7 @@ impl Card for SoftwareCard {
         };
         CardDescription {
             name: TRIAL_NAME.to_owned(),
-            location: self.path().display().to_string(),
+            location: self.storage.path.display().to_string(),
             trial: true,
             kind: envelope.map(|envelope| envelope.kind),
             pin_state,
@@ -161,7 +155,7 @@ impl Card for SoftwareCard {
     }
 
     fn certificate(&mut self) -> Result<Vec<u8>, CardError> {
-        let no_certificate = || CardError::NoCertificate { path: PathBuf::from(self.path()) };
+        let no_certificate = || CardError::NoCertificate { path: self.storage.path.clone() };
         self.storage.read()?.certificate().ok_or_else(no_certificate)
     }
 
@@ -189,7 +183,7 @@ impl SpentTry<'_> {
         };
         self.envelope.tries_left = PIN_TRIES;
         self.locked.replace(&self.envelope)?;
-        Ok((private_key, self.envelope.algorithm()))
+        Ok((private_key, self.envelope.algorithm))
     }
 }
 
@@ -273,12 +267,12 @@ mod tests {
         let card = must_create(directory.path());
         for left in [2, 1] {
             drop(card.spend_try().expect("a try is left"));
-            let reopened = SoftwareCard::open(card.path()).expect("the file is whole");
+            let reopened = SoftwareCard::open(&card.storage.path).expect("the file is whole");
             assert_eq!(reopened.describe().pin_state, PinState::Tries(left));
         }
         drop(card.spend_try().expect("the last try"));
         let pin = Pin::new("4711".into()).expect("well-formed");
-        let mut reopened = SoftwareCard::open(card.path()).expect("the file is whole");
+        let mut reopened = SoftwareCard::open(&card.storage.path).expect("the file is whole");
         let refused = reopened.sign(&pin, b"statement");
         assert!(matches!(refused, Err(CardError::Locked { remedy: Remedy::NewTrialCard })));
     }
@@ -301,10 +295,11 @@ mod tests {
     fn a_try_excludes_every_other_until_it_is_over() {
         let directory = tempfile::tempdir().expect("temporary directory");
         let card = must_create(directory.path());
-        let other = SoftwareCard::open(card.path()).expect("a second open card");
+        let other = SoftwareCard::open(&card.storage.path).expect("a second open card");
+        let try_lock = || crate::files::try_lock_beside(&other.storage.path);
         let held = card.spend_try().expect("a try is left");
-        assert!(matches!(other.storage.try_lock(), Ok(None)), "the first try is not over");
+        assert!(matches!(try_lock(), Ok(None)), "the first try is not over");
         drop(held);
-        assert!(matches!(other.storage.try_lock(), Ok(Some(_))));
+        assert!(matches!(try_lock(), Ok(Some(_))));
     }
 }
