@@ -3,23 +3,21 @@
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use cryptoki::error::{Error, RvError};
 use cryptoki::mechanism::Mechanism;
 use cryptoki::object::{Attribute, AttributeType, ObjectHandle};
 use cryptoki::session::{Session, UserType};
-use cryptoki::slot::Slot;
 use cryptoki::types::AuthPin;
 use warifu_protocol::AuthenticatorKind;
 
-use super::classify::{FailureContext, TokenFlags, classify};
+use super::classify::TokenFlags;
 use super::module::Module;
 use super::objects::{
     CardCertificate, certificates, choose_key, choose_signature_certificate, ids_of_public_key, private_keys, trimmed,
 };
 use super::select::{
-    ObjectSelector, Pkcs11Options, SLOTS_MAX, TokenName, find_certificate, find_signature_token, find_token,
+    ObjectSelector, Pkcs11Options, SLOTS_MAX, Token, find_certificate, find_signature_token, find_token,
 };
 use crate::card::algorithm::{CardAlgorithm, CardPublicKey};
 use crate::card::error::CardError;
@@ -35,10 +33,9 @@ use crate::card::pin::{Pin, PinPrompt, PinShape};
 /// # Security
 /// The module is native code inside this process and sees the PIN.
 pub struct Pkcs11Card {
-    module: Arc<Module>,
+    token: Token,
+    /// The path of the module.
     path: PathBuf,
-    slot: Slot,
-    token: TokenName,
     certificate: CardCertificate,
     key: CardPublicKey,
     /// The private key, if one was selected explicitly.
@@ -55,14 +52,14 @@ impl Pkcs11Card {
     /// [`CardError::SeveralObjects`], [`CardError::UnsupportedKey`], or a failure of the module.
     pub fn open(options: &Pkcs11Options) -> Result<Self, CardError> {
         let module = Module::load(&options.module)?;
-        let (slot, token, certificate) = module.search(|pkcs11| {
+        let (slot, name, certificate) = module.search(|pkcs11| {
             let (slot, token) = find_token(pkcs11, options)?;
             let certificate = find_certificate(pkcs11, slot, &token, options.certificate.as_ref())?;
             Ok((slot, token, certificate))
         })?;
         let key = CardPublicKey::from_certificate(&certificate.der)?;
         let (path, private_key) = (options.module.clone(), options.private_key.clone());
-        Ok(Self { module, path, slot, token, certificate, key, private_key, prompt: None })
+        Ok(Self { token: Token { module, slot, name }, path, certificate, key, private_key, prompt: None })
     }
 
     /// As [`Self::open`], for the card's signature key. It logs in to read the certificate, which a My Number Card
@@ -71,36 +68,28 @@ impl Pkcs11Card {
     /// # Errors
     /// As [`Self::open`] and [`Card::sign`].
     pub fn open_for_signature(options: &Pkcs11Options, pin: &Pin) -> Result<Self, CardError> {
-        let module = Module::load(&options.module)?;
         // The search may be repeated, so the PIN is tried outside it.
-        let (slot, token) = module.search(|pkcs11| find_signature_token(pkcs11, options))?;
+        let token = find_signature_token(options)?;
         let found = {
-            let pkcs11 = module.lock();
-            let flags = || pkcs11.get_token_info(slot).map(|info| TokenFlags::from(&info)).unwrap_or_default();
-            let (doing, mechanism) = ("reading the card's signature certificate", "reading of certificates");
-            let failed = |failure| {
-                classify(failure, FailureContext { doing, token: token.to_string(), flags: flags(), mechanism })
-            };
-            flags().check_pin(pin)?;
-            let session = pkcs11.open_ro_session(slot).map_err(failed)?;
+            let pkcs11 = token.module.lock();
+            let failed = |e| token.classify(e, "reading the card's signature certificate", "reading of certificates");
+            token.flags().unwrap_or_default().check_pin(pin)?;
+            let session = pkcs11.open_ro_session(token.slot).map_err(failed)?;
             session.login(UserType::User, typed_here(pin).as_ref()).map_err(failed)?;
             let found = certificates(&session);
             // A card that was removed is already logged out.
             let _ = session.logout();
             found.map_err(failed)?
         };
-        let certificate = choose_signature_certificate(&found, &token)?;
+        let certificate = choose_signature_certificate(&found, &token.name)?;
         let key = CardPublicKey::from_certificate(&certificate.der)?;
         let path = options.module.clone();
-        Ok(Self { module, path, slot, token, certificate, key, private_key: None, prompt: None })
+        Ok(Self { token, path, certificate, key, private_key: None, prompt: None })
     }
 
     /// Returns the state of the PIN that [`Self::open_for_signature`] would try.
     pub(crate) fn signature_pin_state(options: &Pkcs11Options) -> Result<PinState, CardError> {
-        let module = Module::load(&options.module)?;
-        let (slot, _) = module.search(|pkcs11| find_signature_token(pkcs11, options))?;
-        let info = module.lock().get_token_info(slot);
-        Ok(info.map_or(PinState::Unknown, |info| TokenFlags::from(&info).pin_state()))
+        Ok(find_signature_token(options)?.flags().map_or(PinState::Unknown, TokenFlags::pin_state))
     }
 
     /// Sets the prompt that is used if PIN entry on the reader's keypad fails. By default that failure is an error.
@@ -109,18 +98,12 @@ impl Pkcs11Card {
         Self { prompt, ..self }
     }
 
-    fn flags(&self) -> Result<TokenFlags, Error> {
-        self.module.lock().get_token_info(self.slot).map(|info| TokenFlags::from(&info))
-    }
-
     fn failed(&self, doing: &'static str, failure: Error) -> CardError {
-        let context = FailureContext {
-            doing,
-            token: self.token.to_string(),
-            flags: self.flags().unwrap_or_default(),
-            mechanism: mechanism_name(self.key.algorithm()),
+        let mechanism = match self.key.algorithm() {
+            CardAlgorithm::RsaSha256 => "CKM_RSA_PKCS",
+            CardAlgorithm::EcdsaP384Sha384 => "CKM_ECDSA",
         };
-        classify(failure, context)
+        self.token.classify(failure, doing, mechanism)
     }
 
     fn log_in(&self, session: &Session, pin: &Pin) -> Result<(), CardError> {
@@ -133,7 +116,7 @@ impl Pkcs11Card {
         outcome.map_err(|e| match self.failed("logging in to the card", e) {
             // The PIN was not wrong and the card is present: some modules announce a keypad and do not read it.
             CardError::Token { source, .. } if pin.is_on_reader() => {
-                CardError::ReaderEntry { token: self.token.to_string(), source }
+                CardError::ReaderEntry { token: self.token.name.to_string(), source }
             }
             error => error,
         })
@@ -143,7 +126,7 @@ impl Pkcs11Card {
         let doing = "signing with the card";
         let failed = |e| match e {
             // OpenSC reports a card that is pulled in the middle of a command in this way.
-            Error::Pkcs11(RvError::GeneralError, _) => CardError::TokenRemoved { token: self.token.to_string() },
+            Error::Pkcs11(RvError::GeneralError, _) => CardError::TokenRemoved { token: self.token.name.to_string() },
             e => self.failed(doing, e),
         };
         let private_key = self.find_private_key(session).map_err(failed)??;
@@ -175,15 +158,15 @@ impl Pkcs11Card {
     /// Finds the certificate's private key. The session must be logged in, because a card may hide its keys until then.
     fn find_private_key(&self, session: &Session) -> Result<Result<ObjectHandle, CardError>, Error> {
         let (keys, public_ids) = (private_keys(session)?, ids_of_public_key(session, &self.key)?);
-        Ok(choose_key(&keys, self.private_key.as_ref(), &self.certificate, &self.key, &public_ids, &self.token))
+        Ok(choose_key(&keys, self.private_key.as_ref(), &self.certificate, &self.key, &public_ids, &self.token.name))
     }
 }
 
 impl Card for Pkcs11Card {
     fn describe(&self) -> CardDescription {
-        let flags = self.flags().ok();
+        let flags = self.token.flags().ok();
         CardDescription {
-            name: format!("card {}", self.token),
+            name: format!("card {}", self.token.name),
             location: self.path.display().to_string(),
             trial: false,
             kind: kind_of_certificate(&self.certificate.der),
@@ -199,13 +182,13 @@ impl Card for Pkcs11Card {
     fn sign(&mut self, pin: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError> {
         check_message(message)?;
         let typed;
-        let pkcs11 = self.module.lock();
-        let flags = self.flags().map_err(|e| self.failed("reading the card's status", e))?;
+        let pkcs11 = self.token.module.lock();
+        let flags = self.token.flags().map_err(|e| self.failed("reading the card's status", e))?;
         let check =
             |pin| flags.check_pin(pin).and_then(|()| PinShape::of_certificate(&self.certificate.der).check(pin));
         check(pin)?;
         let session =
-            pkcs11.open_ro_session(self.slot).map_err(|e| self.failed("opening a session with the card", e))?;
+            pkcs11.open_ro_session(self.token.slot).map_err(|e| self.failed("opening a session with the card", e))?;
         let pin = match self.log_in(&session, pin) {
             Err(CardError::ReaderEntry { .. }) if let Some(prompt) = self.prompt => {
                 typed = prompt(&format!("PIN entry on the reader failed. PIN for {}: ", self.describe()))?;
@@ -233,7 +216,7 @@ impl fmt::Debug for Pkcs11Card {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Pkcs11Card")
             .field("module", &self.path)
-            .field("token", &self.token)
+            .field("token", &self.token.name)
             .field("certificate", &hex::encode(&self.certificate.id))
             .finish_non_exhaustive()
     }
@@ -271,11 +254,4 @@ fn typed_here(pin: &Pin) -> Option<AuthPin> {
 fn wants_pin_each_time(session: &Session, key: ObjectHandle) -> bool {
     let attributes = session.get_attributes(key, &[AttributeType::AlwaysAuthenticate]).unwrap_or_default();
     attributes.contains(&Attribute::AlwaysAuthenticate(true))
-}
-
-const fn mechanism_name(algorithm: CardAlgorithm) -> &'static str {
-    match algorithm {
-        CardAlgorithm::RsaSha256 => "CKM_RSA_PKCS",
-        CardAlgorithm::EcdsaP384Sha384 => "CKM_ECDSA",
-    }
 }

@@ -74,20 +74,15 @@ impl TokenFlags {
     }
 }
 
-/// The context of a module's failure.
-pub(super) struct FailureContext {
-    /// The operation, as a gerund.
-    pub(super) doing: &'static str,
-    pub(super) token: String,
-    /// The token's flags **after** the failure.
-    pub(super) flags: TokenFlags,
-    /// The mechanism to name if the token does not support the operation.
-    pub(super) mechanism: &'static str,
-}
-
-/// Converts a module's failure into an error that names the remedy.
-pub(super) fn classify(failure: Error, context: FailureContext) -> CardError {
-    let FailureContext { doing, token, flags, mechanism } = context;
+/// Converts a module's failure into an error that names the remedy. `flags` are the token's **after** the failure, and
+/// `mechanism` is named if the token does not support the operation.
+pub(super) fn classify(
+    failure: Error,
+    doing: &'static str,
+    token: String,
+    flags: TokenFlags,
+    mechanism: &'static str,
+) -> CardError {
     let Error::Pkcs11(value, _) = failure else {
         return CardError::Token { doing, source: failure };
     };
@@ -121,8 +116,7 @@ mod tests {
     use super::*;
 
     fn classified(value: RvError, flags: TokenFlags) -> CardError {
-        let context = FailureContext { doing: "testing", token: "`JPKI`".into(), flags, mechanism: "CKM_RSA_PKCS" };
-        classify(Error::Pkcs11(value, Function::Login), context)
+        classify(Error::Pkcs11(value, Function::Login), "testing", "`JPKI`".into(), flags, "CKM_RSA_PKCS")
     }
 
     const PLAIN: TokenFlags = TokenFlags {

@@ -2,12 +2,15 @@
 
 use std::fmt;
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use cryptoki::context::Pkcs11;
+use cryptoki::error::Error;
 use cryptoki::slot::Slot;
 use warifu_protocol::AuthenticatorKind;
 
-use super::classify::{FailureContext, TokenFlags, classify};
+use super::classify::{TokenFlags, classify};
+use super::module::Module;
 use super::objects::{CardCertificate, certificates, choose_certificate, trimmed};
 use crate::card::error::CardError;
 
@@ -166,6 +169,23 @@ impl fmt::Display for TokenName {
     }
 }
 
+/// A token that was selected.
+pub(super) struct Token {
+    pub(super) module: Arc<Module>,
+    pub(super) slot: Slot,
+    pub(super) name: TokenName,
+}
+
+impl Token {
+    pub(super) fn flags(&self) -> Result<TokenFlags, Error> {
+        self.module.lock().get_token_info(self.slot).map(|info| TokenFlags::from(&info))
+    }
+
+    pub(super) fn classify(&self, failure: Error, doing: &'static str, mechanism: &'static str) -> CardError {
+        classify(failure, doing, self.name.to_string(), self.flags().unwrap_or_default(), mechanism)
+    }
+}
+
 /// Finds the one token that matches the selection.
 ///
 /// If several match, the one that exposes the wanted certificate is chosen. OpenSC presents a My Number Card as two
@@ -201,15 +221,17 @@ pub(super) fn find_token(pkcs11: &Pkcs11, options: &Pkcs11Options) -> Result<(Sl
 
 /// Finds the token of the signature key: the one that OpenSC labels so, or else the only one. A token that is labelled
 /// for authentication is never chosen, because the signature password would cost a try of its PIN.
-pub(super) fn find_signature_token(pkcs11: &Pkcs11, options: &Pkcs11Options) -> Result<(Slot, TokenName), CardError> {
-    let present = present(pkcs11)?;
+pub(super) fn find_signature_token(options: &Pkcs11Options) -> Result<Token, CardError> {
+    let module = Module::load(&options.module)?;
+    let present = module.search(present)?;
     let is_selected = |name: &TokenName| options.token.as_ref().is_none_or(|selector| selector.matches(name));
     let mut matching = present.clone();
     matching.retain(|(_, name)| is_selected(name) && !name.label.contains("Authentication"));
     if matching.iter().any(|(_, name)| name.label.contains("Signature")) {
         matching.retain(|(_, name)| name.label.contains("Signature"));
     }
-    only_token(matching, &present, "the selection of a signature key".to_owned())
+    let (slot, name) = only_token(matching, &present, "the selection of a signature key".to_owned())?;
+    Ok(Token { module, slot, name })
 }
 
 pub(super) fn only_token(
@@ -261,15 +283,8 @@ pub(super) fn find_certificate(
     token: &TokenName,
     selector: Option<&ObjectSelector>,
 ) -> Result<CardCertificate, CardError> {
-    let failed = |failure| {
-        let context = FailureContext {
-            doing: "reading the card's certificate",
-            token: token.to_string(),
-            flags: TokenFlags::default(),
-            mechanism: "reading of certificates",
-        };
-        classify(failure, context)
-    };
+    let (doing, mechanism) = ("reading the card's certificate", "reading of certificates");
+    let failed = |failure| classify(failure, doing, token.to_string(), TokenFlags::default(), mechanism);
     let session = pkcs11.open_ro_session(slot).map_err(failed)?;
     choose_certificate(&certificates(&session).map_err(failed)?, selector, token)
 }

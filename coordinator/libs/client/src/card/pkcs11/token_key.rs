@@ -1,25 +1,21 @@
 //! An ECDSA key pair on a token that needs no certificate, as officers have.
 
 use std::fmt;
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
 
 use aws_lc_rs::digest::{SHA256, SHA384, digest};
-use cryptoki::context::Pkcs11;
 use cryptoki::error::Error;
 use cryptoki::mechanism::Mechanism;
 use cryptoki::object::{Attribute, AttributeType, KeyType, ObjectClass, ObjectHandle};
 use cryptoki::session::{Session, UserType};
-use cryptoki::slot::Slot;
 use cryptoki::types::AuthPin;
 use der::asn1::OctetStringRef;
 use der::{Decode as _, Encode as _};
 use serde::{Deserialize, Serialize};
 use warifu_protocol::{Blob, PublicKey};
 
-use super::classify::{FailureContext, TokenFlags, classify};
 use super::module::Module;
-use super::select::{TokenName, only_token, present};
+use super::select::{Token, TokenName, only_token, present};
 use crate::card::error::{CardError, ObjectKind};
 use crate::card::pin::Pin;
 
@@ -54,7 +50,7 @@ impl TokenKey {
         pin: Pin,
     ) -> Result<Self, CardError> {
         let wanted = token_label.map_or_else(|| "the default selection".to_owned(), |label| format!("label `{label}`"));
-        let token = Token::find(&Module::load(&module)?, wanted, |name| token_label.is_none_or(|it| it == name.label))?;
+        let token = Token::find(&module, wanted, |name| token_label.is_none_or(|it| it == name.label))?;
         let (key_id, public) = token.logged_in(&pin, true, |session| {
             let failed = |error| token.failed("preparing the key on the token", error);
             let template = [Attribute::Class(ObjectClass::PUBLIC_KEY), Attribute::Label(key_label.into())];
@@ -86,7 +82,7 @@ impl TokenKey {
         let TokenKeyLocation { module, token_label, token_serial, .. } = location;
         let wanted = format!("label `{token_label}` and serial number `{token_serial}`");
         let is_it = |name: &TokenName| name.label == *token_label && name.serial == *token_serial;
-        let token = Token::find(&Module::load(module)?, wanted, is_it)?;
+        let token = Token::find(module, wanted, is_it)?;
         Self { token, location: location.clone(), public, pin }.tested()
     }
 
@@ -126,18 +122,13 @@ impl fmt::Debug for TokenKey {
     }
 }
 
-struct Token {
-    module: Arc<Module>,
-    slot: Slot,
-    name: TokenName,
-}
-
 impl Token {
-    fn find(module: &Arc<Module>, wanted: String, is_it: impl Fn(&TokenName) -> bool) -> Result<Self, CardError> {
+    fn find(module: &Path, wanted: String, is_it: impl Fn(&TokenName) -> bool) -> Result<Self, CardError> {
+        let module = Module::load(module)?;
         let present = module.search(present)?;
         let matching: Vec<_> = present.iter().filter(|(_, name)| is_it(name)).cloned().collect();
         let (slot, name) = only_token(matching, &present, wanted)?;
-        Ok(Self { module: Arc::clone(module), slot, name })
+        Ok(Self { module, slot, name })
     }
 
     /// Runs `work` between a login and a logout.
@@ -149,7 +140,7 @@ impl Token {
     ) -> Result<T, CardError> {
         let pkcs11 = self.module.lock();
         let failed = |error| self.failed("logging in to the token", error);
-        self.flags(&pkcs11).map_err(failed)?.check_pin(pin)?;
+        self.flags().map_err(failed)?.check_pin(pin)?;
         let session = if writes { pkcs11.open_rw_session(self.slot) } else { pkcs11.open_ro_session(self.slot) };
         let session = session.map_err(failed)?;
         // A login left over from elsewhere in this process would let any PIN pass.
@@ -161,13 +152,8 @@ impl Token {
         outcome
     }
 
-    fn flags(&self, pkcs11: &Pkcs11) -> Result<TokenFlags, Error> {
-        pkcs11.get_token_info(self.slot).map(|info| TokenFlags::from(&info))
-    }
-
     fn failed(&self, doing: &'static str, failure: Error) -> CardError {
-        let flags = self.flags(&self.module.lock()).unwrap_or_default();
-        classify(failure, FailureContext { doing, token: self.name.to_string(), flags, mechanism: "ECDSA on P-256" })
+        self.classify(failure, doing, "ECDSA on P-256")
     }
 
     fn lacks_key(&self, wanted: String) -> CardError {
