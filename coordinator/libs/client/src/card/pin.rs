@@ -188,15 +188,14 @@ const PIN_FILE_SIZE_MAX: usize = 3 * PIN_LENGTH_MAX;
 
 #[cfg(all(test, unix))]
 mod tests {
-    use std::os::unix::fs::PermissionsExt;
 
     use super::*;
 
-    fn must_write(directory: &Path, content: &[u8], mode: u32) -> PathBuf {
-        let path = directory.join("pin");
-        std::fs::write(&path, content).expect("a temporary file can be written");
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).expect("its mode can be set");
-        path
+    fn from_file(content: &[u8], mode: u32) -> Result<Pin, PinError> {
+        let directory = tempfile::tempdir().expect("temporary directory");
+        let path = directory.path().join("pin");
+        files::replace(&path, content, mode).expect("writes");
+        Pin::from_file(&path)
     }
 
     #[test]
@@ -245,7 +244,6 @@ mod tests {
 
     #[test]
     fn a_pin_file_may_have_what_programs_write_around_a_pin() {
-        let directory = tempfile::tempdir().expect("temporary directory");
         for content in [
             &b"4711"[..],
             b"4711\n",
@@ -254,23 +252,19 @@ mod tests {
             b"\xef\xbb\xbf4711\r\n",
             b"\xff\xfe4\x007\x001\x001\x00\r\x00\n\x00",
         ] {
-            let path = must_write(directory.path(), content, 0o600);
-            assert_eq!(Pin::from_file(&path).expect("readable").as_str(), "4711");
+            assert_eq!(from_file(content, 0o600).expect("readable").as_str(), "4711");
         }
     }
 
     #[test]
     fn a_pin_file_that_others_can_read_is_refused() {
-        let directory = tempfile::tempdir().expect("temporary directory");
         for mode in [0o644, 0o640, 0o604] {
-            let path = must_write(directory.path(), b"4711", mode);
-            assert!(matches!(Pin::from_file(&path), Err(PinError::Exposed { mode: seen, .. }) if seen == mode));
+            assert!(matches!(from_file(b"4711", mode), Err(PinError::Exposed { mode: seen, .. }) if seen == mode));
         }
     }
 
     #[test]
     fn what_is_no_pin_is_refused() {
-        let directory = tempfile::tempdir().expect("temporary directory");
         let long = [b'1'; PIN_LENGTH_MAX + 1];
         for (content, what) in [
             (&b""[..], "empty"),
@@ -280,9 +274,9 @@ mod tests {
             (&long, "too long"),
             (&[b'1'; 4096], "oversized"),
         ] {
-            let path = must_write(directory.path(), content, 0o600);
-            assert!(matches!(Pin::from_file(&path), Err(PinError::Malformed)), "{what}");
+            assert!(matches!(from_file(content, 0o600), Err(PinError::Malformed)), "{what}");
         }
+        let directory = tempfile::tempdir().expect("temporary directory");
         assert!(matches!(Pin::from_file(&directory.path().join("absent")), Err(PinError::File { .. })), "absent");
     }
 }

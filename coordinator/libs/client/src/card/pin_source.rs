@@ -90,11 +90,9 @@ mod tests {
     #[test]
     #[cfg(unix)]
     fn a_pin_file_comes_before_the_prompt() {
-        use std::os::unix::fs::PermissionsExt;
         let directory = tempfile::tempdir().expect("temporary directory");
         let path = directory.path().join("pin");
-        std::fs::write(&path, "1111\n").expect("written");
-        std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).expect("mode set");
+        crate::files::write_new(&path, b"1111\n", crate::files::MODE_SECRET).expect("written");
         let card = described(PinState::Unknown, PinEntry::Here);
         let pin = pin_from(Some(&path), &card, must_not_ask);
         assert_eq!(pin.expect("from the file").as_str(), "1111");

@@ -155,16 +155,17 @@ mod tests {
 
     use super::*;
 
-    /// Serves one response to one client, behind a web firewall.
+    /// Serves one response to every request, behind a web firewall.
     async fn must_serve(answer: Vec<u8>) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
         tokio::spawn(async move {
-            let (mut stream, _) = listener.accept().await.expect("a caller");
-            let head = Message::receive(&mut stream).await.expect("a whole request").head;
-            let is_welcome = head.contains("user-agent: warifu/") && head.contains("accept-encoding: identity");
-            let answer = if is_welcome { answer } else { response(403, b"") };
-            let _ = stream.write_all(&answer).await;
+            while let Ok((mut stream, _)) = listener.accept().await {
+                let head = Message::receive(&mut stream).await.expect("a whole request").head;
+                let is_welcome = head.contains("user-agent: warifu/") && head.contains("accept-encoding: identity");
+                let answer = if is_welcome { &answer } else { &response(403, b"") };
+                let _ = stream.write_all(answer).await;
+            }
         });
         format!("http://{address}/list.crl")
     }
@@ -269,17 +270,8 @@ mod tests {
         let between = must_serve(moved(&there)).await;
         assert_eq!(fetch_crls(&must_serve(moved(&between)).await).await.expect("a list")[0].crl.number(), 7.into());
 
-        let circle = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let address = format!("http://{}/list.crl", circle.local_addr().expect("an address"));
-        let answer = moved("/list.crl");
-        tokio::spawn(async move {
-            while let Ok((mut stream, _)) = circle.accept().await {
-                let _ = Message::receive(&mut stream).await;
-                let _ = stream.write_all(&answer).await;
-            }
-        });
         for (source, said) in [
-            (address, "redirects to /list.crl, and there are too many redirects"),
+            (must_serve(moved("/list.crl")).await, "redirects to /list.crl, and there are too many redirects"),
             (
                 must_serve(moved("LDAP://ca.example/cn=list")).await,
                 "ca.example/cn=list, which is not an http:// or https:// URL: LDAP",

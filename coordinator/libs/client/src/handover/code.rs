@@ -9,6 +9,7 @@ use std::str::FromStr;
 use ed25519_dalek::{Signer as _, SigningKey};
 use rand_core::{OsRng, RngCore as _};
 use warifu_pages::messages;
+use warifu_pki::folding::half_width;
 use warifu_protocol::canonical::{TAG_HANDOVER_CODE, sha256};
 use warifu_protocol::handover::HandoverApproval;
 use warifu_protocol::{Binding, Blob, PublicKey};
@@ -22,8 +23,6 @@ const SYMBOLS: usize = RANDOM_SYMBOLS + CHECK_SYMBOLS;
 const GROUP: usize = 4;
 /// The largest prime that the check symbols can hold.
 const CHECK_PRIME: u32 = 1_048_573;
-/// The distance from an ASCII character to its full-width form.
-const FULL_WIDTH_OFFSET: u32 = 0xfee0;
 
 messages! {
     /// A text is no handover code. The error quotes nothing of it.
@@ -118,13 +117,6 @@ impl fmt::Debug for HandoverCode {
 fn check_symbols(random: &[u8]) -> [u8; CHECK_SYMBOLS] {
     let remainder = random.iter().fold(1, |remainder, symbol| (remainder * 32 + u32::from(*symbol)) % CHECK_PRIME);
     [15_u32, 10, 5, 0].map(|shift| ((remainder >> shift) % 32) as u8)
-}
-
-fn half_width(character: char) -> char {
-    match character {
-        '！'..='～' => char::from_u32(u32::from(character) - FULL_WIDTH_OFFSET).unwrap_or(character),
-        _ => character,
-    }
 }
 
 /// A Japanese input method turns the hyphen into a long-vowel mark or a minus sign, and Notepad adds a byte order mark.
