@@ -34,7 +34,10 @@ pub fn check_data(data: &[u8], kind: DocumentKind) -> Result<(), DataError> {
     if let Some(end) = text.find('\r') {
         return Err(DataError::LineEnd { line: text[..end].matches('\n').count() + 1 });
     }
-    let expected = first_record(kind);
+    let expected = match kind {
+        DocumentKind::Prescription => "SJ1",
+        DocumentKind::Dispensing => "CJ1",
+    };
     if text.split(['\n', ',']).next() != Some(expected) {
         return Err(DataError::FirstRecord { expected, kind });
     }
@@ -52,13 +55,6 @@ fn is_record(line: &str) -> bool {
         |character: char| (character.is_control() && character != '\t') || character == char::REPLACEMENT_CHARACTER;
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|character| character.is_ascii_digit());
     !line.contains(is_damage) && line.split_once(',').is_some_and(|(number, _)| is_number(number))
-}
-
-const fn first_record(kind: DocumentKind) -> &'static str {
-    match kind {
-        DocumentKind::Prescription => "SJ1",
-        DocumentKind::Dispensing => "CJ1",
-    }
 }
 
 /// Wraps this data in an unsigned prescription. It has no id, which the national service assigns to the signed

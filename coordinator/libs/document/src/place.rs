@@ -18,9 +18,6 @@ pub enum SignaturePlace {
 }
 
 impl SignaturePlace {
-    /// All places.
-    pub const ALL: [Self; 3] = [Self::Prescription, Self::ReferencedPrescription, Self::Dispensing];
-
     /// The place of the signature that a document of this kind is to receive.
     #[must_use]
     pub const fn of(kind: DocumentKind) -> Self {

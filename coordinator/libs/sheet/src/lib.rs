@@ -21,7 +21,7 @@ pub use columns::{
 pub use error::{Damage, LineFault, ListError, RowFault};
 pub use list::COUNTRY;
 pub use list::{HolderList, ListedHolder, read_holders, read_holders_up_to};
-pub use output::{CsvWriter, to_csv};
+pub use output::to_csv;
 pub use passphrases::{PassphraseList, read_passphrases};
 pub use sheet::{Sheet, SheetRow, read_sheet_with, scan_sheet};
 pub use table::{LINES_MAX, SHEET_LINES_MAX};

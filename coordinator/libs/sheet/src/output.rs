@@ -1,42 +1,19 @@
 //! CSV output that Excel opens correctly, and in which users' text stays text.
 
-use std::io::{self, Write};
-
 use csv::{Terminator, WriterBuilder};
 use warifu_protocol::printable;
 
-/// Writes rows as UTF-8 with a byte order mark and CRLF line ends. Without the mark, Excel assumes Shift_JIS.
-#[derive(Debug)]
-pub struct CsvWriter<W: Write>(csv::Writer<W>);
-
-impl<W: Write> CsvWriter<W> {
-    /// Writes the byte order mark and the header.
-    pub fn new(mut output: W, header: &[&str]) -> io::Result<Self> {
-        output.write_all("\u{feff}".as_bytes())?;
-        let mut writer = Self(WriterBuilder::new().terminator(Terminator::CRLF).flexible(true).from_writer(output));
-        writer.row(header)?;
-        Ok(writer)
-    }
-
-    /// Writes one row.
-    pub fn row(&mut self, cells: impl IntoIterator<Item = impl AsRef<str>>) -> io::Result<()> {
-        Ok(self.0.write_record(cells.into_iter().map(|cell| as_text(cell.as_ref())))?)
-    }
-
-    /// Flushes the rows and returns the output.
-    pub fn finish(self) -> io::Result<W> {
-        self.0.into_inner().map_err(csv::IntoInnerError::into_error)
-    }
-}
-
-/// Returns a complete CSV file.
+/// Returns a CSV file in UTF-8 with a byte order mark and CRLF line ends. Without the mark, Excel assumes Shift_JIS.
 #[must_use]
 pub fn to_csv<R: IntoIterator<Item = impl AsRef<str>>>(header: &[&str], rows: impl IntoIterator<Item = R>) -> Vec<u8> {
-    let written = CsvWriter::new(Vec::new(), header).and_then(|mut writer| {
-        rows.into_iter().try_for_each(|row| writer.row(row))?;
-        writer.finish()
-    });
-    written.expect("writing to memory cannot fail")
+    const IN_MEMORY: &str = "writing to memory cannot fail";
+    let mut writer =
+        WriterBuilder::new().terminator(Terminator::CRLF).flexible(true).from_writer(Vec::from("\u{feff}"));
+    writer.write_record(header.iter().map(|cell| as_text(cell))).expect(IN_MEMORY);
+    for row in rows {
+        writer.write_record(row.into_iter().map(|cell| as_text(cell.as_ref()))).expect(IN_MEMORY);
+    }
+    writer.into_inner().expect(IN_MEMORY)
 }
 
 /// Escapes control characters, puts an apostrophe before a formula, and protects digits that Excel would change.

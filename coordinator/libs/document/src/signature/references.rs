@@ -8,6 +8,7 @@ use super::check::Forms;
 use super::namespaces::explain_difference;
 use super::problem::SignatureProblem;
 use super::structure::{algorithm_of, base64_of, dsig_child};
+use super::unsigned::check_count;
 use crate::{CanonicalForm, Canonicalization, XmlDocument};
 
 /// Most References in one signature. The format has three.
@@ -56,9 +57,7 @@ pub(super) fn check_references(
     forms: &mut Forms,
 ) -> Result<Vec<Covered>, SignatureProblem> {
     let references: Vec<_> = document.children_named(signed_info, Some(uri::XMLDSIG), "Reference").collect();
-    if references.len() > REFERENCES_MAX {
-        return Err(SignatureProblem::TooMany { part: "References", count: references.len(), max: REFERENCES_MAX });
-    }
+    check_count("References", references.len(), REFERENCES_MAX)?;
     let (mut covered, mut named, mut further) = (Vec::new(), Vec::new(), None);
     for reference in references {
         let target = document.attribute(reference, "URI").unwrap_or_default();
