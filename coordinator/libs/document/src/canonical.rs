@@ -24,7 +24,6 @@ pub enum Canonicalization {
 /// A method with its parameters.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CanonicalForm {
-    /// The method.
     pub method: Canonicalization,
     /// True if comments are part of the bytes.
     pub comments: bool,

@@ -13,12 +13,7 @@ pub enum DocumentError {
     Empty,
     /// It is larger than any document of the service.
     #[error("the document has {bytes} bytes, but the limit is {max}")]
-    TooLarge {
-        /// Its length.
-        bytes: usize,
-        /// Largest length.
-        max: usize,
-    },
+    TooLarge { bytes: usize, max: usize },
     /// It is not UTF-8, or says that it is not.
     #[error("the document is not UTF-8: {detail}. Save it as UTF-8, with encoding=\"UTF-8\" in its declaration")]
     NotUtf8 {
@@ -27,41 +22,25 @@ pub enum DocumentError {
     },
     /// It is of another version of XML, in which other characters are line breaks and namespaces can be taken back.
     #[error("the document is XML {version}, but only XML 1.0 is supported")]
-    XmlVersion {
-        /// The version.
-        version: String,
-    },
+    XmlVersion { version: String },
     /// It holds more tags, attributes or namespaces than any document of the service.
     #[error("the document has {count} {what}, but the limit is {max}")]
-    TooMuchMarkup {
-        /// The kind of markup.
-        what: &'static str,
-        count: usize,
-        /// The limit.
-        max: usize,
-    },
+    TooMuchMarkup { what: &'static str, count: usize, max: usize },
     /// It has a document type declaration, and with it possibly entities.
     #[error("the document has a document type declaration (DTD); remove it")]
     DocumentType,
     /// It has a processing instruction.
     #[error("the document has the processing instruction `{target}`; remove it")]
-    ProcessingInstruction {
-        /// Its target.
-        target: String,
-    },
+    ProcessingInstruction { target: String },
     /// It is not well-formed XML with namespaces.
     #[error("the document is not well-formed XML")]
     Malformed {
-        /// The parser's error.
         #[source]
         source: uppsala::XmlError,
     },
     /// Two elements have one id, so a Reference could mean either.
     #[error("the id `{id}` appears more than once")]
-    DuplicateId {
-        /// The id.
-        id: String,
-    },
+    DuplicateId { id: String },
     /// It is neither a prescription nor a dispensing, or it is both.
     #[error("the document is neither a prescription (/Document/Prescription) nor a dispensing (/Document/Dispensing)")]
     UnknownKind,
@@ -70,83 +49,40 @@ pub enum DocumentError {
         "the document is neither a prescription nor a dispensing of the service: its {path} is in the namespace \
          `{namespace}`, but must have no namespace; remove the xmlns attribute"
     )]
-    Namespace {
-        /// Path of the element.
-        path: String,
-        /// The namespace.
-        namespace: String,
-    },
+    Namespace { path: String, namespace: String },
     /// It is the other kind of document.
     #[error("the document is a {found}, not a {expected}")]
-    WrongKind {
-        /// The expected kind.
-        expected: DocumentKind,
-        /// The actual kind.
-        found: DocumentKind,
-    },
+    WrongKind { expected: DocumentKind, found: DocumentKind },
     /// An element that must be there is not.
     #[error("the document has no {path}")]
-    Missing {
-        /// Path of the element.
-        path: String,
-    },
+    Missing { path: String },
     /// An element that must stand alone has a twin.
     #[error("the document has more than one {path}; remove the extra ones")]
-    Ambiguous {
-        /// Path of the element.
-        path: String,
-    },
+    Ambiguous { path: String },
     /// The element to be signed does not carry the id that its Reference names.
     #[error("{path} must have id=\"{expected}\"")]
-    WrongId {
-        /// Path of the element.
-        path: String,
-        /// The id.
-        expected: &'static str,
-    },
+    WrongId { path: String, expected: &'static str },
     /// A comment inside what is signed: canonical XML drops it, so it could change the meaning without changing the
     /// digest.
     #[error("there is a comment inside {path}, which would not be signed; remove it")]
-    CommentInSignedElement {
-        /// Path of the signed element.
-        path: String,
-    },
+    CommentInSignedElement { path: String },
     /// The place of the signature is taken by one.
     #[error(
         "the document is already signed: {path} contains a signature. Use it as it is, or sign the unsigned original"
     )]
-    AlreadySigned {
-        /// Path of the element that holds the signature.
-        path: String,
-    },
+    AlreadySigned { path: String },
     /// The place of the signature holds something else.
     #[error("{path} receives the signature and must be empty, but contains {found}; remove the content")]
-    PlaceTaken {
-        /// Path of the element.
-        path: String,
-        /// Its content.
-        found: String,
-    },
+    PlaceTaken { path: String, found: String },
     /// The place of the signature, or a signature, stands where the format has none.
     #[error("{found} is not allowed at this position; {advice}")]
-    Misplaced {
-        /// Path of the element.
-        found: String,
-        /// The remedy.
-        advice: String,
-    },
+    Misplaced { found: String, advice: String },
     /// An element has the id that the signature is to have.
     #[error("{path} has the id `{id}`, which is reserved for the signature; remove the attribute")]
-    IdTaken {
-        /// Path of the element.
-        path: String,
-        /// The id.
-        id: &'static str,
-    },
+    IdTaken { path: String, id: &'static str },
     /// The document's identifier is empty, too long or holds unusual characters.
     #[error("the Value of {path} must be a valid document identifier")]
     BadDocumentId {
-        /// Path of the element.
         path: String,
         /// The rule for identifiers.
         #[source]
@@ -154,16 +90,10 @@ pub enum DocumentError {
     },
     /// The content to embed is not one signature of this kind, or it damages the document.
     #[error("the signature does not fit the document: {detail}")]
-    SignatureDoesNotFit {
-        /// The defect.
-        detail: String,
-    },
+    SignatureDoesNotFit { detail: String },
     /// Canonicalization failed.
     #[error("the document cannot be canonicalized: {detail}")]
-    Canonicalization {
-        /// The library's message.
-        detail: String,
-    },
+    Canonicalization { detail: String },
 }
 
 impl DocumentError {
@@ -212,7 +142,6 @@ pub enum DataError {
     /// Another first record than the kind has.
     #[error("its first record is not {expected}, so it is not a {kind}")]
     FirstRecord {
-        /// The required first record.
         expected: &'static str,
         /// The kind of document that it was submitted as.
         kind: DocumentKind,
@@ -226,7 +155,6 @@ pub enum DataError {
     /// The data ends where a whole document cannot end.
     #[error("it is cut off at line {line}: {missing}")]
     CutOff {
-        /// Its last line.
         line: usize,
         /// The evidence that it is cut off.
         missing: &'static str,

@@ -23,24 +23,13 @@ use crate::validity::Validity;
 pub enum TlsError {
     /// No certificate, or no private key, can be read from the file.
     #[error("{} contains no usable {what}: {reason}", path.display())]
-    File {
-        path: PathBuf,
-        /// The expected content.
-        what: &'static str,
-        /// The parser's message.
-        reason: String,
-    },
+    File { path: PathBuf, what: &'static str, reason: String },
     /// The key file can be read by others.
     #[error("key file {} has mode {mode:03o}; generate a new key, or, if nobody else could have read it, set {MODES}", path.display())]
-    Exposed {
-        path: PathBuf,
-        /// Its permission bits.
-        mode: u32,
-    },
+    Exposed { path: PathBuf, mode: u32 },
     /// Certificate and key do not belong together, or are of a kind that TLS does not know.
     #[error("the server's certificate and key cannot be used: {source}")]
     Unusable {
-        /// The error from rustls.
         #[source]
         source: Error,
     },

@@ -16,7 +16,6 @@ pub enum CardError {
         path.display()
     )]
     NoModule {
-        /// The path given.
         path: PathBuf,
         #[source]
         source: cryptoki::error::Error,
@@ -35,46 +34,25 @@ pub enum CardError {
     #[error(
         "no card matches {wanted}; cards present: {present}. Insert the card, check the reader, or select another token"
     )]
-    NoToken {
-        /// A description of the selection.
-        wanted: String,
-        /// A description of the tokens that are present.
-        present: String,
-    },
+    NoToken { wanted: String, present: String },
     /// More than one token matches the selection.
     #[error("several cards match {wanted}: {matching}. Select one of them, or remove the others")]
-    SeveralTokens {
-        /// A description of the selection.
-        wanted: String,
-        /// A description of the tokens that match.
-        matching: String,
-    },
+    SeveralTokens { wanted: String, matching: String },
     /// The token has no such object.
     #[error("card {token} has no {what} {wanted}. It has: {present}")]
     NoObject {
         token: String,
         what: ObjectKind,
-        /// A description of the selection.
         wanted: String,
         /// A description of the token's objects of this kind.
         present: String,
     },
     /// More than one object matches the selection.
     #[error("card {token} has more than one {what} {wanted}: {matching}. Select one by its id or label")]
-    SeveralObjects {
-        token: String,
-        what: ObjectKind,
-        /// A description of the selection.
-        wanted: String,
-        /// A description of the objects that match.
-        matching: String,
-    },
+    SeveralObjects { token: String, what: ObjectKind, wanted: String, matching: String },
     /// The card was created but never certified.
     #[error("card `{}` holds no certificate yet", path.display())]
-    NoCertificate {
-        /// The card file.
-        path: PathBuf,
-    },
+    NoCertificate { path: PathBuf },
     /// The card rejected the PIN and counted a try.
     #[error("wrong PIN: {tries}")]
     WrongPin { tries: TriesLeft },
@@ -83,18 +61,10 @@ pub enum CardError {
     Locked { remedy: Remedy },
     /// The PIN has the wrong length for this card. No try was used, unless the token itself reported the error.
     #[error("this card's PIN has {min} to {max} characters; the PIN that was entered was not tried")]
-    PinLength {
-        /// Shortest PIN of this card.
-        min: usize,
-        /// Longest PIN of this card.
-        max: usize,
-    },
+    PinLength { min: usize, max: usize },
     /// The PIN has the wrong format for this kind of card. No try was used.
     #[error("this card's PIN is {shape}; the PIN that was entered was not tried")]
-    PinShape {
-        /// The required format.
-        shape: PinShape,
-    },
+    PinShape { shape: PinShape },
     /// The token reports that the PIN must be set or changed before use.
     #[error("the card's PIN must be set or changed first; use the card issuer's tool")]
     PinNotReady,
@@ -158,11 +128,7 @@ pub enum CardError {
     NotACard { path: PathBuf, problem: String },
     /// Others on this machine could read or change the card.
     #[error("card file `{}` has mode {mode:04o}, so other users can access it; run `chmod 600` on it", path.display())]
-    Exposed {
-        path: PathBuf,
-        /// Its permission bits.
-        mode: u32,
-    },
+    Exposed { path: PathBuf, mode: u32 },
     /// Another process holds the card file's lock for too long.
     #[error("card file `{}` is in use by another process: try again when it is done", path.display())]
     Busy { path: PathBuf },

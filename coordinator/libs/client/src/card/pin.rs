@@ -27,11 +27,7 @@ pub enum PinError {
     Malformed,
     /// Others on this machine could read the file.
     #[error("PIN file `{}` has mode {mode:04o}, so other users can read it; run `chmod 600` on it", path.display())]
-    Exposed {
-        path: PathBuf,
-        /// Its permission bits.
-        mode: u32,
-    },
+    Exposed { path: PathBuf, mode: u32 },
     /// The file could not be read.
     #[error("PIN file `{}` cannot be read", path.display())]
     File {

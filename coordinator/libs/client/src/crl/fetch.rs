@@ -55,7 +55,6 @@ pub enum FetchError {
         address: String,
         /// The proxy, which may have produced the response itself.
         proxy: Option<String>,
-        /// HTTP status.
         status: u16,
     },
     #[error("{address} did not send a complete response within {FETCH_DEADLINE:?}")]

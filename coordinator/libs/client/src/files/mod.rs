@@ -47,30 +47,18 @@ pub enum FileError {
     },
     /// The file exceeds the size limit for its kind.
     #[error("`{}` has more than the {limit} bytes allowed for a file of this kind ({what})", path.display())]
-    TooLarge {
-        path: PathBuf,
-        /// The expected content.
-        what: &'static str,
-        limit: usize,
-    },
+    TooLarge { path: PathBuf, what: &'static str, limit: usize },
     /// Others on this machine could have read the secret.
     #[error(
         "`{}` has mode {mode:04o}, so other users can read it; run `chmod 600` on it, and replace the {what} if \
          somebody may have read it",
         path.display()
     )]
-    Exposed {
-        path: PathBuf,
-        /// The kind of secret.
-        what: &'static str,
-        /// Its permission bits.
-        mode: u32,
-    },
+    Exposed { path: PathBuf, what: &'static str, mode: u32 },
     /// The file does not have the expected content.
     #[error("`{}` does not hold the expected {what}: {reason}", path.display())]
     Malformed {
         path: PathBuf,
-        /// The expected content.
         what: &'static str,
         /// The problem and its position.
         reason: String,

@@ -14,7 +14,6 @@ use zeroize::Zeroizing;
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum KeyKind {
-    /// Ed25519.
     Ed25519,
     /// ECDSA on P-256 with SHA-256, as WebCrypto and TPMs have it.
     P256,
@@ -22,13 +21,10 @@ pub enum KeyKind {
 
 /// A private key. It is zeroized on drop, cannot be printed, and is written only to owner-only files.
 pub enum LocalKey {
-    /// Ed25519.
     Ed25519(Box<SigningKey>),
     /// ECDSA on P-256.
     P256 {
-        /// The key in use.
         pair: Box<EcdsaKeyPair>,
-        /// Its PKCS#8 form.
         pkcs8: Zeroizing<Vec<u8>>,
     },
 }

@@ -17,9 +17,7 @@ use crate::files::{self, FileError, MODE_SECRET};
 #[serde(deny_unknown_fields)]
 pub struct TerminalKey {
     format: Format,
-    /// The terminal's identifier.
     pub terminal: TerminalId,
-    /// Its key.
     #[serde(with = "danger_plain")]
     pub key: LocalKey,
 }

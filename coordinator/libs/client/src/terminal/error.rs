@@ -86,12 +86,7 @@ pub enum TerminalError {
     #[error(
         "the coordinator is faulty: it responded for session {found} instead of {expected}; the session was discarded"
     )]
-    SessionMismatch {
-        /// The session in the response.
-        found: SessionId,
-        /// Session of the statement.
-        expected: SessionId,
-    },
+    SessionMismatch { found: SessionId, expected: SessionId },
     /// The response failed verification.
     #[error("the coordinator's response is invalid: {reason}; the coordinator is at fault, and nothing was written")]
     Answer { reason: String },
@@ -100,12 +95,7 @@ pub enum TerminalError {
     Certificate(#[from] CertificateError),
     /// The genesis belongs to another cluster.
     #[error("session {session} belongs to cluster {expected}, but the genesis is for cluster {found}")]
-    WrongCluster {
-        session: SessionId,
-        expected: ClusterId,
-        /// The cluster of the genesis.
-        found: ClusterId,
-    },
+    WrongCluster { session: SessionId, expected: ClusterId, found: ClusterId },
     /// A pinned CA cannot be read.
     #[error("a CA that the cluster pins cannot be read")]
     Anchor(#[from] AnchorError),

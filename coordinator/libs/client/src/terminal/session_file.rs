@@ -51,10 +51,7 @@ pub enum Numbering {
     Again,
     /// A request for the same document was sent before and its outcome is unknown, but its signing time is now too old
     /// for the cluster.
-    InPlaceOf {
-        /// Its number.
-        seq: u32,
-    },
+    InPlaceOf { seq: u32 },
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -17,7 +17,6 @@ use crate::keys::LocalKey;
 /// A document to sign, with the caller's options.
 #[derive(Clone, Debug)]
 pub struct Draft {
-    /// The document.
     pub xml: String,
     /// The kind that the document must have.
     pub kind: DocumentKind,
@@ -88,7 +87,6 @@ impl CheckedDraft {
 pub struct Prepared {
     /// The document as it will be sent.
     pub xml: String,
-    /// The request.
     pub request: SignedRequest,
     /// The pharmacist has waived a check of the doctor's signature.
     pub accept_unverified_prescription: bool,
@@ -99,7 +97,6 @@ pub struct Prepared {
 /// A document that came back signed and was checked.
 #[derive(Clone, Debug)]
 pub struct SignedDocument {
-    /// The signed document.
     pub xml: String,
     /// The holder's certificate.
     pub certificate: Certificate,

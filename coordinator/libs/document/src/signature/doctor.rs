@@ -12,7 +12,6 @@ pub enum PrescriptionProblem {
     /// The dispensing is not built as the format has it.
     #[error("the prescription in the dispensing cannot be found")]
     Document {
-        /// The cause.
         #[from]
         source: DocumentError,
     },
@@ -22,7 +21,6 @@ pub enum PrescriptionProblem {
     /// There is one that does not hold, or that is not checked here.
     #[error("the doctor's signature in the dispensing {}", if source.is_form() { "has a form that Warifu cannot check" } else { "is invalid" })]
     Signature {
-        /// The defect.
         #[source]
         source: SignatureProblem,
     },

@@ -13,24 +13,15 @@ pub enum SignatureProblem {
     /// The place or the element that it should cover is not as the format has it.
     #[error("the document does not have the structure that its signature needs")]
     Document {
-        /// The cause.
         #[from]
         source: DocumentError,
     },
     /// A part is missing, stands twice, or holds what it may not hold.
     #[error("the signature must have exactly one {part}")]
-    Part {
-        /// Name of the part.
-        part: &'static str,
-    },
+    Part { part: &'static str },
     /// A part with content that is not of its format.
     #[error("{part} does not contain {expected}")]
-    Content {
-        /// Name of the part.
-        part: &'static str,
-        /// The expected content.
-        expected: &'static str,
-    },
+    Content { part: &'static str, expected: &'static str },
     /// Built on a broken hash.
     #[error("{part} uses {uri}, whose hash function is broken; ask the signer to use SHA-256")]
     BrokenHash { part: &'static str, uri: String },
@@ -39,42 +30,22 @@ pub enum SignatureProblem {
     Algorithm { part: &'static str, uri: String },
     /// A Reference with more than one canonicalization, or with a transform of another element.
     #[error("a Reference to {part} has {count} transforms, but only a single canonicalization is supported")]
-    Transforms {
-        /// The referenced part.
-        part: &'static str,
-        /// Number of transforms.
-        count: usize,
-    },
+    Transforms { part: &'static str, count: usize },
     /// An XML signature that is none of XAdES, and so says nothing of whose it is.
     #[error("the signature is not XAdES 1.3.2 or later: it has no QualifyingProperties of {}", uri::XADES)]
     NotXades,
     /// More References or certificates than the format has.
     #[error("the signature has {count} {part}, but the limit is {max}")]
-    TooMany {
-        part: &'static str,
-        count: usize,
-        /// The limit.
-        max: usize,
-    },
+    TooMany { part: &'static str, count: usize, max: usize },
     /// A Reference to something that this signature has no business with.
     #[error("a Reference points at `{uri}`, which this signature is not allowed to cover")]
-    UnexpectedReference {
-        /// Its URI.
-        uri: String,
-    },
+    UnexpectedReference { uri: String },
     /// Beside the parts that it must cover, the signature covers something else.
     #[error("an additional Reference points at `{uri}`, which Warifu does not check")]
-    FurtherReference {
-        /// Its URI.
-        uri: String,
-    },
+    FurtherReference { uri: String },
     /// No Reference, or more than one, to a part.
     #[error("{count} References cover {part}, but exactly one must")]
-    ReferenceCount {
-        part: &'static str,
-        /// Number of References that cover it.
-        count: usize,
-    },
+    ReferenceCount { part: &'static str, count: usize },
     /// The Reference to SignedProperties is not marked as one.
     #[error("the Reference to SignedProperties has the wrong Type")]
     ReferenceType,
@@ -87,11 +58,7 @@ pub enum SignatureProblem {
         "{part} is not what was signed: its digest differs, because the elements around it {difference}. Restore the \
          namespace declarations that it was signed with"
     )]
-    Namespaces {
-        part: &'static str,
-        /// The difference in the declarations.
-        difference: String,
-    },
+    Namespaces { part: &'static str, difference: String },
     /// QualifyingProperties that belong to another signature.
     #[error("QualifyingProperties does not target this signature")]
     Target,
@@ -141,7 +108,6 @@ pub enum SignatureProblem {
     /// The signer's licence does not allow this document.
     #[error("a {kind} must be signed by {}, but the certificate names {}", allowed.join(" or "), found_text(found))]
     Role {
-        /// The kind of document.
         kind: DocumentKind,
         /// The roles that may sign it.
         allowed: &'static [&'static str],
