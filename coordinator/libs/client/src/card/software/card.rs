@@ -109,6 +109,12 @@ impl SoftwareCard {
         card.with_extension("signature.json")
     }
 
+    /// The card's file.
+    #[must_use]
+    pub fn path(&self) -> &Path {
+        &self.storage.path
+    }
+
     /// Tries a PIN, and yields the PKCS#8 private key.
     fn unlock(&self, pin: &Pin) -> Result<(Zeroizing<Vec<u8>>, CardAlgorithm), CardError> {
         check_pin_length(pin)?;
