@@ -56,7 +56,7 @@ enum InboxAction {
         /// References of orders or batches [default: everything that waits for this officer]
         reference: Vec<Reference>,
         /// Skip the confirmation prompt; first read the orders with `show`, because a listing omits most of them
-        #[arg(long, requires = "reference")]
+        #[arg(long)]
         yes: bool,
         /// After approving a stop, do not wait until signatures in progress can no longer be completed
         #[arg(long)]
@@ -101,6 +101,11 @@ enum InboxAction {
 
 pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), CommandError> {
     let InboxArgs { action, all, key, genesis, roster, pin, connection, registrar } = args;
+    if matches!(&action, Some(InboxAction::Approve { reference, yes: true, .. }) if reference.is_empty()) {
+        let reason = "--yes approves only what you name, because any officer can post any order: pass each REFERENCE that you \
+            have read with `warifu officer inbox show`, or omit --yes";
+        return Err(CommandError::Usage(reason.to_owned()));
+    }
     let officer = key.as_deref().map(OfficerKeyFile::read).transpose()?.map(|file| file.officer);
     let signer = key.as_deref().zip(officer.as_ref());
     let signer = || signer.ok_or_else(|| CommandError::Usage("pass the officer's key file with --key".to_owned()));
@@ -139,8 +144,7 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
                 return applications.result();
             };
             applications.sift(&mut items, false, console).await;
-            let approval = inbox.sign_approval(&items, &key)?;
-            conclude(&inbox.send_and_deal(approval, vec![key], wait(no_wait), &console).await?, console)?;
+            conclude(&inbox.approve_and_deal(&items, key, wait(no_wait), &console).await?, console)?;
         }
         Some(InboxAction::Decline { reference, reason, passphrase }) => {
             let (items, key) = (selected(&inbox, &reference, false).await?, passphrase.open_key(signer()?.0)?);
@@ -176,8 +180,7 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
             review_to_sign(&inbox, to_post.clone(), console).await?;
             console.confirm(&approval_question(to_post.len()), yes)?;
             let key = passphrase.open_key(path)?;
-            let posting = inbox.sign_post(&to_post, &key)?;
-            conclude(&inbox.send_and_deal(posting, vec![key], wait(no_wait), &console).await?, console)?;
+            conclude(&inbox.post_and_deal(&to_post, key, wait(no_wait), &console).await?, console)?;
         }
     }
     applications.result()

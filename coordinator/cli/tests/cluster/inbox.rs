@@ -162,7 +162,7 @@ async fn replace_an_officer(desk: &Desk<'_>) -> anyhow::Result<()> {
     );
     let said = listed("security-1")?;
     ensure!(!said.contains("FOR YOU"), "{said}");
-    desk.by("security-2", 2, "officer inbox approve --yes --key")?.err_has("REFERENCE")?;
+    desk.by("security-2", 2, "officer inbox approve --yes --key")?.err_has("pass each REFERENCE")?;
     desk.approves("security-2", &reference)?;
 
     // Each site lists its own state.

@@ -146,7 +146,6 @@ async fn enrolments_agree() -> anyhow::Result<()> {
     run.certified("known", "Medical Doctor").await?;
     let enrol = async |holder: &str, code| {
         fs::write(desk.path("list.csv"), format!("holder,common_name,serial_number,kanji\n{holder},Iryo,7,医療\n"))?;
-        let ended = desk.by("operator-1", code, "credential enrol --csv list.csv --inbox --yes --approve-with")?;
         let mut browser = desk.console_of("operator-1", "/enrol?lang=en").await?;
         let typed = [
             ("holder", holder),
@@ -156,6 +155,8 @@ async fn enrolments_agree() -> anyhow::Result<()> {
             ("suite", "rsa-2048"),
         ];
         browser.fill_in("/enrol", &typed).await?;
+        // The console has planned before the command posts, so it joins none of its orders.
+        let ended = desk.by("operator-1", code, "credential enrol --csv list.csv --inbox --yes --approve-with")?;
         anyhow::Ok((ended, browser))
     };
 

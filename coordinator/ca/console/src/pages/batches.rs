@@ -357,7 +357,7 @@ pub(super) fn prepare_for(
 
 async fn enrol(app: Arc<App>, list: List, keys: NewKeys, job: Job) -> Result<Done, Failure> {
     let (desk, mut plan) = (app.desk().await?, EnrolmentPlan::read(&list)?);
-    plan.compare(&app.sites).await?;
+    plan.compare(&desk).await?;
     let requests = plan.requests(keys);
     let EnrolmentPlan { mut lines, reading, warnings, .. } = plan;
     batch_lines::simplify(job.tab, &mut lines);

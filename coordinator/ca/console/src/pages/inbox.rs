@@ -233,8 +233,8 @@ async fn offer(
         };
         return Ok(offer.run(move |key, job| async move {
             check_again(registrar, &to_approve).await?;
-            let (officer, approval) = (key.officer().id.clone(), inbox.sign_approval(&to_approve, &key)?);
-            Ok(signed(&officer, &inbox.send_and_deal(approval, vec![key], StopWait::UntilDone, &job).await?))
+            let officer = key.officer().id.clone();
+            Ok(signed(&officer, &inbox.approve_and_deal(&to_approve, key, StopWait::UntilDone, &job).await?))
         }));
     }
     if to_deal.is_empty() {

@@ -6,9 +6,8 @@ use warifu_pages::{Explain as _, Text};
 use warifu_protocol::Enrolment;
 
 use super::Reason;
-use crate::delivery::IfIncomplete;
 use crate::orders::{OrderError, OrderFile};
-use crate::{Desk, NewKeys, OrderPlan, Outcome, Progress, Request, StopWait};
+use crate::{Approvers, Delivered, Desk, IfIncomplete, NewKeys, OrderPlan, Outcome, Progress, Request, StopWait};
 
 /// The keys are generated, dealt and zeroized for one order at a time. An order names its keys, so later orders do not exist
 /// yet when the officers are asked: they read the first order, and the holders of the others.
@@ -46,14 +45,17 @@ impl Dealing {
         officers: &[OfficerKey],
         progress: &dyn Progress,
     ) -> Result<(Vec<OrderFile>, Vec<Outcome>), OrderError> {
-        let submit = async |mut plan: OrderPlan| {
-            officers.iter().try_for_each(|officer| desk.approve(&mut plan, officer))?;
-            let outcomes = plan.submit(desk.sites()?, StopWait::No, progress).await.map_err(|failure| failure.error)?;
-            Ok::<_, OrderError>((plan.orders().to_vec(), outcomes))
+        let deliver = async |plan: OrderPlan| {
+            let approvers = Approvers { keys: Vec::from_iter(officers), if_incomplete: IfIncomplete::Fail };
+            let Delivered::Submitted(plan, outcomes) = desk.deliver(plan, approvers, StopWait::No, progress).await?
+            else {
+                unreachable!("only a revocation waits in the inbox unasked")
+            };
+            Ok::<_, OrderError>((plan.orders, outcomes.map_err(|failure| failure.error)?))
         };
-        let (mut orders, mut outcomes) = submit(self.first).await?;
+        let (mut orders, mut outcomes) = deliver(self.first).await?;
         // The names follow the first keys, so that they are recorded also if a later order fails.
-        if let Err(error) = submit(self.names).await {
+        if let Err(error) = deliver(self.names).await {
             progress.warn(&Reason::NameLeftOut { reason: error.text() }.text());
         }
         for part in self.later.chunks(self.keys.per_order()) {
@@ -61,7 +63,7 @@ impl Dealing {
             for line in plan.orders().iter().flat_map(|order| describe::order(&order.0.body)) {
                 progress.note(&Text::alike(line));
             }
-            let (more_orders, more_outcomes) = submit(plan).await?;
+            let (more_orders, more_outcomes) = deliver(plan).await?;
             orders.extend(more_orders);
             outcomes.extend(more_outcomes);
         }

@@ -7,19 +7,20 @@ use warifu_core::directory::fold;
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::directory::{HolderRow, Lookup, Naming, ORDER_ENTRIES_MAX};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialId, Enrolment, Name, OrderCommand, SubjectFields};
+use warifu_protocol::{CredentialId, Enrolment, Name, OrderCommand, Reference, SubjectFields};
 use warifu_sheet::{HolderList, ListedHolder, RowFault, read_holders};
 
 use super::columns::{HOLDER, KANA, KANJI};
 use super::error::BatchError;
 use super::input::List;
 use super::line::{Line, Status};
-use super::names::naming;
+use super::names::{JapaneseNames, japanese_names};
 use super::reason::Reason;
 use crate::credential::find_enrolled;
+use crate::delivery::waiting_enrolments;
 use crate::directory::{DirectoryError, look_up};
-use crate::facts::{FactsError, Sites};
-use crate::{NewKeys, Remedy, Request};
+use crate::facts::FactsError;
+use crate::{Desk, NewKeys, Remedy, Request};
 
 /// The holders of a list, and what is to become of each.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -33,7 +34,8 @@ pub struct EnrolmentPlan {
     pub remedy: Option<Remedy>,
     /// The holders of the planned lines, by the index of their line.
     new: BTreeMap<usize, Enrolment>,
-    names: BTreeMap<CredentialId, Naming>,
+    /// Their names in kanji and kana, by the same index.
+    names: BTreeMap<usize, JapaneseNames>,
 }
 
 impl EnrolmentPlan {
@@ -99,20 +101,23 @@ impl EnrolmentPlan {
             Ok(sheet) => sheet,
             Err(error) => return self.warnings.push(Reason::NameLeftOut { reason: error.text() }.text()),
         };
-        let mut wanted = BTreeMap::from_iter(self.new.iter().map(|(place, one)| (one.holder.as_str(), (*place, one))));
+        let mut wanted = BTreeMap::from_iter(self.new.iter().map(|(place, one)| (one.holder.as_str(), *place)));
         for row in sheet.rows.iter().filter(|row| sheet.has_header && row.fault.is_none()) {
             let [holder, kanji, kana] = &row.values;
-            let Some((place, one)) = wanted.remove(holder.to_ascii_lowercase().as_str()) else { continue };
-            match naming(one.credential, kanji, kana) {
-                Ok(name) => self.names.extend(name.map(|name| (one.credential, name))),
+            let Some(place) = wanted.remove(holder.to_ascii_lowercase().as_str()) else { continue };
+            match japanese_names(kanji, kana) {
+                Ok(names) => self.names.extend(names.map(|names| (place, names))),
                 Err(reason) => self.lines[place].warn(&Reason::NameLeftOut { reason: reason.text() }),
             }
         }
     }
 
-    /// Settles the lines whose holder has a credential, and warns of those who seem to have one under another identifier.
-    pub async fn compare(&mut self, sites: &Sites) -> Result<(), FactsError> {
+    /// Settles the lines whose holder has a credential, and warns of those who seem to have one under another identifier, or
+    /// whose enrolment waits in the inbox.
+    pub async fn compare(&mut self, desk: &Desk) -> Result<(), FactsError> {
+        let sites = desk.sites()?;
         self.settle_enrolled(&find_enrolled(sites, self.new.values().map(|one| &one.holder)).await?);
+        self.follow_waiting(&Box::pin(waiting_enrolments(desk)).await);
         if let Err(error) = self.warn_of_namesakes(sites.client()).await {
             self.warnings.push(Reason::NamesakesUnchecked { reason: error.text() }.text());
         }
@@ -140,6 +145,19 @@ impl EnrolmentPlan {
             }
             false
         });
+    }
+
+    /// Gives each holder the credential that a waiting order has for her. The same request then drafts the same orders, so
+    /// that its delivery joins those in the inbox.
+    fn follow_waiting(&mut self, waiting: &BTreeMap<Name, (Enrolment, Reference)>) {
+        for (place, one) in &mut self.new {
+            let Some((posted, reference)) = waiting.get(&one.holder) else { continue };
+            let line = &mut self.lines[*place];
+            line.warn(&Reason::EnrolmentWaits { reference: reference.to_string() });
+            if posted.subject == one.subject {
+                one.credential = *line.credential.insert(posted.credential);
+            }
+        }
     }
 
     /// Finds the holders whose name and serial number also belong to another identifier, in the cluster or earlier in the
@@ -185,7 +203,10 @@ impl EnrolmentPlan {
     /// Returns the requests that record the new holders' names. The officers who approve such keys can approve them.
     #[must_use]
     pub fn name_requests(&self, keys: &NewKeys) -> Vec<Request> {
-        let names = Vec::from_iter(self.new.values().filter_map(|one| self.names.get(&one.credential)).cloned());
+        let names = Vec::from_iter(self.new.iter().filter_map(|(place, one)| {
+            let (kanji, kana) = self.names.get(place)?.clone();
+            Some(Naming::Holder { credential: one.credential, kanji, kana })
+        }));
         let with_keys = *keys != NewKeys::Ed25519;
         let request = |names: &[Naming]| Request::order(OrderCommand::RecordNames { names: names.to_vec(), with_keys });
         names.chunks(ORDER_ENTRIES_MAX).map(request).collect()

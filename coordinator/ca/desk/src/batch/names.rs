@@ -2,7 +2,7 @@
 
 use warifu_core::directory::fold;
 use warifu_pages::text;
-use warifu_protocol::CredentialId;
+use warifu_protocol::Note;
 use warifu_protocol::directory::Naming;
 
 use super::columns::{HOLDER, KANA, KANJI};
@@ -27,19 +27,25 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, list: List) -> Re
         let has = |known: &Option<String>, new: &str| {
             new.is_empty() || known.as_ref().is_some_and(|known| known.replace('\u{3000}', " ") == new)
         };
-        let changes = naming(row.credential, &kanji, &kana).and_then(|name| match name {
+        let changes = japanese_names(&kanji, &kana).and_then(|names| match names {
             None => Err(Reason::NoName),
             Some(_) if has(&row.kanji, &kanji) && has(&row.kana, &kana) => Ok(Changes::default()),
-            name => Ok(Changes { name, ..Changes::default() }),
+            Some((kanji, kana)) => Ok(Changes {
+                name: Some(Naming::Holder { credential: row.credential, kanji, kana }),
+                ..Changes::default()
+            }),
         });
         draft.add(line, changes);
     }
     Ok(())
 }
 
+/// A name in kanji, and its reading in kana.
+pub(super) type JapaneseNames = (Option<Note>, Option<Note>);
+
 /// Returns the names of two cells. A cell in Latin letters is ignored, because the subject has that name.
-pub(super) fn naming(credential: CredentialId, kanji: &str, kana: &str) -> Result<Option<Naming>, Reason> {
+pub(super) fn japanese_names(kanji: &str, kana: &str) -> Result<Option<JapaneseNames>, Reason> {
     let japanese = |cell: &str| if fold(cell).is_ascii() { Ok(None) } else { optional_name(cell) };
     let (kanji, kana) = (japanese(kanji)?, japanese(kana)?);
-    Ok((kanji.is_some() || kana.is_some()).then_some(Naming::Holder { credential, kanji, kana }))
+    Ok((kanji.is_some() || kana.is_some()).then_some((kanji, kana)))
 }

@@ -51,6 +51,9 @@ messages! {
         Namesake { holder: Name, other: Name } =>
             "加入者 {holder} は、加入者 {other} と氏名と番号が同じです。別人であることを確認してください。",
             "holder {holder} has the same name and serial number as holder {other}: check that they are different people";
+        EnrolmentWaits { reference: String } =>
+            "承認箱の指示 {reference} が、この加入者を登録します。同じ内容ならその指示を使い、異なれば別の指示を起案します。",
+            "order {reference} in the inbox enrols this holder already: the same request joins it, and any other is a second order";
         CredentialUnknown { credential: CredentialId } =>
             "{credential} は登録されていません。",
             "the cluster has no credential {credential}";

@@ -12,7 +12,7 @@ use super::run::Batch;
 use super::selection::Holders;
 use super::stops::{self, Stop};
 use super::{bindings, certificates, names, next_keys, places};
-use crate::delivery::join_waiting;
+use crate::delivery::{IfUnlisted, join_waiting};
 use crate::orders::{Attachment, OrderError};
 use crate::progress::Activity;
 use crate::{Desk, OrderPlan, Progress};
@@ -84,7 +84,7 @@ impl Desk {
         }
         let (reading, repeats) = (draft.reading.take(), std::mem::take(&mut draft.repeats));
         let (mut lines, mut orders) = draft.finish();
-        Line::replace_orders(&mut lines, &join_waiting(self, &mut orders).await?);
+        Line::replace_orders(&mut lines, &join_waiting(self, &mut orders, IfUnlisted::Fail).await?);
         Ok(Batch { lines, plan: OrderPlan::new(orders, Attachment::None), reading, repeats })
     }
 }

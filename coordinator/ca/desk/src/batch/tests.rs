@@ -210,7 +210,7 @@ async fn a_batch_can_run_as_a_task_of_its_own() {
         let lines = super::plan_csrs(desk.sites()?, Holders::Named(Vec::new()), &[]).await?;
         super::fetch_csrs(desk.sites()?, lines, &|_| Ok(()), &Silent).await?;
         let list = List { input: Input { name: String::new(), bytes: b"dr-1,Hanako,1".into() }, as_written: true };
-        super::EnrolmentPlan::read(&list)?.compare(desk.sites()?).await?;
+        super::EnrolmentPlan::read(&list)?.compare(&desk).await?;
         crate::directory::sessions(&client, None).await?;
         crate::directory::terminals(&client, None).await?;
         batch.run(&desk, Approvers { keys: Vec::new(), if_incomplete: IfIncomplete::Post }, StopWait::No, &Silent).await

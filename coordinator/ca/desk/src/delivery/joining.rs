@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use warifu_client::clock::now;
-use warifu_protocol::{OrderBody, OrderCommand, OrderId, Sha256, UnixMillis};
+use warifu_protocol::{Enrolment, Name, OrderBody, OrderCommand, OrderId, Reference, Sha256, UnixMillis};
 
 use crate::facts::Claim;
 use crate::inbox::{Inbox, InboxState, Item, Scope};
@@ -13,21 +13,31 @@ use crate::orders::{Desk, OrderError, OrderFile, awaits_backup};
 /// An order that ends sooner may expire while officers read it, so it is written again.
 pub(crate) const REMAINING_MILLIS_MIN: u64 = 10 * 60 * 1000;
 /// The time for which stops and single orders wait to learn of equal orders. After it they are posted anew.
-pub(super) const JOIN_PATIENCE: Duration = Duration::from_secs(5);
+const JOIN_PATIENCE: Duration = Duration::from_secs(5);
+
+/// What becomes of a request if the inbox cannot be listed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IfUnlisted {
+    /// It goes on, because the inbox may still take its orders. A stop always does.
+    PostAnew,
+    /// It fails, because a repeated list could fill the inbox.
+    Fail,
+}
 
 /// Replaces each order by an equal one that waits in the inbox, with its approvals. A request that is made again, by the
 /// same officer or by the next, then adds nothing to the inbox. Returns the new identifier of each replaced order.
 pub(crate) async fn join_waiting(
     desk: &Desk,
     orders: &mut [OrderFile],
+    if_unlisted: IfUnlisted,
 ) -> Result<BTreeMap<OrderId, OrderId>, OrderError> {
     let mut may_wait = orders.iter().filter(|order| desk.approvals_needed(order) > 1 || order.switched().is_some());
     let Some(first) = may_wait.next() else { return Ok(BTreeMap::new()) };
-    let mut waiting = if first.0.body.command.is_stopping() {
-        let found = tokio::time::timeout(JOIN_PATIENCE, equal_orders(desk, &Inbox::of(desk)?, orders)).await;
-        found.ok().and_then(Result::ok).unwrap_or_default()
+    let equal = equal_orders(desk, orders);
+    let mut waiting = if if_unlisted == IfUnlisted::PostAnew || first.0.body.command.is_stopping() {
+        tokio::time::timeout(JOIN_PATIENCE, equal).await.ok().and_then(Result::ok).unwrap_or_default()
     } else {
-        equal_orders(desk, &Inbox::open(desk).await?, orders).await?
+        equal.await?
     };
     let mut replaced = BTreeMap::new();
     for order in orders {
@@ -51,12 +61,21 @@ pub(crate) async fn join_waiting(
     Ok(replaced)
 }
 
+/// Returns the enrolments that officers have posted and that are still open, each with its order, by holder.
+pub(crate) async fn waiting_enrolments(desk: &Desk) -> BTreeMap<Name, (Enrolment, Reference)> {
+    let listed = tokio::time::timeout(JOIN_PATIENCE, async { Inbox::of(desk)?.list(Scope::Open).await }).await;
+    let mut waiting = BTreeMap::new();
+    for item in listed.into_iter().flatten().flatten().filter(|item| item.posted_by.is_some()) {
+        for one in item.command().and_then(OrderCommand::ordered_keys).unwrap_or_default() {
+            waiting.insert(one.holder.clone(), (one.clone(), Reference::of(item.digest)));
+        }
+    }
+    waiting
+}
+
 /// Returns the orders in the inbox that have the content of one of these and can still be applied, by their content.
-async fn equal_orders(
-    desk: &Desk,
-    inbox: &Inbox,
-    orders: &[OrderFile],
-) -> Result<BTreeMap<Sha256, OrderFile>, OrderError> {
+async fn equal_orders(desk: &Desk, orders: &[OrderFile]) -> Result<BTreeMap<Sha256, OrderFile>, OrderError> {
+    let inbox = Inbox::of(desk)?;
     let (wanted, until) = (BTreeSet::from_iter(orders.iter().map(content)), now().plus(REMAINING_MILLIS_MIN));
     let mut equal: BTreeMap<Sha256, OrderFile> = (inbox.list(Scope::Open).await?.into_iter())
         .filter(|item| item.state == InboxState::Waiting || is_approved_switch(item))

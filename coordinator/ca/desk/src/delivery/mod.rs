@@ -3,6 +3,7 @@
 
 mod joining;
 
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_api::ProblemCode;
@@ -11,8 +12,7 @@ use warifu_pages::text;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CommandClass, OrderCommand, OrderId};
 
-use self::joining::JOIN_PATIENCE;
-pub(crate) use self::joining::{REMAINING_MILLIS_MIN, join_waiting};
+pub(crate) use self::joining::{IfUnlisted, REMAINING_MILLIS_MIN, join_waiting, waiting_enrolments};
 use crate::Progress;
 use crate::inbox::{Inbox, Item, Suspensions};
 use crate::orders::{
@@ -31,10 +31,10 @@ pub enum IfIncomplete {
     AskOthers,
 }
 
-/// The officers who are present, and have read a plan.
-pub struct Approvers {
+/// The officers who are present, and have read a plan. A key that is passed by value is dropped once it has signed.
+pub struct Approvers<Key = OfficerKey> {
     /// The first officer posts the orders that must wait. For a revocation, it is the first who may suspend.
-    pub keys: Vec<OfficerKey>,
+    pub keys: Vec<Key>,
     pub if_incomplete: IfIncomplete,
 }
 
@@ -79,14 +79,29 @@ impl Desk {
             plan.orders.extend(part.orders);
             plan.attachment = part.attachment;
         }
+        Box::pin(self.check_resumptions(&plan.orders)).await?;
         let may_post = officers > 0 && if_incomplete.for_orders(&plan.orders) != IfIncomplete::Fail;
         let will_wait =
             |order: &OrderFile| self.approvals_needed(order) > officers || order.0.body.command.class().needs_consent();
         if may_post && plan.orders.iter().any(will_wait) {
-            // An inbox that cannot be listed may still take the order.
-            let _ = tokio::time::timeout(JOIN_PATIENCE, Box::pin(join_waiting(self, &mut plan.orders))).await;
+            Box::pin(join_waiting(self, &mut plan.orders, IfUnlisted::PostAnew)).await?;
         }
         Ok(plan)
+    }
+
+    /// Refuses to resume a credential that is not suspended. The order names the version in which the sites show that, so
+    /// it could never be applied.
+    async fn check_resumptions(&self, orders: &[OrderFile]) -> Result<(), OrderError> {
+        for OrderFile(order, _) in orders {
+            if let (OrderCommand::Resume { credential }, Ok(sites)) = (&order.body.command, self.sites())
+                && let Some(row) = sites.by_id_at_once(&[*credential]).await.get(credential)
+                && row.version == order.body.object_version
+                && row.state != CredentialState::Suspended
+            {
+                return Err(OrderError::NotSuspended { state: row.state });
+            }
+        }
+        Ok(())
     }
 
     /// Adds the officers' approvals to a plan, and submits it or lets it wait in the inbox. An officer who is the dealer of
@@ -97,7 +112,7 @@ impl Desk {
     pub async fn deliver(
         &self,
         plan: OrderPlan,
-        approvers: Approvers,
+        approvers: Approvers<impl Borrow<OfficerKey>>,
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Result<Delivered, OrderError> {
@@ -120,7 +135,7 @@ impl Desk {
         &self,
         pace: Pace,
         mut plan: OrderPlan,
-        Approvers { mut keys, if_incomplete }: Approvers,
+        Approvers { mut keys, if_incomplete }: Approvers<impl Borrow<OfficerKey>>,
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Result<Delivery, OrderError> {
@@ -128,11 +143,11 @@ impl Desk {
         self.approve_with(&inbox, &mut plan.orders, &keys, if_incomplete)?;
         // The poster of a revocation signs its suspension too, so her role must allow that.
         if plan.orders.iter().any(OrderFile::is_revocation) {
-            keys.sort_by_key(|key| !self.cluster.role_approves(key.officer().role, CommandClass::Suspend));
+            keys.sort_by_key(|key| !self.cluster.role_approves(key.borrow().officer().role, CommandClass::Suspend));
         }
 
         let (mut replaced, mut posted, mut post) = (BTreeMap::new(), Vec::new(), None);
-        if let Some(poster) = keys.first().filter(|_| if_incomplete != IfIncomplete::Fail) {
+        if let Some(poster) = keys.first().map(Borrow::borrow).filter(|_| if_incomplete != IfIncomplete::Fail) {
             replaced = self.replace_ended_revocations(&inbox, &mut plan, poster).await;
             posted = self.take_waiting(&inbox, &mut plan.orders, pace).await;
             post = (!posted.is_empty()).then(|| inbox.sign_post(&posted, poster));
@@ -141,7 +156,7 @@ impl Desk {
         // A key stays open only while it may have more to sign.
         let suspends = plan.orders.iter().any(OrderFile::is_revocation) && !keys.is_empty();
         let suspender = suspends.then(|| keys.remove(0));
-        keys.retain(|key| posted.iter().any(|order| order.is_dealt_by(&key.officer().id)));
+        keys.retain(|key| posted.iter().any(|order| order.is_dealt_by(&key.borrow().officer().id)));
 
         let items = match post {
             None => Ok(Vec::new()),
@@ -162,11 +177,11 @@ impl Desk {
         &self,
         inbox: &Inbox,
         orders: &mut [OrderFile],
-        keys: &[OfficerKey],
+        keys: &[impl Borrow<OfficerKey>],
         if_incomplete: IfIncomplete,
     ) -> Result<(), OrderError> {
         let (asks_others, mut seen) = (if_incomplete == IfIncomplete::AskOthers, BTreeSet::new());
-        for (place, key) in keys.iter().enumerate() {
+        for (place, key) in keys.iter().map(Borrow::borrow).enumerate() {
             let officer = key.officer();
             if !seen.insert(&officer.id) {
                 return Err(OrderError::ApprovedAlready { officer: officer.id.clone() });
@@ -240,7 +255,7 @@ impl Desk {
         &self,
         inbox: &Inbox,
         results: Vec<(&OrderFile, Result<Sent, OrderError>)>,
-        key: OfficerKey,
+        key: impl Borrow<OfficerKey>,
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Vec<Result<Sent, OrderError>> {
@@ -249,7 +264,7 @@ impl Desk {
             if let Err(OrderError::Api(error)) = result
                 && error.is(ProblemCode::RevocationIncomplete)
             {
-                suspensions.add(self, order, &key);
+                suspensions.add(self, order, key.borrow());
             }
         }
         drop(key);

@@ -1,5 +1,6 @@
 //! Posting, approving and declining orders.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -33,7 +34,7 @@ const COMMAND_BYTES: usize = LOG_ENTRY_BYTES_MAX / 2;
 
 /// Signed changes to the inbox. Sending them needs no key.
 #[derive(Clone, Debug, Default)]
-pub struct InboxSubmission {
+pub(crate) struct InboxSubmission {
     commands: Vec<InboxCommand>,
     /// Complete stops, which go straight to the nodes because that needs no leader and yields receipts.
     stops: Vec<OrderFile>,
@@ -106,7 +107,7 @@ impl Arrival {
 }
 
 impl Inbox {
-    /// Posts orders as one batch: [`Self::sign_post`], then [`Self::send`].
+    /// Posts orders as one batch, with the approval of this officer if her role can give one.
     pub async fn post(
         &self,
         orders: &[OrderFile],
@@ -116,7 +117,7 @@ impl Inbox {
         self.send(self.sign_post(orders, officer)?, StopWait::UntilDone, progress).await
     }
 
-    /// Approves orders: [`Self::sign_approval`], then [`Self::send`].
+    /// Approves the orders that the items hold.
     pub async fn approve(
         &self,
         items: &[Item],
@@ -125,6 +126,28 @@ impl Inbox {
         progress: &dyn Progress,
     ) -> Result<Vec<Item>, OrderError> {
         self.send(self.sign_approval(items, officer)?, wait, progress).await
+    }
+
+    /// As [`Self::post`], and then deals the keys that wait for this officer. Otherwise her key is dropped once it has signed.
+    pub async fn post_and_deal(
+        &self,
+        orders: &[OrderFile],
+        officer: OfficerKey,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Result<Vec<Item>, OrderError> {
+        self.send_and_deal(self.sign_post(orders, &officer)?, vec![officer], wait, progress).await
+    }
+
+    /// As [`Self::post_and_deal`], for [`Self::approve`].
+    pub async fn approve_and_deal(
+        &self,
+        items: &[Item],
+        officer: OfficerKey,
+        wait: StopWait,
+        progress: &dyn Progress,
+    ) -> Result<Vec<Item>, OrderError> {
+        self.send_and_deal(self.sign_approval(items, &officer)?, vec![officer], wait, progress).await
     }
 
     /// Declines orders, and returns them as they are afterwards. An order that was applied meanwhile stays done.
@@ -145,7 +168,7 @@ impl Inbox {
 
     /// Signs orders as one batch, and adds the officer's approval to those that the officer's role can approve. The
     /// officer must have read them.
-    pub fn sign_post(&self, orders: &[OrderFile], officer: &OfficerKey) -> Result<InboxSubmission, OrderError> {
+    pub(crate) fn sign_post(&self, orders: &[OrderFile], officer: &OfficerKey) -> Result<InboxSubmission, OrderError> {
         self.check_member(officer)?;
         let entry = officer.officer();
         let digests: Vec<Sha256> = orders.iter().map(|order| order.0.body.digest()).collect();
@@ -187,7 +210,7 @@ impl Inbox {
     ///
     /// # Errors
     /// [`OrderError::NotWaiting`] if [`Item::may_approve`] is false for one of them.
-    pub fn sign_approval(&self, items: &[Item], officer: &OfficerKey) -> Result<InboxSubmission, OrderError> {
+    fn sign_approval(&self, items: &[Item], officer: &OfficerKey) -> Result<InboxSubmission, OrderError> {
         self.check_member(officer)?;
         let entry = officer.officer();
         let (mut endorsements, mut stops, mut expected) = (Vec::new(), Vec::new(), Vec::new());
@@ -222,7 +245,7 @@ impl Inbox {
     /// an item for each order. The call is safe to repeat.
     ///
     /// In a strict cluster, a revocation that still lacks approvals suspends its credential, and its item has a [`Caveat`].
-    pub async fn send(
+    pub(crate) async fn send(
         &self,
         mut submission: InboxSubmission,
         wait: StopWait,
@@ -249,19 +272,19 @@ impl Inbox {
     }
 
     /// As [`Self::send`], and then deals the keys that wait for these officers. The other officers' keys are dropped first.
-    pub async fn send_and_deal(
+    pub(crate) async fn send_and_deal(
         &self,
         submission: InboxSubmission,
-        mut keys: Vec<OfficerKey>,
+        mut keys: Vec<impl Borrow<OfficerKey>>,
         wait: StopWait,
         progress: &dyn Progress,
     ) -> Result<Vec<Item>, OrderError> {
         let orders = || submission.expected.iter().flat_map(|one| &one.order);
-        keys.retain(|key| orders().any(|order| order.is_dealt_by(&key.officer().id)));
+        keys.retain(|key| orders().any(|order| order.is_dealt_by(&key.borrow().officer().id)));
         let mut items = self.send(submission, wait, progress).await?;
         for key in keys {
-            if items.iter().any(|item| item.may_deal(key.officer())) {
-                items = Box::pin(self.deal(&items, &key, progress)).await?;
+            if items.iter().any(|item| item.may_deal(key.borrow().officer())) {
+                items = Box::pin(self.deal(&items, key.borrow(), progress)).await?;
             }
         }
         Ok(items)
@@ -374,7 +397,7 @@ impl Inbox {
     }
 
     /// Refuses an officer whose signatures the nodes would refuse.
-    pub fn check_member(&self, key: &OfficerKey) -> Result<(), OrderError> {
+    pub(crate) fn check_member(&self, key: &OfficerKey) -> Result<(), OrderError> {
         let officer = key.officer();
         if self.desk.cluster.officer(&officer.id) != Some(officer) && !self.desk.lacks_roster() {
             return Err(OrderError::NotAnOfficer { officer: officer.id.clone() });

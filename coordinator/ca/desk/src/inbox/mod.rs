@@ -11,7 +11,6 @@ mod reads;
 mod suspensions;
 
 pub use crate::orders::Caveat;
-pub use changes::InboxSubmission;
 pub use item::{Item, is_shown_in_full, is_whole_batch};
 pub use reads::{Inbox, Scope};
 pub(crate) use suspensions::Suspensions;

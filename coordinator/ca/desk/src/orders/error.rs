@@ -7,8 +7,9 @@ use warifu_client::connection::ConnectionError;
 use warifu_client::error::ErrorKind;
 use warifu_client::keys::LocalKeyError;
 use warifu_protocol::strict::Unconverted;
+use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    CeremonyId, ClusterId, KeyRule, Name, NodeId, ObjectVersion, OfficerRole, Reference, Refusal, UnixMillis,
+    CeremonyId, ClusterId, KeyRule, Name, NodeId, ObjectVersion, OfficerRole, Reference, Refusal, SessionId, UnixMillis,
 };
 use warifu_threshold::rsa::generate::Unsupported;
 
@@ -64,6 +65,12 @@ pub enum OrderError {
     OneTimeKeysRefused { reason: OneTimeKeyFault },
     #[error("the order expired at {not_after}; write a new order")]
     Expired { not_after: UnixMillis },
+    #[error("the credential is {state}, and only a suspended one can be resumed")]
+    NotSuspended { state: CredentialState },
+    #[error(
+        "the cluster knows no session {session}, so nothing was closed: take its identifier from the list of sessions"
+    )]
+    SessionUnknown { session: SessionId },
     /// An order may not be changed once it is approved.
     #[error("the order has approvals and can no longer be changed")]
     Approved,

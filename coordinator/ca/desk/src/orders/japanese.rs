@@ -1,6 +1,6 @@
 //! The errors of orders in Japanese.
 
-use warifu_pages::{Explain, Language, glossary};
+use warifu_pages::{Explain, Language, Localize as _, glossary};
 
 use super::error::OrderError;
 use super::faults::{DealingFault, RequestFault};
@@ -15,7 +15,7 @@ impl Explain for OrderError {
             Self::Connection(error) => error.japanese(),
             Self::Conversion(fault) => fault.japanese(),
             Self::Renewal(fault) => fault.japanese(),
-Self::Unconverted(_) => warifu_facts::applications::Obstacle::Unconverted.japanese(),
+            Self::Unconverted(_) => warifu_facts::applications::Obstacle::Unconverted.japanese(),
             Self::MemoryUnprotected { .. } => "この端末では、鍵がスワップやコアダンプに残るおそれがあるため、完全な鍵を扱えません。\
                  端末の管理者に、スワップを無効にするか、メモリのロックを許可するよう依頼してください。\
                  試用の鍵に限り、WARIFU_ALLOW_UNPROTECTED_MEMORY=1 でこの確認を省略できます。".to_owned(),
@@ -57,6 +57,10 @@ Self::Unconverted(_) => warifu_facts::applications::Obstacle::Unconverted.japane
                     .to_owned()
             }
             Self::Expired { .. } => "指示の有効期限が過ぎています。作り直してください。".to_owned(),
+            Self::NotSuspended { state } => {
+                format!("加入者の状態は「{}」です。再開できるのは、一時停止中の加入者だけです。", state.localize(Language::Japanese))
+            }
+            Self::SessionUnknown { .. } => "このセッションは登録されていません。セッションの一覧を開き直してください。".to_owned(),
             Self::Approved => "承認された指示は変更できません。作り直してください。".to_owned(),
             Self::AttachmentMissing(_)
             | Self::AttachmentUnexpected(_)

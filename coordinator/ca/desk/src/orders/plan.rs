@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use warifu_api::OrderAnswer;
+use warifu_api::{OrderAnswer, ProblemCode};
 use warifu_pages::Text;
 use warifu_pki::Crl;
 use warifu_protocol::{ClusterRecord, CrlSet, ImportPacket, OrderCommand, OrderId, Sha256};
@@ -186,6 +186,11 @@ impl OrderPlan {
             (OrderCommand::Import { .. }, _) => Err(OrderError::AttachmentMissing(Kind::Packets)),
             (OrderCommand::DealKeys { .. }, _) => Err(OrderError::AttachmentMissing(Kind::RsaKeys)),
             (_, Attachment::Crls(_)) => Err(OrderError::AttachmentUnexpected(Kind::Crls)),
+            // The nodes word this refusal for the holder.
+            (&OrderCommand::CloseSession { session }, Attachment::None) => match send_order(client, order).await {
+                Err(error) if error.is(ProblemCode::SessionUnknown) => Err(OrderError::SessionUnknown { session }),
+                answer => Ok(answer?),
+            },
             (_, Attachment::None) => {
                 let answer = send_order(client, order).await?;
                 if answer.index.is_none() && !order.0.body.command.is_stopping() {

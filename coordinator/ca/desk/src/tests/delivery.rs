@@ -1,14 +1,19 @@
-//! Who posts an order, and which waiting order it joins.
+//! Who posts an order, which waiting order it joins, and which is refused.
+
+use std::assert_matches;
 
 use warifu_coordinator_testkit::OfficerFiles;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{OfficerRole, OrderCommand};
 use warifu_testkit::{MockTls, World};
+use warifu_threshold::rsa::KeySize;
 
-use super::coordinator::{Coordinator, Lying as _, desk};
-use super::results::by;
-use crate::orders::{Attachment, Request};
-use crate::{Desk, IfIncomplete, OrderPlan, Silent, StopWait};
+use super::coordinator::{Coordinator, Lying as _, desk, ready_now};
+use super::results::{by, with_approvals};
+use crate::batch::{EnrolmentPlan, List};
+use crate::inbox::{Inbox, Scope};
+use crate::orders::{Attachment, OrderError, Request};
+use crate::{Desk, IfIncomplete, NewKeys, OrderPlan, Silent, StopWait};
 
 async fn proposed(desk: &Desk, command: OrderCommand) -> OrderPlan {
     let requests = vec![Request::Order { command, version: None }];
@@ -46,4 +51,48 @@ async fn a_waiting_revocation_suspends_even_if_the_first_officer_may_not() {
     desk.deliver(plan, by(keys), StopWait::No, &Silent).await.expect("it is posted");
     let rows = desk.sites().expect("a client").by_id_at_once(&[credential]).await;
     assert_eq!(rows[&credential].state, CredentialState::Suspended);
+}
+
+#[tokio::test]
+async fn repeated_enrolment_joins_the_waiting_orders() {
+    let (tls, mut world) = (MockTls::default(), World::present());
+    let officers = [("desk-1", OfficerRole::SecurityOfficer), ("desk-2", OfficerRole::SecurityOfficer)];
+    let keys = OfficerFiles::join(&mut world, &officers).keys;
+    let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
+    let row = [("holder", "dr-1"), ("common_name", "Hanako Iryo"), ("serial_number", "1"), ("kanji", "医療 花子")];
+    let list = List::of_row(&row.map(|(column, value)| (column, Some(value.to_owned()))));
+    for (key, is_warned, open) in [(&keys[0], false, 2), (&keys[0], true, 2), (&keys[1], true, 0)] {
+        let mut holders = EnrolmentPlan::read(&list).expect("a list");
+        holders.compare(&desk).await.expect("facts");
+        assert_eq!(holders.lines[0].detail.en.contains("in the inbox"), is_warned);
+        let (requests, if_incomplete) = (holders.requests(NewKeys::RsaAtSites(KeySize::Rsa2048)), IfIncomplete::Post);
+        let plan = desk.propose(requests, (1, if_incomplete), &Silent).await.expect("a plan");
+        let approvers = crate::Approvers { keys: vec![key], if_incomplete };
+        desk.deliver(plan, approvers, StopWait::No, &Silent).await.expect("it is delivered");
+        assert_eq!(Inbox::of(&desk).expect("a client").list(Scope::Open).await.expect("a list").len(), open);
+    }
+}
+
+#[tokio::test]
+async fn only_a_suspended_holder_gets_a_resumption() {
+    let (tls, (mut world, [active, revoked])) = (MockTls::default(), ready_now());
+    world.must_order(OrderCommand::Revoke { credential: revoked.credential });
+    let one = Coordinator::of(&world, &tls);
+    let desk = desk(&world, &tls, &[&one]);
+    for credential in [active.credential, revoked.credential] {
+        let requests = vec![Request::order(OrderCommand::Resume { credential })];
+        let plan = desk.propose(requests, (1, IfIncomplete::AskOthers), &Silent).await;
+        assert_matches!(plan, Err(OrderError::NotSuspended { .. }));
+    }
+    one.cluster().change(|world| world.must_order(OrderCommand::Suspend { credential: active.credential }));
+    proposed(&desk, OrderCommand::Resume { credential: active.credential }).await;
+}
+
+#[tokio::test]
+async fn unknown_session_is_explained_to_the_officer() {
+    let (tls, world) = (MockTls::default(), World::present());
+    let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
+    let plan = with_approvals(&world, &proposed(&desk, OrderCommand::CloseSession { session: [7; 32].into() }).await);
+    let sent = plan.submit(desk.sites().expect("a client"), StopWait::No, &Silent).await;
+    assert_matches!(sent.map_err(|failure| failure.error), Err(OrderError::SessionUnknown { .. }));
 }

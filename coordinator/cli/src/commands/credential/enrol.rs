@@ -117,7 +117,7 @@ impl EnrolArgs {
             }
         };
         let unchecked = match desk {
-            Ok(desk) => match async { plan.compare(desk.sites()?).await }.await {
+            Ok(desk) => match plan.compare(desk).await {
                 // An order that is only written to a file can do without the cluster.
                 Err(error) if !self.order.submits() && !self.skip_existing => Some(chain(&error)),
                 compared => compared.map(|()| None)?,
