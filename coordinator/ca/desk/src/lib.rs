@@ -49,6 +49,8 @@ mod remedy;
 pub mod renewal;
 pub mod roster;
 pub mod rsa_keys;
+#[cfg(test)]
+mod test_support;
 #[cfg(all(test, unix))]
 mod tests;
 pub mod work;

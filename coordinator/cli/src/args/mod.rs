@@ -6,6 +6,7 @@ mod connection;
 mod inbox;
 mod key_files;
 mod order;
+mod output;
 mod passphrase;
 mod registrar;
 mod rows;
@@ -20,9 +21,9 @@ pub(crate) use connection::{ConnectionArgs, OfficerConnectionArgs};
 pub(crate) use inbox::{conclude, print_items};
 pub(crate) use key_files::{RsaKeyArgs, key_passphrase};
 pub(crate) use order::{
-    OrderArgs, announce_suspension, applied_text, approval_question, print_outcomes, print_review, reviews,
-    warn_unstopped,
+    OrderArgs, announce_suspension, applied_text, approval_question, print_outcomes, print_reviews, warn_unstopped,
 };
+pub(crate) use output::check_new_file;
 pub(crate) use passphrase::PassphraseArgs;
 pub(crate) use registrar::RegistrarArgs;
 pub(crate) use rows::RowsArgs;

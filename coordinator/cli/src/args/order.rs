@@ -261,7 +261,7 @@ impl OrderArgs {
 ///
 /// # Errors
 /// If the sites do not sign whom the orders affect, unless `may_be_offline` and no coordinator responds.
-pub(crate) async fn reviews(
+async fn reviews(
     desk: &Desk,
     orders: &[OrderFile],
     about: &[PathBuf],
@@ -291,20 +291,28 @@ pub(crate) fn warn_unstopped(desk: &Desk, orders: &[OrderFile], console: Console
     }
 }
 
-/// Shows everything that an officer reads before the key is used.
-pub(crate) fn print_review(
-    Review { description, changes, warnings, departures, holders, keys, digest, references: _ }: Review,
+/// Shows everything that an officer reads before the key is used. It fails as [`reviews`] does.
+pub(crate) async fn print_reviews(
+    desk: &Desk,
+    orders: &[OrderFile],
+    about: &[PathBuf],
+    may_be_offline: bool,
     console: Console,
-) {
-    description.iter().for_each(|line| console.print(line));
-    if !changes.is_empty() {
-        console.print("changes to the cluster, according to the local genesis and roster:");
-        changes.iter().for_each(|line| console.print(format!("  {line}")));
+) -> Result<(), CommandError> {
+    for Review { description, changes, warnings, departures, holders, keys, digest, references: _ } in
+        reviews(desk, orders, about, may_be_offline).await?
+    {
+        description.iter().for_each(|line| console.print(line));
+        if !changes.is_empty() {
+            console.print("changes to the cluster, according to the local genesis and roster:");
+            changes.iter().for_each(|line| console.print(format!("  {line}")));
+        }
+        warnings.iter().chain(departures.iter().map(|text| &text.en)).for_each(|warning| console.warn(warning));
+        holders.iter().for_each(|line| console.print(line));
+        print_key_notes(&keys, console);
+        console.print(format!("SHA-256 of the order: {digest}"));
     }
-    warnings.iter().chain(departures.iter().map(|text| &text.en)).for_each(|warning| console.warn(warning));
-    holders.iter().for_each(|line| console.print(line));
-    print_key_notes(&keys, console);
-    console.print(format!("SHA-256 of the order: {digest}"));
+    Ok(())
 }
 
 fn print_key_notes(notes: &[KeyNote], console: Console) {

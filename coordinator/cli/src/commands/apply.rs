@@ -17,7 +17,7 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, CredentialId, Note, Sha256};
 use zeroize::Zeroizing;
 
-use crate::args::{CardArgs, ConnectionArgs, RegistrarArgs, prompt_pin};
+use crate::args::{CardArgs, ConnectionArgs, RegistrarArgs, check_new_file, prompt_pin};
 use crate::console::Console;
 use crate::error::CommandError;
 
@@ -120,9 +120,8 @@ pub(crate) async fn run(args: ApplyArgs) -> Result<(), CommandError> {
     let intermediates =
         args.intermediates.as_deref().map(files::read_certificates_der).transpose()?.unwrap_or_default();
     let registrar = match &args.out {
-        Some(out) if out.exists() => return Err(files::exists(out).into()),
         Some(out) => {
-            files::check_place(out)?;
+            check_new_file(out)?;
             args.registrar.optional(&args.connection)?
         }
         None => Some(args.registrar.client(&args.connection)?),

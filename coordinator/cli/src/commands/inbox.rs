@@ -3,19 +3,20 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use warifu_application::RegistrarClient;
 use warifu_client::error::{ErrorKind, chain};
 use warifu_client::keys::{OfficerKey, OfficerKeyFile};
 use warifu_desk::StopWait;
 use warifu_desk::applications::{hold_back_unchecked, hold_back_unverified};
-use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, Scope, is_shown_in_full, is_whole_batch};
+use warifu_desk::inbox::{Inbox, InboxState, Item, Reference, Scope, is_shown_in_full, is_whole_batch, orders_of};
 use warifu_desk::orders::{OrderError, OrderFile};
 use warifu_pages::Text;
 use warifu_protocol::{Note, OfficerEntry};
 
 use super::officer::{are_stops, load_orders};
 use crate::args::{
-    ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, RegistrarArgs, RosterPinArg, announce_suspension,
-    approval_question, conclude, print_items, print_review, required_genesis, reviews,
+    OfficerConnectionArgs, PassphraseArgs, RegistrarArgs, RosterPinArg, announce_suspension, approval_question,
+    conclude, print_items, print_reviews, required_genesis,
 };
 use crate::console::Console;
 use crate::error::CommandError;
@@ -115,19 +116,14 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
         _ => Vec::new(),
     };
     let inbox = Inbox::for_orders(&desk, are_stops(&to_post)).await?;
-    let mut applications = Applications {
-        inbox: inbox.clone(),
-        registrar,
-        connection: connection.connection(),
-        held: 0,
-        is_unchecked: false,
-    };
+    let registrar = registrar.optional(&connection.connection());
+    let mut applications = Applications { inbox: &inbox, registrar, held: 0, is_unchecked: false };
     match action {
         None => print_items(&inbox.list(if all { Scope::All } else { Scope::Open }).await?, officer.as_ref(), console),
         Some(InboxAction::Show { reference }) => {
             let mut items = inbox.select(&reference).await?;
             applications.check(&mut items, true, console).await;
-            review(&inbox, items.iter().filter_map(|item| item.order.clone()).collect(), console).await?;
+            print_reviews(inbox.desk(), &orders_of(&items), &[], false, console).await?;
             print_items(&items, officer.as_ref(), console);
             // A coordinator could hide an order now, and return it for `approve --yes`.
             if items.iter().any(|item| item.state.is_open()) && !is_shown_in_full(&reference, &items) {
@@ -139,12 +135,9 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
         Some(InboxAction::Approve { reference, yes, no_wait, passphrase }) => {
             let (path, officer) = signer()?;
             let mut items = to_approve(&inbox, &reference, yes, officer).await?;
-            applications.sift(&mut items, true, console).await;
-            let Some(key) = agree(&inbox, &items, yes, (path, &passphrase), console).await? else {
-                return applications.result();
-            };
-            applications.sift(&mut items, false, console).await;
-            conclude(&inbox.approve_and_deal(&items, key, wait(no_wait), &console).await?, console)?;
+            if let Some(key) = applications.agree(&mut items, yes, (path, &passphrase), console).await? {
+                conclude(&inbox.approve_and_deal(&items, key, wait(no_wait), &console).await?, console)?;
+            }
         }
         Some(InboxAction::Decline { reference, reason, passphrase }) => {
             let (items, key) = (selected(&inbox, &reference, false).await?, passphrase.open_key(signer()?.0)?);
@@ -168,16 +161,13 @@ pub(super) async fn run(args: InboxArgs, console: Console) -> Result<(), Command
             let (path, officer) = signer()?;
             let mut items = inbox.list(Scope::Open).await?;
             items.retain(|item| item.may_deal(officer));
-            applications.sift(&mut items, true, console).await;
-            let Some(key) = agree(&inbox, &items, yes, (path, &passphrase), console).await? else {
-                return applications.result();
-            };
-            applications.sift(&mut items, false, console).await;
-            conclude(&inbox.deal(&items, &key, &console).await?, console)?;
+            if let Some(key) = applications.agree(&mut items, yes, (path, &passphrase), console).await? {
+                conclude(&inbox.deal(&items, &key, &console).await?, console)?;
+            }
         }
         Some(InboxAction::Post { yes, no_wait, passphrase, .. }) => {
             let (path, _) = signer()?;
-            review_to_sign(&inbox, to_post.clone(), console).await?;
+            review_to_sign(&inbox, &to_post, console).await?;
             console.confirm(&approval_question(to_post.len()), yes)?;
             let key = passphrase.open_key(path)?;
             conclude(&inbox.post_and_deal(&to_post, key, wait(no_wait), &console).await?, console)?;
@@ -191,21 +181,21 @@ const fn wait(no_wait: bool) -> StopWait {
 }
 
 /// The applications behind orders.
-struct Applications {
-    inbox: Inbox,
-    registrar: RegistrarArgs,
-    connection: ConnectionArgs,
+struct Applications<'a> {
+    inbox: &'a Inbox,
+    /// A registrar that cannot be used holds back only the orders that need it.
+    registrar: Result<Option<RegistrarClient>, CommandError>,
     /// The number of orders that were left out.
     held: usize,
     /// True if an application could not be checked.
     is_unchecked: bool,
 }
 
-impl Applications {
+impl Applications<'_> {
     async fn check(&mut self, items: &mut [Item], shows: bool, console: Console) {
-        let behind = match self.registrar.optional(&self.connection) {
-            Ok(client) => hold_back_unverified(&self.inbox, client.as_ref(), items).await,
-            Err(error) => hold_back_unchecked(items, &Text::alike(chain(&error))).map_or(Ok(Vec::new()), Err),
+        let behind = match &self.registrar {
+            Ok(client) => hold_back_unverified(self.inbox, client.as_ref(), items).await,
+            Err(error) => hold_back_unchecked(items, &Text::alike(chain(error))).map_or(Ok(Vec::new()), Err),
         };
         self.is_unchecked |= !behind.as_ref().is_ok_and(|dossiers| dossiers.iter().all(|one| !one.is_unchecked()));
         if let Some(dossiers) = behind.ok().filter(|dossiers| shows && !dossiers.is_empty()) {
@@ -221,6 +211,34 @@ impl Applications {
             console.warn(format!("order {}: {}", Reference::of(item.digest), item.status()));
             self.held += 1;
         }
+    }
+
+    /// Shows the orders that may go on, asks the officer, and opens the key. Returns `None` if there are none.
+    async fn agree(
+        &mut self,
+        items: &mut Vec<Item>,
+        yes: bool,
+        (key, passphrase): (&Path, &PassphraseArgs),
+        console: Console,
+    ) -> Result<Option<OfficerKey>, CommandError> {
+        self.sift(items, true, console).await;
+        let Some(first) = items.first() else {
+            print_items(items, None, console);
+            return Ok(None);
+        };
+        review_to_sign(self.inbox, &orders_of(items), console).await?;
+        for site in items.iter().flat_map(|item| &item.objections) {
+            console.warn(format!("node {} does not consent: {}", site.node, site.reason));
+        }
+        let question = match first.state {
+            InboxState::Dealing { .. } => "Generate and deal these keys on this machine?".to_owned(),
+            _ => approval_question(items.len()),
+        };
+        console.confirm(&question, yes)?;
+        let key = passphrase.open_key(key)?;
+        // An application may have been refused while she was reading.
+        self.sift(items, false, console).await;
+        Ok(Some(key))
     }
 
     const fn result(&self) -> Result<(), CommandError> {
@@ -282,37 +300,8 @@ async fn selected(inbox: &Inbox, references: &[Reference], is_unread: bool) -> R
     Ok(all)
 }
 
-/// Shows the orders, asks the officer, and opens the key. Returns `None` if there are no orders.
-async fn agree(
-    inbox: &Inbox,
-    items: &[Item],
-    yes: bool,
-    (key, passphrase): (&Path, &PassphraseArgs),
-    console: Console,
-) -> Result<Option<OfficerKey>, CommandError> {
-    let Some(first) = items.first() else {
-        print_items(items, None, console);
-        return Ok(None);
-    };
-    review_to_sign(inbox, items.iter().filter_map(|item| item.order.clone()).collect(), console).await?;
-    for site in items.iter().flat_map(|item| &item.objections) {
-        console.warn(format!("node {} does not consent: {}", site.node, site.reason));
-    }
-    let question = match first.state {
-        InboxState::Dealing { .. } => "Generate and deal these keys on this machine?".to_owned(),
-        _ => approval_question(items.len()),
-    };
-    console.confirm(&question, yes)?;
-    passphrase.open_key(key).map(Some)
-}
-
-async fn review_to_sign(inbox: &Inbox, orders: Vec<OrderFile>, console: Console) -> Result<(), CommandError> {
-    inbox.desk().check_orders(&orders, &console).await?;
-    announce_suspension(inbox.desk(), &orders, console);
-    review(inbox, orders, console).await
-}
-
-async fn review(inbox: &Inbox, orders: Vec<OrderFile>, console: Console) -> Result<(), CommandError> {
-    reviews(inbox.desk(), &orders, &[], false).await?.into_iter().for_each(|review| print_review(review, console));
-    Ok(())
+async fn review_to_sign(inbox: &Inbox, orders: &[OrderFile], console: Console) -> Result<(), CommandError> {
+    inbox.desk().check_orders(orders, &console).await?;
+    announce_suspension(inbox.desk(), orders, console);
+    print_reviews(inbox.desk(), orders, &[], false, console).await
 }

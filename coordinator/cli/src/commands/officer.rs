@@ -7,6 +7,7 @@ use serde::Serialize;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::OrderPlan;
 use warifu_desk::credential::{ImportedFile, check_crls_again};
+use warifu_desk::genesis::OfficerClient;
 use warifu_desk::inbox::Inbox;
 use warifu_desk::orders::{Attachment, OrderError, OrderFile, RsaKeys, approvals_text, read_packets};
 use warifu_desk::rsa_keys::KeyStore;
@@ -16,7 +17,7 @@ use super::credential::report_import;
 use super::inbox::{self, InboxArgs};
 use crate::args::{
     ConnectionArgs, OfficerConnectionArgs, PassphraseArgs, RosterPinArg, StopArgs, TrustArgs, applied_text,
-    approval_question, key_passphrase, print_review, reviews, warn_unstopped,
+    approval_question, key_passphrase, print_reviews, warn_unstopped,
 };
 use crate::console::Console;
 use crate::error::CommandError;
@@ -109,35 +110,38 @@ pub(crate) enum OfficerCommand {
         Example:\n  \
         warifu officer submit --order order.json --api https://coordinator:8443 --ca ca.pem \\\n    \
         --cert ca-desk.pem --key ca-desk.key")]
-    Submit {
-        /// Approved order files, submitted in the given sequence
-        #[arg(long, value_name = "FILE", required_unless_present = "inbox", num_args = 1..)]
-        order: Vec<PathBuf>,
-        /// Submit this approved order or batch from the inbox, instead of order files
-        #[arg(long, value_name = "REFERENCE", conflicts_with = "order")]
-        inbox: Option<Reference>,
-        /// For a CRL order: the CRL files (DER or PEM), or directories of them
-        #[arg(long, value_name = "FILE|DIR", num_args = 1..)]
-        crl: Vec<PathBuf>,
-        /// For an Ed25519 import: the file of sealed packets, which are sent until every node confirms
-        #[arg(long, value_name = "FILE", conflicts_with = "crl")]
-        packets: Option<PathBuf>,
-        /// For an RSA import: the key files, or directories of them
-        #[arg(long, value_name = "FILE|DIR", num_args = 1.., requires = "genesis", conflicts_with_all = ["crl", "packets"])]
-        rsa_key: Vec<PathBuf>,
-        /// Read the passphrase of the RSA keys from this file instead of prompting
-        #[arg(long, value_name = "FILE", requires = "rsa_key")]
-        key_passphrase_file: Option<PathBuf>,
-        /// Holder list with a passphrase for each RSA key, as for `credential import`
-        #[arg(long, value_name = "FILE", requires = "rsa_key")]
-        key_list: Option<PathBuf>,
-        #[command(flatten)]
-        trust: TrustArgs,
-        #[command(flatten)]
-        stop: StopArgs,
-        #[command(flatten)]
-        connection: ConnectionArgs,
-    },
+    Submit(SubmitArgs),
+}
+
+#[derive(clap::Args, Debug)]
+pub(crate) struct SubmitArgs {
+    /// Approved order files, submitted in the given sequence
+    #[arg(long, value_name = "FILE", required_unless_present = "inbox", num_args = 1..)]
+    order: Vec<PathBuf>,
+    /// Submit this approved order or batch from the inbox, instead of order files
+    #[arg(long, value_name = "REFERENCE", conflicts_with = "order")]
+    inbox: Option<Reference>,
+    /// For a CRL order: the CRL files (DER or PEM), or directories of them
+    #[arg(long, value_name = "FILE|DIR", num_args = 1..)]
+    crl: Vec<PathBuf>,
+    /// For an Ed25519 import: the file of sealed packets, which are sent until every node confirms
+    #[arg(long, value_name = "FILE", conflicts_with = "crl")]
+    packets: Option<PathBuf>,
+    /// For an RSA import: the key files, or directories of them
+    #[arg(long, value_name = "FILE|DIR", num_args = 1.., requires = "genesis", conflicts_with_all = ["crl", "packets"])]
+    rsa_key: Vec<PathBuf>,
+    /// Read the passphrase of the RSA keys from this file instead of prompting
+    #[arg(long, value_name = "FILE", requires = "rsa_key")]
+    key_passphrase_file: Option<PathBuf>,
+    /// Holder list with a passphrase for each RSA key, as for `credential import`
+    #[arg(long, value_name = "FILE", requires = "rsa_key")]
+    key_list: Option<PathBuf>,
+    #[command(flatten)]
+    trust: TrustArgs,
+    #[command(flatten)]
+    stop: StopArgs,
+    #[command(flatten)]
+    connection: ConnectionArgs,
 }
 
 /// Sources for the holder of a credential. All are optional, because officers may work offline.
@@ -179,28 +183,20 @@ impl From<Role> for OfficerRole {
 
 /// Runs a subcommand.
 pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(), CommandError> {
-    if let OfficerCommand::NewKey { id, out, with_client: true, .. } = &command {
-        warifu_desk::genesis::OfficerClient(id).create_beside(out)?;
-    }
     match command {
-        OfficerCommand::NewKey {
-            id,
-            role,
-            out,
-            pkcs11_module: Some(module),
-            token_label,
-            key_label,
-            passphrase,
-            ..
-        } => {
-            let pin = passphrase.existing(&format!("Token PIN of officer {id}"))?;
-            let (token, key) = (token_label.as_deref(), key_label.as_deref());
-            let key = OfficerKeyFile::create_on_token(&out, id, role.into(), module, token, key, &pin)?;
+        OfficerCommand::NewKey { id, role, out, with_client, pkcs11_module, token_label, key_label, passphrase } => {
+            if with_client {
+                OfficerClient(&id).create_beside(&out)?;
+            }
+            let key = if let Some(module) = pkcs11_module {
+                let pin = passphrase.existing(&format!("Token PIN of officer {id}"))?;
+                let (token, key) = (token_label.as_deref(), key_label.as_deref());
+                OfficerKeyFile::create_on_token(&out, id, role.into(), module, token, key, &pin)?
+            } else {
+                let passphrase = passphrase.for_new_key(&format!("the new key of officer {id}"))?;
+                OfficerKeyFile::create(&out, id, role.into(), &passphrase)?
+            };
             print_entry(console, key.officer());
-        }
-        OfficerCommand::NewKey { id, role, out, passphrase, .. } => {
-            let passphrase = passphrase.for_new_key(&format!("the new key of officer {id}"))?;
-            print_entry(console, OfficerKeyFile::create(&out, id, role.into(), &passphrase)?.officer());
         }
         OfficerCommand::Show { key } => print_entry(console, &OfficerKeyFile::read(&key)?.officer),
         OfficerCommand::Approve { order: paths, key, genesis, roster, pin, yes, passphrase, lookup } => {
@@ -208,10 +204,7 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
             let mut plan = OrderPlan::new(load_orders(&paths)?, Attachment::None);
             let desk = if are_stops(plan.orders()) { desk.for_stop().await } else { desk.current().await? };
             desk.check_orders(plan.orders(), &console).await?;
-            reviews(&desk, plan.orders(), &lookup.about, true)
-                .await?
-                .into_iter()
-                .for_each(|review| print_review(review, console));
+            print_reviews(&desk, plan.orders(), &lookup.about, true, console).await?;
             console.confirm(&approval_question(plan.orders().len()), yes)?;
             desk.approve(&mut plan, &passphrase.open_key(&key)?)?;
             let orders = plan.orders();
@@ -230,60 +223,52 @@ pub(crate) async fn run(command: OfficerCommand, console: Console) -> Result<(),
             console.data_all(&approved.collect::<Vec<_>>(), orders.iter().zip(&paths).map(text));
         }
         OfficerCommand::Inbox(args) => Box::pin(inbox::run(args, console)).await?,
-        OfficerCommand::Submit {
-            order: paths,
-            inbox: reference,
-            crl,
-            packets,
-            rsa_key,
-            key_passphrase_file,
-            key_list,
-            trust,
-            stop,
-            connection,
-        } => {
-            let (orders, desk) = match reference {
-                Some(reference) => {
-                    let opened = Inbox::open(&trust.desk(&connection)?).await?;
-                    (inbox::to_submit(&opened, reference).await?, Some(opened.desk().clone()))
-                }
-                None if rsa_key.is_empty() => (load_orders(&paths)?, None),
-                None => (load_orders(&paths)?, Some(trust.desk(&connection)?.current().await?)),
-            };
-            let wanted: Vec<&KeyToDeal> = orders.iter().flat_map(OrderFile::keys_to_deal).collect();
-            let mut imported = None;
-            let attachment = if !crl.is_empty() {
-                Attachment::Crls(super::crl::read_crls(&crl, console)?.concat())
-            } else if let Some(path) = packets {
-                Attachment::Packets(read_packets(&path)?)
-            } else if let Some(desk) = desk.as_ref().filter(|_| !rsa_key.is_empty()) {
-                desk.check_orders(&orders, &console).await?;
-                harden_for_keys()?;
-                let passphrase = key_passphrase(key_passphrase_file.as_deref());
-                let store = KeyStore::find(&rsa_key, key_list.as_deref(), passphrase, &wanted, &console)
-                    .map_err(OrderError::from)?;
-                check_crls_again(desk, &wanted, &store).await?;
-                imported = Some(wanted.iter().filter_map(|key| ImportedFile::of(key, &store)).collect::<Vec<_>>());
-                Attachment::RsaKeys { source: RsaKeys::Files(store), cluster: desk.cluster.clone() }
-            } else {
-                Attachment::None
-            };
-            let sites = match &desk {
-                Some(desk) => desk.sites()?.clone(),
-                None => trust.sites(&connection)?,
-            };
-            let plan = OrderPlan::new(orders, attachment);
-            stop.check(&plan)?;
-            let result =
-                stop.conclude(&plan, plan.submit(&sites, stop.wait(), &console).await, console).map(|outcomes| {
-                    let answers: Vec<_> = outcomes.iter().map(|outcome| &outcome.answer).collect();
-                    console.data_all(&answers, outcomes.iter().map(applied_text));
-                });
-            let Some((files, desk)) = imported.zip(desk) else { return result };
-            report_import(result, &desk, &files, &BTreeSet::new(), console).await?;
-        }
+        OfficerCommand::Submit(args) => Box::pin(submit(args, console)).await?,
     }
     Ok(())
+}
+
+async fn submit(args: SubmitArgs, console: Console) -> Result<(), CommandError> {
+    let SubmitArgs { order, inbox, crl, packets, rsa_key, key_passphrase_file, key_list, trust, stop, connection } =
+        args;
+    let (orders, desk) = match inbox {
+        Some(reference) => {
+            let opened = Inbox::open(&trust.desk(&connection)?).await?;
+            (inbox::to_submit(&opened, reference).await?, Some(opened.desk().clone()))
+        }
+        None if rsa_key.is_empty() => (load_orders(&order)?, None),
+        None => (load_orders(&order)?, Some(trust.desk(&connection)?.current().await?)),
+    };
+    let wanted: Vec<&KeyToDeal> = orders.iter().flat_map(OrderFile::keys_to_deal).collect();
+    let mut imported = None;
+    let attachment = if !crl.is_empty() {
+        Attachment::Crls(super::crl::read_crls(&crl, console)?.concat())
+    } else if let Some(path) = packets {
+        Attachment::Packets(read_packets(&path)?)
+    } else if let Some(desk) = desk.as_ref().filter(|_| !rsa_key.is_empty()) {
+        desk.check_orders(&orders, &console).await?;
+        harden_for_keys()?;
+        let passphrase = key_passphrase(key_passphrase_file.as_deref());
+        let store =
+            KeyStore::find(&rsa_key, key_list.as_deref(), passphrase, &wanted, &console).map_err(OrderError::from)?;
+        check_crls_again(desk, &wanted, &store).await?;
+        imported = Some(wanted.iter().filter_map(|key| ImportedFile::of(key, &store)).collect::<Vec<_>>());
+        Attachment::RsaKeys { source: RsaKeys::Files(store), cluster: desk.cluster.clone() }
+    } else {
+        Attachment::None
+    };
+    let sites = match &desk {
+        Some(desk) => desk.sites()?.clone(),
+        None => trust.sites(&connection)?,
+    };
+    let plan = OrderPlan::new(orders, attachment);
+    stop.check(&plan)?;
+    let result = stop.conclude(&plan, plan.submit(&sites, stop.wait(), &console).await, console).map(|outcomes| {
+        let answers: Vec<_> = outcomes.iter().map(|outcome| &outcome.answer).collect();
+        console.data_all(&answers, outcomes.iter().map(applied_text));
+    });
+    let Some((files, desk)) = imported.zip(desk) else { return result };
+    report_import(result, &desk, &files, &BTreeSet::new(), console).await
 }
 
 pub(super) fn are_stops(orders: &[OrderFile]) -> bool {

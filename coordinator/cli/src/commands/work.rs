@@ -6,7 +6,7 @@ use warifu_client::clock::now;
 use warifu_desk::work::{Extent, Gap, Row, Target, WorkList};
 use warifu_protocol::{Name, Reference, UnixMillis};
 
-use super::registrar::SitArgs;
+use super::registrar::ApprovalBatchArgs;
 use crate::args::{ConnectionArgs, RegistrarArgs, TrustArgs};
 use crate::console::{Console, table};
 use crate::error::{CommandError, Exit};
@@ -47,7 +47,7 @@ pub(crate) struct WorkArgs {
 #[derive(clap::Subcommand, Debug)]
 enum WorkAction {
     /// Sign for your rows in one approval batch: applications and orders of the inbox alike
-    Do(Box<SitArgs>),
+    Do(Box<ApprovalBatchArgs>),
 }
 
 #[derive(Serialize)]

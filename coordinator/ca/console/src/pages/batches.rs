@@ -9,11 +9,12 @@ use axum::routing::get;
 use maud::{Markup, html};
 use parking_lot::Mutex;
 use warifu_client::files::json_bytes;
-use warifu_desk::batch::{self, BatchRequest, EnrolmentPlan, Holders, Input, List, Status};
+use warifu_desk::batch::{self, BatchRequest, CsrKey, EnrolmentPlan, Holders, Input, List, Status};
 use warifu_desk::directory::Search;
 use warifu_desk::orders::{OrderError, may_deal};
 use warifu_desk::{Approvers, IfIncomplete, NewKeys, StopWait};
 use warifu_pages::{Explain as _, Text, text};
+use warifu_protocol::key_directory::KeyFilter;
 use warifu_protocol::strict::Unconverted;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{ClusterRecord, CredentialId, Note};
@@ -266,12 +267,17 @@ async fn upload(State(app): State<Arc<App>>, Path(key): Path<String>, form: Post
         "enrol" => return start_enrolment(&app, Tab::Batches, list()?, &form),
         "requests" => {
             let uncertified = Search { states: vec![CredentialState::Generated], ..Search::default() };
-            let holders = if form.files.is_empty() { Holders::Found(uncertified) } else { Holders::List(list()?) };
-            return app.start(Tab::Batches, kind.title(), move |job| export_requests(own, holders, false, job));
+            let holders = if form.files.is_empty() {
+                Holders::Found(uncertified, KeyFilter::default())
+            } else {
+                Holders::List(list()?)
+            };
+            return app
+                .start(Tab::Batches, kind.title(), move |job| export_requests(own, holders, CsrKey::Present, job));
         }
         "next-requests" => {
             let holders = if form.files.is_empty() { Holders::with_next_key(None) } else { Holders::List(list()?) };
-            return app.start(Tab::Batches, kind.title(), move |job| export_requests(own, holders, true, job));
+            return app.start(Tab::Batches, kind.title(), move |job| export_requests(own, holders, CsrKey::Next, job));
         }
         "next-keys" => {
             let holders = match (keys::selection(&form)?, form.files.is_empty()) {
@@ -380,12 +386,8 @@ fn preview(job: &Job, all: Vec<batch::Line>, reading: Option<String>) -> Approva
     })
 }
 
-async fn export_requests(app: Arc<App>, holders: Holders, of_next_keys: bool, job: Job) -> Result<Done, Failure> {
-    let planned = if of_next_keys {
-        batch::plan_next_csrs(&app.sites, holders, &[]).await?
-    } else {
-        batch::plan_csrs(&app.sites, holders, &[]).await?
-    };
+async fn export_requests(app: Arc<App>, holders: Holders, key: CsrKey, job: Job) -> Result<Done, Failure> {
+    let planned = batch::plan_csrs(&app.sites, holders, key, &[]).await?;
     if let Some(result) = batch_lines::obstacle(&planned) {
         return Ok(result);
     }
@@ -394,11 +396,7 @@ async fn export_requests(app: Arc<App>, holders: Holders, of_next_keys: bool, jo
         files.lock().push(file);
         Ok(())
     };
-    let report = if of_next_keys {
-        batch::fetch_next_csrs(&app.sites, planned, &save, &job).await?
-    } else {
-        batch::fetch_csrs(&app.sites, planned, &save, &job).await?
-    };
+    let report = batch::fetch_csrs(&app.sites, planned, key, &save, &job).await?;
     let is_empty = report.count(Status::Done) == 0;
     let mut done = batch_lines::finished(report.lines);
     if !is_empty {

@@ -8,13 +8,11 @@ use axum::Router;
 use axum::extract::{Path, State};
 use axum::routing::{get, post};
 use maud::{Markup, html};
-use warifu_application::Dossier;
-use warifu_application::RegistrarClient;
+use warifu_application::{Dossier, RegistrarClient};
 use warifu_core::directory::has_words;
 use warifu_desk::applications::{hold_back, hold_back_unverified};
 use warifu_desk::directory::HolderRow;
-use warifu_desk::inbox::{Inbox, Item, is_whole_batch};
-use warifu_desk::orders::OrderFile;
+use warifu_desk::inbox::{Inbox, Item, is_whole_batch, orders_of};
 use warifu_desk::{Silent, StopWait};
 use warifu_pages::{Explain as _, Language, Localize as _, Text, notes, text};
 use warifu_protocol::{CredentialId, InboxState, Note, OfficerEntry, Reference, Sha256};
@@ -193,7 +191,7 @@ async fn one(State(app): State<Arc<App>>, page: Page, Path(batch): Path<String>)
 async fn read(app: &App, batch: &str) -> Result<(Inbox, Vec<Item>), Failure> {
     let (batch, inbox): (Sha256, _) = (batch.parse().map_err(|_| Failure::not_found())?, app.inbox().await?);
     let items = inbox.select(&Reference::of(batch)).await?;
-    if items.is_empty() { Err(Failure::gone()) } else { Ok((inbox, items)) }
+    Ok((inbox, items))
 }
 
 /// Offers the officer what she can do for a batch: approve it, deal its keys, or only read it.
@@ -440,8 +438,4 @@ fn people(batch: &[Item]) -> usize {
 
 fn is_declinable(item: &Item, inbox: &Inbox, officer: &OfficerEntry) -> bool {
     item.state.is_open() && item.may_decline(&inbox.desk().cluster, officer)
-}
-
-fn orders_of(items: &[Item]) -> Vec<OrderFile> {
-    items.iter().filter_map(|item| item.order.clone()).collect()
 }

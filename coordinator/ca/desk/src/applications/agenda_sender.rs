@@ -13,7 +13,7 @@ use warifu_protocol::{InboxState, Sha256};
 use super::duplicates::{RequestedChanges, asks_for_keys, is_unapplied};
 use super::error::ApplicationError;
 use super::orders::Agenda;
-use crate::inbox::{Inbox, Item, Scope};
+use crate::inbox::{Inbox, Item, Scope, orders_of};
 use crate::orders::{OrderError, OrderFile, StopWait};
 use crate::progress::Progress;
 
@@ -58,9 +58,7 @@ impl Change<'_> {
 
     fn orders(self) -> Vec<OrderFile> {
         match self {
-            Self::Decline(items, _) | Self::Approve(items) => {
-                items.iter().filter_map(|item| item.order.clone()).collect()
-            }
+            Self::Decline(items, _) | Self::Approve(items) => orders_of(items),
             Self::Post(orders) => orders.to_vec(),
             Self::Deal(item) => item.order.iter().cloned().collect(),
         }

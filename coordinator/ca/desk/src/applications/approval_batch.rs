@@ -75,12 +75,8 @@ impl ApprovalBatch {
             }
             verdicts.insert(dossier.id(), OfficerVerdict::Accept { checked: checked.cloned() });
         }
-        Ok(Self {
-            decides: true,
-            verdicts,
-            left_out,
-            ..Self::of(inbox, registrar, &survey, officer, Selection::Accepted).await?
-        })
+        let planned = Self::of(inbox, registrar, &survey, officer, Selection::Accepted).await?;
+        Ok(Self { decides: true, verdicts, left_out, ..planned })
     }
 
     /// As [`Self::accept`], but leaves out the applications that have a doubt or fail a check of this machine.
@@ -98,12 +94,8 @@ impl ApprovalBatch {
         survey.block(|dossier| doubts(dossier).map(|doubts| Obstacle::CheckNeeded { doubts }));
         let undecided = survey.unblocked().filter(|dossier| is_undecided(dossier));
         let verdicts = undecided.map(|dossier| (dossier.id(), OfficerVerdict::Accept { checked: None })).collect();
-        Ok(Self {
-            decides: true,
-            verdicts,
-            left_out,
-            ..Self::of(inbox, registrar, &survey, officer, Selection::Accepted).await?
-        })
+        let planned = Self::of(inbox, registrar, &survey, officer, Selection::Accepted).await?;
+        Ok(Self { decides: true, verdicts, left_out, ..planned })
     }
 
     /// As [`Self::accept_passed`], for at most `limit` applications. Those that cannot be accepted hold up no others.
@@ -175,14 +167,8 @@ impl ApprovalBatch {
         agenda.grounds = survey.unblocked().filter(has_grounds).map(ground).collect();
         if selection != Selection::Accepted {
             let own = BTreeSet::from_iter(survey.unblocked().map(|dossier| dossier.status.credential));
-            let items = Vec::from_iter(
-                survey
-                    .items
-                    .iter()
-                    .filter(|item| item.state.is_open() && item.credentials().iter().any(|id| own.contains(id)))
-                    .cloned(),
-            );
-            agenda.close(moot(&inbox, items, officer).await);
+            let is_own = |item: &&Item| item.state.is_open() && item.credentials().iter().any(|id| own.contains(id));
+            agenda.close(moot(&inbox, survey.items.iter().filter(is_own).cloned().collect(), officer).await);
         }
         let failed = std::mem::take(&mut agenda.failed);
         let mut approval_batch = Self::new(inbox, Some(registrar), survey.unblocked().cloned().collect(), agenda);

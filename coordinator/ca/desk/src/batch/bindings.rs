@@ -51,7 +51,7 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, inputs: &[Input])
             let mut order = current(draft, order, &row)?;
             // A key that was imported again after a recovery can reach the version that the lost order names.
             if lost.contains(&order.0.body.digest()) {
-                order = draft.order(order.0.body.command, row.version).for_row(&row);
+                order = draft.desk.draft(order.0.body.command, row.version).for_row(&row);
             }
             if taken.contains(&card) {
                 return Err(Reason::CardTaken);
@@ -140,5 +140,5 @@ pub(super) fn current(draft: &Draft<'_>, order: OrderFile, row: &HolderRow) -> R
     }
     let is_current =
         order.0.body.object_version == row.version && order.0.body.not_after > now().plus(REMAINING_MILLIS_MIN);
-    Ok(if is_current { order } else { draft.order(order.0.body.command, row.version).for_row(row) })
+    Ok(if is_current { order } else { draft.desk.draft(order.0.body.command, row.version).for_row(row) })
 }

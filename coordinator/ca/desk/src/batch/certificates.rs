@@ -151,7 +151,7 @@ pub(super) fn changes(
         certificate: certificate.der().into(),
         intermediates: check_path(certificate, row, issuers)?,
     };
-    Ok(Changes { order: Some(draft.order(command, row.version).for_row(row)), ..Changes::default() })
+    Ok(Changes { order: Some(draft.desk.draft(command, row.version).for_row(row)), ..Changes::default() })
 }
 
 /// As [`changes`], for a certificate that is not for the key in use.
@@ -162,7 +162,7 @@ fn switch(draft: &Draft<'_>, certificate: &Certificate, keys: &KeysRow, issuers:
     }
     let intermediates = check_path(certificate, row, issuers)?;
     let command = installation(keys, certificate, intermediates).map_err(|fault| Reason::Renewal { fault })?;
-    Ok(Changes { order: Some(draft.order(command, row.version).for_row(row)), ..Changes::default() })
+    Ok(Changes { order: Some(draft.desk.draft(command, row.version).for_row(row)), ..Changes::default() })
 }
 
 /// Checks a certificate as the nodes do, and returns the intermediate CAs of its path.

@@ -1,26 +1,26 @@
 //! Certificate signing requests (CSRs) for many holders. They need no officer.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use futures::future::{BoxFuture, FutureExt as _};
 use futures::stream::{self, StreamExt as _};
+use warifu_api::CsrAnswer;
 use warifu_client::error::ErrorKind;
 use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::CredentialId;
 use warifu_protocol::der_or_pem;
-use warifu_protocol::directory::{HolderRow, LOOKUP_KEYS_MAX, Lookup};
-use warifu_protocol::key_directory::KeysRow;
+use warifu_protocol::directory::{LOOKUP_KEYS_MAX, Lookup};
 use warifu_protocol::wire::CredentialState;
-
-use crate::facts::{CheckedKey, Fact, FactsError, Sites, is_csr_of, is_next_csr_of};
 
 use super::error::BatchError;
 use super::input::Input;
 use super::line::{Line, Report, Status};
 use super::reason::Reason;
-use super::selection::{Holders, ONLY_HOLDER, Selected, Source};
+use super::selection::Holders;
 use crate::Progress;
+use crate::facts::{FactsError, Sites, is_csr_of, is_next_csr_of};
 use crate::orders::AT_ONCE;
 use crate::progress::Counter;
 use crate::renewal::KeyNote;
@@ -32,45 +32,47 @@ const KEYS_PAUSE: Duration = Duration::from_millis(500);
 /// Stores a file, or gives the reason why it cannot.
 type Save<'a> = &'a (dyn Fn(Input) -> Result<(), String> + Sync);
 
-/// Decides which holders need a CSR. `existing` has the files that an earlier run may have written.
-pub async fn plan_csrs(sites: &Sites, holders: Holders, existing: &[Input]) -> Result<Vec<Line>, BatchError> {
-    let (selected, _) = holders.select(sites, Source::Facts, ONLY_HOLDER).await?;
-    let existing = by_name(existing);
-    let certified = selected.iter().flat_map(|one| &one.row).filter(|row| row.certificate.is_some());
-    let certified = Vec::from_iter(certified.map(|row| row.credential));
-    // The keys only add a warning.
-    let keys = sites.keys(&certified).await?;
-    let plan = |Selected { mut line, row, .. }| {
-        if let Some(row) = row {
-            if keys.get(&row.credential).is_some_and(|row| row.keys.next.is_some()) {
-                line.warn(&KeyNote::KeepsPresentKey);
-            }
-            plan_file(&mut line, &existing, |der| is_csr_of(der, &row));
-            if matches!(row.state, CredentialState::Revoked | CredentialState::Destroyed) {
-                line.refuse(&Reason::State { state: row.state });
-            }
-        }
-        line
-    };
-    Ok(selected.into_iter().map(plan).collect())
+/// The calls for CSRs, which begin when they are awaited.
+type Requests<'a> = BTreeMap<CredentialId, BoxFuture<'a, Result<CsrAnswer, FactsError>>>;
+
+/// The key of a holder that a CSR is for.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum CsrKey {
+    Present,
+    Next,
 }
 
-/// As [`plan_csrs`], for the holders' next keys.
-pub async fn plan_next_csrs(sites: &Sites, holders: Holders, existing: &[Input]) -> Result<Vec<Line>, BatchError> {
-    let (selected, _) = holders.select_keys(sites).await?;
-    let existing = by_name(existing);
+/// Decides which holders need a CSR. `existing` has the files that an earlier run may have written.
+pub async fn plan_csrs(
+    sites: &Sites,
+    holders: Holders,
+    key: CsrKey,
+    existing: &[Input],
+) -> Result<Vec<Line>, BatchError> {
+    let ((selected, _), existing) = (holders.select_keys(sites).await?, by_name(existing));
     let mut lines = Vec::new();
     for (mut line, row) in selected {
-        match row {
-            Some(row) if row.keys.next.is_some() => plan_file(&mut line, &existing, |der| is_next_csr_of(der, &row)),
-            Some(row) => {
+        match (row, key) {
+            (None, _) => {}
+            (Some(row), CsrKey::Present) => {
+                if row.keys.next.is_some() {
+                    line.warn(&KeyNote::KeepsPresentKey);
+                }
+                plan_file(&mut line, &existing, |der| is_csr_of(der, &row.holder));
+                if let state @ (CredentialState::Revoked | CredentialState::Destroyed) = row.holder.state {
+                    line.refuse(&Reason::State { state });
+                }
+            }
+            (Some(row), CsrKey::Next) if row.keys.next.is_some() => {
+                plan_file(&mut line, &existing, |der| is_next_csr_of(der, &row));
+            }
+            (Some(row), CsrKey::Next) => {
                 plan_file(&mut line, &existing, |der| is_csr_of(der, &row.holder));
                 // The key of an earlier run's CSR may have become the key in use.
                 if line.status != Status::AlreadyDone || row.keys.former.is_empty() {
                     line.refuse(&Reason::NoNextKey);
                 }
             }
-            None => {}
         }
         lines.push(line);
     }
@@ -96,58 +98,24 @@ fn plan_file(line: &mut Line, existing: &BTreeMap<String, &Input>, is_wanted: im
 pub async fn fetch_csrs(
     sites: &Sites,
     mut lines: Vec<Line>,
+    key: CsrKey,
     save: Save<'_>,
     progress: &dyn Progress,
 ) -> Result<Report, BatchError> {
-    let (rows, waiting) = await_keys(sites, planned(&lines)).await?;
-    let checked = sites.check_origins(&rows).await?;
-    let (mut keys, mut calls) = (BTreeMap::from_iter(rows.iter().map(|row| row.credential).zip(checked)), Vec::new());
-    for (place, line) in lines.iter_mut().enumerate().filter(|(_, line)| line.status == Status::Planned) {
-        line.status = Status::NotSent;
-        match line.credential {
-            Some(credential) if waiting.contains(&credential) => line.detail = Reason::KeyNotReady.text(),
-            other => calls.extend(other.map(|credential| fetch(sites, place, credential, keys.remove(&credential)))),
-        }
-    }
-    Ok(save_all(lines, calls, save, progress).await)
-}
-
-/// As [`fetch_csrs`], for next keys. It does not wait for the queue, which can take days.
-pub async fn fetch_next_csrs(
-    sites: &Sites,
-    mut lines: Vec<Line>,
-    save: Save<'_>,
-    progress: &dyn Progress,
-) -> Result<Report, BatchError> {
-    let mut rows = sites.keys(&planned(&lines)).await?;
+    let planned =
+        lines.iter().filter(|line| line.status == Status::Planned).filter_map(|line| line.credential).collect();
+    let mut requests = match key {
+        CsrKey::Present => present_requests(sites, planned).await?,
+        CsrKey::Next => next_requests(sites, planned).await?,
+    };
     let mut calls = Vec::new();
     for (place, line) in lines.iter_mut().enumerate().filter(|(_, line)| line.status == Status::Planned) {
         line.status = Status::NotSent;
-        match line.credential.and_then(|credential| rows.remove(&credential)) {
-            Some(row) if row.keys.next.is_some_and(|next| next.generated.is_none()) => {
-                line.detail = Reason::KeyNotReady.text();
-            }
-            row => calls.extend(row.map(|row| fetch_next(sites, place, row))),
+        match line.credential.and_then(|credential| requests.remove(&credential)) {
+            Some(request) => calls.push(request.map(move |answer| (place, answer.map(|answer| answer.pem)))),
+            None => line.detail = Reason::KeyNotReady.text(),
         }
     }
-    Ok(save_all(lines, calls, save, progress).await)
-}
-
-fn planned(lines: &[Line]) -> Vec<CredentialId> {
-    lines.iter().filter(|line| line.status == Status::Planned).filter_map(|line| line.credential).collect()
-}
-
-async fn fetch_next(sites: &Sites, place: usize, row: Fact<KeysRow>) -> (usize, Result<String, FactsError>) {
-    (place, sites.next_csr(&row).await.map(|answer| answer.pem))
-}
-
-/// Saves the CSR that each call returns with the index of its line.
-async fn save_all(
-    mut lines: Vec<Line>,
-    calls: Vec<impl Future<Output = (usize, Result<String, FactsError>)>>,
-    save: Save<'_>,
-    progress: &dyn Progress,
-) -> Report {
     let mut counter = Counter::start(progress, text!("CSR に署名しました", "CSRs signed"), calls.len());
     let mut answers = stream::iter(calls).buffer_unordered(AT_ONCE);
     while let Some((place, answer)) = answers.next().await {
@@ -164,14 +132,13 @@ async fn save_all(
             break;
         }
     }
-    Report::of(lines)
+    Ok(Report::of(lines))
 }
 
-/// Returns the credentials whose keys are ready by the deadline, and those that still wait for theirs.
-async fn await_keys(
-    sites: &Sites,
-    mut waiting: Vec<CredentialId>,
-) -> Result<(Vec<Fact<HolderRow>>, BTreeSet<CredentialId>), FactsError> {
+/// Returns the requests for the keys that are ready by the deadline.
+async fn present_requests(sites: &Sites, mut waiting: Vec<CredentialId>) -> Result<Requests<'_>, FactsError> {
+    // A credential that the sites no longer show keeps this request, whose failure says so.
+    let mut requests = Requests::from_iter(waiting.iter().map(|id| (*id, sites.csr_of(*id).boxed())));
     let (until, mut ready) = (Instant::now() + KEYS_DEADLINE, Vec::new());
     loop {
         let keys: Vec<Lookup> = waiting.drain(..).map(Lookup::Credential).collect();
@@ -183,25 +150,25 @@ async fn await_keys(
             }
         }
         if waiting.is_empty() || Instant::now() >= until {
-            return Ok((ready, BTreeSet::from_iter(waiting)));
+            break;
         }
         // A long list is asked about less often.
         tokio::time::sleep((KEYS_PAUSE * waiting.len().div_ceil(LOOKUP_KEYS_MAX) as u32).min(KEYS_DEADLINE)).await;
     }
+    for id in &waiting {
+        requests.remove(id);
+    }
+    for (row, key) in ready.iter().zip(sites.check_origins(&ready).await?) {
+        requests.insert(row.credential, async move { sites.csr_for(&key?).await }.boxed());
+    }
+    Ok(requests)
 }
 
-async fn fetch(
-    sites: &Sites,
-    place: usize,
-    id: CredentialId,
-    key: Option<Result<CheckedKey, FactsError>>,
-) -> (usize, Result<String, FactsError>) {
-    let answer = match key {
-        Some(Ok(key)) => sites.csr_for(&key).await,
-        Some(Err(error)) => Err(error),
-        None => sites.csr_of(id).await,
-    };
-    (place, answer.map(|answer| answer.pem))
+/// Returns the requests for the next keys that have left the queue. It does not wait for that, which can take days.
+async fn next_requests(sites: &Sites, credentials: Vec<CredentialId>) -> Result<Requests<'_>, FactsError> {
+    let mut rows = sites.keys(&credentials).await?;
+    rows.retain(|_, row| row.keys.next.is_none_or(|next| next.generated.is_some()));
+    Ok(rows.into_iter().map(|(id, row)| (id, async move { sites.next_csr(&row).await }.boxed())).collect())
 }
 
 /// A holder's identifier has no path separator. A leading dot would hide the file from the next run.

@@ -1,15 +1,14 @@
 //! The orders of a batch, while its lines are checked.
 
-use warifu_client::clock::now;
 use warifu_pages::{Explain as _, text};
 use warifu_protocol::directory::{Annotation, Naming, ORDER_ENTRIES_MAX};
-use warifu_protocol::{Note, ObjectVersion, OrderCommand};
+use warifu_protocol::{Note, OrderCommand};
 
 use super::line::{Line, Status};
 use super::reason::Reason;
 use crate::Desk;
 use crate::facts::Sites;
-use crate::orders::OrderFile;
+use crate::orders::{OrderFile, UNVERSIONED};
 
 /// The lines and orders so far.
 pub(super) struct Draft<'a> {
@@ -53,10 +52,6 @@ impl<'a> Draft<'a> {
         }
     }
 
-    pub(super) fn order(&self, command: OrderCommand, version: ObjectVersion) -> OrderFile {
-        OrderFile::draft(self.desk.cluster.cluster, command, version, now(), self.desk.life_millis())
-    }
-
     /// Adds a line with its changes, or with the reason why it is invalid.
     pub(super) fn add(&mut self, mut line: Line, changes: Result<Changes, Reason>) {
         let place = self.lines.len();
@@ -64,17 +59,18 @@ impl<'a> Draft<'a> {
             Err(reason) => line.refuse(&reason),
             Ok(Changes { order: None, name: None, note: None }) => line.status = Status::AlreadyDone,
             Ok(Changes { order, name, note }) => {
-                line.orders.extend(order.iter().map(|order| order.0.body.id));
-                self.orders.extend(order);
                 self.names.extend(name.map(|name| (place, name)));
                 self.notes.extend(note.map(|note| (place, note)));
+                return self.add_order(line, order);
             }
         }
         self.lines.push(line);
     }
 
-    /// Adds a line whose status is settled.
-    pub(super) fn add_settled(&mut self, line: Line) {
+    /// Adds a line with its order. Without one, its status must be settled.
+    pub(super) fn add_order(&mut self, mut line: Line, order: Option<OrderFile>) {
+        line.orders.extend(order.iter().map(|order| order.0.body.id));
+        self.orders.extend(order);
         self.lines.push(line);
     }
 
@@ -95,7 +91,7 @@ impl<'a> Draft<'a> {
 
     fn share<T: Clone>(&mut self, entries: &[(usize, T)], command: impl Fn(Vec<T>) -> OrderCommand) {
         for part in entries.chunks(ORDER_ENTRIES_MAX) {
-            let order = self.order(command(part.iter().map(|(_, entry)| entry.clone()).collect()), ObjectVersion(0));
+            let order = self.desk.draft(command(part.iter().map(|(_, entry)| entry.clone()).collect()), UNVERSIONED);
             part.iter().for_each(|(place, _)| self.lines[*place].orders.push(order.0.body.id));
             self.orders.push(order);
         }
@@ -104,11 +100,6 @@ impl<'a> Draft<'a> {
 
 /// Reads an optional cell with a name.
 pub(super) fn optional_name(cell: &str) -> Result<Option<Note>, Reason> {
-    if cell.is_empty() {
-        Ok(None)
-    } else {
-        cell.parse::<Note>()
-            .map(Some)
-            .map_err(|error| Reason::Text { what: text!("名前", "name"), rule: error.text() })
-    }
+    let name = (!cell.is_empty()).then(|| cell.parse::<Note>()).transpose();
+    name.map_err(|error| Reason::Text { what: text!("名前", "name"), rule: error.text() })
 }

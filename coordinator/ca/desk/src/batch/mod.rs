@@ -28,7 +28,7 @@ mod stops;
 #[cfg(test)]
 mod tests;
 
-pub use csrs::{fetch_csrs, fetch_next_csrs, plan_csrs, plan_next_csrs};
+pub use csrs::{CsrKey, fetch_csrs, plan_csrs};
 pub use dealing::Dealing;
 pub use enrolment::EnrolmentPlan;
 pub use error::BatchError;

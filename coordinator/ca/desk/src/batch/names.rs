@@ -18,7 +18,7 @@ pub(super) async fn plan(draft: &mut Draft<'_>, sites: &Sites, list: List) -> Re
     draft.reading = reading;
     for Selected { mut line, row, values: [_, kanji, kana], .. } in selected {
         let Some(row) = row else {
-            draft.add_settled(line);
+            draft.add_order(line, None);
             continue;
         };
         let names = format!(" {kanji} {kana}").trim_end().to_owned();

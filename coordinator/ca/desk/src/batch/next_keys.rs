@@ -4,7 +4,7 @@ use warifu_client::clock::now;
 use warifu_pages::text;
 use warifu_protocol::directory::Search;
 use warifu_protocol::key_directory::{KeyFilter, KeysRow, NextKeyStage, OriginKind};
-use warifu_protocol::renewal::{KeyHandle, NextKeyOrder};
+use warifu_protocol::renewal::{KeyHandle, NextKey, NextKeyOrder};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{OrderCommand, UnixMillis};
 use warifu_report::japan_time;
@@ -12,7 +12,7 @@ use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeySize;
 use warifu_threshold::rsa::generate::Unsupported;
 
-use super::draft::{Changes, Draft};
+use super::draft::Draft;
 use super::error::BatchError;
 use super::line::{Line, Status};
 use super::reason::Reason;
@@ -39,14 +39,8 @@ pub(super) async fn plan(
     let (selected, reading) = holders.select_keys(sites).await?;
     draft.reading = reading;
     for (mut line, row) in selected {
-        let order = match row {
-            Some(row) => order_for(draft, &mut line, &row, holders, size).map_err(OrderError::from)?,
-            None => None,
-        };
-        match order {
-            Some(_) => draft.add(line, Ok(Changes { order, ..Changes::default() })),
-            None => draft.add_settled(line),
-        }
+        let order = row.map(|row| order_for(draft, &mut line, &row, holders, size)).transpose();
+        draft.add_order(line, order.map_err(OrderError::from)?.flatten());
     }
     Ok(())
 }
@@ -84,9 +78,8 @@ fn order_for(
         }
         let key = KeyHandle::new(rand::random());
         let keys = vec![NextKeyOrder { credential: row.holder.credential, holder: row.holder.holder.clone(), key }];
-        match OrderFile::draft_next_keys(&draft.desk.cluster, keys, bits, now(), draft.desk.life_millis()) {
+        match draft.desk.draft_generation(OrderCommand::GenerateNextKeys { keys, bits }, is_alone) {
             Err(Unsupported::Size { .. }) => line.refuse(&Reason::SizeNotGenerated),
-            order if is_alone => return Ok(Some(order?.single())),
             order => return order.map(Some),
         }
     }
@@ -104,7 +97,7 @@ fn switch_to_last_next_key(row: &KeysRow) -> Option<UnixMillis> {
 
 /// A search is the coordinator's word, and must not choose whose key is changed.
 fn is_as_searched(holders: &Holders, row: &KeysRow) -> bool {
-    let Holders::WithKeys(search, filter) = holders else { return true };
+    let Holders::Found(search, filter) = holders else { return true };
     let suite = row.holder.suite.as_deref().unwrap_or_default();
     search.suite.as_deref().is_none_or(|wanted| suite.starts_with(wanted))
         && search.ends_before.is_none_or(|limit| row.holder.certificate_ends.is_some_and(|ends| ends < limit))
@@ -116,14 +109,14 @@ impl Holders {
     #[must_use]
     pub fn to_renew(suite: Option<String>, origin: Option<OriginKind>, ends_before: Option<UnixMillis>) -> Self {
         let search = Search { states: RENEWABLE.into(), suite, ends_before, ..Search::default() };
-        Self::WithKeys(search, KeyFilter { origin, ..KeyFilter::default() })
+        Self::Found(search, KeyFilter { origin, ..KeyFilter::default() })
     }
 
     /// Selects all whose next key waits for its certificate.
     #[must_use]
     pub fn with_next_key(ends_before: Option<UnixMillis>) -> Self {
         let filter = KeyFilter { next: Some(NextKeyStage::Generated), ..KeyFilter::default() };
-        Self::WithKeys(Search { ends_before, ..Search::default() }, filter)
+        Self::Found(Search { ends_before, ..Search::default() }, filter)
     }
 }
 
@@ -135,24 +128,24 @@ pub(super) async fn plan_cancellation(
     let (selected, reading) = holders.select_keys(sites).await?;
     draft.reading = reading;
     for (mut line, row) in selected {
-        match row.as_ref().map(|row| (&row.holder, row.keys.next)) {
-            Some((holder, Some(next))) => {
-                let bits = next.bits;
-                line.action = text!("次の鍵（rsa-{bits}）を取り消し", "cancel the next key (rsa-{bits})");
-                let command = OrderCommand::CancelNextKey { credential: holder.credential, key: next.handle };
-                let order = Some(draft.order(command, holder.version).for_row(holder));
-                draft.add(line, Ok(Changes { order, ..Changes::default() }));
-                continue;
-            }
-            Some((_, None)) => match row.as_deref().and_then(switch_to_last_next_key) {
-                Some(at) => line.refuse(&Reason::NextKeyInUse { at: japan_time(at) }),
-                None => line.skip(&Reason::NoNextKey),
-            },
-            None => {}
-        }
-        draft.add_settled(line);
+        let order = row.and_then(|row| cancellation_for(draft, &mut line, &row));
+        draft.add_order(line, order);
     }
     Ok(())
+}
+
+/// Drafts a holder's cancellation, or settles her line.
+fn cancellation_for(draft: &Draft<'_>, line: &mut Line, row: &KeysRow) -> Option<OrderFile> {
+    let Some(NextKey { bits, handle, .. }) = row.keys.next else {
+        match switch_to_last_next_key(row) {
+            Some(at) => line.refuse(&Reason::NextKeyInUse { at: japan_time(at) }),
+            None => line.skip(&Reason::NoNextKey),
+        }
+        return None;
+    };
+    line.action = text!("次の鍵（rsa-{bits}）を取り消し", "cancel the next key (rsa-{bits})");
+    let command = OrderCommand::CancelNextKey { credential: row.holder.credential, key: handle };
+    Some(draft.desk.draft(command, row.holder.version).for_row(&row.holder))
 }
 
 /// Waits for the next keys of a batch's lines, also for those of an earlier run, and returns their number.

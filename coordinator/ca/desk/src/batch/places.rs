@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use warifu_pages::{Detail, Text, text};
 use warifu_protocol::directory::{FacilityRow, Naming, TerminalRow};
-use warifu_protocol::{Name, Note, ObjectVersion, OrderCommand, PublicKey, TerminalId};
+use warifu_protocol::{Name, Note, OrderCommand, PublicKey, TerminalId};
 use warifu_sheet::SheetRow;
 
 use super::columns::{FACILITY, FACILITY_NAME, TERMINAL, TERMINAL_FACILITY, TERMINAL_KEY, TERMINAL_NAME};
@@ -16,6 +16,7 @@ use super::input::List;
 use super::line::Line;
 use super::reason::{Mention, Reason};
 use crate::facts::Sites;
+use crate::orders::UNVERSIONED;
 
 /// The length of an institution code. Those of the first nine prefectures begin with a zero.
 const CODE_DIGITS: usize = 10;
@@ -29,7 +30,7 @@ pub(super) async fn plan_facilities(draft: &mut Draft<'_>, sites: &Sites, list: 
     let known = facilities(sites, &sheet.rows, 0).await?;
     for (mut line, row) in distinct(list, &sheet.rows) {
         let Some(row) = row else {
-            draft.add_settled(line);
+            draft.add_order(line, None);
             continue;
         };
         (line.name, line.action) = (row.values[1].clone(), text!("施設を登録", "enrol the facility"));
@@ -60,7 +61,7 @@ fn facility_changes(
     let name = new_name(name, known.and_then(|known| known.name.as_deref()))?;
     let command = OrderCommand::EnrolFacility { facility: facility.clone() };
     Ok(Changes {
-        order: known.is_none().then(|| draft.order(command, ObjectVersion(0))),
+        order: known.is_none().then(|| draft.desk.draft(command, UNVERSIONED)),
         name: name.map(|name| Naming::Facility { facility, name }),
         note: None,
     })
@@ -76,7 +77,7 @@ pub(super) async fn plan_terminals(draft: &mut Draft<'_>, sites: &Sites, list: &
     let mut keys = BTreeMap::new();
     for (mut line, row) in distinct(list, &sheet.rows) {
         let Some(SheetRow { values, .. }) = row else {
-            draft.add_settled(line);
+            draft.add_order(line, None);
             continue;
         };
         let facility = parse(Text::default(), &values[2]).ok().and_then(|id: Name| facilities.get(&id)?.name.clone());
@@ -120,7 +121,7 @@ pub(super) fn terminal_changes(
     let name = new_name(name, known.and_then(|known| known.name.as_deref()))?;
     let command = OrderCommand::EnrolTerminal { terminal, facility, key };
     Ok(Changes {
-        order: known.is_none().then(|| draft.order(command, ObjectVersion(0))),
+        order: known.is_none().then(|| draft.desk.draft(command, UNVERSIONED)),
         name: name.map(|name| Naming::Terminal { terminal, name }),
         note: None,
     })
@@ -132,7 +133,8 @@ pub(super) async fn plan_end(draft: &mut Draft<'_>, sites: &Sites, facility: Nam
     let found = sites.facilities(std::slice::from_ref(&facility)).await?.pop();
     let changes = found.ok_or_else(|| Reason::FacilityUnknown { facility: facility.clone() }).map(|row| {
         line.name = row.name.clone().unwrap_or_default();
-        let order = row.ended_at.is_none().then(|| draft.order(OrderCommand::EndFacility { facility }, row.version));
+        let order =
+            row.ended_at.is_none().then(|| draft.desk.draft(OrderCommand::EndFacility { facility }, row.version));
         Changes { order, ..Changes::default() }
     });
     draft.add(line, changes);

@@ -14,7 +14,7 @@ use super::identity::{compare, is_confirmed};
 use super::input::{LINES_MAX, List};
 use super::line::{Line, Status};
 use super::reason::{Mention, Reason};
-use crate::directory::{CredentialRef, DirectoryError, find_all, find_all_keys, look_up, look_up_to_stop};
+use crate::directory::{CredentialRef, DirectoryError, find_all_filtered, look_up, look_up_to_stop};
 use crate::facts::{Fact, Sites};
 
 /// The holders of a batch.
@@ -23,10 +23,8 @@ pub enum Holders {
     /// A list with the column `holder` or `credential`.
     List(List),
     Named(Vec<CredentialRef>),
-    /// All matches of a search.
-    Found(Search),
     /// All matches of a search whose keys meet further conditions.
-    WithKeys(Search, KeyFilter),
+    Found(Search, KeyFilter),
 }
 
 /// A line with its credential, unless it is invalid or a repetition.
@@ -63,21 +61,13 @@ impl Holders {
         };
         let (mut selected, mut keys, mut reading, mut stated) = (Vec::new(), Vec::new(), None, Vec::new());
         match self {
-            Self::Found(search) => {
-                let page = find_all(sites.client(), search, LINES_MAX).await?;
+            Self::Found(search, filter) => {
+                let page = find_all_filtered(sites.client(), search, filter, LINES_MAX).await?;
                 if page.next.is_some() {
                     return Err(BatchError::TooLong { max: LINES_MAX });
                 }
                 selected.extend(page.holders.iter().map(|row| bare(row.credential.to_string())));
                 keys.extend(page.holders.iter().map(|row| Lookup::Credential(row.credential)).enumerate());
-            }
-            Self::WithKeys(search, filter) => {
-                let page = find_all_keys(sites.client(), search, filter, LINES_MAX).await?;
-                if page.next.is_some() {
-                    return Err(BatchError::TooLong { max: LINES_MAX });
-                }
-                selected.extend(page.rows.iter().map(|row| bare(row.holder.credential.to_string())));
-                keys.extend(page.rows.iter().map(|row| Lookup::Credential(row.holder.credential)).enumerate());
             }
             Self::Named(named) => {
                 selected.extend(named.iter().map(|one| bare(one.to_string())));

@@ -7,7 +7,7 @@ use warifu_pages::{Explain as _, Text, text};
 use warifu_protocol::directory::{Annotation, HolderRow};
 use warifu_protocol::stop_reason::{CredentialStop, OrderedReason};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialChange, NamedHolder, Note, ObjectVersion};
+use warifu_protocol::{CredentialChange, NamedHolder, Note};
 
 use super::columns::{HOLDER, REASON};
 use super::draft::{Changes, Draft, Repeat};
@@ -15,6 +15,7 @@ use super::error::BatchError;
 use super::reason::Reason;
 use super::selection::{Holders, Selected, Source};
 use crate::facts::Sites;
+use crate::orders::UNVERSIONED;
 use crate::renewal::{ordered_reason, reason_of_line};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,7 +39,7 @@ pub(super) async fn plan(
     let (signed, takes_reasons) = tokio::join!(sites.by_id_at_once(&credentials), takes_reasons);
     for (place, Selected { mut line, row, is_by_holder, values: [_, reason] }) in selected.into_iter().enumerate() {
         let Some(row) = row else {
-            draft.add_settled(line);
+            draft.add_order(line, None);
             continue;
         };
         let reason = reason_of_line(reason, default_reason.map_or("", Note::as_str));
@@ -116,7 +117,7 @@ pub(super) fn changes(
         (Stop::Suspend, _) => CredentialStop::Suspend.order(credential, ordered),
     };
     let (order, holder) =
-        (draft.order(command, ObjectVersion(0)), NamedHolder { holder: row.holder.clone(), subject: None });
+        (draft.desk.draft(command, UNVERSIONED), NamedHolder { holder: row.holder.clone(), subject: None });
     let order = if is_by_holder { order.naming(holder) } else { order.for_row(row) };
     let has_note = !reason.is_empty() && (stop == Stop::Revoke || !has_ended(row));
     let noun = if stop == Stop::Revoke { "revocation" } else { "suspension" };

@@ -1,14 +1,10 @@
 //! The verdicts on lines, against rows from a real registry.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use warifu_client::clock::now;
-use warifu_client::cluster::Trust;
-use warifu_client::connection::Connection;
 use warifu_client::files::json_bytes;
 use warifu_core::directory::{HolderIndex, answer};
-use warifu_core::registry::Registry as _;
 use warifu_pages::text;
 use warifu_pki::{Certificate, TrustAnchor};
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, HolderRow, Lookup};
@@ -20,17 +16,10 @@ use super::certificates::{self, Issuers};
 use super::draft::{Changes, Draft};
 use super::selection::{Selected, settle};
 use super::stops::{self, Stop};
-use super::{BatchRequest, Holders, Input, Line, List, Reason, Status, bindings, places, run};
-use crate::facts::{Asker, key_id};
-use crate::{Approvers, Desk, IfIncomplete, Silent, StopWait};
-
-fn desk_of(world: &World) -> Desk {
-    let connection =
-        Connection { url: None, ca: None, certificate: None, key: None, proxy: None, timeout: Duration::ZERO };
-    let mut desk = Desk::new(Trust::founded(world.genesis.clone()), connection, Asker::default(), DAY);
-    desk.cluster = world.store.cluster().expect("a cluster");
-    desk
-}
+use super::{BatchRequest, CsrKey, Holders, Input, Line, List, Reason, Status, bindings, places, run};
+use crate::facts::key_id;
+use crate::test_support::offline_desk;
+use crate::{Approvers, IfIncomplete, Silent, StopWait};
 
 fn ask(world: &World, query: &DirectoryQuery) -> DirectoryAnswer {
     answer(&world.store, &HolderIndex::default(), query).expect("read").expect("within limits")
@@ -59,7 +48,7 @@ fn assert_says(verdict: &str, expected: &str) {
 #[test]
 fn stop_row_depends_on_credential_state() {
     let (world, [physician, _]) = World::ready();
-    let (desk, row) = (desk_of(&world), row_of(&world, physician.credential));
+    let (desk, row) = (offline_desk(&world), row_of(&world, physician.credential));
     let long = "長".repeat(200);
     for (stop, state, suspended_by_order, reason, expected) in [
         (Stop::Revoke, CredentialState::Suspended, true, "left", "credential-revoked anew"),
@@ -102,7 +91,7 @@ fn foreign_unpinned_or_older_certificate_is_refused() {
     let [pinned, foreign] = ["Pinned", "Foreign"].map(|ca| Ca::at(AnchorKind::HpkiSigning, ca, now()));
     let anchors = vec![TrustAnchor::from_entry(&pinned.anchor()).expect("an anchor")];
     let (desk, row, issuers) =
-        (desk_of(&world), row_of(&world, physician.credential), Issuers { anchors, intermediates: Vec::new() });
+        (offline_desk(&world), row_of(&world, physician.credential), Issuers { anchors, intermediates: Vec::new() });
     let issue = |ca: &Ca, holder: &Holder| {
         let key = world.group_key(physician.credential);
         let der = ca.certify(1, &key, &holder.subject, holder.role, |params| {
@@ -128,7 +117,7 @@ fn foreign_unpinned_or_older_certificate_is_refused() {
 fn expired_collected_binding_is_written_again() {
     let (mut world, [physician, _]) = World::certified();
     let command = world.binding(physician.credential, &physician.card, None);
-    let (order, desk, row) = (world.order(command), desk_of(&world), row_of(&world, physician.credential));
+    let (order, desk, row) = (world.order(command), offline_desk(&world), row_of(&world, physician.credential));
     let draft = Draft::new(&desk);
     let mut read = bindings::read(&draft, &json_bytes(&order)).expect("a binding").0.0;
     read.body.not_after = now().minus(1);
@@ -157,7 +146,7 @@ fn expired_collected_binding_is_written_again() {
 #[test]
 fn terminal_needs_enrolled_facility_with_unchanged_key() {
     let world = World::equipped();
-    let desk = desk_of(&world);
+    let desk = offline_desk(&world);
     let (DirectoryAnswer::Terminals { rows, .. }, DirectoryAnswer::Facilities { rows: facilities, .. }) = (
         ask(&world, &DirectoryQuery::Terminals { facility: None, after: None }),
         ask(&world, &DirectoryQuery::Facilities { after: None }),
@@ -201,14 +190,14 @@ fn a_line_is_done_only_if_all_its_orders_are() {
 
 #[tokio::test]
 async fn a_batch_can_run_as_a_task_of_its_own() {
-    let desk = desk_of(&World::founded());
+    let desk = offline_desk(&World::founded());
     let task = tokio::spawn(async move {
         let batch = desk
             .plan_batch(BatchRequest::Revoke { holders: Holders::Named(Vec::new()), reason: None }, &Silent)
             .await?;
         let client = desk.connection.client()?;
-        let lines = super::plan_csrs(desk.sites()?, Holders::Named(Vec::new()), &[]).await?;
-        super::fetch_csrs(desk.sites()?, lines, &|_| Ok(()), &Silent).await?;
+        let lines = super::plan_csrs(desk.sites()?, Holders::Named(Vec::new()), CsrKey::Present, &[]).await?;
+        super::fetch_csrs(desk.sites()?, lines, CsrKey::Present, &|_| Ok(()), &Silent).await?;
         let list = List { input: Input { name: String::new(), bytes: b"dr-1,Hanako,1".into() }, as_written: true };
         super::EnrolmentPlan::read(&list)?.compare(&desk).await?;
         crate::directory::sessions(&client, None).await?;
@@ -252,7 +241,7 @@ fn line_whose_columns_name_another_person_is_invalid() {
 
 #[tokio::test]
 async fn longest_order_is_accepted_by_nodes_whose_time_is_a_little_behind() {
-    let mut desk = desk_of(&World::founded());
+    let mut desk = offline_desk(&World::founded());
     desk.order_life_millis = desk.cluster.policy.order_millis_max;
     let request = crate::Request::order(OrderCommand::RefreshAll { held_by: None });
     let not_after = desk.plan(request, &Silent).await.expect("a plan").orders()[0].0.body.not_after;

@@ -120,12 +120,12 @@ pub fn agree(order: &mut OrderFile, card: &mut dyn Card, pin: &Pin) -> Result<()
 mod tests {
     use warifu_client::card::{CardAlgorithm, SoftwareCard};
     use warifu_client::clock::now;
-    use warifu_client::keys::{OfficerKeyFile, Passphrase};
     use warifu_pki::verify_card_signature;
     use warifu_protocol::{AnchorKind, ObjectVersion, UnixMillis};
     use warifu_testkit::Ca;
 
     use super::*;
+    use crate::test_support::operator;
 
     #[test]
     fn a_card_is_the_first_the_next_or_one_after_all_others_are_lost() {
@@ -188,17 +188,7 @@ mod tests {
             verify_card_signature(certificate.key(), &binding.message(), signature.as_slice()).expect("holds");
         }
 
-        let passphrase = Passphrase::new("correct horse".to_owned()).expect("long enough");
-        let key = directory.path().join("o1.key");
-        let officer = OfficerKeyFile::create_with(
-            warifu_client::keys::Kdf::Cheap,
-            &key,
-            "o1".parse().expect("a name"),
-            warifu_protocol::OfficerRole::Operator,
-            &passphrase,
-        )
-        .expect("an officer");
-        order.approve(&officer, now()).expect("approves");
+        order.approve(&operator("o1"), now()).expect("approves");
         assert!(matches!(agree(&mut order, old, &pin), Err(CredentialError::Order(OrderError::Approved))));
         let facility = OrderCommand::EnrolFacility { facility: "f".parse().expect("a name") };
         let mut other = OrderFile::draft(cluster, facility, ObjectVersion(0), UnixMillis(0), 1);

@@ -188,6 +188,12 @@ impl Item {
     }
 }
 
+/// Returns the orders of the items that still have theirs.
+#[must_use]
+pub fn orders_of(items: &[Item]) -> Vec<OrderFile> {
+    items.iter().filter_map(|item| item.order.clone()).collect()
+}
+
 /// Returns true if the items are exactly the orders that their batch identifier commits to. Only then does a batch's
 /// reference prove what is in it.
 #[must_use]

@@ -11,7 +11,7 @@ mod reads;
 mod suspensions;
 
 pub use crate::orders::Caveat;
-pub use item::{Item, is_shown_in_full, is_whole_batch};
+pub use item::{Item, is_shown_in_full, is_whole_batch, orders_of};
 pub use reads::{Inbox, Scope};
 pub(crate) use suspensions::Suspensions;
 pub use warifu_protocol::{InboxState, Objection, Reference};

@@ -8,7 +8,7 @@ use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_pages::{Text, text};
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
-use warifu_protocol::{Enrolment, InboxState, ObjectVersion, OrderCommand, OrderId, Reference};
+use warifu_protocol::{Enrolment, InboxState, OrderCommand, Reference};
 use warifu_threshold::rsa::KeySize;
 
 use super::changes::done_claims;
@@ -112,10 +112,9 @@ impl Inbox {
     ) -> Result<(), OrderError> {
         let (cluster, count) = (&self.desk.cluster, enrolments.len());
         let (keys, secrets) = generate_keys(enrolments, size, progress).await;
-        let id = OrderId::of_dealing(cluster.roster_version, rand::random());
         let command = OrderCommand::DealNewKeys { order: item.digest, keys };
         let life_millis = DEALING_MILLIS_MAX.min(cluster.policy.order_millis_max / 2);
-        let mut dealing = OrderFile::draft_as(id, cluster.cluster, command, ObjectVersion(0), now(), life_millis);
+        let mut dealing = OrderFile::draft_for_roster(cluster, command, now(), life_millis);
         dealing.approve(officer, now())?;
         let attachment = Attachment::RsaKeys { source: RsaKeys::InMemory(secrets), cluster: cluster.clone() };
         let plan = OrderPlan::new(vec![dealing], attachment);

@@ -178,40 +178,13 @@ pub fn approvals_text(cluster: &ClusterRecord, order: &OrderFile) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
-    use warifu_client::connection::Connection;
-    use warifu_client::keys::{OfficerKeyFile, Passphrase};
     use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
     use warifu_protocol::{ClusterId, CredentialId, Enrolment, ObjectVersion, SubjectFields};
-    use warifu_testkit::{Officers, name};
+    use warifu_testkit::{World, name};
 
     use super::*;
-    use crate::facts::Asker;
+    use crate::test_support::{offline_desk, operator};
     use crate::{NewKeys, Request, Silent};
-
-    /// A desk without a coordinator, whose roster has this officer.
-    fn offline_desk(officer: &OfficerKey) -> Desk {
-        let trust = Trust::founded(Officers::default().found(|_| {}));
-        let connection =
-            Connection { url: None, ca: None, certificate: None, key: None, proxy: None, timeout: Duration::ZERO };
-        let mut desk = Desk::new(trust, connection, Asker::default(), u64::MAX);
-        desk.cluster.officers.push(officer.officer().clone());
-        desk
-    }
-
-    fn operator(id: &str) -> OfficerKey {
-        let directory = tempfile::tempdir().expect("a temporary directory");
-        let passphrase = Passphrase::new("correct horse".to_owned()).expect("long enough");
-        OfficerKeyFile::create_with(
-            warifu_client::keys::Kdf::Cheap,
-            &directory.path().join("key"),
-            name(id),
-            OfficerRole::Operator,
-            &passphrase,
-        )
-        .expect("a key")
-    }
 
     fn approvals(plan: &OrderPlan) -> Vec<usize> {
         plan.orders().iter().map(|order| order.0.approvals.len()).collect()
@@ -220,7 +193,9 @@ mod tests {
     #[tokio::test]
     async fn a_batch_is_a_longer_plan_that_an_officer_approves_whole_or_not_at_all() {
         let (key, stranger) = (operator("desk-1"), operator("stranger"));
-        let desk = offline_desk(&key);
+        let mut desk = offline_desk(&World::founded());
+        desk.order_life_millis = u64::MAX;
+        desk.cluster.officers.push(key.officer().clone());
         let enrolment = |number| Enrolment {
             credential: CredentialId::new(rand::random()),
             holder: name(&format!("dr-{number}")),
@@ -242,7 +217,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_coordinator_is_needed_only_for_a_version_that_was_not_given() {
-        let desk = offline_desk(&operator("desk-1"));
+        let desk = offline_desk(&World::founded());
         let command = OrderCommand::Resume { credential: CredentialId::new([1; 16]) };
         let asked = desk.plan(Request::order(command.clone()), &Silent).await;
         assert!(matches!(asked, Err(OrderError::Connection(_))), "{asked:?}");

@@ -8,14 +8,13 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
-use futures::{StreamExt as _, stream};
+use futures::{FutureExt as _, StreamExt as _, stream};
 use rand_core::OsRng;
 use warifu_api::{ApiClient, ApiError, DealKeyBody, OrderAnswer, ProblemCode};
 use warifu_pages::{Text, text};
 use warifu_protocol::limits::DEALING_MILLIS_MAX;
 use warifu_protocol::{
-    Blob, ClusterRecord, CredentialId, DealingView, Enrolment, KeyPacket, KeyToDeal, Name, NodeId, OrderBody,
-    OrderCommand, seal_packet,
+    Blob, ClusterRecord, CredentialId, DealingView, KeyPacket, KeyToDeal, NodeId, OrderBody, OrderCommand, seal_packet,
 };
 use warifu_threshold::rsa::refresh::weight;
 use warifu_threshold::rsa::{Members, SecretKey, SiteSet};
@@ -55,8 +54,9 @@ pub(super) async fn submit_dealing(
     let until = Instant::now() + Duration::from_millis(DEALING_MILLIS_MAX);
     let recipients = Recipients::await_all(client, body, cluster, until, progress).await?;
     let bodies = in_parallel(&wanted, |(to_deal, key)| recipients.split(to_deal.enrolment.credential, key));
-    let calls =
-        wanted.iter().zip(bodies).map(|((to_deal, _), body)| recipients.deal(client, &to_deal.enrolment, body, until));
+    let calls = wanted.iter().zip(bodies).map(|((KeyToDeal { enrolment, .. }, _), body)| {
+        recipients.deal(client, enrolment.credential, body, until).map(|outcome| (enrolment.holder.clone(), outcome))
+    });
     let heaviest = wanted.iter().map(|(_, key)| weight(key.public_key().size(), recipients.members)).fold(1, u32::max);
     let at_once = (WEIGHT_AT_ONCE / heaviest).clamp(*AT_ONCE.start(), *AT_ONCE.end());
     let mut dealt = stream::iter(Vec::from_iter(calls)).buffer_unordered(at_once as usize);
@@ -103,16 +103,14 @@ fn keys_of<'a>(
     else {
         return Err(OrderError::AttachmentUnexpected(AttachmentKind::RsaKeys));
     };
-    let found: Vec<_> = wanted.iter().filter_map(|to_deal| Some((to_deal, keys.get(to_deal.key)?))).collect();
-    let missing: Vec<_> = wanted
-        .iter()
-        .filter(|to_deal| keys.get(to_deal.key).is_none())
-        .map(|to_deal| to_deal.enrolment.holder.clone())
-        .collect();
-    if missing.is_empty() {
-        return Ok(found);
+    let (mut found, mut missing) = (Vec::new(), Vec::new());
+    for to_deal in wanted {
+        match keys.get(to_deal.key) {
+            Some(key) => found.push((to_deal, key)),
+            None => missing.push(to_deal.enrolment.holder.clone()),
+        }
     }
-    Err(OrderError::KeysMissing { holders: missing })
+    if missing.is_empty() { Ok(found) } else { Err(OrderError::KeysMissing { holders: missing }) }
 }
 
 /// The nodes of a dealing, each with the one-time key that its packets are sealed for.
@@ -163,16 +161,6 @@ impl<'a> Recipients<'a> {
 
     /// Delivers one key's shares until it is in use.
     async fn deal(
-        &self,
-        client: &ApiClient,
-        enrolment: &Enrolment,
-        body: Result<DealKeyBody, OrderError>,
-        until: Instant,
-    ) -> (Name, Result<(), OrderError>) {
-        (enrolment.holder.clone(), self.try_deal(client, enrolment.credential, body, until).await)
-    }
-
-    async fn try_deal(
         &self,
         client: &ApiClient,
         credential: CredentialId,
@@ -272,7 +260,7 @@ mod tests {
     }
 
     fn draft(cluster: &ClusterRecord) -> OrderFile {
-        OrderFile::draft_dealing(cluster, Vec::new(), NOW, 1)
+        OrderFile::draft_for_roster(cluster, OrderCommand::DealKeys { keys: Vec::new() }, NOW, 1)
     }
 
     fn key(order: &OrderBody, signer: u8) -> NodeSigned<OneTimeKey> {

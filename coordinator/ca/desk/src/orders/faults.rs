@@ -1,4 +1,4 @@
-//! The particulars of an [`OrderError`].
+//! The details of an [`OrderError`].
 
 use std::path::PathBuf;
 

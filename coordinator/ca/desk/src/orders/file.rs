@@ -5,14 +5,12 @@ use std::path::Path;
 use warifu_client::files::{self, FileError, MODE_PERSONAL, MODE_PUBLIC};
 use warifu_client::keys::OfficerKey;
 use warifu_protocol::directory::HolderRow;
-use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::stop_reason::CredentialStop;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    ClusterId, ClusterRecord, CredentialId, Enrolment, KeyToDeal, Name, NamedHolder, ObjectVersion, Order, OrderBody,
+    ClusterId, ClusterRecord, CredentialId, KeyToDeal, Name, NamedHolder, ObjectVersion, Order, OrderBody,
     OrderCommand, OrderDocument, OrderId, UnixMillis, limits,
 };
-use warifu_threshold::rsa::generate::Unsupported;
 
 use super::error::OrderError;
 
@@ -59,12 +57,6 @@ impl OrderFile {
         Self(Order { body: self.0.body.naming(&holder), ..self.0 }, Some(holder))
     }
 
-    /// Lets a draft for one generated key go before lists. It changes the identifier.
-    #[must_use]
-    pub fn single(self) -> Self {
-        Self(Order { body: self.0.body.single(), ..self.0 }, self.1)
-    }
-
     /// Commits a draft to the holder of this credential. A destroyed one is left unnamed, because nodes refuse an order
     /// that names a holder who has a newer credential.
     #[must_use]
@@ -73,27 +65,15 @@ impl OrderFile {
         if row.state == CredentialState::Destroyed { self } else { self.naming(holder) }
     }
 
-    /// As [`Self::draft`], for an order that deals keys to the nodes of this roster.
-    #[must_use]
-    pub fn draft_dealing(cluster: &ClusterRecord, keys: Vec<KeyToDeal>, now: UnixMillis, life_millis: u64) -> Self {
-        let id = OrderId::of_dealing(cluster.roster_version, rand::random());
-        Self::draft_as(id, cluster.cluster, OrderCommand::DealKeys { keys }, ObjectVersion(0), now, life_millis)
-    }
-
-    /// Drafts an order for keys that this roster's nodes generate.
-    pub(crate) fn draft_generation(
+    /// As [`Self::draft`], for an order whose keys the nodes of this roster generate or receive.
+    pub(crate) fn draft_for_roster(
         cluster: &ClusterRecord,
-        enrolments: Vec<Enrolment>,
-        bits: u16,
+        command: OrderCommand,
         now: UnixMillis,
         life_millis: u64,
-    ) -> Result<Self, Unsupported> {
-        warifu_core::origin::parameters(cluster, bits)?;
-        let (id, command) = (
-            OrderId::of_dealing(cluster.roster_version, rand::random()),
-            OrderCommand::GenerateRsaKeys { enrolments, bits },
-        );
-        Ok(Self::draft_as(id, cluster.cluster, command, ObjectVersion(0), now, life_millis))
+    ) -> Self {
+        let id = OrderId::of_dealing(cluster.roster_version, rand::random());
+        Self::draft_as(id, cluster.cluster, command, UNVERSIONED, now, life_millis)
     }
 
     /// Returns the keys that the order deals; none for other kinds of order.
@@ -115,19 +95,6 @@ impl OrderFile {
     #[must_use]
     pub fn is_dealt_by(&self, officer: &Name) -> bool {
         matches!(&self.0.body.command, OrderCommand::NewRsaKeys { dealer, .. } if dealer == officer)
-    }
-
-    /// Drafts an order for next keys that this roster's nodes generate.
-    pub(crate) fn draft_next_keys(
-        cluster: &ClusterRecord,
-        keys: Vec<NextKeyOrder>,
-        bits: u16,
-        now: UnixMillis,
-        life_millis: u64,
-    ) -> Result<Self, Unsupported> {
-        let mut order = Self::draft_generation(cluster, Vec::new(), bits, now, life_millis)?;
-        order.0.body.command = OrderCommand::GenerateNextKeys { keys, bits };
-        Ok(order)
     }
 
     /// Refuses an order for another cluster.
@@ -199,28 +166,20 @@ impl OrderFile {
     }
 }
 
+/// The version in an order that changes no existing object.
+pub(crate) const UNVERSIONED: ObjectVersion = ObjectVersion(0);
 /// Largest order file: the largest log entry in base64, and room for indentation.
 const ORDER_FILE_BYTES_MAX: usize = 2 * limits::LOG_ENTRY_BYTES_MAX;
 
 #[cfg(test)]
 mod tests {
-    use warifu_client::keys::{OfficerKeyFile, Passphrase};
-    use warifu_protocol::OfficerRole;
-
     use super::*;
+    use crate::test_support::operator;
 
     #[test]
     fn order_file_takes_each_officer_once_before_expiry() {
         let directory = tempfile::tempdir().expect("a temporary directory");
-        let passphrase = Passphrase::new("correct horse".to_owned()).expect("long enough");
-        let key = OfficerKeyFile::create_with(
-            warifu_client::keys::Kdf::Cheap,
-            &directory.path().join("o1.key"),
-            "o1".parse().expect("a name"),
-            OfficerRole::Operator,
-            &passphrase,
-        )
-        .expect("makes a key");
+        let key = operator("o1");
         let command = OrderCommand::EnrolFacility { facility: "1310000001".parse().expect("a name") };
         let now = UnixMillis(1_000_000);
         let mut order = OrderFile::draft(ClusterId::new([1; 32]), command, ObjectVersion(0), now, 1000);

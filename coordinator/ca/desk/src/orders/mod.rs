@@ -36,6 +36,7 @@ pub use faults::{
     CrlFault, DealingFault, InboxFault, MissingShare, OneTimeKeyFault, ReceiptFault, RequestFault, RosterEntry,
 };
 pub use file::OrderFile;
+pub(crate) use file::UNVERSIONED;
 pub use generated::{await_generated, await_next_keys};
 pub use holder_lookup::{HolderLookup, LOOKUP_SECONDS};
 pub use import::read_packets;

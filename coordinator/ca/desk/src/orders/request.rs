@@ -8,13 +8,15 @@ use warifu_protocol::limits::{CEREMONY_CREDENTIALS_MAX, DEALING_KEYS_MAX};
 use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{
-    Enrolment, ImportPacket, KeyImport, KeyMaking, KeyToDeal, Name, NamedHolder, ObjectVersion, OrderCommand, OrderId,
+    Enrolment, ImportPacket, KeyImport, KeyMaking, KeyToDeal, Name, NamedHolder, ObjectVersion, Order, OrderCommand,
+    OrderId,
 };
+use warifu_threshold::rsa::generate::Unsupported;
 use warifu_threshold::rsa::{KeySize, SecretKey};
 
 use super::desk::Desk;
 use super::error::OrderError;
-use super::file::OrderFile;
+use super::file::{OrderFile, UNVERSIONED};
 use super::plan::{Attachment, OrderPlan, RsaKeys};
 use crate::facts::FactsError;
 use crate::progress::{Activity, Progress};
@@ -95,69 +97,84 @@ impl Desk {
     /// If an object's version is needed, and the sites do not sign it.
     pub async fn plan(&self, request: Request, progress: &dyn Progress) -> Result<OrderPlan, OrderError> {
         self.check_request(&request)?;
-        let (cluster, life) = (self.cluster.cluster, self.life_millis());
-        let draft = |command, version| OrderFile::draft(cluster, command, version, now(), life);
-        Ok(match request {
+        let (orders, attachment) = match request {
             Request::Order { command, version } => {
-                let order = match (command.versioned_object(), version) {
-                    (None, _) => draft(command, UNVERSIONED),
-                    (Some(_), Some(version)) => draft(command, version),
-                    (Some(object), None) => {
-                        let row = match object {
-                            ObjectRef::Credential(id) => self.sites()?.by_id(&[id]).await?.remove(&id),
-                            _ => None,
-                        };
-                        if let Some(row) = row {
-                            draft(command, row.version).for_row(&row)
-                        } else {
-                            let version = self.current_version(&command, &object, progress).await?;
-                            draft(command, version)
-                        }
-                    }
-                };
-                OrderPlan::new(vec![order], Attachment::None)
+                (vec![self.draft_current(command, version, progress).await?], Attachment::None)
             }
             Request::StopOfHolder { command, holder } => {
-                let order = draft(command, UNVERSIONED).naming(NamedHolder { holder, subject: None });
-                OrderPlan::new(vec![order], Attachment::None)
+                (vec![self.draft(command, UNVERSIONED).naming(NamedHolder { holder, subject: None })], Attachment::None)
             }
-            Request::Crls { command, der } => OrderPlan::new(vec![draft(command, UNVERSIONED)], Attachment::Crls(der)),
-            Request::Enrol(enrolments, NewKeys::RsaHere(size)) => {
-                let (keys, secrets) = generate_keys(enrolments, size, progress).await;
-                self.plan_dealing(&keys, RsaKeys::InMemory(secrets))
+            Request::Crls { command, der } => (vec![self.draft(command, UNVERSIONED)], Attachment::Crls(der)),
+            Request::Enrol(all, NewKeys::RsaHere(size)) => {
+                let (keys, secrets) = generate_keys(all, size, progress).await;
+                self.draft_dealing(&keys, RsaKeys::InMemory(secrets))
             }
             Request::Enrol(all, keys @ NewKeys::Ed25519) => {
-                let order = |part: &[Enrolment]| draft(OrderCommand::Enrol { enrolments: part.to_vec() }, UNVERSIONED);
-                OrderPlan::new(all.chunks(keys.per_order()).map(order).collect(), Attachment::None)
+                let order =
+                    |part: &[Enrolment]| self.draft(OrderCommand::Enrol { enrolments: part.to_vec() }, UNVERSIONED);
+                (all.chunks(keys.per_order()).map(order).collect(), Attachment::None)
             }
             Request::Enrol(all, ref keys @ NewKeys::RsaByDealer(size, ref dealer)) => {
                 let order = |part: &[Enrolment]| {
                     let (enrolments, bits, dealer) = (part.to_vec(), size.bits() as u16, dealer.clone());
-                    draft(OrderCommand::NewRsaKeys { enrolments, bits, dealer }, UNVERSIONED)
+                    self.draft(OrderCommand::NewRsaKeys { enrolments, bits, dealer }, UNVERSIONED)
                 };
-                OrderPlan::new(all.chunks(keys.per_order()).map(order).collect(), Attachment::None)
+                (all.chunks(keys.per_order()).map(order).collect(), Attachment::None)
             }
             Request::Enrol(all, keys @ NewKeys::RsaAtSites(size)) => {
                 let order = |part: &[Enrolment]| {
-                    OrderFile::draft_generation(&self.cluster, part.to_vec(), size.bits() as u16, now(), life)
-                        .map(|order| if all.len() == 1 { order.single() } else { order })
+                    let command = OrderCommand::GenerateRsaKeys { enrolments: part.to_vec(), bits: size.bits() as u16 };
+                    self.draft_generation(command, all.len() == 1)
                 };
-                OrderPlan::new(all.chunks(keys.per_order()).map(order).collect::<Result<_, _>>()?, Attachment::None)
+                (all.chunks(keys.per_order()).map(order).collect::<Result<_, _>>()?, Attachment::None)
             }
             Request::ImportEd25519 { id, import, packets } => {
-                let order = OrderFile::draft_as(id, cluster, OrderCommand::Import { import }, UNVERSIONED, now(), life);
-                OrderPlan::new(vec![order], Attachment::Packets(packets))
+                let mut order = self.draft(OrderCommand::Import { import }, UNVERSIONED);
+                order.0.body.id = id;
+                (vec![order], Attachment::Packets(packets))
             }
             Request::NextKeys { keys, size } => {
                 let order = |part: &[NextKeyOrder]| {
-                    let order =
-                        OrderFile::draft_next_keys(&self.cluster, part.to_vec(), size.bits() as u16, now(), life);
-                    if keys.len() == 1 { order.map(OrderFile::single) } else { order }
+                    let command = OrderCommand::GenerateNextKeys { keys: part.to_vec(), bits: size.bits() as u16 };
+                    self.draft_generation(command, keys.len() == 1)
                 };
-                OrderPlan::new(keys.chunks(ORDER_KEYS_MAX).map(order).collect::<Result<_, _>>()?, Attachment::None)
+                (keys.chunks(ORDER_KEYS_MAX).map(order).collect::<Result<_, _>>()?, Attachment::None)
             }
-            Request::ImportRsa { keys, source } => self.plan_dealing(&keys, source),
-        })
+            Request::ImportRsa { keys, source } => self.draft_dealing(&keys, source),
+        };
+        Ok(OrderPlan::new(orders, attachment))
+    }
+
+    /// Drafts an order that lives as long as this desk's orders do.
+    pub(crate) fn draft(&self, command: OrderCommand, version: ObjectVersion) -> OrderFile {
+        OrderFile::draft(self.cluster.cluster, command, version, now(), self.life_millis())
+    }
+
+    /// Drafts the order of [`Request::Order`].
+    async fn draft_current(
+        &self,
+        command: OrderCommand,
+        version: Option<ObjectVersion>,
+        progress: &dyn Progress,
+    ) -> Result<OrderFile, OrderError> {
+        let Some(object) = command.versioned_object() else { return Ok(self.draft(command, UNVERSIONED)) };
+        if let Some(version) = version {
+            return Ok(self.draft(command, version));
+        }
+        if let ObjectRef::Credential(id) = object
+            && let Some(row) = self.sites()?.by_id(&[id]).await?.remove(&id)
+        {
+            return Ok(self.draft(command, row.version).for_row(&row));
+        }
+        let version = self.current_version(&command, &object, progress).await?;
+        Ok(self.draft(command, version))
+    }
+
+    /// Drafts an order for keys that this roster's nodes generate. A key that is ordered alone goes before lists.
+    pub(crate) fn draft_generation(&self, command: OrderCommand, is_alone: bool) -> Result<OrderFile, Unsupported> {
+        warifu_core::origin::parameters(&self.cluster, command.generated_bits().unwrap_or_default())?;
+        let OrderFile(order, _) = OrderFile::draft_for_roster(&self.cluster, command, now(), self.life_millis());
+        Ok(if is_alone { Order { body: order.body.single(), ..order } } else { order }.into())
     }
 
     async fn current_version(
@@ -183,11 +200,11 @@ impl Desk {
         }
     }
 
-    fn plan_dealing(&self, keys: &[KeyToDeal], source: RsaKeys) -> OrderPlan {
-        let draft =
-            |part: &[KeyToDeal]| OrderFile::draft_dealing(&self.cluster, part.to_vec(), now(), self.life_millis());
-        let attachment = Attachment::RsaKeys { source, cluster: self.cluster.clone() };
-        OrderPlan::new(keys.chunks(DEALING_KEYS_MAX).map(draft).collect(), attachment)
+    fn draft_dealing(&self, keys: &[KeyToDeal], source: RsaKeys) -> (Vec<OrderFile>, Attachment) {
+        let commands = keys.chunks(DEALING_KEYS_MAX).map(|part| OrderCommand::DealKeys { keys: part.to_vec() });
+        let orders =
+            commands.map(|command| OrderFile::draft_for_roster(&self.cluster, command, now(), self.life_millis()));
+        (orders.collect(), Attachment::RsaKeys { source, cluster: self.cluster.clone() })
     }
 }
 
@@ -210,6 +227,3 @@ pub(crate) async fn generate_keys(
     }
     (keys, secrets)
 }
-
-/// The version in an order that changes no existing object.
-const UNVERSIONED: ObjectVersion = ObjectVersion(0);

@@ -26,8 +26,7 @@ use super::origins::{holder, holders, import};
 use super::results::{approved, by};
 use crate::batch::Status::{self, AlreadyDone, AwaitsBackup, Done, InInbox, Invalid, NotSent, Planned, Unknown};
 use crate::batch::{
-    BatchRequest, Holders, Input, LicenceNote, Line, List, await_ordered_keys, fetch_next_csrs, plan_csrs,
-    plan_next_csrs,
+    BatchRequest, CsrKey, Holders, Input, LicenceNote, Line, List, await_ordered_keys, fetch_csrs, plan_csrs,
 };
 use crate::credential::{ClusterCheck, ImportStatus, ImportedFile, KnownKeys, examine, statuses};
 use crate::directory::Tabular as _;
@@ -178,13 +177,13 @@ impl Office {
     }
 
     async fn export(&self, holders: Holders, files: &mut Vec<Input>) -> Vec<Line> {
-        let lines = plan_next_csrs(self.sites(), holders, files).await.expect("a plan");
+        let lines = plan_csrs(self.sites(), holders, CsrKey::Next, files).await.expect("a plan");
         let files = Mutex::new(files);
         let save = |file: Input| {
             files.lock().push(file);
             Ok(())
         };
-        fetch_next_csrs(self.sites(), lines, &save, &Silent).await.expect("a report").lines
+        fetch_csrs(self.sites(), lines, CsrKey::Next, &save, &Silent).await.expect("a report").lines
     }
 
     /// Returns what an approver reads about the holders and their keys.
@@ -285,7 +284,7 @@ async fn csr_needs_next_key_with_proof_of_origin() {
     for status in [Done, AlreadyDone] {
         assert_lines(&office.export(Holders::with_next_key(None), &mut files).await, &[(status, "")]);
     }
-    let present = plan_csrs(office.sites(), holders(&[1]), &[]).await.expect("a plan");
+    let present = plan_csrs(office.sites(), holders(&[1]), CsrKey::Present, &[]).await.expect("a plan");
     assert_lines(&present, &[(Planned, "has a next key")]);
     office.order(switch_to(1, 3, office.certificate(1, 3)));
     assert_lines(&office.export(holders(&[1]), &mut files).await, &[(AlreadyDone, "")]);

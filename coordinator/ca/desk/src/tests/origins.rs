@@ -9,7 +9,7 @@ use warifu_testkit::{MockTls, World, name, node};
 use warifu_threshold::rsa::KeySize;
 
 use super::coordinator::{Coordinator, Lie, desk};
-use crate::batch::{Holders, fetch_csrs, plan_csrs};
+use crate::batch::{CsrKey, Holders, fetch_csrs, plan_csrs};
 use crate::directory::CredentialRef;
 use crate::facts::{FactsError, Provenance};
 use crate::orders::{OrderError, await_generated};
@@ -74,8 +74,9 @@ async fn no_csr_is_asked_for_a_dealt_key_that_is_shown_as_generated() {
             Err(FactsError::OriginFalse { fault, .. }) => assert_eq!(Some(fault), expected),
             other => assert!(matches!(other, Err(FactsError::OriginMissing { .. })) && expected.is_none(), "{other:?}"),
         }
-        let lines = plan_csrs(sites, holders(&[3]), &[]).await.expect("a plan");
-        let report = fetch_csrs(sites, lines, &|_| panic!("a CSR was saved"), &Silent).await.expect("a report");
+        let lines = plan_csrs(sites, holders(&[3]), CsrKey::Present, &[]).await.expect("a plan");
+        let report =
+            fetch_csrs(sites, lines, CsrKey::Present, &|_| panic!("a CSR was saved"), &Silent).await.expect("a report");
         assert!(report.lines[0].detail.en.contains("proof of origin"), "{report:?}");
         assert!(await_generated(sites, &[holder(3)], &Silent).await.is_err());
         assert_eq!(liar.calls(paths::CSR), 0);

@@ -9,6 +9,7 @@ use warifu_protocol::DocumentKind;
 
 use super::source::AuditSource;
 use super::verify::{PageArgs, show};
+use crate::args::check_new_file;
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
@@ -43,10 +44,7 @@ pub(crate) struct ProveArgs {
 
 pub(super) async fn run(args: &ProveArgs, console: Console) -> Result<Exit, CommandError> {
     let document = files::read(&args.document, "document", DOCUMENT_FILE_BYTES_MAX)?;
-    if args.out.exists() {
-        return Err(files::exists(&args.out).into());
-    }
-    files::check_place(&args.out)?;
+    check_new_file(&args.out)?;
     args.page.check()?;
     let auditor = args.source.open(console).await?;
     let evidence =

@@ -8,7 +8,7 @@ use warifu_protocol::UnixMillis;
 use warifu_report::{Criterion, Outcome, Period, REPORT_BYTES_MAX, SignedReport, Status, japan_time};
 
 use super::source::AuditSource;
-use crate::args::{end_time, start_time};
+use crate::args::{check_new_file, end_time, start_time};
 use crate::console::{Console, table};
 use crate::error::{CommandError, Exit};
 
@@ -87,10 +87,7 @@ pub(super) fn check_new(path: &Path) -> Result<(), CommandError> {
             "the report is an HTML file: open it in a browser and print it to PDF".to_owned(),
         ));
     }
-    if path.exists() {
-        return Err(files::exists(path).into());
-    }
-    Ok(files::check_place(path)?)
+    Ok(check_new_file(path)?)
 }
 
 /// Returns the form of a report that a file's name asks for.

@@ -7,8 +7,8 @@ use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_desk::Request;
 use warifu_desk::batch::{
-    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, Holders, Input, NewCertificate, fetch_csrs, fetch_next_csrs,
-    plan_csrs, plan_next_csrs, read_inputs,
+    BatchError, BatchRequest, CERTIFICATE_EXTENSIONS, CsrKey, Holders, Input, NewCertificate, fetch_csrs, plan_csrs,
+    read_inputs,
 };
 use warifu_desk::credential::CredentialError;
 use warifu_desk::directory::CredentialRef;
@@ -81,16 +81,9 @@ pub(crate) struct HolderBatchArgs {
     order: OrderArgs,
 }
 
-impl HolderBatchArgs {
-    /// Runs a batch for the named or listed holders.
-    pub(super) async fn run(
-        &self,
-        request: impl FnOnce(Holders) -> BatchRequest,
-        console: Console,
-    ) -> Result<(), CommandError> {
-        let holders = self.list.read()?.map_or_else(|| Holders::Named(self.credentials.clone()), Holders::List);
-        self.batch.run(request(holders), &self.order, console).await
-    }
+pub(super) async fn cancel_next_keys(args: &HolderBatchArgs, console: Console) -> Result<(), CommandError> {
+    let holders = args.list.read()?.map_or_else(|| Holders::Named(args.credentials.clone()), Holders::List);
+    args.batch.run(BatchRequest::CancelNextKeys(holders), &args.order, console).await
 }
 
 /// Reads `--suite` for keys that the sites generate.
@@ -170,7 +163,7 @@ pub(super) fn reason_word(text: &str) -> Result<StopReason, String> {
 pub(super) async fn write_csrs(
     sites: &Sites,
     holders: Holders,
-    of_next_keys: bool,
+    key: CsrKey,
     directory: &Path,
     batch: &BatchArgs,
     console: Console,
@@ -180,11 +173,7 @@ pub(super) async fn write_csrs(
         None | Some(Err(BatchError::Empty { .. })) => Vec::new(),
         Some(existing) => existing?,
     };
-    let lines = if of_next_keys {
-        plan_next_csrs(sites, holders, &existing).await?
-    } else {
-        plan_csrs(sites, holders, &existing).await?
-    };
+    let lines = plan_csrs(sites, holders, key, &existing).await?;
     if batch.ends_with_plan(&lines) {
         return batch.conclude_plan(lines, console);
     }
@@ -192,12 +181,7 @@ pub(super) async fn write_csrs(
     let save = |csr: Input| {
         files::write_new(&directory.join(csr.name), &csr.bytes, MODE_PERSONAL).map_err(|error| chain(&error))
     };
-    let report = if of_next_keys {
-        fetch_next_csrs(sites, lines, &save, &console).await?
-    } else {
-        fetch_csrs(sites, lines, &save, &console).await?
-    };
-    batch.conclude(&report, console)
+    batch.conclude(&fetch_csrs(sites, lines, key, &save, &console).await?, console)
 }
 
 /// Reads CA certificates. A file may contain several.

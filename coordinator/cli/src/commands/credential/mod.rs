@@ -218,40 +218,16 @@ pub(crate) enum CredentialCommand {
     #[command(after_help = "Example:\n  \
         warifu credential unbind 6f1e... --bound 9a3c... --genesis genesis.toml \\\n    \
         --order-out unbind.json")]
-    Unbind {
-        /// Credential ID or holder ID
-        credential: CredentialRef,
-        /// SHA-256 of the card's certificate, as printed by `warifu credential show`
-        #[arg(long, value_name = "HASH")]
-        bound: CertificateHash,
-        #[command(flatten)]
-        order: Box<OrderArgs>,
-    },
+    Unbind(CardOrderArgs),
     /// Suspend a lost card and close its sessions
     #[command(after_help = "A suspended card cannot open sessions. If the card's binding is still pending, it is \
         cancelled permanently.\n\n\
         Example:\n  \
         warifu credential suspend-card 6f1e... --bound 9a3c... --genesis genesis.toml \\\n    \
         --order-out lost.json")]
-    SuspendCard {
-        /// Credential ID or holder ID
-        credential: CredentialRef,
-        /// SHA-256 of the card's certificate, as printed by `warifu credential show`
-        #[arg(long, value_name = "HASH")]
-        bound: CertificateHash,
-        #[command(flatten)]
-        order: Box<OrderArgs>,
-    },
+    SuspendCard(CardOrderArgs),
     /// Allow a suspended card to open sessions again
-    ResumeCard {
-        /// Credential ID or holder ID
-        credential: CredentialRef,
-        /// SHA-256 of the card's certificate, as printed by `warifu credential show`
-        #[arg(long, value_name = "HASH")]
-        bound: CertificateHash,
-        #[command(flatten)]
-        order: Box<OrderArgs>,
-    },
+    ResumeCard(CardOrderArgs),
     /// Suspend credentials and close their sessions
     #[command(after_help = "A list has the columns `holder` and optionally `reason`.\n\n\
         Examples:\n  \
@@ -382,6 +358,28 @@ pub(crate) struct CredentialOrderArgs {
     order: Box<OrderArgs>,
 }
 
+// The arguments of an order that names one card.
+#[derive(clap::Args, Debug)]
+pub(crate) struct CardOrderArgs {
+    /// Credential ID or holder ID
+    credential: CredentialRef,
+    /// SHA-256 of the card's certificate, as printed by `warifu credential show`
+    #[arg(long, value_name = "HASH")]
+    bound: CertificateHash,
+    #[command(flatten)]
+    order: Box<OrderArgs>,
+}
+
+impl CardOrderArgs {
+    async fn run(
+        &self,
+        command: fn(CredentialId, CertificateHash) -> OrderCommand,
+        console: Console,
+    ) -> Result<(), CommandError> {
+        self.order.order_for(&self.credential, |credential| command(credential, self.bound), console).await
+    }
+}
+
 /// Runs a subcommand.
 pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<(), CommandError> {
     match command {
@@ -395,7 +393,7 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
                 .await
         }
         CredentialCommand::NextKey(args) => Box::pin(next_key::order(&args, console)).await,
-        CredentialCommand::CancelNextKey(args) => Box::pin(next_key::cancel(&args, console)).await,
+        CredentialCommand::CancelNextKey(args) => Box::pin(batches::cancel_next_keys(&args, console)).await,
         CredentialCommand::Revocations { trust, rows, connection } => {
             next_key::revocations(rows, &trust, &connection, console).await
         }
@@ -419,13 +417,8 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             let intermediates = read_authorities(&intermediates)?;
             let mut opened = card.open()?;
             let new = card_of(&opened.certificate()?)?;
-            let needs_notice = needs_notice(
-                CardPosition::ask(&desk.connection, credential, new).await,
-                new,
-                with_notice,
-                &order,
-                console,
-            )?;
+            let position = CardPosition::ask(&desk.connection, credential, new).await;
+            let needs_notice = needs_notice(position, new, with_notice, &order, console)?;
             let cluster = desk.cluster.cluster;
             console.print(format!("The card signs its binding to credential {credential} in cluster {cluster}."));
             let pin = card.pin(opened.as_ref())?;
@@ -447,24 +440,14 @@ pub(crate) async fn run(command: CredentialCommand, console: Console) -> Result<
             });
             Ok(())
         }
-        CredentialCommand::Unbind { credential, bound, order } => {
-            order
-                .order_for(
-                    &credential,
-                    |credential| OrderCommand::UnbindAuthenticator { credential, card: bound },
-                    console,
-                )
-                .await
+        CredentialCommand::Unbind(args) => {
+            args.run(|credential, card| OrderCommand::UnbindAuthenticator { credential, card }, console).await
         }
-        CredentialCommand::SuspendCard { credential, bound, order } => {
-            order
-                .order_for(&credential, |credential| OrderCommand::SuspendBinding { credential, card: bound }, console)
-                .await
+        CredentialCommand::SuspendCard(args) => {
+            args.run(|credential, card| OrderCommand::SuspendBinding { credential, card }, console).await
         }
-        CredentialCommand::ResumeCard { credential, bound, order } => {
-            order
-                .order_for(&credential, |credential| OrderCommand::ResumeBinding { credential, card: bound }, console)
-                .await
+        CredentialCommand::ResumeCard(args) => {
+            args.run(|credential, card| OrderCommand::ResumeBinding { credential, card }, console).await
         }
         CredentialCommand::Suspend(args) => args.run(CredentialStop::Suspend, console).await,
         CredentialCommand::Resume(args) => {

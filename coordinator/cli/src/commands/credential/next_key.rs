@@ -8,7 +8,7 @@ use warifu_desk::renewal::OwedRevocation;
 use warifu_protocol::UnixMillis;
 use warifu_threshold::Suite;
 
-use super::batches::{HolderBatchArgs, rsa_size};
+use super::batches::rsa_size;
 use super::find::{KeyOrigin, SUITES};
 use crate::args::{BatchArgs, ConnectionArgs, ListArgs, OrderArgs, RowsArgs, TrustArgs, start_time};
 use crate::console::Console;
@@ -71,10 +71,6 @@ pub(super) async fn order(args: &NextKeyArgs, console: Console) -> Result<(), Co
     }
     console.print("next, export the CSRs of the generated keys: warifu credential csr --next --out DIR");
     Ok(())
-}
-
-pub(super) async fn cancel(args: &HolderBatchArgs, console: Console) -> Result<(), CommandError> {
-    args.run(BatchRequest::CancelNextKeys, console).await
 }
 
 pub(super) async fn revocations(

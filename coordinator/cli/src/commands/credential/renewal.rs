@@ -5,9 +5,10 @@ use std::path::{Path, PathBuf};
 use warifu_api::CsrAnswer;
 use warifu_client::error::chain;
 use warifu_client::files::{self, MODE_PERSONAL};
-use warifu_desk::batch::Holders;
+use warifu_desk::batch::{CsrKey, Holders};
 use warifu_desk::credential::NewNames;
 use warifu_desk::directory::{CredentialRef, Search};
+use warifu_protocol::key_directory::KeyFilter;
 use warifu_protocol::{CredentialId, UnixMillis};
 
 use super::batches::write_csrs;
@@ -68,8 +69,8 @@ pub(super) async fn csr(args: &CsrArgs, console: Console) -> Result<(), CommandE
     let is_one = args.credentials.len() == 1;
     if let Some(holders) = args.holders()? {
         let usage = || CommandError::Usage("pass the directory for the CSRs with --out".to_owned());
-        return write_csrs(&sites, holders, args.next, args.out.as_deref().ok_or_else(usage)?, &args.batch, console)
-            .await;
+        let key = if args.next { CsrKey::Next } else { CsrKey::Present };
+        return write_csrs(&sites, holders, key, args.out.as_deref().ok_or_else(usage)?, &args.batch, console).await;
     }
     let (mut answers, mut failed) = (Vec::new(), None);
     for named in &args.credentials {
@@ -127,7 +128,8 @@ impl CsrArgs {
             return Ok(Some(Holders::with_next_key(self.ends_before)));
         }
         if self.ends_before.is_some() {
-            return Ok(Some(Holders::Found(Search { ends_before: self.ends_before, ..Search::default() })));
+            let search = Search { ends_before: self.ends_before, ..Search::default() };
+            return Ok(Some(Holders::Found(search, KeyFilter::default())));
         }
         let has_holder = self.credentials.iter().any(|named| matches!(named, CredentialRef::Holder(_)));
         let is_directory = self.out.as_deref().is_some_and(|out| self.credentials.len() > 1 || out.is_dir());

@@ -10,7 +10,7 @@ use warifu_protocol::{Name, Reference, Sha256};
 
 use super::decide::{OfficerArgs, print_grounds};
 use super::view;
-use crate::args::{announce_suspension, print_review, reviews};
+use crate::args::{announce_suspension, print_reviews};
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
@@ -23,7 +23,7 @@ use crate::error::{CommandError, Exit};
     warifu work do --approve-with op-1.key\n  \
     warifu work do 6871-9476-73570 --approve-with op-1.key"
 )]
-pub(crate) struct SitArgs {
+pub(crate) struct ApprovalBatchArgs {
     /// Receipt numbers and inbox references from `warifu work` [default: all rows that need only your signature]
     #[arg(value_name = "ROW")]
     rows: Vec<String>,
@@ -59,7 +59,7 @@ impl<'a> Line<'a> {
     }
 }
 
-impl SitArgs {
+impl ApprovalBatchArgs {
     pub(crate) async fn run(&self, console: Console) -> Result<Exit, CommandError> {
         let registrar = self.officer.optional_registrar()?;
         let (inbox, officer) = self.officer.open_inbox().await?;
@@ -161,7 +161,7 @@ async fn show(inbox: &Inbox, approval_batch: &ApprovalBatch, console: Console) -
     print_grounds(approval_batch, "ACCEPT", console);
     let orders = approval_batch.orders();
     announce_suspension(inbox.desk(), &orders, console);
-    reviews(inbox.desk(), &orders, &[], false).await?.into_iter().for_each(|review| print_review(review, console));
+    print_reviews(inbox.desk(), &orders, &[], false, console).await?;
     for batch in approval_batch.approved().filter(|batch| !is_whole_batch(batch)) {
         console.warn(format!("these are not exactly the orders of {}: read each one", Reference::of(batch[0].batch)));
     }

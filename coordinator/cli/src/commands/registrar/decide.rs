@@ -90,19 +90,14 @@ impl OfficerArgs {
             let dossiers = named(&registrar, ids).await?;
             ApprovalBatch::accept(inbox, registrar, dossiers, checked, &officer).await?
         };
-        self.sit(approval_batch, &officer, "ACCEPT", console).await
+        self.show_and_sign(approval_batch, &officer, "ACCEPT", console).await
     }
 
     pub(super) async fn refuse(&self, ids: &[String], reason: &Note, console: Console) -> Result<(), CommandError> {
         let (inbox, registrar, officer) = self.open().await?;
         let dossiers = named(&registrar, ids).await?;
-        self.sit(
-            ApprovalBatch::refuse(inbox, registrar, dossiers, reason, &officer).await?,
-            &officer,
-            "REFUSE",
-            console,
-        )
-        .await
+        let approval_batch = ApprovalBatch::refuse(inbox, registrar, dossiers, reason, &officer).await?;
+        self.show_and_sign(approval_batch, &officer, "REFUSE", console).await
     }
 
     pub(super) async fn resume(
@@ -121,7 +116,7 @@ impl OfficerArgs {
             Some(limit) => ApprovalBatch::resume_some(inbox, registrar, limit, &officer, &console).await?,
             None => ApprovalBatch::resume(inbox, registrar, &only, &officer, &console).await?,
         };
-        self.sit(approval_batch, &officer, "", console).await
+        self.show_and_sign(approval_batch, &officer, "", console).await
     }
 
     async fn open(&self) -> Result<(Inbox, RegistrarClient, OfficerEntry), CommandError> {
@@ -160,7 +155,7 @@ impl OfficerArgs {
         Ok(approval_batch.run(&self.passphrase.open_key(&self.approve_with)?, &console).await?)
     }
 
-    async fn sit(
+    async fn show_and_sign(
         &self,
         approval_batch: ApprovalBatch,
         officer: &OfficerEntry,

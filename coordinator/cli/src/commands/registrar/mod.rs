@@ -16,7 +16,7 @@ use warifu_application::{
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::{Blob, Note, Sha256};
 
-pub(super) use self::approval_batch::SitArgs;
+pub(super) use self::approval_batch::ApprovalBatchArgs;
 use self::decide::OfficerArgs;
 use crate::args::{ConnectionArgs, RegistrarArgs, RowsArgs};
 use crate::commands::apply::print_status;

@@ -14,7 +14,7 @@ use warifu_client::files::{self, MODE_SECRET};
 use self::bundle::Part;
 use self::settings::Settings;
 use super::status;
-use crate::args::{ConnectionArgs, TrustArgs};
+use crate::args::{ConnectionArgs, TrustArgs, check_new_file};
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
@@ -35,10 +35,7 @@ pub(crate) struct SupportBundleArgs {
 /// Writes all that can be had, and names the rest.
 pub(crate) async fn run(args: SupportBundleArgs) -> Result<Exit, CommandError> {
     let console = Console::new(false);
-    if args.out.exists() {
-        return Err(files::exists(&args.out).into());
-    }
-    files::check_place(&args.out)?;
+    check_new_file(&args.out)?;
     let daemons = join_all(args.config.iter().zip(1..).map(|(path, number)| daemon(path, number)));
     let (status, daemons) = tokio::join!(cluster_status(&args, console), daemons);
     let parts = Vec::from_iter(status.into_iter().chain(daemons.into_iter().flatten()));
