@@ -1,6 +1,5 @@
 //! Options that select a card and the source of its PIN.
 
-use std::fmt;
 use std::io::{self, IsTerminal as _};
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -11,7 +10,7 @@ use warifu_client::card::{
 use warifu_protocol::{AuthenticatorKind, printable};
 
 /// Selects a card. The PIN comes from a prompt or a file, never from an argument.
-#[derive(clap::Args, Clone, Debug)]
+#[derive(clap::Args, Clone, Debug, Default)]
 pub(crate) struct CardArgs {
     /// Card to use: `mnc` (My Number Card) or `hpki` (HPKI card), both through their issuer's software, or a trial card
     /// file
@@ -63,19 +62,7 @@ impl CardArgs {
     /// Selects a trial card file, like `--card FILE --pin-file FILE`.
     #[must_use]
     pub(crate) fn for_trial_card(card: PathBuf, pin_file: Option<PathBuf>) -> Self {
-        Self {
-            card: Some(card),
-            pkcs11_module: None,
-            reader: None,
-            token_label: None,
-            token_serial: None,
-            slot: None,
-            object_id: None,
-            object_label: None,
-            private_key_id: None,
-            private_key_label: None,
-            pin_file,
-        }
+        Self { card: Some(card), pin_file, ..Self::default() }
     }
 
     /// Opens the selected card.
@@ -159,12 +146,6 @@ impl FromStr for HexBytes {
             Ok(bytes) if (1..=Self::LENGTH_MAX).contains(&bytes.len()) => Ok(Self(bytes)),
             _ => Err(format!("expected 1 to {} bytes as hexadecimal digits, such as 01", Self::LENGTH_MAX)),
         }
-    }
-}
-
-impl fmt::Display for HexBytes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&hex::encode(&self.0))
     }
 }
 

@@ -68,18 +68,13 @@ pub(super) async fn run_scenario(plan: ScenarioInputs, recorder: &mut Recorder) 
             format!("{t} of {n}, strict cluster {}…", &cluster.genesis().cluster().to_string()[..12])
         })
         .await?;
-    recorder
-        .step(
-            "start the processes",
-            async {
-                cluster.share_the_machine()?;
-                cluster.keep_journals()?;
-                cluster.start()?;
-                cluster.wait_ready(READY_DEADLINE).await
-            },
-            |()| format!("{n} nodes and 1 coordinator, all confirmed"),
-        )
-        .await?;
+    let start = async {
+        cluster.share_the_machine()?;
+        cluster.keep_journals()?;
+        cluster.start()?;
+        cluster.wait_ready(READY_DEADLINE).await
+    };
+    recorder.step("start the processes", start, |()| format!("{n} nodes and 1 coordinator, all confirmed")).await?;
 
     let terminals = (TerminalKey::generate(KeyKind::Ed25519), TerminalKey::generate(KeyKind::P256));
     let (clinic, pharmacy) =
@@ -90,16 +85,11 @@ pub(super) async fn run_scenario(plan: ScenarioInputs, recorder: &mut Recorder) 
         })
         .await?;
     let (doctor, pharmacist) = enrol(&cluster, plan.can_generate, recorder).await?;
-    recorder
-        .step(
-            "sign CSRs, certify and install",
-            async {
-                cluster.certify(doctor, &["Medical Doctor"]).await?;
-                cluster.certify(pharmacist, &["Pharmacist"]).await
-            },
-            |()| "Medical Doctor, Pharmacist".to_owned(),
-        )
-        .await?;
+    let certify = async {
+        cluster.certify(doctor, &["Medical Doctor"]).await?;
+        cluster.certify(pharmacist, &["Pharmacist"]).await
+    };
+    recorder.step("sign CSRs, certify and install", certify, |()| "Medical Doctor, Pharmacist".to_owned()).await?;
     let (doctor, pharmacist) = recorder
         .step("make trial cards and bind them", bind(&cluster, doctor, pharmacist, clinic, pharmacy), |_| {
             "RSA-2048 and P-384, 2 operators each".to_owned()
@@ -121,26 +111,14 @@ pub(super) async fn run_scenario(plan: ScenarioInputs, recorder: &mut Recorder) 
         Some((_, xml)) => (xml.clone(), SignedFile::AsSigned(&path)),
         None => (sample::new_prescription_on(now()), SignedFile::Registered(&path)),
     };
-    let prescription = recorder
-        .step(
-            "sign and verify the prescription",
-            sign(&cluster, &mut writing, xml, DocumentKind::Prescription, file),
-            |(_, by)| by.clone(),
-        )
-        .await?
-        .0;
+    let signing = sign(&cluster, &mut writing, xml, DocumentKind::Prescription, file);
+    let (prescription, _) = recorder.step("sign and verify the prescription", signing, |(_, by)| by.clone()).await?;
     recorder.report.prescription = Some(path.clone());
     let prescription_file = path;
     let xml = sample::new_dispensing(&prescription).map_err(QuickstartError::Dispensing)?;
     let path = signed_directory.join("dispensing.xml");
-    let file = SignedFile::Registered(&path);
-    recorder
-        .step(
-            "sign and verify the dispensing",
-            sign(&cluster, &mut dispensing, xml, DocumentKind::Dispensing, file),
-            |(_, by)| by.clone(),
-        )
-        .await?;
+    let signing = sign(&cluster, &mut dispensing, xml, DocumentKind::Dispensing, SignedFile::Registered(&path));
+    recorder.step("sign and verify the dispensing", signing, |(_, by)| by.clone()).await?;
     recorder.report.dispensing = Some(path);
 
     let registry = application::start_registrar(&cluster, &plan.options.program)?;

@@ -13,9 +13,7 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_desk::Desk;
 use warifu_desk::roster::{self, Change, Preview};
-use warifu_protocol::{
-    CoordinatorEntry, Name, NodeEntry, NodeId, OfficerEntry, OrderCommand, PublicKey, RosterFile, StoreId,
-};
+use warifu_protocol::{Name, NodeEntry, NodeId, OfficerEntry, OrderCommand, PublicKey, RosterFile, StoreId};
 
 use crate::args::{ConnectionArgs, OrderArgs, RosterPinArg};
 use crate::console::Console;
@@ -210,8 +208,7 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
         }
         RosterCommand::Forget(args) => forget::run(&args, console),
         RosterCommand::AddNode { file, order } => {
-            let entry = read_toml::<NodeEntry>(&file, "node entry")?;
-            update(console, &order, Change::AddNode(entry)).await
+            update(console, &order, Change::AddNode(read_toml(&file, "node entry")?)).await
         }
         RosterCommand::RemoveNode { id, order } => {
             let id = NodeId::new(id)
@@ -223,14 +220,8 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
             order.order(OrderCommand::ReplaceStore { node, store }, console).await
         }
         RosterCommand::MinorityThreshold { answer, order } => {
-            let desk = current_desk(&order).await?;
-            order_change(
-                console,
-                &order,
-                &desk,
-                OrderCommand::SetMinorityThreshold { allowed: answer == Answer::Allow },
-            )
-            .await
+            let command = OrderCommand::SetMinorityThreshold { allowed: answer == Answer::Allow };
+            order_change(console, &order, &current_desk(&order).await?, command).await
         }
         RosterCommand::MakeStrict(args) => Box::pin(make_strict::run(*args, console)).await,
         RosterCommand::MoveNode { node, address, order } => {
@@ -238,13 +229,11 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
             update(console, &order, Change::MoveNode { id, address }).await
         }
         RosterCommand::PutCoordinator { file, order } => {
-            let entry = read_toml::<CoordinatorEntry>(&file, "coordinator entry")?;
-            update(console, &order, Change::PutCoordinator(entry)).await
+            update(console, &order, Change::PutCoordinator(read_toml(&file, "coordinator entry")?)).await
         }
         RosterCommand::RemoveCoordinator { id, order } => update(console, &order, Change::RemoveCoordinator(id)).await,
         RosterCommand::PutOfficer { file, order } => {
-            let entry = read_toml::<OfficerEntry>(&file, "officer entry")?;
-            update(console, &order, Change::PutOfficer(entry)).await
+            update(console, &order, Change::PutOfficer(read_toml(&file, "officer entry")?)).await
         }
         RosterCommand::ReplaceOfficer { old, id, public_key: key, order } => {
             let desk = current_desk(&order).await?;

@@ -25,27 +25,21 @@ pub(super) fn cluster(cluster: &ClusterRecord) -> String {
         let store = cluster.store_number(node.id).to_string();
         [node.id.to_string(), node.address.clone(), node.tls_spki.to_string(), node.identity.to_string(), store]
     });
-    push(&mut text, &table(["node", "address", "TLS key (SPKI SHA-256)", "identity key", "times replaced"], nodes));
+    let nodes = table(["node", "address", "TLS key (SPKI SHA-256)", "identity key", "times replaced"], nodes);
     let coordinators = cluster
         .coordinators
         .iter()
         .map(|entry| [entry.id.to_string(), entry.tls_spki.to_string(), entry.identity.to_string()]);
-    push(&mut text, &table(["coordinator", "TLS key (SPKI SHA-256)", "identity key"], coordinators));
+    let coordinators = table(["coordinator", "TLS key (SPKI SHA-256)", "identity key"], coordinators);
     let officers = cluster
         .officers
         .iter()
         .map(|officer| [officer.id.to_string(), officer.role.to_string(), officer.key.to_string()]);
-    push(&mut text, &table(["officer", "role", "key"], officers));
+    let officers = table(["officer", "role", "key"], officers);
     let anchors = cluster.anchors.iter().map(|anchor| {
         let hash = Sha256::new(sha256(anchor.certificate.as_slice()));
         [format!("{:?}", anchor.kind), hash.to_string(), anchor.policies.join(" ")]
     });
-    push(&mut text, &table(["pinned CA", "SHA-256 of the certificate", "policies"], anchors));
-    text.trim_end().to_owned()
-}
-
-fn push(text: &mut String, table: &str) {
-    text.push('\n');
-    text.push_str(table);
-    text.push('\n');
+    let anchors = table(["pinned CA", "SHA-256 of the certificate", "policies"], anchors);
+    format!("{text}\n{nodes}\n\n{coordinators}\n\n{officers}\n\n{anchors}")
 }

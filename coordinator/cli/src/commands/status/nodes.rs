@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use warifu_api::NodeReport;
 use warifu_protocol::health::LAG_MILLIS_MAX;
+use warifu_protocol::wire::NodeStatus;
 
 use super::line::Line;
 use super::runbooks::{CRL_STALE, TRIAGE};
@@ -27,36 +28,20 @@ pub(super) fn table(nodes: &[NodeReport]) -> String {
 }
 
 pub(super) fn row(report: &NodeReport) -> [String; 11] {
-    let latency =
-        report.latency_micros.map_or_else(|| "-".to_owned(), |micros| format!("{:.1} ms", micros as f64 / 1000.0));
-    let Some(node) = &report.status else {
-        let none = || "-".to_owned();
-        return [
-            report.node.to_string(),
-            state(report).0,
-            none(),
-            none(),
-            none(),
-            none(),
-            none(),
-            none(),
-            report.commitments.to_string(),
-            latency,
-            none(),
-        ];
-    };
+    let cell = |value: Option<String>| value.unwrap_or_else(|| "-".to_owned());
+    let told = |value: fn(&NodeStatus) -> String| cell(report.status.as_ref().map(value));
     [
         report.node.to_string(),
         state(report).0,
-        node.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string()),
-        node.term.to_string(),
-        node.applied.to_string(),
-        node.now.to_string(),
-        node.audit.size.to_string(),
-        node.shares_given.to_string(),
+        told(|node| node.leader.map_or_else(|| "none".to_owned(), |leader| leader.to_string())),
+        told(|node| node.term.to_string()),
+        told(|node| node.applied.to_string()),
+        told(|node| node.now.to_string()),
+        told(|node| node.audit.size.to_string()),
+        told(|node| node.shares_given.to_string()),
         report.commitments.to_string(),
-        latency,
-        node.version.clone(),
+        cell(report.latency_micros.map(|micros| format!("{:.1} ms", micros as f64 / 1000.0))),
+        told(|node| node.version.clone()),
     ]
 }
 
