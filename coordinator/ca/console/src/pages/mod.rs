@@ -32,4 +32,4 @@ mod work;
 pub(crate) use router::router;
 
 #[cfg(test)]
-pub(crate) use tests::row as sample_row;
+pub(crate) use tests::{page as sample_page, row as sample_row};

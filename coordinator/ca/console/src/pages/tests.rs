@@ -399,7 +399,7 @@ fn cluster() -> ClusterRecord {
     ClusterRecord::founded(&Officers::default().found(|_| {}))
 }
 
-fn page(language: Language, query: &str) -> Page {
+pub(crate) fn page(language: Language, query: &str) -> Page {
     let (officer, query) = (cluster().officers[0].clone(), Fields::parse(query.as_bytes()));
     Page {
         language,

@@ -21,10 +21,8 @@ use warifu_testkit::{
 };
 
 use super::fixture::Fixture;
-use crate::fields::Fields;
 use crate::orders::{ShownOrder, view};
-use crate::page::Page;
-use crate::pages::sample_row;
+use crate::pages::{sample_page, sample_row};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_texts_of_orders_do_not_change() {
@@ -209,9 +207,9 @@ fn order(desk: &Desk, command: OrderCommand) -> OrderFile {
 fn shown(desk: &Desk, orders: &[OrderFile], lookup: &HolderLookup) -> String {
     let shown = ShownOrder::of(desk, orders, lookup);
     let mut text = format!("======== {}\n", shown[0].kind.name());
-    text += &page_text(desk, &shown, Language::English);
+    text += &page_text(&shown, Language::English);
     text += "-------- Japanese\n";
-    text += &page_text(desk, &shown, Language::Japanese);
+    text += &page_text(&shown, Language::Japanese);
     for (OrderFile(order, _), ShownOrder { review, .. }) in orders.iter().zip(&shown) {
         let spec = order.body.command.spec();
         let plain = order.body.describe();
@@ -234,18 +232,8 @@ fn shown(desk: &Desk, orders: &[OrderFile], lookup: &HolderLookup) -> String {
     text
 }
 
-fn page_text(desk: &Desk, orders: &[ShownOrder], language: Language) -> String {
-    let page = Page {
-        root: String::new(),
-        language,
-        officer: desk.cluster.officers[0].clone(),
-        form_token: String::new(),
-        path: String::new(),
-        query: Fields::default(),
-        waiting: 0,
-        now: NOW,
-    };
-    let html = view(&page, orders, true).into_string();
+fn page_text(orders: &[ShownOrder], language: Language) -> String {
+    let html = view(&sample_page(language, ""), orders, true).into_string();
     let (_, after_totals) = html.split_once("</table>").expect("a table of totals");
     let mut text = String::new();
     let mut is_folded_english = false;
