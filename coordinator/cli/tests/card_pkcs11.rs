@@ -5,6 +5,8 @@
 //! PIN; that part is proven on the software card and, for PKCS#11, on return values and flags.
 #![expect(clippy::unwrap_used, reason = "a test that cannot prepare its token has failed")]
 
+use std::assert_matches;
+
 use aws_lc_rs::signature::{ECDSA_P384_SHA384_FIXED, RSA_PKCS1_2048_8192_SHA256, UnparsedPublicKey};
 use cryptoki::session::Session;
 use rcgen::KeyUsagePurpose;
@@ -16,6 +18,7 @@ use warifu_client::error::chain;
 use warifu_client::keys::{OfficerKey, OfficerKeyError, OfficerKeyFile, Passphrase};
 use warifu_protocol::{ClusterId, ObjectVersion, OfficerRole, OrderBody, OrderCommand, OrderId, UnixMillis};
 
+use crate::support::command::must_contain;
 use crate::support::softhsm::{
     self, CardKey, KeyNames, SoftHsm, USER_PIN, must_certify, must_certify_for, must_hide_public_keys, must_make_p384,
     must_make_p384_called, must_make_rsa, must_make_rsa_called, pin, with_softhsm,
@@ -29,6 +32,11 @@ fn must_make_p384_card(hsm: &SoftHsm) -> (Session, CardKey) {
     let key = must_make_p384(&session, 1);
     must_certify(&session, 1, "User Authentication Certificate", &key);
     (session, key)
+}
+
+/// Opens a card and has it sign with the right PIN.
+fn sign_with(hsm: &SoftHsm, label: &str) -> Result<Vec<u8>, CardError> {
+    softhsm::open(hsm, label).unwrap().sign(&pin(USER_PIN), MESSAGE)
 }
 
 /// Both halves of a key pair under one id.
@@ -79,12 +87,10 @@ fn wrong_pin_is_counted_even_after_correct_one() {
         let (session, _) = must_make_p384_card(hsm);
         // The session stays open and logged in: another user of the same token in this process must not lend its login.
         let mut card = softhsm::open(hsm, "JPKI").unwrap();
-        let wrong = card.sign(&pin("0000"), MESSAGE);
-        assert!(matches!(wrong, Err(CardError::WrongPin { tries: TriesLeft::Few })), "{wrong:?}");
+        assert_matches!(card.sign(&pin("0000"), MESSAGE), Err(CardError::WrongPin { tries: TriesLeft::Few }));
         assert_eq!(card.describe().pin_state, PinState::CountLow);
         assert!(card.sign(&pin(USER_PIN), MESSAGE).is_ok());
-        let wrong = card.sign(&pin("0000"), MESSAGE);
-        assert!(matches!(wrong, Err(CardError::WrongPin { .. })), "{wrong:?}");
+        assert_matches!(card.sign(&pin("0000"), MESSAGE), Err(CardError::WrongPin { .. }));
         drop(session);
     });
 }
@@ -105,7 +111,7 @@ fn officer_pin_reaches_only_own_token() {
         let cause = |outcome: Result<OfficerKey, OfficerKeyError>| chain(&outcome.unwrap_err());
         assert!(cause(create(None)).contains("several cards match") && !path.exists());
         let officer = create(Some("desk")).unwrap().officer().clone();
-        assert!(matches!(create(Some("desk")), Err(OfficerKeyError::File(_))));
+        assert_matches!(create(Some("desk")), Err(OfficerKeyError::File(_)));
 
         let file = OfficerKeyFile::read(&path).unwrap();
         assert!(file.is_on_token() && cause(file.open(&secret("0000"))).contains("wrong PIN"));
@@ -134,8 +140,7 @@ fn a_pin_too_short_for_the_token_is_not_tried() {
     with_softhsm(|hsm| {
         must_make_p384_card(hsm);
         let mut card = softhsm::open(hsm, "JPKI").unwrap();
-        let short = card.sign(&pin("471"), MESSAGE);
-        assert!(matches!(short, Err(CardError::PinLength { min: 4, .. })), "{short:?}");
+        assert_matches!(card.sign(&pin("471"), MESSAGE), Err(CardError::PinLength { min: 4, .. }));
         assert_eq!(card.describe().pin_state, PinState::Fresh, "no try was used");
     });
 }
@@ -147,28 +152,25 @@ fn missing_module_token_or_object_is_named() {
         let readers = readers(&hsm.module).unwrap();
         assert!(readers.iter().any(|name| name.contains("SoftHSM")), "a reader without a card is seen");
         let none = softhsm::open(hsm, "JPKI").map(|_| ());
-        assert!(matches!(&none, Err(CardError::NoToken { present, .. }) if present == "none"), "{none:?}");
+        assert_matches!(&none, Err(CardError::NoToken { present, .. }) if present == "none");
         let (_, session) = softhsm::must_make_card(hsm, "HPKI");
         let other = softhsm::open(hsm, "JPKI").map(|_| ());
-        assert!(matches!(&other, Err(CardError::NoToken { present, .. }) if present.contains("HPKI")), "{other:?}");
+        assert_matches!(&other, Err(CardError::NoToken { present, .. }) if present.contains("HPKI"));
         let empty = softhsm::open(hsm, "HPKI").map(|_| ());
-        assert!(matches!(empty, Err(CardError::NoObject { what: ObjectKind::Certificate, .. })), "{empty:?}");
+        assert_matches!(empty, Err(CardError::NoObject { what: ObjectKind::Certificate, .. }));
         let (_, elsewhere) = softhsm::must_make_card(hsm, "another card");
         let key = must_make_p384(&elsewhere, 1);
         must_certify(&session, 1, "without its key", &key);
-        let mut keyless = softhsm::open(hsm, "HPKI").unwrap();
-        let refused = keyless.sign(&pin(USER_PIN), MESSAGE);
-        assert!(matches!(refused, Err(CardError::NoObject { what: ObjectKind::PrivateKey, .. })), "{refused:?}");
+        assert_matches!(sign_with(hsm, "HPKI"), Err(CardError::NoObject { what: ObjectKind::PrivateKey, .. }));
         must_certify(&session, 1, "the same id again", &key);
         let twice = softhsm::open(hsm, "HPKI").map(|_| ());
-        assert!(
-            matches!(&twice, Err(CardError::SeveralObjects { matching, .. }) if matching.contains("the same id again")),
-            "{twice:?}"
+        assert_matches!(
+            &twice,
+            Err(CardError::SeveralObjects { matching, .. }) if matching.contains("the same id again")
         );
         for module in ["/nonexistent/module.so", "/etc/hostname"] {
             let options = Pkcs11Options { module: module.into(), ..softhsm::options(hsm, "HPKI") };
-            let absent = Pkcs11Card::open(&options).map(|_| ());
-            assert!(matches!(absent, Err(CardError::NoModule { .. })), "{module}: {absent:?}");
+            assert_matches!(Pkcs11Card::open(&options).map(|_| ()), Err(CardError::NoModule { .. }), "{module}");
         }
     });
 }
@@ -179,8 +181,7 @@ fn of_several_matching_tokens_the_one_with_the_certificate_is_taken() {
     with_softhsm(|hsm| {
         let (_, authentication) = softhsm::must_make_card(hsm, "JPKI (User Authentication PIN)");
         let (signature_slot, signature) = softhsm::must_make_card(hsm, "JPKI (Digital Signature PIN)");
-        let neither = softhsm::open(hsm, "JPKI").map(|_| ());
-        assert!(matches!(neither, Err(CardError::SeveralTokens { .. })), "{neither:?}");
+        assert_matches!(softhsm::open(hsm, "JPKI").map(|_| ()), Err(CardError::SeveralTokens { .. }));
         let key = must_make_p384(&authentication, 1);
         let certificate = must_certify(&authentication, 1, "User Authentication Certificate", &key);
         let mut card = softhsm::open(hsm, "JPKI").unwrap();
@@ -189,10 +190,7 @@ fn of_several_matching_tokens_the_one_with_the_certificate_is_taken() {
         let key = must_make_p384(&signature, 1);
         let second = must_certify(&signature, 1, "User Authentication Certificate", &key);
         let both = softhsm::open(hsm, "JPKI").map(|_| ());
-        assert!(
-            matches!(&both, Err(CardError::SeveralTokens { matching, .. }) if matching.contains("Digital")),
-            "{both:?}"
-        );
+        assert_matches!(&both, Err(CardError::SeveralTokens { matching, .. }) if matching.contains("Digital"));
         let serial = hsm.pkcs11.get_token_info(signature_slot).unwrap().serial_number().trim_end().to_owned();
         for token in [
             TokenSelector::Serial(serial),
@@ -235,12 +233,9 @@ fn a_key_that_is_not_the_certificates_or_too_weak_is_refused() {
         let weak = must_make_rsa(&session, 3, 1024);
         must_certify(&session, 3, "weak", &weak);
         drop(session);
-        let mut card = softhsm::open(hsm, "HPKI").unwrap();
-        let refused = card.sign(&pin(USER_PIN), MESSAGE);
-        assert!(matches!(refused, Err(CardError::KeyMismatch)), "{refused:?}");
+        assert_matches!(sign_with(hsm, "HPKI"), Err(CardError::KeyMismatch));
         let options = Pkcs11Options { certificate: Some(ObjectSelector::Id(vec![3])), ..softhsm::options(hsm, "HPKI") };
-        let refused = Pkcs11Card::open(&options).map(|_| ());
-        assert!(matches!(refused, Err(CardError::UnsupportedKey { .. })), "{refused:?}");
+        assert_matches!(Pkcs11Card::open(&options).map(|_| ()), Err(CardError::UnsupportedKey { .. }));
     });
 }
 
@@ -256,24 +251,21 @@ fn a_key_is_found_that_does_not_share_the_certificates_id() {
         must_certify(&session, 0x0a, "HPKI END ENTITY CERTIFICATE", &key);
         must_hide_public_keys(&session);
         drop(session);
-        let mut card = softhsm::open(hsm, "HPKI Application").unwrap();
-        card.sign(&pin(USER_PIN), MESSAGE).expect("found by its modulus, though another key has the certificate's id");
+        sign_with(hsm, "HPKI Application").expect("found by its modulus, though another key has the certificate's id");
 
         let (_, session) = softhsm::must_make_card(hsm, "by the public key");
         let key = must_make_p384_called(&session, called(&[7], ""));
         must_make_p384_called(&session, called(&[8], ""));
         must_certify_for(&session, &[], "USERCERT", &key, &[]);
         drop(session);
-        let mut card = softhsm::open(hsm, "by the public key").unwrap();
-        card.sign(&pin(USER_PIN), MESSAGE).expect("an EC key shows its point only in the public key beside it");
+        sign_with(hsm, "by the public key").expect("an EC key shows its point only in the public key beside it");
 
         let (_, session) = softhsm::must_make_card(hsm, "the only key");
         let key = must_make_p384_called(&session, called(&[], ""));
         must_certify_for(&session, &[0x0a], "USERCERT", &key, &[]);
         must_hide_public_keys(&session);
         drop(session);
-        let mut card = softhsm::open(hsm, "the only key").unwrap();
-        card.sign(&pin(USER_PIN), MESSAGE).expect("no other key is there");
+        sign_with(hsm, "the only key").expect("no other key is there");
     });
 }
 
@@ -290,18 +282,16 @@ fn a_key_that_is_not_clear_is_asked_for_with_all_that_there_are() {
         drop(session);
         let mut card = softhsm::open(hsm, "HPKI").unwrap();
         let unclear = card.sign(&pin(USER_PIN), MESSAGE).unwrap_err().to_string();
-        for says in ["more than one private key", "id 05 `first`", "id 05 `second`", "id 06", "its id or label"] {
-            assert!(unclear.contains(says), "{says}: {unclear}");
-        }
+        let parts = ["more than one private key", "id 05 `first`", "id 05 `second`", "id 06", "its id or label"];
+        must_contain(&unclear, &parts).unwrap();
         let sign = |private_key| {
             let options = Pkcs11Options { private_key: Some(private_key), ..softhsm::options(hsm, "HPKI") };
             Pkcs11Card::open(&options).unwrap().sign(&pin(USER_PIN), MESSAGE)
         };
         assert!(sign(ObjectSelector::Label("first".into())).is_ok());
-        let wrong = sign(ObjectSelector::Id(vec![6]));
-        assert!(matches!(wrong, Err(CardError::KeyMismatch)), "{wrong:?}");
+        assert_matches!(sign(ObjectSelector::Id(vec![6])), Err(CardError::KeyMismatch));
         let none = sign(ObjectSelector::Label("third".into()));
-        assert!(matches!(&none, Err(CardError::NoObject { present, .. }) if present.contains("`second`")), "{none:?}");
+        assert_matches!(&none, Err(CardError::NoObject { present, .. }) if present.contains("`second`"));
     });
 }
 
@@ -320,9 +310,7 @@ fn of_several_certificates_the_one_that_logs_in_is_taken() {
         assert_eq!(found, authentication, "the only card needs no name");
         must_certify_for(&session, &[9], "", &key, &[KeyUsagePurpose::DigitalSignature]);
         let unclear = softhsm::open(hsm, "HPKI").map(|_| ()).unwrap_err().to_string();
-        for says in ["no id, for authentication", "id 09", "its id or label"] {
-            assert!(unclear.contains(says), "{says}: {unclear}");
-        }
+        must_contain(&unclear, &["no id, for authentication", "id 09", "its id or label"]).unwrap();
     });
 }
 
@@ -340,8 +328,7 @@ fn minimal_module_gets_pin_once_per_signature() {
         let options = Pkcs11Options { module, token: None, ..softhsm::options(hsm, "") };
         let mut card = Pkcs11Card::open(&options).unwrap();
         card.sign(&pin(USER_PIN), MESSAGE).unwrap();
-        let wrong = card.sign(&pin("0000"), MESSAGE);
-        assert!(matches!(wrong, Err(CardError::WrongPin { .. })), "{wrong:?}");
+        assert_matches!(card.sign(&pin("0000"), MESSAGE), Err(CardError::WrongPin { .. }));
         let logins = std::fs::read(directory.path().join("logins")).unwrap().len();
         assert_eq!(logins, 2, "one for each signature that was asked for");
     });
@@ -356,7 +343,7 @@ fn signature_key_is_found_with_hidden_certificate() {
         must_certify(&session, 1, "User Authentication Certificate", &must_make_p384(&session, 1));
         drop(session);
         let refused = Pkcs11Card::open_for_signature(&options, &pin("ABC12345"));
-        assert!(matches!(refused, Err(CardError::NoToken { .. })), "the other PIN is not tried: {refused:?}");
+        assert_matches!(refused, Err(CardError::NoToken { .. }), "the other PIN is not tried");
 
         let (_, session) = softhsm::must_make_card(hsm, "JPKI (Digital Signature PIN)");
         let uses = [KeyUsagePurpose::DigitalSignature, KeyUsagePurpose::ContentCommitment];
@@ -365,7 +352,7 @@ fn signature_key_is_found_with_hidden_certificate() {
         session.copy_object(public, &[cryptoki::object::Attribute::Private(true)]).unwrap();
         session.destroy_object(public).unwrap();
         drop(session);
-        assert!(matches!(Pkcs11Card::open_for_signature(&options, &pin("WRONG1")), Err(CardError::WrongPin { .. })));
+        assert_matches!(Pkcs11Card::open_for_signature(&options, &pin("WRONG1")), Err(CardError::WrongPin { .. }));
         let mut card = Pkcs11Card::open_for_signature(&options, &pin(USER_PIN)).unwrap();
         let signed = warifu_application::cms::sign(MESSAGE, &mut card, &pin(USER_PIN)).unwrap();
         assert_eq!(warifu_application::cms::verify(&signed, None).unwrap().signer.der(), certificate);

@@ -10,6 +10,7 @@ use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use serde_json::Value;
 use tempfile::TempDir;
 use warifu_client::keys::{Kdf, OfficerKeyFile, Passphrase};
 use warifu_desk::genesis::AnchorArgument;
@@ -17,9 +18,11 @@ use warifu_protocol::{AnchorKind, Genesis, GenesisBody, GenesisDocument, Officer
 use warifu_testkit::{Ca, Officers};
 use warifu_trial::cluster::NODE_COMMAND;
 
-use crate::support::command::{Ended, Ends as _, Guarded, WARIFU, warifu, write_secret};
+use crate::support::command::{Ended, Ends as _, Guarded, WARIFU, must_contain, warifu, write_secret};
 
 const CREDENTIAL: &str = "00112233445566778899aabbccddeeff";
+/// The options that write an order about a credential to a file, without a coordinator.
+const OFFLINE: &str = "--genesis genesis.toml --object-version 3 --order-out";
 
 /// A directory with what commands need, and the program.
 struct Desk {
@@ -43,6 +46,10 @@ impl Desk {
         self.path(name)
     }
 
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.path(name)).unwrap()
+    }
+
     fn write_secret(&self, name: &str, content: impl AsRef<[u8]>) {
         write_secret(&self.path(name), content).unwrap();
     }
@@ -63,6 +70,11 @@ impl Desk {
     #[track_caller]
     fn must(&self, words: &str) -> String {
         self.ends(words, 0).out
+    }
+
+    #[track_caller]
+    fn json(&self, words: &str) -> Value {
+        self.ends(&format!("{words} --json"), 0).json().unwrap()
     }
 
     /// Asserts that the command exits with `code` and prints `says` to standard error.
@@ -115,7 +127,7 @@ impl Desk {
         let desk = Self::new();
         desk.found(Self::cheap_officer);
         for (id, _) in OFFICERS {
-            desk.must(&format!("{} --yes", sign_genesis(id)));
+            desk.must(&sign_genesis(id));
         }
         desk
     }
@@ -125,7 +137,7 @@ const OFFICERS: [(&str, &str); 4] =
     [("op-1", "operator"), ("op-2", "operator"), ("so-1", "security-officer"), ("so-2", "security-officer")];
 
 fn sign_genesis(officer: &str) -> String {
-    format!("genesis sign --genesis genesis.toml --officer-key {officer}.key --passphrase-file passphrase")
+    format!("genesis sign --genesis genesis.toml --officer-key {officer}.key --passphrase-file passphrase --yes")
 }
 
 fn approval(orders: &str, officer: &str) -> String {
@@ -150,9 +162,7 @@ fn write_client(desk: &Desk) {
 
 #[track_caller]
 fn assert_says(text: &str, parts: &[&str]) {
-    for part in parts {
-        assert!(text.contains(part), "`{part}` is not in: {text}");
-    }
+    must_contain(text, parts).unwrap();
 }
 
 #[test]
@@ -215,6 +225,8 @@ fn files_that_are_not_what_they_should_be_are_refused_by_name() {
     desk.write("holders.csv", "h-1,A,1\nh-2,\u{5c71},2\n");
     desk.write("html.xml", "<html/>");
     let install = |file: &str| format!("credential install {CREDENTIAL} --certificate {file} --genesis genesis.toml");
+    let new_key = "officer new-key --id op-1 --role operator --out op-1.key --passphrase-file passphrase";
+    let enrol = "credential enrol --holder h --common-name A --serial-number 1_2 --genesis genesis.toml";
     let (exposed, wrong_json) = ("other users can read it", "does not hold the expected order");
     for (words, says) in [
         ("genesis check absent.toml", "cannot read `absent.toml`"),
@@ -226,17 +238,11 @@ fn files_that_are_not_what_they_should_be_are_refused_by_name() {
         ("officer show --key open.key", exposed),
         ("officer new-key --id o --role operator --out new.key", "--passphrase-file"),
         ("officer new-key --id o --role operator --out new.key --passphrase-file short", "8 characters or more"),
-        (
-            "officer new-key --id op-1 --role operator --out op-1.key --passphrase-file passphrase",
-            "cannot create `op-1.key`",
-        ),
+        (new_key, "cannot create `op-1.key`"),
         ("officer approve --order empty --key op-1.key --genesis genesis.toml --yes", wrong_json),
         ("credential enrol --csv holders.csv --genesis genesis.toml", "line 2"),
         ("credential enrol --csv empty --genesis genesis.toml", "contains no holders"),
-        (
-            "credential enrol --holder h --common-name A --serial-number 1_2 --genesis genesis.toml",
-            "the holder's subject is invalid",
-        ),
+        (enrol, "the holder's subject is invalid"),
         (&install("rubbish"), "neither DER nor PEM"),
         (&install("c1/identity.key"), "holds a PEM PRIVATE KEY"),
         ("crl update hpki/ca.crt --genesis genesis.toml", "holds a PEM CERTIFICATE"),
@@ -257,24 +263,21 @@ fn a_cluster_that_is_not_there_is_exit_code_3() {
     let connection = format!("--api {} --ca client.pem --cert client.pem --key client.key --timeout 2", nowhere());
     let status = format!("status {connection}");
     let list = format!("credential list {connection}");
-    let order = format!(
-        "facility enrol f1 --genesis genesis.toml --approve-with op-1.key --passphrase-file passphrase --yes {connection}"
-    );
+    let order = "facility enrol f1 --genesis genesis.toml --approve-with op-1.key --passphrase-file passphrase --yes";
     desk.refuses(&status, 3, "cannot be reached");
     let told = desk.ends(&list, 3).err;
     assert!(told.contains("no connection: ") && !told.contains("client error"), "only the causes are named: {told}");
     desk.refuses(&list, 3, "cannot be reached");
     desk.refuses(&format!("credential show dr-1 {connection}"), 3, "cannot be reached");
-    desk.refuses(&order, 3, "cannot be reached");
+    desk.refuses(&format!("{order} {connection}"), 3, "cannot be reached");
     let kept = fs::read_dir(desk.path("")).unwrap().map(|entry| entry.unwrap().path());
     let kept =
         kept.filter(|path| path.file_name().unwrap().to_string_lossy().starts_with("order-")).collect::<Vec<_>>();
-    let order: serde_json::Value = serde_json::from_slice(&fs::read(&kept[0]).unwrap()).unwrap();
+    let order: Value = serde_json::from_slice(&fs::read(&kept[0]).unwrap()).unwrap();
     assert_eq!((kept.len(), order["approvals"].as_array().unwrap().len()), (1, 1), "it can be sent again: {order}");
     let again = format!("officer submit --order {} --genesis genesis.toml {connection}", kept[0].display());
     desk.refuses(&again, 3, "cannot be reached");
-    let plain = status.replace("https://", "http://");
-    desk.refuses(&plain, 2, "is not a base URL");
+    desk.refuses(&status.replace("https://", "http://"), 2, "is not a base URL");
 }
 
 #[test]
@@ -282,20 +285,18 @@ fn genesis_takes_one_signature_per_listed_officer() {
     let desk = Desk::new();
     desk.found(Desk::new_officer);
     desk.refuses("genesis check genesis.toml", 1, "officer op-1 has not signed");
-    desk.refuses(&sign_genesis("op-1"), 1, "pass `--yes`");
+    desk.refuses(&sign_genesis("op-1").replace(" --yes", ""), 1, "pass `--yes`");
     for (id, _) in OFFICERS {
-        desk.must(&format!("{} --yes", sign_genesis(id)));
+        desk.must(&sign_genesis(id));
     }
-    let twice = format!("{} --yes", sign_genesis("op-1"));
     desk.new_officer("eve", "operator");
-    let stranger = format!("{} --yes", sign_genesis("eve"));
-    desk.refuses(&twice, 1, "has signed this genesis already");
-    desk.refuses(&stranger, 1, "does not name officer eve");
+    desk.refuses(&sign_genesis("op-1"), 1, "has signed this genesis already");
+    desk.refuses(&sign_genesis("eve"), 1, "does not name officer eve");
     assert!(desk.must("genesis check genesis.toml").contains("2 of 3"));
     let shown = desk.must("genesis show genesis.toml");
     assert!(shown.contains("op-2") && !shown.contains("NOT SIGNED"), "{shown}");
 
-    let text = fs::read_to_string(desk.path("genesis.toml")).unwrap();
+    let text = desk.read("genesis.toml");
     desk.write("changed.toml", text.replace("threshold = 2", "threshold = 3"));
     desk.refuses("genesis check changed.toml", 1, "2 <= t <= n-1");
     desk.write("changed.toml", text.replace("name = \"trial\"", "name = \"trail\""));
@@ -316,8 +317,7 @@ fn an_order_is_approved_by_officers_of_the_right_role_who_see_it_in_words() {
     desk.refuses(&unasked, 1, "pass `--yes`");
     desk.refuses(enrol, 1, "cannot create `order.json`");
     desk.refuses("credential agree --order order.json --card absent", 1, "card file");
-    let said = desk.must(&approve("op-1"));
-    assert_says(&said, &["ENROL FACILITY 1310000001", "SHA-256 of the order"]);
+    assert_says(&desk.must(&approve("op-1")), &["ENROL FACILITY 1310000001", "SHA-256 of the order"]);
     desk.refuses(&approve("op-1"), 1, "has approved this order already");
 
     let other = Desk::founded();
@@ -338,12 +338,10 @@ fn an_officer_sees_the_holder_of_a_stopped_credential_or_a_warning() {
     let approve = |orders: &str, more: &str| desk.must(&format!("{} {more}", approval(orders, "op-1")));
     let unchecked = format!("NOT CHECKED: NO SOURCE IDENTIFIES credential {credential}");
     assert!(stop("stop-1.json").contains(&unchecked));
-    let offline = approve("stop-1.json", "");
-    assert_says(&offline, &[&unchecked, "no coordinator is configured"]);
+    assert_says(&approve("stop-1.json", ""), &[&unchecked, "no coordinator is configured"]);
     stop("stop-2.json");
     let connection = format!("--api {} --ca client.pem --cert client.pem --client-key client.key", nowhere());
-    let unreachable = approve("stop-2.json", &connection);
-    assert_says(&unreachable, &[&unchecked, "cannot be reached"]);
+    assert_says(&approve("stop-2.json", &connection), &[&unchecked, "cannot be reached"]);
 
     stop("stop-3.json");
     let unsigned = approve("stop-3.json", "--about enrol.json");
@@ -354,21 +352,20 @@ fn an_officer_sees_the_holder_of_a_stopped_credential_or_a_warning() {
     assert!(known.contains("with the verified signatures of op-1") && !known.contains("NOT CHECKED"), "{known}");
     assert_says(&known, &[&format!("credential {credential} is of holder dr-1, C=JP, CN=Ishi, serialNumber=77")]);
 
-    let forged = fs::read_to_string(desk.path("enrol.json")).unwrap().replace("dr-1", "dr-2");
-    desk.write("forged.json", forged);
+    desk.write("forged.json", desk.read("enrol.json").replace("dr-1", "dr-2"));
     stop("stop-4b.json");
     let doubtful = approve("stop-4b.json", "--about enrol.json forged.json");
     assert_says(&doubtful, &["THE SOURCES NAME DIFFERENT HOLDERS", "is of holder dr-2"]);
 
     stop("stop-5.json");
-    let one: serde_json::Value = serde_json::from_str(&approve("stop-5.json", "--json")).unwrap();
+    let one = desk.json(&approval("stop-5.json", "op-1"));
     let fields: Vec<_> = one.as_object().unwrap().keys().collect();
     assert_eq!(fields, ["approvals", "hash", "order"], "one order, one object");
     let about_a_secret = format!("{} --json --about passphrase", approval("stop-5.json", "op-1"));
     desk.refuses(&about_a_secret, 1, "does not hold the expected order, or JSON output of");
     stop("stop-6.json");
     stop("stop-7.json");
-    let two: serde_json::Value = serde_json::from_str(&approve("stop-6.json stop-7.json", "--json")).unwrap();
+    let two = desk.json(&approval("stop-6.json stop-7.json", "op-1"));
     assert_eq!(two.as_array().unwrap().len(), 2, "{two}");
 }
 
@@ -385,7 +382,7 @@ fn an_offline_officer_reads_the_holder_from_the_order_or_from_an_rsa_import() {
 
     let named = stop.clone().naming(NamedHolder { holder: enrolment.holder.clone(), subject: None });
     named.save_new(&desk.path("named.json")).unwrap();
-    desk.write("edited.json", fs::read_to_string(desk.path("named.json")).unwrap().replace("dr-1", "dr-2"));
+    desk.write("edited.json", desk.read("named.json").replace("dr-1", "dr-2"));
     desk.refuses(&approval("edited.json", "op-1"), 1, "was not written for the holder that it shows");
     for officer in ["op-1", "op-2"] {
         let said = desk.must(&approval("named.json", officer));
@@ -393,14 +390,8 @@ fn an_offline_officer_reads_the_holder_from_the_order_or_from_an_rsa_import() {
     }
 
     let (mut import, key) = (stop, Sha256::new([1; 32]));
-    let keys = vec![KeyToDeal {
-        enrolment,
-        key,
-        bits: 2048,
-        made: KeyMaking::Imported,
-        certificate: None,
-        intermediates: Vec::new(),
-    }];
+    let made = KeyMaking::Imported;
+    let keys = vec![KeyToDeal { enrolment, key, bits: 2048, made, certificate: None, intermediates: Vec::new() }];
     import.0.body.command = OrderCommand::DealKeys { keys };
     import.save_new(&desk.path("import.json")).unwrap();
     desk.must(&approval("import.json", "so-1"));
@@ -427,10 +418,8 @@ fn an_import_warns_of_a_copy_of_the_key_that_others_can_read() {
     desk.write_secret("dr-1.key", key);
     fs::set_permissions(desk.write("dr-1.pem", key), fs::Permissions::from_mode(0o644)).unwrap();
     let Ended { out, err, .. } = desk.ends(DRY_IMPORT, 3);
-    assert_says(
-        &err,
-        &["`dr-1.pem` has a copy of the key in `dr-1.key`", "`dr-1.pem`: others can read the key (mode 0644)"],
-    );
+    assert_says(&err, &["`dr-1.pem` has a copy of the key in `dr-1.key`"]);
+    assert_says(&err, &["`dr-1.pem`: others can read the key (mode 0644)"]);
     assert_says(&out, &["0 problem(s)"]);
 }
 
@@ -442,8 +431,7 @@ fn holder_list_is_shown_before_approval() {
     desk.write("holders.csv", format!("\u{feff}Holders 2027;;\r\nID;Name;Serial number\r\n{}", lines(600)));
     let shown = desk.must("credential enrol --suite ed25519 --csv holders.csv --dry-run --genesis genesis.toml");
     assert_says(&shown, &["header in line 2: holder from `ID`", "600 holders would be enrolled by 3 order(s)"]);
-    let json = desk.must("credential enrol --suite ed25519 --csv holders.csv --dry-run --genesis genesis.toml --json");
-    let preview: serde_json::Value = serde_json::from_str(&json).unwrap();
+    let preview = desk.json("credential enrol --suite ed25519 --csv holders.csv --dry-run --genesis genesis.toml");
     assert_eq!((&preview["holders"][599]["line"], &preview["holders"][599]["holder"]), (&602.into(), &"h-600".into()));
     assert!(!desk.path("o.json").exists(), "nothing is written");
 
@@ -481,15 +469,14 @@ fn retention_orders_state_what_they_erase() {
 fn json_output_contains_only_json() {
     let desk = Desk::founded();
     for words in [
-        "genesis check genesis.toml --json",
-        "genesis show genesis.toml --json",
-        "officer show --key op-1.key --json",
-        "terminal new-key --out t.key --json",
-        "facility enrol f1 --genesis genesis.toml --order-out o.json --json",
-        "credential enrol --holder h --common-name A --serial-number 1 --genesis genesis.toml --order-out e.json --json",
+        "genesis check genesis.toml",
+        "genesis show genesis.toml",
+        "officer show --key op-1.key",
+        "terminal new-key --out t.key",
+        "facility enrol f1 --genesis genesis.toml --order-out o.json",
+        "credential enrol --holder h --common-name A --serial-number 1 --genesis genesis.toml --order-out e.json",
     ] {
-        let text = desk.must(words);
-        assert!(serde_json::from_str::<serde_json::Value>(&text).is_ok(), "{words}: {text}");
+        desk.json(words);
     }
 }
 
@@ -523,10 +510,7 @@ fn an_https_certificate_for_trials_is_taken_by_a_client_of_its_ca() {
     desk.must("trial-ca https coordinator-1.example.jp 192.0.2.7 --dir https");
     let verify = |name: &str| {
         let mut openssl = Command::new("openssl");
-        openssl
-            .args(["verify", "-purpose", "sslserver", "-CAfile", "https-ca.pem"])
-            .args(name.split(' '))
-            .arg("https.crt");
+        openssl.args(format!("verify -purpose sslserver -CAfile https-ca.pem {name} https.crt").split(' '));
         openssl.current_dir(desk.path("https")).output().unwrap().status.success()
     };
     assert!(verify("-verify_hostname coordinator-1.example.jp") && verify("-verify_ip 192.0.2.7"));
@@ -544,9 +528,7 @@ fn an_order_for_a_certificate_waits_until_its_licence_is_compared() {
     let certificate =
         Ca::new(AnchorKind::HpkiSigning, "CA").certify(1, key.public_key_raw(), &subject, "Dentist", |_| {});
     desk.write("hers.crt", certificate.as_slice());
-    let install = format!(
-        "credential install {CREDENTIAL} --certificate hers.crt --genesis genesis.toml --object-version 3 --order-out install.json"
-    );
+    let install = format!("credential install {CREDENTIAL} --certificate hers.crt {OFFLINE} install.json");
     desk.refuses(&install, 3, "--change-licence");
     desk.refuses(&format!("{install} --change-licence"), 0, "NOT COMPARED");
 }
@@ -567,17 +549,13 @@ fn trial_card_lifecycle_ends_in_lockout() {
     desk.write_secret("wrong-pin", "0000");
     desk.must("card new-trial --out card.json --kind mnc --trial-ca jpki --p384 --pin-file pin");
     desk.must("trial-ca new --kind hpki-authentication --dir hpki-auth");
-    desk.must(
-        "card new-trial --out hpki-card.json --kind hpki_card --trial-ca hpki-auth --common-name Ishi --serial-number 1 --role Dentist --pin-file pin",
-    );
+    let hpki = "--kind hpki_card --trial-ca hpki-auth --common-name Ishi --serial-number 1 --role Dentist";
+    desk.must(&format!("card new-trial --out hpki-card.json {hpki} --pin-file pin"));
     for card in ["card.json", "hpki-card.json"] {
-        let shown = desk.must(&format!("card show --card {card}"));
-        assert_says(&shown, &["TRIAL", "3 tries left"]);
+        assert_says(&desk.must(&format!("card show --card {card}")), &["TRIAL", "3 tries left"]);
     }
     let bind = |pin: &str| {
-        format!(
-            "credential bind {CREDENTIAL} --kind mnc --card card.json --pin-file {pin} --genesis genesis.toml --object-version 3 --order-out bind-{pin}.json"
-        )
+        format!("credential bind {CREDENTIAL} --kind mnc --card card.json --pin-file {pin} {OFFLINE} bind-{pin}.json")
     };
     desk.must(&bind("pin"));
     let (wrong, right) = (bind("wrong-pin"), bind("pin"));
@@ -599,13 +577,9 @@ fn role_without_reserve_officer_gets_warning() {
         "security officer has no reserve: 2 officers have it, and some orders need 2. If one key is lost, no officer";
     let desk = Desk::founded();
     desk.refuses("genesis show genesis.toml", 0, FINAL);
-    desk.refuses(
-        "genesis show genesis.toml",
-        0,
-        "operator has no reserve: 2 officers have it, and some orders need 2. If one key is lost, such",
-    );
-    let mut officers =
-        Genesis::from_toml(&fs::read_to_string(desk.path("genesis.toml")).unwrap()).unwrap().body().officers.clone();
+    let of_operators = "operator has no reserve: 2 officers have it, and some orders need 2. If one key is lost, such";
+    desk.refuses("genesis show genesis.toml", 0, of_operators);
+    let mut officers = Genesis::from_toml(&desk.read("genesis.toml")).unwrap().body().officers.clone();
     for (id, role) in [("op-3", "operator"), ("so-3", "security-officer")] {
         let entry = desk.cheap_officer(id, role);
         officers.push(toml::from_str(&entry).unwrap());
@@ -615,22 +589,18 @@ fn role_without_reserve_officer_gets_warning() {
     let founded = desk.ends("genesis show genesis.toml", 0);
     assert!(!founded.err.contains("officers have it"), "{founded:?}");
     for id in ["op-1", "op-2", "op-3", "so-1", "so-2", "so-3"] {
-        desk.must(&format!("{} --yes", sign_genesis(id)));
+        desk.must(&sign_genesis(id));
     }
 
     desk.write("roster.json", r#"{"orders":[]}"#);
     let offline = "--genesis genesis.toml --roster roster.json --object-version 1 --order-out";
     desk.refuses(&format!("roster remove-officer so-3 {offline} remove.json"), 0, FINAL);
     desk.refuses(&approval("remove.json", "so-1"), 0, FINAL);
-    let entry = fs::read_to_string(desk.path("so-3.toml")).unwrap();
-    desk.write("auditor.toml", entry.replace("security-officer", "auditor"));
+    desk.write("auditor.toml", desk.read("so-3.toml").replace("security-officer", "auditor"));
     desk.refuses(&format!("roster put-officer auditor.toml {offline} role.json"), 0, FINAL);
     desk.write("policy.toml", "[approvals.roster]\nrole = \"security-officer\"\ncount = 3\n");
-    desk.refuses(
-        &format!("policy set policy.toml {offline} policy.json"),
-        0,
-        "3 officers have it, and some orders need 3",
-    );
+    let set = format!("policy set policy.toml {offline} policy.json");
+    desk.refuses(&set, 0, "3 officers have it, and some orders need 3");
 }
 
 #[test]
@@ -652,8 +622,7 @@ fn names_are_escaped_in_terminal_output() {
         let said = out + &err;
         assert!(!said.contains(['\u{1b}', '\u{9b}', '\u{202e}']) && said.contains("202e"), "{words:?}: {said:?}");
     }
-    let shown: serde_json::Value =
-        serde_json::from_str(&desk.must(&format!("card show --card {NAME} --json"))).unwrap();
+    let shown = desk.json(&format!("card show --card {NAME}"));
     assert!(shown["location"].as_str().unwrap().ends_with(NAME), "JSON keeps the value: {shown}");
 }
 
@@ -677,10 +646,8 @@ fn proxy_comes_from_environment_or_setting() {
         let proxy = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = format!("http://{}", proxy.local_addr().unwrap());
         let more = if variable == "NO_SUCH_VARIABLE" { format!("--proxy {address}") } else { String::new() };
-        let words = format!(
-            "status --api https://coordinator.invalid --ca client.pem --cert client.pem --key client.key {more}"
-        );
-        let mut child = Guarded(desk.command(&words).env(variable, &address).spawn().unwrap());
+        let status = "status --api https://coordinator.invalid --ca client.pem --cert client.pem --key client.key";
+        let mut child = Guarded(desk.command(&format!("{status} {more}")).env(variable, &address).spawn().unwrap());
         proxy.set_nonblocking(true).unwrap();
         let stream = loop {
             match proxy.accept() {
@@ -737,10 +704,8 @@ fn a_roster_file_is_enough_to_order_a_coordinator_when_none_responds() {
     desk.refuses(&format!("{put} --roster roster.json"), 0, "no coordinator responds");
 
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let dead = format!(
-        "--api https://{} --ca spare/identity.pem --cert spare/identity.pem --key spare/identity.key --timeout 1",
-        silent.local_addr().unwrap()
-    );
+    let identity = "--ca spare/identity.pem --cert spare/identity.pem --key spare/identity.key";
+    let dead = format!("--api https://{} {identity} --timeout 1", silent.local_addr().unwrap());
     desk.refuses(&format!("{put} {dead} --roster roster.json --order-out order.json"), 0, "no coordinator responds");
     assert!(desk.path("order.json").exists());
     desk.refuses(&format!("{put} {dead} --roster roster.json --approve-with so-1.key"), 3, "new-coordinator.md");

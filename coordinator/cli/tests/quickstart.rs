@@ -15,7 +15,7 @@ use warifu_protocol::{Genesis, KeyRules};
 use warifu_testkit::{Wait, must_signal};
 
 use crate::support::command::{Ended, Ends as _, Guarded, WARIFU, warifu};
-use crate::support::independent::jdk_verdicts;
+use crate::support::independent::jdk_must_judge;
 
 /// Serializes the full runs: a small machine cannot do two at once.
 fn alone() -> MutexGuard<'static, ()> {
@@ -99,44 +99,36 @@ fn must_start(directory: &Path) -> Guarded {
 fn every_promise_of_quickstart_holds() {
     let _alone = alone();
     let directory = warifu_testkit::cluster_directory().unwrap();
-    let signed = directory.path().join("signed.xml");
-    let place = directory.path().join("cluster");
-    let own = directory.path().join("own.xml");
+    let [signed, place, own] = ["signed.xml", "cluster", "own.xml"].map(|name| directory.path().join(name));
     fs::write(&own, OWN_DOCUMENT).unwrap();
     let [place_name, out, document] = [&place, &signed, &own].map(|path| path.to_str().unwrap());
     let ended = quickstart(&["--json", "--dir", place_name, "--out", out, "--document", document]).ends(0).unwrap();
     let (report, told) = (ended.json().unwrap(), ended.err);
     assert_eq!(report["success"], true);
     assert!(told.contains("0 of 1 keys generated; searching batch "), "{told}");
-    let steps: Vec<(&str, &str)> = report["steps"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .map(|step| (step["step"].as_str().unwrap().trim(), step["result"].as_str().unwrap()))
-        .collect();
+    let all = report["steps"].as_array().unwrap();
+    let steps = Vec::from_iter(
+        all.iter().map(|step| (step["step"].as_str().unwrap().trim(), step["result"].as_str().unwrap())),
+    );
     let result = |name: &str| steps.iter().find(|(step, _)| *step == name).map(|(_, result)| *result).unwrap();
     assert!(result("make keys, trial CAs and genesis").starts_with("3 of 5, strict cluster"), "{steps:?}");
     let killed = result("kill the leader and more under load, restart").strip_prefix("killed ").unwrap();
     let mut killed: Vec<&str> = killed.split(", ").map(|node| node.trim_end_matches(" (leader)")).collect();
     killed.sort_unstable();
-    let back: Vec<&str> = steps
-        .iter()
-        .filter(|(_, result)| *result == "yes")
-        .filter_map(|(step, _)| step.strip_prefix("node ")?.strip_suffix(" gives shares again"))
-        .collect();
+    let confirmed = steps.iter().filter(|(_, result)| *result == "yes");
+    let back = Vec::from_iter(
+        confirmed.filter_map(|(step, _)| step.strip_prefix("node ")?.strip_suffix(" gives shares again")),
+    );
     assert_eq!(killed.len(), 2, "as many as leave the threshold: {steps:?}");
     assert_eq!(back, killed, "every killed site contributes again: {steps:?}");
     let outage = &report["outage"];
     assert_eq!(outage["failed"], 0, "{outage}");
     assert!(outage["rate"].as_u64().unwrap() >= 20 && outage["attempted"].as_u64().unwrap() >= 16 * 20, "{outage}");
     assert!(outage["signed_during_outage"].as_u64().unwrap() > 0, "{outage}");
-    let parts =
-        report["steps"].as_array().unwrap().iter().filter(|step| !step["step"].as_str().unwrap().starts_with(' '));
+    let parts = all.iter().filter(|step| !step["step"].as_str().unwrap().starts_with(' '));
     let spent: f64 = parts.map(|step| step["seconds"].as_f64().unwrap()).sum();
-    assert!(
-        spent > 16.0 && report["seconds"].as_f64().unwrap() > spent - 0.1,
-        "the whole time is that of all steps: {report:#}"
-    );
+    let whole = report["seconds"].as_f64().unwrap();
+    assert!(spent > 16.0 && whole > spent - 0.1, "the whole time is that of all steps: {report:#}");
     assert_eq!(daemons(&place), 0, "no process stays");
 
     for document in ["prescription", "dispensing"] {
@@ -154,10 +146,8 @@ fn every_promise_of_quickstart_holds() {
     let prescription = fs::read_to_string(&signed).unwrap();
     let dispensing = fs::read_to_string(report["dispensing"].as_str().unwrap()).unwrap();
     let (before, after) = OWN_DOCUMENT.split_once("<PrescriptionSign/>").unwrap();
-    assert!(
-        prescription.starts_with(before) && prescription.ends_with(after),
-        "it is the document that was given, with nothing made up in it"
-    );
+    let is_own = prescription.starts_with(before) && prescription.ends_with(after);
+    assert!(is_own, "it is the document that was given, with nothing made up in it");
     // What the national service would give: shown, and in what is ours.
     let ids =
         |element: &str| dispensing.split_once(&format!("<{element} Value=\"")).unwrap().1.split_once('"').unwrap().0;
@@ -199,16 +189,14 @@ fn xml_sec_agrees(prescription: &str, dispensing: &str) {
 
 /// The JDK accepts the quickstart's documents and the CSV that the agent signed with the RSA key, and none that was altered.
 fn the_jdk_agrees(place: &Path) {
-    for (file, element, signatures) in [
-        ("signed/prescription.xml", "PrescriptionDocument", 1),
-        ("signed/dispensing.xml", "DispensingDocument", 2),
-        ("agent/signed.xml", "PrescriptionDocument", 1),
+    for (file, element, verdict) in [
+        ("signed/prescription.xml", "PrescriptionDocument", "valid 1"),
+        ("signed/dispensing.xml", "DispensingDocument", "valid 2"),
+        ("agent/signed.xml", "PrescriptionDocument", "valid 1"),
     ] {
         let xml = fs::read_to_string(place.join(file)).unwrap();
         assert!(xml.contains("rsa-sha256"), "{file}");
-        fs::write(place.join("altered.xml"), altered(&xml, element)).unwrap();
-        let verdicts = jdk_verdicts(place, &[file, "altered.xml"]);
-        assert_eq!(verdicts, format!("{file} valid {signatures}\naltered.xml invalid\n"));
+        jdk_must_judge(&[("altered.xml", altered(&xml, element), "invalid"), ("signed.xml", xml, verdict)]);
     }
 }
 
@@ -320,8 +308,8 @@ fn try_the_guides_lines(folder: &Path, said: &[String]) {
     // Another process may have the usual port.
     let address = said.iter().find_map(|line| line.strip_prefix("the agent")?.split('/').nth(2)).unwrap();
     let lines = lines.replace("127.0.0.1:18750", address);
-    let output = Command::new("python3").args(["-c", &lines]).current_dir(folder).output().unwrap();
-    assert!(output.status.success() && folder.join("signed.xml").exists(), "{output:?}");
+    Command::new("python3").args(["-c", &lines]).current_dir(folder).ends(0).unwrap();
+    assert!(folder.join("signed.xml").exists());
 }
 
 #[test]

@@ -1,11 +1,12 @@
 //! The allowed dependencies between crates, so that a new edge is a decision.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, Package, PackageId};
+use cargo_metadata::{Dependency, DependencyKind, Metadata, MetadataCommand, Package};
+use walkdir::WalkDir;
 
 /// The directories of the crates under `coordinator`.
 pub(super) const CRATES: &[&str] = &[
@@ -51,29 +52,18 @@ fn package<'a>(metadata: &'a Metadata, name: &str) -> &'a Package {
 /// out.
 fn closure(metadata: &Metadata, root: &str) -> BTreeSet<String> {
     let resolve = metadata.resolve.as_ref().expect("metadata has a resolution");
-    let names: BTreeMap<&PackageId, &str> =
-        metadata.packages.iter().map(|package| (&package.id, package.name.as_str())).collect();
-    let edges: BTreeMap<&PackageId, Vec<&PackageId>> = resolve
-        .nodes
-        .iter()
-        .map(|node| {
-            let normal =
-                node.deps.iter().filter(|dep| dep.dep_kinds.iter().any(|kind| kind.kind == DependencyKind::Normal));
-            (&node.id, normal.map(|dep| &dep.pkg).collect())
-        })
-        .collect();
-    let start = package(metadata, root);
-    let mut found = BTreeSet::new();
-    let mut waiting = vec![&start.id];
-    let mut seen = BTreeSet::new();
+    let (mut waiting, mut seen) = (vec![&package(metadata, root).id], BTreeSet::new());
     while let Some(id) = waiting.pop() {
-        if seen.insert(id) {
-            found.insert(names[id].to_owned());
-            waiting.extend(edges[id].iter().copied());
-        }
+        let normal =
+            resolve[id].deps.iter().filter(|dep| dep.dep_kinds.iter().any(|one| one.kind == DependencyKind::Normal));
+        waiting.extend(normal.map(|dep| &dep.pkg).filter(|id| seen.insert(*id)));
     }
-    found.remove(root);
-    found
+    seen.into_iter().map(|id| metadata[id].name.to_string()).collect()
+}
+
+/// The dependencies that a package's own manifest names for its product.
+fn linked_by(package: &Package) -> impl Iterator<Item = &Dependency> {
+    package.dependencies.iter().filter(|dep| dep.kind == DependencyKind::Normal)
 }
 
 #[test]
@@ -132,8 +122,7 @@ fn only_cli_or_test_clusters_link_node() {
     let metadata = metadata();
     for package in metadata.workspace_packages() {
         let name = package.name.as_str();
-        let links =
-            package.dependencies.iter().any(|dep| dep.name == "warifu-node" && dep.kind == DependencyKind::Normal);
+        let links = linked_by(package).any(|dep| dep.name == "warifu-node");
         assert!(!links || ["warifu-trial", "warifu", "warifu-chaos"].contains(&name), "{name} links warifu-node");
     }
     let command_line = package(&metadata, "warifu");
@@ -148,8 +137,7 @@ fn only_the_threshold_crate_knows_a_suites_arithmetic() {
     for package in metadata().workspace_packages() {
         let is_free = ["warifu-modexp", "warifu-threshold", "warifu-testkit", "warifu-simulator", "warifu-chaos"]
             .contains(&package.name.as_str());
-        let mut links = package.dependencies.iter().filter(|dep| dep.kind == DependencyKind::Normal);
-        let found = links.find(|dep| !is_free && banned.contains(&dep.name.as_str()));
+        let found = linked_by(package).find(|dep| !is_free && banned.contains(&dep.name.as_str()));
         assert!(found.is_none(), "{} depends on {}", package.name, found.map_or("", |dep| &dep.name));
     }
 }
@@ -169,10 +157,8 @@ fn only_the_bindings_to_aws_lc_may_use_unsafe_code() {
 #[test]
 fn nodes_have_no_xml_parser() {
     let found = closure(&metadata(), "warifu-node");
-    let xml: Vec<_> = found
-        .iter()
-        .filter(|name| name.contains("xml") || ["uppsala", "bergshamra-c14n"].contains(&name.as_str()))
-        .collect();
+    let is_xml = |name: &&String| name.contains("xml") || ["uppsala", "bergshamra-c14n"].contains(&name.as_str());
+    let xml = Vec::from_iter(found.iter().filter(is_xml));
     assert!(xml.is_empty(), "{xml:?}");
 }
 
@@ -191,8 +177,7 @@ fn cores_have_no_io() {
         "warifu-prescription",
         "warifu-document",
     ] {
-        for dependency in package(&metadata, core).dependencies.iter().filter(|dep| dep.kind == DependencyKind::Normal)
-        {
+        for dependency in linked_by(package(&metadata, core)) {
             assert!(!banned.contains(&dependency.name.as_str()), "{core} depends on {}", dependency.name);
             let with_transport = dependency.name == "warifu-protocol"
                 && dependency.features.iter().any(|feature| feature == "transport");
@@ -271,14 +256,11 @@ fn bilingual_code() -> impl Iterator<Item = (PathBuf, String)> {
 /// The source files of a crate under `coordinator`, without tests and comments; paths are relative to its `src`.
 pub(super) fn product_code(directory: &str) -> Vec<(PathBuf, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(directory).join("src");
-    let (mut waiting, mut found) = (vec![root.clone()], Vec::new());
-    while let Some(path) = waiting.pop() {
-        if path.file_stem().is_some_and(|stem| stem == "tests") {
-            continue;
-        }
-        if path.is_dir() {
-            waiting.extend(fs::read_dir(&path).expect("a directory").map(|entry| entry.expect("an entry").path()));
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
+    let entries =
+        WalkDir::new(&root).into_iter().filter_entry(|entry| entry.path().file_stem() != Some("tests".as_ref()));
+    let mut found = Vec::new();
+    for path in entries.map(|entry| entry.expect("an entry").into_path()) {
+        if path.extension().is_some_and(|extension| extension == "rs") {
             let text = fs::read_to_string(&path).expect("source text");
             let code =
                 text.lines().take_while(|line| *line != "mod tests {").filter(|line| !line.trim().starts_with("//"));

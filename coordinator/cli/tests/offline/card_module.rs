@@ -6,6 +6,8 @@ use std::process::Command;
 
 use warifu_client::card::{CardError, Pkcs11Card, Pkcs11Options, readers, unload_modules};
 
+use crate::support::command::Ends as _;
+
 #[test]
 fn module_is_loaded_once_unless_it_fails() -> anyhow::Result<()> {
     let directory = tempfile::tempdir()?;
@@ -16,13 +18,10 @@ fn module_is_loaded_once_unless_it_fails() -> anyhow::Result<()> {
     fs::write(&module, "made for another system")?;
     assert!(look().to_string().contains("no PKCS#11 module that can be loaded"), "{}", look());
 
-    let compiled = Command::new("cc")
-        .args(["-Wall", "-Werror", "-shared", "-fPIC", "-o"])
-        .arg(&module)
-        .args([format!("-DEVENTS={events:?}"), format!("-DBROKEN={broken:?}")])
-        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/counting_module.c"))
-        .status()?;
-    assert!(compiled.success());
+    let mut compiler = Command::new("cc");
+    compiler.args(["-Wall", "-Werror", "-shared", "-fPIC", "-o"]).arg(&module);
+    compiler.args([format!("-DEVENTS={events:?}"), format!("-DBROKEN={broken:?}")]);
+    compiler.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/counting_module.c")).ends(0)?;
     for _ in 0..3 {
         assert!(matches!(look(), CardError::NoToken { .. }));
         assert!(readers(&module)?.is_empty());

@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use walkdir::{DirEntry, WalkDir};
+
 /// The directory to which the guide's paths, and those here, are relative.
 const NODE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../node");
 const GUIDE: &str = "review.md";
@@ -12,7 +14,7 @@ const SKIPPED: [&str; 5] = ["tests", "tests.rs", "testkit", "examples", "target"
 
 #[test]
 fn every_source_is_in_one_row() {
-    let (rows, sources, mut listed) = (table(GUIDE, "row"), sources(Path::new("")), BTreeSet::new());
+    let (rows, sources, mut listed) = (table(GUIDE, "row"), sources(), BTreeSet::new());
     for path in rows.iter().flat_map(|row| code_spans(&row[3])) {
         assert!(sources.iter().any(|file| file.starts_with(path)), "{GUIDE} lists {path}, which has no source");
         assert!(listed.insert(path), "{GUIDE} lists {path} twice");
@@ -66,21 +68,11 @@ fn code_spans(text: &str) -> Vec<&str> {
     text.split('`').skip(1).step_by(2).collect()
 }
 
-fn sources(directory: &Path) -> Vec<PathBuf> {
-    let mut found = Vec::new();
-    for entry in fs::read_dir(Path::new(NODE).join(directory)).expect("a directory") {
-        let entry = entry.expect("an entry");
-        let path = directory.join(entry.file_name());
-        if SKIPPED.iter().any(|name| path.ends_with(name)) {
-            continue;
-        }
-        if entry.path().is_dir() {
-            found.extend(sources(&path));
-        } else if path.extension().is_some_and(|extension| extension == "rs") {
-            found.push(path);
-        }
-    }
-    found
+fn sources() -> Vec<PathBuf> {
+    let is_run = |entry: &DirEntry| SKIPPED.iter().all(|name| entry.file_name() != *name);
+    let entries = WalkDir::new(NODE).into_iter().filter_entry(is_run).map(|entry| entry.expect("an entry"));
+    let sources = entries.filter(|entry| entry.path().extension().is_some_and(|extension| extension == "rs"));
+    sources.map(|entry| entry.path().strip_prefix(NODE).expect("below the root").to_owned()).collect()
 }
 
 fn read(file: impl AsRef<Path>) -> String {

@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::panic::Location;
 use std::path::Path;
 use std::process::{Child, Command, Output};
 
@@ -22,6 +23,14 @@ pub(crate) fn warifu(directory: &Path, line: &str) -> Command {
 pub(crate) fn write_secret(path: &Path, content: impl AsRef<[u8]>) -> std::io::Result<()> {
     fs::write(path, content)?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o600))
+}
+
+/// Fails unless the text contains each of these parts.
+#[track_caller]
+pub(crate) fn must_contain(text: &str, parts: &[&str]) -> anyhow::Result<()> {
+    let missing = Vec::from_iter(parts.iter().filter(|part| !text.contains(**part)));
+    ensure!(missing.is_empty(), "{}: no {missing:?} in: {text}", Location::caller());
+    Ok(())
 }
 
 /// The exit code and output of a command.
@@ -70,13 +79,8 @@ pub(crate) trait Ends {
 impl Ends for Command {
     fn ends(&mut self, code: i32) -> anyhow::Result<Ended> {
         let (ended, arguments) = (Ended::of(self)?, self.get_args());
-        ensure!(
-            ended.code == Some(code),
-            "{arguments:?} ends with {:?}, not {code}: {}{}",
-            ended.code,
-            ended.out,
-            ended.err
-        );
+        let Ended { code: found, out, err } = &ended;
+        ensure!(*found == Some(code), "{arguments:?} ends with {found:?}, not {code}: {out}{err}");
         Ok(ended)
     }
 }

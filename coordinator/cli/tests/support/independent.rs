@@ -2,18 +2,24 @@
 
 #![cfg_attr(feature = "xml-sec", expect(clippy::unwrap_used, reason = "a test fails by panicking"))]
 
-use std::path::Path;
+use std::fmt::Display;
 use std::process::Command;
 
 use crate::support::command::Ends as _;
 
-/// Returns the JDK's verdicts on these files in `directory`: a line `FILE valid SIGNATURES` or `FILE invalid` for each.
-pub(crate) fn jdk_verdicts(directory: &Path, files: &[&str]) -> String {
+/// Checks the JDK's verdict on each named document: `valid SIGNATURES` or `invalid`.
+pub(crate) fn jdk_must_judge(documents: &[(impl Display, String, &str)]) {
+    let directory = tempfile::tempdir().expect("a directory");
     let mut java = Command::new("java");
     // The run is too short for the optimizing compiler to pay.
-    java.current_dir(directory).args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]);
-    java.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/jdk/VerifyXmlSignature.java")).args(files);
-    java.ends(0).expect("java runs").out.replace("\r\n", "\n")
+    java.current_dir(&directory).args(["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]);
+    java.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/jdk/VerifyXmlSignature.java"));
+    for (name, xml, _) in documents {
+        std::fs::write(directory.path().join(name.to_string()), xml).expect("a file");
+        java.arg(name.to_string());
+    }
+    let expected = String::from_iter(documents.iter().map(|(name, _, verdict)| format!("{name} {verdict}\n")));
+    assert_eq!(java.ends(0).expect("java runs").out.replace("\r\n", "\n"), expected);
 }
 
 /// Returns whether all these signatures, each given by its id and its Ed25519 or RSA key (SubjectPublicKeyInfo), verify

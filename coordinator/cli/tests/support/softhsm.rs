@@ -18,6 +18,8 @@ use rcgen::{
 use warifu_client::card::{CardError, Pin, Pkcs11Card, Pkcs11Options, TokenSelector};
 pub(crate) use warifu_testkit::{SoftHsm, USER_PIN, with_softhsm};
 
+use crate::support::command::Ends as _;
+
 /// Compiles a module that wraps a real one and imitates the quirks of card vendors' modules. It writes a byte to
 /// `logins` in the directory for each login.
 pub(crate) fn odd_module(real: &Path, directory: &Path) -> PathBuf {
@@ -26,15 +28,8 @@ pub(crate) fn odd_module(real: &Path, directory: &Path) -> PathBuf {
     let defined = |name: &str, path: &Path| format!("-D{name}=\"{}\"", path.display());
     let mut compiler = Command::new("cc");
     compiler.args(["-std=gnu11", "-Wall", "-Werror", "-shared", "-fPIC"]).arg(defined("MODULE", real));
-    let output = compiler
-        .arg(defined("LOGINS", &directory.join("logins")))
-        .arg("-o")
-        .arg(&library)
-        .arg(&source)
-        .arg("-ldl")
-        .output()
-        .expect("a C compiler");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    compiler.arg(defined("LOGINS", &directory.join("logins"))).arg("-o").args([&library, &source]).arg("-ldl");
+    compiler.ends(0).expect("a C compiler");
     library
 }
 
@@ -93,10 +88,9 @@ impl<'a> KeyNames<'a> {
 
     fn private(self) -> Vec<Attribute> {
         let names = [Attribute::Id(self.private_id.to_vec()), Attribute::Label(self.private_label.as_bytes().to_vec())];
-        [Attribute::Token(true), Attribute::Private(true), Attribute::Sensitive(true), Attribute::Sign(true)]
-            .into_iter()
-            .chain(names)
-            .collect()
+        let flags =
+            [Attribute::Token(true), Attribute::Private(true), Attribute::Sensitive(true), Attribute::Sign(true)];
+        flags.into_iter().chain(names).collect()
     }
 }
 
@@ -112,12 +106,10 @@ pub(crate) fn must_make_rsa_called(session: &Session, names: KeyNames<'_>, bits:
         Attribute::PublicExponent(PUBLIC_EXPONENT.to_vec()),
     ];
     let (public, _) = session.generate_key_pair(&Mechanism::RsaPkcsKeyPairGen, &public, &names.private()).unwrap();
-    let modulus = match session.get_attributes(public, &[AttributeType::Modulus]).unwrap().remove(0) {
-        Attribute::Modulus(modulus) => modulus,
-        other => panic!("asked for a modulus, got {other:?}"),
-    };
+    let found = session.get_attributes(public, &[AttributeType::Modulus]).unwrap();
+    let [Attribute::Modulus(modulus)] = &found[..] else { panic!("asked for a modulus, got {found:?}") };
     let key = RsaPublicKey {
-        modulus: UintRef::new(&modulus).unwrap(),
+        modulus: UintRef::new(modulus).unwrap(),
         public_exponent: UintRef::new(&PUBLIC_EXPONENT).unwrap(),
     };
     CardKey { bits: key.to_der().unwrap(), algorithm: &rcgen::PKCS_RSA_SHA256 }
@@ -131,11 +123,9 @@ pub(crate) fn must_make_p384_called(session: &Session, names: KeyNames<'_>) -> C
     let curve = const_oid::db::rfc5912::SECP_384_R_1.to_der().unwrap();
     let public = [Attribute::Token(true), Attribute::Id(names.public_id.to_vec()), Attribute::EcParams(curve)];
     let (public, _) = session.generate_key_pair(&Mechanism::EccKeyPairGen, &public, &names.private()).unwrap();
-    let point = match session.get_attributes(public, &[AttributeType::EcPoint]).unwrap().remove(0) {
-        Attribute::EcPoint(point) => OctetString::from_der(&point).unwrap().into_bytes(),
-        other => panic!("asked for a point, got {other:?}"),
-    };
-    CardKey { bits: point, algorithm: &rcgen::PKCS_ECDSA_P384_SHA384 }
+    let found = session.get_attributes(public, &[AttributeType::EcPoint]).unwrap();
+    let [Attribute::EcPoint(point)] = &found[..] else { panic!("asked for a point, got {found:?}") };
+    CardKey { bits: OctetString::from_der(point).unwrap().into_bytes(), algorithm: &rcgen::PKCS_ECDSA_P384_SHA384 }
 }
 
 /// Takes every public key off the token, as a card's own module that shows none.

@@ -1,9 +1,14 @@
 //! Documents that are built to deceive, or not documents at all.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use sha2::{Digest as _, Sha256};
 use warifu_document::{DOCUMENT_BYTES_MAX, sample};
 use warifu_protocol::DocumentKind;
 
-use super::support::{Ca, PRESCRIPTION_ID, check, problems, signed_dispensing, signed_prescription};
+use super::support::{
+    CA, PRESCRIPTION_ID, check, must_accept, must_refuse, problems, signed_dispensing, signed_prescription,
+};
 use super::tampering::element_range;
 
 const KIND: DocumentKind = DocumentKind::Prescription;
@@ -22,8 +27,7 @@ fn assert_refused(rows: Vec<Row>) {
 
 #[test]
 fn wrapped_signatures_are_refused() {
-    let ca = Ca::new("Trial CA");
-    let good = signed_prescription(&ca.doctor());
+    let good = signed_prescription(&CA.doctor());
     let document = good[element_range(&good, "PrescriptionDocument")].to_owned();
     let fake = document.replace("U0ox", "U0oy").replace(" id=\"PrescriptionDocument\"", "");
     assert_ne!(fake, document);
@@ -31,101 +35,60 @@ fn wrapped_signatures_are_refused() {
     let fake_with_other_id = fake.replace("<PrescriptionDocument", "<PrescriptionDocument id=\"x\"");
     let signature = good[element_range(&good, "xs:Signature")].to_owned();
     let moved_aside = |fake: &str| good.replace(&document, &format!("<Old>{document}</Old>{fake}"));
+    let before = |tag: &str, text: &str| good.replace(tag, &format!("{text}{tag}"));
     let in_front = |text: &str| good.replacen("<PrescriptionDocument", &format!("{text}<PrescriptionDocument"), 1);
+    let in_signature = format!("<xs:Object>{document}</xs:Object></xs:Signature>");
+    let in_signature = good.replace(&document, &fake).replace("</xs:Signature>", &in_signature);
+    let wrapped = before("<Prescription>", "<Wrap>").replace("</Prescription>", "</Prescription></Wrap>");
+    let elsewhere = good.replace(&signature, "").replace("</Document>", &format!("{signature}</Document>"));
+    let second = format!("<xs:Signature xmlns:xs=\"{DSIG}\"/>");
+    let two_values =
+        good.replace("</xs:SignatureValue>", "</xs:SignatureValue><xs:SignatureValue>AAAA</xs:SignatureValue>");
+    let retargeted = good.replace("Target=\"#PrescriptionSign\"", "Target=\"#Document\"");
     assert_refused(vec![
         ("the signed element moved aside, a fake without id in its place", moved_aside(&fake), "must have id"),
         ("the signed element moved aside, a fake with the same id", moved_aside(&fake_with_id), "more than once"),
         ("a fake with another id in its place", moved_aside(&fake_with_other_id), "must have id"),
-        (
-            "a twin of the signed element",
-            in_front("<PrescriptionDocument/>"),
-            "more than one /Document/Prescription/PrescriptionDocument",
-        ),
-        (
-            "the signed element inside the signature",
-            good.replace(&document, &fake)
-                .replace("</xs:Signature>", &format!("<xs:Object>{document}</xs:Object></xs:Signature>")),
-            "must have id",
-        ),
-        (
-            "the whole prescription twice",
-            good.replace("<Prescription>", "<Prescription/><Prescription>"),
-            "more than one /Document/Prescription",
-        ),
-        (
-            "everything one level down",
-            good.replace("<Prescription>", "<Wrap><Prescription>").replace("</Prescription>", "</Prescription></Wrap>"),
-            "neither a prescription",
-        ),
-        (
-            "the signature elsewhere",
-            good.replace(&signature, "").replace("</Document>", &format!("{signature}</Document>")),
-            "where the format allows none",
-        ),
-        (
-            "a second signature elsewhere",
-            good.replace("</Document>", &format!("<xs:Signature xmlns:xs=\"{DSIG}\"/></Document>")),
-            "where the format allows none",
-        ),
-        (
-            "a second signature beside it",
-            good.replace("<xs:Signature ", &format!("<xs:Signature xmlns:xs=\"{DSIG}\"/><xs:Signature ")),
-            "more than one /Document/Prescription/PrescriptionSign/Signature",
-        ),
-        (
-            "the holder twice",
-            good.replace("<PrescriptionSign>", "<PrescriptionSign/><PrescriptionSign>"),
-            "more than one /Document/Prescription/PrescriptionSign",
-        ),
+        ("the signed element inside the signature", in_signature, "must have id"),
+        ("everything one level down", wrapped, "neither a prescription"),
+        ("the signature elsewhere", elsewhere, "where the format allows none"),
+        ("a second signature elsewhere", before("</Document>", &second), "where the format allows none"),
         ("a duplicate id in other spelling", in_front("<X ID=\"PrescriptionDocument\"/>"), "more than once"),
-        ("another KeyInfo in front", good.replace("<xs:KeyInfo ", "<xs:KeyInfo/><xs:KeyInfo "), "exactly one KeyInfo"),
-        (
-            "another SignedInfo in front",
-            good.replace("<xs:SignedInfo ", "<xs:SignedInfo/><xs:SignedInfo "),
-            "exactly one SignedInfo",
-        ),
-        (
-            "another SignatureValue behind",
-            good.replace("</xs:SignatureValue>", "</xs:SignatureValue><xs:SignatureValue>AAAA</xs:SignatureValue>"),
-            "exactly one SignatureValue",
-        ),
-        (
-            "other QualifyingProperties in front",
-            good.replace("<xa:QualifyingProperties ", "<xa:QualifyingProperties/><xa:QualifyingProperties "),
-            "exactly one QualifyingProperties",
-        ),
-        (
-            "properties of another signature",
-            good.replace("Target=\"#PrescriptionSign\"", "Target=\"#Document\""),
-            "target",
-        ),
+        ("another SignatureValue behind", two_values, "exactly one SignatureValue"),
+        ("properties of another signature", retargeted, "target"),
         ("a comment in the signed element", good.replace("U0ox", "U0<!-- -->ox"), "comment inside"),
     ]);
+
+    // An empty twin stands in front of an element.
+    for (xml, path) in [
+        (in_front("<PrescriptionDocument/>"), "/PrescriptionDocument"),
+        (before("<Prescription>", "<Prescription/>"), ""),
+        (before("<PrescriptionSign>", "<PrescriptionSign/>"), "/PrescriptionSign"),
+        (before("<xs:Signature ", &second), "/PrescriptionSign/Signature"),
+    ] {
+        must_refuse(&xml, &format!("more than one /Document/Prescription{path}"));
+    }
+    for (prefix, name) in [("xs", "KeyInfo"), ("xs", "SignedInfo"), ("xa", "QualifyingProperties")] {
+        let xml = before(&format!("<{prefix}:{name} "), &format!("<{prefix}:{name}/>"));
+        must_refuse(&xml, &format!("exactly one {name}"));
+    }
 }
 
 #[test]
 fn a_dispensing_cannot_pass_off_its_prescription_s_signature_as_its_own() {
-    let ca = Ca::new("Trial CA");
-    let xml = signed_dispensing(&ca.doctor(), &ca.pharmacist());
+    let xml = signed_dispensing(&CA.doctor(), &CA.pharmacist());
     let outer = xml[element_range(&xml, "xs:Signature")].to_owned();
     let inner_start = xml.find("<xs:Signature ").unwrap();
     let inner = xml[inner_start..xml.find("</xs:Signature>").unwrap() + "</xs:Signature>".len()].to_owned();
-    assert_refused(vec![
-        ("exchanged", xml.replace(&outer, "@").replace(&inner, &outer).replace('@', &inner), "not allowed to cover"),
-        (
-            "the inner one moved out",
-            xml.replace(&outer, "")
-                .replace(&inner, "")
-                .replace("<DispensingSign>", &format!("<DispensingSign>{inner}")),
-            "not allowed to cover",
-        ),
-    ]);
+    let exchanged = xml.replace(&outer, "@").replace(&inner, &outer).replace('@', &inner);
+    must_refuse(&exchanged, "not allowed to cover");
+    let unsigned = xml.replace(&outer, "").replace(&inner, "");
+    must_refuse(&unsigned.replace("<DispensingSign>", &format!("<DispensingSign>{inner}")), "not allowed to cover");
 }
 
 #[test]
 fn references_are_held_to_the_three_parts() {
-    let ca = Ca::new("Trial CA");
-    let doctor = ca.doctor();
+    let doctor = CA.doctor();
     let unsigned = sample::prescription(PRESCRIPTION_ID);
     let with = |from: &str, to: &str| doctor.sign_replacing(&unsigned, KIND, from, to);
     let good = signed_prescription(&doctor);
@@ -181,51 +144,39 @@ fn references_are_held_to_the_three_parts() {
 
 #[test]
 fn an_exclusive_transform_on_the_document_is_accepted_too() {
-    use base64::Engine as _;
-    use sha2::{Digest as _, Sha256};
-    let ca = Ca::new("Trial CA");
     let unsigned = sample::prescription(PRESCRIPTION_ID);
     let exclusive = unsigned[element_range(&unsigned, "PrescriptionDocument")].to_owned();
-    let base64 = |bytes: &[u8]| base64::engine::general_purpose::STANDARD.encode(bytes);
     let inclusive = warifu_document::canonical_digest(unsigned.as_bytes(), KIND).unwrap();
     let transforms = "<xs:Transforms><xs:Transform Algorithm=\"http://www.w3.org/2001/10/xml-exc-c14n#\"></xs:Transform></xs:Transforms>";
-    let xml = ca.doctor().sign_altered(&unsigned, KIND, |text| {
+    let xml = CA.doctor().sign_altered(&unsigned, KIND, |text| {
         *text = text
             .replace(" URI=\"#PrescriptionDocument\">", &format!(" URI=\"#PrescriptionDocument\">{transforms}"))
-            .replace(&base64(inclusive.as_bytes()), &base64(&Sha256::digest(&exclusive)));
+            .replace(&BASE64.encode(inclusive.as_bytes()), &BASE64.encode(Sha256::digest(&exclusive)));
     });
-    let report = check(&xml);
-    assert!(report.valid, "{report}");
+    must_accept(&xml);
 }
 
 #[test]
 fn what_is_not_a_document_is_refused_with_the_reason() {
-    let ca = Ca::new("Trial CA");
-    let good = signed_prescription(&ca.doctor());
+    let good = signed_prescription(&CA.doctor());
     let declaration = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>";
     let after_declaration = |text: &str| good.replace(declaration, &format!("{declaration}{text}"));
+    let bomb = after_declaration("<!DOCTYPE d [<!ENTITY a \"aa\"><!ENTITY b \"&a;&a;\">]>").replace("U0ox", "&b;");
+    let no_time = good.replace("+00:00</xa:SigningTime>", "+99:00</xa:SigningTime>");
     assert_refused(vec![
         ("empty", String::new(), "empty"),
         ("not XML", "hello".to_owned(), "well-formed"),
         ("huge", " ".repeat(DOCUMENT_BYTES_MAX + 1), "the limit is"),
         ("truncated", good[..good.len() - 20].to_owned(), "well-formed"),
         ("a DTD", after_declaration("<!DOCTYPE Document>"), "DTD"),
-        (
-            "an entity bomb",
-            after_declaration("<!DOCTYPE d [<!ENTITY a \"aa\"><!ENTITY b \"&a;&a;\">]>").replace("U0ox", "&b;"),
-            "DTD",
-        ),
+        ("an entity bomb", bomb, "DTD"),
         ("an entity", good.replace("U0ox", "&b;"), "well-formed"),
         ("a processing instruction", after_declaration("<?x y?>"), "processing instruction"),
         ("another document", "<Document><Other/></Document>".to_owned(), "neither"),
         ("base64 that is none", good.replace("<xs:X509Certificate>MII", "<xs:X509Certificate>M*I"), "base64"),
         ("an element in the value", good.replace("</xs:SignatureValue>", "<x/></xs:SignatureValue>"), "only text"),
         ("an empty value", empty_value(&good), "value is invalid"),
-        (
-            "a SigningTime that is none",
-            good.replace("+00:00</xa:SigningTime>", "+99:00</xa:SigningTime>"),
-            "a date and time",
-        ),
+        ("a SigningTime that is none", no_time, "a date and time"),
     ]);
     let report =
         warifu_client::verify::verify(b"<Document>\xff</Document>", &warifu_client::verify::VerifyOptions::default());
@@ -239,12 +190,11 @@ fn empty_value(xml: &str) -> String {
 
 #[test]
 fn the_report_cannot_drive_the_terminal() {
-    let ca = Ca::new("Trial CA");
-    let xml = signed_prescription(&ca.doctor()).replace("<PrescriptionSign>", "<\u{202e}><PrescriptionSign>");
+    let xml = signed_prescription(&CA.doctor()).replace("<PrescriptionSign>", "<\u{202e}><PrescriptionSign>");
     assert!(!check(&xml).valid);
     let uri = "URI=\"#PrescriptionDocument\"";
     let xml =
-        ca.doctor().sign_replacing(&sample::prescription(PRESCRIPTION_ID), KIND, uri, "URI=\"#\u{9b}31m\u{202e}\"");
+        CA.doctor().sign_replacing(&sample::prescription(PRESCRIPTION_ID), KIND, uri, "URI=\"#\u{9b}31m\u{202e}\"");
     let text = check(&xml).to_string();
     assert!(text.contains("not allowed to cover"), "{text}");
     assert!(!text.contains(['\u{9b}', '\u{202e}']), "{text:?}");

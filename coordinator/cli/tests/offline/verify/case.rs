@@ -116,9 +116,8 @@ impl Case {
     }
 
     pub(super) fn naming_crl_signer(&self, certificate: &[u8]) -> Self {
-        self.with(|case| {
-            case.options.crl_signers.push(Certificate::parse_in(Profile::RelyingParty, certificate).unwrap())
-        })
+        let signer = Certificate::parse_in(Profile::RelyingParty, certificate).unwrap();
+        self.with(|case| case.options.crl_signers.push(signer))
     }
 
     pub(super) fn pinning(&self, certificate: &[u8], policy: &str) -> Self {

@@ -1,63 +1,60 @@
 //! Exit codes, trusted files, and the two forms of output.
 
-use std::path::Path;
-use std::process::Command;
-
+use tempfile::TempDir;
 use warifu_testkit::DAY;
 
-use super::support::{Ca, SIGNING_TIME, check, signed_prescription};
+use super::support::{CA, Ca, SIGNING_TIME, check, signed_prescription};
+use crate::support::command::{Ended, Ends as _, must_contain, warifu};
 
-fn must_run(file: &Path, trust: &[&Path]) -> Option<i32> {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
-    command.args(["verify", "--json"]).arg(file).args(trust.iter().flat_map(|path| [Path::new("--trust"), path]));
-    command.output().unwrap().status.code()
+/// Returns a directory with these files.
+fn directory_with<const N: usize>(files: [(&str, Vec<u8>); N]) -> TempDir {
+    let directory = tempfile::tempdir().unwrap();
+    for (name, content) in files {
+        let path = directory.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, content).unwrap();
+    }
+    directory
+}
+
+#[track_caller]
+fn verify(directory: &TempDir, code: i32, arguments: &str) -> Ended {
+    warifu(directory.path(), &format!("verify {arguments}")).ends(code).unwrap()
 }
 
 #[test]
 fn exit_code_distinguishes_failure_kinds() {
-    let ca = Ca::new("Trial CA");
-    let directory = tempfile::tempdir().unwrap();
-    let file = |name: &str, content: &[u8]| {
-        let path = directory.path().join(name);
-        std::fs::write(&path, content).unwrap();
-        path
-    };
-    let xml = signed_prescription(&ca.doctor());
-    let good = file("good.xml", xml.as_bytes());
-    let bad = file("bad.xml", xml.replace("U0ox", "U0oy").as_bytes());
-    let anchor = file("ca.der", &ca.der);
-    let stranger = file("stranger.pem", pem::encode(&pem::Pem::new("CERTIFICATE", Ca::new("Stranger").der)).as_bytes());
-    let garbage = file("garbage.txt", b"garbage");
-    let missing = directory.path().join("missing");
-    let [unverified, invalid, unreadable] = [3, 1, 2].map(Some);
-    assert_eq!(must_run(&good, &[]), unverified);
-    assert_eq!(must_run(&good, &[&anchor]), unverified);
-    assert_eq!(must_run(&good, &[directory.path()]), unverified);
-    assert_eq!(must_run(&bad, &[]), invalid);
-    assert_eq!(must_run(&good, &[&stranger]), invalid);
-    assert_eq!(must_run(&missing, &[]), unreadable);
-    assert_eq!(must_run(&good, &[&missing]), unreadable);
-    assert_eq!(must_run(&good, &[&garbage]), unreadable);
-    assert_eq!(must_run(directory.path(), &[]), unreadable);
+    let xml = signed_prescription(&CA.doctor());
+    let directory = directory_with([
+        ("bad.xml", xml.replace("U0ox", "U0oy").into()),
+        ("good.xml", xml.into()),
+        ("ca.der", CA.der.clone()),
+        ("stranger.pem", pem::encode(&pem::Pem::new("CERTIFICATE", Ca::new("Stranger").der)).into()),
+        ("garbage.txt", "garbage".into()),
+    ]);
+    let unverified = (3, &["good.xml", "good.xml --trust ca.der", "good.xml --trust ."][..]);
+    let invalid = (1, &["bad.xml", "good.xml --trust stranger.pem"][..]);
+    let unreadable = (2, &["missing", "good.xml --trust missing", "good.xml --trust garbage.txt", "."][..]);
+    for (code, lines) in [unverified, invalid, unreadable] {
+        for arguments in lines {
+            verify(&directory, code, &format!("--json {arguments}"));
+        }
+    }
 }
 
 #[test]
 fn unusable_inputs_are_skipped_with_report() {
-    let (ca, directory) = (Ca::new("Trial CA"), tempfile::tempdir().unwrap());
+    let ca = Ca::new("Trial CA");
     let crl =
         |ca: &Ca, number, days: u64, serials: &[u64]| ca.issuer.crl(number, SIGNING_TIME.minus(days * DAY), serials);
-    for (name, content) in [
+    let directory = directory_with([
         ("signed.xml", signed_prescription(&ca.rsa_doctor(7, "試験 医師")).into_bytes()),
         ("cas/ca.der", ca.der.clone()),
         ("cas/list.der", crl(&ca, 1, 2, &[])),
         ("crls/all.arl", [crl(&ca, 500, 2, &[]), vec![0x30, 0]].concat()),
         ("crls/foreign.crl", crl(&Ca::new("Other"), 1, 2, &[])),
         ("restored.crl", crl(&ca, 470, 1, &[7])),
-    ] {
-        let path = directory.path().join(name);
-        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
-        std::fs::write(path, content).unwrap();
-    }
+    ]);
     let own_policy = format!("--policy 1.2.392.1 --policy {}", super::support::PRODUCTION_POLICY);
     let rows: [(&str, i32, &[&str]); 13] = [
         ("--crl crls", 0, &["revocation passed", "list.der` is not used", "object 2 of", "foreign.crl` is not used"]),
@@ -75,28 +72,15 @@ fn unusable_inputs_are_skipped_with_report() {
         ("--policy production", 2, &["write its OID"]),
     ];
     for (options, code, parts) in rows {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_warifu"));
-        command.current_dir(directory.path()).args([
-            "verify",
-            "signed.xml",
-            "--trust",
-            "cas",
-            "--at",
-            "2026-04-01 10:00",
-        ]);
-        let output = command.args(options.split(' ')).output().unwrap();
-        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert!(
-            output.status.code() == Some(code) && parts.iter().all(|part| said.contains(part)),
-            "{options}: {said}"
-        );
+        let mut command = warifu(directory.path(), &format!("verify signed.xml --trust cas {options}"));
+        let Ended { out, err, .. } = command.args(["--at", "2026-04-01 10:00"]).ends(code).unwrap();
+        must_contain(&(out + &err), parts).expect(options);
     }
 }
 
 #[test]
 fn text_output_describes_signatures_with_coverage() {
-    let ca = Ca::new("Trial CA");
-    let report = check(&signed_prescription(&ca.doctor()));
+    let report = check(&signed_prescription(&CA.doctor()));
     let text = report.to_string();
     for expected in [
         "VALID prescription 0b7a3c52-6f0e-4a5e-9f0d-3a1f5b2c4d6e",
@@ -120,20 +104,12 @@ fn text_output_describes_signatures_with_coverage() {
 
 #[test]
 fn json_output_is_single_verdict() {
-    let ca = Ca::new("Trial CA");
-    let directory = tempfile::tempdir().unwrap();
-    let xml = signed_prescription(&ca.doctor());
+    let xml = signed_prescription(&CA.doctor());
     for (xml, code) in [(xml.clone(), 0), (xml.replace("U0ox", "U0oy"), 1)] {
-        let file = directory.path().join("document.xml");
-        std::fs::write(&file, &xml).unwrap();
-        let output = Command::new(env!("CARGO_BIN_EXE_warifu"))
-            .arg("verify")
-            .arg(&file)
-            .args(["--json", "--waive=chain,revocation"])
-            .output()
-            .unwrap();
-        assert_eq!((output.status.code(), String::from_utf8_lossy(&output.stderr).as_ref()), (Some(code), ""));
-        let printed: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+        let directory = directory_with([("document.xml", xml.clone().into())]);
+        let ended = verify(&directory, code, "document.xml --json --waive=chain,revocation");
+        assert_eq!(ended.err, "");
+        let printed = ended.json().unwrap();
         let mut expected = serde_json::to_value(check(&xml)).unwrap();
         expected["signatures"][0]["checked_at"] = printed["signatures"][0]["checked_at"].clone();
         assert_eq!(printed, expected);

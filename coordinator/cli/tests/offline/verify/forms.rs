@@ -3,19 +3,19 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use rcgen::KeyPair;
 use sha2::{Digest, Sha256, Sha384, Sha512};
 use warifu_client::verify::{Verdict, VerifyOptions};
 use warifu_document::{CanonicalForm, Canonicalization, XmlDocument, sample};
 use warifu_prescription::uri;
 use warifu_protocol::DocumentKind;
-use warifu_testkit::trial_key_pair;
 
-use super::support::{Ca, PRESCRIPTION_ID, Signer, check, ed25519, problems, verify};
+use super::support::{CA, PRESCRIPTION_ID, Signer, check, every_kind_of_key, must_accept, must_refuse, verify};
 use super::tampering::replace_byte;
-use crate::support::independent::jdk_verdicts;
+use crate::support::independent::jdk_must_judge;
 
 const INCLUSIVE_11: &str = "http://www.w3.org/2006/12/xml-c14n11";
+const ENVELOPED: &str = "http://www.w3.org/2000/09/xmldsig#enveloped-signature";
+const RSA_SHA_1: &str = "http://www.w3.org/2000/09/xmldsig#rsa-sha1";
 
 /// The choices in which implementations differ.
 #[derive(Clone)]
@@ -57,39 +57,28 @@ const LIST: &str =
 const SHA384: &str = "http://www.w3.org/2001/04/xmldsig-more#sha384";
 const SHA512: &str = "http://www.w3.org/2001/04/xmlenc#sha512";
 
-pub(super) fn forms(ca: &Ca) -> Vec<(&'static str, Form)> {
+pub(super) fn forms() -> Vec<(&'static str, Form)> {
     let like = LIKE_THE_SERVICE;
-    let comments = |name: &str| -> &'static str {
-        Box::leak(format!("{}#WithComments", name.trim_end_matches('#')).into_boxed_str())
+    let with_comments = |method: &str, blank| {
+        let method = format!("{}#WithComments", method.trim_end_matches('#')).leak();
+        Form { signed_info: (method, ""), blank, ..LIKE_THE_SERVICE }
     };
     vec![
         ("as-the-service", like.clone()),
         ("exclusive-document", Form { document: &[(uri::EXCLUSIVE_C14N, "")], ..like.clone() }),
         ("inclusive-document", Form { document: &[(uri::INCLUSIVE_C14N, "")], ..like.clone() }),
         ("c14n11-document", Form { document: &[(INCLUSIVE_11, "")], ..like.clone() }),
-        (
-            "enveloped-document",
-            Form { document: &[("http://www.w3.org/2000/09/xmldsig#enveloped-signature", "")], ..like.clone() },
-        ),
+        ("enveloped-document", Form { document: &[(ENVELOPED, "")], ..like.clone() }),
         (
             "enveloped-exclusive-document",
-            Form {
-                document: &[("http://www.w3.org/2000/09/xmldsig#enveloped-signature", ""), (uri::EXCLUSIVE_C14N, "")],
-                ..like.clone()
-            },
+            Form { document: &[(ENVELOPED, ""), (uri::EXCLUSIVE_C14N, "")], ..like.clone() },
         ),
         ("listed-document", Form { document: &[(uri::EXCLUSIVE_C14N, LIST)], ..like.clone() }),
         ("inclusive", Form { signed_info: (uri::INCLUSIVE_C14N, ""), ..like.clone() }),
         ("c14n11", Form { signed_info: (INCLUSIVE_11, ""), ..like.clone() }),
-        (
-            "exclusive-with-comments",
-            Form { signed_info: (comments(uri::EXCLUSIVE_C14N), ""), blank: "<!-- kept -->", ..like.clone() },
-        ),
-        (
-            "inclusive-with-comments",
-            Form { signed_info: (comments(uri::INCLUSIVE_C14N), ""), blank: "<!-- kept -->", ..like.clone() },
-        ),
-        ("c14n11-with-comments", Form { signed_info: (comments(INCLUSIVE_11), ""), ..like.clone() }),
+        ("exclusive-with-comments", with_comments(uri::EXCLUSIVE_C14N, "<!-- kept -->")),
+        ("inclusive-with-comments", with_comments(uri::INCLUSIVE_C14N, "<!-- kept -->")),
+        ("c14n11-with-comments", with_comments(INCLUSIVE_11, "")),
         ("listed", Form { signed_info: (uri::EXCLUSIVE_C14N, LIST), ..like.clone() }),
         ("default-namespace", Form { prefix: "", ..like.clone() }),
         ("another-prefix", Form { prefix: "signature-2.0:", ..like.clone() }),
@@ -97,8 +86,8 @@ pub(super) fn forms(ca: &Ca) -> Vec<(&'static str, Form)> {
         ("key-info-unsigned", Form { key_info: false, ..like.clone() }),
         ("certificate-v1", Form { named: Some("SigningCertificate"), ..like.clone() }),
         ("key-info-alone", Form { named: None, ..like.clone() }),
-        ("the-ca-first", Form { before: vec![ca.der.clone()], ..like.clone() }),
-        ("the-ca-first-in-key-info-alone", Form { before: vec![ca.der.clone()], named: None, ..like.clone() }),
+        ("the-ca-first", Form { before: vec![CA.der.clone()], ..like.clone() }),
+        ("the-ca-first-in-key-info-alone", Form { before: vec![CA.der.clone()], named: None, ..like.clone() }),
         ("sha-384", Form { digest: SHA384, ..like.clone() }),
         ("sha-512", Form { digest: SHA512, ..like.clone() }),
         ("no-zone", Form { signing_time: "<xa:SigningTime>2026-04-01T09:00:00</xa:SigningTime>", ..like.clone() }),
@@ -180,11 +169,8 @@ pub(super) fn sign(signer: &Signer, unsigned: &str, form: &Form) -> String {
         certificates = certificates.collect::<String>(),
     );
     let mut xml = unsigned.replace("</PrescriptionSign>", &format!("{signature}</PrescriptionSign>"));
-    let of_document = form
-        .document
-        .iter()
-        .find(|(name, _)| !name.contains("enveloped"))
-        .map_or_else(|| Canonicalization::Inclusive.into(), |form| canonical_form(*form));
+    let transform = form.document.iter().find(|(name, _)| *name != ENVELOPED);
+    let of_document = transform.map_or_else(|| Canonicalization::Inclusive.into(), |form| canonical_form(*form));
     for (id, form) in [
         ("PrescriptionDocument", of_document),
         ("key", canonical_form(exclusive[0])),
@@ -198,12 +184,16 @@ pub(super) fn sign(signer: &Signer, unsigned: &str, form: &Form) -> String {
     xml.replace("@value@", &value)
 }
 
+fn signed_in(doctor: &Signer, form: &Form) -> String {
+    sign(doctor, &sample::prescription(PRESCRIPTION_ID), form)
+}
+
 pub(super) fn signed_without_time(doctor: &Signer) -> String {
-    sign(doctor, &sample::prescription(PRESCRIPTION_ID), &Form { signing_time: "", ..LIKE_THE_SERVICE })
+    signed_in(doctor, &Form { signing_time: "", ..LIKE_THE_SERVICE })
 }
 
 pub(super) fn signed_with_key_info(doctor: &Signer, ca: &[u8]) -> String {
-    sign(doctor, &sample::prescription(PRESCRIPTION_ID), &Form { before: vec![ca.to_vec()], ..LIKE_THE_SERVICE })
+    signed_in(doctor, &Form { before: vec![ca.to_vec()], ..LIKE_THE_SERVICE })
 }
 
 fn canonical(
@@ -219,64 +209,39 @@ fn canonical(
 #[test]
 #[ignore = "needs the JDK"]
 fn third_party_signature_forms_verify_as_in_jdk() {
-    let ca = Ca::new("Trial CA");
-    let doctor = ca.doctor();
-    let unsigned = sample::prescription(PRESCRIPTION_ID);
-    let directory = tempfile::tempdir().unwrap();
+    let doctor = CA.doctor();
     let mut files = Vec::new();
-    for (name, form) in forms(&ca) {
-        let xml = sign(&doctor, &unsigned, &form);
+    for (name, form) in forms() {
+        let xml = signed_in(&doctor, &form);
         let report =
-            verify(xml.as_bytes(), &VerifyOptions { anchors: vec![ca.certificate()], ..VerifyOptions::default() });
+            verify(xml.as_bytes(), &VerifyOptions { anchors: vec![CA.certificate()], ..VerifyOptions::default() });
         assert!(report.valid && report.verdict == Verdict::Valid, "{name}: {report}\n{xml}");
         let forged = replace_byte(&xml, xml.find("id=\"PrescriptionDocument\">").unwrap() + 40);
-        let report = check(&forged);
-        assert!(report.verdict == Verdict::Invalid && problems(&report).contains("digest differs"), "{name}: {report}");
+        assert_eq!(must_refuse(&forged, "digest differs").verdict, Verdict::Invalid, "{name}");
         // The JDK leaves comments out of SignedInfo whatever its method says.
-        if form.blank.contains("<!--") {
-            continue;
-        }
-        for (file, xml, verdict) in
-            [(format!("{name}.xml"), xml, "valid 1"), (format!("{name}-forged.xml"), forged, "invalid")]
-        {
-            std::fs::write(directory.path().join(&file), xml).unwrap();
-            files.push((file, verdict));
+        if !form.blank.contains("<!--") {
+            files.extend([(format!("{name}.xml"), xml, "valid 1"), (format!("{name}-forged.xml"), forged, "invalid")]);
         }
     }
-    let names: Vec<_> = files.iter().map(|(file, _)| file.as_str()).collect();
-    let verdicts = jdk_verdicts(directory.path(), &names);
-    let expected: String = files.iter().map(|(file, verdict)| format!("{file} {verdict}\n")).collect();
-    assert_eq!(verdicts, expected);
+    jdk_must_judge(&files);
 }
 
 #[test]
 fn every_kind_of_key_signs_in_other_forms_too() {
-    let ca = Ca::new("Trial CA");
-    let keys = [
-        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256),
-        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384),
-        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P521_SHA512),
-        Ok(trial_key_pair(1)),
-        Ok(ed25519()),
-    ];
-    for key in keys {
-        let xml =
-            sign(&ca.signer(key.unwrap(), &["Dentist"]), &sample::prescription(PRESCRIPTION_ID), &LIKE_THE_SERVICE);
-        let report = check(&xml);
-        assert!(report.valid, "{report}");
+    for key in every_kind_of_key() {
+        must_accept(&signed_in(&CA.signer(key, &["Dentist"]), &LIKE_THE_SERVICE));
     }
 }
 
 #[test]
 fn what_is_unsure_about_a_valid_signature_is_said() {
-    let doctor = Ca::new("Trial CA").doctor();
-    let unsigned = sample::prescription(PRESCRIPTION_ID);
+    let doctor = CA.doctor();
     let rows = [
         ("<xa:SigningTime>2026-04-01T09:00:00</xa:SigningTime>", Some("2026-04-01T00:00:00Z"), "no time zone"),
         ("", None, "states no signing time"),
     ];
     for (signing_time, claimed, note) in rows {
-        let report = check(&sign(&doctor, &unsigned, &Form { signing_time, ..LIKE_THE_SERVICE }));
+        let report = check(&signed_in(&doctor, &Form { signing_time, ..LIKE_THE_SERVICE }));
         let signature = &report.signatures[0];
         assert!(report.valid && signature.note.is_some_and(|found| found.contains(note)), "{report}");
         assert_eq!(signature.claimed_signing_time.as_deref(), claimed);
@@ -287,81 +252,48 @@ fn what_is_unsure_about_a_valid_signature_is_said() {
 /// Forms that Warifu cannot check are UNVERIFIED, and INVALID only if they are also forged.
 #[test]
 fn unsupported_form_is_reported_without_hiding_forgery() {
-    let doctor = Ca::new("Trial CA").doctor();
+    let doctor = CA.doctor();
     let unsigned = sample::prescription(PRESCRIPTION_ID);
-    let signed = sign(&doctor, &unsigned, &LIKE_THE_SERVICE);
+    let signed = signed_in(&doctor, &LIKE_THE_SERVICE);
     let method = doctor.method();
     let further = |text: &mut String| {
         let reference = "<xs:Reference URI=\"#Document\"><xs:DigestValue>AAAA</xs:DigestValue></xs:Reference>";
         *text = text.replace("</xs:SignedInfo>", &format!("{reference}</xs:SignedInfo>"));
     };
     let after_declaration = |text: &str| signed.replacen("?>", &format!("?>{text}"), 1);
+    let transformed = |document| signed_in(&doctor, &Form { document, ..LIKE_THE_SERVICE });
+    let no_xades =
+        signed.replace("QualifyingProperties", "Properties").replace(uri::SIGNED_PROPERTIES_TYPE, "urn:other");
+    let with_further = doctor.sign_altered(&unsigned, DocumentKind::Prescription, further);
     let rows = [
-        (
-            "SHA-1 in the method",
-            signed.replace(&method, "http://www.w3.org/2000/09/xmldsig#rsa-sha1"),
-            "hash function is broken",
-        ),
+        ("SHA-1 in the method", signed.replace(&method, RSA_SHA_1), "hash function is broken"),
         ("RSA-PSS", signed.replace(&method, "http://www.w3.org/2007/05/xmldsig-more#sha256-rsa-MGF1"), "not accepted"),
-        (
-            "XPath",
-            sign(
-                &doctor,
-                &unsigned,
-                &Form { document: &[("http://www.w3.org/TR/1999/REC-xpath-19991116", "")], ..LIKE_THE_SERVICE },
-            ),
-            "not accepted",
-        ),
-        (
-            "two canonicalizations",
-            sign(
-                &doctor,
-                &unsigned,
-                &Form { document: &[(uri::EXCLUSIVE_C14N, ""), (uri::INCLUSIVE_C14N, "")], ..LIKE_THE_SERVICE },
-            ),
-            "2 transforms",
-        ),
-        (
-            "a further Reference",
-            doctor.sign_altered(&unsigned, DocumentKind::Prescription, further),
-            "an additional Reference points at `#Document`",
-        ),
-        (
-            "no XAdES",
-            signed.replace("QualifyingProperties", "Properties").replace(uri::SIGNED_PROPERTIES_TYPE, "urn:other"),
-            "is not XAdES",
-        ),
+        ("XPath", transformed(&[("http://www.w3.org/TR/1999/REC-xpath-19991116", "")]), "not accepted"),
+        ("two canonicalizations", transformed(&[(uri::EXCLUSIVE_C14N, ""), (uri::INCLUSIVE_C14N, "")]), "2 transforms"),
+        ("a further Reference", with_further, "an additional Reference points at `#Document`"),
+        ("no XAdES", no_xades, "is not XAdES"),
         ("a processing instruction", after_declaration("<?xml-stylesheet href=\"a.xsl\"?>"), "processing instruction"),
         ("a DTD", after_declaration("<!DOCTYPE Document>"), "DTD"),
         ("a comment in what is signed", signed.replace("U0ox", "U0<!-- -->ox"), "comment inside"),
     ];
     for (what, xml, reason) in rows {
-        let report = check(&xml);
-        assert!(report.verdict == Verdict::Unverified && !report.valid, "{what}: {report}");
-        assert!(
-            problems(&report).contains(reason) && report.to_string().starts_with("UNVERIFIED "),
-            "{what}: {report}"
-        );
+        let report = must_refuse(&xml, reason);
+        assert_eq!(report.verdict, Verdict::Unverified, "{what}: {report}");
+        assert!(report.to_string().starts_with("UNVERIFIED "), "{what}: {report}");
     }
     let forged = replace_byte(&signed, signed.find("id=\"PrescriptionDocument\">").unwrap() + 40);
-    let report = check(&forged.replace(&method, "http://www.w3.org/2000/09/xmldsig#rsa-sha1"));
-    assert!(report.verdict == Verdict::Invalid && problems(&report).contains("digest differs"), "{report}");
+    assert_eq!(must_refuse(&forged.replace(&method, RSA_SHA_1), "digest differs").verdict, Verdict::Invalid);
 }
 
 #[test]
 fn a_certificate_must_be_signed_for_in_one_way_or_another() {
-    let ca = Ca::new("Trial CA");
-    let unsigned = sample::prescription(PRESCRIPTION_ID);
-    let report = check(&sign(&ca.doctor(), &unsigned, &Form { named: None, key_info: false, ..LIKE_THE_SERVICE }));
-    assert!(
-        report.verdict == Verdict::Invalid && problems(&report).contains("does not identify the signer's certificate"),
-        "{report}"
-    );
+    let xml = signed_in(&CA.doctor(), &Form { named: None, key_info: false, ..LIKE_THE_SERVICE });
+    assert_eq!(must_refuse(&xml, "does not identify the signer's certificate").verdict, Verdict::Invalid);
 }
 
 #[test]
 fn a_signed_document_is_valid_in_whatever_encoding_it_is_saved() {
-    let xml = sign(&Ca::new("Trial CA").doctor(), &sample::prescription(PRESCRIPTION_ID), &LIKE_THE_SERVICE);
+    let xml = signed_in(&CA.doctor(), &LIKE_THE_SERVICE);
     let utf16 = |bytes: fn(u16) -> [u8; 2]| -> Vec<u8> {
         std::iter::once(0xfeff).chain(xml.replace("UTF-8", "UTF-16").encode_utf16()).flat_map(bytes).collect()
     };

@@ -3,9 +3,9 @@
 use warifu_document::sample;
 use warifu_protocol::DocumentKind;
 
-use super::support::{Ca, PRESCRIPTION_ID, signed_dispensing, signed_prescription};
+use super::support::{CA, PRESCRIPTION_ID, signed_dispensing, signed_prescription};
 use super::tampering::replace_byte;
-use crate::support::independent::jdk_verdicts;
+use crate::support::independent::jdk_must_judge;
 
 /// The document with one character of its last signed content changed.
 fn tampered(xml: &str, element: &str) -> String {
@@ -30,25 +30,17 @@ fn awkward_prescription() -> String {
 #[test]
 #[ignore = "needs the JDK"]
 fn jdk_accepts_only_untampered_documents() {
-    let ca = Ca::new("Trial CA");
-    let (doctor, pharmacist) = (ca.doctor(), ca.pharmacist());
+    let (doctor, pharmacist) = (CA.doctor(), CA.pharmacist());
     let (prescription, dispensing) = (signed_prescription(&doctor), signed_dispensing(&doctor, &pharmacist));
     let awkward = doctor.sign(&awkward_prescription(), DocumentKind::Prescription);
-    let files = [
+    jdk_must_judge(&[
         ("awkward.xml", awkward.clone(), "valid 1"),
         ("awkward-tampered.xml", awkward.replace("urn:other", "urn:odder"), "invalid"),
         ("prescription.xml", prescription.clone(), "valid 1"),
         ("prescription-tampered.xml", tampered(&prescription, "PrescriptionDocument"), "invalid"),
         ("dispensing.xml", dispensing.clone(), "valid 2"),
         ("dispensing-tampered.xml", tampered(&dispensing, "DispensingDocument"), "invalid"),
-    ];
-    let directory = tempfile::tempdir().unwrap();
-    for (name, xml, _) in &files {
-        std::fs::write(directory.path().join(name), xml).unwrap();
-    }
-    let verdicts = jdk_verdicts(directory.path(), &files.each_ref().map(|(name, ..)| *name));
-    let expected: String = files.iter().map(|(name, _, verdict)| format!("{name} {verdict}\n")).collect();
-    assert_eq!(verdicts, expected);
+    ]);
 }
 
 #[test]
@@ -56,8 +48,7 @@ fn jdk_accepts_only_untampered_documents() {
 fn xml_sec_accepts_only_untampered_documents() {
     use crate::support::independent::xml_sec_accepts;
 
-    let ca = Ca::new("Trial CA");
-    let (doctor, pharmacist) = (ca.doctor(), ca.pharmacist());
+    let (doctor, pharmacist) = (CA.doctor(), CA.pharmacist());
     let prescription = signed_prescription(&doctor);
     let dispensing = signed_dispensing(&doctor, &pharmacist);
     let one: &[_] = &[("PrescriptionSign", doctor.spki())];

@@ -5,6 +5,7 @@ use rcgen::RevocationReason::{
     AffiliationChanged, CaCompromise, CertificateHold, CessationOfOperation, KeyCompromise, Superseded,
 };
 use rcgen::{BasicConstraints, CustomExtension, GeneralSubtree, IsCa, KeyUsagePurpose, NameConstraints};
+use warifu_client::verify::Verdict;
 use warifu_testkit::{resign, set_validity};
 use x509_cert::ext::pkix::AuthorityKeyIdentifier;
 use x509_cert::ext::pkix::name::GeneralName;
@@ -14,7 +15,7 @@ use super::case::{
     must_judge, point,
 };
 use super::forms::signed_with_key_info;
-use super::support::{Ca, problems};
+use super::support::{Ca, forged, problems};
 
 #[test]
 fn every_link_up_to_the_topmost_listed_ca_is_checked() {
@@ -84,26 +85,16 @@ fn reissued_ca_survives_routine_revocation_not_compromise() {
     }
     let case = Case::by(&doctor).trusting(&[&root.der]).knowing([ca.crl(&[])]);
     let (only_old, expired) = (ending(&case.trusting(&[&old]), Superseded), root.link_with(1, &ca, expiring(-20)));
-    let mut forged = new.clone();
-    *forged.last_mut().unwrap() ^= 1;
+    let forged = forged(new.clone());
+    let only_crls = root.link_with(2, &ca, |params| params.key_usages = vec![KeyUsagePurpose::CrlSign]);
+    let expired_since = root.link_with(2, &ca, expiring(5));
+    let predecessor = root.link_with(2, &ca, |params| set_validity(params, hour(-9000), hour(5)));
     must_judge([
-        (
-            "issued again for CRLs only",
-            case.trusting(&[&root.link_with(2, &ca, |params| params.key_usages = vec![KeyUsagePurpose::CrlSign])]),
-            BAD_CHAIN,
-        ),
+        ("issued again for CRLs only", case.trusting(&[&only_crls]), BAD_CHAIN),
         ("not issued again", only_old.clone(), REVOKED),
         ("issued again for another key", only_old.trusting(&[&root.link(2, &new_key)]), REVOKED),
-        (
-            "a successor that has expired since",
-            only_old.trusting(&[&root.link_with(2, &ca, expiring(5))]),
-            EXPIRED_UNPROVEN,
-        ),
-        (
-            "a predecessor",
-            only_old.carrying(&[&root.link_with(2, &ca, |params| set_validity(params, hour(-9000), hour(5)))], &[]),
-            REVOKED,
-        ),
+        ("a successor that has expired since", only_old.trusting(&[&expired_since]), EXPIRED_UNPROVEN),
+        ("a predecessor", only_old.carrying(&[&predecessor], &[]), REVOKED),
         ("a forged successor", only_old.carrying(&[&forged], &[]), REVOKED),
         ("a forged successor in the list", only_old.trusting(&[&forged]), REVOKED),
         ("a self-signed successor", only_old.carrying(&[&ca.der], &[]), REVOKED),
@@ -120,14 +111,9 @@ fn one_clean_path_suffices_unless_its_key_is_compromised() {
     let two = one.trusting(&[&second.der, &second.link(1, &ca)]);
     let ended = |reason| first.crl(&[entry(1, -20, reason)]);
     let stranger = one.carrying(&[&second.der, &second.link(1, &ca)], &[&second.crl(&[entry(1, -20, CaCompromise)])]);
-    let mut forged = first.link(5, &ca);
-    *forged.last_mut().unwrap() ^= 1;
+    let forgery = one.carrying(&[&forged(first.link(5, &ca))], &[]);
     must_judge([
-        (
-            "a forgery has a revoked serial",
-            one.carrying(&[&forged], &[]).knowing([first.crl(&[entry(5, 1, KeyCompromise)])]),
-            CLEAN,
-        ),
+        ("a forgery has a revoked serial", forgery.knowing([first.crl(&[entry(5, 1, KeyCompromise)])]), CLEAN),
         ("both lack a CRL", two.clone(), NO_CRL),
         ("one lacks a CRL", two.knowing([second.crl(&[])]), CLEAN),
         ("one is revoked", two.knowing([ended(Superseded), second.crl(&[])]), CLEAN),
@@ -197,14 +183,11 @@ fn the_signature_of_a_root_on_itself_may_use_sha_1() {
         })
     };
     let case = ca.prescription().trusting(&[&with_sha_1(&root.der), &root.link(1, &ca)]).knowing([ca.crl(&[])]);
+    let under_new_key = new_key.prescription().carrying(&[&with_sha_1(&root.link(2, &new_key))], &[]);
     must_judge([
         ("clean", case.knowing([root.crl(&[])]), CLEAN),
         ("revoked", case.knowing([root.crl(&[entry(1, 1, None)])]), REVOKED),
-        (
-            "a link to a new key",
-            new_key.prescription().carrying(&[&with_sha_1(&root.link(2, &new_key))], &[]).under(&root),
-            BAD_CHAIN,
-        ),
+        ("a link to a new key", under_new_key.under(&root), BAD_CHAIN),
     ]);
 }
 
@@ -213,14 +196,11 @@ fn a_root_that_changed_its_key_serves_with_both_link_certificates() {
     let [old, new, ca] = ["Root", "Root", "Signing"].map(Ca::new);
     let links = [&old.link(1, &new), &new.link(2, &old), &new.link(3, &ca)];
     let case = ca.prescription().trusting(&links).knowing([&old, &new, &ca].map(|one| one.crl(&[])));
+    let revoked_by_old = case.trusting(&[&new.link(9, &new)]).knowing([old.crl(&[entry(9, 1, None)])]);
     must_judge([
         ("the old root", case.trusting(&[&old.der]), CLEAN),
         ("the new root", case.trusting(&[&new.der]), CLEAN),
-        (
-            "the old key revoked the new root's serial",
-            case.trusting(&[&new.link(9, &new)]).knowing([old.crl(&[entry(9, 1, None)])]),
-            CLEAN,
-        ),
+        ("the old key revoked the new root's serial", revoked_by_old, CLEAN),
         ("both", case.trusting(&[&old.der, &new.der]), CLEAN),
     ]);
 }
@@ -237,7 +217,7 @@ fn cas_that_certify_each_other_in_a_circle_are_refused() {
         let (case, links) = (all[0].prescription().under(&root), Vec::from_iter(&links));
         for case in [case.trusting(&links), case.carrying(&links, &[])] {
             let report = case.report();
-            assert!(report.verdict == warifu_client::verify::Verdict::Invalid, "{count}: {report}");
+            assert!(report.verdict == Verdict::Invalid, "{count}: {report}");
         }
     }
 }
@@ -248,10 +228,7 @@ fn a_search_that_reaches_its_bound_fails() {
     let all = ["Root", "First", "Second", "Third", "Fourth", "Signing"].map(Ca::new);
     let links = Vec::from_iter(all.windows(2).flat_map(|pair| (1..=6).map(|serial| pair[0].link(serial, &pair[1]))));
     let report = all[5].prescription().carrying(&Vec::from_iter(&links), &[]).under(&all[0]).report();
-    assert!(
-        problems(&report).contains("paths") && report.verdict == warifu_client::verify::Verdict::Invalid,
-        "{report}"
-    );
+    assert!(problems(&report).contains("paths") && report.verdict == Verdict::Invalid, "{report}");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::case::{BAD_CHAIN, CLEAN, Case, DOCTOR, NAME, UNKNOWN_ISSUER, expiring, must_judge};
 use super::forms::signed_without_time;
-use super::support::{Ca, PRODUCTION_POLICY, TEST_POLICY, set_policies};
+use super::support::{Ca, PRODUCTION_POLICY, TEST_POLICY, forged, set_policies};
 
 const OTHER_POLICY: &str = "1.2.392.100495.1.5.1.2.3.1";
 const TEST_CARD: &str = "Failed Passed [] refused: test-policy";
@@ -78,35 +78,22 @@ fn a_test_card_is_dispensed_only_in_a_trial() {
 #[test]
 fn an_unknown_issuer_excuses_no_other_fault() {
     let [own, ca] = ["Pinned", "Unknown"].map(Ca::new);
-    let mut forged = own.rsa_doctor(DOCTOR, NAME);
-    *forged.certificate.last_mut().unwrap() ^= 1;
+    let mut forger = own.rsa_doctor(DOCTOR, NAME);
+    forger.certificate = forged(forger.certificate);
+    let without_time = Case::of(signed_without_time(&ca.rsa_doctor_with(DOCTOR, NAME, expiring(1))));
+    let wrong_policy = card(&ca, &[OTHER_POLICY]).carrying(&[&own.link(1, &ca)], &[]);
+    let unknown = |warnings| format!("NotChecked NotChecked [{warnings}] refused: issuer-unknown");
     let test_card = card(&ca, &[TEST_POLICY]);
-    let rows = [
-        ("without a list of CAs", ca.prescription(), "NotChecked NotChecked [issuer-unknown] refused: issuer-unknown"),
+    let rows: [(_, _, &str); _] = [
+        ("without a list of CAs", ca.prescription(), &unknown("issuer-unknown")),
         ("with a list of CAs", ca.prescription().under(&own), UNKNOWN_ISSUER),
         ("a test card", test_card.clone(), NOT_FOR_TESTS),
-        (
-            "an allowed test card",
-            test_card.for_trials(),
-            "NotChecked NotChecked [issuer-unknown test-policy] refused: issuer-unknown",
-        ),
-        (
-            "expired since",
-            ca.prescription_with(expiring(1)),
-            "NotChecked NotChecked [expired-unproven issuer-unknown] refused: issuer-unknown",
-        ),
-        (
-            "expired, without a SigningTime",
-            Case::of(signed_without_time(&ca.rsa_doctor_with(DOCTOR, NAME, expiring(1)))),
-            BAD_CHAIN,
-        ),
+        ("an allowed test card", test_card.for_trials(), &unknown("issuer-unknown test-policy")),
+        ("expired since", ca.prescription_with(expiring(1)), &unknown("expired-unproven issuer-unknown")),
+        ("expired, without a SigningTime", without_time, BAD_CHAIN),
         ("expired before", ca.prescription_with(expiring(-1)), BAD_CHAIN),
-        ("forged in a trusted CA's name", Case::by(&forged), BAD_CHAIN),
-        (
-            "a wrong policy under a pinned root",
-            card(&ca, &[OTHER_POLICY]).carrying(&[&own.link(1, &ca)], &[]),
-            BAD_CHAIN,
-        ),
+        ("forged in a trusted CA's name", Case::by(&forger), BAD_CHAIN),
+        ("a wrong policy under a pinned root", wrong_policy, BAD_CHAIN),
     ];
     must_judge(rows.map(|(what, case, expected)| (what, case.pinning(&own.der, PRODUCTION_POLICY), expected)));
 }

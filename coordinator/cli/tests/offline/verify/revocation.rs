@@ -8,7 +8,8 @@ use x509_cert::ext::Extension;
 use super::case::{
     CLEAN, DOCTOR, NO_CRL, NOW, REVOKED, REVOKED_UNPROVEN, entry, expiring, hour, must_judge, parse_crl, point,
 };
-use super::support::{Ca, PRODUCTION_POLICY};
+use super::support::{Ca, PRODUCTION_POLICY, forged};
+use crate::support::command::must_contain;
 
 /// Two values of issuingDistributionPoint.
 const ONLY_CAS: (&str, &[u8]) = ("2.5.29.28", &[0x30, 3, 0x82, 1, 0xff]);
@@ -84,8 +85,6 @@ fn a_crl_in_the_document_proves_only_a_revocation() {
     let listed = case.trusting(&[&link]);
     let known = listed.knowing([ca.crl(&[])]);
     let listing = |reason| ca.dated_crl(1, 10, &[entry(DOCTOR, 5, reason)]);
-    let mut forged = listing(KeyCompromise);
-    *forged.last_mut().unwrap() ^= 1;
     must_judge([
         ("fresh and empty", listed.carrying(&[], &[&ca.crl(&[])]), NO_CRL),
         ("a compromise", known.carrying(&[], &[&listing(KeyCompromise)]), REVOKED),
@@ -96,7 +95,7 @@ fn a_crl_in_the_document_proves_only_a_revocation() {
         ("a hold that was released", known.carrying(&[], &[&listing(CertificateHold)]), CLEAN),
         ("a release", listed.knowing([listing(CertificateHold)]).carrying(&[], &[&ca.crl(&[])]), REVOKED),
         ("out of scope", known.carrying(&[], &[&ca.crl_for("nurses", &[DOCTOR])]), CLEAN),
-        ("forged", known.carrying(&[], &[&forged]), CLEAN),
+        ("forged", known.carrying(&[], &[&forged(listing(KeyCompromise))]), CLEAN),
         ("after a damaged one", known.carrying(&[], &[&vec![0x30, 0], &listing(KeyCompromise)]), REVOKED),
     ]);
 }
@@ -109,6 +108,7 @@ fn a_listing_by_any_trusted_key_of_her_cas_name_counts() {
     let link = old.link_with(3, &new, |params| params.crl_distribution_points = vec![point("cas")]);
     let unnamed = case.trusting(&[&link]).knowing([new.crl(&[])]);
     let linked = unnamed.naming_crl_signer(&link);
+    let under_new = new.prescription().trusting(&[&old.der, &link]);
     must_judge([
         ("listed by the new key", both.knowing([listing()]), REVOKED),
         ("listed by the new key only", both.knowing([listing(), old.crl(&[])]), REVOKED),
@@ -116,11 +116,7 @@ fn a_listing_by_any_trusted_key_of_her_cas_name_counts() {
         ("not listed by a linked key that no setting names", unnamed.knowing([old.crl_for("cas", &[])]), NO_CRL),
         ("not listed by a linked key", linked.knowing([old.crl_for("cas", &[])]), CLEAN),
         ("not listed by a linked key that is compromised", linked.knowing([old.crl_for("cas", &[3])]), NO_CRL),
-        (
-            "a key's own link certificate",
-            new.prescription().trusting(&[&old.der, &link]).knowing([new.crl(&[])]),
-            NO_CRL,
-        ),
+        ("a key's own link certificate", under_new.knowing([new.crl(&[])]), NO_CRL),
         ("listed by a namesake", case.knowing([old.crl(&[])]).carrying(&[&new.der], &[&listing()]), CLEAN),
     ]);
 }
@@ -131,8 +127,6 @@ fn adding_crl_undoes_no_revocation() {
     let case = ca.prescription().trusting(&[&ca.der]);
     let (verifier, stolen) = (case.verifier(), || entry(DOCTOR, 1, KeyCompromise));
     let first = ca.dated_crl(5, 10, &[stolen(), entry(8, 1, CertificateHold)]);
-    let mut forged = ca.crl(&[]);
-    *forged.last_mut().unwrap() ^= 1;
     for (what, crl, expected) in [
         ("the first", first.clone(), Some(true)),
         ("the same", first, Some(true)),
@@ -142,7 +136,7 @@ fn adding_crl_undoes_no_revocation() {
         ("one without her", ca.dated_crl(2, 30, &[]), Some(true)),
         ("from the future", ca.dated_crl(4, NOW + 1, &[]), None),
         ("of a namesake", Ca::new("Signing").crl(&[]), None),
-        ("forged", forged, None),
+        ("forged", forged(ca.crl(&[])), None),
     ] {
         let added = verifier.add_crl(&parse_crl(&crl), hour(NOW));
         assert_eq!(added.ok(), expected, "{what}");
@@ -182,10 +176,8 @@ fn the_gaps_name_each_ca_whose_doctors_would_not_pass() {
         ("a circle", case.trusting(&[&link, &ca.link(2, &root)]), &["Signing", "Root", "path"]),
     ] {
         let gaps = case.verifier().gaps(hour(NOW)).join("\n");
-        assert!(
-            gaps.is_empty() == expected.is_empty() && expected.iter().all(|part| gaps.contains(part)),
-            "{what}: {gaps}"
-        );
+        assert_eq!(gaps.is_empty(), expected.is_empty(), "{what}: {gaps}");
+        must_contain(&gaps, expected).expect(what);
     }
     assert_eq!(Verifier::new(VerifyOptions::default(), &[]).gaps(hour(NOW)), [""; 0]);
 }

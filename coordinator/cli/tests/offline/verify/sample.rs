@@ -7,9 +7,10 @@ use warifu_pki::Certificate;
 use warifu_protocol::DocumentKind;
 use warifu_testkit::{DAY, NOW, public_sample};
 
-use super::support::{Ca, check};
+use super::support::{CA, check, must_accept};
 use super::tampering::{replace_byte, signed_range};
 use super::timestamps::{text_range, timestamp, unsigned, with_token};
+use crate::support::command::must_contain;
 
 /// Each signed sample, with the time of its outermost signature's timestamp. The second contains the first.
 const SAMPLES: [(&str, &str); 2] = [
@@ -38,21 +39,13 @@ fn verify_under(ca: &str, xml: &str) -> Report {
 #[ignore = "needs WARIFU_SAMPLES"]
 fn the_rsa_sample_is_valid_as_it_stands() {
     let xml = public_sample("prescription-004-signed-rsa.xml");
-    let report = check(&xml);
-    assert!(report.valid, "{report}");
+    let report = must_accept(&xml);
     let signature = &report.signatures[0];
     assert_eq!(signature.claimed_signing_time.as_deref(), Some("2022-09-07T08:08:01Z"));
     assert_eq!(signature.signer.as_ref().unwrap().roles, ["Medical Doctor"]);
-    let text = report.to_string();
-    for expected in [
-        "AdditionalPrescriptionInformation",
-        "PrescriptionManagement",
-        "xa:UnsignedProperties",
-        "claimed",
-        "Medical Doctor",
-    ] {
-        assert!(text.contains(expected), "{expected}: {text}");
-    }
+    let uncovered = ["AdditionalPrescriptionInformation", "PrescriptionManagement", "xa:UnsignedProperties"];
+    must_contain(&report.to_string(), &uncovered).unwrap();
+    must_contain(&report.to_string(), &["claimed", "Medical Doctor"]).unwrap();
 }
 
 #[test]
@@ -158,7 +151,7 @@ fn the_rsa_sample_is_refused_after_a_change_to_any_signed_byte() {
 fn the_unsigned_sample_comes_out_signed_in_the_shape_of_the_signed_one() {
     let unsigned = public_sample("prescription-004-unsigned.xml");
     let theirs = public_sample("prescription-004-signed-rsa.xml");
-    let ours = Ca::new("Trial CA").doctor().sign(&unsigned, DocumentKind::Prescription);
+    let ours = CA.doctor().sign(&unsigned, DocumentKind::Prescription);
     assert!(check(&ours).valid);
     assert_eq!(shape(&ours), shape(&theirs));
 }

@@ -1,5 +1,7 @@
 //! A trial CA, signers of every kind of key, and documents that they signed.
 
+use std::sync::LazyLock;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use der::Decode as _;
@@ -22,6 +24,9 @@ pub(crate) const TEST_POLICY: &str = "1.2.392.100495.1.5.1.1.0.1";
 
 const RSA_SHA256: &str = "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256";
 const ECDSA: &str = "http://www.w3.org/2001/04/xmldsig-more#ecdsa-";
+
+/// The CA of the tests that need only one.
+pub(crate) static CA: LazyLock<Ca> = LazyLock::new(|| Ca::new("Trial CA"));
 
 /// A CA that issues like the HPKI does.
 pub(crate) struct Ca {
@@ -112,6 +117,17 @@ pub(crate) fn set_policies(params: &mut CertificateParams, all: &[&str]) {
 
 pub(crate) fn ed25519() -> KeyPair {
     KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap()
+}
+
+pub(crate) fn every_kind_of_key() -> impl Iterator<Item = KeyPair> {
+    let curves = [&rcgen::PKCS_ECDSA_P256_SHA256, &rcgen::PKCS_ECDSA_P384_SHA384, &rcgen::PKCS_ECDSA_P521_SHA512];
+    curves.into_iter().map(|curve| KeyPair::generate_for(curve).unwrap()).chain([trial_key_pair(1), ed25519()])
+}
+
+/// Spoils the signature of a certificate or a CRL.
+pub(crate) fn forged(mut der: Vec<u8>) -> Vec<u8> {
+    *der.last_mut().unwrap() ^= 1;
+    der
 }
 
 /// A holder with an unsplit key, as only a test may have.
@@ -211,6 +227,20 @@ pub(crate) fn signed_dispensing(doctor: &Signer, pharmacist: &Signer) -> String 
 /// Checks the signatures alone.
 pub(crate) fn check(xml: &str) -> Report {
     verify(xml.as_bytes(), &VerifyOptions::default())
+}
+
+#[track_caller]
+pub(crate) fn must_accept(xml: &str) -> Report {
+    let report = check(xml);
+    assert!(report.valid, "{report}\n{xml}");
+    report
+}
+
+#[track_caller]
+pub(crate) fn must_refuse(xml: &str, reason: &str) -> Report {
+    let report = check(xml);
+    assert!(!report.valid && problems(&report).contains(reason), "{reason}: {report}");
+    report
 }
 
 /// Waives the checks for which the options lack a CA or a CRL.

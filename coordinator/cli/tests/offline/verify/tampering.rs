@@ -2,51 +2,34 @@
 
 use warifu_document::sample;
 use warifu_protocol::DocumentKind;
-use warifu_testkit::trial_key_pair;
 
-use super::support::{Ca, PRESCRIPTION_ID, check, ed25519, problems, signed_dispensing, signed_prescription};
+use super::support::{
+    CA, PRESCRIPTION_ID, check, every_kind_of_key, must_accept, must_refuse, problems, signed_dispensing,
+    signed_prescription,
+};
 
 #[test]
 fn untampered_documents_are_valid() {
-    let ca = Ca::new("Trial CA");
-    let dispensing = signed_dispensing(&ca.doctor(), &ca.pharmacist());
-    for (xml, count) in [(signed_prescription(&ca.doctor()), 1), (dispensing, 2)] {
-        let report = check(&xml);
-        assert!(report.valid, "{report}");
-        assert_eq!(report.signatures.len(), count);
+    let dispensing = signed_dispensing(&CA.doctor(), &CA.pharmacist());
+    for (xml, count) in [(signed_prescription(&CA.doctor()), 1), (dispensing, 2)] {
+        assert_eq!(must_accept(&xml).signatures.len(), count);
     }
 }
 
 #[test]
 fn every_kind_of_key_is_verified() {
-    let ca = Ca::new("Trial CA");
-    let keys = [
-        rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256),
-        rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P384_SHA384),
-        rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P521_SHA512),
-        Ok(trial_key_pair(1)),
-        Ok(ed25519()),
-    ];
-    for key in keys {
-        let xml = signed_prescription(&ca.signer(key.unwrap(), &["Dentist"]));
-        let report = check(&xml);
-        assert!(report.valid, "{report}");
-        let (before, rest) = xml.split_once("<xs:SignatureValue").unwrap();
-        let (open, value) = rest.split_once('>').unwrap();
-        let tampered = format!(
-            "{before}<xs:SignatureValue{open}>{}{}",
-            if value.starts_with('A') { 'B' } else { 'A' },
-            &value[1..]
-        );
-        let report = check(&tampered);
-        assert!(!report.valid && problems(&report).contains("value is invalid"), "{report}");
+    for key in every_kind_of_key() {
+        let mut xml = signed_prescription(&CA.signer(key, &["Dentist"]));
+        must_accept(&xml);
+        let start = signed_range(&xml, "xs:SignatureValue").start;
+        xml.replace_range(start..=start, if xml[start..].starts_with('A') { "B" } else { "A" });
+        must_refuse(&xml, "value is invalid");
     }
 }
 
 #[test]
 fn a_change_of_any_byte_of_a_signed_part_or_the_value_is_refused() {
-    let ca = Ca::new("Trial CA");
-    let xml = signed_prescription(&ca.doctor());
+    let xml = signed_prescription(&CA.doctor());
     let mut tried = 0;
     for name in ["PrescriptionDocument", "xs:KeyInfo", "xa:SignedProperties", "xs:SignedInfo", "xs:SignatureValue"] {
         for position in signed_range(&xml, name) {
@@ -61,27 +44,22 @@ fn a_change_of_any_byte_of_a_signed_part_or_the_value_is_refused() {
 
 #[test]
 fn dispensing_change_breaks_only_covering_signatures() {
-    let ca = Ca::new("Trial CA");
-    let xml = signed_dispensing(&ca.doctor(), &ca.pharmacist());
+    let xml = signed_dispensing(&CA.doctor(), &CA.pharmacist());
     for (name, valid) in
         [("DispensingDocument", [true, false]), ("PrescriptionDocument", [false, false]), ("Version", [true, false])]
     {
         let range = xml.rfind(&format!("<{name}")).unwrap();
         let position = range + xml[range..].find(if name == "Version" { "EPS" } else { ">" }).unwrap() + 3;
         let report = check(&replace_byte(&xml, position));
-        assert_eq!(
-            report.signatures.iter().map(|signature| signature.valid).collect::<Vec<_>>(),
-            valid,
-            "{name}: {report}"
-        );
+        let found = Vec::from_iter(report.signatures.iter().map(|signature| signature.valid));
+        assert_eq!(found, valid, "{name}: {report}");
         assert!(!report.valid);
     }
 }
 
 #[test]
 fn parts_that_no_signature_covers_are_all_named() {
-    let ca = Ca::new("Trial CA");
-    let report = check(&signed_prescription(&ca.doctor()));
+    let report = check(&signed_prescription(&CA.doctor()));
     let paths: Vec<_> = report.uncovered.iter().map(|part| part.path.as_str()).collect();
     let signature = "/Document/Prescription/PrescriptionSign/xs:Signature";
     let expected = [
@@ -106,8 +84,7 @@ fn declare(xml: &str, element: &str, declaration: &str) -> String {
 
 #[test]
 fn namespace_declarations_that_canonicalization_drops_are_named() {
-    let ca = Ca::new("Trial CA");
-    let signed = signed_prescription(&ca.doctor());
+    let signed = signed_prescription(&CA.doctor());
     let before = check(&signed).uncovered;
     let signature = "/Document/Prescription/PrescriptionSign/xs:Signature";
     let (prefixed, default) = (r#"xmlns:unused="urn:u""#, r#"xmlns="urn:u""#);
@@ -127,8 +104,7 @@ fn namespace_declarations_that_canonicalization_drops_are_named() {
         ),
     ];
     for (element, declaration, path) in rows {
-        let report = check(&declare(&signed, element, declaration));
-        assert!(report.valid, "{element}: {report}");
+        let report = must_accept(&declare(&signed, element, declaration));
         let more =
             report.uncovered.iter().filter(|part| !before.contains(part)).map(|part| (part.path.as_str(), part.bytes));
         assert_eq!(more.collect::<Vec<_>>(), [(format!("{signature}{path}").as_str(), 5)], "{element}: {report}");
@@ -142,8 +118,7 @@ fn namespace_declarations_that_canonicalization_drops_are_named() {
 
 #[test]
 fn unsigned_additions_are_reported_without_invalidating() {
-    let ca = Ca::new("Trial CA");
-    let xml = signed_prescription(&ca.doctor());
+    let xml = signed_prescription(&CA.doctor());
     let added = xml
         .replace(
             "<PrescriptionSign>",
@@ -151,8 +126,7 @@ fn unsigned_additions_are_reported_without_invalidating() {
         )
         .replace("</xs:X509Data>", "<!-- note --></xs:X509Data>")
         .replace("</xa:QualifyingProperties>", "<xa:UnsignedProperties>y</xa:UnsignedProperties></xa:QualifyingProperties>text");
-    let report = check(&added);
-    assert!(report.valid, "{report}");
+    let report = must_accept(&added);
     let signature = "/Document/Prescription/PrescriptionSign/xs:Signature";
     for path in [
         "/Document/Prescription/Twin[1]".to_owned(),
@@ -169,9 +143,8 @@ fn unsigned_additions_are_reported_without_invalidating() {
 
 #[test]
 fn a_document_of_many_parts_is_judged_in_reasonable_time() {
-    let ca = Ca::new("Trial CA");
     let many = format!("{}<PrescriptionSign>", "<Twin/>".repeat(15_000));
-    let xml = signed_prescription(&ca.doctor()).replace("<PrescriptionSign>", &many);
+    let xml = signed_prescription(&CA.doctor()).replace("<PrescriptionSign>", &many);
     // A busy machine stretches the time on the wall, but not this one.
     let processor_seconds = || rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime).tv_sec;
     let begun = processor_seconds();
@@ -182,8 +155,7 @@ fn a_document_of_many_parts_is_judged_in_reasonable_time() {
 
 #[test]
 fn an_invalid_signature_covers_nothing() {
-    let ca = Ca::new("Trial CA");
-    let xml = signed_prescription(&ca.doctor());
+    let xml = signed_prescription(&CA.doctor());
     let position = xml.find("PrescriptionDocument\">").unwrap() + 30;
     let report = check(&replace_byte(&xml, position));
     assert_eq!(report.uncovered.iter().map(|part| part.path.as_str()).collect::<Vec<_>>(), ["/Document"]);
@@ -191,19 +163,18 @@ fn an_invalid_signature_covers_nothing() {
 
 #[test]
 fn a_missing_signature_is_not_a_valid_document() {
-    let ca = Ca::new("Trial CA");
     let unsigned = sample::prescription(PRESCRIPTION_ID);
     assert_eq!(problems(&check(&unsigned)), "the prescription is not signed");
-    let dispensing = sample::dispensing(&signed_prescription(&ca.doctor()), PRESCRIPTION_ID).unwrap();
+    let dispensing = sample::dispensing(&signed_prescription(&CA.doctor()), PRESCRIPTION_ID).unwrap();
     let report = check(&dispensing);
     assert!(report.signatures[0].valid && !report.valid, "{report}");
     assert_eq!(problems(&report), "the dispensing is not signed");
     let unsigned_inside = sample::dispensing(&unsigned, PRESCRIPTION_ID).unwrap();
-    let report = check(&ca.pharmacist().sign(&unsigned_inside, DocumentKind::Dispensing));
+    let report = check(&CA.pharmacist().sign(&unsigned_inside, DocumentKind::Dispensing));
     assert!(report.signatures.iter().all(|signature| signature.valid) && !report.valid, "{report}");
     assert_eq!(problems(&report), "the prescription that the dispensing refers to is not signed");
     let twice =
-        ca.doctor().sign(&unsigned, DocumentKind::Prescription).replace("<xs:Signature ", "<xs:Signature Other=\"1\" ");
+        CA.doctor().sign(&unsigned, DocumentKind::Prescription).replace("<xs:Signature ", "<xs:Signature Other=\"1\" ");
     assert!(check(&twice).valid, "attributes of Signature itself are not covered");
 }
 

@@ -139,17 +139,14 @@ fn crl_freshness_is_not_judged_at_timestamp() {
     let later = |case: Case| case.under(&ca).with(|case| case.now = 1000);
     let (case, expired) = (later(ca.prescription()), later(ca.prescription_with(expiring(500))));
     let ended = case.stamped(1).knowing([ca.dated_crl(2, NOW, &[entry(DOCTOR, 5, Superseded)])]);
+    let stale_and_ended = "Passed NotChecked [revocation-not-checked revoked-later] refused: revocation-not-checked";
     must_judge([
         ("stale", case.clone(), NO_CRL),
         ("fresh at the timestamp", case.stamped(NOW), NO_CRL),
         ("fresh at the given time", case.at(NOW), CLEAN),
         ("fresh at the given time, after a timestamp", case.stamped(1).at(NOW), CLEAN),
         ("stale at the given time", ca.prescription().under(&ca).at(1000), NO_CRL),
-        (
-            "stale, with a later revocation",
-            ended,
-            "Passed NotChecked [revocation-not-checked revoked-later] refused: revocation-not-checked",
-        ),
+        ("stale, with a later revocation", ended, stale_and_ended),
         ("expired after the given time", expired.at(NOW), CLEAN),
         ("a CRL from after her expiry", later(ca.prescription_with(expiring(5))).at(4), NO_CRL),
         ("revoked after the given time", case.knowing([ca.crl(&[entry(DOCTOR, 5, Superseded)])]).at(4), REVOKED_LATER),

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::ops::Range;
-use std::path::Path;
 use std::process::Command;
 
 use base64::Engine as _;
@@ -20,6 +19,7 @@ use warifu_testkit::{Ca, DAY, HOUR, NOW, set_validity, trial_key_pair};
 use warifu_trial::pki::TimestampSigner;
 
 use super::support::{self, DISPENSING_ID, SIGNING_TIME, problems, signed_prescription};
+use crate::support::command::{Ended, Ends as _, warifu};
 
 const STAMPED_AT: UnixMillis = SIGNING_TIME.plus(HOUR + 120);
 const TODAY: UnixMillis = SIGNING_TIME.plus(30 * DAY);
@@ -145,13 +145,9 @@ fn untrusted_token_hides_no_earlier_one() {
     let later = timestamp(&stranger.stamp(&pharmacy.signed, TODAY).unwrap()).token;
     let stamped = pharmacy.stamped();
     let own = timestamp(&stamped).token;
-    let twice = with_token(&stamped, 0, &later).replace(
-        "</xa:EncapsulatedTimeStamp>",
-        &format!(
-            "</xa:EncapsulatedTimeStamp><xa:EncapsulatedTimeStamp>{}</xa:EncapsulatedTimeStamp>",
-            BASE64.encode(own)
-        ),
-    );
+    let end = "</xa:EncapsulatedTimeStamp>";
+    let second = format!("{end}<xa:EncapsulatedTimeStamp>{}{end}", BASE64.encode(own));
+    let twice = with_token(&stamped, 0, &later).replace(end, &second);
     pharmacy.assert_counts(&twice);
     pharmacy.assert_void(&with_token(&twice, 1, &[]), "trusted timestamp CA");
 }
@@ -272,36 +268,31 @@ fn a_thousand_certificates_crls_or_tokens_are_refused_by_their_count() {
     }
 }
 
-/// Runs a program, and returns its output, or its complaint if it fails.
-fn run(directory: &Path, program: &str, line: &str) -> Result<String, String> {
-    let output = Command::new(program).current_dir(directory).args(line.split_whitespace()).output().unwrap();
-    let [out, complaint] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text).into_owned());
-    if output.status.success() { Ok(out) } else { Err(out + &complaint) }
-}
-
 #[test]
 #[ignore = "needs openssl"]
 fn trial_authority_interoperates_with_openssl() {
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name);
-    let warifu = |line: &str| run(directory.path(), env!("CARGO_BIN_EXE_warifu"), line);
-    let openssl = |line: &str| run(directory.path(), "openssl", line).unwrap();
-    let stamp = |name: &str| warifu(&format!("trial-ca stamp {name} --dir ca --out stamped.xml"));
+    let run = |code, line: &str| warifu(directory.path(), line).ends(code).unwrap();
+    let openssl =
+        |line: &str| Command::new("openssl").current_dir(&directory).args(line.split_whitespace()).ends(0).unwrap().out;
+    let stamp = |name: &str| warifu(directory.path(), &format!("trial-ca stamp {name} --dir ca --out stamped.xml"));
+    let refuses_to_stamp = |name, reason| {
+        let ended = Ended::of(&mut stamp(name)).unwrap();
+        assert!(ended.code != Some(0) && ended.says(reason).is_ok(), "{ended:?}");
+    };
     let check = |arguments: &str| {
-        let report = warifu(&format!(
-            "verify --json --waive revocation --trust hpki.cer --timestamp-trust ca/ca.crt {arguments}"
-        ))
-        .unwrap();
-        serde_json::from_str::<serde_json::Value>(&report).unwrap()["signatures"][0]["timestamps"]["signature"].take()
+        let verify = "verify --json --waive revocation --trust hpki.cer --timestamp-trust ca/ca.crt";
+        run(0, &format!("{verify} {arguments}")).json().unwrap()["signatures"][0]["timestamps"]["signature"].take()
     };
     fs::write(path("unsigned.xml"), sample::prescription(support::PRESCRIPTION_ID)).unwrap();
     let Pharmacy { signed, signing_ca, .. } = Pharmacy::new();
     fs::write(path("signed.xml"), signed).unwrap();
     fs::write(path("hpki.cer"), signing_ca.der).unwrap();
-    warifu("trial-ca new --kind timestamp --dir ca").unwrap();
-    assert!(stamp("unsigned.xml").unwrap_err().contains("sign it"));
-    stamp("signed.xml").unwrap();
-    assert!(stamp("stamped.xml").unwrap_err().contains("already has a timestamp"));
+    run(0, "trial-ca new --kind timestamp --dir ca");
+    refuses_to_stamp("unsigned.xml", "sign it");
+    stamp("signed.xml").ends(0).unwrap();
+    refuses_to_stamp("stamped.xml", "already has a timestamp");
     assert_eq!(check("stamped.xml"), "passed");
 
     let xml = fs::read_to_string(path("stamped.xml")).unwrap();
@@ -329,6 +320,6 @@ fn trial_authority_interoperates_with_openssl() {
     }
 
     let serial = openssl("x509 -in ca/tsa.crt -noout -serial").replace("serial=", "");
-    warifu(&format!("trial-ca crl --kind timestamp --dir ca --number 1 --revoke {serial} --out ca.crl")).unwrap();
+    run(0, &format!("trial-ca crl --kind timestamp --dir ca --number 1 --revoke {serial} --out ca.crl"));
     assert_eq!(check("stamped.xml --crl ca.crl"), "failed");
 }

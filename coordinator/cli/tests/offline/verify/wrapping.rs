@@ -3,7 +3,7 @@
 use proptest::prelude::*;
 use proptest::sample::{select, subsequence};
 use proptest::test_runner::RngSeed;
-use warifu_client::verify::{Concern, Signatory, Verifier, VerifyOptions};
+use warifu_client::verify::{Concern, Signatory, Verifier};
 use warifu_document::signature::{Unsigned, check_prescription_inside};
 use warifu_document::{Prescriber, SignaturePlace, XmlDocument, dispensing_of_data, sample, to_utf8};
 use warifu_protocol::DocumentKind;
@@ -11,8 +11,8 @@ use warifu_testkit::{public_sample, trial_key_pair};
 use warifu_trial::pki::TimestampSigner;
 
 use super::forms::{forms, sign};
-use super::support::{Ca, PRESCRIPTION_ID, SIGNING_TIME, Signer, verify};
-use crate::support::independent::jdk_verdicts;
+use super::support::{CA, PRESCRIPTION_ID, SIGNING_TIME, Signer, must_accept};
+use crate::support::independent::jdk_must_judge;
 
 /// Files in `tests/serializers`, byte for byte as .NET 10 and Java 17 wrote them.
 const SERIALIZED: [&str; 7] = [
@@ -60,34 +60,29 @@ fn must_dispense(signed: &str, pharmacist: &Signer) -> String {
     let record = must_wrap(&service.stamp(&registered, SIGNING_TIME).unwrap());
     assert_eq!(concerns_of_record(&record), []);
     let record = pharmacist.sign(&record, DocumentKind::Dispensing);
-    let report = verify(record.as_bytes(), &VerifyOptions::default());
-    assert!(report.valid, "{report}\n{record}");
+    must_accept(&record);
     record
 }
 
 #[test]
 #[ignore = "needs the JDK"]
 fn real_serializer_output_is_dispensed_validly_for_jdk() {
-    let (ca, directory) = (Ca::new("Trial CA"), tempfile::tempdir().unwrap());
-    let (doctor, pharmacist) = (ca.rsa_doctor(1, "試験 医師"), ca.signer(trial_key_pair(1), &["Pharmacist"]));
-    for name in SERIALIZED {
+    let (doctor, pharmacist) = (CA.rsa_doctor(1, "試験 医師"), CA.signer(trial_key_pair(1), &["Pharmacist"]));
+    let records = SERIALIZED.map(|name| {
         let file = std::fs::read(format!("{}/tests/serializers/{name}", env!("CARGO_MANIFEST_DIR"))).unwrap();
         let xml = to_utf8(&file).unwrap();
         let warning = (xml.contains("xml:lang") || xml.contains("&#13;")).then_some(Concern::NotDispensable);
         assert_eq!(NOBODY.concerns_of_prescription(&xml)[1..], *warning.as_slice(), "{name}");
-        let record = must_dispense(&doctor.sign(&xml, DocumentKind::Prescription), &pharmacist);
-        std::fs::write(directory.path().join(name), record).unwrap();
-    }
-    let expected = SERIALIZED.map(|name| format!("{name} valid 2\n")).concat();
-    assert_eq!(jdk_verdicts(directory.path(), &SERIALIZED), expected);
+        (name, must_dispense(&doctor.sign(&xml, DocumentKind::Prescription), &pharmacist), "valid 2")
+    });
+    jdk_must_judge(&records);
 }
 
 #[test]
 fn third_party_signatures_are_dispensed_unless_over_comment() {
-    let ca = Ca::new("Trial CA");
-    let (doctor, pharmacist) = (ca.doctor(), ca.pharmacist());
+    let (doctor, pharmacist) = (CA.doctor(), CA.pharmacist());
     let xml = declaring(" xmlns:xs='urn:a' xml:lang='ja' xml:base='http://a.example/'", " xmlns:xsi='urn:b'");
-    for (name, form) in forms(&ca).into_iter().filter(|(name, _)| *name != "time-stamped") {
+    for (name, form) in forms().into_iter().filter(|(name, _)| *name != "time-stamped") {
         let signed = sign(&doctor, &xml, &form);
         if signed.contains("<!-- kept -->") {
             let record = sample::new_dispensing(&signed).unwrap();
@@ -149,7 +144,6 @@ proptest! {
 
     #[test]
     fn any_declarations_around_a_prescription_are_dispensed(outer in attributes("Document"), inner in attributes("inner")) {
-        let ca = Ca::new("Trial CA");
-        must_dispense(&ca.doctor().sign(&declaring(&outer, &inner), DocumentKind::Prescription), &ca.pharmacist());
+        must_dispense(&CA.doctor().sign(&declaring(&outer, &inner), DocumentKind::Prescription), &CA.pharmacist());
     }
 }

@@ -4,8 +4,6 @@ use std::fs;
 use std::process::{Command, Output};
 use std::sync::LazyLock;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use rand::seq::SliceRandom as _;
 use rcgen::{BasicConstraints, IsCa, RevocationReason, RevokedCertParams, SerialNumber};
 use serde_json::Value;
@@ -14,7 +12,9 @@ use warifu_protocol::{AnchorKind, SubjectFields, UnixMillis};
 use warifu_testkit::{Ca, DAY, Dice, HOUR, NOW, revoked, set_validity, signing_params, trial_key_pair};
 
 use super::hierarchy::{Certificate, Crl, End, Hierarchy, NAMES, Revocation};
-use crate::offline::verify::support::{self, PRODUCTION_POLICY, SIGNING_TIME, set_policies, signed_prescription};
+use crate::offline::verify::support::{
+    self, PRODUCTION_POLICY, SIGNING_TIME, carrying, set_policies, signed_prescription,
+};
 
 /// The time of both programs' verdicts.
 const AT: UnixMillis = UnixMillis(SIGNING_TIME.0 + 10 * DAY);
@@ -59,11 +59,7 @@ impl<'a> Programs<'a> {
                 self.write(&format!("{kind}/{number}.{kind}"), der);
             }
         }
-        let wrap = |content: String, name: &str| format!("<xa:{name}>{content}</xa:{name}>");
-        let values = enclosed.iter().map(|der| wrap(BASE64.encode(der), "EncapsulatedX509Certificate"));
-        let parents = ["CertificateValues", "UnsignedSignatureProperties", "UnsignedProperties"];
-        let (unsigned, end) = (parents.into_iter().fold(values.collect(), wrap), "</xa:QualifyingProperties>");
-        self.write("signed.xml", self.prescription.replace(end, &(unsigned + end)));
+        self.write("signed.xml", carrying(&self.prescription, &enclosed, &[]));
 
         let at = jiff::Timestamp::from_millisecond(AT.0 as i64).unwrap();
         let mut arguments = format!("signed.xml --json --trust crt --crl-signer crt --at {at}");
