@@ -4,16 +4,13 @@ use anyhow::ensure;
 use warifu_testkit::{eventually, node, until};
 
 use crate::cluster::Running;
-use crate::cluster::commands::Desk;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stop_stays_open_until_absent_site_has_it() -> anyhow::Result<()> {
     let mut run = crate::cluster::running().await?;
     run.holder("doctor", "Medical Doctor").await?;
-    let suspend = |run: &Running, code| {
-        Desk { run }.by("operator-1", code, "credential suspend doctor --no-wait --yes --approve-with")
-    };
-    let has_row = |run: &Running| anyhow::Ok(Desk { run }.json(&["work"])?.to_string().contains("stops to node 3"));
+    let suspend = |run: &Running, code| run.ends(code, "credential suspend doctor --no-wait --json +0");
+    let has_row = |run: &Running| anyhow::Ok(run.json("work")?.to_string().contains("stops to node 3"));
 
     run.cluster.kill_node(node(3));
     ensure!(!has_row(&run)?, "there is a row without a stop");
@@ -27,5 +24,5 @@ async fn stop_stays_open_until_absent_site_has_it() -> anyhow::Result<()> {
 
     // One site cannot show that its roster is the current one.
     [2, 3].into_iter().for_each(|site| run.cluster.kill_node(node(site)));
-    Desk { run: &run }.ends(3, &["roster", "export", "--out", "unchecked.json"])?.err_has("NOT CHECKED")
+    run.ends(3, "roster export --out unchecked.json")?.err_has("NOT CHECKED")
 }

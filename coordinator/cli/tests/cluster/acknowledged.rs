@@ -2,9 +2,10 @@
 //! partitioned and a rogue coordinator that withholds earlier signature shares.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
+use tokio::time::Instant;
 use warifu_api::StopReportState;
 use warifu_client::terminal;
 use warifu_protocol::health::KeyAlgorithm;
@@ -12,7 +13,7 @@ use warifu_protocol::limits::{NONCE_LIFE_MILLIS, RSA_REQUEST_AGE_MILLIS_MAX};
 use warifu_protocol::wire::{NotYet, SignAnswer};
 use warifu_protocol::{NodeId, OrderCommand, Policy, Refusal};
 use warifu_testkit::{ensure_eq, node, until};
-use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
+use warifu_trial::cluster::{Call, Holder, LocalCluster};
 
 use crate::cluster::commands::until_all_applied;
 use crate::cluster::hammer::{Hammer, RSA_AHEAD_MILLIS, SharedSession};
@@ -47,14 +48,12 @@ impl Victim {
         let session = log_in(run, holder, file).await?;
         let hammer = hammer(run, holder, &session)?;
         let view = run.cluster.client(LocalCluster::CLIENT_CA, CALL)?.credential(holder.credential).await?;
-        Ok(Self {
-            algorithm,
-            session,
-            hammer,
-            hoarder: RogueCoordinator::take_over(&run.cluster, 1, view)?,
-            hoard: Vec::new(),
-            hoarded: None,
-        })
+        let hoarder = RogueCoordinator::take_over(&run.cluster, 1, view)?;
+        Ok(Self { algorithm, session, hammer, hoarder, hoard: Vec::new(), hoarded: None })
+    }
+
+    async fn begin(&self, signers: &[NodeId]) -> anyhow::Result<Begun> {
+        self.hoarder.begin(&self.session.lasting_request(self.algorithm)?, signers).await
     }
 
     /// Begins signatures that lack nothing but the share of the node that is cut off, or of one that is not.
@@ -63,7 +62,7 @@ impl Victim {
         self.hoarded = Some(Instant::now());
         for set in sets.iter().cycle().take(count) {
             let signers = set.map(node);
-            let mut begun = self.hoarder.begin(&self.session.lasting_request(self.algorithm)?, &signers).await?;
+            let mut begun = self.begin(&signers).await?;
             self.hoarder.ask(&mut begun, &signers[..2]).await;
             ensure!(begun.said.is_empty(), "shares are given before the stop: {:?}", begun.said);
             self.hoard.push(begun);
@@ -95,17 +94,11 @@ impl Victim {
         for a in 1..=NODES {
             for b in a + 1..=NODES {
                 for c in b + 1..=NODES {
-                    let mut begun = self
-                        .hoarder
-                        .begin(&self.session.lasting_request(self.algorithm)?, &[a, b, c].map(node))
-                        .await?;
+                    let mut begun = self.begin(&[a, b, c].map(node)).await?;
                     self.hoarder.ask(&mut begun, &all).await;
                     new += usize::from(self.hoarder.finish(&begun)?.is_some());
-                    ensure!(
-                        begun.said.values().all(|answer| matches!(answer, SignAnswer::Refused(_))),
-                        "whoever gives no share says why: {:?}",
-                        begun.said
-                    );
+                    let says_why = begun.said.values().all(|answer| matches!(answer, SignAnswer::Refused(_)));
+                    ensure!(says_why, "whoever gives no share says why: {:?}", begun.said);
                 }
             }
         }
@@ -120,18 +113,15 @@ async fn log_in(run: &Running, holder: &Holder, file: &str) -> anyhow::Result<Ar
 /// Two platforms with one session, each at a coordinator of its own.
 fn hammer(run: &Running, holder: &Holder, session: &Arc<SharedSession>) -> anyhow::Result<Hammer> {
     let clients = (0..usize::from(COORDINATORS)).map(|place| Ok(run.cluster.client_of(place, holder.client, CALL)?));
-    Ok(Hammer::start(session, clients.collect::<anyhow::Result<_>>()?, &session.open().anchors))
+    Ok(Hammer::start(session, clients.collect::<anyhow::Result<_>>()?))
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_signature_after_completed_stop() -> anyhow::Result<()> {
     let _alone = ALONE.lock().await;
-    let (directory, options) = Running::options(NODES, THRESHOLD)?;
+    let (directory, mut options) = Running::options(NODES, THRESHOLD)?;
     // What is hoarded is not to fail for its age.
-    let options = LocalClusterOptions {
-        policy: Policy { session_signatures_max: SIGNATURES, ..crate::cluster::patient() },
-        ..options
-    };
+    options.policy = Policy { session_signatures_max: SIGNATURES, ..crate::cluster::patient() };
     let cluster = LocalCluster::found_with_coordinators(&options, COORDINATORS)?;
     let partition = Partition::around(&cluster, node(LOST), usize::from(COORDINATORS)).await?;
     let mut run = Running::start(cluster, directory).await?;
@@ -234,19 +224,13 @@ async fn no_signature_after_completed_stop() -> anyhow::Result<()> {
         until("all five obey", async || Ok(ca.stop(*stop).await?.receipts.len() == usize::from(NODES))).await?;
     }
     for victim in victims {
-        for asked in victim.hammer.end().await {
-            if asked.outcome.is_ok() {
-                ensure!(
-                    asked.sent < acknowledged,
-                    "a signature began {:?} after the acknowledgement",
-                    asked.sent - acknowledged
-                );
-                ensure!(
-                    asked.answered < done,
-                    "a signature appeared {:?} after the stop was done",
-                    asked.answered - done
-                );
-            }
+        for Call { scheduled, ended, .. } in victim.hammer.end().await.into_iter().filter(|call| call.outcome.is_ok()) {
+            ensure!(
+                scheduled < acknowledged,
+                "a signature began {:?} after the acknowledgement",
+                scheduled - acknowledged
+            );
+            ensure!(ended < done, "a signature appeared {:?} after the stop was done", ended - done);
         }
     }
     Ok(())

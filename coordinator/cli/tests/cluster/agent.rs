@@ -11,6 +11,7 @@ mod guide;
 mod handover;
 pub(super) mod hospital;
 mod late;
+mod link;
 mod middleware;
 mod mistakes;
 mod new_ca;
@@ -40,12 +41,14 @@ use warifu_pki::Certificate;
 use warifu_testkit::{Wait, ensure_contains, ensure_eq, ensure_lacks, http};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
-use crate::cluster::{READY, Running, patient};
-use crate::support::command::{Guarded, WARIFU};
+use self::hospital::Served;
+use crate::cluster::browser::{FORM, after};
+use crate::cluster::{DOCTOR, READY, Running, faketime, patient, replace_in};
+use crate::support::command::{Ended, Ends as _, Guarded, WARIFU, must_contain};
 
 /// A running `warifu terminal serve`, killed when it is dropped.
 pub(super) struct Agent {
-    child: Guarded,
+    served: Served,
     address: SocketAddr,
     config: PathBuf,
     token: String,
@@ -59,33 +62,21 @@ impl Agent {
 
     /// As [`Self::start`], with another state directory.
     fn start_with(config: &Path, state: &str, clock: Option<i32>) -> anyhow::Result<Self> {
-        Self::start_program(Path::new(WARIFU), config, state, clock)
-    }
-
-    fn start_program(program: &Path, config: &Path, state: &str, clock: Option<i32>) -> anyhow::Result<Self> {
-        let mut command = Command::new(program);
-        let log = config.with_extension("log");
-        command.args(["terminal", "serve", "--config"]).arg(config).stdout(Stdio::piped()).stderr(File::create(&log)?);
+        let mut command = Command::new(WARIFU);
         if let Some(seconds) = clock {
-            command.env("LD_PRELOAD", faketime().context("no libfaketime")?).env("FAKETIME", format!("{seconds:+}s"));
+            command.envs(faketime::offset(&format!("{seconds:+}s"))?);
         }
-        let mut child = Guarded(command.spawn()?);
-        let mut output = String::new();
-        BufReader::new(child.0.stdout.take().context("its output")?).read_line(&mut output)?;
-        let address = output
-            .split("http://")
-            .nth(1)
-            .and_then(|rest| rest.split('/').next())
-            .with_context(|| std::fs::read_to_string(log).unwrap_or_default())?
-            .parse()?;
+        // The log has only this start.
+        File::create(config.with_extension("log"))?;
+        let served = Served::start_as(command, "terminal", config)?;
         let token = std::fs::read_to_string(config.with_file_name(state).join("tokens/ehr.token"))?;
-        Ok(Self { child, address, config: config.to_owned(), token })
+        Ok(Self { address: served.address()?, served, config: config.to_owned(), token })
     }
 
     /// Kills it as a power cut would, and starts it again.
     fn kill_and_start(&mut self) -> anyhow::Result<()> {
-        self.child.0.kill()?;
-        self.child.0.wait()?;
+        self.served.child.0.kill()?;
+        self.served.child.0.wait()?;
         // As a copy or a restore leaves it.
         let state = self.config.with_file_name("state");
         std::fs::set_permissions(&state, std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
@@ -94,55 +85,52 @@ impl Agent {
         Ok(())
     }
 
-    /// Sends a request with the given headers.
-    fn raw(&self, method: &str, path: &str, headers: &[&str], body: &str) -> anyhow::Result<(u16, String)> {
-        let response = http::send(self.address, &format!("{method} {path}"), headers, body)?;
-        Ok((response.status, response.body))
+    /// Sends a request, such as `GET /`, with the given headers.
+    fn send(&self, request: &str, headers: &[&str], body: &str) -> anyhow::Result<http::Response> {
+        http::send(self.address, request, headers, body)
     }
 
-    /// Sends a document without reading the response.
-    fn begin_signing(&self, body: &str) -> anyhow::Result<TcpStream> {
-        http::begin(self.address, "POST /v1/sign", &[&format!("authorization: Bearer {}", self.token)], body)
+    fn page(&self, path: &str) -> anyhow::Result<String> {
+        Ok(self.send(&format!("GET {path}"), &[], "")?.body)
+    }
+
+    /// Sends an application's request without reading the response.
+    fn begin(&self, request: &str, body: impl ToString) -> anyhow::Result<TcpStream> {
+        http::begin(self.address, request, &[&bearer(&self.token)], &body.to_string())
     }
 
     /// Sends a request as an application does.
-    pub(super) fn call(&self, method: &str, path: &str, body: &Value) -> anyhow::Result<(u16, Value)> {
-        let (host, token) = (format!("host: {}", self.address), format!("authorization: Bearer {}", self.token));
-        let body = if body.is_null() { String::new() } else { body.to_string() };
-        let (status, answer) = self.raw(method, path, &[&host, &token], &body)?;
-        Ok((status, if answer.is_empty() { Value::Null } else { serde_json::from_str(&answer)? }))
+    pub(super) fn call(&self, request: &str, body: &Value) -> anyhow::Result<(u16, Value)> {
+        call_at(self.address, &self.token, request, body)
     }
 
     pub(super) fn log_in(&self, holder: &str) -> anyhow::Result<(u16, Value)> {
-        self.call("POST", "/v1/sessions", &json!({ "holder": holder, "wait_seconds": 0 }))
+        self.call("POST /v1/sessions", &json!({ "holder": holder, "wait_seconds": 0 }))
     }
 
     pub(super) fn sign(&self, holder: &str, id: &str) -> anyhow::Result<(u16, Value)> {
-        self.call("POST", "/v1/sign", &document(holder, id))
+        self.call("POST /v1/sign", &document(holder, id))
     }
 
     /// Opens the PIN page and submits its form.
-    fn type_pin(&self, holder: &str, pin: &str) -> anyhow::Result<(u16, String)> {
+    fn type_pin(&self, holder: &str, pin: &str) -> anyhow::Result<http::Response> {
         self.send_form(&self.fill_in(holder, pin)?)
     }
 
     fn fill_in(&self, holder: &str, pin: &str) -> anyhow::Result<String> {
-        let host = format!("host: {}", self.address);
-        let (_, page) = self.raw("GET", &format!("/login?holder={holder}"), &[&host], "")?;
-        let form =
-            page.split("name=\"form\" value=\"").nth(1).and_then(|rest| rest.split('"').next()).context("a form")?;
+        let page = self.page(&format!("/login?holder={holder}"))?;
+        let form = after(&page, "name=\"form\" value=\"")?;
         Ok(format!("holder={holder}&form={form}&pin={pin}"))
     }
 
-    fn send_form(&self, form: &str) -> anyhow::Result<(u16, String)> {
-        let (host, origin) = (format!("host: {}", self.address), format!("origin: http://{}", self.address));
-        self.raw("POST", "/login", &[&host, &origin, "content-type: application/x-www-form-urlencoded"], form)
+    fn send_form(&self, form: &str) -> anyhow::Result<http::Response> {
+        self.send("POST /login", &[&format!("origin: http://{}", self.address), FORM], form)
     }
 
     /// Waits for a status page without complaints. It repeats the coordinator's status, which may date from an election.
     async fn page_when_well(&self) -> anyhow::Result<String> {
         warifu_testkit::eventually(async || {
-            let (status, page) = self.raw("GET", "/?lang=en", &[&format!("host: {}", self.address)], "")?;
+            let http::Response { status, body: page, .. } = self.send("GET /?lang=en", &[], "")?;
             ensure!(status == 200 && page.contains("All is well"), "{page}");
             Ok(page)
         })
@@ -174,9 +162,15 @@ impl Agent {
     }
 }
 
-pub(super) fn faketime() -> Option<PathBuf> {
-    let machines = std::fs::read_dir("/usr/lib").ok()?.flatten();
-    machines.map(|entry| entry.path().join("faketime/libfaketime.so.1")).find(|path| path.exists())
+fn bearer(token: &str) -> String {
+    format!("authorization: Bearer {token}")
+}
+
+/// Sends an application's request to an agent. Null stands for an empty body, both ways.
+fn call_at(address: SocketAddr, token: &str, request: &str, body: &Value) -> anyhow::Result<(u16, Value)> {
+    let body = if body.is_null() { String::new() } else { body.to_string() };
+    let answer = http::send(address, request, &[&bearer(token)], &body)?;
+    Ok((answer.status, if answer.body.is_empty() { Value::Null } else { serde_json::from_str(&answer.body)? }))
 }
 
 fn document(holder: &str, id: &str) -> Value {
@@ -199,15 +193,10 @@ fn must_fail_with(answer: &(u16, Value), code: &str, retry: &str) -> anyhow::Res
     Ok(())
 }
 
-/// Writes the configuration of a machine with these holders; the flag gives the agent the holder's PIN file, for
-/// unattended logins.
-pub(super) fn configure(
-    run: &Running,
-    name: &str,
-    terminal: &Path,
-    holders: &[(&Holder, bool)],
-) -> anyhow::Result<PathBuf> {
-    let directory = run.directory.path().join(name);
+/// Writes the configuration of a clinic's machine with these holders; the flag gives the agent the holder's PIN file,
+/// for unattended logins.
+pub(super) fn configure(run: &Running, name: &str, holders: &[(&Holder, bool)]) -> anyhow::Result<PathBuf> {
+    let directory = run.path(name);
     std::fs::create_dir_all(&directory)?;
     // Each coordinator has a CA of its own here.
     let clients = std::fs::read_dir(run.cluster.ca_file().with_file_name(""))?.flatten().map(|entry| entry.path());
@@ -219,23 +208,14 @@ pub(super) fn configure(
         let settings = holder.at_agent(&name, None);
         // One finds the credential by the card, the other is told.
         let credential = (!is_unattended).then_some(holder.credential);
-        anyhow::Ok(HolderConfig {
-            credential,
-            trial_pin_file: settings.trial_pin_file.filter(|_| *is_unattended),
-            ..settings
-        })
+        let trial_pin_file = settings.trial_pin_file.filter(|_| *is_unattended);
+        anyhow::Ok(HolderConfig { credential, trial_pin_file, ..settings })
     };
     let holders = holders.iter().map(settings).collect::<anyhow::Result<_>>()?;
-    let mut config = run.cluster.agent_config(&directory, terminal, holders);
+    let mut config = run.cluster.agent_config(&directory, &run.clinic, holders);
     config.coordinators.ca = directory.join("authorities.pem");
-    let kind = warifu_protocol::DocumentKind::Prescription;
-    config.folders.push(FolderConfig {
-        path: directory.join("folder"),
-        holder: "dr-1".parse()?,
-        kind,
-        marker: None,
-        software_renames: false,
-    });
+    let (path, kind) = (directory.join("folder"), warifu_protocol::DocumentKind::Prescription);
+    config.folders.push(FolderConfig { path, holder: "dr-1".parse()?, kind, marker: None, software_renames: false });
     let path = directory.join("agent.toml");
     std::fs::write(&path, toml::to_string(&config)?)?;
     Ok(path)
@@ -258,6 +238,10 @@ fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> anyhow::Resul
     Wait::at_most(READY).block_until(what, &mut look)
 }
 
+fn wait_for_file(path: &Path) -> anyhow::Result<()> {
+    wait_for(&path.to_string_lossy(), || path.exists().then_some(()))
+}
+
 /// Returns true if a request for an RSA key may be too old by now, so that a new one takes its place.
 fn may_have_expired(sent: Instant) -> bool {
     // A signing time is rounded down to a second.
@@ -271,13 +255,4 @@ fn without_answer(run: &Running, agent: &Agent, id: &str) -> anyhow::Result<(u16
     let answer = agent.sign("dr-1", id);
     warifu_testkit::must_signal("CONT", &coordinator);
     answer
-}
-
-/// A configuration that names the port which the agent was given.
-fn config_of(agent: &Agent) -> PathBuf {
-    let path = agent.config.with_file_name("agent-found.toml");
-    let text =
-        std::fs::read_to_string(&agent.config).unwrap_or_default().replace("127.0.0.1:0", &agent.address.to_string());
-    std::fs::write(&path, text).expect("writes");
-    path
 }

@@ -1,5 +1,6 @@
 //! Applications, from the applicant's card to her first prescription, with the registrar as a process.
 
+pub(super) mod applicants;
 mod approval_batches;
 mod month;
 mod renewals;
@@ -13,28 +14,27 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use base64::Engine as _;
-use rcgen::{KeyPair, PublicKeyData as _, SigningKey as _};
 use serde_json::{Value, json};
 use warifu_agent::{AgentConfig, HolderConfig, RegistrarConfig};
 use warifu_api::ProblemCode;
-use warifu_application::{Applicant, Licence, RegistrarClient, RegistrarError, Stage, Submission, cms};
-use warifu_client::card::{Card, CardDescription, CardError, Pin};
+use warifu_application::{RegistrarClient, RegistrarError, Stage, Submission};
+use warifu_client::card::Pin;
 use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
-use warifu_pki::CertificateSerial;
-use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, DocumentKind};
+use warifu_protocol::{Blob, CredentialId, DocumentKind};
 use warifu_registrar::Config;
-use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, eventually, http, trial_key_pair, until};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, eventually, http, until};
 use warifu_trial::cluster::{Holder, LocalCluster, TrialRegistrar};
-use warifu_trial::pki::{Resident, list_times, signing_validity};
 
-use crate::cluster::commands::{Desk, Ended};
-use crate::cluster::{Running, running, running_legacy};
-use crate::support::command::{Ends as _, Guarded, WARIFU};
+use self::applicants::SharedCard;
+use crate::cluster::browser::{FORM, after};
+use crate::cluster::commands::Ended;
+use crate::cluster::{Running, replace_in, running, running_legacy};
+use crate::support::command::{Ends as _, Guarded, WARIFU, must_contain};
 
 const ADDRESS: &str = "東京都千代田区架空町一丁目2番3号";
 const BORN: &str = "1985-04-12";
-const NAME: &str = "高橋花子";
+pub(super) const NAME: &str = "高橋花子";
 const AT_SITES: &str = "at_sites = true";
 const DEALT: &str = "dealer = \"security-2\"";
 /// The places of the trial officers' keys.
@@ -42,7 +42,7 @@ const OPERATORS: [usize; 2] = [0, 1];
 const SECURITY_OFFICERS: [usize; 2] = [2, 3];
 
 /// The birth date of the dentist with this number. They all have one name, and the first was born on [`BORN`].
-pub(crate) fn born(number: usize) -> String {
+fn born(number: usize) -> String {
     format!("{}-04-{}", 1985 - (number - 1) % 60, 12 + (number - 1) / 60)
 }
 
@@ -53,7 +53,7 @@ pub(crate) fn dealing_registrar(cluster: &LocalCluster, count: usize) -> anyhow:
     let register: String =
         (1..=count).map(|number| format!("dentist,{number},{NAME},{},2010-04-20,valid\n", born(number))).collect();
     let files = TrialRegistrar::create(cluster, Path::new(WARIFU), &register)?;
-    fs::write(&files.config_file, fs::read_to_string(&files.config_file)?.replace(AT_SITES, DEALT))?;
+    replace_in(&files.config_file, AT_SITES, DEALT)?;
     Ok(files)
 }
 
@@ -79,6 +79,20 @@ impl Office {
         Ok(office)
     }
 
+    /// Opens with the application of dentist 1, which the first security officer has accepted.
+    async fn with_accepted_application() -> anyhow::Result<Self> {
+        let office = Self::open(1).await?;
+        office.applicant("dentist", 1, "")?;
+        office.signs(SECURITY_OFFICERS[0], "accept --all")?;
+        Ok(office)
+    }
+
+    /// Replaces a text in the registrar's settings, and starts it again.
+    async fn change_setting(&mut self, from: &str, to: &str) -> anyhow::Result<()> {
+        replace_in(&self.files.config_file, from, to)?;
+        self.crash().await
+    }
+
     fn kill(&mut self) {
         self.process = None;
     }
@@ -98,7 +112,7 @@ impl Office {
     }
 
     fn command(&self, line: &str) -> Command {
-        let mut command = Desk { run: &self.run }.command(&line.split_whitespace().collect::<Vec<_>>());
+        let mut command = self.run.warifu(line);
         command.env("WARIFU_REGISTRAR", &self.files.url).env("WARIFU_REGISTRAR_CA", &self.files.ca_file);
         command
     }
@@ -107,20 +121,19 @@ impl Office {
         self.command(line).arg("--json").ends(0)?.json()
     }
 
-    /// Runs a command that must be refused with these words.
-    fn refused(&self, line: &str, words: &[&str]) -> anyhow::Result<()> {
-        let ended = self.command(line).ends(1)?;
-        words.iter().try_for_each(|word| ended.err_has(word))
+    /// Runs a command, however it ends.
+    fn output(&self, line: &str) -> anyhow::Result<Ended> {
+        Ended::of(&mut self.command(line))
     }
 
-    /// Returns a subcommand of `registrar` with an officer's key.
-    fn by(&self, officer: usize, line: &str) -> String {
-        format!("registrar {line} +{officer}")
+    /// Runs a command that must be refused with these words.
+    fn refused(&self, line: &str, words: &[&str]) -> anyhow::Result<()> {
+        must_contain(&self.command(line).ends(1)?.err, words)
     }
 
     /// Has an officer sign, and returns the number of orders.
     fn signs(&self, officer: usize, line: &str) -> anyhow::Result<usize> {
-        self.json(&self.by(officer, line))?["orders"].as_array().map(Vec::len).context("orders")
+        self.json(&by(officer, line))?["orders"].as_array().map(Vec::len).context("orders")
     }
 
     /// Makes a trial card with a signature certificate in the directory `who`.
@@ -152,6 +165,11 @@ impl Office {
     }
 }
 
+/// Returns a subcommand of `registrar` with an officer's key.
+fn by(officer: usize, line: &str) -> String {
+    format!("registrar {line} +{officer}")
+}
+
 /// The command with which `who` applies as the dentist with this number.
 fn apply(who: &str, number: usize, more: &str) -> String {
     let password = if more.contains("--unsigned") { String::new() } else { format!("--password-file {who}/password") };
@@ -164,26 +182,23 @@ fn apply(who: &str, number: usize, more: &str) -> String {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
 async fn applicant_gets_a_generated_key() -> anyhow::Result<()> {
-    let mut office = Office::open(1).await?;
-    office.card("dentist", NAME, 1)?;
-    office.json(&apply("dentist", 1, ""))?;
-    office.signs(SECURITY_OFFICERS[0], "accept --all")?;
+    let mut office = Office::with_accepted_application().await?;
     let (file, settings) = (&office.files.config_file, fs::read_to_string(&office.files.config_file)?);
     fs::write(file, settings.replace(DEALT, &format!("{AT_SITES}\n{DEALT}")))?;
     ensure!(Config::load(file).is_err());
     fs::write(file, settings.replace(DEALT, ""))?;
     office.crash().await?;
-    let waiting = office.json(&office.by(SECURITY_OFFICERS[1], "continue"))?.to_string();
+    let waiting = office.json(&by(SECURITY_OFFICERS[1], "continue"))?.to_string();
     ensure!(waiting.contains("but the sites are to generate the keys"), "{waiting}");
     let reference = waiting.split("order ").nth(1).and_then(|rest| rest.split(',').next()).context("a reference")?;
-    office.run.desk().types(0, &format!("officer inbox decline {reference} --reason Dealt @3"))?;
+    office.run.ends(0, &format!("officer inbox decline {reference} --reason Dealt @3"))?;
 
     let dossier = office.desk.dossiers(&Stage::RUNNING).await?.remove(0);
     for officer in SECURITY_OFFICERS {
         ensure!(office.signs(officer, &format!("continue {}", dossier.id()))? == 1);
     }
     super::generation::generated(&office.run, 1).await?;
-    OPERATORS.into_iter().try_for_each(|officer| office.signs(officer, "continue").map(drop))?;
+    office.all_continue(&OPERATORS)?;
     office.all_are_done().await?;
     let shown = office.json(&format!("credential show {}", dossier.holder))?;
     ensure!(shown["origin_proved"] == true && shown["credential"]["state"] == "active", "{shown}");
@@ -192,16 +207,11 @@ async fn applicant_gets_a_generated_key() -> anyhow::Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn registrar_that_expects_a_generated_key_has_no_dealt_one_certified() -> anyhow::Result<()> {
-    let mut office = Office::open(1).await?;
-    office.card("dentist", NAME, 1)?;
-    office.json(&apply("dentist", 1, ""))?;
-    office.signs(SECURITY_OFFICERS[0], "accept --all")?;
-    let settings = fs::read_to_string(&office.files.config_file)?;
-    fs::write(&office.files.config_file, settings.replace(DEALT, AT_SITES))?;
-    office.crash().await?;
+    let mut office = Office::with_accepted_application().await?;
+    office.change_setting(DEALT, AT_SITES).await?;
     let reference = office.json("officer inbox")?["orders"][0]["reference"].take();
-    let approve = format!("officer inbox approve {} --yes --key", reference.as_str().context("an order")?);
-    Desk { run: &office.run }.by("security-2", 0, &approve)?;
+    let reference = reference.as_str().context("an order")?;
+    office.run.ends(0, &format!("officer inbox approve {reference} --yes --json @3"))?;
     let dossier = async || anyhow::Ok(office.desk.dossiers(&Stage::RUNNING).await?.remove(0));
     let is_refused = |text: String| text.contains("no verified proof of origin");
     until("the registrar refuses the key", async || Ok(dossier().await?.problem.is_some_and(is_refused))).await?;
@@ -211,10 +221,7 @@ async fn registrar_that_expects_a_generated_key_has_no_dealt_one_certified() -> 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_inbox_waits_while_an_application_cannot_be_checked() -> anyhow::Result<()> {
-    let mut office = Office::open(1).await?;
-    office.card("dentist", NAME, 1)?;
-    office.json(&apply("dentist", 1, ""))?;
-    office.signs(SECURITY_OFFICERS[0], "accept --all")?;
+    let mut office = Office::with_accepted_application().await?;
     office.signs(SECURITY_OFFICERS[1], "continue")?;
     let binding = eventually(async || {
         office.signs(OPERATORS[0], "continue")?;
@@ -224,7 +231,7 @@ async fn the_inbox_waits_while_an_application_cannot_be_checked() -> anyhow::Res
     })
     .await?;
     let approve = format!("officer inbox approve {binding} --yes @1");
-    office.run.desk().types(3, &approve)?.err_has("names no registrar")?;
+    office.run.ends(3, &approve)?.err_has("names no registrar")?;
     office.kill();
     office.command(&approve).ends(3)?.err_has("until the registrar can say")?;
     office.crash().await?;
@@ -237,10 +244,10 @@ async fn legacy_cluster_refuses_applications_with_guidance() -> anyhow::Result<(
     let office = Office::open_in(running_legacy().await?, 1).await?;
     ensure!(office.desk.dossiers(&Stage::RUNNING).await?.is_empty());
     office.card("a", NAME, 1)?;
-    let applied = Ended::of(&mut office.command(&apply("a", 1, "")))?;
+    let applied = office.output(&apply("a", 1, ""))?;
     ensure!(applied.code != Some(0) && applied.err.contains("make-strict"), "{}", applied.err);
     office.refused("credential enrol --holder dr-1 --common-name A --serial-number 1", &["make-strict"])?;
-    let status = Ended::of(&mut office.command("status"))?;
+    let status = office.output("status")?;
     ensure_contains!(status.out + &status.err, "the conversion still needs");
     Ok(())
 }
@@ -262,8 +269,7 @@ async fn registrar_runs_as_reloadable_service_with_health_check() -> anyhow::Res
         .await
     };
     shows("/readyz", 200, "ready").await?;
-    office.card("a", NAME, 1)?;
-    office.json(&apply("a", 1, ""))?;
+    office.applicant("a", 1, "")?;
     shows("/metrics", 200, r#"warifu_registrar_submissions_total{outcome="received"} 1"#).await?;
     shows("/metrics", 200, r#"warifu_registrar_open_applications{stage="review"} 1"#).await?;
 
@@ -300,7 +306,7 @@ async fn outage_addresses_are_hidden_from_clinics() -> anyhow::Result<()> {
     let mut office = Office::open(1).await?;
     office.card("a", NAME, 1)?;
     office.json(&apply("a", 1, "--out a.p7s"))?;
-    let submission = Submission { cms: Blob(fs::read(office.path("a.p7s"))?), application: None, contact: None };
+    let submission = Submission::attached(fs::read(office.path("a.p7s"))?);
     office.run.cluster.kill_coordinator(0);
 
     for (name, gets_addresses) in [(LocalCluster::CLIENT_CLINIC, false), (LocalCluster::CLIENT_CA, true)] {
@@ -325,10 +331,7 @@ fn text(value: &Value, field: &str) -> anyhow::Result<String> {
 #[ignore = "needs openssl"]
 async fn dentist_applications_survive_registrar_crashes() -> anyhow::Result<()> {
     let mut office = Office::open(4).await?;
-    let mut first = office.card("a", NAME, 1)?;
-    let applied = office.json(&apply("a", 1, ""))?;
-    let id = text(&applied, "id")?;
-    first.credential = text(&applied, "credential")?.parse()?;
+    let month::Person { id, holder: first } = office.applicant("a", 1, "")?;
 
     office.card("b", NAME, 2)?;
     office.json(&apply("b", 2, "--unsigned --out b/application.json"))?;
@@ -344,19 +347,16 @@ async fn dentist_applications_survive_registrar_crashes() -> anyhow::Result<()> 
 
     office.crash().await?;
     ensure!(office.signs(SECURITY_OFFICERS[0], "accept --all")? == 1);
-    office.refused(
-        &office.by(SECURITY_OFFICERS[0], &format!("accept {doubtful}")),
-        &["a person must check", "--checked"],
-    )?;
+    office.refused(&by(SECURITY_OFFICERS[0], &format!("accept {doubtful}")), &["a person must check", "--checked"])?;
     ensure!(office.signs(SECURITY_OFFICERS[0], &format!("accept {doubtful} --checked seen"))? == 1);
-    let refuse = |officer| office.json(&office.by(officer, &format!("refuse {doubtful} --reason not-hers")));
+    let refuse = |officer| office.json(&by(officer, &format!("refuse {doubtful} --reason not-hers")));
     ensure_matches!(refuse(OPERATORS[0]), Err(error) if error.to_string().contains("an order for it is in the inbox"));
     let refused = refuse(SECURITY_OFFICERS[1])?;
     ensure!(refused["orders"][0]["state"].to_string().contains("declined"), "{refused}");
     ensure_eq!(text(&office.json(&format!("registrar status {doubtful}"))?["refusal"], "particulars")?, "not-hers");
     let orders = office.signs(SECURITY_OFFICERS[0], "continue")?;
     ensure!(orders == 0, "a repetition has written {orders} orders");
-    let shown = Ended::of(&mut office.command(&office.by(SECURITY_OFFICERS[1], "continue --dry-run")))?;
+    let shown = office.output(&by(SECURITY_OFFICERS[1], "continue --dry-run"))?;
     ensure!(shown.out.contains(NAME) && shown.out.contains("accepted by"), "{}{}", shown.out, shown.err);
     let (all, one) = ("continue", "continue --limit 1");
     for (officer, line, orders) in
@@ -386,7 +386,8 @@ async fn dentist_applications_survive_registrar_crashes() -> anyhow::Result<()> 
     office.json(&apply("d", 1, "--bound-card a/card.json --bound-pin-file a/pin"))?;
     let renewed: CredentialId = text(&office.json(&apply("b", 2, ""))?, "credential")?.parse()?;
     let before = client.credential(renewed).await?.certificate;
-    revocations(&office).await?;
+    office.revoke_card("c/card.json").await?;
+    office.refused(&apply("c", 4, ""), &["card-refused", "revoked"])?;
     ensure!(office.signs(OPERATORS[0], "accept --all")? == 2);
     ensure!(office.signs(OPERATORS[1], "continue")? == 3);
     office.all_are_done().await?;
@@ -407,8 +408,7 @@ async fn apply_at_the_agent(office: &Office) -> anyhow::Result<String> {
     let (pin, name) =
         (fs::read_to_string(&holder.pin_file)?, NAME.bytes().map(|byte| format!("%{byte:02X}")).collect::<String>());
     let fill_in = |password: &str| {
-        let page = http(agent.address, "GET /apply", "")?;
-        let form = page.split("name=\"form\" value=\"").nth(1).and_then(|rest| rest.get(..32)).context("a form")?;
+        let form = form_token(agent.address)?;
         let fields = format!(
             "form={form}&holder=dr-3&name={name}&latin_name=%3Cb%3E&licence=dentist&number=3&registered=H22.4.20"
         );
@@ -417,14 +417,12 @@ async fn apply_at_the_agent(office: &Office) -> anyhow::Result<String> {
     };
     let send = |form: &str| http(agent.address, "POST /apply", form);
     let post = |password: &str| send(&fill_in(password)?);
-    let page = post("")?;
-    ensure!(page.contains("「ローマ字氏名」") && page.contains("&lt;b&gt;"), "{page}");
+    must_contain(&post("")?, &["「ローマ字氏名」", "&lt;b&gt;"])?;
     let page = post("WRONG123")?;
     ensure!(page.contains("署名用パスワード: ") && page.contains("残り2回") && !page.contains("WRONG123"), "{page}");
     let signature = warifu_client::card::SoftwareCard::signature_path(&holder.card_file);
     fs::rename(&signature, signature.with_extension("away"))?;
-    let page = post("SIGN1234")?;
-    ensure!(page.contains("署名用電子証明書が見つかりません"), "{page}");
+    ensure_contains!(post("SIGN1234")?, "署名用電子証明書が見つかりません");
     fs::rename(signature.with_extension("away"), &signature)?;
     let form = fill_in("SIGN1234")?;
     let response = send(&form)?;
@@ -432,8 +430,7 @@ async fn apply_at_the_agent(office: &Office) -> anyhow::Result<String> {
     ensure!(send(&form)?.contains(id), "a double click loses the application");
     ensure!(!send(&form.replace("Hanako", "Taro"))?.contains(id), "another application is called received");
     let receipt = warifu_application::ReceiptNumber::of(id.parse()?).to_string();
-    let page = http(agent.address, &format!("GET /apply/{id}?lang=en"), "")?;
-    ensure!(page.contains("waiting for review") && page.contains(&receipt), "{page}");
+    must_contain(&http(agent.address, &format!("GET /apply/{id}?lang=en"), "")?, &["waiting for review", &receipt])?;
     ensure!(!http(agent.address, &format!("GET /apply/{receipt}?lang=en"), "")?.contains("waiting for review"));
     ensure_contains!(office.json(&format!("registrar show {receipt}"))?.to_string(), id);
     Ok(id.to_owned())
@@ -466,15 +463,13 @@ async fn refusals(office: &Office) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Revokes the authentication certificate of card `c`.
-async fn revocations(office: &Office) -> anyhow::Result<()> {
-    let (from, until) = list_times(now());
-    office.run.load_crl(&office.run.cluster.jpki.crl(2, &[office.serial("c/card.json")?], from, until)?).await?;
-    office.refused(&apply("c", 4, ""), &["card-refused", "revoked"])
+/// Returns the token of a new form at an agent.
+fn form_token(agent: SocketAddr) -> anyhow::Result<String> {
+    Ok(after(&http(agent, "GET /apply", "")?, "name=\"form\" value=\"")?.to_owned())
 }
 
 fn http(address: SocketAddr, request: &str, form: &str) -> anyhow::Result<String> {
-    Ok(http::send(address, request, &["content-type: application/x-www-form-urlencoded"], form)?.text())
+    Ok(http::send(address, request, &[FORM], form)?.text())
 }
 
 /// Searches the metrics and every file of the nodes, the coordinator, the agent and the registrar, but the register.
@@ -510,23 +505,6 @@ fn search_for_the_address(office: &Office) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A certificate of a key that all applicants share, because a trial card's PIN is slow by design.
-pub(crate) struct Held<'a>(pub(crate) &'a KeyPair, pub(crate) Vec<u8>);
-
-impl Card for Held<'_> {
-    fn describe(&self) -> CardDescription {
-        unreachable!("nobody is asked for a PIN")
-    }
-
-    fn certificate(&mut self) -> Result<Vec<u8>, CardError> {
-        Ok(self.1.clone())
-    }
-
-    fn sign(&mut self, _: &Pin, message: &[u8]) -> Result<Vec<u8>, CardError> {
-        self.0.sign(message).map_err(|_| CardError::Crypto { doing: "signing" })
-    }
-}
-
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs some minutes"]
 async fn two_hundred_applications_need_each_officer_once_though_one_fails() -> anyhow::Result<()> {
@@ -539,10 +517,8 @@ async fn two_hundred_applications_need_each_officer_once_though_one_fails() -> a
     hand_in_many(&office, COUNT).await?;
     report("applications")?;
     office.withdraw(77)?;
-    office.refused(
-        &office.by(SECURITY_OFFICERS[0], "accept --all"),
-        &["licence-withdrawn", "1 application(s) were left out"],
-    )?;
+    let accept = by(SECURITY_OFFICERS[0], "accept --all");
+    office.refused(&accept, &["licence-withdrawn", "1 application(s) were left out"])?;
     report("acceptance")?;
     let approval_batches = [
         (SECURITY_OFFICERS[1], "continue", COUNT.div_ceil(64)),
@@ -562,34 +538,11 @@ async fn two_hundred_applications_need_each_officer_once_though_one_fails() -> a
 
 /// Hands in the applications of the dentists with the numbers 1 to `count`.
 async fn hand_in_many(office: &Office, count: usize) -> anyhow::Result<()> {
-    let (key, pin, validity) = (trial_key_pair(0), Pin::on_reader(), signing_validity(now()));
-    let resident = Resident {
-        name: NAME.to_owned(),
-        substitutes: String::new(),
-        birth_date: BORN.parse()?,
-        address: ADDRESS.to_owned(),
-    };
+    let cluster = &office.run.cluster;
     for number in 1..=count {
-        let (cluster, spki) = (&office.run.cluster, key.subject_public_key_info());
-        let resident = Resident { birth_date: born(number).parse()?, ..resident.clone() };
-        let serial = CertificateSerial::new(format!("{number}").as_bytes())?;
-        let mut card = Held(&key, cluster.jpki.issue_card_certificate(&spki, &serial, validity)?);
-        let applicant =
-            Applicant::new(NAME, "Hanako", Licence::Dentist, number.to_string().parse()?, "H22.4.20".parse()?, None)?;
-        let application = applicant.fill_in(
-            cluster.genesis().cluster(),
-            None,
-            AuthenticatorKind::MyNumberCard,
-            &mut card,
-            &pin,
-            now(),
-        )?;
-        let signed = cms::sign(
-            &application.to_bytes(),
-            &mut Held(&key, office.files.issuer.issue(&spki, &resident, validity)?),
-            &pin,
-        )?;
-        office.desk.submit(&Submission::attached(signed)).await?;
+        let mut card = SharedCard::new(cluster, number)?;
+        let application = applicants::fill_in(cluster, number, None, &mut card, &Pin::on_reader())?;
+        office.desk.submit(&applicants::sign(&application, &office.files.issuer, NAME)?).await?;
     }
     Ok(())
 }

@@ -12,8 +12,8 @@ use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, node, until};
 use warifu_trial::cluster::{LocalCluster, document_id};
 
 use crate::cluster::Running;
-use crate::cluster::audit_search::{NAME, audit, rsa_doctor};
-use crate::cluster::commands::{Desk, until_all_applied, words};
+use crate::cluster::audit_search::{NAME, rsa_doctor};
+use crate::cluster::commands::until_all_applied;
 
 const APPLICATION: Sha256 = Sha256::new([0xa7; 32]);
 
@@ -24,14 +24,13 @@ async fn a_report_is_computed_from_the_sites() -> anyhow::Result<()> {
     make_history(&run).await?;
     until_all_applied(&run.cluster).await?;
 
-    let written = audit(&run, 0, 2, "report --from yesterday --to today --json")?;
-    let (signed, _) = SignedReport::read(&fs::read(run.directory.path().join("report.html"))?)?;
+    let written = run.audit(0, "report --from yesterday --to today --json")?;
+    let (signed, _) = SignedReport::read(&fs::read(run.path("report.html"))?)?;
     ensure!(SignedReport::read(written.out.as_bytes())?.0 == signed, "the JSON is the same report");
     check_facts(&signed.report.facts, super::audit_search::signatures_at_most(&run).await?)?;
     let met = with_status(&signed, Status::Met);
     ensure!(met == "K6 R4 R5 A2", "{met}: {:#?}", signed.report.criteria);
-    let not_met = with_status(&signed, Status::NotMet);
-    ensure!(not_met == "K5 A1", "{not_met}");
+    ensure_eq!(with_status(&signed, Status::NotMet), "K5 A1");
     ensure_contains!(signed.to_html(), "strict since its genesis");
     ensure_contains!(signed.to_html(), "Weaker than the strict default: key rule dealers");
     ensure_contains!(signed.to_html(), "Revocations that the CA owes: 2 ");
@@ -44,7 +43,7 @@ async fn a_report_is_computed_from_the_sites() -> anyhow::Result<()> {
         (2, 2, "--from 2999-01 --to 2999-01 --out other.html", "in the future"),
         (1, 0, "--from today --to today --out other.html", "auditor"),
     ] {
-        audit(&run, code, officer, &format!("report {words}"))?.err_has(expected)?;
+        run.audit_by(officer, code, &format!("report {words}"))?.err_has(expected)?;
     }
 
     let renewals = signed.report.facts.supplement.and_then(|more| more.renewals).context("renewals")?;
@@ -55,17 +54,17 @@ async fn a_report_is_computed_from_the_sites() -> anyhow::Result<()> {
     }
     run.cluster.publish_revocations(2, &revoked).await?;
     until_all_applied(&run.cluster).await?;
-    ensure_lacks!(audit(&run, 0, 2, "report --from yesterday --to now --out listed.html --json")?.out, "the CA owes");
+    ensure_lacks!(run.audit(0, "report --from yesterday --to now --out listed.html --json")?.out, "the CA owes");
 
     run.admin(1, "archive close")?;
     run.cluster.stop_node(node(3));
-    let partial = audit(&run, 3, 2, "report --from yesterday --to now --out partial.json")?;
-    let (signed, _) = SignedReport::read(&fs::read(run.directory.path().join("partial.json"))?)?;
+    let partial = run.audit(3, "report --from yesterday --to now --out partial.json")?;
+    let (signed, _) = SignedReport::read(&fs::read(run.path("partial.json"))?)?;
     ensure!(partial.err.contains("node 3") && with_status(&signed, Status::Met) == "K6", "{}", partial.out);
 
     run.cluster.kill_all_nodes();
     let line = "audit report --from yesterday --to now --out copy.html --json --archive cluster/node-1/data/archive";
-    let copied = run.desk().types(0, line)?;
+    let copied = run.ends(0, line)?;
     let (signed, _) = SignedReport::read(copied.out.as_bytes())?;
     ensure!(signed.report.facts.endings.len() == 2 && with_status(&signed, Status::Met).is_empty(), "{}", copied.out);
 
@@ -73,10 +72,10 @@ async fn a_report_is_computed_from_the_sites() -> anyhow::Result<()> {
     // `.ci/trials/report-pdf` prints these pages.
     if let Some(directory) = std::env::var_os("KEEP_REPORTS") {
         for file in ["report.html", "copy.html"] {
-            fs::copy(run.directory.path().join(file), std::path::Path::new(&directory).join(file))?;
+            fs::copy(run.path(file), std::path::Path::new(&directory).join(file))?;
         }
     }
-    run.desk().types(0, "audit verify report.html")?.out_has("for Trial ca; confirms")
+    run.ends(0, "audit verify report.html")?.out_has("for Trial ca; confirms")
 }
 
 /// Signs with an RSA key, revokes and destroys it, backs up a node, and changes the policy.
@@ -94,10 +93,9 @@ async fn make_history(run: &Running) -> anyhow::Result<()> {
     run.cluster.order(OrderCommand::Revoke { credential }, None).await?;
     let stop = run.cluster.order(OrderCommand::Destroy { credential }, None).await?.stop.context("a stop")?.stop;
 
-    let desk = Desk { run };
-    fs::write(desk.path("policy.toml"), "session_signatures_max = 500\n")?;
-    desk.json(&["policy", "set", "policy.toml", "--order-out", "policy.order"])?;
-    desk.submit_with_consents("policy.order", 0)?;
+    run.write("policy.toml", "session_signatures_max = 500\n")?;
+    run.json("policy set policy.toml --order-out policy.order")?;
+    run.submit_with_consents("policy.order", 0)?;
 
     let client = run.cluster.client(LocalCluster::CLIENT_OPERATIONS, Duration::from_secs(15))?;
     until("every node has destroyed its shares", async || Ok(client.stop(stop).await?.gone.len() == 3)).await
@@ -105,10 +103,7 @@ async fn make_history(run: &Running) -> anyhow::Result<()> {
 
 fn check_facts(facts: &Facts, signatures_max: u64) -> anyhow::Result<()> {
     let [group] = &facts.keys.as_ref().context("no keys")?.groups[..] else { anyhow::bail!("{:?}", facts.keys) };
-    ensure!(
-        (group.origin, group.suite.as_deref(), group.keys) == (KeyOrigin::Imported, Some("rsa-2048"), 1),
-        "{group:?}"
-    );
+    ensure_eq!((group.origin, group.suite.as_deref(), group.keys), (KeyOrigin::Imported, Some("rsa-2048"), 1));
     let [binding] = &facts.bindings[..] else { anyhow::bail!("{:?}", facts.bindings) };
     ensure!(binding.application == Some(APPLICATION) && binding.officers.len() == 2, "{binding:?}");
     let [revoked, destroyed] = &facts.endings[..] else { anyhow::bail!("{:?}", facts.endings) };
@@ -120,27 +115,22 @@ fn check_facts(facts: &Facts, signatures_max: u64) -> anyhow::Result<()> {
     ensure!(facts.incidents.is_empty(), "{:?}", facts.incidents);
     ensure!((facts.sample.documents, facts.sample.roles_checked) == (2, 2), "{:?}", facts.sample);
     let [signatures, logins] = [&facts.activity.signatures, &facts.activity.logins].map(|all| all.iter().sum::<u64>());
-    ensure!(
-        (2..=signatures_max).contains(&signatures) && logins == 1,
-        "{:?}, at most {signatures_max}",
-        facts.activity
-    );
+    ensure!((2..=signatures_max).contains(&signatures), "{:?}, at most {signatures_max}", facts.activity);
+    ensure_eq!(logins, 1);
     Ok(())
 }
 
 fn both_parties_attest(run: &Running) -> anyhow::Result<()> {
-    let desk = Desk { run };
     let attest = |code, officer, party: &str| {
-        audit(run, code, officer, &format!("attest report.html --as {party} --answers {party}.toml --yes"))
+        run.audit_by(officer, code, &format!("attest report.html --as {party} --answers {party}.toml --yes"))
     };
-    let verdict = || fs::read(desk.path("report.html")).map(|file| verify(&file, run.cluster.genesis()).verdict);
+    let verdict = || fs::read(run.path("report.html")).map(|file| verify(&file, run.cluster.genesis()).verdict);
     for party in ["custodian", "ca"] {
-        let file = format!("{party}.toml");
-        desk.ends(0, &["audit", "attest", "report.html", "--as", party, "--write-answers", &file])?;
+        run.ends(0, &format!("audit attest report.html --as {party} --write-answers {party}.toml"))?;
     }
     attest(1, 2, "custodian")?.err_has("must answer")?;
     for party in ["custodian", "ca"] {
-        let path = desk.path(&format!("{party}.toml"));
+        let path = run.path(format!("{party}.toml"));
         let filled = fs::read_to_string(&path)?
             .replace("answer = \"\"", "answer = \"confirmed\"")
             .replace("organization = \"\"", &format!("organization = \"Trial {party}\""))
@@ -152,11 +142,11 @@ fn both_parties_attest(run: &Running) -> anyhow::Result<()> {
     ensure_eq!(verdict()?, ReportVerdict::Incomplete);
     attest(1, 2, "ca")?.err_has("another officer")?;
 
-    let page = fs::read_to_string(desk.path("report.html"))?;
-    fs::write(desk.path("report.html"), page.replacen("✗ Not met", "✓ Met", 1))?;
+    let page = run.read("report.html")?;
+    run.write("report.html", page.replacen("✗ Not met", "✓ Met", 1))?;
     attest(1, 3, "ca")?.err_has("was edited")?;
     ensure_eq!(verdict()?, ReportVerdict::Refuted);
-    fs::write(desk.path("report.html"), page)?;
+    run.write("report.html", page)?;
     attest(0, 3, "ca")?;
     Ok(())
 }
@@ -169,18 +159,17 @@ fn with_status(signed: &SignedReport, status: Status) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn unpinned_ca_or_retired_terminal_loses_trust() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
-    let desk = Desk { run: &run };
     let active = |name| {
-        let report = audit(&run, 0, 2, &format!("report --from today --to now --json --out {name}"))?;
+        let report = run.audit(0, &format!("report --from today --to now --json --out {name}"))?;
         anyhow::Ok(report.json()?["report"]["facts"]["crls"]["active"].take())
     };
     until_all_applied(&run.cluster).await?;
     ensure!(active("before")? == 2);
     let new = warifu_trial::pki::TrialHpki::new(warifu_client::clock::now())?;
-    fs::write(desk.path("new.der"), new.certificate_der())?;
+    run.write("new.der", new.certificate_der())?;
     let old = warifu_pki::Certificate::parse(run.cluster.hpki.certificate_der())?.hash();
     let policy = &new.anchor().policies[0];
-    desk.change("anchors", &words(&format!("anchors update --add hpki-signing:{policy}:new.der --remove {old}")))?;
+    run.change("anchors", &format!("anchors update --add hpki-signing:{policy}:new.der --remove {old}"))?;
     until_all_applied(&run.cluster).await?;
     ensure!(active("after")? == 1);
 
@@ -188,5 +177,5 @@ async fn unpinned_ca_or_retired_terminal_loses_trust() -> anyhow::Result<()> {
     run.cluster.order(OrderCommand::RetireTerminal { terminal: key.terminal }, None).await?;
     let (id, key, pharmacy) = (key.terminal, key.public(), LocalCluster::PHARMACY);
     let again = format!("terminal enrol --terminal {id} --public-key {key} --facility {pharmacy} +0");
-    desk.types(1, &again)?.err_has("needs a new key")
+    run.ends(1, &again)?.err_has("needs a new key")
 }

@@ -13,18 +13,18 @@ use warifu_client::keys::{KeyKind, LocalKey};
 use warifu_desk::Silent;
 use warifu_desk::audit::Auditor;
 use warifu_document::sample;
-use warifu_node::daemon::admin::{AdminReply, AdminRequest};
+use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_protocol::audit_query::{
     Asker, AuditCall, AuditRefusal, AuditReply, CallBody, Filter, Grant, Record, Records, SignedCall, SignedGrant,
 };
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{AuditEvent, Blob, Challenge, DocumentKind, SubjectFields};
-use warifu_testkit::{ensure_eq, ensure_matches, node};
-use warifu_trial::cluster::{Holder, LocalCluster, NewHolder, document_id};
+use warifu_protocol::{AuditEvent, Blob, Challenge, DocumentKind, NodeId};
+use warifu_testkit::{ensure_eq, ensure_lacks, ensure_matches, node};
+use warifu_trial::cluster::{Holder, LocalCluster, document_id};
 
-use crate::cluster::commands::{Desk, Ended, words};
+use crate::cluster::commands::Ended;
 use crate::cluster::{READY, Running};
-use crate::support::command::Ends as _;
+use crate::support::command::{Ends as _, must_contain};
 
 const CALL: Duration = Duration::from_secs(15);
 /// A site that lags behind the log answers "not yet" and logs that, so a search by document may find this kind too.
@@ -39,41 +39,29 @@ async fn signature_search_reports_unheard_sites() -> anyhow::Result<()> {
     for (holder, count) in [(&other, 1), (&doctor, 2)] {
         let mut session = run.log_in(holder, &format!("{}.json", holder.credential), 5).await?;
         for number in 0..count {
-            let xml = sample::prescription(document_id().as_str()).replacen(
-                "</PrescriptionDocument>",
-                &format!("{}</PrescriptionDocument>", " ".repeat(number + count)),
-                1,
-            );
+            let end = format!("{}</PrescriptionDocument>", " ".repeat(number + count));
+            let xml = sample::prescription(document_id().as_str()).replacen("</PrescriptionDocument>", &end, 1);
             let signed = session.sign(xml, DocumentKind::Prescription).await?;
-            std::fs::write(run.directory.path().join("signed.xml"), signed.xml)?;
+            run.write("signed.xml", signed.xml)?;
         }
     }
-    let (operator, security) = (0, 2);
-    let search = |run: &Running, code, officer, words: &str| audit(run, code, officer, &format!("search {words}"));
+    let search = |run: &Running, code, options: &str| run.audit(code, &format!("search {options}"));
 
-    let table = search(&run, 0, security, "--holder sato --from yesterday --to today")?.out;
-    let parts = [
-        NAME,
-        "dealing-ordered",
-        "authenticator-bound",
-        "approved by operator-1",
-        "; serial ",
-        "; card ",
-        "session-opened",
-        "signature",
-    ];
-    ensure!(parts.iter().all(|part| table.contains(part)) && !table.contains("suzuki"), "{table}");
-    let csv = search(&run, 0, security, "--facility 1310000001 --kind signature --csv")?.out;
+    let table = search(&run, 0, "--holder sato --from yesterday --to today")?.out;
+    must_contain(&table, &[NAME, "dealing-ordered", "authenticator-bound", "approved by operator-1"])?;
+    must_contain(&table, &["; serial ", "; card ", "session-opened", "signature"])?;
+    ensure_lacks!(table, "suzuki");
+    let csv = search(&run, 0, "--facility 1310000001 --kind signature --csv")?.out;
     ensure!(csv.lines().count() == 4 && csv.matches(",signature,").count() == 3, "{csv}");
     ensure!(csv.matches(&format!("'{NAME}")).count() == 2, "{csv}");
-    let cut = search(&run, 3, security, "--kind signature --limit 2 --json")?;
+    let cut = search(&run, 3, "--kind signature --limit 2 --json")?;
     // The limit applies to each log too, where a site that served a second signer set has one signature twice.
     let rows = signatures(&cut, &[])?;
     let sources = rows.first().and_then(|row| row["sources"].as_array()).context("no sources")?;
     let fills_a_log = sources.iter().any(|one| sources.iter().any(|other| other != one && other["log"] == one["log"]));
     ensure!(rows.len() == 2 || (rows.len() == 1 && fills_a_log), "{}", cut.out);
     ensure!(cut.json()?["complete"] == false && cut.err.contains("limit"), "{}", cut.err);
-    search(&run, 1, operator, "--kind signature")?.err_has("needs the role auditor or security officer")?;
+    run.audit_by(0, 1, "search --kind signature")?.err_has("needs the role auditor or security officer")?;
 
     let own = signatures(&by_card(&run, &doctor, &[])?, &[])?;
     ensure!(own.len() == 2 && own.iter().all(|row| row["holder"] == "sato"), "{own:?}");
@@ -83,21 +71,21 @@ async fn signature_search_reports_unheard_sites() -> anyhow::Result<()> {
     evidence_and_counts_are_served(&run).await?;
     a_call_is_answered_once(&mut run).await?;
 
-    run.desk().types(0, "credential destroy sato --no-wait +2 +3")?;
+    run.ends(0, "credential destroy sato --no-wait +2 +3")?;
     let person = warifu_testkit::eventually(async || {
-        let person = Desk { run: &run }.json(&["credential", "show", "sato"])?["person"].take();
+        let person = run.json("credential show sato")?["person"].take();
         ensure_eq!(person["retirement"]["stage"], "awaits-ca");
         anyhow::Ok(person)
     })
     .await?;
     let serial = person["credentials"][0]["certificates"][0]["serial"].as_str().context("no serial")?;
     for known_by in ["1", "=SUM(1)<b>", serial] {
-        let found = search(&run, 0, security, &format!("--holder {known_by} --kind signature --json"))?;
+        let found = search(&run, 0, &format!("--holder {known_by} --kind signature --json"))?;
         ensure_eq!(signatures(&found, &[])?.len(), 2, "a retired holder is found");
     }
-    search(&run, 2, security, "--holder SU")?.err_has("several holders")?;
-    search(&run, 2, security, "--holder sum")?.err_has("if you mean her")?;
-    search(&run, 3, security, "--holder 987654")?.err_has("may be missing")?;
+    search(&run, 2, "--holder SU")?.err_has("several holders")?;
+    search(&run, 2, "--holder sum")?.err_has("if you mean her")?;
+    search(&run, 3, "--holder 987654")?.err_has("may be missing")?;
 
     let mut archives = "audit search --document signed.xml --json".to_owned();
     for site in [1, 2] {
@@ -107,23 +95,22 @@ async fn signature_search_reports_unheard_sites() -> anyhow::Result<()> {
 
     run.cluster.stop_node(node(3));
     // One of the two other sites may be dishonest.
-    let enough = search(&run, 3, security, "--document signed.xml --json")?;
+    let enough = search(&run, 3, "--document signed.xml --json")?;
     ensure!(signatures(&enough, &[DEFERRED])?.len() == 1, "{}", enough.out);
     ensure!(enough.err.contains("node 3 was not heard"), "{}", enough.err);
     run.cluster.stop_node(node(2));
-    let too_few = search(&run, 3, security, "--kind call-refused,queried")?;
+    let too_few = search(&run, 3, "--kind call-refused,queried")?;
     ensure!(too_few.err.contains("signatures may be missing"), "{}", too_few.err);
     too_few.out_has("officer security-1: search for holder sato")?;
     too_few.out_has("answered this call before")?;
 
     run.cluster.stop_node(node(1));
-    let (desk, archives) = (Desk { run: &run }, words(&archives));
-    let short = desk.ends(3, &archives)?;
+    let short = run.ends(3, &archives)?;
     ensure!(short.json()?["complete"] == false && short.err.contains("--waive coverage"), "{}", short.err);
-    let copied = desk.ends(0, &[&archives[..], &["--waive", "coverage"]].concat())?;
+    let copied = run.ends(0, &format!("{archives} --waive coverage"))?;
     ensure!(copied.json()?["complete"] == false && copied.json()?["waived"] == "coverage", "{}", copied.out);
-    desk.ends(3, &words("audit search --archive cluster/node-1/data/archive --limit 1 --waive coverage"))?;
-    let mut check = desk.command(&words("audit check cluster/node-1/data/archive"));
+    run.ends(3, "audit search --archive cluster/node-1/data/archive --limit 1 --waive coverage")?;
+    let mut check = run.warifu("audit check cluster/node-1/data/archive");
     check.env_remove("WARIFU_GENESIS").ends(3)?.out_has("UNVERIFIED")?;
     ensure_eq!(std::fs::metadata(run.cluster.node_directory(node(1)).join("data"))?.permissions().mode() & 0o077, 0);
     let found = signatures(&copied, &[DEFERRED])?;
@@ -133,17 +120,9 @@ async fn signature_search_reports_unheard_sites() -> anyhow::Result<()> {
 }
 
 pub(crate) async fn rsa_doctor(run: &Running) -> anyhow::Result<Holder> {
-    let holder = NewHolder { holder: "sato".parse()?, subject: SubjectFields::new("JP", None, NAME, "1")? };
-    let credential = run.cluster.import(&holder, run.unused_key()).await?;
+    let credential = run.enrolled("sato", NAME, "1").await?;
     run.cluster.certify(credential, &["Medical Doctor"]).await?;
     run.with_card("sato", credential).await
-}
-
-/// Runs `warifu audit` with the key of the officer at this place.
-pub(super) fn audit(run: &Running, code: i32, officer: usize, line: &str) -> anyhow::Result<Ended> {
-    let (officers, mut command) = (&run.cluster.officers, run.desk().command(&words(&format!("audit {line}"))));
-    command.arg("--officer").arg(&officers.files[officer]).arg("--passphrase-file").arg(&officers.passphrase_file);
-    command.ends(code)
 }
 
 /// Returns the signatures that a search found, and fails if any other row is not of an `allowed` kind.
@@ -156,10 +135,15 @@ fn signatures(ended: &Ended, allowed: &[&str]) -> anyhow::Result<Vec<Value>> {
 
 /// Searches for signatures at the holder's terminal, with its platform's certificate.
 pub(crate) fn by_card(run: &Running, holder: &Holder, more: &[&str]) -> anyhow::Result<Ended> {
-    let platform = &run.cluster.identity(holder.client).files;
-    let mut command = Desk { run }.command(&["audit", "search", "--kind", "signature", "--json"]);
-    command.env("WARIFU_CERT", &platform.certificate).env("WARIFU_KEY", &platform.key);
+    let mut command = run.warifu_at(holder.client, "audit search --kind signature --json");
     Ended::of(command.arg("--card").arg(&holder.card_file).arg("--pin-file").arg(&holder.pin_file).args(more))
+}
+
+/// Returns the first thousand events of a node's audit log.
+pub(super) async fn events_at(run: &Running, id: NodeId) -> anyhow::Result<Vec<AuditEvent>> {
+    let reply = admin::ask(&run.cluster.admin_socket(id), &AdminRequest::Audit { from: 0, limit: 1000 }).await?;
+    let AdminReply::Audit(entries) = reply else { anyhow::bail!("no entries: {reply:?}") };
+    Ok(entries.into_iter().map(|(_, entry)| entry.event).collect())
 }
 
 /// Returns the partial signatures logged so far, divided by t. This exceeds the number of documents if a slow or
@@ -167,11 +151,8 @@ pub(crate) fn by_card(run: &Running, holder: &Holder, more: &[&str]) -> anyhow::
 pub(super) async fn signatures_at_most(run: &Running) -> anyhow::Result<u64> {
     let mut shares = 0_u64;
     for id in run.cluster.running() {
-        let request = AdminRequest::Audit { from: 0, limit: 1000 };
-        let reply = warifu_node::daemon::admin::ask(&run.cluster.admin_socket(id), &request).await?;
-        let AdminReply::Audit(entries) = reply else { anyhow::bail!("no entries: {reply:?}") };
-        shares +=
-            entries.iter().filter(|(_, entry)| matches!(entry.event, AuditEvent::DocumentShare { .. })).count() as u64;
+        let is_share = |event: &&AuditEvent| matches!(event, AuditEvent::DocumentShare { .. });
+        shares += events_at(run, id).await?.iter().filter(is_share).count() as u64;
     }
     Ok(shares.div_ceil(crate::cluster::THRESHOLD.0.into()))
 }
@@ -224,10 +205,6 @@ async fn a_call_is_answered_once(run: &mut Running) -> anyhow::Result<()> {
     ensure_eq!(ask(&call).await?, Err(AuditRefusal::Replayed));
     run.cluster.stop_node(node(1));
     run.cluster.revive(READY).await?;
-    let replayed = ask(&call).await?;
-    ensure!(
-        matches!(replayed, Err(AuditRefusal::ChallengeNeeded { .. } | AuditRefusal::Expired { .. })),
-        "{replayed:?}"
-    );
+    ensure_matches!(ask(&call).await?, Err(AuditRefusal::ChallengeNeeded { .. } | AuditRefusal::Expired { .. }));
     Ok(())
 }

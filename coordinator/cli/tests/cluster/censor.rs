@@ -1,11 +1,12 @@
 //! A leader that keeps stops out of the log, as a process that does nothing else wrong.
 
+use std::io::Write as _;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{NodeId, OrderCommand};
-use warifu_testkit::Wait;
+use warifu_testkit::{Wait, node};
 use warifu_trial::cluster::LocalCluster;
 
 use crate::cluster::{READY, Running};
@@ -53,7 +54,7 @@ async fn leader_censoring_stop_is_replaced() -> anyhow::Result<()> {
         option_env!("WARIFU_WEAKENED").is_some(),
         "only `mutants` builds a program that keeps stops out of the log"
     );
-    let censor = NodeId::new(1).context("a node id")?;
+    let censor = node(1);
     let (directory, options) = Running::options(5, 3)?;
     let mut cluster = LocalCluster::found(&options)?;
     cluster.set_node_environment(censor, vec![("WARIFU_MUTANT".into(), "censor-stops".into())]);
@@ -70,13 +71,7 @@ async fn leader_censoring_stop_is_replaced() -> anyhow::Result<()> {
     while client.credential(credential).await?.state != CredentialState::Suspended {
         wait.pause().await.with_context(|| format!("the stop is not logged; the order's answer was {answer:?}"))?;
     }
-    let leads = leader(&run.cluster, NodeId::new(2).context("a node id")?).await;
+    let leads = leader(&run.cluster, node(2)).await;
     ensure!(leads != Some(censor), "the censor leads still, and has logged the stop");
-    print_duration(wait.elapsed());
-    Ok(())
-}
-
-#[expect(clippy::print_stdout, reason = "a figure that readers of the test want")]
-fn print_duration(took: Duration) {
-    println!("the stop was logged {:.1} s after it was ordered", took.as_secs_f64());
+    Ok(writeln!(std::io::stdout(), "the stop was logged {:.1} s after it was ordered", wait.elapsed().as_secs_f64())?)
 }

@@ -11,7 +11,6 @@ use warifu_document::sample;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::{DocumentKind, Policy};
 use warifu_testkit::{ensure_eq, must_signal, until};
-use warifu_trial::cluster::LocalCluster;
 
 use crate::cluster::hammer::{Hammer, SharedSession};
 use crate::cluster::{ALONE, Running, running_with_coordinators};
@@ -54,7 +53,7 @@ pub(crate) async fn code(document: &Prepared, client: &ApiClient, anchors: &[Tru
 fn status_covers_both(run: &Running) -> anyhow::Result<()> {
     let urls = run.cluster.urls();
     // The command would outlast the test if it waited for this timeout.
-    let status = || run.desk().json(&["status", "--timeout", "600", "--api", &urls.join(",")]);
+    let status = || run.json(&format!("status --timeout 600 --api {}", urls.join(",")));
     let both = status()?["coordinators"].take();
     ensure!(both[0]["roster"].is_object() && both[0]["roster"] == both[1]["roster"], "{both}");
 
@@ -80,11 +79,9 @@ async fn second_coordinator_answers_alike_after_first_fails() -> anyhow::Result<
         (run.cluster.client_of(0, doctor.client, CALL)?, run.cluster.client_of(1, doctor.client, CALL)?);
     let anchors = session.anchors.clone();
     let session = SharedSession::new(session);
-    let same = |cluster: &LocalCluster, one: &SignedDocument, other: &SignedDocument| {
-        for signed in [one, other] {
-            let report = cluster.verdict(signed.xml.as_bytes())?;
-            ensure!(report.valid, "{report}");
-        }
+    let same = |run: &Running, one: &SignedDocument, other: &SignedDocument| {
+        run.must_be_valid(&one.xml)?;
+        run.must_be_valid(&other.xml)?;
         ensure!(without_value(one).is_some(), "the document has no signature value");
         ensure!(without_value(one) == without_value(other), "one request, two documents");
         anyhow::Ok(())
@@ -92,10 +89,10 @@ async fn second_coordinator_answers_alike_after_first_fails() -> anyhow::Result<
 
     let one_by_one = session.prepare(warifu_client::clock::now())?;
     let at_first = one_by_one.sign(&first, &anchors).await?;
-    same(&run.cluster, &at_first, &one_by_one.sign(&second, &anchors).await?)?;
+    same(&run, &at_first, &one_by_one.sign(&second, &anchors).await?)?;
     let at_once = session.prepare(warifu_client::clock::now())?;
     let (left, right) = tokio::join!(at_once.sign(&first, &anchors), at_once.sign(&second, &anchors));
-    same(&run.cluster, &left?, &right?)?;
+    same(&run, &left?, &right?)?;
     // The number is spent at every coordinator.
     let key = &session.open().file.secret.key;
     let xml = sample::prescription("2439e0c5-7c1d-4512-861d-263de48417bf");
@@ -110,13 +107,13 @@ async fn second_coordinator_answers_alike_after_first_fails() -> anyhow::Result<
     until("both are ready", async || Ok(second.status().await?.reasons.is_empty())).await?;
     status_covers_both(&run)?;
 
-    let load = Hammer::start(&session, vec![run.cluster.client_of(1, doctor.client, CALL)?], &anchors);
+    let load = Hammer::start(&session, vec![run.cluster.client_of(1, doctor.client, CALL)?]);
     load.sign_on(MORE).await?;
     // A request is accepted for 18 s, and the load may take longer on a busy machine.
     let last = session.prepare(warifu_client::clock::now())?;
     let at_first = last.sign(&first, &anchors).await?;
     run.cluster.kill_coordinator(0);
-    same(&run.cluster, &at_first, &last.sign(&second, &anchors).await?)?;
+    same(&run, &at_first, &last.sign(&second, &anchors).await?)?;
     load.sign_on(MORE).await?;
     load.end_without_failure().await?;
     let unsent = session.prepare(warifu_client::clock::now())?;

@@ -8,7 +8,6 @@ use warifu_console::ConsoleConfig;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, until};
 
 use super::browser::{Browser, FORM, after};
-use super::commands::{Desk, words};
 use super::generation::by_both;
 use super::{READY, Running, running_under_the_root};
 
@@ -71,69 +70,68 @@ async fn officers_take_a_holder_off_her_imported_key() -> anyhow::Result<()> {
     let run = running_under_the_root().await?;
     let page = format!("/holders/{}", run.certified("doctor", "Dentist").await?);
     run.certified("other", "Dentist").await?;
-    let desk = Desk { run: &run };
     let operator = Officer::of(&run, 0).await?;
     let security = Officer::of(&run, 2).await?;
-    another_licence_must_be_asked_for(&desk, &operator)?;
-    desk.ends(0, &words("credential next-key --origin imported --dry-run"))?.out_has("2 planned")?;
-    desk.ends(1, &words("credential csr doctor --next"))?.err_has("next key")?;
+    another_licence_must_be_asked_for(&run, &operator)?;
+    run.ends(0, "credential next-key --origin imported --dry-run")?.out_has("2 planned")?;
+    run.ends(1, "credential csr doctor --next")?.err_has("next key")?;
     ensure_contains!(security.post("/batches/next-keys", "origin=imported&size=rsa-3072")?, "rsa-2048 → rsa-3072");
 
     // The second officer's command joins the order that the first has left in the inbox.
     ensure_contains!(security.approve(&security.post(&format!("{page}/next-key"), "")?)?, "承認待ち");
-    let report = desk.by("security-2", 0, "credential next-key doctor --wait --yes --approve-with")?.json()?;
+    let report = run.ends(0, "credential next-key doctor --wait --json +3")?.json()?;
     ensure_eq!(report["lines"][0]["status"], json!("done"));
     by_both(&run, 1, "credential next-key doctor --suite rsa-3072")?.out_has("already has a next key")?;
     ensure_contains!(security.post(&format!("{page}/cancel-next-key"), "")?, "次の鍵（rsa-2048）を取り消し");
-    desk.ends(0, &words("credential csr --next --out ."))?;
-    desk.ends(0, &words("credential csr other --out ."))?;
-    let request = fs::read_to_string(desk.path("doctor.csr"))?;
+    run.ends(0, "credential csr --next --out .")?;
+    run.ends(0, "credential csr other --out .")?;
+    let request = run.read("doctor.csr")?;
     ensure!(operator.post(&format!("{page}/next-csr"), "")?.contains(&request));
     ensure_contains!(operator.post("/batches/next-requests", "")?, "requests.zip");
     for name in ["doctor", "other"] {
         let certify = "trial-ca certify --dir cluster/trial-hpki --role Dentist --chain";
-        desk.types(0, &format!("{certify} --csr {name}.csr --out {name}.pem"))?;
+        run.ends(0, &format!("{certify} --csr {name}.csr --out {name}.pem"))?;
     }
-    desk.types(1, "credential install doctor --certificate other.pem")?.err_has("neither the present nor the next")?;
-    let review = operator.upload(&format!("{page}/certificate"), &fs::read_to_string(desk.path("doctor.pem"))?)?;
+    run.ends(1, "credential install doctor --certificate other.pem")?.err_has("neither the present nor the next")?;
+    let review = operator.upload(&format!("{page}/certificate"), &run.read("doctor.pem")?)?;
     ensure_contains!(review, "superseded");
     ensure_contains!(operator.approve(&review)?, "完了しました");
-    desk.ends(0, &words("credential install doctor --certificate doctor.pem"))?.out_has("already done")?;
+    run.ends(0, "credential install doctor --certificate doctor.pem")?.out_has("already done")?;
 
-    let show = || desk.json(&words("credential show doctor"));
+    let show = || run.json("credential show doctor");
     until("the former key is attested", async || Ok(show()?["keys"]["former"][0]["attested_by"] == json!([1, 2, 3])))
         .await?;
     ensure_eq!(show()?["origin_proved"], json!(true));
-    let owed = desk.json(&words("credential revocations"))?;
+    let owed = run.json("credential revocations")?;
     let serial = owed[0]["serial"].as_str().context("a serial number")?;
     for path in [page.as_str(), "/", "/revocations.csv"] {
         ensure!(operator.get(path)?.contains(serial), "{path}");
     }
-    desk.ends(0, &words("work --json"))?.out_has(serial)?;
-    desk.ends(2, &words("work --for nobody"))?.err_has("no officer")?;
+    run.ends(0, "work --json")?.out_has(serial)?;
+    run.ends(2, "work --for nobody")?.err_has("no officer")?;
     eventually(async || {
         ensure_contains!(operator.get("/overview")?, "/?topic=revocation");
-        desk.ends(0, &["status"])?.out_has("2 × rsa-2048 (1 imported or dealt)")
+        run.ends(0, "status")?.out_has("2 × rsa-2048 (1 imported or dealt)")
     })
     .await?;
     let epoch = show()?["credential"]["epoch"].take();
     by_both(&run, 0, "credential refresh doctor")?;
     until("the key in use is refreshed", async || Ok(show()?["credential"]["epoch"] != epoch)).await?;
-    desk.ends(0, &words("credential csr doctor --out again.csr"))?;
-    ensure!(fs::read_to_string(desk.path("again.csr"))? == request);
+    run.ends(0, "credential csr doctor --out again.csr")?;
+    ensure!(run.read("again.csr")? == request);
     Ok(())
 }
 
-fn another_licence_must_be_asked_for(desk: &Desk<'_>, operator: &Officer) -> anyhow::Result<()> {
-    desk.ends(0, &words("credential csr other --out role.req"))?;
+fn another_licence_must_be_asked_for(run: &Running, operator: &Officer) -> anyhow::Result<()> {
+    run.ends(0, "credential csr other --out role.req")?;
     let certify = "trial-ca certify --dir cluster/trial-hpki --csr role.req --role Pharmacist --chain --out role.pem";
-    desk.ends(0, &words(certify))?;
+    run.ends(0, certify)?;
     let install = "credential install other --certificate role.pem --order-out role.json";
-    desk.ends(1, &words(install))?.err_has("from Dentist to Pharmacist")?;
-    desk.ends(0, &words(&format!("{install} --change-licence")))?.err_has("CHANGES the licence")?;
-    let order: serde_json::Value = serde_json::from_slice(&fs::read(desk.path("role.json"))?)?;
+    run.ends(1, install)?.err_has("from Dentist to Pharmacist")?;
+    run.ends(0, &format!("{install} --change-licence"))?.err_has("CHANGES the licence")?;
+    let order = run.read_json("role.json")?;
     ensure!(order.to_string().contains(r#""intermediates":[""#), "the file's own intermediate CA goes with it");
-    let review = operator.upload("/batches/certificates", &fs::read_to_string(desk.path("role.pem"))?)?;
+    let review = operator.upload("/batches/certificates", &run.read("role.pem")?)?;
     ensure_contains!(review, "「歯科医師」から「薬剤師」に変わります。認証局に再発行");
     Ok(())
 }

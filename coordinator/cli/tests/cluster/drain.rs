@@ -12,7 +12,6 @@ use warifu_protocol::{DocumentKind, Policy};
 use warifu_testkit::{ensure_contains, eventually, node, until};
 use warifu_trial::cluster::{COORDINATOR_COMMAND, OpenSession};
 
-use crate::cluster::commands::words;
 use crate::cluster::{NODES, READY, Running, running_with_coordinators};
 
 impl Running {
@@ -23,8 +22,7 @@ impl Running {
 
     fn drain_coordinator(&self, place: usize, code: i32, option: &str) -> anyhow::Result<String> {
         let config = self.cluster.coordinator_directory(place).context("a coordinator")?.join("config.toml");
-        let line = format!("{COORDINATOR_COMMAND} drain --config {}{option}", config.display());
-        Ok(self.desk().ends(code, &words(&line))?.err)
+        Ok(self.ends(code, &format!("{COORDINATOR_COMMAND} drain --config {}{option}", config.display()))?.err)
     }
 }
 
@@ -73,9 +71,9 @@ async fn drain_moves_work_away_unless_none_can_take_it() -> anyhow::Result<()> {
     run.drain_coordinator(0, 0, " --cancel")?;
 
     // The nodes refuse a second document under one number.
-    let rival = prepare(&session, 2, "rival")?;
-    ensure!(rival.sign(&first, &session.anchors).await.is_err());
-    let id = RequestId::of_document(&rival.request.request).to_string();
+    let conflicting = prepare(&session, 2, "conflicting")?;
+    ensure!(conflicting.sign(&first, &session.anchors).await.is_err());
+    let id = RequestId::of_document(&conflicting.request.request).to_string();
     until("a coordinator and a node have logged the request", async || {
         let has_id = |directory: &Path| fs::read_to_string(directory.join("log")).is_ok_and(|log| log.contains(&id));
         let at_a_node = run.cluster.running().any(|site| has_id(&run.cluster.node_directory(site)));

@@ -6,18 +6,17 @@ use std::process::Command;
 
 use anyhow::{Context as _, ensure};
 use warifu_client::card::CardAlgorithm;
-use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_client::keys::TerminalKey;
 use warifu_document::sample;
-use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
 use warifu_node::replicated::raft::{AppliedPayload, entries_on_disk};
-use warifu_protocol::{AuditEvent, DocumentKind, LogEntry, NodeId, OrderCommand, SubjectFields};
-use warifu_testkit::{eventually, node};
-use warifu_trial::cluster::{Holder, LocalCluster, NewHolder};
+use warifu_protocol::{AuditEvent, DocumentKind, LogEntry, NodeId, OrderCommand};
+use warifu_testkit::{ensure_eq, eventually, node, until};
+use warifu_trial::cluster::{Holder, LocalCluster};
 
-use crate::cluster::audit_search::{audit, rsa_doctor};
-use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
+use crate::cluster::audit_search::{events_at, rsa_doctor};
+use crate::cluster::commands::{Ended, until_all_applied};
 use crate::cluster::{READY, Running, edit_toml};
-use crate::support::command::Ends as _;
+use crate::support::command::{Ends as _, must_contain};
 
 /// Entries between two snapshots: so few that the Raft log soon loses the login.
 const SNAPSHOT_ENTRIES: i64 = 8;
@@ -35,20 +34,11 @@ async fn forgetful_cluster() -> anyhow::Result<Running> {
 }
 
 async fn doctor_with_rsa_key(run: &Running) -> anyhow::Result<Holder> {
-    let subject = SubjectFields::new("JP", None, "TRIAL Ishi", "TRIAL-0001")?;
-    let key = run.unused_key();
-    let credential = run.cluster.import(&NewHolder { holder: "doctor".parse()?, subject }, key).await?;
+    let credential = run.enrolled("doctor", "TRIAL Ishi", "TRIAL-0001").await?;
     run.cluster.certify(credential, &["Medical Doctor"]).await?;
-    let (directory, terminal) = (run.directory.path().join("doctor"), TerminalKey::load(&run.clinic)?);
+    let (directory, terminal) = (run.path("doctor"), TerminalKey::load(&run.clinic)?);
     let (facility, client, card) = (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC, CardAlgorithm::RsaSha256);
-    let doctor = Holder::equip(&run.cluster, &directory, credential, facility, client, card, terminal)?;
-    run.cluster.bind(credential, &mut doctor.card()?, &doctor.pin()?).await?;
-    Ok(doctor)
-}
-
-async fn has_logged(cluster: &LocalCluster, id: NodeId, wanted: fn(&AuditEvent) -> bool) -> anyhow::Result<bool> {
-    let reply = admin::ask(&cluster.admin_socket(id), &AdminRequest::Audit { from: 0, limit: 1000 }).await?;
-    Ok(matches!(reply, AdminReply::Audit(entries) if entries.iter().any(|(_, entry)| wanted(&entry.event))))
+    run.bound(Holder::equip(&run.cluster, &directory, credential, facility, client, card, terminal)?).await
 }
 
 /// Returns the kinds of the commands that a node's Raft log still has. Reads a copy, since the node may run.
@@ -68,12 +58,11 @@ async fn signature_stays_provable_across_lifecycle_events() -> anyhow::Result<()
     let mut run = forgetful_cluster().await?;
     let all: Vec<NodeId> = (1..=5).map(node).collect();
     let doctor = doctor_with_rsa_key(&run).await?;
-    let file = |name: &str| run.directory.path().join(name);
-    let mut session = doctor.log_in(&run.cluster, &file("session.json"), KeyKind::Ed25519, 5).await?;
+    let mut session = run.log_in(&doctor, "session.json", 5).await?;
     for name in ["signed.xml", "other.xml"] {
-        fs::write(file(name), session.sign(sample::prescription(name), DocumentKind::Prescription).await?.xml)?;
+        run.write(name, session.sign(sample::prescription(name), DocumentKind::Prescription).await?.xml)?;
     }
-    let fresh = audit(&run, 0, 2, "prove signed.xml --out fresh.evidence")?;
+    let fresh = run.audit(0, "prove signed.xml --out fresh.evidence")?;
     let sites = fresh.out.lines().find(|line| line.contains("logged a partial signature")).context("sites")?;
     let named = sites.split("logged").next().unwrap_or_default().chars().filter_map(|digit| digit.to_digit(10));
     let signers: Vec<NodeId> = named.map(|number| node(number as u8)).collect();
@@ -91,18 +80,15 @@ async fn signature_stays_provable_across_lifecycle_events() -> anyhow::Result<()
     until_all_applied(&run.cluster).await?;
     for id in &all {
         let is_rotated = |event: &AuditEvent| matches!(event, AuditEvent::KekDestroyed { .. });
-        eventually(async || has_logged(&run.cluster, *id, is_rotated).await?.then_some(()).context("no rotation"))
-            .await?;
+        until("the KEK is rotated", async || Ok(events_at(&run, *id).await?.iter().any(is_rotated))).await?;
         let is_purged = async || Ok(!kinds_in_raft_log(&run.cluster.node_directory(*id))?.contains(&"session-opened"));
-        warifu_testkit::until("the login is purged", is_purged).await?;
+        until("the login is purged", is_purged).await?;
     }
 
     // Two signers lose their disks. Of the first, a copy of the archive and its keys is left.
     let (lost, data) = (&signers[..2], run.cluster.node_directory(signers[0]).join("data"));
     run.admin(lost[0].get(), "archive close")?;
-    let mut copy = Command::new("cp");
-    copy.arg("-r").args([data.join("archive"), data.join("archive-keys")]).arg(run.directory.path());
-    ensure!(copy.status()?.success());
+    Command::new("cp").arg("-r").args([data.join("archive"), data.join("archive-keys"), run.path("")]).ends(0)?;
     run.cluster.kill_all_nodes();
     for id in &all {
         let kinds = kinds_in_raft_log(&run.cluster.node_directory(*id))?;
@@ -119,56 +105,51 @@ async fn signature_stays_provable_across_lifecycle_events() -> anyhow::Result<()
     }
     // The coordinator reconnects in its own time.
     eventually(async || {
-        let _ = fs::remove_file(run.directory.path().join("live.evidence"));
-        audit(&run, 0, 2, "prove signed.xml --out live.evidence")
+        let _ = fs::remove_file(run.path("live.evidence"));
+        run.audit(0, "prove signed.xml --out live.evidence")
     })
     .await?;
 
     run.cluster.kill_all_nodes();
     run.cluster.kill_coordinator(0);
-    let desk = Desk { run: &run };
-    let ends = |code, line: &str| desk.ends(code, &words(line));
-    ends(0, "audit prove signed.xml --out copy.evidence --archive archive --keys archive-keys")?;
+    run.ends(0, "audit prove signed.xml --out copy.evidence --archive archive --keys archive-keys")?;
     for name in ["fresh", "live", "copy"] {
-        let Ended { out, .. } = ends(0, &format!("audit verify {name}.evidence --document signed.xml"))?;
+        let Ended { out, .. } = run.ends(0, &format!("audit verify {name}.evidence --document signed.xml"))?;
         let story = ["TRIAL Ishi", "My Number Card", LocalCluster::CLINIC, "operator-1 and operator-2", "RSA"];
         ensure!(out.lines().count() == 10 && story.iter().all(|part| out.contains(part)), "{name}: {out}");
     }
-    let sealed = ends(3, "audit prove signed.xml --out sealed.evidence --archive archive --json")?;
+    let sealed = run.ends(3, "audit prove signed.xml --out sealed.evidence --archive archive --json")?;
     ensure!(sealed.json()?["verdict"] == "incomplete" && sealed.err.contains("key"), "{}{}", sealed.out, sealed.err);
-    ends(1, "audit verify live.evidence --document other.xml")?.out_has("for another document")?;
-    ends(2, "audit verify live.evidence")?;
-    ends(1, "audit prove other.xml --out live.evidence --archive archive")?.err_has("exists")?;
-    fs::write(desk.path("unsigned.xml"), sample::new_prescription())?;
-    let unsigned = ends(1, "audit prove unsigned.xml --out none.evidence --archive archive")?;
-    ensure!(unsigned.err.contains("not signed") && !desk.path("none.evidence").exists(), "{}", unsigned.err);
+    run.ends(1, "audit verify live.evidence --document other.xml")?.out_has("for another document")?;
+    run.ends(2, "audit verify live.evidence")?;
+    run.ends(1, "audit prove other.xml --out live.evidence --archive archive")?.err_has("exists")?;
+    run.write("unsigned.xml", sample::new_prescription())?;
+    let unsigned = run.ends(1, "audit prove unsigned.xml --out none.evidence --archive archive")?;
+    ensure!(unsigned.err.contains("not signed") && !run.path("none.evidence").exists(), "{}", unsigned.err);
     Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_signature_is_proved_separately_with_its_coverage() -> anyhow::Result<()> {
     let run = crate::cluster::running().await?;
-    let desk = Desk { run: &run };
     let (doctor, pharmacist) = (rsa_doctor(&run).await?, run.holder("ph", "Pharmacist").await?);
     let mut session = run.log_in(&doctor, "dr.session", 5).await?;
     let good = session.sign(sample::prescription("rx-1"), DocumentKind::Prescription).await?.xml;
     run.log_in(&pharmacist, "ph.session", 5).await?;
-    fs::write(desk.path("record"), sample::dispensing(&good, "good")?)?;
+    run.write("record", sample::dispensing(&good, "good")?)?;
     run.command(pharmacist.client, "terminal sign record good --session ph.session --kind dispensing").ends(0)?;
-    desk.by("security-1", 0, "audit prove good --out good.outer --officer")?.out_has("Pharmacist")?;
-    fs::write(desk.path("bad"), fs::read_to_string(desk.path("good"))?.replacen("SigningTime>2", "SigningTime>3", 1))?;
+    run.audit(0, "prove good --out good.outer --json")?.out_has("Pharmacist")?;
+    run.write("bad", run.read("good")?.replacen("SigningTime>2", "SigningTime>3", 1))?;
     for (name, code) in [("good", 0), ("bad", 1)] {
-        desk.by("security-1", code, &format!("audit prove {name} --prescription --out {name}.inner --officer"))?;
+        run.audit(code, &format!("prove {name} --prescription --out {name}.inner --json"))?;
     }
-    let inner = desk.ends(0, &words("audit verify good.inner --document good --page page.html --roster missing"))?.out;
+    let inner = run.ends(0, "audit verify good.inner --document good --page page.html --roster missing")?.out;
     ensure!(inner.contains("Medical Doctor") && inner.contains("does not cover"), "{inner}");
-    let page = fs::read_to_string(desk.path("page.html"))?;
-    ensure!(page.contains("対象外") && page.contains("=SUM(1) &lt;b&gt;"), "{page}");
+    must_contain(&run.read("page.html")?, &["対象外", "=SUM(1) &lt;b&gt;"])?;
 
-    let by_number = desk.by("security-1", 0, "audit search --holder 1 --kind signature --officer")?.json()?;
-    ensure!(by_number["rows"][0]["holder"] == "sato", "{by_number}");
+    ensure_eq!(run.audit(0, "search --holder 1 --kind signature --json")?.json()?["rows"][0]["holder"], "sato");
     for kind in ["signatures", "certificate-listed"] {
-        desk.by("security-1", 2, &format!("audit search --kind {kind} --officer"))?;
+        run.audit(2, &format!("search --kind {kind} --json"))?;
     }
     Ok(())
 }
@@ -182,17 +163,17 @@ async fn a_thousand_equal_documents_hide_nothing_from_a_proof_or_a_sample() -> a
         [(run.holder("quiet", "Medical Doctor").await?, 1), (run.holder("busy", "Medical Doctor").await?, 1_010)];
     run.cluster.stop_node(node(3));
     run.cluster.wait_ready(READY).await?;
-    let (desk, mut busy) = (Desk { run: &run }, None);
+    let mut busy = None;
     for (doctor, documents) in doctors {
         let mut session = run.log_in(&doctor, &format!("{documents}.session"), 2_000).await?;
         for _ in 0..documents {
             let signed = session.sign(sample::prescription("rx-1"), DocumentKind::Prescription).await?;
-            fs::write(desk.path("last.xml"), signed.xml)?;
+            run.write("last.xml", signed.xml)?;
         }
         busy = Some(session.session());
     }
-    desk.by("security-1", 0, "audit prove last.xml --out last.evidence --officer")?;
-    let report = desk.by("security-1", 3, "audit report --from yesterday --to now --officer")?.json()?;
+    run.audit(0, "prove last.xml --out last.evidence --json")?;
+    let report = run.audit(3, "report --from yesterday --to now --json")?.json()?;
     let sample = &report["report"]["facts"]["sample"];
     ensure!(sample["sessions"].as_array().is_some_and(|all| all.contains(&serde_json::json!(busy))), "{sample}");
     Ok(())

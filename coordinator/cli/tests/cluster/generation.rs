@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use serde_json::{Value, json};
+use serde_json::json;
 use warifu_document::sample;
 use warifu_protocol::generation::GenerationFailure;
 use warifu_protocol::{DocumentKind, OrderCommand};
 use warifu_testkit::{ensure_contains, eventually, node, until};
 use warifu_trial::cluster::LocalCluster;
 
-use super::commands::{Desk, Ended, words};
+use super::commands::Ended;
 use super::{READY, Running, running};
 
 pub(super) const ENROL: &str = "credential enrol --holder dr-1 --common-name Iryo --serial-number 1";
@@ -36,7 +36,7 @@ pub(super) async fn generated(run: &Running, count: u64) -> anyhow::Result<()> {
 }
 
 pub(super) fn by_both(run: &Running, code: i32, line: &str) -> anyhow::Result<Ended> {
-    run.desk().types(code, &format!("{line} --json +2 +3"))
+    run.ends(code, &format!("{line} --json +2 +3"))
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -45,17 +45,15 @@ async fn generation_waits_for_absent_site_then_proves_keys() -> anyhow::Result<(
     let mut run = running().await?;
     let mut doctor = run.holder("doctor", "Medical Doctor").await?;
     by_both(&run, 2, &format!("{ENROL} --at-sites --suite rsa-4096"))?;
-    Desk { run: &run }.ends(2, &words(&format!("{ENROL} --at-sites --suite ed25519 --dry-run")))?;
+    run.ends(2, &format!("{ENROL} --at-sites --suite ed25519 --dry-run"))?;
     run.cluster.stop_node(node(3));
     let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
     let is_away = async |nodes: &[_]| Ok(client.generation().await?.is_some_and(|status| status.away == nodes));
     until("node 3 is missed", async || is_away(&[node(3)]).await).await?;
-    let desk = Desk { run: &run };
-    desk.approves("security-2", &desk.posts("security-1", ENROL)?)?;
-    let says = |line: &str, text: &str| Ok(Ended::of(&mut desk.command(&words(line)))?.out.contains(text));
-    until("the status names it", async || says("status", "waits for node(s) 3")).await?;
+    run.desk().approves("security-2", &run.desk().posts("security-1", ENROL)?)?;
+    until("the status names it", async || Ok(run.output("status")?.out.contains("waits for node(s) 3"))).await?;
     // The nodes enforce it until the log refuses it, and the CSR at the end needs that.
-    desk.by("operator-1", 1, "credential suspend dr-1 --yes --approve-with")?;
+    run.ends(1, "credential suspend dr-1 --json +0")?;
     run.cluster.start_node(node(3))?;
     generated(&run, 1).await?;
     until("no node is missed", async || is_away(&[]).await).await?;
@@ -65,38 +63,34 @@ async fn generation_waits_for_absent_site_then_proves_keys() -> anyhow::Result<(
     eventually(async || by_both(&run, 0, "credential enrol --holder doctor --common-name Ishi --serial-number 2"))
         .await?;
     generated(&run, 2).await?;
-    let desk = Desk { run: &run };
-    until("the origin is proved", async || Ok(desk.json(&words("credential show doctor"))?["origin_proved"] == true))
-        .await?;
-    let id = |holder| anyhow::Ok(desk.json(&["credential", "show", holder])?["credential"]["credential"].take());
-    doctor.credential = serde_json::from_value(id("doctor")?)?;
+    until("the origin is proved", async || Ok(run.json("credential show doctor")?["origin_proved"] == true)).await?;
+    doctor.credential = serde_json::from_value(run.shown("doctor")?["credential"].take())?;
     run.cluster.certify(doctor.credential, &["Medical Doctor"]).await?;
     run.cluster.bind(doctor.credential, &mut doctor.card()?, &doctor.pin()?).await?;
     let mut session = run.log_in(&doctor, "session.json", 5).await?;
-    fs::write(desk.path("signed.xml"), session.sign(sample::prescription("1"), DocumentKind::Prescription).await?.xml)?;
+    run.write("signed.xml", session.sign(sample::prescription("1"), DocumentKind::Prescription).await?.xml)?;
     // The evidence must get its proof from the second archive.
-    damage(&proof_file(&desk, 1, &doctor.credential.to_string()))?;
-    evidence_has_the_origin(&desk)?;
+    damage(&proof_file(&run, 1, &doctor.credential.to_string()))?;
+    evidence_has_the_origin(&run)?;
 
     // The first proof is in the archives alone.
-    let first: String = serde_json::from_value(id("dr-1")?)?;
-    let files = [1, 2, 3].map(|site| proof_file(&desk, site, &first));
+    let first: String = serde_json::from_value(run.shown("dr-1")?["credential"].take())?;
+    let files = [1, 2, 3].map(|site| proof_file(&run, site, &first));
     let proof = fs::read(&files[0])?;
     files.iter().try_for_each(|file| damage(file))?;
-    desk.ends(3, &words("credential csr dr-1"))?.err_has("proof of origin")?;
-    desk.ends(0, &words("credential show dr-1"))?.out_has("NOT VERIFIED")?;
-    desk.by("security-1", 0, "audit report --from yesterday --to now --out report.html --officer")?;
-    let report = fs::read_to_string(desk.path("report.html"))?;
-    ensure_contains!(report, "Of 2 RSA keys that are recorded as generated, 1 have");
+    run.ends(3, "credential csr dr-1")?.err_has("proof of origin")?;
+    run.ends(0, "credential show dr-1")?.out_has("NOT VERIFIED")?;
+    run.audit(0, "report --from yesterday --to now --out report.html --json")?;
+    ensure_contains!(run.read("report.html")?, "Of 2 RSA keys that are recorded as generated, 1 have");
     fs::write(&files[1], &proof)?;
     run.cluster.stop_node(node(3));
     run.cluster.start_node(node(3))?;
     until("node 3 restores its proof", async || Ok(fs::read(&files[2])? == proof)).await?;
-    Desk { run: &run }.json(&words("credential csr dr-1")).map(drop)
+    run.json("credential csr dr-1").map(drop)
 }
 
-fn proof_file(desk: &Desk<'_>, site: u8, credential: &str) -> PathBuf {
-    desk.path(&format!("cluster/node-{site}/data/archive/origins/{credential:.2}/{credential}.proof"))
+fn proof_file(run: &Running, site: u8, credential: &str) -> PathBuf {
+    run.path(format!("cluster/node-{site}/data/archive/origins/{credential:.2}/{credential}.proof"))
 }
 
 fn damage(file: &Path) -> anyhow::Result<()> {
@@ -105,26 +99,26 @@ fn damage(file: &Path) -> anyhow::Result<()> {
     Ok(fs::write(file, proof)?)
 }
 
-fn evidence_has_the_origin(desk: &Desk<'_>) -> anyhow::Result<()> {
-    desk.by("security-1", 0, "audit prove signed.xml --out live.evidence --officer")?;
+fn evidence_has_the_origin(run: &Running) -> anyhow::Result<()> {
+    run.audit(0, "prove signed.xml --out live.evidence --json")?;
     let mut copies = String::new();
     for site in [1, 2] {
-        desk.run.admin(site, "archive close")?;
+        run.admin(site, "archive close")?;
         copies += &format!(" --archive cluster/node-{site}/data/archive --keys cluster/node-{site}/data/archive-keys");
     }
-    desk.ends(0, &words(&format!("audit prove signed.xml --out copy.evidence{copies}")))?;
-    let mut evidence: Value = serde_json::from_slice(&fs::read(desk.path("live.evidence"))?)?;
+    run.ends(0, &format!("audit prove signed.xml --out copy.evidence{copies}"))?;
+    let mut evidence = run.read_json("live.evidence")?;
     evidence["origin"]["epoch"] = json!(99);
-    fs::write(desk.path("false.evidence"), evidence.to_string())?;
+    run.write("false.evidence", evidence.to_string())?;
     evidence["origin"].take();
-    fs::write(desk.path("bare.evidence"), evidence.to_string())?;
+    run.write("bare.evidence", evidence.to_string())?;
     for (name, code, text) in [
         ("live", 0, "never whole"),
         ("copy", 0, "never whole"),
         ("false", 1, "did not confirm"),
         ("bare", 0, "dealt or imported"),
     ] {
-        desk.types(code, &format!("audit verify {name}.evidence --document signed.xml --json"))?.out_has(text)?;
+        run.ends(code, &format!("audit verify {name}.evidence --document signed.xml --json"))?.out_has(text)?;
     }
     Ok(())
 }

@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use tokio::time::Instant;
 use warifu_api::ApiClient;
 use warifu_client::terminal::{Prepared, TerminalError};
-use warifu_document::sample;
 use warifu_pki::TrustAnchor;
 use warifu_protocol::health::KeyAlgorithm;
 use warifu_protocol::{DocumentKind, SessionId, SignedRequest, UnixMillis};
 use warifu_testkit::until;
 use warifu_trial::cluster::{Call, LoadGenerator, OpenSession};
+
+use crate::cluster::prescription;
 
 /// Rest between two documents of one platform: some are always under way, and the machine has room for the nodes.
 const REST: Duration = Duration::from_millis(60);
@@ -24,15 +26,8 @@ pub(crate) struct SharedSession {
     next: AtomicU32,
 }
 
-/// One document that a platform asked for.
-pub(crate) struct Asked {
-    pub(crate) sent: Instant,
-    pub(crate) answered: Instant,
-    pub(crate) outcome: Outcome,
-}
-
 /// Signed and verified, or why not.
-type Outcome = Result<(), String>;
+pub(crate) type Outcome = Result<(), String>;
 
 /// Platforms at work.
 pub(crate) struct Hammer(Vec<LoadGenerator<Outcome>>);
@@ -53,8 +48,7 @@ impl SharedSession {
     /// A request for a new document under the next number.
     pub(crate) fn prepare(&self, now: UnixMillis) -> Result<Prepared, TerminalError> {
         let seq = self.next.fetch_add(1, Ordering::SeqCst);
-        let xml = sample::prescription(&format!("1439e0c5-7c1d-4512-861d-{seq:012}"));
-        Prepared::new(xml, DocumentKind::Prescription, self.id(), seq, &self.session.file.secret.key, now)
+        Prepared::new(prescription(seq), DocumentKind::Prescription, self.id(), seq, &self.session.file.secret.key, now)
     }
 
     /// A request under the next number, as a coordinator sees it, with a signing time that nodes take for as long as
@@ -67,12 +61,12 @@ impl SharedSession {
 
 impl Hammer {
     /// One platform at each of these coordinators.
-    pub(crate) fn start(session: &Arc<SharedSession>, clients: Vec<ApiClient>, anchors: &[TrustAnchor]) -> Self {
+    pub(crate) fn start(session: &Arc<SharedSession>, clients: Vec<ApiClient>) -> Self {
         // A refusal comes at once, and goes on for as long as a stop drains.
         let rest_after = |call: &Call<Outcome>| Some(if call.outcome.is_ok() { REST } else { 8 * REST });
         let start_platform = |client: ApiClient| {
             let session = Arc::clone(session);
-            let anchors: Arc<[TrustAnchor]> = anchors.into();
+            let anchors: Arc<[TrustAnchor]> = session.open().anchors.as_slice().into();
             LoadGenerator::closed_loop(rest_after, move || {
                 let prepared = session.prepare(warifu_client::clock::now()).expect("a document");
                 Some(sign(prepared, client.clone(), Arc::clone(&anchors)))
@@ -94,7 +88,7 @@ impl Hammer {
 
     /// How many were asked for after an instant and refused.
     pub(crate) fn refused_since(&self, instant: Instant) -> usize {
-        let is_refused = |call: &Call<Outcome>| call.scheduled.into_std() > instant && call.outcome.is_err();
+        let is_refused = |call: &Call<Outcome>| call.scheduled > instant && call.outcome.is_err();
         self.0.iter().map(|platform| platform.count(is_refused)).sum()
     }
 
@@ -106,15 +100,13 @@ impl Hammer {
     }
 
     /// Ends, with everything that was asked.
-    pub(crate) async fn end(self) -> Vec<Asked> {
+    pub(crate) async fn end(self) -> Vec<Call<Outcome>> {
         self.0.iter().for_each(LoadGenerator::stop);
         let mut asked = Vec::new();
         for platform in self.0 {
-            for Call { scheduled, ended, outcome } in platform.join().await.expect("a platform does not fail") {
-                asked.push(Asked { sent: scheduled.into_std(), answered: ended.into_std(), outcome });
-            }
+            asked.extend(platform.join().await.expect("a platform does not fail"));
         }
-        asked.sort_by_key(|asked| asked.answered);
+        asked.sort_by_key(|call| call.ended);
         asked
     }
 }

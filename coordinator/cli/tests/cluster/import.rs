@@ -4,24 +4,25 @@ use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt as _;
 
 use anyhow::{Context as _, ensure};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
 use ed25519_dalek::SigningKey;
 use ed25519_dalek::pkcs8::EncodePrivateKey as _;
 use warifu_testkit::ensure_eq;
 use warifu_trial::cluster::LocalCluster;
 
-use crate::cluster::commands::Desk;
-use crate::cluster::{READY, running};
-use crate::support::command::{Ended, write_secret};
+use crate::cluster::{READY, Running, running};
+use crate::support::command::{Ended, must_contain, write_secret};
 
 const SEED: [u8; 32] = *b"\x8a\x01irregular as a die would have\xff";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn imported_key_signs_while_marked_as_imported() -> anyhow::Result<()> {
     let run = running().await?;
-    let (desk, key) = (run.desk(), SigningKey::from_bytes(&SEED));
-    what_is_no_seed_is_refused_before_anything_is_written(&desk)?;
+    let key = SigningKey::from_bytes(&SEED);
+    what_is_no_seed_is_refused_before_anything_is_written(&run)?;
     write_secret(&run.path("seed.pem"), pem::encode(&pem::Pem::new("PRIVATE KEY", key.to_pkcs8_der()?.as_bytes())))?;
-    let written = import(&desk, 0, "dr-old --seed seed.pem --order-out import.json --packets-out import.packets")?;
+    let written = import(&run, 0, "dr-old --seed seed.pem --order-out import.json --packets-out import.packets")?;
     for file in ["import.json", "import.packets"] {
         must_not_hold_the_seed(file, &std::fs::read(run.path(file))?);
     }
@@ -31,16 +32,16 @@ async fn imported_key_signs_while_marked_as_imported() -> anyhow::Result<()> {
 
     // Nothing goes without both officers and the packets.
     let submit = "officer submit --json --order import.json --packets import.packets";
-    desk.types(2, "officer submit --json --order import.json")?.says("--packets")?;
-    desk.types(1, submit)?.says("approvals")?;
-    desk.approve("import.json", &[2, 3])?;
+    run.ends(2, "officer submit --json --order import.json")?.says("--packets")?;
+    run.ends(1, submit)?.says("approvals")?;
+    run.approve("import.json", &[2, 3])?;
     // Again is no harm: whoever does not know how it ended submits the same files again.
     for _ in 0..2 {
-        let answer = desk.types(0, submit)?.json()?;
+        let answer = run.ends(0, submit)?.json()?;
         ensure!(answer["applied"]["CeremonyStarted"].is_string(), "{answer}");
     }
 
-    let listed = desk.credential_of("dr-old")?;
+    let listed = run.desk().credential_of("dr-old")?;
     ensure_eq!(listed["origin"]["imported"]["officers"][0], "security-1");
     let credential = listed["credential"].as_str().context("an id")?.parse()?;
     run.cluster.certify(credential, &["Medical Doctor"]).await?;
@@ -49,21 +50,20 @@ async fn imported_key_signs_while_marked_as_imported() -> anyhow::Result<()> {
     ensure!(certificate.as_slice().windows(own.len()).any(|window| window == own), "it certifies another key");
     run.sign_as(&run.with_card("dr-old", credential).await?, "signed").await?;
 
-    let details = desk.types(0, &format!("credential show {credential}"))?;
-    details.out_has("IMPORTED by order")?;
-    details.out_has("security-1, security-2")?;
-    desk.types(0, "credential list")?.out_has("imported")?;
+    let shown = run.ends(0, &format!("credential show {credential}"))?.out;
+    must_contain(&shown, &["IMPORTED by order", "security-1, security-2"])?;
+    run.ends(0, "credential list")?.out_has("imported")?;
 
     // The same key for somebody else, at once with both officers' keys.
-    import(&desk, 1, "dr-new --seed seed.pem --packets-out again.packets +2 +3")?.says(&credential.to_string())
+    import(&run, 1, "dr-new --seed seed.pem --packets-out again.packets +2 +3")?.says(&credential.to_string())
 }
 
-fn what_is_no_seed_is_refused_before_anything_is_written(desk: &Desk<'_>) -> anyhow::Result<()> {
-    write_secret(&desk.path("zeros"), [0; 32])?;
-    write_secret(&desk.path("short"), &SEED[1..])?;
-    write_secret(&desk.path("vector"), "9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60\n")?;
-    std::fs::write(desk.path("exposed"), SEED)?;
-    std::fs::set_permissions(desk.path("exposed"), Permissions::from_mode(0o644))?;
+fn what_is_no_seed_is_refused_before_anything_is_written(run: &Running) -> anyhow::Result<()> {
+    write_secret(&run.path("zeros"), [0; 32])?;
+    write_secret(&run.path("short"), &SEED[1..])?;
+    write_secret(&run.path("vector"), "9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60\n")?;
+    run.write("exposed", SEED)?;
+    std::fs::set_permissions(run.path("exposed"), Permissions::from_mode(0o644))?;
     for (file, says) in [
         ("zeros", "weak"),
         ("short", "32 bytes"),
@@ -71,30 +71,24 @@ fn what_is_no_seed_is_refused_before_anything_is_written(desk: &Desk<'_>) -> any
         ("exposed", "other users can read"),
         ("absent", "cannot read"),
     ] {
-        import(desk, 1, &format!("dr-1 --seed {file} --order-out never.json --packets-out never.packets"))?
+        import(run, 1, &format!("dr-1 --seed {file} --order-out never.json --packets-out never.packets"))?
             .says(says)?;
-        ensure!(!desk.path("never.json").exists() && !desk.path("never.packets").exists(), "{file} was written");
+        ensure!(!run.path("never.json").exists() && !run.path("never.packets").exists(), "{file} was written");
     }
     // A terminal is asked; anything else must say where the seed is.
-    import(desk, 1, "dr-1")?.says("--seed")
+    import(run, 1, "dr-1")?.says("--seed")
 }
 
 /// Runs `warifu credential import` with a holder and further options.
-fn import(desk: &Desk<'_>, code: i32, line: &str) -> anyhow::Result<Ended> {
-    desk.types(code, &format!("credential import --common-name Hanako --serial-number OLD-1 --holder {line}"))
+fn import(run: &Running, code: i32, line: &str) -> anyhow::Result<Ended> {
+    run.ends(code, &format!("credential import --common-name Hanako --serial-number OLD-1 --holder {line}"))
 }
 
 #[track_caller]
 fn must_not_hold_the_seed(what: &str, content: &[u8]) {
-    use base64::Engine as _;
     let scalar = SigningKey::from_bytes(&SEED).to_scalar().to_bytes();
     for secret in [SEED, scalar] {
-        let forms = [
-            secret.to_vec(),
-            hex::encode(secret).into_bytes(),
-            base64::engine::general_purpose::STANDARD.encode(secret).into_bytes(),
-        ];
-        for form in forms {
+        for form in [secret.to_vec(), hex::encode(secret).into_bytes(), BASE64.encode(secret).into_bytes()] {
             assert!(!content.windows(form.len()).any(|window| window == form), "{what} holds the key");
         }
     }

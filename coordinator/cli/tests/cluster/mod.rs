@@ -16,6 +16,7 @@ mod desk_reads;
 mod desk_renewal;
 mod drain;
 mod evidence;
+mod faketime;
 mod former_keys;
 mod generation;
 mod hammer;
@@ -41,23 +42,27 @@ mod token;
 mod versions;
 mod week;
 
-use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
+use std::{fs, io};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
+use serde_json::Value;
 use tokio::sync::Mutex;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_document::sample;
+use warifu_pki::CertificateSerial;
+use warifu_protocol::directory::Naming;
 use warifu_protocol::genesis::FORMAT_LEGACY;
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::{CredentialId, KeyRules, Policy, SubjectFields, Threshold};
+use warifu_protocol::{CredentialId, KeyRules, OrderCommand, Policy, SubjectFields, Threshold};
 use warifu_testkit::{cluster_directory, trial_ca_keys, trial_key};
 use warifu_threshold::rsa::SecretKey;
 use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder, OpenSession};
-use warifu_trial::pki::CaKeys;
+use warifu_trial::pki::{CaKeys, RevocationReason, Revoked, list_times};
 
 use crate::support::command::WARIFU;
 
@@ -70,6 +75,7 @@ const THRESHOLD: Threshold = Threshold(2);
 const NODES: u8 = 3;
 /// The holders' keys that the test kit has. Further ones are generated.
 const STORED_KEYS: usize = 14;
+const DOCTOR: &str = "Medical Doctor";
 /// Serializes the tests in which no document may fail. Each kills processes under load, and a small machine cannot run
 /// two such loads.
 static ALONE: Mutex<()> = Mutex::const_new(());
@@ -127,6 +133,16 @@ async fn running_with_coordinators(count: u8, policy: Policy) -> anyhow::Result<
     Running::start(LocalCluster::found_with_coordinators(&options, count)?, directory).await
 }
 
+/// Replaces a text in a file.
+fn replace_in(path: &Path, from: &str, to: &str) -> io::Result<()> {
+    fs::write(path, fs::read_to_string(path)?.replace(from, to))
+}
+
+/// A document with an id of its own.
+fn prescription(number: u32) -> String {
+    sample::prescription(&format!("1439e0c5-7c1d-4512-861d-{number:012}"))
+}
+
 /// Changes a configuration file.
 fn edit_toml(path: &Path, change: impl FnOnce(&mut toml::Table)) -> anyhow::Result<()> {
     let mut table = fs::read_to_string(path)?.parse()?;
@@ -165,6 +181,18 @@ impl Running {
         self.directory.path().join(file)
     }
 
+    fn write(&self, file: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
+        fs::write(self.path(file), content)
+    }
+
+    fn read(&self, file: impl AsRef<Path>) -> io::Result<String> {
+        fs::read_to_string(self.path(file))
+    }
+
+    fn read_json(&self, file: &str) -> anyhow::Result<Value> {
+        Ok(serde_json::from_str(&self.read(file)?)?)
+    }
+
     /// Returns a file of the first coordinator.
     fn coordinator_file(&self, name: &str) -> PathBuf {
         self.cluster.coordinator_directory(0).expect("a cluster has a coordinator").join(name)
@@ -180,6 +208,19 @@ impl Running {
         Ok(self.cluster.order(warifu_desk::crl::crl_command(crl, None)?, Some(crl)).await.map(drop)?)
     }
 
+    /// Returns the CRL that says that this card was renewed.
+    fn superseding_crl(&self, serial: CertificateSerial) -> anyhow::Result<Vec<u8>> {
+        let (from, until) = list_times(warifu_client::clock::now());
+        let entry = Revoked { serial, since: from, reason: RevocationReason::Superseded };
+        Ok(self.cluster.jpki.authority().dated_crl(None, 2, &[entry], from, until)?)
+    }
+
+    fn must_be_valid(&self, document: impl AsRef<[u8]>) -> anyhow::Result<()> {
+        let report = self.cluster.verdict(document.as_ref())?;
+        ensure!(report.valid, "{report}");
+        Ok(())
+    }
+
     /// Opens a session, and keeps it in this file.
     async fn log_in(&self, holder: &Holder, file: &str, signatures: u32) -> anyhow::Result<OpenSession> {
         Ok(holder.log_in(&self.cluster, &self.path(file), KeyKind::Ed25519, signatures).await?)
@@ -192,16 +233,23 @@ impl Running {
         }
     }
 
-    /// Enrols and certifies one holder.
-    async fn certified(&self, name: &str, role: &str) -> anyhow::Result<CredentialId> {
-        let holder = NewHolder {
-            holder: name.parse()?,
-            subject: SubjectFields::new("JP", None, format!("TRIAL {name}"), name)?,
-        };
-        let credential = match self.algorithm {
+    /// Gives a holder a key, and returns her credential.
+    async fn enrolled(&self, holder: &str, name: &str, serial: &str) -> anyhow::Result<CredentialId> {
+        let holder = NewHolder { holder: holder.parse()?, subject: SubjectFields::new("JP", None, name, serial)? };
+        Ok(match self.algorithm {
             KeyAlgorithm::Rsa => self.cluster.import(&holder, self.unused_key()).await?,
             KeyAlgorithm::Ed25519 => self.cluster.enrol(&[holder]).await?[0],
-        };
+        })
+    }
+
+    async fn record_name(&self, credential: CredentialId, kanji: &str) -> anyhow::Result<()> {
+        let names = vec![Naming::Holder { credential, kanji: Some(kanji.parse()?), kana: None }];
+        Ok(self.cluster.order(OrderCommand::RecordNames { names, with_keys: false }, None).await.map(drop)?)
+    }
+
+    /// Enrols and certifies one holder.
+    async fn certified(&self, name: &str, role: &str) -> anyhow::Result<CredentialId> {
+        let credential = self.enrolled(name, &format!("TRIAL {name}"), name).await?;
         self.cluster.certify(credential, &[role]).await?;
         Ok(credential)
     }

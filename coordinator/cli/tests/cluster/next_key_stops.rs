@@ -6,9 +6,7 @@ use warifu_testkit::{ensure_contains, ensure_eq};
 use warifu_threshold::rsa::KeySize;
 
 use crate::cluster::commands::until_all_applied;
-use crate::cluster::running_under_the_root;
-
-const DOCTOR: &str = "Medical Doctor";
+use crate::cluster::{DOCTOR, running_under_the_root};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]

@@ -5,13 +5,12 @@ use std::time::Duration;
 use anyhow::Context as _;
 use warifu_api::ApiError;
 use warifu_client::terminal::{Prepared, TerminalError};
-use warifu_document::sample;
+use warifu_protocol::DocumentKind;
 use warifu_protocol::limits::DAY_MILLIS;
-use warifu_protocol::{DocumentKind, NodeId};
-use warifu_testkit::{Wait, ensure_eq, http, until, until_some};
+use warifu_testkit::{Wait, ensure_eq, http, node, until, until_some};
 
-use crate::cluster::commands::{Desk, until_all_applied};
-use crate::cluster::{Running, running};
+use crate::cluster::commands::until_all_applied;
+use crate::cluster::{Running, prescription, running};
 
 /// The lifetimes of a CRL that is to go stale. One that expires on its way is rightly refused, so the next gets longer.
 const SHORT_MILLIS: [u64; 3] = [2_000, 8_000, 32_000];
@@ -26,7 +25,6 @@ pub(super) async fn page(run: &Running, path: &str) -> anyhow::Result<String> {
 /// Waits until command, page and metrics all say whether documents are signed, and the command gives all `reasons`.
 /// The verdict can come first: a signing call to a dead node fails before its next status probe does.
 async fn until_all_say(run: &Running, possible: bool, reasons: &[&str]) -> anyhow::Result<()> {
-    let desk = Desk { run };
     let wait = Wait::at_most(TOLD).every(Duration::from_millis(200));
     let (exit, verdict, status) = if possible {
         (0, "signing is possible", "200 OK")
@@ -35,7 +33,7 @@ async fn until_all_say(run: &Running, possible: bool, reasons: &[&str]) -> anyho
     };
     let metric = format!("warifu_coordinator_signing_possible {}\n", u8::from(possible));
     loop {
-        let told = crate::cluster::commands::Ended::of(&mut desk.command(&["status"]))?;
+        let told = run.output("status")?;
         let (ready, metrics) = (page(run, "/readyz").await?, page(run, "/metrics").await?);
         let is_told = told.code == Some(exit)
             && told.out.contains(verdict)
@@ -74,9 +72,8 @@ async fn status_outputs_agree_on_signing_readiness() -> anyhow::Result<()> {
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let session = run.log_in(&doctor, "session.json", 9).await?;
     let signs = async |seq: u32| -> anyhow::Result<String> {
-        let document = sample::prescription(&format!("1439e0c5-7c1d-4512-861d-{seq:012}"));
         let (kind, key) = (DocumentKind::Prescription, &session.file.secret.key);
-        let request = Prepared::new(document, kind, session.session(), seq, key, warifu_client::clock::now())?;
+        let request = Prepared::new(prescription(seq), kind, session.session(), seq, key, warifu_client::clock::now())?;
         match request.sign(&session.client, &session.anchors).await {
             Ok(_) => Ok("signed".to_owned()),
             Err(TerminalError::Refused { problem }) => Ok(problem.code().to_owned()),
@@ -107,9 +104,7 @@ async fn status_outputs_agree_on_signing_readiness() -> anyhow::Result<()> {
     ensure_eq!(signs(3).await?, "signed");
     until_all_say(&run, true, &["site 1 keeps no journal", "site 3 has its KEK on the data disk"]).await?;
 
-    for number in [2, 3] {
-        run.cluster.kill_node(NodeId::new(number).context("a node id")?);
-    }
+    [2, 3].into_iter().for_each(|site| run.cluster.kill_node(node(site)));
     until_all_say(&run, false, &["a signature needs 2", "node 3 does not respond"]).await?;
     ensure_eq!(signs(4).await?, "signers-unavailable");
     Ok(())

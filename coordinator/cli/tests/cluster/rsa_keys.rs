@@ -11,9 +11,9 @@ use warifu_protocol::limits::RSA_REQUEST_AGE_MILLIS_MAX;
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::list_times;
 
-use crate::cluster::commands::{Ended, words};
+use crate::cluster::commands::Ended;
 use crate::cluster::{Running, running};
-use crate::support::command::Ends as _;
+use crate::support::command::{Ends as _, must_contain};
 
 /// The report's words for a key that signs in a cluster without journals.
 const IN_USE: &str = ": the key is in use, but the sites make no backup points";
@@ -38,27 +38,24 @@ async fn signs(run: &Running, holder: &str) -> anyhow::Result<()> {
 
     // A request without an answer, too old for an RSA key and not for the policy, is replaced within one command.
     let xml = warifu_document::sample::new_prescription();
-    std::fs::write(run.path("unanswered.xml"), &xml)?;
+    run.write("unanswered.xml", &xml)?;
     let sent = warifu_client::clock::now().minus(RSA_REQUEST_AGE_MILLIS_MAX + 1_000);
     session.file.prepare(Draft::new(xml, DocumentKind::Prescription), sent)?;
     drop(session.file);
     let sign = format!("terminal sign --kind prescription --session {holder}/session.json unanswered.xml {holder}/out");
-    let signed = run.command(doctor.client, &sign).ends(0)?;
-    signed.out_has("too old to resend it")?;
-    signed.out_has("as request 3")
+    must_contain(&run.command(doctor.client, &sign).ends(0)?.out, &["too old to resend it", "as request 3"])
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
 async fn repeated_directory_import_takes_only_new_keys() -> anyhow::Result<()> {
     let run = running().await?;
-    let (desk, keys) = (run.desk(), run.path("second-keys"));
+    let keys = run.path("second-keys");
     deposit(&run, &keys, "dr-1")?;
     deposit(&run, &keys, "dr-2")?;
-    let import = |code| desk.types(code, "credential import --rsa-key second-keys +2 +3");
-    let first = import(0)?;
-    ["EXISTED AS COMPLETE PRIVATE KEYS", "dr-1", "dr-2"].iter().try_for_each(|part| first.out_has(part))?;
-    let view = desk.credential_of("dr-1")?;
+    let import = |code| run.ends(code, "credential import --rsa-key second-keys +2 +3");
+    must_contain(&import(0)?.out, &["EXISTED AS COMPLETE PRIVATE KEYS", "dr-1", "dr-2"])?;
+    let view = run.desk().credential_of("dr-1")?;
     ensure!(view["origin"]["imported"]["officers"][1] == "security-2" && view["certificate"].is_string(), "{view}");
     signs(&run, "dr-1").await?;
 
@@ -70,18 +67,17 @@ async fn repeated_directory_import_takes_only_new_keys() -> anyhow::Result<()> {
 
     // The officers approve elsewhere, and the keys come with the order.
     deposit(&run, &run.path("later"), "dr-4")?;
-    desk.types(0, "credential import --rsa-key later --order-out deal.json")?;
-    desk.approve("deal.json", &[2, 3])?;
-    desk.types(2, "officer submit --order deal.json")?.err_has("--rsa-key")?;
-    let said = desk.types(0, "officer submit --order deal.json --rsa-key later")?.out;
+    run.ends(0, "credential import --rsa-key later --order-out deal.json")?;
+    run.approve("deal.json", &[2, 3])?;
+    run.ends(2, "officer submit --order deal.json")?.err_has("--rsa-key")?;
+    let said = run.ends(0, "officer submit --order deal.json --rsa-key later")?.out;
     ensure!(said.contains(IN_USE) && said.contains("1 of 1 files"), "{said}");
     ensure!(!said.contains("destroy"), "no backup has the key: {said}");
     signs(&run, "dr-4").await?;
 
     // Another key for a holder who has one.
     deposit(&run, &keys, "dr-2")?;
-    let said = import(1)?.err;
-    ensure!(said.contains("dr-2") && said.contains("another key"), "{said}");
+    must_contain(&import(1)?.err, &["dr-2", "another key"])?;
     bad_files_are_named_at_once_and_can_be_skipped(&run, &keys).await
 }
 
@@ -100,11 +96,8 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
     for ending in ["pem", "crt"] {
         std::fs::rename(keys.join(format!("dr-3.{ending}")), keys.join(format!("dr-8.{ending}")))?;
     }
-    let desk = run.desk();
-    let import = |keys: &Path, more: &str| {
-        Ended::of(desk.command(&words(&format!("credential import --rsa-key . {more}"))).current_dir(keys))
-    };
-    let dry = import(keys, "--dry-run --json")?;
+    let import = |more: &str| Ended::of(run.warifu(&format!("credential import --rsa-key . {more}")).current_dir(keys));
+    let dry = import("--dry-run --json")?;
     let preview = dry.json()?;
     ensure!(dry.code == Some(1) && preview["to_import"].as_array().map(Vec::len) == Some(1), "{preview}");
     ensure!(preview.get("crls_not_checked").is_none(), "{preview}");
@@ -114,32 +107,32 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
         "dr-6.pem`: no key",
         "dr-8.pem`: its key already belongs to credential",
     ] {
-        ensure!(dry.err.contains(says), "{says}: {}", dry.err);
+        dry.err_has(says)?;
     }
-    let Ended { code, out: said, err } = import(keys, "--skip-bad +2 +3")?;
+    let Ended { code, out: said, err } = import("--skip-bad +2 +3")?;
     ensure!(code == Some(0), "{said}{err}");
     let in_use: Vec<&str> = said.lines().filter_map(|line| Some(line.split_once(IN_USE)?.0)).collect();
     ensure!(in_use == ["KEEP `./dr-1.pem`", "KEEP `./dr-7.pem`"], "{said}");
     ensure!(said.contains("KEEP `./dr-5.pem`") && said.contains("2 of 6 files"), "{said}");
-    ensure!(desk.credential_of("dr-5").is_err());
-    desk.types(0, "credential list")?.out_has("rsa-2048")?;
+    ensure!(run.desk().credential_of("dr-5").is_err());
+    run.ends(0, "credential list")?.out_has("rsa-2048")?;
 
     // A key whose certificate is revoked while its order waits is not dealt.
-    let late = run.directory.path().join("late");
+    let late = run.path("late");
     deposit(run, &late, "dr-9")?;
-    desk.types(0, "credential import --rsa-key late --order-out late/.order.json")?;
+    run.ends(0, "credential import --rsa-key late --order-out late/.order.json")?;
     revoke("dr-9", &late, 3).await?;
-    desk.approve("late/.order.json", &[2, 3])?;
+    run.approve("late/.order.json", &[2, 3])?;
     ensure!(late.join(".order.json").metadata()?.permissions().mode() & 0o077 == 0, "the order names a holder");
-    let submit = || Ended::of(&mut desk.command(&words("officer submit --order late/.order.json --rsa-key late")));
+    let submit = || run.output("officer submit --order late/.order.json --rsa-key late");
     let ended = submit()?;
-    ensure!(ended.code == Some(1) && desk.credential_of("dr-9").is_err(), "{ended:?}");
+    ensure!(ended.code == Some(1) && run.desk().credential_of("dr-9").is_err(), "{ended:?}");
     ended.err_has("dr-9.pem`: its certificate is revoked")?;
     ended.err_has("--skip-bad")?;
 
     // A dry run names a key whose certificate was revoked after its import, and no key that is in use.
     revoke("dr-7", keys, 4).await?;
-    let dry = import(keys, "--dry-run")?;
+    let dry = import("--dry-run")?;
     dry.out_has("KEEP `./dr-7.pem`: the credential of holder dr-7 is suspended")?;
     ensure!(!dry.out.contains("dr-1.pem"), "{}", dry.out);
 
@@ -151,11 +144,11 @@ async fn bad_files_are_named_at_once_and_can_be_skipped(run: &Running, keys: &Pa
 }
 
 fn a_file_is_kept_until_its_certificate_is_installed(run: &Running) -> anyhow::Result<()> {
-    let keys = run.directory.path().join("uncertified");
+    let keys = run.path("uncertified");
     deposit(run, &keys, "dr-10")?;
-    let line = words("credential import --rsa-key dr-10.pem --holder dr-10 --serial-number dr-10 +2 +3");
-    let import = || Ended::of(run.desk().command(&line).args(["--common-name", "TRIAL dr-10"]).current_dir(&keys));
-    let (beside, away) = (keys.join("dr-10.crt"), run.directory.path().join("dr-10.crt"));
+    let line = "credential import --rsa-key dr-10.pem --holder dr-10 --serial-number dr-10 +2 +3";
+    let import = || Ended::of(run.warifu(line).args(["--common-name", "TRIAL dr-10"]).current_dir(&keys));
+    let (beside, away) = (keys.join("dr-10.crt"), run.path("dr-10.crt"));
     std::fs::rename(&beside, &away)?;
     let ended = import()?;
     ended.err_has("1 key(s) come WITHOUT A CERTIFICATE")?;
@@ -171,8 +164,8 @@ fn a_file_is_kept_until_its_certificate_is_installed(run: &Running) -> anyhow::R
 async fn dealt_rsa_key_is_forgotten_after_dealing() -> anyhow::Result<()> {
     let run = running().await?;
     let enrol = "credential enrol --deal --suite rsa-3072 --holder dr-1 --serial-number 1 --common-name Ishi";
-    run.desk().types(1, enrol)?.err_has("--approve-with")?;
-    run.desk().types(0, &format!("{enrol} +2 +3"))?;
+    run.ends(1, enrol)?.err_has("--approve-with")?;
+    run.ends(0, &format!("{enrol} +2 +3"))?;
     let status = Ended::of(&mut run.command(LocalCluster::CLIENT_OPERATIONS, "status"))?;
     status.err_has("warning: the role security officer has no reserve")?;
     let view = run.desk().credential_of("dr-1")?;

@@ -8,12 +8,7 @@ use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_trial::cluster::{LocalCluster, OpenSession};
 
 use crate::cluster::coordinators::code;
-use crate::cluster::{Running, running_under};
-
-/// A document with an id of its own.
-fn prescription(number: u32) -> String {
-    sample::prescription(&format!("1439e0c5-7c1d-4512-861d-{number:012}"))
-}
+use crate::cluster::{Running, prescription, running_under};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn session_signs_only_within_its_scope() -> anyhow::Result<()> {
@@ -21,9 +16,8 @@ async fn session_signs_only_within_its_scope() -> anyhow::Result<()> {
     let run = running_under(crate::cluster::patient()).await?;
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let pharmacist = run.holder("pharmacist", "Pharmacist").await?;
-    let path = |file: &str| run.directory.path().join(file);
-    let mut session = doctor.log_in(&run.cluster, &path("doctor.json"), KeyKind::P256, 5).await?;
-    let other = pharmacist.log_in(&run.cluster, &path("pharmacist.json"), KeyKind::Ed25519, 5).await?;
+    let mut session = doctor.log_in(&run.cluster, &run.path("doctor.json"), KeyKind::P256, 5).await?;
+    let other = run.log_in(&pharmacist, "pharmacist.json", 5).await?;
     let (id, now) = (session.session(), warifu_client::clock::now());
     let kind = DocumentKind::Prescription;
     let anchors = session.anchors.clone();
@@ -35,6 +29,7 @@ async fn session_signs_only_within_its_scope() -> anyhow::Result<()> {
     assert_eq!(code(&same, &session.client, &anchors).await, "signed", "the same request again is the same document");
 
     let prepared = Prepared::new;
+    let stranger = LocalKey::generate(KeyKind::P256)?;
     let dispensing = sample::dispensing(&signed.xml, "2439e0c5-7c1d-4512-861d-263de48417bf")?;
     let mut moved_digest = prepared(prescription(3), kind, id, 3, key, now)?;
     // Another byte of the signed element, the same id.
@@ -43,10 +38,7 @@ async fn session_signs_only_within_its_scope() -> anyhow::Result<()> {
         ("seq-used", prepared(prescription(5), kind, id, 2, key, now)?),
         ("seq-out-of-range", prepared(prescription(5), kind, id, 6, key, now)?),
         ("seq-out-of-range", prepared(prescription(5), kind, id, 0, key, now)?),
-        (
-            "request-signature-invalid",
-            prepared(prescription(5), kind, id, 3, &LocalKey::generate(KeyKind::P256)?, now)?,
-        ),
+        ("request-signature-invalid", prepared(prescription(5), kind, id, 3, &stranger, now)?),
         ("request-signature-invalid", prepared(prescription(5), kind, id, 3, &other.file.secret.key, now)?),
         ("signing-time-skew", prepared(prescription(5), kind, id, 3, key, now.minus(HOUR_MILLIS))?),
         ("signing-time-skew", prepared(prescription(5), kind, id, 3, key, now.plus(HOUR_MILLIS))?),

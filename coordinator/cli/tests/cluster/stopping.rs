@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use warifu_api::{ApiClient, SignBody, SignDocument, SignResult};
+use warifu_client::terminal::Prepared;
 use warifu_node::base::blocking;
 use warifu_node::disk::local::LocalStore;
 use warifu_node::disk::store::{Database, DatabaseOptions};
@@ -27,8 +28,7 @@ const ENDS: Duration = Duration::from_secs(20);
 
 /// Sends SIGTERM.
 fn terminate(process: Option<u32>) -> anyhow::Result<()> {
-    let process = process.context("the process runs")?.to_string();
-    warifu_testkit::must_signal("TERM", &process);
+    warifu_testkit::must_signal("TERM", process.context("the process runs")?);
     Ok(())
 }
 
@@ -50,8 +50,7 @@ async fn last_audited(cluster: &LocalCluster, id: NodeId) -> anyhow::Result<Audi
 /// Many documents for one call.
 fn batch(session: &SharedSession) -> anyhow::Result<SignBody> {
     let prepared = (0..BATCH).map(|_| session.prepare(warifu_client::clock::now()));
-    let document =
-        |prepared: warifu_client::terminal::Prepared| SignDocument { xml: prepared.xml, request: prepared.request };
+    let document = |Prepared { xml, request, .. }| SignDocument { xml, request };
     Ok(SignBody { documents: prepared.map(|prepared| prepared.map(document)).collect::<Result<_, _>>()? })
 }
 
@@ -71,9 +70,8 @@ async fn graceful_shutdown_under_load_fails_no_document() -> anyhow::Result<()> 
     let session = run.log_in(&doctor, "load.json", SIGNATURES).await?;
     let (stopping, staying) =
         (run.cluster.client_of(0, doctor.client, CALL)?, run.cluster.client_of(1, doctor.client, CALL)?);
-    let anchors = session.anchors.clone();
     let session = SharedSession::new(session);
-    let load = Hammer::start(&session, vec![staying], &anchors);
+    let load = Hammer::start(&session, vec![staying]);
     load.sign_on(MORE).await?;
 
     let node = NodeId::new(NODES).context("a node id")?;

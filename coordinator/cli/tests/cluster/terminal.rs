@@ -11,7 +11,7 @@ use warifu_protocol::CredentialId;
 use warifu_testkit::{ensure_eq, ensure_lacks, until};
 use warifu_trial::cluster::LocalCluster;
 
-use crate::cluster::commands::{Ended, words};
+use crate::cluster::commands::Ended;
 use crate::cluster::lies::relay::Relay;
 use crate::cluster::{READY, Running};
 use crate::support::command::{Ends as _, write_secret};
@@ -42,11 +42,6 @@ impl Terminal<'_> {
             "login --credential {credential} {AT_CLINIC} --pin-file doctor/pin --out session.json {more}"
         ))
     }
-
-    /// What the session's file holds.
-    fn session(&self) -> anyhow::Result<Value> {
-        Ok(serde_json::from_slice(&std::fs::read(self.0.directory.path().join("session.json"))?)?)
-    }
 }
 
 /// The arguments that have `prescription.xml` signed to this file.
@@ -60,10 +55,11 @@ async fn with_hpki_card(run: &Running) -> anyhow::Result<CredentialId> {
     std::fs::create_dir(run.path("doctor"))?;
     write_secret(&run.path("doctor/pin"), "471147")?;
     let subject = ["--common-name", "TRIAL doctor", "--serial-number", "doctor", "--role", "Medical Doctor"];
-    let made = words("card new-trial --kind hpki_card --trial-ca card-ca --out doctor/card.json --pin-file doctor/pin");
-    run.desk().json(&[made.as_slice(), &subject].concat())?;
-    let bind = format!("credential bind {credential} --kind hpki_card --card doctor/card.json --pin-file doctor/pin");
-    run.desk().approved(2, &words(&bind))?;
+    let made = "card new-trial --kind hpki_card --trial-ca card-ca --out doctor/card.json --pin-file doctor/pin";
+    run.warifu(made).args(subject).arg("--json").ends(0)?.json()?;
+    run.json(&format!(
+        "credential bind {credential} --kind hpki_card --card doctor/card.json --pin-file doctor/pin +0 +1"
+    ))?;
     Ok(credential)
 }
 
@@ -72,7 +68,7 @@ async fn with_hpki_card(run: &Running) -> anyhow::Result<CredentialId> {
 pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<()> {
     let doctor = with_hpki_card(run).await?;
     let terminal = Terminal(run);
-    std::fs::write(run.path("prescription.xml"), sample::new_prescription())?;
+    run.write("prescription.xml", sample::new_prescription())?;
     // This coordinator withholds the roster, so only a file brings it.
     let relay = Relay::for_client(&run.cluster, LocalCluster::CLIENT_CLINIC)?;
     relay.behave(|request, forward| forward(request).filter(|_| !request.path.starts_with(paths::ROSTER)));
@@ -85,11 +81,11 @@ pub(crate) async fn follows_policy_and_anchors(run: &Running) -> anyhow::Result<
     let client = run.cluster.client(LocalCluster::CLIENT_CA, READY)?;
     let follows = async || Ok(client.roster_head().await?.revision == client.roster().await?.len() as u64);
     until("the coordinator follows the roster", follows).await?;
-    let before = terminal.session()?.to_string();
+    let before = run.read_json("session.json")?.to_string();
     ensure_eq!(terminal.json(&sign_to("proved.xml"))?["seq"], 1, "the nodes prove the roster to an open session");
-    std::fs::write(run.directory.path().join("session.json"), before)?;
+    run.write("session.json", before)?;
     let signed = terminal.json(&format!("{} {relayed} --roster roster.json", sign_to("signed.xml")))?;
-    ensure!(signed["seq"] == 1, "the number is not lost: {signed}");
+    ensure_eq!(signed["seq"], 1, "the number is not lost");
     ensure_eq!(terminal.json(&sign_to("again.xml"))?["seq"], 2, "the session knows the CA from then on");
     terminal.json("logout --session session.json")?;
 
@@ -112,41 +108,34 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
     let doctor = run.holder("doctor", "Medical Doctor").await?;
     let terminal = Terminal(&run);
     terminal.log_in(doctor.credential, "")?;
-    std::fs::write(run.path("prescription.xml"), sample::new_prescription())?;
+    run.write("prescription.xml", sample::new_prescription())?;
 
     // Hangs up on whoever calls.
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let nobody = format!("https://{}", listener.local_addr()?);
     std::thread::spawn(move || drop(listener.accept()));
     terminal.command(&sign_to("signed.xml")).env("WARIFU_API", nobody).ends(UNREACHABLE)?;
-    let pending = terminal.session()?["pending"][0].clone();
+    let pending = run.read_json("session.json")?["pending"][0].clone();
     ensure!(pending["request"]["seq"] == 1, "{pending}");
     ensure_lacks!(terminal.command(&sign_to("nowhere/signed.xml")).ends(1)?.out, "no definite response");
     // Signed by the cluster, and then it cannot be put where it was to go.
     terminal.command(&sign_to(&"s".repeat(FILE_NAME_BYTES_MAX + 1))).ends(1)?.out_has("Request 1, sent at")?;
-    ensure_eq!(terminal.session()?["pending"], json!([pending]), "it is not known to be signed");
+    ensure_eq!(run.read_json("session.json")?["pending"], json!([pending]), "it is not known to be signed");
     let signed = terminal.json(&sign_to("signed.xml"))?;
-    ensure!(
-        signed["seq"] == 1 && signed["signing_time"] == pending["request"]["signing_time"],
-        "the same request: {signed}"
-    );
-    let report = run.cluster.verdict(&std::fs::read(run.directory.path().join("signed.xml"))?)?;
-    ensure!(report.valid, "{report}");
+    ensure_eq!(signed["seq"], 1, "the same request");
+    ensure_eq!(signed["signing_time"], pending["request"]["signing_time"], "the same request");
+    run.must_be_valid(run.read("signed.xml")?)?;
 
-    let session = terminal.session()?;
+    let session = run.read_json("session.json")?;
     ensure_eq!(session["next_seq"], 2, "one number is used");
     ensure_eq!(session["pending"], json!([]));
-    run.cluster.write_trust_anchor(&run.directory.path().join("ca.pem"))?;
+    run.cluster.write_trust_anchor(&run.path("ca.pem"))?;
     let over = |ca| format!("{} --intermediate {ca}", sign_to("again.xml"));
     terminal.command(&over("prescription.xml")).ends(1)?.err_has("neither DER nor PEM")?;
-    ensure_eq!(terminal.session()?["next_seq"], 2, "no number is spent on it");
-    ensure_eq!(
-        terminal.json(&over("ca.pem"))?["seq"],
-        2,
-        "a document with its answer may be signed again, as another one"
-    );
+    ensure_eq!(run.read_json("session.json")?["next_seq"], 2, "no number is spent on it");
+    ensure_eq!(terminal.json(&over("ca.pem"))?["seq"], 2, "an answered document may be signed again, as another one");
     terminal.json("logout --session session.json")?;
-    ensure!(!run.directory.path().join("session.json").exists(), "its key is gone");
+    ensure!(!run.path("session.json").exists(), "its key is gone");
 
     std::fs::remove_file(run.path("signed.xml"))?;
     terminal.log_in(doctor.credential, "")?;
@@ -154,19 +143,19 @@ async fn a_document_whose_answer_was_lost_is_signed_under_the_number_that_it_had
 }
 
 fn clinic_document_is_signed_under_own_reference(run: &Running) -> anyhow::Result<()> {
-    let (terminal, path) = (Terminal(run), |file| run.path(file));
+    let terminal = Terminal(run);
     let own = include_str!("../documents/prescription-as-an-ehr-makes-it.xml");
-    std::fs::write(path("prescription.xml"), own)?;
+    run.write("prescription.xml", own)?;
     let made = terminal.json(&sign_to("signed.xml"))?["reference"].clone();
     ensure!(made.as_str().is_some_and(|made| made.len() == 32), "one is made: {made}");
     let named = terminal.json(&format!("{} --reference visit-0001-1", sign_to("named.xml")))?;
     ensure!(named["reference"] == "visit-0001-1" && named["seq"] == 2, "{named}");
-    let signed = std::fs::read_to_string(path("signed.xml"))?;
-    ensure!(run.cluster.verdict(signed.as_bytes())?.valid, "{signed}");
+    let signed = run.read("signed.xml")?;
+    run.must_be_valid(&signed)?;
 
     // A double click: with the same file for the result, and with the result itself.
     terminal.command(&sign_to("signed.xml")).ends(1)?.err_has("already holds this document, signed")?;
-    std::fs::write(path("other.xml"), "another document")?;
+    run.write("other.xml", "another document")?;
     terminal.command(&sign_to("other.xml")).ends(1)?.err_has("was not overwritten")?;
     let refused = [
         (signed, "the document is already signed"),
@@ -177,14 +166,12 @@ fn clinic_document_is_signed_under_own_reference(run: &Running) -> anyhow::Resul
         (own.replace("<Document ", "<Document xmlns=\"urn:x\" "), "in the namespace `urn:x`"),
     ];
     for (xml, reason) in refused {
-        std::fs::write(path("prescription.xml"), xml)?;
+        run.write("prescription.xml", xml)?;
         let said = terminal.command(&sign_to("refused.xml")).ends(1)?.err;
         ensure!(said.contains(reason) && said.lines().count() == 1, "{reason}: {said}");
     }
-    let session = terminal.session()?;
-    ensure!(
-        session["next_seq"] == 3 && session["pending"] == json!([]),
-        "no number is spent, nothing is pending: {session}"
-    );
+    let session = run.read_json("session.json")?;
+    ensure_eq!(session["next_seq"], 3, "no number is spent");
+    ensure_eq!(session["pending"], json!([]));
     Ok(())
 }

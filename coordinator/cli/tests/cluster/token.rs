@@ -38,11 +38,10 @@ async fn scenario(hsm: &SoftHsm) -> anyhow::Result<()> {
     login("0000", 1)?.err_has("PIN")?;
     login(USER_PIN, 0)?;
 
-    std::fs::write(run.path("prescription.xml"), warifu_document::sample::new_prescription())?;
+    run.write("prescription.xml", warifu_document::sample::new_prescription())?;
     let sign = "terminal sign prescription.xml --session session --kind prescription --out";
     at_clinic(&format!("{sign} signed.xml")).ends(0)?;
-    let report = run.cluster.verdict(&std::fs::read(run.path("signed.xml"))?)?;
-    anyhow::ensure!(report.valid, "{report}");
+    run.must_be_valid(run.read("signed.xml")?)?;
 
     at_clinic("terminal logout --session session").ends(0)?;
     let after = Ended::of(&mut at_clinic(&format!("{sign} after.xml")))?;

@@ -3,12 +3,11 @@
 use std::fs;
 
 use warifu_agent::AgentConfig;
-use warifu_testkit::ensure_contains;
 
 use super::*;
 
 pub(super) async fn at_an_agent(run: &Running, sato: &Holder, colleague: &Holder) -> anyhow::Result<()> {
-    let directory = run.directory.path().join("by-card");
+    let directory = run.path("by-card");
     let [path, reader, key] = ["agent.toml", "reader.json", "terminal.key"].map(|name| directory.join(name));
     fs::create_dir_all(&directory)?;
     run.cluster.new_terminal(&LocalCluster::CLINIC.parse()?, &key).await?;
@@ -26,20 +25,13 @@ pub(super) async fn at_an_agent(run: &Running, sato: &Holder, colleague: &Holder
     signed(&agent.sign("dr-9", "visit-1")?)?;
     must_fail_with(&agent.sign("sato", "visit-1")?, "login-needed", "login")?;
     fs::copy(&sato.card_file, &reader)?;
-    let (pin, host) = (fs::read_to_string(&sato.pin_file)?, format!("host: {}", agent.address));
-    ensure_contains!(
-        agent.type_pin("dr-2", &pin)?.1,
-        "このカードは別の方のものです。",
-        "her card under his identifier"
-    );
-    ensure_contains!(
-        agent.raw("GET", "/login", &[&host], "")?.1,
-        "name=\"holder\" value=\"sato\"",
-        "the card names her"
-    );
-    ensure_contains!(agent.type_pin("sato", &pin)?.1, "ログインしました");
+    let pin = fs::read_to_string(&sato.pin_file)?;
+    let under_his_name = agent.type_pin("dr-2", &pin)?;
+    ensure_contains!(under_his_name.body, "このカードは別の方のものです。");
+    ensure_contains!(agent.page("/login")?, "name=\"holder\" value=\"sato\"", "the card names her");
+    ensure_contains!(agent.type_pin("sato", &pin)?.body, "ログインしました");
     let first = signed(&agent.sign("sato", "visit-1")?)?;
-    ensure_contains!(agent.raw("GET", "/openapi.json", &[&host], "")?.1, "Warifu agent");
+    ensure_contains!(agent.page("/openapi.json")?, "Warifu agent");
     drop(agent);
 
     // After a restart she is still there. A name that is no longer listed is an identifier, and not his.

@@ -6,12 +6,11 @@ use super::*;
 async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
     let mut run = crate::cluster::running_with_coordinators(2, patient()).await?;
     let (first, second) = (run.holder("dr-1", "Medical Doctor").await?, run.holder("dr-2", "Medical Doctor").await?);
-    let config = configure(&run, "machine", &run.clinic, &[(&first, true), (&second, false)])?;
+    let config = configure(&run, "machine", &[(&first, true), (&second, false)])?;
     let mut agent = Agent::start(&config, None)?;
 
     must_fail_with(&agent.sign("dr-1", "early")?, "login-needed", "login")?;
-    let (_, page) = agent.raw("GET", "/", &[&format!("host: {}", agent.address)], "")?;
-    ensure!(page.contains("署名するには、ログインしてください。"), "{page}");
+    ensure_contains!(agent.page("/")?, "署名するには、ログインしてください。");
     must_fail_with(&agent.log_in("dr-2")?, "login-needed", "login")?;
     must_fail_with(&agent.log_in("dr-9")?, "holder-unknown", "no")?;
     let (status, session) = agent.log_in("dr-1")?;
@@ -19,36 +18,27 @@ async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
 
     // The second doctor types the PIN: wrong twice, with one try for each, and a page that is sent again tries nothing.
     let pin = std::fs::read_to_string(&second.pin_file)?;
-    let wrong = if pin == "0000" { "1111" } else { "0000" };
-    ensure_contains!(agent.type_pin("dr-2", wrong)?.1, "残り2回です。", "the first wrong PIN");
-    ensure_contains!(agent.type_pin("dr-2", wrong)?.1, "残り1回です。", "the second");
-    ensure_contains!(
-        agent.send_form(&format!("holder=dr-2&form=0123&pin={wrong}"))?.1,
-        "今回は何も行っていません",
-        "a form that is not good"
-    );
-    ensure_contains!(agent.type_pin("dr-2", &pin)?.1, "ログインしました", "the right one");
-    ensure_contains!(
-        agent.send_form(&format!("holder=dr-2&form=0123&pin={wrong}"))?.1,
-        "ログインしました",
-        "a double click"
-    );
+    let wrong = hospital::wrong_pin(&pin);
+    let made_up = format!("holder=dr-2&form=0123&pin={wrong}");
+    ensure_contains!(agent.type_pin("dr-2", wrong)?.body, "残り2回です。", "the first wrong PIN");
+    ensure_contains!(agent.type_pin("dr-2", wrong)?.body, "残り1回です。", "the second");
+    ensure_contains!(agent.send_form(&made_up)?.body, "今回は何も行っていません", "a form that is not good");
+    ensure_contains!(agent.type_pin("dr-2", &pin)?.body, "ログインしました", "the right one");
+    ensure_contains!(agent.send_form(&made_up)?.body, "ログインしました", "a double click");
 
     // Two doctors at one machine, and the same document again.
     let (one, two) = (agent.sign("dr-1", "visit-1")?, agent.sign("dr-2", "visit-1")?);
     let document_of_one = signed(&one)?;
     ensure!(document_of_one != signed(&two)?);
-    let report = run.cluster.verdict(&document_of_one)?;
-    ensure!(report.valid, "{report}");
+    run.must_be_valid(&document_of_one)?;
     ensure!(signed(&agent.sign("dr-1", "visit-1")?)? == document_of_one);
-    let mut other = document("dr-1", "visit-1");
-    other["csv"] = json!(BASE64.encode("SJ1\n1,2\n"));
-    must_fail_with(&agent.call("POST", "/v1/sign", &other)?, "id-in-use", "no")?;
+    let other = document_of("SJ1\n1,2\n", "dr-1", "visit-1");
+    must_fail_with(&agent.call("POST /v1/sign", &other)?, "id-in-use", "no")?;
     agent.must_be_at("dr-1", 2, "one number was used")?;
 
     // The process dies, in the middle of a call too; a double click comes at the same moment.
     let body = document("dr-1", "visit-2");
-    let _streams = [agent.begin_signing(&body.to_string())?, agent.begin_signing(&body.to_string())?];
+    let _streams = [agent.begin("POST /v1/sign", &body)?, agent.begin("POST /v1/sign", &body)?];
     wait_for("the request has its number", || agent.next_number("dr-1").ok().filter(|next| *next == 3))?;
     agent.kill_and_start()?;
     ensure!(signed(&agent.sign("dr-1", "visit-1")?)? == document_of_one, "kept over a restart");
@@ -68,11 +58,8 @@ async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
     run.cluster.start_coordinator(0)?;
     wait_for("the document is signed when the network is back", || signed(&agent.sign("dr-1", "visit-4").ok()?).ok())?;
     let next = agent.next_number("dr-1")?;
-    ensure!(
-        next == 5 + DEATHS || (next == 6 + DEATHS && may_have_expired(sent)),
-        "one number for each document: {next} is next after {:?}",
-        sent.elapsed()
-    );
+    let has_one_each = next == 5 + DEATHS || (next == 6 + DEATHS && may_have_expired(sent));
+    ensure!(has_one_each, "one number for each document: {next} is next after {:?}", sent.elapsed());
 
     // An answer is lost, and the doctor logs in again: the document is the one that was sent before.
     let pin = std::fs::read_to_string(&first.pin_file)?;
@@ -80,7 +67,7 @@ async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
     must_fail_with(&without_answer(&run, &agent, "visit-lost")?, "outcome-unknown", "same")?;
     // The coordinator may have lost its connections while it was stopped.
     run.cluster.wait_ready(READY).await?;
-    let (_, page) = agent.send_form(&form)?;
+    let page = agent.send_form(&form)?.body;
     // `disks` shows the same without an RSA key's time limit.
     let is_too_late = may_have_expired(sent);
     ensure!(page.contains("ログインしました"), "a new login: {page}");
@@ -89,7 +76,7 @@ async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
     ensure!(next == 1 || is_too_late, "it was signed in the session before: {next} is next");
 
     // A day ends.
-    ensure!(agent.call("DELETE", "/v1/sessions/dr-1", &Value::Null)?.0 == 204);
+    ensure!(agent.call("DELETE /v1/sessions/dr-1", &Value::Null)?.0 == 204);
     must_fail_with(&agent.sign("dr-1", "visit-1")?, "login-needed", "login")?;
     let left = config.with_file_name("state").join("documents");
     let left = Vec::from_iter(std::fs::read_dir(left)?);
@@ -104,10 +91,7 @@ async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
     for _ in 0..3 {
         agent.type_pin("dr-2", wrong)?;
     }
-    let login = |holder: &str, back: &str| {
-        let path = format!("/login?holder={holder}&return={back}");
-        anyhow::Ok(agent.raw("GET", &path, &[&format!("host: {}", agent.address)], "")?.1)
-    };
+    let login = |holder: &str, back: &str| agent.page(&format!("/login?holder={holder}&return={back}"));
     let back = format!("http://{}/day", agent.address);
     let (locked, open) = (login("dr-2", &back)?, login("dr-1", &back)?);
     ensure!(locked.contains("カードがロックされています。") && !locked.contains("name=\"pin\""), "{locked}");
@@ -117,7 +101,8 @@ async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
     // The same doctor at a second machine.
     let terminal_file = run.path("second-terminal.key");
     run.cluster.new_terminal(&LocalCluster::CLINIC.parse()?, &terminal_file).await?;
-    let config = configure(&run, "second-machine", &terminal_file, &[(&first, true)])?;
+    let config = configure(&run, "second-machine", &[(&first, true)])?;
+    reconfigure(&config, |config| config.terminal_key = terminal_file)?;
     let other_machine = Agent::start(&config, None)?;
     for machine in [&agent, &other_machine] {
         ensure!(machine.log_in("dr-1")?.0 == 200);
@@ -128,14 +113,14 @@ async fn clinic_day_signs_each_document_exactly_once() -> anyhow::Result<()> {
     drop(other_machine);
 
     // A clock that is wrong is named, in an open session too, and before any card is asked.
-    if faketime().is_some() {
+    if faketime::library().is_ok() {
         let slow = Agent::start(&config, Some(-2 * 60 * 60))?;
         must_fail_with(&slow.sign("dr-1", "visit-6")?, "clock-wrong", "same")?;
         // A file does not try it with number after number.
         let folder = config.with_file_name("folder");
         hand_in(&folder.join("req/visit-7.csv"), sample::prescription_data())?;
-        wait_for("the refusal", || folder.join("res/visit-7.refused.csv").exists().then_some(()))?;
-        ensure!(slow.call("DELETE", "/v1/sessions/dr-1", &Value::Null)?.0 == 204);
+        wait_for_file(&folder.join("res/visit-7.refused.csv"))?;
+        ensure!(slow.call("DELETE /v1/sessions/dr-1", &Value::Null)?.0 == 204);
         must_fail_with(&slow.log_in("dr-1")?, "clock-wrong", "same")?;
         ensure_contains!(slow.log_in("dr-1")?.1["detail"].to_string(), "behind the nodes' clocks");
     }
@@ -152,8 +137,7 @@ const LATER: Duration = Duration::from_millis(12);
 fn die_at_every_moment(agent: &mut Agent) -> anyhow::Result<()> {
     for death in 0..DEATHS {
         let (id, number) = (format!("death-{death}"), agent.next_number("dr-1")?);
-        let body = document("dr-1", &id).to_string();
-        let mut stream = agent.begin_signing(&body)?;
+        let mut stream = agent.begin("POST /v1/sign", document("dr-1", &id))?;
         std::thread::sleep(LATER * u32::try_from(death)?);
         agent.kill_and_start()?;
         let mut given = String::new();

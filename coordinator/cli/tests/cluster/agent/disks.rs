@@ -26,12 +26,11 @@ async fn every_write_fails_in_turn() -> anyhow::Result<()> {
 
 async fn fail_in_turn(stride: usize) -> anyhow::Result<()> {
     let run = crate::cluster::running_under(patient()).await?;
-    let (doctor, hospital) =
-        (run.holder("dr-1", "Medical Doctor").await?, Hospital::configure(&run, "hospital", &run.cluster.url())?);
+    let (doctor, hospital) = (run.holder("dr-1", DOCTOR).await?, Hospital::of(&run)?);
     let _machine = hospital.start_machine()?;
     let shim = Shim::build(&hospital.directory)?;
     for (noun, config) in [
-        ("terminal", configure(&run, "clinic", &run.clinic, &[(&doctor, true)])?),
+        ("terminal", configure(&run, "clinic", &[(&doctor, true)])?),
         ("gateway", hospital.directory.join("gateway.toml")),
     ] {
         let mut subject = Subject::start(&shim, &hospital, &doctor, noun, config)?;
@@ -56,8 +55,8 @@ async fn a_request_that_a_login_or_a_logout_overtakes_repeats_nothing() -> anyho
     let relay = Relay::for_client(&run.cluster, LocalCluster::CLIENT_CLINIC)?;
     let (doctor, hospital) =
         (&run.holder("dr-1", "Medical Doctor").await?, &Hospital::configure(&run, "hospital", &relay.url())?);
-    let config = configure(&run, "clinic", &run.clinic, &[(doctor, true)])?;
-    fs::write(&config, fs::read_to_string(&config)?.replace(&run.cluster.url(), &relay.url()))?;
+    let config = configure(&run, "clinic", &[(doctor, true)])?;
+    replace_in(&config, &run.cluster.url(), &relay.url())?;
     let shim = Shim::build(&hospital.directory)?;
     let mut agent = Subject::start(&shim, hospital, doctor, "terminal", config)?;
     let log_in = || agent.call("POST /v1/sessions", &json!({ "holder": "dr-1", "renew": true }));
@@ -78,7 +77,7 @@ async fn a_request_that_a_login_or_a_logout_overtakes_repeats_nothing() -> anyho
     // After a start on a full disk, each request rewrites the file with the session's key.
     agent.fail_at(1, true)?;
     agent.restart()?;
-    agent.served.as_ref().context("a process")?.shows("/", 200, "cannot write to its disk")?;
+    agent.served()?.shows("/", 200, "cannot write to its disk")?;
     agent.repair()?;
     let batch =
         || agent.call("POST /v1/sign-batch", &json!({ "documents": [document("dr-1", "a"), document("dr-1", "b")] }));
@@ -203,7 +202,7 @@ impl<'a> Subject<'a> {
             if self.is_lasting {
                 ensure!(step(self)?.0 >= 500, "a step succeeds on a broken disk");
                 let (path, status) = if self.noun == "gateway" { ("/readyz", 503) } else { ("/", 200) };
-                self.served.as_ref().context("a process")?.shows(path, status, "No space left")?;
+                self.served()?.shows(path, status, "No space left")?;
                 self.served = None;
                 self.repair()?;
                 self.restart()?;
@@ -215,19 +214,14 @@ impl<'a> Subject<'a> {
     }
 
     fn call(&self, request: &str, body: &Value) -> anyhow::Result<(u16, Value)> {
-        let origin = if self.noun == "gateway" {
-            self.hospital.url.clone()
-        } else {
-            self.served.as_ref().context("a process")?.http()?
-        };
-        let page = self.hospital.send(
-            &origin,
-            &fs::read_to_string(self.file("state/tokens/ehr.token"))?,
-            request,
-            &[],
-            body,
-        )?;
+        let origin = if self.noun == "gateway" { self.hospital.url.clone() } else { self.served()?.http()? };
+        let token = fs::read_to_string(self.file("state/tokens/ehr.token"))?;
+        let page = self.hospital.send(&origin, &token, request, &[], body)?;
         Ok((page.status, serde_json::from_str(&page.body).unwrap_or_default()))
+    }
+
+    fn served(&self) -> anyhow::Result<&Served> {
+        self.served.as_ref().context("a process")
     }
 
     fn restart(&mut self) -> anyhow::Result<()> {

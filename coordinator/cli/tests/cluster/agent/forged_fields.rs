@@ -3,26 +3,21 @@
 use std::net::TcpListener;
 use std::sync::{Arc, Mutex};
 
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ServerConfig, ServerConnection, StreamOwned};
+use rustls::{ServerConnection, StreamOwned};
 use warifu_client::clock::now;
 use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_protocol::{ClusterId, Statement};
 
 use super::hospital::{CLINIC, Hospital, PHARMACY};
 use super::*;
+use crate::cluster::lies::relay::server_tls;
 
 pub(super) fn are_refused(run: &Running, holder: &Holder) -> anyhow::Result<()> {
     let hospital = Hospital::configure(run, "forger", &run.cluster.url())?;
     let usual =
         warifu_testkit::statement(run.cluster.genesis().cluster(), holder.credential, holder.terminal.public(), now());
-    let good = Statement {
-        facility: CLINIC.parse()?,
-        not_after: usual.not_before.plus(HOUR_MILLIS),
-        max_signatures: 10,
-        ..usual
-    };
+    let not_after = usual.not_before.plus(HOUR_MILLIS);
+    let good = Statement { facility: CLINIC.parse()?, not_after, max_signatures: 10, ..usual };
     let offered = Arc::new(Mutex::new(good.clone()));
     serve(&hospital, Arc::clone(&offered))?;
     let offer = |statement: Statement| *offered.lock().expect("no panic") = statement;
@@ -31,16 +26,14 @@ pub(super) fn are_refused(run: &Running, holder: &Holder) -> anyhow::Result<()> 
     browser.get(&format!("{}/gateway/login?{query}", hospital.agent_url))?;
     let url = format!("{}/gateway/pin?{query}", hospital.agent_url);
     let next_week = good.not_before.plus(7 * 24 * HOUR_MILLIS);
+    let later = Statement { not_before: next_week, not_after: next_week.plus(HOUR_MILLIS), ..good.clone() };
     hospital.without_signature(&pin, || {
         for (forged, reason) in [
             (Statement { cluster: ClusterId::new([1; 32]), ..good.clone() }, "another cluster"),
             (Statement { facility: PHARMACY.parse()?, ..good.clone() }, "another facility"),
             (Statement { not_after: good.not_before.plus(19 * HOUR_MILLIS), ..good.clone() }, "exceed the policy"),
             (Statement { max_signatures: 2001, ..good.clone() }, "exceed the policy"),
-            (
-                Statement { not_before: next_week, not_after: next_week.plus(HOUR_MILLIS), ..good.clone() },
-                "would not begin now",
-            ),
+            (later, "would not begin now"),
         ] {
             // The PIN is refused too, even from a form that claims to have shown these fields.
             offer(good.clone());
@@ -62,10 +55,7 @@ pub(super) fn are_refused(run: &Running, holder: &Holder) -> anyhow::Result<()> 
 /// Answers every request at the gateway's address with the offered statement.
 fn serve(hospital: &Hospital, offered: Arc<Mutex<Statement>>) -> anyhow::Result<()> {
     let listener = TcpListener::bind(hospital.url.trim_start_matches("https://"))?;
-    let chain = vec![CertificateDer::from_pem_file(hospital.directory.join("https.crt"))?];
-    let key = PrivateKeyDer::from_pem_file(hospital.directory.join("https.key"))?;
-    let tls = ServerConfig::builder_with_provider(Arc::new(rustls::crypto::aws_lc_rs::default_provider()));
-    let tls = Arc::new(tls.with_safe_default_protocol_versions()?.with_no_client_auth().with_single_cert(chain, key)?);
+    let tls = server_tls(&hospital.directory.join("https.crt"), &hospital.directory.join("https.key"))?;
     std::thread::spawn(move || -> anyhow::Result<()> {
         loop {
             let mut stream = StreamOwned::new(ServerConnection::new(Arc::clone(&tls))?, listener.accept()?.0);

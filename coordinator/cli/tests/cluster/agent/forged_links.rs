@@ -1,6 +1,6 @@
 //! Links, tickets, tokens and cards that must lead to no signature of a card.
 
-use super::hospital::{CLINIC, FROM_EHR, FROM_RIVAL, Hospital, PHARMACY};
+use super::hospital::{CLINIC, FROM_EHR, FROM_PHARMACY, Hospital, PHARMACY};
 use super::*;
 
 /// The hospital's gateway and machine must be running, and nobody may be logged in.
@@ -23,7 +23,7 @@ pub(super) fn are_refused(hospital: &Hospital, run: &Running, sato: &Holder, col
 /// A link that was sent in a message or put on another page. Trying it does not use it up.
 fn a_link_from_elsewhere(hospital: &Hospital) -> anyhow::Result<()> {
     let (mut doctor, link) = (hospital.fresh.clone(), hospital.login_url("ehr", "sato")?);
-    for headers in [&[][..], &[FROM_RIVAL], &["referer: https://ehr.example.evil/"]] {
+    for headers in [&[][..], &[FROM_PHARMACY], &["referer: https://ehr.example.evil/"]] {
         doctor.open(&link, headers)?.must_refuse("browser-refused")?;
     }
     doctor.open(&link, &[FROM_EHR])?.must_say("name=\"pin\"")?;
@@ -36,7 +36,8 @@ fn a_link_from_elsewhere(hospital: &Hospital) -> anyhow::Result<()> {
 
 fn a_foreign_return_address(hospital: &Hospital) -> anyhow::Result<()> {
     let link = hospital.login_url("ehr", "sato")?;
-    for back in ["https://rival.example/", "https://ehr.example@evil/", "//evil", "", "https://ehr.example/%0D%0Ax"] {
+    for back in ["https://pharmacy.example/", "https://ehr.example@evil/", "//evil", "", "https://ehr.example/%0D%0Ax"]
+    {
         hospital.fresh.clone().open(&format!("{link}&return={back}"), &[FROM_EHR])?.must_refuse("return-refused")?;
     }
     Ok(())
@@ -72,7 +73,7 @@ fn a_step_from_another_browser(hospital: &Hospital, pin: &str) -> anyhow::Result
 /// The pharmacy's login on the clinic's machine, as it is and with the clinic's number in the place of its own.
 fn another_tenants_login(hospital: &Hospital, pin: &str) -> anyhow::Result<()> {
     let (mut doctor, form) = hospital.pin_page("sato")?;
-    let arrival = doctor.send("GET", &hospital.login_url("rival", "sato")?, &[FROM_RIVAL], "")?.next()?;
+    let arrival = doctor.send("GET", &hospital.login_url("pharmacy", "sato")?, &[FROM_PHARMACY], "")?.next()?;
     doctor.open(&arrival, &[])?.must_refuse("gateway-refused")?;
     let refused = doctor.open(&arrival.replace(PHARMACY, CLINIC), &[])?;
     refused.must_refuse("gateway-refused")?;
@@ -106,7 +107,7 @@ fn another_gateway(hospital: &Hospital, run: &Running, pin: &str) -> anyhow::Res
 fn a_token_of_another_facility(hospital: &Hospital) -> anyhow::Result<()> {
     for facility in [CLINIC, "1"] {
         let header = format!("warifu-facility: {facility}");
-        let answer = hospital.call("rival", "POST /v1/sessions", &[&header], &json!({ "holder": "sato" }))?;
+        let answer = hospital.call("pharmacy", "POST /v1/sessions", &[&header], &json!({ "holder": "sato" }))?;
         must_fail_with(&answer, "facility-refused", "no")?;
         ensure!(answer.1["login_url"].is_null(), "{answer:?}");
     }

@@ -1,36 +1,30 @@
 //! A hospital's day with a gateway, and the links, tenants and replays that must get no signature.
 
 use std::fs;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use rustix::process::Signal;
 use warifu_client::card::{Card as _, PinState};
 use warifu_client::terminal::close_by_card;
 use warifu_testkit::{ensure_eq, eventually};
 
-use super::hospital::{CLINIC, FROM_EHR, Hospital, PHARMACY, Served, stalling_link, wrong_pin};
+use super::hospital::{CLINIC, FROM_EHR, Hospital, PHARMACY, Served, wrong_pin};
+use super::link::Link;
 use super::web::Browser;
 use super::*;
 use crate::cluster::audit_search::rsa_doctor;
-use crate::support::command::Ends as _;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gateway_signs_only_for_logged_in_holders() -> anyhow::Result<()> {
     let mut run = crate::cluster::running_under(patient()).await?;
     let (sato, colleague) = (rsa_doctor(&run).await?, run.holder("dr-2", "Medical Doctor").await?);
-    let has_stalled = Arc::new(AtomicBool::new(false));
-    let flag = Arc::clone(&has_stalled);
-    let link = stalling_link(&run.cluster.url(), STALL_BYTES, move || flag.store(true, Ordering::SeqCst))?;
-    let hospital = Hospital::configure(&run, "hospital", &link)?;
+    let (link, url) = Link::start(&run.cluster.url(), STALL_BYTES)?;
+    let hospital = Hospital::configure(&run, "hospital", &url)?;
     checks_read_every_file_and_write_none(&hospital)?;
     let mut gateway = hospital.start_gateway()?;
     let second = Served::start("gateway", &hospital.directory.join("gateway.toml")).err().context("a second start")?;
     ensure!(second.to_string().contains("another gateway is already using"), "{second}");
-    let ready = |gateway: &Served, status| {
-        let page = || hospital.fresh.clone().get(&format!("{}/readyz", gateway.http().ok()?)).ok();
-        wait_for("/readyz has its status", || page().filter(|page| page.status == status))
-    };
-    ready(&gateway, 200)?;
+    gateway.shows("/readyz", 200, "")?;
 
     let machine = hospital.start_machine()?;
     forged_links::are_refused(&hospital, &run, &sato, &colleague)?;
@@ -40,10 +34,8 @@ async fn gateway_signs_only_for_logged_in_holders() -> anyhow::Result<()> {
     drop(machine);
     let first = signed(&hospital.sign("ehr", "sato", "visit-1")?)?;
     let report = run.cluster.verdict(&first)?;
-    ensure!(
-        report.valid && report.signatures[0].algorithm.is_some_and(|name| name.to_lowercase().contains("rsa")),
-        "{report:?}"
-    );
+    let is_rsa = report.signatures[0].algorithm.is_some_and(|name| name.to_lowercase().contains("rsa"));
+    ensure!(report.valid && is_rsa, "{report:?}");
     tenants_are_apart(&hospital, &run, &first)?;
     gateway.shows("/metrics", 200, "warifu_gateway_ready 1\n")?;
     let metrics = hospital.fresh.clone().get(&format!("{}/metrics", gateway.http()?))?;
@@ -69,19 +61,18 @@ async fn gateway_signs_only_for_logged_in_holders() -> anyhow::Result<()> {
     hospital.without_signature(&pin, || browser.submit(&page, &pin)?.must_refuse("ticket-refused"))?;
     ensure!(signed(&hospital.sign("ehr", "sato", "visit-1")?)? == first, "the same answer");
     // The document that the wrong clock spoiled took a number.
-    let remaining = 1998 - u32::from(faketime().is_some());
-    let (_, answer) = hospital.sign("ehr", "sato", "visit-2")?;
-    ensure!(answer["remaining"] == remaining, "no number was lost or used twice: {answer}");
+    let remaining = 1998 - u32::from(faketime::library().is_ok());
+    ensure_eq!(hospital.sign("ehr", "sato", "visit-2")?.1["remaining"], remaining, "no number was lost or used twice");
 
     hospital.log_in("dr-2", &colleague)?;
-    one_holder_holds_up_no_other(&hospital, &has_stalled)?;
+    one_holder_holds_up_no_other(&hospital, &link.has_stalled)?;
     forged_fields::are_refused(&run, &sato)?;
     by_card::at_an_agent(&run, &sato, &colleague).await?;
 
     // She ends her session with her card at another machine, even while the cluster is unreachable.
     run.cluster.kill_coordinator(0);
     log_out_by_card(&hospital, &sato, &colleague)?;
-    ready(&gateway, 503)?;
+    gateway.shows("/readyz", 503, "")?;
     run.cluster.start_coordinator(0)?;
     let logouts = hospital.directory.join(format!("state/facilities/of-{CLINIC}/logouts"));
     wait_for("the cluster confirms the logout", || fs::read_dir(&logouts).ok()?.next().is_none().then_some(()))?;
@@ -127,14 +118,12 @@ fn log_in_step_by_step(hospital: &Hospital, sato: &Holder) -> anyhow::Result<Str
     no_card.must_refuse("card-absent")?;
     let pin = hospital.insert(sato)?;
     let page = browser.get(&no_card.url)?;
-    for shown in ["見本病院 &lt;1&gt; (1310000001)", &hospital.url, "<dd>ehr</dd>", " JST</dd>", "<dd>2000</dd>"] {
-        page.must_say(shown)?;
-    }
+    let facility = "見本病院 &lt;1&gt; (1310000001)";
+    must_contain(&page.body, &[facility, &hospital.url, "<dd>ehr</dd>", " JST</dd>", "<dd>2000</dd>"])?;
     let wrong = wrong_pin(&pin);
     browser.submit(&page, wrong)?.must_say("2 tries are left.")?;
     let again = browser.submit(&page, wrong)?;
-    again.must_say("Its answer was: The PIN is wrong.")?;
-    again.must_say("Tries left: 2")?;
+    must_contain(&again.body, &["Its answer was: The PIN is wrong.", "Tries left: 2"])?;
     let finish = browser.submit(&again, &pin)?.next()?;
     ensure!(hospital.card()?.describe().pin_state != PinState::Tries(2), "a signature shows in the card's tries");
     ensure_eq!(browser.submit(&again, &pin)?.next()?, finish, "a double click leads on too");
@@ -147,28 +136,20 @@ fn log_in_step_by_step(hospital: &Hospital, sato: &Holder) -> anyhow::Result<Str
 
 fn tenants_are_apart(hospital: &Hospital, run: &Running, first: &[u8]) -> anyhow::Result<()> {
     let (at_clinic, visit) = (format!("warifu-facility: {CLINIC}"), document("sato", "visit-1"));
-    must_fail_with(&hospital.call("rival", "POST /v1/sign", &[&at_clinic], &visit)?, "facility-refused", "no")?;
-    must_fail_with(
-        &hospital.call("rival", "DELETE /v1/sessions/sato", &[&at_clinic], &Value::Null)?,
-        "facility-refused",
-        "no",
-    )?;
+    for (request, body) in [("POST /v1/sign", &visit), ("DELETE /v1/sessions/sato", &Value::Null)] {
+        must_fail_with(&hospital.call("pharmacy", request, &[&at_clinic], body)?, "facility-refused", "no")?;
+    }
     let mut anywhere = document("sato", "visit-1");
     anywhere["waive"] = json!(["facility"]);
-    must_fail_with(&hospital.call("rival", "POST /v1/sign", &[], &anywhere)?, "login-needed", "login")?;
-    must_fail_with(&hospital.sign("rival", "dr-2", "visit-1")?, "holder-unknown", "no")?;
-    ensure!(hospital.call("rival", "DELETE /v1/sessions/sato", &[], &Value::Null)?.0 == 204);
-    let (_, seen) = hospital.call("rival", "GET /v1/diagnostics", &[], &Value::Null)?;
-    ensure!(
-        seen["signed_today"] == 0 && !["sato", "ehr", CLINIC].iter().any(|word| seen.to_string().contains(word)),
-        "{seen}"
-    );
-    must_fail_with(
-        &hospital.call("ehr", "POST /v1/sign", &["origin: https://ehr.example"], &visit)?,
-        "page-refused",
-        "no",
-    )?;
-    ensure_eq!(hospital.call("ehr", "GET /v1/sessions/sato", &[], &Value::Null)?.1["signer"]["suite"], "rsa-2048");
+    must_fail_with(&hospital.call("pharmacy", "POST /v1/sign", &[], &anywhere)?, "login-needed", "login")?;
+    must_fail_with(&hospital.sign("pharmacy", "dr-2", "visit-1")?, "holder-unknown", "no")?;
+    ensure!(hospital.call("pharmacy", "DELETE /v1/sessions/sato", &[], &Value::Null)?.0 == 204);
+    let (_, seen) = hospital.call("pharmacy", "GET /v1/diagnostics", &[], &Value::Null)?;
+    ensure_eq!(seen["signed_today"], 0);
+    ensure!(!["sato", "ehr", CLINIC].iter().any(|word| seen.to_string().contains(word)), "{seen}");
+    let from_a_page = hospital.call("ehr", "POST /v1/sign", &["origin: https://ehr.example"], &visit)?;
+    must_fail_with(&from_a_page, "page-refused", "no")?;
+    ensure_eq!(hospital.ask("GET /v1/sessions/sato", &Value::Null)?.1["signer"]["suite"], "rsa-2048");
 
     // An application with a client certificate and two facilities.
     let client = |name| Browser::new(&hospital.directory.join("ca.pem"), Some(&run.cluster.identity(name).files));
@@ -178,11 +159,8 @@ fn tenants_are_apart(hospital: &Hospital, run: &Running, first: &[u8]) -> anyhow
     };
     let (platform, mutual) = (client(LocalCluster::CLIENT_OPERATIONS)?, &hospital.mutual_url);
     ensure!(signed(&sign(platform.clone(), mutual, &[&at_clinic])?)? == first);
-    must_fail_with(
-        &sign(platform.clone(), mutual, &[&format!("warifu-facility: {PHARMACY}")])?,
-        "login-needed",
-        "login",
-    )?;
+    let at_pharmacy = format!("warifu-facility: {PHARMACY}");
+    must_fail_with(&sign(platform.clone(), mutual, &[&at_pharmacy])?, "login-needed", "login")?;
     must_fail_with(&sign(platform.clone(), mutual, &[])?, "malformed", "no")?;
     ensure!(sign(client(LocalCluster::CLIENT_CA)?, mutual, &[&at_clinic]).is_err(), "an unknown key");
     for headers in [&[][..], &["authorization: Bearer 0123"]] {
@@ -194,15 +172,14 @@ fn tenants_are_apart(hospital: &Hospital, run: &Running, first: &[u8]) -> anyhow
 
 /// One holder's document hangs on its way to the cluster, and her application keeps sending more.
 fn one_holder_holds_up_no_other(hospital: &Hospital, has_stalled: &AtomicBool) -> anyhow::Result<()> {
-    let mut large = document("dr-2", "large");
-    large["csv"] = json!(BASE64.encode(format!("SJ1\n{}", "1,0123456789012345678901234567890\n".repeat(15_000))));
+    let large = document_of(&format!("SJ1\n{}", "1,0123456789012345678901234567890\n".repeat(15_000)), "dr-2", "large");
     let is_busy =
         |answer: &(u16, Value)| answer.1["detail"].as_str().is_some_and(|text| text.contains("too many requests"));
     let was_refused = AtomicBool::new(false);
     std::thread::scope(|scope| {
-        let slow = scope.spawn(|| hospital.call("ehr", "POST /v1/sign", &[], &large));
+        let slow = scope.spawn(|| hospital.ask("POST /v1/sign", &large));
         wait_for("the document stalls", || has_stalled.load(Ordering::SeqCst).then_some(()))?;
-        ensure!(is_busy(&hospital.call("ehr", "POST /v1/sign", &[], &large)?), "a second large body");
+        ensure!(is_busy(&hospital.ask("POST /v1/sign", &large)?), "a second large body");
         for number in 0..40 {
             let was_refused = &was_refused;
             scope.spawn(move || {
@@ -211,18 +188,15 @@ fn one_holder_holds_up_no_other(hospital: &Hospital, has_stalled: &AtomicBool) -
             });
         }
         wait_for("her places are taken", || was_refused.load(Ordering::SeqCst).then_some(()))?;
-        let mut broken = document("sato", "broken");
-        broken["csv"] = json!(BASE64.encode("SJ1\r\n"));
+        let broken = document_of("SJ1\r\n", "sato", "broken");
         let batch = json!({ "documents": [document("dr-2", "in-a-batch"), broken, document("sato", "visit-3")] });
-        let (_, answer) = hospital.call("ehr", "POST /v1/sign-batch", &[], &batch)?;
+        let (_, answer) = hospital.ask("POST /v1/sign-batch", &batch)?;
         let results = &answer["results"];
-        ensure!(
-            results[0]["code"] == "busy" && results[1]["code"] == "csv-not-lf" && results[2]["xml"].is_string(),
-            "{answer}"
-        );
+        ensure_eq!([&results[0]["code"], &results[1]["code"]], ["busy", "csv-not-lf"]);
+        ensure!(results[2]["xml"].is_string(), "{answer}");
         ensure!(!slow.is_finished(), "the other holder did not wait for it");
         // The application ends her session, and with it all those requests.
-        ensure!(hospital.call("ehr", "DELETE /v1/sessions/dr-2", &[], &Value::Null)?.0 == 204);
+        ensure!(hospital.ask("DELETE /v1/sessions/dr-2", &Value::Null)?.0 == 204);
         must_fail_with(&slow.join().ok().context("its thread")??, "login-needed", "login")
     })
 }
@@ -234,10 +208,7 @@ fn log_out_by_card(hospital: &Hospital, sato: &Holder, colleague: &Holder) -> an
     browser.get(&url)?.must_say("This card has no open login.")?;
 
     // Neither another's card nor her certificate without her signature ends it.
-    let post = |path: &str, body: Value| {
-        let page = hospital.fresh.clone().send("POST", &format!("{}{path}", hospital.url), &[], &body.to_string())?;
-        anyhow::Ok(serde_json::from_str::<Value>(&page.body)?)
-    };
+    let post = |path, body| anyhow::Ok(serde_json::from_str::<Value>(&hospital.post(path, &body)?.body)?);
     let certificate = sato.card()?.certificate()?;
     let card = warifu_protocol::Sha256::new(warifu_protocol::canonical::sha256(&certificate));
     ensure_eq!(post("/agent/sessions", json!({ "card": card, "facilities": [PHARMACY] }))?["Ok"], json!([]));
@@ -259,19 +230,16 @@ fn log_out_by_card(hospital: &Hospital, sato: &Holder, colleague: &Holder) -> an
 
 /// `finish` is the last URL of a login. Neither its ticket nor its code may be in a log.
 fn signals_reload_and_stop(hospital: &Hospital, mut gateway: Served, finish: &str) -> anyhow::Result<()> {
-    use rustix::process::{Pid, Signal, kill_process};
-
     let [ca, certificate, key] = ["ca.pem", "https.crt", "https.key"].map(|name| hospital.directory.join(name));
     [&ca, &certificate, &key].into_iter().try_for_each(fs::remove_file)?;
     warifu_trial::pki::create_https(&["127.0.0.1".to_owned()], &ca, &certificate, &key)?;
     let (browser, url) = (Browser::new(&ca, None)?, format!("{}/style.css", hospital.url));
     ensure!(browser.clone().get(&url).is_err(), "the old certificate");
-    kill_process(Pid::from_child(&gateway.child.0), Signal::HUP)?;
+    gateway.signal(Signal::HUP)?;
     wait_for("the new certificate is in use", || browser.clone().get(&url).ok())?;
-    kill_process(Pid::from_child(&gateway.child.0), Signal::TERM)?;
+    gateway.signal(Signal::TERM)?;
     ensure!(gateway.child.0.wait()?.success());
-    let log = fs::read_to_string(hospital.directory.join("gateway.log"))?;
-    let token = fs::read_to_string(hospital.directory.join("state/tokens/ehr.token"))?;
+    let (log, token) = (hospital.log(), hospital.token("ehr")?);
     ensure!(log.lines().any(|line| line.contains(CLINIC) && line.contains("visit-1")), "{log}");
     let log = log + &fs::read_to_string(hospital.directory.join("agent.log"))?;
     let patient = BASE64.encode(sample::prescription_data());

@@ -15,15 +15,13 @@ const WALKTHROUGH: &str = "sandbox.md";
 fn guide_examples_run_in_sandbox_across_crash_or_pause() -> anyhow::Result<()> {
     let place = warifu_testkit::cluster_directory()?;
     let mut first = Sandbox::start(place.path(), 0)?;
-    sign_past_a_proxy(
-        &first,
-        &[
-            ("python", "sign.py", &["python3"]),
-            ("java", "Sign.java", &["java", "-XX:TieredStopAtLevel=1", "-cp", "/usr/share/java/gson.jar"]),
-            ("typescript", "sign.mjs", &["node"]),
-            ("sh", "sign.sh", &["sh"]),
-        ],
-    )?;
+    let languages: [(_, _, &[&str]); 4] = [
+        ("python", "sign.py", &["python3"]),
+        ("java", "Sign.java", &["java", "-XX:TieredStopAtLevel=1", "-cp", "/usr/share/java/gson.jar"]),
+        ("typescript", "sign.mjs", &["node"]),
+        ("sh", "sign.sh", &["sh"]),
+    ];
+    sign_past_a_proxy(&first, &languages)?;
     follow_a_prescription(&first)?;
     rehearse_the_revoked_doctor(&first)?;
     rehearse_mistakes(&first)?;
@@ -75,9 +73,7 @@ fn follow_a_prescription(sandbox: &Sandbox) -> anyhow::Result<()> {
     let printed = sandbox.run("python3", &["-c", &blocks(sandbox, WALKTHROUGH, "python")?])?;
     ensure_eq!(printed, blocks(sandbox, WALKTHROUGH, "text")?);
     let printed = sandbox.run("sh", &["-ec", &blocks(sandbox, WALKTHROUGH, "sh")?])?;
-    ensure_contains!(printed, "revocation passed");
-    ensure_contains!(printed, "\"xml\":");
-    Ok(())
+    must_contain(&printed, &["revocation passed", "\"xml\":"])
 }
 
 /// Checks each row of the guide's table.
@@ -115,14 +111,13 @@ fn rehearse_mistakes(sandbox: &Sandbox) -> anyhow::Result<()> {
 fn log_the_pharmacist_in_at_the_gateway(sandbox: &Sandbox) -> anyhow::Result<()> {
     let mut browser = Browser::new(Path::new(sandbox.printed("/gateway/ca")?), None)?;
     let session = format!("{}/v1/sessions/ph-1", sandbox.printed("/gateway/url")?);
-    let token = format!("authorization: Bearer {}", sandbox.read("/pharmacy/gateway_token_file")?);
+    let token = bearer(&sandbox.read("/pharmacy/gateway_token_file")?);
     ensure_eq!(browser.send("DELETE", &session, &[&token], "")?.status, 204);
     let refusal: Value = serde_json::from_str(&browser.send("GET", &session, &[&token], "")?.body)?;
     let from = format!("referer: {}/", sandbox.printed("/gateway/origin")?);
     let page = browser.open(refusal["login_url"].as_str().context("a URL")?, &[&from])?;
     page.must_say("試験薬局")?;
-    let finish = browser.submit(&page, &sandbox.read("/pharmacy/pin_file")?)?.next()?;
-    browser.get(&finish)?.must_say("You are logged in.")
+    browser.finish_login(&page, &sandbox.read("/pharmacy/pin_file")?)?.must_say("You are logged in.")
 }
 
 fn dispense(sandbox: &Sandbox, prescription: &Value) -> anyhow::Result<Value> {
@@ -158,19 +153,14 @@ fn sign_past_a_proxy(sandbox: &Sandbox, languages: &[(&str, &str, &[&str])]) -> 
         fs::create_dir_all(&directory)?;
         fs::write(directory.join(file), lines)?;
         fs::write(directory.join("ehr.token"), sandbox.read("/clinic/token_file")?)?;
-        let run = || -> anyhow::Result<_> {
-            let mut command = Command::new(program[0]);
-            command.envs(proxy.clone()).env_remove("no_proxy").env_remove("NO_PROXY");
-            let ended = command.args(&program[1..]).arg(file).current_dir(&directory).output()?;
-            let output = [ended.stdout, ended.stderr].concat();
-            Ok((ended.status, String::from_utf8_lossy(&output).into_owned()))
-        };
+        let mut command = Command::new(program[0]);
+        command.args(&program[1..]).arg(file).current_dir(&directory);
+        command.envs(proxy.clone()).env_remove("no_proxy").env_remove("NO_PROXY");
         fs::write(directory.join("prescription.csv"), "")?;
-        let (_, output) = run()?;
-        ensure!(output.contains("csv-empty") && !directory.join("signed.xml").exists(), "{language}: {output}");
+        Ended::of(&mut command)?.says("csv-empty").context(language.to_owned())?;
+        ensure!(!directory.join("signed.xml").exists(), "{language}");
         fs::write(directory.join("prescription.csv"), &csv)?;
-        let (status, output) = run()?;
-        ensure!(status.success() && output.contains("not-compared"), "{language}: {output}");
+        command.ends(0)?.says("not-compared").context(language.to_owned())?;
         documents.insert(fs::read(directory.join("signed.xml")).with_context(|| language.to_owned())?);
     }
     ensure_eq!(documents.len(), 1, "one document for all");

@@ -10,13 +10,11 @@ use warifu_desk::credential::bind_command;
 use warifu_protocol::facts::{FactQuery, Question};
 use warifu_protocol::{AuthenticatorKind, OrderCommand, PublicKey, RosterChain};
 use warifu_trial::card::new_trial_my_number_card;
-use warifu_trial::pki::{RevocationReason, Revoked, Validity, list_times};
+use warifu_trial::pki::Validity;
 
 use super::hospital::{CLINIC, Hospital, contents, wrong_pin};
 use super::web::{Browser, Page};
 use super::*;
-use crate::cluster::commands::Ended;
-use crate::support::command::Ends as _;
 
 const REMINDER: &str = "make sure that you have a handover code";
 
@@ -24,7 +22,7 @@ const REMINDER: &str = "make sure that you have a handover code";
 async fn a_printed_code_lets_the_renewed_card_sign_at_once() -> anyhow::Result<()> {
     let run = crate::cluster::running_under(patient()).await?;
     let doctor = holder_whose_card_ends_soon(&run).await?;
-    let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;
+    let hospital = Hospital::of(&run)?;
     platforms_stay_within_their_facilities(&run, &doctor).await?;
     let typed = at_the_command_line(&run, &doctor).await?;
     let shown = at_an_agent(&run, &doctor, hospital.fresh.clone()).await?;
@@ -36,10 +34,8 @@ async fn a_printed_code_lets_the_renewed_card_sign_at_once() -> anyhow::Result<(
     let code = through_a_gateway(&hospital, &run, &doctor)?;
 
     let old = Certificate::parse(&doctor.card()?.certificate()?)?;
-    let (from, until) = list_times(now());
-    let superseded = Revoked { serial: *old.serial(), since: from, reason: RevocationReason::Superseded };
-    let crl = run.cluster.jpki.authority().dated_crl(None, 2, &[superseded], from, until)?;
-    let card_file = run.directory.path().join("renewed.json");
+    let crl = run.superseding_crl(*old.serial())?;
+    let card_file = run.path("renewed.json");
     new_trial_my_number_card(&card_file, CardAlgorithm::EcdsaP384Sha384, &run.cluster.jpki, &doctor.pin()?)?;
     let renewed = Holder { card_file, ..doctor };
     let early = bind(&run, &renewed, &old, &code).await.expect_err("no CRL lists the old card");
@@ -48,11 +44,11 @@ async fn a_printed_code_lets_the_renewed_card_sign_at_once() -> anyhow::Result<(
     let replaced = bind(&run, &renewed, &old, &shown).await.expect_err("a newer code replaced it");
     ensure_contains!(format!("{replaced:#}"), "no handover has this code");
     bind(&run, &renewed, &old, &code).await?;
-    hospital.call("ehr", "DELETE /v1/sessions/dr-1", &[], &Value::Null)?;
+    hospital.ask("DELETE /v1/sessions/dr-1", &Value::Null)?;
     hospital.log_in("dr-1", &renewed)?;
     signed(&hospital.sign("ehr", "dr-1", "visit-1")?)?;
 
-    let written = contents(&hospital.directory) + &contents(&run.directory.path().join("machine"));
+    let written = contents(&hospital.directory) + &contents(&run.path("machine"));
     ensure_contains!(written, "a card signed a handover statement");
     ensure!([typed, shown, code].iter().all(|code| !written.contains(code.reveal().as_str())), "a code is on disk");
     Ok(())
@@ -63,22 +59,17 @@ async fn holder_can_cancel_pending_card_shown_at_login() -> anyhow::Result<()> {
     const WARNING: &str = "Another card can sign in your name";
     let run = crate::cluster::running_under(patient()).await?;
     let doctor = holder_whose_card_ends_soon(&run).await?;
-    let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;
+    let hospital = Hospital::of(&run)?;
     let pin = fs::read_to_string(&doctor.pin_file)?;
 
     let card = waiting_card(&run, &doctor, "first.json").await?;
-    let typed = |words: &[&str]| {
-        let mut command = run.command(LocalCluster::CLIENT_CLINIC, "");
-        command.arg("terminal").args(words).args(["--facility", CLINIC, "--terminal-key"]).arg(&doctor.terminal_file);
-        Ended::of(command.arg("--card").arg(&doctor.card_file).arg("--pin-file").arg(&doctor.pin_file))
-    };
-    let session = run.directory.path().join("session.json").display().to_string();
-    typed(&["login", "--out", &session])?.err_has(&format!("cancel-card {card}"))?;
-    typed(&["cancel-card", &card])?.out_has("is cancelled")?;
-    typed(&["cancel-card", &card])?.err_has("is not waiting")?;
+    let typed = |line: &str| Ended::of(&mut with_her_card(&run, &doctor, line));
+    typed("login --out session.json")?.err_has(&format!("cancel-card {card}"))?;
+    typed(&format!("cancel-card {card}"))?.out_has("is cancelled")?;
+    typed(&format!("cancel-card {card}"))?.err_has("is not waiting")?;
 
     let card = waiting_card(&run, &doctor, "second.json").await?;
-    let agent = Agent::start(&configure(&run, "machine", &run.clinic, &[(&doctor, true)])?, None)?;
+    let agent = Agent::start(&configure(&run, "machine", &[(&doctor, true)])?, None)?;
     let (mut browser, home) = (hospital.fresh.clone(), format!("http://{}/", agent.address));
     browser.get(&format!("{home}login?holder=dr-1"))?.must_say(WARNING)?;
     ensure_eq!(agent.log_in("dr-1")?.1["waiting_cards"][0]["card"], card.as_str());
@@ -93,8 +84,7 @@ async fn holder_can_cancel_pending_card_shown_at_login() -> anyhow::Result<()> {
     hospital.insert(&doctor)?;
     hospital.pin_page("dr-1")?.1.must_say(WARNING)?;
     hospital.log_in("dr-1", &doctor)?;
-    let waiting =
-        || anyhow::Ok(hospital.call("ehr", "GET /v1/sessions/dr-1", &[], &Value::Null)?.1["waiting_cards"].take());
+    let waiting = || anyhow::Ok(hospital.ask("GET /v1/sessions/dr-1", &Value::Null)?.1["waiting_cards"].take());
     ensure_eq!(waiting()?[0]["card"], card.as_str());
     let form = browser.get(&format!("{}/handover?cancel={card}", hospital.agent_url))?;
     browser.submit(&form, &pin)?.must_say("The card is cancelled.")?;
@@ -102,9 +92,16 @@ async fn holder_can_cancel_pending_card_shown_at_login() -> anyhow::Result<()> {
     Ok(())
 }
 
+/// Returns `warifu terminal` with the holder's terminal, card and PIN.
+fn with_her_card(run: &Running, doctor: &Holder, line: &str) -> Command {
+    let mut command = run.command(doctor.client, &format!("terminal {line} --facility {CLINIC} --terminal-key"));
+    command.arg(&doctor.terminal_file).arg("--card").arg(&doctor.card_file).arg("--pin-file").arg(&doctor.pin_file);
+    command
+}
+
 /// Has officers bind a stranger's card with notice, and returns its hash.
 async fn waiting_card(run: &Running, doctor: &Holder, file: &str) -> anyhow::Result<String> {
-    let (path, pin) = (run.directory.path().join(file), doctor.pin()?);
+    let (path, pin) = (run.path(file), doctor.pin()?);
     new_trial_my_number_card(&path, CardAlgorithm::EcdsaP384Sha384, &run.cluster.jpki, &pin)?;
     let (cluster, kind) = (run.cluster.genesis().cluster(), AuthenticatorKind::MyNumberCard);
     let first = bind_command(cluster, doctor.credential, kind, Vec::new(), &mut SoftwareCard::open(&path)?, &pin)?;
@@ -112,9 +109,8 @@ async fn waiting_card(run: &Running, doctor: &Holder, file: &str) -> anyhow::Res
         anyhow::bail!("no binding")
     };
     let card = binding.card.to_string();
-    run.cluster
-        .order(OrderCommand::BindWithNotice { binding, certificate, intermediates, card_signature }, None)
-        .await?;
+    let order = OrderCommand::BindWithNotice { binding, certificate, intermediates, card_signature };
+    run.cluster.order(order, None).await?;
     Ok(card)
 }
 
@@ -126,12 +122,9 @@ async fn holder_whose_card_ends_soon(run: &Running) -> anyhow::Result<Holder> {
     fs::remove_file(&holder.card_file)?;
     let spki = SoftwareCard::create(&holder.card_file, AuthenticatorKind::MyNumberCard, algorithm, &holder.pin()?)?;
     let validity = Validity { not_before: usual.not_before(), not_after: now().plus(30 * warifu_testkit::DAY) };
-    SoftwareCard::set_certificate(
-        &holder.card_file,
-        &run.cluster.jpki.issue_card_certificate(&spki, usual.serial(), validity)?,
-    )?;
-    run.cluster.bind(credential, &mut holder.card()?, &holder.pin()?).await?;
-    Ok(holder)
+    let certificate = run.cluster.jpki.issue_card_certificate(&spki, usual.serial(), validity)?;
+    SoftwareCard::set_certificate(&holder.card_file, &certificate)?;
+    run.bound(holder).await
 }
 
 async fn platforms_stay_within_their_facilities(run: &Running, doctor: &Holder) -> anyhow::Result<()> {
@@ -148,21 +141,16 @@ async fn platforms_stay_within_their_facilities(run: &Running, doctor: &Holder) 
 }
 
 async fn at_the_command_line(run: &Running, doctor: &Holder) -> anyhow::Result<HandoverCode> {
-    let handover = |flag: &str| {
-        let mut command = run.command(LocalCluster::CLIENT_CLINIC, "");
-        command.args(["terminal", "handover", flag, "--facility", CLINIC, "--terminal-key"]).arg(&doctor.terminal_file);
-        command.arg("--card").arg(&doctor.card_file).arg("--pin-file").arg(&doctor.pin_file).ends(0)
-    };
+    let handover = |flag: &str| with_her_card(run, doctor, &format!("handover {flag}")).ends(0);
     let code: HandoverCode = handover("--json")?.json()?["code"].as_str().context("a code")?.parse()?;
     ensure_eq!(holding(run, doctor).await?, Some(code.public()));
-    let ended = handover("--end")?;
-    ensure_contains!(ended.out, "will no longer work");
+    handover("--end")?.out_has("will no longer work")?;
     ensure!(holding(run, doctor).await?.is_none());
     Ok(code)
 }
 
 async fn at_an_agent(run: &Running, doctor: &Holder, mut browser: Browser) -> anyhow::Result<HandoverCode> {
-    let agent = Agent::start(&configure(run, "machine", &run.clinic, &[(doctor, true)])?, None)?;
+    let agent = Agent::start(&configure(run, "machine", &[(doctor, true)])?, None)?;
     let pin = fs::read_to_string(&doctor.pin_file)?;
     let url = format!("http://{}/handover?lang=ja", agent.address);
     browser.get(&url)?.must_refuse("login-needed")?;
@@ -198,21 +186,14 @@ fn through_a_gateway(hospital: &Hospital, run: &Running, doctor: &Holder) -> any
     let mut browser = hospital.fresh.clone();
     let url = format!("{}/handover", hospital.agent_url);
     browser.get(&url)?.must_refuse("login-needed")?;
-    let post = |request: &HandoverRequest| {
-        hospital.fresh.clone().send(
-            "POST",
-            &format!("{}/agent/handover", hospital.url),
-            &[],
-            &json!(request).to_string(),
-        )
-    };
+    let post = |request: &HandoverRequest| hospital.post("/agent/handover", &json!(request));
     let mut request = ending(run, doctor)?;
     post(&request)?.must_say("login-needed")?;
     ensure!(!hospital.pin_page("dr-1")?.1.body.contains(REMINDER), "the code from the agent counts here too");
     hospital.log_in("dr-1", doctor)?;
     request.card_signature.0[0] ^= 1;
     post(&request)?.must_say("the card has not signed this statement")?;
-    let (_, session) = hospital.call("ehr", "GET /v1/sessions/dr-1", &[], &Value::Null)?;
+    let (_, session) = hospital.ask("GET /v1/sessions/dr-1", &Value::Null)?;
     ensure!(session["card_ends"].is_u64(), "{session}");
 
     let form = browser.get(&url)?;
@@ -240,28 +221,14 @@ async fn holding(run: &Running, doctor: &Holder) -> anyhow::Result<Option<Public
 }
 
 async fn bind(run: &Running, renewed: &Holder, old: &Certificate, code: &HandoverCode) -> anyhow::Result<()> {
-    let mut card = renewed.card()?;
-    let kind = AuthenticatorKind::MyNumberCard;
-    let first = bind_command(
-        run.cluster.genesis().cluster(),
-        renewed.credential,
-        kind,
-        Vec::new(),
-        &mut card,
-        &renewed.pin()?,
-    )?;
+    let (cluster, kind) = (run.cluster.genesis().cluster(), AuthenticatorKind::MyNumberCard);
+    let first = bind_command(cluster, renewed.credential, kind, Vec::new(), &mut renewed.card()?, &renewed.pin()?)?;
     let OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, .. } = first else {
         anyhow::bail!("no binding")
     };
-    let handover = code.approve(&binding);
-    let order = OrderCommand::BindByHandover {
-        binding,
-        certificate,
-        intermediates,
-        card_signature,
-        old_card: old.hash(),
-        handover,
-    };
+    let (old_card, handover) = (old.hash(), code.approve(&binding));
+    let order =
+        OrderCommand::BindByHandover { binding, certificate, intermediates, card_signature, old_card, handover };
     run.cluster.order(order, None).await?;
     Ok(())
 }

@@ -1,7 +1,6 @@
 //! A gateway for the clinic and the pharmacy, and the clinic's machines, as processes.
 
 use std::fs;
-use std::net::TcpListener;
 
 use rustix::process::{Pid, Signal, kill_process};
 use warifu_client::card::{Card as _, Pin, PinState, SoftwareCard};
@@ -14,7 +13,7 @@ pub(super) const CLINIC: &str = LocalCluster::CLINIC;
 pub(super) const PHARMACY: &str = LocalCluster::PHARMACY;
 /// The headers with which a browser comes from the pages of two applications. Nothing connects to those origins.
 pub(super) const FROM_EHR: &str = "referer: https://ehr.example/";
-pub(super) const FROM_RIVAL: &str = "referer: https://rival.example/";
+pub(super) const FROM_PHARMACY: &str = "referer: https://pharmacy.example/";
 
 /// A `warifu … serve` that has started. It is killed when it is dropped.
 pub(crate) struct Served {
@@ -43,16 +42,20 @@ impl Served {
 
     /// Waits until a page of its plain HTTP listener has this status and text.
     pub(super) fn shows(&self, path: &str, status: u16, text: &str) -> anyhow::Result<()> {
-        let (address, request) = (self.http()?.trim_start_matches("http://").parse()?, format!("GET {path}"));
-        let get = || http::send(address, &request, &["accept-language: en"], "");
+        let address = self.address()?;
+        let get = || http::send(address, &format!("GET {path}"), &["accept-language: en"], "");
         let shown = wait_for(text, || get().ok().filter(|page| page.status == status && page.body.contains(text)));
         shown.map(drop).with_context(|| format!("{path}: {:?}", get().map(|page| page.text())))
     }
 
-    /// Returns the origin of its plain HTTP listener.
-    pub(crate) fn http(&self) -> anyhow::Result<String> {
+    /// Returns the address of its plain HTTP listener.
+    pub(crate) fn address(&self) -> anyhow::Result<SocketAddr> {
         let address = self.line.split("http://").nth(1).and_then(|rest| rest.split('/').next());
-        Ok(format!("http://{}", address.context("an address")?))
+        Ok(address.with_context(|| format!("no address in {}", self.line))?.parse()?)
+    }
+
+    pub(super) fn http(&self) -> anyhow::Result<String> {
+        Ok(format!("http://{}", self.address()?))
     }
 }
 
@@ -66,9 +69,14 @@ pub(crate) struct Hospital {
 }
 
 impl Hospital {
+    /// Writes the settings in the directory `hospital`, for a gateway that reaches the cluster directly.
+    pub(crate) fn of(run: &Running) -> anyhow::Result<Self> {
+        Self::configure(run, "hospital", &run.cluster.url())
+    }
+
     /// Writes the settings of a gateway that reaches the cluster at `coordinator`, and those of the clinic's machines.
     pub(crate) fn configure(run: &Running, name: &str, coordinator: &str) -> anyhow::Result<Self> {
-        let directory = run.directory.path().join(name);
+        let directory = run.path(name);
         fs::create_dir_all(&directory)?;
         let [ca, certificate, key] = ["ca.pem", "https.crt", "https.key"].map(|name| directory.join(name));
         warifu_trial::pki::create_https(&["127.0.0.1".to_owned()], &ca, &certificate, &key)?;
@@ -95,7 +103,7 @@ impl Hospital {
             ],
             "applications": [
                 { "name": "ehr", "facilities": [CLINIC], "origins": ["https://ehr.example"] },
-                { "name": "rival", "facilities": [PHARMACY], "origins": ["https://rival.example"] },
+                { "name": "pharmacy", "facilities": [PHARMACY], "origins": ["https://pharmacy.example"] },
                 { "name": "desktop", "facilities": [CLINIC], "desktop": true },
                 { "name": "platform", "facilities": [CLINIC, PHARMACY], "desktop": true, "spki": platform.spki },
             ],
@@ -116,10 +124,13 @@ impl Hospital {
 
     /// Changes the gateway's settings.
     pub(super) fn edit(&self, edit: impl FnOnce(&mut Value)) -> anyhow::Result<()> {
-        let path = self.directory.join("gateway.toml");
-        let mut settings = toml::from_str(&fs::read_to_string(&path)?)?;
+        self.copy_settings("gateway.toml", "gateway.toml", edit)
+    }
+
+    pub(crate) fn copy_settings(&self, from: &str, to: &str, edit: impl FnOnce(&mut Value)) -> anyhow::Result<()> {
+        let mut settings = toml::from_str(&fs::read_to_string(self.directory.join(from))?)?;
         edit(&mut settings);
-        Ok(fs::write(path, toml::to_string(&settings)?)?)
+        Ok(fs::write(self.directory.join(to), toml::to_string(&settings)?)?)
     }
 
     /// Changes the gateway's settings, and waits until it has read them.
@@ -184,6 +195,16 @@ impl Hospital {
         Ok((page.status, serde_json::from_str(&page.body).unwrap_or_default()))
     }
 
+    /// Sends a request as the EHR does.
+    pub(crate) fn ask(&self, request: &str, body: &Value) -> anyhow::Result<(u16, Value)> {
+        self.call("ehr", request, &[], body)
+    }
+
+    /// Sends a request to the gateway as a machine does.
+    pub(super) fn post(&self, path: &str, body: &Value) -> anyhow::Result<Page> {
+        self.fresh.clone().send("POST", &format!("{}{path}", self.url), &[], &body.to_string())
+    }
+
     pub(super) fn send(
         &self,
         origin: &str,
@@ -192,10 +213,9 @@ impl Hospital {
         headers: &[&str],
         body: &Value,
     ) -> anyhow::Result<Page> {
-        let (token, (method, path)) =
-            (format!("authorization: Bearer {token}"), request.split_once(' ').context("a path")?);
+        let (method, path) = request.split_once(' ').context("a path")?;
         let body = if body.is_null() { String::new() } else { body.to_string() };
-        self.fresh.clone().send(method, &format!("{origin}{path}"), &[headers, &[&token]].concat(), &body)
+        self.fresh.clone().send(method, &format!("{origin}{path}"), &[headers, &[&bearer(token)]].concat(), &body)
     }
 
     pub(crate) fn sign(&self, application: &str, holder: &str, id: &str) -> anyhow::Result<(u16, Value)> {
@@ -218,8 +238,7 @@ impl Hospital {
 
     pub(crate) fn log_in(&self, name: &str, holder: &Holder) -> anyhow::Result<()> {
         let (pin, (mut browser, page)) = (self.insert(holder)?, self.pin_page(name)?);
-        let finish = browser.submit(&page, &pin)?.next()?;
-        browser.get(&finish)?.must_say("You are logged in.")
+        browser.finish_login(&page, &pin)?.must_say("You are logged in.")
     }
 }
 
@@ -239,30 +258,4 @@ pub(super) fn has_secrets(path: &Path) -> bool {
 
 pub(super) fn wrong_pin(right: &str) -> &'static str {
     if right == "0000" { "1111" } else { "0000" }
-}
-
-/// Relays to the coordinator at `url`, and returns the URL to use in its place. A connection stalls for good once it has
-/// sent `bytes`, and then `stalled` is called.
-pub(super) fn stalling_link(
-    url: &str,
-    bytes: u64,
-    stalled: impl Fn() + Clone + Send + 'static,
-) -> anyhow::Result<String> {
-    let listener = TcpListener::bind("127.0.0.1:0")?;
-    let (own, target) = (listener.local_addr()?, url.trim_start_matches("https://").to_owned());
-    std::thread::spawn(move || {
-        for near in listener.incoming().flatten() {
-            let (Ok(far), stalled) = (TcpStream::connect(&target), stalled.clone()) else { continue };
-            std::thread::spawn(move || {
-                std::thread::scope(|scope| {
-                    scope.spawn(|| (std::io::copy(&mut &far, &mut &near), near.shutdown(std::net::Shutdown::Both)));
-                    match std::io::copy(&mut (&near).take(bytes), &mut &far) {
-                        Ok(sent) if sent == bytes => stalled(),
-                        _ => drop(far.shutdown(std::net::Shutdown::Both)),
-                    }
-                });
-            });
-        }
-    });
-    Ok(format!("https://{own}"))
 }

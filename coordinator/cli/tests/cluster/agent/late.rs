@@ -1,19 +1,18 @@
 //! Logins that take too long, at a gateway whose clock the test sets.
 
-use std::fs;
-
 use super::hospital::{FROM_EHR, Hospital, Served};
 use super::*;
 
 /// Runs the hospital's gateway for a while. `sato` must be logged in there, and `colleague`, who is `dr-2`, must not.
 pub(super) fn steps_are_refused(hospital: &Hospital, colleague: &Holder) -> anyhow::Result<()> {
-    let Some(library) = faketime() else { return Ok(()) };
-    let [clock, next] = ["clock", "next-clock"].map(|name| hospital.directory.join(name));
-    let set_ahead = |seconds: u32| fs::write(&next, format!("+{seconds}\n")).and_then(|()| fs::rename(&next, &clock));
+    if faketime::library().is_err() {
+        return Ok(());
+    }
+    let clock = hospital.directory.join("clock");
+    let set_ahead = |seconds: u32| faketime::set(&clock, &format!("+{seconds}\n"));
     set_ahead(0)?;
     let mut command = Command::new(WARIFU);
-    command.env("LD_PRELOAD", library.with_file_name("libfaketimeMT.so.1")).env("FAKETIME_TIMESTAMP_FILE", &clock);
-    command.envs([("FAKETIME_NO_CACHE", "1"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")]);
+    command.envs(faketime::from_file(&clock)?);
     let _gateway = Served::start_as(command, "gateway", &hospital.directory.join("gateway.toml"))?;
     let pin = hospital.insert(colleague)?;
     hospital.without_signature(&pin, || {

@@ -1,7 +1,5 @@
 //! Holders under a pinned root, and under a CA that their terminal cannot learn of.
 
-use std::fs;
-
 use warifu_api::paths;
 use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
@@ -16,20 +14,17 @@ use warifu_trial::pki::{
 
 use super::hospital::Hospital;
 use super::*;
-use crate::cluster::commands::{Desk, Ended, until_all_applied, words};
+use crate::cluster::commands::until_all_applied;
 use crate::cluster::lies::relay::Relay;
-use crate::cluster::recovery::sites::start_with_journals;
-use crate::cluster::{found_legacy, running};
-
-pub(super) const DOCTOR: &str = "Medical Doctor";
+use crate::cluster::recovery::sites::legacy_with_journals;
+use crate::cluster::running;
 
 /// Pins a CA's certificate, and waits until the coordinator serves that roster.
 async fn pin(run: &Running, kind: &str, policy: &str, certificate: &[u8]) -> anyhow::Result<()> {
-    let desk = Desk { run };
     let client = run.cluster.client(LocalCluster::CLIENT_CLINIC, READY)?;
     let before = client.roster_head().await?.revision;
-    fs::write(desk.path("pinned.der"), certificate)?;
-    desk.change(kind, &words(&format!("anchors update --add {kind}:{policy}:pinned.der")))?;
+    run.write("pinned.der", certificate)?;
+    run.change(kind, &format!("anchors update --add {kind}:{policy}:pinned.der"))?;
     until("the coordinator follows", async || Ok(client.roster_head().await?.revision > before)).await
 }
 
@@ -53,29 +48,23 @@ pub(super) async fn under_a_new_root(run: &Running) -> anyhow::Result<TrialHpki>
 
 /// Has the desk install a certificate of this CA for the key in use.
 async fn recertify(run: &Running, doctor: &Holder, ca: &TrialHpki) -> anyhow::Result<()> {
-    let desk = Desk { run };
     let csr = run.cluster.client(LocalCluster::CLIENT_CA, READY)?.csr(doctor.credential).await?.der;
-    fs::write(
-        desk.path("own.der"),
-        ca.issue_production_certificate(csr.as_slice(), &[DOCTOR], signing_validity(now()))?,
-    )?;
-    fs::write(desk.path("ca.der"), ca.certificate_der())?;
-    desk.types(0, "credential install dr-1 --certificate own.der --intermediate ca.der +0")?;
+    run.write("own.der", ca.issue_production_certificate(csr.as_slice(), &[DOCTOR], signing_validity(now()))?)?;
+    run.write("ca.der", ca.certificate_der())?;
+    run.ends(0, "credential install dr-1 --certificate own.der --intermediate ca.der +0")?;
     until_all_applied(&run.cluster).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pinned_root_needs_no_ca_setting() -> anyhow::Result<()> {
     let run = running().await?;
-    let desk = Desk { run: &run };
     let mut doctor = run.holder("dr-1", DOCTOR).await?;
     drop(run.log_in(&doctor, "session.json", 5).await?);
     recertify(&run, &doctor, &under_a_new_root(&run).await?).await?;
-    fs::write(desk.path("in.xml"), sample::prescription("1"))?;
-    let files = &run.cluster.identity(LocalCluster::CLIENT_CLINIC).files;
-    let mut sign = desk.command(&words("terminal sign --session session.json --kind prescription in.xml out.xml"));
-    let ended = Ended::of(sign.env("WARIFU_CERT", &files.certificate).env("WARIFU_KEY", &files.key))?;
-    ensure!(ended.code == Some(0), "the open session of a terminal without an agent: {}", ended.err);
+    run.write("in.xml", sample::prescription("1"))?;
+    let mut sign =
+        run.warifu_at(doctor.client, "terminal sign --session session.json --kind prescription in.xml out.xml");
+    sign.ends(0).context("the open session of a terminal without an agent")?;
 
     let cards = TrialHpkiAuthentication::new(now())?;
     pin(&run, "hpki-authentication", &cards.anchor().policies[0], cards.root_der().context("a root")?).await?;
@@ -83,27 +72,14 @@ async fn pinned_root_needs_no_ca_setting() -> anyhow::Result<()> {
     doctor.credential = run.certified("dr-2", DOCTOR).await?;
     doctor.card_file.set_file_name("hpki.json");
     let subject = SubjectFields::new("JP", None, "TRIAL dr-2", "dr-2")?;
-    new_trial_hpki_card(
-        &doctor.card_file,
-        CardAlgorithm::EcdsaP384Sha384,
-        &cards,
-        &doctor.pin()?,
-        &subject,
-        &[DOCTOR],
-    )?;
+    let secret = doctor.pin()?;
+    new_trial_hpki_card(&doctor.card_file, CardAlgorithm::EcdsaP384Sha384, &cards, &secret, &subject, &[DOCTOR])?;
     let above = vec![Blob::from(cards.certificate_der())];
-    let cluster = run.cluster.genesis().cluster();
-    let binding = bind_command(
-        cluster,
-        doctor.credential,
-        AuthenticatorKind::HpkiCard,
-        above,
-        &mut doctor.card()?,
-        &doctor.pin()?,
-    )?;
+    let (cluster, kind) = (run.cluster.genesis().cluster(), AuthenticatorKind::HpkiCard);
+    let binding = bind_command(cluster, doctor.credential, kind, above, &mut doctor.card()?, &secret)?;
     run.cluster.order(binding, None).await?;
     until_all_applied(&run.cluster).await?;
-    let config = configure(&run, "clinic", &run.clinic, &[(&doctor, true)])?;
+    let config = configure(&run, "clinic", &[(&doctor, true)])?;
     reconfigure(&config, |config| config.holders[0].credential = Some(doctor.credential))?;
     let agent = Agent::start(&config, None)?;
     let login = agent.log_in("dr-1")?;
@@ -113,20 +89,18 @@ async fn pinned_root_needs_no_ca_setting() -> anyhow::Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ca_beyond_unconsented_replacement_needs_roster_file() -> anyhow::Result<()> {
-    let (directory, options) = Running::options(3, 2)?;
-    let run = start_with_journals(found_legacy(&options)?, directory).await?;
+    let run = legacy_with_journals().await?;
     let relay = Relay::for_client(&run.cluster, LocalCluster::CLIENT_CLINIC)?;
     let ca = under_a_new_root(&run).await?;
     show_unconsented_replacement(&run, &relay).await?;
     // No node takes such a replacement any more, so only the relay shows it. The holder's key needs the conversion.
     run.complete_point(&[1, 2]).await?;
-    let desk = Desk { run: &run };
-    eventually(async || desk.json(&words("roster make-strict --order-out strict.json"))).await?;
-    desk.submit_with_consents("strict.json", 3)?;
+    eventually(async || run.json("roster make-strict --order-out strict.json")).await?;
+    run.submit_with_consents("strict.json", 3)?;
     until_all_applied(&run.cluster).await?;
     let doctor = run.holder("dr-1", DOCTOR).await?;
-    let config = configure(&run, "clinic", &run.clinic, &[(&doctor, true)])?;
-    fs::write(&config, fs::read_to_string(&config)?.replace(&run.cluster.url(), &relay.url()))?;
+    let config = configure(&run, "clinic", &[(&doctor, true)])?;
+    replace_in(&config, &run.cluster.url(), &relay.url())?;
     let agent = Agent::start(&config, None)?;
     ensure_eq!(agent.log_in("dr-1")?.0, 200);
     signed(&agent.sign("dr-1", "under-the-old-ca")?)?;
@@ -136,7 +110,7 @@ async fn ca_beyond_unconsented_replacement_needs_roster_file() -> anyhow::Result
     must_fail_with(&answer, "refused", "paper")?;
     ensure_contains!(answer.1.to_string(), "for a roster file");
     eventually(async || must_fail_with(&agent.log_in("dr-1")?, "refused", "paper")).await?;
-    let (_, page) = agent.raw("GET", "/login?holder=dr-1&lang=ja", &[&format!("host: {}", agent.address)], "")?;
+    let page = agent.page("/login?holder=dr-1&lang=ja")?;
     ensure!(page.contains("発行した認証局") && !page.contains("name=\"pin\""), "{page}");
 
     let hospital = Hospital::configure(&run, "hospital", &relay.url())?;
@@ -144,7 +118,7 @@ async fn ca_beyond_unconsented_replacement_needs_roster_file() -> anyhow::Result
     let gateway = hospital.start_gateway()?;
     gateway.shows("/readyz", 503, "new signing CA")?;
     ensure!(hospital.log_in("dr-1", &doctor).is_err(), "her first login at this gateway");
-    hospital.reload(&gateway, |settings| settings["roster"] = json!(run.directory.path().join("roster.json")))?;
+    hospital.reload(&gateway, |settings| settings["roster"] = json!(run.path("roster.json")))?;
     gateway.shows("/readyz", 200, "too few sites consented")?;
     hospital.log_in("dr-1", &doctor)?;
     signed(&hospital.sign("ehr", "dr-1", "with-the-file")?).map(drop)

@@ -1,20 +1,17 @@
 //! The verdict on a prescription at `/v1/verify`, before a dispensing record is signed, and in `warifu verify`.
 
 use std::fs;
-use std::io::Write as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use warifu_api::Problem;
 use warifu_client::clock::now;
 use warifu_client::files::files_in;
-use warifu_protocol::directory::Naming;
-use warifu_protocol::{DocumentKind, Fault, OrderCommand, UnixMillis};
+use warifu_protocol::{DocumentKind, Fault, UnixMillis};
 use warifu_testkit::{DAY, HOUR, ensure_contains, ensure_eq, eventually, http, set_validity};
 use warifu_trial::pki::{TimestampAuthority, signing_validity};
 
 use super::hospital::{Hospital, Served};
 use super::*;
-use crate::cluster::commands::{Desk, words};
 use crate::cluster::lies::relay::{Answer, Relay};
 use crate::offline::verify::support::{
     Ca, PRESCRIPTION_ID, PRODUCTION_POLICY, TEST_POLICY, carrying, set_policies, signed_prescription,
@@ -27,9 +24,7 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     let (pharmacist, hospital) =
         (run.holder("ph", "Pharmacist").await?, Hospital::configure(&run, "hospital", &relay.url())?);
     let (_machine, gateway) = (hospital.start_machine()?, hospital.start_gateway()?);
-    let name =
-        Naming::Holder { credential: pharmacist.credential, kanji: Some("試験 薬剤師".parse()?), kana: None };
-    run.cluster.order(OrderCommand::RecordNames { names: vec![name], with_keys: false }, None).await?;
+    run.record_name(pharmacist.credential, "試験 薬剤師").await?;
     hospital.log_in("ph", &pharmacist)?;
     let gateway = other_cas(&run, &hospital, gateway)?;
     let own = another_doctor_or_facility(&run, &hospital, &gateway).await?;
@@ -38,16 +33,12 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
     let is_busy = AtomicBool::new(true);
     relay.behave(move |request, forward| {
         let busy = Answer { status: 429, body: json!(Problem::new(429, "rate-limited", Fault::Request, "wait")) };
-        if request.path.ends_with("/signers") && is_busy.swap(false, Ordering::SeqCst) {
-            Some(busy)
-        } else {
-            forward(request)
-        }
+        let is_refused = request.path.ends_with("/signers") && is_busy.swap(false, Ordering::SeqCst);
+        if is_refused { Some(busy) } else { forward(request) }
     });
     hospital.must_judge(&own, "passed ")?;
 
     let doctor = run.holder("dr-2", "Medical Doctor").await?;
-    let desk = Desk { run: &run };
     let mut session = run.log_in(&doctor, "dr.session", 5).await?;
     let revoked = session.sign(sample::new_prescription_on(now()), DocumentKind::Prescription).await?;
     let stamped = timestamps.stamp(&revoked.xml, now())?;
@@ -62,27 +53,25 @@ async fn a_pharmacy_gets_one_verdict_on_a_prescription() -> anyhow::Result<()> {
         eventually(async || hospital.must_judge(&revoked.xml, without)).await?;
     }
     run.log_in(&pharmacist, "ph.session", 5).await?;
-    fs::write(desk.path("record"), sample::new_dispensing(&revoked.xml)?)?;
-    let files = &run.cluster.identity(pharmacist.client).files;
-    let (certificate, key) = (files.certificate.display(), files.key.display());
-    let line =
-        format!("terminal sign record out --session ph.session --kind dispensing --cert {certificate} --key {key}");
-    desk.ends(1, &words(&format!("{line} --accept-unverified-prescription")))?.err_has("is revoked")?;
+    run.write("record", sample::new_dispensing(&revoked.xml)?)?;
+    let dispense = |code, options: &str| {
+        let line = format!("terminal sign record out --session ph.session --kind dispensing {options}");
+        run.warifu_at(pharmacist.client, &line).ends(code)
+    };
+    dispense(1, "--accept-unverified-prescription")?.err_has("is revoked")?;
     let of_unknown_ca = signed_prescription(&Ca::new("Home").rsa_doctor(1, "試験 医師"));
-    fs::write(desk.path("record"), sample::new_dispensing(&of_unknown_ca)?)?;
-    desk.ends(3, &words(&line))?.err_has("waive: unverified")?;
-    fs::write(desk.path("record"), sample::new_dispensing(&of_unknown_ca.replace("U0ox", "U0oy"))?)?;
-    desk.ends(1, &words(&format!("{line} --waive signature,chain,role,revocation")))?.err_has("Nobody can waive")?;
-    fs::write(desk.path("record"), sample::new_dispensing(&not_valid_yet(&run)?)?)?;
-    desk.ends(1, &words(&line))?.err_has("cannot be verified")?;
-    desk.ends(0, &words(&format!("{line} --waive chain,revocation")))?.err_has("were waived")?;
+    run.write("record", sample::new_dispensing(&of_unknown_ca)?)?;
+    dispense(3, "")?.err_has("waive: unverified")?;
+    run.write("record", sample::new_dispensing(&of_unknown_ca.replace("U0ox", "U0oy"))?)?;
+    dispense(1, "--waive signature,chain,role,revocation")?.err_has("Nobody can waive")?;
+    run.write("record", sample::new_dispensing(&not_valid_yet(&run)?)?)?;
+    dispense(1, "")?.err_has("cannot be verified")?;
+    dispense(0, "--waive chain,revocation")?.err_has("were waived")?;
 
     run.cluster.kill_coordinator(0);
     hospital.must_judge(&revoked.xml, "failed prescription-unverified")?;
-    let (_, report) = hospital.call("ehr", "POST /v1/verify", &[], &json!({ "xml": BASE64.encode(own) }))?;
-    let report = report.to_string();
-    ensure!(report.contains("Revocation was not checked"), "{report}");
-    Ok(())
+    let (_, report) = hospital.ask("POST /v1/verify", &json!({ "xml": BASE64.encode(own) }))?;
+    must_contain(&report.to_string(), &["Revocation was not checked"])
 }
 
 /// Returns a prescription whose certificate the pinned CA did sign, so that only the check of the chain fails.
@@ -119,8 +108,7 @@ fn other_cas(run: &Running, hospital: &Hospital, gateway: Served) -> anyhow::Res
     gateway.shows("/readyz", 200, "damaged.crl")?;
     wait_for("the CRL is stored", || files_in(&file("state/crls"), &["crl"]).ok()?.pop())?;
     fs::write(file("revoked.xml"), &revoked)?;
-    Desk { run }
-        .ends(1, &words("verify hospital/revoked.xml --trust hospital/other.der --crl hospital/crls/other.der"))?
+    run.ends(1, "verify hospital/revoked.xml --trust hospital/other.der --crl hospital/crls/other.der")?
         .out_has("signature passed, chain passed, role passed, revocation FAILED")?;
 
     fs::remove_dir_all(file("crls"))?;
@@ -171,9 +159,9 @@ fn crls_arrive_by_themselves(run: &Running, hospital: &Hospital, gateway: Served
     wait_for("a restart renews them unasked", || requested.try_iter().find(|head| head.contains("/signing")))?;
     for (code, prescription) in [(0, &good), (1, &revoked)] {
         fs::write(hospital.directory.join("other.xml"), prescription)?;
-        Desk { run }.ends(code, &words("verify hospital/other.xml --trust hospital/root.der"))?;
+        run.ends(code, "verify hospital/other.xml --trust hospital/root.der")?;
     }
-    Desk { run }.ends(1, &words("verify hospital/other.xml --trust hospital/root.der --waive revocation"))?;
+    run.ends(1, "verify hospital/other.xml --trust hospital/root.der --waive revocation")?;
     drop(gateway);
     fs::remove_dir_all(hospital.directory.join("state/crls"))?;
     fs::remove_file(hospital.directory.join("state/crl-addresses.json"))?;
@@ -236,8 +224,7 @@ fn ended_doctors_and_test_cards(
 /// Returns a prescription that fits its signer.
 async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway: &Served) -> anyhow::Result<String> {
     let doctor = run.holder("dr-1", "Medical Doctor").await?;
-    let name = Naming::Holder { credential: doctor.credential, kanji: Some("試験 医師".parse()?), kana: None };
-    run.cluster.order(OrderCommand::RecordNames { names: vec![name], with_keys: false }, None).await?;
+    run.record_name(doctor.credential, "試験 医師").await?;
     hospital.log_in("dr-1", &doctor)?;
     for is_strict in [false, true] {
         hospital.reload(gateway, |all| all["facilities"][0]["refuse_mismatch"] = is_strict.into())?;
@@ -257,17 +244,13 @@ async fn another_doctor_or_facility(run: &Running, hospital: &Hospital, gateway:
     }
     another_prescription_or_patient(hospital)?;
     let both = sample::prescription_data().replace("試験　医師", "別人　太郎").replace("0000001,13", "0000001,14");
-    let (_, refusal) =
-        hospital.call("ehr", "POST /v1/sign", &[], &json!({ "holder": "dr-1", "csv": BASE64.encode(both) }))?;
-    ensure!(
-        ["record 5", "record 1", "waive: doctor,facility"].iter().all(|part| refusal["en"].to_string().contains(part)),
-        "{refusal}"
-    );
+    let (_, refusal) = hospital.ask("POST /v1/sign", &json!({ "holder": "dr-1", "csv": BASE64.encode(both) }))?;
+    must_contain(&refusal["en"].to_string(), &["record 5", "record 1", "waive: doctor,facility"])?;
     let of_another = signed_prescription(&Ca::new("Home").rsa_doctor(1, "別人 太郎"));
     hospital.reload(gateway, |all| drop(all.as_object_mut().and_then(|all| all.remove("trust"))))?;
     hospital.must_judge(&of_another, "not_checked prescription-unverified")?;
     let own = json!({ "holder": "dr-1", "id": "own", "csv": BASE64.encode(sample::prescription_data_on(now())) });
-    Ok(String::from_utf8(signed(&hospital.call("ehr", "POST /v1/sign", &[], &own)?)?)?)
+    Ok(String::from_utf8(signed(&hospital.ask("POST /v1/sign", &own)?)?)?)
 }
 
 fn another_prescription_or_patient(hospital: &Hospital) -> anyhow::Result<()> {
@@ -285,11 +268,9 @@ fn another_prescription_or_patient(hospital: &Hospital) -> anyhow::Result<()> {
             "holder": "ph", "kind": "dispensing", "id": id(), "waive": ["chain", "revocation"], "prescription": prescription,
             "csv": BASE64.encode(dispensing_data(PRESCRIPTION_ID).replace(from, to)),
         });
-        let (_, mut refusal) = hospital.call("ehr", "POST /v1/sign", &[], &record)?;
-        ensure!(
-            refusal["code"] == "document-refused" && refusal["waive"] == json!(["chain", "revocation", waiver]),
-            "{refusal}"
-        );
+        let (_, mut refusal) = hospital.ask("POST /v1/sign", &record)?;
+        ensure_eq!(refusal["code"], "document-refused");
+        ensure_eq!(refusal["waive"], json!(["chain", "revocation", waiver]));
         record["waive"] = refusal["waive"].take();
         ensure_contains!(hospital.codes(&record)?, warning);
     }
@@ -309,7 +290,7 @@ fn dispensing(prescription: &str) -> anyhow::Result<Value> {
 impl Hospital {
     /// Returns the code of a document's error, or those of its warnings.
     fn codes(&self, document: &Value) -> anyhow::Result<String> {
-        let (_, answer) = self.call("ehr", "POST /v1/sign", &[], document)?;
+        let (_, answer) = self.ask("POST /v1/sign", document)?;
         let all = answer["warnings"].as_array().map_or_else(|| std::slice::from_ref(&answer), Vec::as_slice);
         Ok(all.iter().map(|one| one["code"].as_str().unwrap_or("?")).collect())
     }
@@ -317,13 +298,13 @@ impl Hospital {
     /// Returns the codes after the pharmacist has waived what the refusal names.
     fn codes_if_waived(&self, prescription: &str) -> anyhow::Result<String> {
         let mut record = dispensing(prescription)?;
-        record["waive"] = self.call("ehr", "POST /v1/sign", &[], &record)?.1["waive"].take();
+        record["waive"] = self.ask("POST /v1/sign", &record)?.1["waive"].take();
         self.codes(&record)
     }
 
     /// Checks what `/v1/verify` says of revocation, followed by the codes of a dispensing record.
     fn must_judge(&self, prescription: &str, expected: &str) -> anyhow::Result<()> {
-        let (_, report) = self.call("ehr", "POST /v1/verify", &[], &json!({ "xml": BASE64.encode(prescription) }))?;
+        let (_, report) = self.ask("POST /v1/verify", &json!({ "xml": BASE64.encode(prescription) }))?;
         let revocation = report["signatures"][0]["checks"]["revocation"].as_str().unwrap_or("?");
         let found = format!("{revocation} {}", self.codes(&dispensing(prescription)?)?);
         ensure!(found == expected, "`{found}` instead of `{expected}`: {report}");

@@ -17,10 +17,10 @@ use warifu_testkit::{eventually, until_some};
 use warifu_threshold::rsa::KeySize;
 use warifu_trial::pki::signing_validity;
 
-use super::new_ca::{DOCTOR, under_a_new_root};
+use super::new_ca::under_a_new_root;
 use super::*;
 use crate::cluster::ALONE;
-use crate::cluster::commands::{Desk, until_all_applied};
+use crate::cluster::commands::until_all_applied;
 
 /// The time for which the queue may show no change. A key has no deadline, because its search takes a random time.
 const STANDSTILL_MAX: Duration = Duration::from_secs(7 * 60);
@@ -62,7 +62,7 @@ impl Scenario {
         for place in 0..self.keys.len() {
             holders.push(run.holder(&name(place), DOCTOR).await?);
         }
-        let mut clinic = Clinic::open(&run, &options.program, &holders)?;
+        let mut clinic = Clinic::open(&run, &holders)?;
         clinic.until_all_have_signed().await?;
         let certificates = Box::pin(self.change_keys(&mut run, &holders, &mut clinic)).await?;
         let documents = clinic.close()?;
@@ -73,8 +73,7 @@ impl Scenario {
             ensure_contains!(String::from_utf8_lossy(document), &BASE64.encode(der), "her last document");
             ensure_eq!(Certificate::parse(der)?.key().suite(), Some(warifu_threshold::Suite::Rsa(self.keys[place])));
         }
-        let log = fs::read_to_string(run.cluster.coordinator_directory(0).context("a coordinator")?.join("log"))?;
-        ensure_lacks!(log, "temporarily excluded");
+        ensure_lacks!(fs::read_to_string(run.coordinator_file("log"))?, "temporarily excluded");
         Box::pin(all_are_proved(&run, &documents)).await
     }
 
@@ -164,12 +163,8 @@ async fn until_the_queue_is_empty(cluster: &LocalCluster, clinic: &mut Clinic) -
             }
             if seen.insert((status.queued, status.void.as_ref().map(|void| void.count), status.batches)) {
                 advanced = Instant::now();
-                writeln!(
-                    std::io::stderr(),
-                    "{} keys are queued, at batch {}",
-                    status.queued,
-                    status.batches.unwrap_or(0)
-                )?;
+                let batch = status.batches.unwrap_or(0);
+                writeln!(std::io::stderr(), "{} keys are queued, at batch {batch}", status.queued)?;
             }
         }
         ensure!(advanced.elapsed() < STANDSTILL_MAX, "the generation stands still: {status:?}");
@@ -200,18 +195,16 @@ async fn bring_back(run: &mut Running, lost: Option<NodeId>, clinic: &mut Clinic
 }
 
 async fn all_are_proved(run: &Running, documents: &[Vec<u8>]) -> anyhow::Result<()> {
-    let desk = Desk { run };
-    fs::create_dir(desk.path("signed"))?;
+    fs::create_dir(run.path("signed"))?;
     for (number, document) in documents.iter().enumerate() {
-        fs::write(desk.path(&format!("signed/{number}.xml")), document)?;
+        run.write(format!("signed/{number}.xml"), document)?;
     }
     // The sites testify to their newest entries some seconds later. Until then a signature is unknown, but never absent.
-    let reconciled = until_some("the sites testify to every signature", async || {
-        match desk.by("security-1", 0, "audit reconcile signed --officer") {
+    let reconciled =
+        until_some("the sites testify to every signature", async || match run.audit(0, "reconcile signed --json") {
             Err(error) if error.to_string().contains("ends with Some(3)") => Ok(None),
             ended => ended.map(Some),
-        }
-    });
+        });
     let counts = reconciled.await?.json()?["counts"].take();
     ensure_eq!(counts, json!({ "logged": documents.len() }));
     let trust = Trust::founded(run.cluster.genesis().clone());
@@ -243,13 +236,12 @@ struct Clinic {
 }
 
 impl Clinic {
-    fn open(run: &Running, program: &Path, holders: &[Holder]) -> anyhow::Result<Self> {
-        let config =
-            configure(run, "clinic", &run.clinic, &Vec::from_iter(holders.iter().map(|holder| (holder, false))))?;
-        let agent = Agent::start_program(program, &config, "state", None)?;
+    fn open(run: &Running, holders: &[Holder]) -> anyhow::Result<Self> {
+        let config = configure(run, "clinic", &Vec::from_iter(holders.iter().map(|holder| (holder, false))))?;
+        let agent = Agent::start(&config, None)?;
         for (place, holder) in holders.iter().enumerate() {
-            let (status, page) = agent.type_pin(&name(place), &fs::read_to_string(&holder.pin_file)?)?;
-            ensure!(status < 400, "{page}");
+            let page = agent.type_pin(&name(place), &fs::read_to_string(&holder.pin_file)?)?;
+            ensure!(page.status < 400, "{page:?}");
         }
         let holders = holders.len();
         let count = Arc::new(AtomicUsize::new(0));

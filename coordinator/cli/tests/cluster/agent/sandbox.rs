@@ -62,10 +62,8 @@ impl Sandbox {
 
     /// Returns a text of its output, by JSON pointer.
     pub(super) fn printed(&self, pointer: &str) -> anyhow::Result<&str> {
-        self.summary
-            .pointer(pointer)
-            .and_then(Value::as_str)
-            .with_context(|| format!("no {pointer} in {}", self.summary))
+        let text = self.summary.pointer(pointer).and_then(Value::as_str);
+        text.with_context(|| format!("no {pointer} in {}", self.summary))
     }
 
     pub(super) fn read(&self, pointer: &str) -> anyhow::Result<String> {
@@ -78,30 +76,22 @@ impl Sandbox {
 
     /// Sends a request to a facility's agent.
     pub(super) fn call(&self, facility: &str, request: &str, body: &Value) -> anyhow::Result<Value> {
-        let token = format!("authorization: Bearer {}", self.read(&format!("/{facility}/token_file"))?);
-        let body = if body.is_null() { String::new() } else { body.to_string() };
-        let answer = http::send(self.address(&format!("/{facility}/agent"))?, request, &[&token], &body)?;
-        Ok(serde_json::from_str(&answer.body).unwrap_or_default())
+        let token = self.read(&format!("/{facility}/token_file"))?;
+        Ok(call_at(self.address(&format!("/{facility}/agent"))?, &token, request, body)?.1)
     }
 
     /// Runs a program in its directory and at its time, with `warifu` on the path. Returns the output.
     pub(super) fn run(&self, program: &str, arguments: &[&str]) -> anyhow::Result<String> {
         let path = format!("{}:{}", Path::new(WARIFU).with_file_name("").display(), env::var("PATH")?);
-        let output = command(program, self.days_ahead)?
-            .args(arguments)
-            .env("PATH", path)
-            .current_dir(&self.directory)
-            .output()?;
-        ensure!(output.status.success(), "{program}: {output:?}");
-        Ok(String::from_utf8(output.stdout)?)
+        let mut command = command(program, self.days_ahead)?;
+        Ok(command.args(arguments).env("PATH", path).current_dir(&self.directory).ends(0)?.out)
     }
 }
 
 fn command(program: &str, days_ahead: u32) -> anyhow::Result<Command> {
     let mut command = Command::new(program);
     if days_ahead > 0 {
-        command.env("LD_PRELOAD", faketime().context("no libfaketime")?).env("FAKETIME", format!("+{days_ahead}d"));
-        command.env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+        command.envs(faketime::offset(&format!("+{days_ahead}d"))?).env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
     }
     Ok(command)
 }

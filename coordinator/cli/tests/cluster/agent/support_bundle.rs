@@ -9,7 +9,6 @@ use warifu_testkit::{must_signal, node};
 
 use super::hospital::{CLINIC, Hospital, contents, wrong_pin};
 use super::*;
-use crate::cluster::commands::{Desk, words};
 
 const HOLDER: &str = "yamada-hanako";
 const DOCUMENT: &str = "visit-20270106";
@@ -23,7 +22,7 @@ type Secrets = BTreeMap<&'static str, String>;
 async fn anonymous_bundle_is_written_while_daemons_are_down() -> anyhow::Result<()> {
     let mut run = crate::cluster::running_under(patient()).await?;
     let holder = run.holder(HOLDER, "Medical Doctor").await?;
-    let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;
+    let hospital = Hospital::of(&run)?;
     let metrics = warifu_trial::cluster::free_addresses(1)?[0];
     hospital.edit(|settings| {
         settings["metrics"] = json!(metrics);
@@ -34,12 +33,11 @@ async fn anonymous_bundle_is_written_while_daemons_are_down() -> anyhow::Result<
     let _served = (hospital.start_gateway()?, hospital.start_machine()?);
     let secrets = serve_and_suspend(&run, &hospital, &holder).await?;
 
-    let coordinator = run.cluster.coordinator_directory(0).context("a coordinator")?.join("config.toml");
+    let coordinator = run.coordinator_file("config.toml");
     let command = |out| format!("support-bundle --config {CONFIGS} --config {} --out {out}", coordinator.display());
-    let desk = Desk { run: &run };
-    desk.ends(0, &words(&command("whole.zip")))?;
-    ensure_eq!(fs::metadata(desk.path("whole.zip"))?.mode() & 0o777, 0o600);
-    let files = unpack(&desk.path("whole.zip"))?;
+    run.ends(0, &command("whole.zip"))?;
+    ensure_eq!(fs::metadata(run.path("whole.zip"))?.mode() & 0o777, 0o600);
+    let files = unpack(&run.path("whole.zip"))?;
     for (file, text) in [
         ("status.json", "\"signers_ready\""),
         ("1-node/settings.toml", "[listen]"),
@@ -56,7 +54,7 @@ async fn anonymous_bundle_is_written_while_daemons_are_down() -> anyhow::Result<
     ensure_eq!(found_in(&files.into_values().collect::<String>(), &secrets), Vec::<&str>::new());
 
     // The control has the machines' own settings, logs, keys and state, and what her browser and her card sent.
-    let shown = desk.json(&["credential", "show", HOLDER])?.to_string();
+    let shown = run.json(&format!("credential show {HOLDER}"))?.to_string();
     let mut control = contents(run.directory.path()) + &shown;
     control += &format!("pin={}", secrets["PIN"]);
     control += &document(HOLDER, DOCUMENT).to_string();
@@ -65,14 +63,14 @@ async fn anonymous_bundle_is_written_while_daemons_are_down() -> anyhow::Result<
     let in_log = found_in(&hospital.log(), &secrets);
     ensure!(["holder", "document"].iter().all(|what| in_log.contains(what)), "the raw log has {in_log:?}");
 
-    desk.ends(1, &words(&command("whole.zip")))?.err_has("whole.zip")?;
+    run.ends(1, &command("whole.zip"))?.err_has("whole.zip")?;
     run.cluster.kill_node(node(1));
     let hanging = run.cluster.node_process(node(2)).context("it runs")?;
     must_signal("STOP", hanging);
-    let ended = Desk { run: &run }.ends(3, &words(&command("partial.zip")));
+    let ended = run.ends(3, &command("partial.zip"));
     must_signal("CONT", hanging);
     ended?.err_has("the bundle lacks 2-node/metrics.txt")?;
-    let files = unpack(&run.directory.path().join("partial.zip"))?;
+    let files = unpack(&run.path("partial.zip"))?;
     let missing = serde_json::from_str::<Value>(&files["summary.json"])?["missing"].take();
     ensure_contains!(missing["1-node/readyz.txt"].to_string(), "cannot read");
     ensure_contains!(missing["2-node/log.jsonl"].to_string(), "may hang");
@@ -94,9 +92,8 @@ async fn serve_and_suspend(run: &Running, hospital: &Hospital, holder: &Holder) 
         Ok(client.open_sessions(holder.credential).await?.pop().map(|open| open.statement.session()))
     })
     .await?;
-    let desk = Desk { run };
-    let card = desk.json(&["credential", "show", HOLDER])?["credential"]["authenticators"][0]["card"].take();
-    desk.approved(1, &["credential", "suspend", HOLDER, "--no-wait"])?;
+    let card = run.shown(HOLDER)?["authenticators"][0]["card"].take();
+    run.json(&format!("credential suspend {HOLDER} --no-wait +0"))?;
     ensure!(signed(&hospital.sign("ehr", HOLDER, &format!("{DOCUMENT}-2"))?).is_err());
     ensure!(hospital.log_in(HOLDER, holder).is_err());
 

@@ -16,7 +16,7 @@ use super::*;
 async fn tenants_change_without_restart() -> anyhow::Result<()> {
     let run = crate::cluster::running_under(patient()).await?;
     let doctors = [run.holder("dr-1", "Medical Doctor").await?, run.holder("dr-2", "Medical Doctor").await?];
-    let hospital = Hospital::configure(&run, "hospital", &run.cluster.url())?;
+    let hospital = Hospital::of(&run)?;
     let (file, state) = (hospital.directory.join("gateway.toml"), hospital.directory.join("state"));
     let (_machine, original) = (hospital.start_machine()?, fs::read(&file)?);
     let mut gateway = hospital.start_gateway()?;
@@ -56,10 +56,8 @@ async fn tenants_change_without_restart() -> anyhow::Result<()> {
         } else {
             hospital.reload(&gateway, edit)?;
         }
-        ensure!(
-            !has_secrets(&state) && hospital.sign("ehr", "dr-1", "refused")?.1["retry"] == "no",
-            "restart: {restarts}"
-        );
+        let is_gone = !has_secrets(&state) && hospital.sign("ehr", "dr-1", "refused")?.1["retry"] == "no";
+        ensure!(is_gone, "restart: {restarts}");
         until("the sites close it", async || Ok(client.open_sessions(doctors[0].credential).await?.is_empty())).await?;
         fs::write(&file, &original)?;
         hospital.reload(&gateway, |_| {})?;
@@ -71,14 +69,13 @@ async fn tenants_change_without_restart() -> anyhow::Result<()> {
     let (draft, gateway) = (leave_draft(&state)?, hospital.start_gateway()?);
     ensure!(!draft.exists(), "a copy of a key outlives a restart");
     leave_draft(&state)?;
-    hospital.call("ehr", "DELETE /v1/sessions/dr-1", &[], &Value::Null)?;
+    hospital.ask("DELETE /v1/sessions/dr-1", &Value::Null)?;
     ensure!(!draft.exists(), "a copy of a key outlives a logout");
     hospital.log_in("dr-1", &doctors[0])?;
 
     let (pin, (mut browser, page)) = (hospital.insert(&doctors[1])?, hospital.pin_page("dr-2")?);
     hospital.reload(&gateway, |all| all["applications"][0]["facilities"] = json!([PHARMACY]))?;
-    let finish = browser.submit(&page, &pin)?.next()?;
-    browser.get(&finish)?.must_refuse("facility-refused")?;
+    browser.finish_login(&page, &pin)?.must_refuse("facility-refused")?;
     readiness_follows_the_disk(&hospital, &gateway)?;
     a_stop_ends_the_waits(&hospital, &gateway)
 }
@@ -116,7 +113,7 @@ fn the_500th_facility_and_a_new_token_fail_nothing(
             .try_fold(0, |_, number| step(number).map(|()| number + 1))
     };
     let (pin, (mut browser, page)) = (hospital.insert(other)?, hospital.pin_page("dr-2")?);
-    let log_out = || hospital.call("ehr", "DELETE /v1/sessions/dr-2", &[], &Value::Null).map(drop);
+    let log_out = || hospital.ask("DELETE /v1/sessions/dr-2", &Value::Null).map(drop);
     std::thread::scope(|scope| {
         let documents = scope.spawn(|| repeat(&|id| sign(&token.read(), id)?.must_say("\"xml\"")));
         let logins = scope.spawn(|| repeat(&|_| hospital.log_in("dr-2", other).and_then(|()| log_out())));
@@ -141,8 +138,7 @@ fn the_500th_facility_and_a_new_token_fail_nothing(
         ensure!(logins > 0);
         changed
     })?;
-    let finish = browser.submit(&page, &pin)?.next()?;
-    browser.get(&finish)?.must_say("You are logged in.")?;
+    browser.finish_login(&page, &pin)?.must_say("You are logged in.")?;
     log_out()
 }
 
@@ -170,11 +166,8 @@ fn readiness_follows_the_disk(hospital: &Hospital, gateway: &Served) -> anyhow::
         let obstacle = hospital.directory.join(&directory).join(".probe");
         wait_for("the name is free", || fs::create_dir(&obstacle).ok())?;
         if directory != "state" {
-            hospital
-                .fresh
-                .clone()
-                .open(&hospital.login_url("desktop", "dr-2")?, &[])?
-                .must_refuse("gateway-unreachable")?;
+            let link = hospital.login_url("desktop", "dr-2")?;
+            hospital.fresh.clone().open(&link, &[])?.must_refuse("gateway-unreachable")?;
         }
         gateway.shows("/metrics", 200, "warifu_gateway_ready 0")?;
         fs::remove_dir(obstacle)?;
@@ -186,9 +179,9 @@ fn readiness_follows_the_disk(hospital: &Hospital, gateway: &Served) -> anyhow::
 fn a_stop_ends_the_waits(hospital: &Hospital, gateway: &Served) -> anyhow::Result<()> {
     std::thread::scope(|scope| {
         let waiting = scope.spawn(|| {
-            hospital.call("rival", "POST /v1/sessions", &[], &json!({ "holder": "sato", "wait_seconds": 600 }))
+            hospital.call("pharmacy", "POST /v1/sessions", &[], &json!({ "holder": "sato", "wait_seconds": 600 }))
         });
-        gateway.shows("/metrics", 200, r#"requests_total{application="rival""#)?;
+        gateway.shows("/metrics", 200, r#"requests_total{application="pharmacy""#)?;
         gateway.signal(Signal::TERM)?;
         must_fail_with(&waiting.join().ok().context("a thread")??, "gateway-unreachable", "same")
     })

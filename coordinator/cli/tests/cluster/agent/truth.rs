@@ -13,14 +13,13 @@ use warifu_trial::pki::Validity;
 use super::hospital::{CLINIC, FROM_EHR, Hospital, Served};
 use super::middleware::check_once;
 use super::*;
-use crate::cluster::commands::{Desk, until_all_applied, words};
+use crate::cluster::commands::until_all_applied;
 use crate::cluster::lies::relay::{Answer, Relay};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
     let mut run = crate::cluster::running_under(patient()).await?;
-    let (doctor, hospital) =
-        (run.holder("dr-1", "Medical Doctor").await?, Hospital::configure(&run, "hospital", &run.cluster.url())?);
+    let (doctor, hospital) = (run.holder("dr-1", "Medical Doctor").await?, Hospital::of(&run)?);
     let machine = hospital.start_machine()?;
     machine.shows("/", 200, "role=\"alert\">The setting for the card is wrong")?;
     hospital.insert(&doctor)?;
@@ -42,11 +41,8 @@ async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
     must_fail_with(&hospital.sign("ehr", "dr-1", "away")?, "cluster-unreachable", "paper")?;
     let before = session(&hospital)?.1["remaining"].take();
     must_fail_with(&hospital.sign("ehr", "dr-1", "at-once")?, "cluster-unreachable", "paper")?;
-    let (_, after) = session(&hospital)?;
-    ensure!(
-        before.is_u64() && after["remaining"] == before,
-        "the second document is not even tried: {before}, {after}"
-    );
+    ensure!(before.is_u64(), "{before}");
+    ensure_eq!(session(&hospital)?.1["remaining"], before, "the second document is not even tried");
     let page = hospital.fresh.clone().open(&renewal(&hospital)?, &[FROM_EHR])?;
     page.must_refuse("cluster-unreachable")?;
     run.cluster.start_node(node(2))?;
@@ -59,15 +55,15 @@ async fn a_doctor_is_told_the_truth_before_her_pin() -> anyhow::Result<()> {
 }
 
 fn a_wrong_clock_and_an_expired_card(run: &Running, hospital: &Hospital, doctor: &Holder) -> anyhow::Result<()> {
-    let (desk, gateway) = (Desk { run }, Relay::of_coordinator(&run.cluster)?);
-    let mut settings: Value = toml::from_str(&fs::read_to_string(hospital.directory.join("agent.toml"))?)?;
-    settings["gateways"][0]["url"] = json!(gateway.url());
-    settings["gateways"][0]["ca"] = json!(run.cluster.ca_file());
-    fs::write(hospital.directory.join("other.toml"), toml::to_string(&settings)?)?;
+    let gateway = Relay::of_coordinator(&run.cluster)?;
+    hospital.copy_settings("agent.toml", "other.toml", |settings| {
+        settings["gateways"][0]["url"] = json!(gateway.url());
+        settings["gateways"][0]["ca"] = json!(run.cluster.ca_file());
+    })?;
     for time in [now().plus(DAY), now().minus(DAY)] {
         gateway
             .behave(move |_, _| Some(Answer { status: 200, body: json!({ "Ok": { "is_ready": true, "now": time } }) }));
-        check_once(&desk, "--config hospital/other.toml", "not_checked not_checked passed passed failed")?;
+        check_once(run, "--config hospital/other.toml", "not_checked not_checked passed passed failed")?;
     }
 
     let valid = doctor.card()?.certificate()?;
@@ -75,17 +71,17 @@ fn a_wrong_clock_and_an_expired_card(run: &Running, hospital: &Hospital, doctor:
     let validity = Validity { not_before: now().minus(2 * DAY), not_after: now().minus(DAY) };
     let expired = run.cluster.jpki.issue_card_certificate(key.spki(), &serial, validity)?;
     SoftwareCard::set_certificate(&hospital.directory.join("reader.json"), &expired)?;
-    check_once(&desk, "--config hospital/agent.toml", "not_checked not_checked failed passed passed")?;
+    check_once(run, "--config hospital/agent.toml", "not_checked not_checked failed passed passed")?;
     hospital.insert(doctor).map(drop)
 }
 
 fn a_logout_at_one_of_two_gateways(hospital: &Hospital, doctor: &Holder) -> anyhow::Result<()> {
-    let (file, silent) = (hospital.directory.join("agent.toml"), warifu_trial::cluster::free_addresses(1)?[0]);
-    let mut settings: Value = toml::from_str(&fs::read_to_string(&file)?)?;
-    settings["gateways"] = json!([settings["gateways"][0], settings["gateways"][0]]);
-    settings["gateways"][0]["labels"] = json!({ CLINIC: "本院" });
-    settings["gateways"][1]["url"] = json!(format!("https://{silent}"));
-    fs::write(file, toml::to_string(&settings)?)?;
+    let silent = warifu_trial::cluster::free_addresses(1)?[0];
+    hospital.copy_settings("agent.toml", "agent.toml", |settings| {
+        settings["gateways"] = json!([settings["gateways"][0], settings["gateways"][0]]);
+        settings["gateways"][0]["labels"] = json!({ CLINIC: "本院" });
+        settings["gateways"][1]["url"] = json!(format!("https://{silent}"));
+    })?;
     let (_machine, mut browser, pin) = (hospital.start_machine()?, hospital.fresh.clone(), hospital.insert(doctor)?);
     let page = browser.get(&format!("{}/gateway/logout", hospital.agent_url))?;
     page.must_say("本院")?;
@@ -107,12 +103,11 @@ async fn terminals_that_have_ended(run: &Running, gateway: &Served) -> anyhow::R
 }
 
 fn session(hospital: &Hospital) -> anyhow::Result<(u16, Value)> {
-    hospital.call("ehr", "GET /v1/sessions/dr-1", &[], &Value::Null)
+    hospital.ask("GET /v1/sessions/dr-1", &Value::Null)
 }
 
 fn renewal(hospital: &Hospital) -> anyhow::Result<String> {
-    let (_, answer) =
-        hospital.call("ehr", "POST /v1/sessions", &[], &json!({ "holder": "dr-1", "hours": 18, "renew": true }))?;
+    let (_, answer) = hospital.ask("POST /v1/sessions", &json!({ "holder": "dr-1", "hours": 18, "renew": true }))?;
     Ok(answer["login_url"].as_str().with_context(|| answer.to_string())?.to_owned())
 }
 
@@ -140,16 +135,15 @@ fn every_page_leads_back(hospital: &Hospital, doctor: &Holder) -> anyhow::Result
     // The night shift renews early, and keeps its documents.
     let pin = hospital.insert(doctor)?;
     let page = browser.open(&link()?, &[FROM_EHR])?;
-    let finish = browser.submit(&page, &pin)?.next()?;
-    browser.get(&finish)?;
+    browser.finish_login(&page, &pin)?;
     ensure!(session(hospital)?.1["not_after"].as_u64() > Some(now().0 + 17 * warifu_testkit::HOUR));
     ensure!(signed(&hospital.sign("ehr", "dr-1", "first")?)? == first);
     Ok(gateway)
 }
 
 fn a_facility_that_the_cluster_refuses(run: &Running, hospital: &Hospital, gateway: &Served) -> anyhow::Result<()> {
-    let (file, desk) = (hospital.directory.join("gateway.toml"), Desk { run });
-    let (original, check) = (fs::read(&file)?, words("gateway serve --config hospital/gateway.toml --check --online"));
+    let file = hospital.directory.join("gateway.toml");
+    let (original, check) = (fs::read(&file)?, "gateway serve --config hospital/gateway.toml --check --online");
     TerminalKey::generate(KeyKind::Ed25519)?.save(&hospital.directory.join("new.key"))?;
     let link = renewal(hospital)?;
     hospital.reload(gateway, |all| all["facilities"][0]["terminal_key"] = json!("new.key"))?;
@@ -157,16 +151,14 @@ fn a_facility_that_the_cluster_refuses(run: &Running, hospital: &Hospital, gatew
     gateway.shows("/readyz", 200, "is not enrolled")?;
     hospital.fresh.clone().open(&link, &[FROM_EHR])?.must_refuse("refused")?;
     hospital.edit(|all| all["url"] = json!("https://other.example"))?;
-    let checked = desk.ends(1, &check)?;
-    checked.err_has("is not enrolled")?;
-    checked.err_has("does not name other.example")?;
+    must_contain(&run.ends(1, check)?.err, &["is not enrolled", "does not name other.example"])?;
 
     fs::write(&file, &original)?;
     hospital.reload(gateway, |all| all["facilities"][0]["client"] = all["facilities"][1]["client"].clone())?;
     must_fail_with(&hospital.sign("ehr", "dr-1", "unlisted")?, "refused", "paper")?;
     fs::write(&file, &original)?;
     hospital.reload(gateway, |_| {})?;
-    let (remarks, expected) = (desk.ends(0, &check)?.err, "warning: no timestamp CA is trusted");
+    let (remarks, expected) = (run.ends(0, check)?.err, "warning: no timestamp CA is trusted");
     ensure_contains!(remarks, expected);
     ensure_lacks!(remarks.replace(expected, ""), "warning");
     signed(&hospital.sign("ehr", "dr-1", "listed-again")?).map(drop)
@@ -174,7 +166,7 @@ fn a_facility_that_the_cluster_refuses(run: &Running, hospital: &Hospital, gatew
 
 async fn a_holder_or_card_that_was_stopped(run: &Running, hospital: &Hospital, doctor: &Holder) -> anyhow::Result<()> {
     let (credential, link) = (doctor.credential, eventually(async || renewal(hospital)).await?);
-    let agent = Agent::start(&configure(run, "clinic", &run.clinic, &[(doctor, false)])?, None)?;
+    let agent = Agent::start(&configure(run, "clinic", &[(doctor, false)])?, None)?;
     run.cluster.order(OrderCommand::Suspend { credential }, None).await?;
     eventually(async || must_fail_with(&session(hospital)?, "refused", "paper")).await?;
     must_fail_with(&hospital.sign("ehr", "dr-1", "suspended")?, "refused", "paper")?;
@@ -186,7 +178,7 @@ async fn a_holder_or_card_that_was_stopped(run: &Running, hospital: &Hospital, d
     let other = run.holder("dr-2", "Medical Doctor").await?;
     let card = Certificate::parse(&other.card()?.certificate()?)?;
     hospital.insert(&other)?;
-    let agent = Agent::start(&configure(run, "reception", &run.clinic, &[(doctor, false), (&other, true)])?, None)?;
+    let agent = Agent::start(&configure(run, "reception", &[(doctor, false), (&other, true)])?, None)?;
     let status_says = |text| hospital.fresh.clone().get(&format!("http://{}/?lang=en", agent.address))?.must_say(text);
     ensure!(agent.log_in("dr-2")?.0 == 200);
     status_says("logged in until")?;

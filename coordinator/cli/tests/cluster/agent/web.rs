@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
+use rustls::{ClientConfig, ClientConnection, StreamOwned};
 use warifu_trial::cluster::ClientFiles;
 
 use super::*;
+use crate::cluster::lies::relay::client_tls;
 
 #[derive(Clone)]
 pub(super) struct Browser {
@@ -27,19 +26,7 @@ pub(super) struct Page {
 
 impl Browser {
     pub(super) fn new(ca: &Path, client: Option<&ClientFiles>) -> anyhow::Result<Self> {
-        let mut roots = RootCertStore::empty();
-        roots.add(CertificateDer::from_pem_file(ca)?)?;
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let tls = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;
-        let tls = tls.with_root_certificates(roots);
-        let tls = match client {
-            Some(ClientFiles { certificate, key }) => tls.with_client_auth_cert(
-                vec![CertificateDer::from_pem_file(certificate)?],
-                PrivateKeyDer::from_pem_file(key)?,
-            )?,
-            None => tls.with_no_client_auth(),
-        };
-        Ok(Self { tls: Arc::new(tls), cookies: BTreeMap::new() })
+        Ok(Self { tls: client_tls(ca, client)?, cookies: BTreeMap::new() })
     }
 
     pub(super) fn send(&mut self, method: &str, url: &str, headers: &[&str], body: &str) -> anyhow::Result<Page> {
@@ -85,12 +72,18 @@ impl Browser {
         self.submit_from(&page.origin(), page, pin)
     }
 
+    /// Submits the PIN of a login at a gateway, and returns the page on which that ends.
+    pub(super) fn finish_login(&mut self, page: &Page, pin: &str) -> anyhow::Result<Page> {
+        let finish = self.submit(page, pin)?.next()?;
+        self.get(&finish)
+    }
+
     /// As [`Self::submit`], with a copy of the form on a page at `origin`.
     pub(super) fn submit_from(&mut self, origin: &str, page: &Page, pin: &str) -> anyhow::Result<Page> {
         let form = page.body.split_once("method=\"post\"").with_context(|| format!("no form: {page:?}"))?.1;
         let field = |input: &str| Some(format!("{}={}&", quoted(input, "name=")?, quoted(input, "value=")?));
         let fields: String = form.split("type=\"hidden\"").skip(1).filter_map(field).collect();
-        let headers = [&format!("origin: {origin}"), "content-type: application/x-www-form-urlencoded"];
+        let headers = [&format!("origin: {origin}"), FORM];
         let action = quoted(form, "action=").context("an action")?;
         self.send("POST", &format!("{}{action}", page.origin()), &headers, &format!("{fields}pin={pin}"))
     }
@@ -121,9 +114,8 @@ impl Page {
 
     /// Returns the URL of the page's way back to the application.
     pub(super) fn back(&self) -> anyhow::Result<String> {
-        Ok(quoted(&self.body, "id=\"back\" href=")
-            .with_context(|| format!("no way back: {self:?}"))?
-            .replace("&amp;", "&"))
+        let back = quoted(&self.body, "id=\"back\" href=");
+        Ok(back.with_context(|| format!("no way back: {self:?}"))?.replace("&amp;", "&"))
     }
 
     pub(super) fn must_say(&self, text: &str) -> anyhow::Result<()> {

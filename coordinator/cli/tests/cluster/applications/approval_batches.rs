@@ -8,7 +8,7 @@ use warifu_application::{Dossier, Stage};
 use warifu_client::clock::now;
 use warifu_client::keys::OfficerKey;
 use warifu_console::ConsoleConfig;
-use warifu_desk::applications::{ApprovalBatch, Choice, RowState};
+use warifu_desk::applications::{ApprovalBatch, Choice, Outcome, RowState};
 use warifu_desk::inbox::{Item, Scope};
 use warifu_desk::orders::OrderFile;
 use warifu_desk::{NewKeys, Progress, Request, Silent};
@@ -16,7 +16,7 @@ use warifu_pages::Text;
 use warifu_protocol::{Enrolment, ObjectVersion, OrderCommand, Reference, Sha256, SubjectFields};
 use warifu_testkit::{HOUR, ensure_contains, ensure_eq, ensure_matches, eventually, until};
 
-use super::{DEALT, OPERATORS, Office, SECURITY_OFFICERS, hand_in_many};
+use super::{AT_SITES, DEALT, OPERATORS, Office, SECURITY_OFFICERS, by, hand_in_many};
 use crate::cluster::browser::Browser;
 use crate::support::command::Ends as _;
 
@@ -29,12 +29,6 @@ impl Office {
         hand_in_many(&office, count).await?;
         let dossiers = office.desk.dossiers(&[Stage::Review]).await?;
         Ok((office, dossiers))
-    }
-
-    async fn set_keys(&mut self, setting: &str) -> anyhow::Result<()> {
-        let file = &self.files.config_file;
-        fs::write(file, fs::read_to_string(file)?.replace(DEALT, setting))?;
-        self.crash().await
     }
 
     fn key_of(&self, officer: usize) -> &OfficerKey {
@@ -53,6 +47,11 @@ impl Office {
             batches: batches.iter().copied().collect(),
         };
         Ok(ApprovalBatch::of_rows(inbox, Some(registrar), &choice, self.key_of(officer).officer()).await?)
+    }
+
+    /// Has an officer sign all that these applications need from her.
+    async fn sign_for(&self, officer: usize, dossiers: &[Dossier]) -> anyhow::Result<Outcome> {
+        Ok(self.approval_batch(officer, dossiers, &[]).await?.run(self.key_of(officer), &Silent).await?)
     }
 
     async fn has_at(&self, stage: Stage, count: usize) -> anyhow::Result<()> {
@@ -94,7 +93,7 @@ async fn twenty_applications_take_one_passphrase_with_four_clicks() -> anyhow::R
     const COUNT: usize = 20;
     let (mut office, dossiers) = Office::with_applications(COUNT + 1).await?;
     // Twenty RSA keys would take minutes. One operator approves these, and with them an order of the inbox.
-    office.set_keys("suite = 'ed25519'").await?;
+    office.change_setting(DEALT, "suite = 'ed25519'").await?;
     let officers = &office.run.cluster.officers;
     let passphrase = fs::read_to_string(&officers.passphrase_file)?;
     office.post_enrolment(FIRST, 1).await?;
@@ -137,7 +136,7 @@ async fn approval_batches_isolate_rows_without_duplicate_orders() -> anyhow::Res
     office.has_at(Stage::Done, 1).await?;
     office.work(OPERATORS[1], "0000", 2)?;
     // Scripts read there every refusal that is unfinished, whoever has signed for it.
-    let continued = office.json(&office.by(OPERATORS[1], "continue"))?;
+    let continued = office.json(&by(OPERATORS[1], "continue"))?;
     ensure_contains!(continued["unfinished"].to_string(), "the CA must revoke");
 
     let enrolment = office.post_enrolment(FIRST, 1).await?;
@@ -157,11 +156,11 @@ async fn approval_batches_isolate_rows_without_duplicate_orders() -> anyhow::Res
 async fn two_officers_at_once(office: &Office, dossiers: &[Dossier]) -> anyhow::Result<()> {
     // The second officer reads an order for two keys, one of which the first officer orders meanwhile.
     let second = office.approval_batch(SECOND, &dossiers[..2], &[]).await?;
-    let first = office.approval_batch(FIRST, &dossiers[..1], &[]).await?.run(office.key_of(FIRST), &Silent).await?;
+    let first = office.sign_for(FIRST, &dossiers[..1]).await?;
     let second = second.run(office.key_of(SECOND), &Silent).await?;
     ensure!(second.items[0].digest == first.items[0].digest, "the first order is not approved");
     ensure_eq!(office.open_items(1).await?[0].credentials(), [dossiers[1].status.credential]);
-    office.approval_batch(FIRST, &dossiers[1..2], &[]).await?.run(office.key_of(FIRST), &Silent).await?;
+    office.sign_for(FIRST, &dossiers[1..2]).await?;
 
     let first = office.approval_batch(FIRST, &dossiers[2..], &[]).await?;
     let second = office.approval_batch(SECOND, &dossiers[2..], &[]).await?;
@@ -178,13 +177,8 @@ async fn two_officers_at_once(office: &Office, dossiers: &[Dossier]) -> anyhow::
 
 async fn a_refusal_concerns_only_its_row(office: &Office, dossiers: &[Dossier]) -> anyhow::Result<()> {
     let refused = &dossiers[2];
-    office.refused(
-        &office.by(FIRST, &format!("refuse {} --reason impostor", refused.receipt_number())),
-        &["UNFINISHED"],
-    )?;
-    let destroyed =
-        office.approval_batch(SECOND, &dossiers[2..], &[]).await?.run(office.key_of(SECOND), &Silent).await?;
-    ensure_matches!(destroyed.rows[0].state, RowState::Unfinished);
+    office.refused(&by(FIRST, &format!("refuse {} --reason impostor", refused.receipt_number())), &["UNFINISHED"])?;
+    ensure_matches!(office.sign_for(SECOND, &dossiers[2..]).await?.rows[0].state, RowState::Unfinished);
 
     // The note that voids its binding is moot, now that the key is gone.
     let note = office.open_items(1).await?.remove(0);
@@ -193,12 +187,9 @@ async fn a_refusal_concerns_only_its_row(office: &Office, dossiers: &[Dossier]) 
     closing.run(office.key_of(OPERATORS[0]), &Silent).await?;
     office.open_items(0).await?;
 
-    let done =
-        office.approval_batch(OPERATORS[0], dossiers, &[]).await?.run(office.key_of(OPERATORS[0]), &Silent).await?;
-    ensure_eq!(
-        Vec::from_iter(done.rows.iter().map(|row| row.state)),
-        [RowState::Signed, RowState::Signed, RowState::Waiting]
-    );
+    let done = office.sign_for(OPERATORS[0], dossiers).await?;
+    let states = Vec::from_iter(done.rows.iter().map(|row| row.state));
+    ensure_eq!(states, [RowState::Signed, RowState::Signed, RowState::Waiting]);
     ensure_contains!(done.rows[2].notes[0].en, "the CA must revoke");
     Ok(())
 }
@@ -224,7 +215,7 @@ async fn a_queued_key_does_not_hold_up_another_doctors_card() -> anyhow::Result<
     let [ready, queued] = [0, 1].map(|place| dossiers[place].receipt_number().to_string());
     SECURITY_OFFICERS.into_iter().try_for_each(|officer| office.work(officer, &ready, 0).map(drop))?;
     office.has_at(Stage::Installation, 1).await?;
-    office.set_keys("at_sites = true").await?;
+    office.change_setting(DEALT, AT_SITES).await?;
     // The sites generate no key while one of them is away.
     let away = office.run.cluster.running().last().context("a node")?;
     office.run.cluster.kill_node(away);

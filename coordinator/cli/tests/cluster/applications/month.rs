@@ -15,24 +15,25 @@ use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, ensure_matches, e
 use warifu_trial::cluster::Holder;
 use warifu_trial::pki::list_times;
 
-use super::{BORN, NAME, OPERATORS, Office, SECURITY_OFFICERS, apply, text};
-use crate::cluster::commands::{Desk, Ended, words};
+use super::{BORN, NAME, OPERATORS, Office, SECURITY_OFFICERS, apply, by, text};
+use crate::cluster::commands::Ended;
+use crate::cluster::replace_in;
+use crate::support::command::must_contain;
 
 const MARRIED: &str = "鈴木花子";
 
 /// A person with one card, and her application.
-struct Person {
-    id: String,
-    holder: Holder,
+pub(super) struct Person {
+    pub(super) id: String,
+    pub(super) holder: Holder,
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a release run"]
 async fn only_the_right_people_sign() -> anyhow::Result<()> {
     let mut office = Office::open(7).await?;
-    let settings = fs::read_to_string(&office.files.config_file)?.replace("[ca]", "[ca]\nworkers = 8");
-    fs::write(&office.files.config_file, settings + "\n[notices]\ncommand = ['sh', '-c', 'cat >> notices']\n")?;
-    office.crash().await?;
+    replace_in(&office.files.config_file, "[ca]", "[ca]\nworkers = 8")?;
+    office.turn_notices_on().await?;
     let first = facts_change_between_steps(&office).await.context("week 1")?;
     an_impostor_and_a_namesake(&office, &first).await.context("week 2")?;
     a_lost_card(&office, &first).await.context("week 2")?;
@@ -49,12 +50,9 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
     let (moved, late, held, refused, last) = (moved?, late?, held?, refused?, last?);
     let register = fs::read_to_string(&office.files.register_file)?;
     office.replace_register(&format!("{register}dentist,9,A,2001-02-30,2010-04-20,valid\n"))?;
-    office.refused(
-        &office.by(SECURITY_OFFICERS[0], "accept --all"),
-        &["6 application(s)", "no register has confirmed"],
-    )?;
+    office.refused(&by(SECURITY_OFFICERS[0], "accept --all"), &["6 application(s)", "no register has confirmed"])?;
     office.replace_register(&register)?;
-    let some = office.json(&office.by(SECURITY_OFFICERS[0], "accept --all --limit 4 --dry-run"))?;
+    let some = office.json(&by(SECURITY_OFFICERS[0], "accept --all --limit 4 --dry-run"))?;
     ensure!(some["waiting"].to_string().contains("2 further application(s)"), "{some}");
 
     // One applicant has moved house, and another loses her licence while the officer reads.
@@ -79,7 +77,7 @@ async fn facts_change_between_steps(office: &Office) -> anyhow::Result<Person> {
 
     // Three bindings wait for the second operator.
     let refuse = format!("refuse {} --reason impostor", refused.id);
-    office.refused(&office.by(SECURITY_OFFICERS[0], &refuse), &["UNFINISHED", "its key must be destroyed"])?;
+    office.refused(&by(SECURITY_OFFICERS[0], &refuse), &["UNFINISHED", "its key must be destroyed"])?;
     let listed = office.json("officer inbox")?;
     ensure!(listed.to_string().matches("an officer has refused its application").count() == 2, "{listed}");
     let ((inbox, registrar), key) = (office.parts().await?, &office.run.cluster.officers.keys[OPERATORS[1]]);
@@ -116,12 +114,9 @@ async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::
     let notices = || fs::read_to_string(office.files.directory.join("notices"));
     until("the holder is told", async || Ok(notices()?.contains(r#""card-requested","to":"holder","contact":"own@"#)))
         .await?;
-    for told in
-        [r#""application-waiting","to":"officers""#, r#""ready","to":"applicant","contact":"own@"#, r#""refused""#]
-    {
-        let all = notices()?;
-        ensure!(all.contains(told), "{told}: {all}");
-    }
+    let told =
+        [r#""application-waiting","to":"officers""#, r#""ready","to":"applicant","contact":"own@"#, r#""refused""#];
+    must_contain(&notices()?, &told)?;
     ensure!(office.desk.original(first.id.parse()?).await?.contact.is_none());
     office.signs(OPERATORS[0], &format!("refuse {} --reason not-hers", impostor.id))?;
     ensure_eq!(office.json("credential pending")?, serde_json::json!([]));
@@ -129,7 +124,7 @@ async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::
 
     // The desk has enrolled somebody else under the number 7.
     let enrol = "credential enrol --holder other --common-name Hanako --serial-number 7 --deal --suite rsa-2048 +2 +3";
-    let enrolled = office.run.desk().json(&words(enrol))?;
+    let enrolled = office.run.json(enrol)?;
     let other = text(&enrolled["credentials"][0], "credential")?.parse()?;
     office.run.cluster.certify(other, &["Dentist"]).await?;
     until("she is certified", async || {
@@ -138,7 +133,7 @@ async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::
     .await?;
     let namesake = office.applicant("h", 7, "")?;
     ensure_eq!(office.reaches(&namesake, Stage::Review).await?.doubts, [Doubt::HolderUncertain]);
-    let shown = Ended::of(&mut office.command(&format!("registrar show {}", namesake.id)))?.out;
+    let shown = office.output(&format!("registrar show {}", namesake.id))?.out;
     ensure!(shown.lines().any(|line| line.contains("dentist-7") && line.contains("other")), "{shown}");
     office.signs(OPERATORS[0], &format!("refuse {} --another-person", namesake.id))?;
     let own = office.desk.dossier(&text(&office.json(&apply("h", 7, ""))?, "id")?).await?;
@@ -149,14 +144,14 @@ async fn an_impostor_and_a_namesake(office: &Office, first: &Person) -> anyhow::
 
 async fn a_lost_card(office: &Office, first: &Person) -> anyhow::Result<()> {
     let credential = first.holder.credential;
-    let spare = office.applicant("j", 1, "--bound-card a/card.json --bound-pin-file a/pin")?;
-    office.signs(OPERATORS[0], &format!("accept {}", spare.id))?;
+    let further = office.applicant("j", 1, "--bound-card a/card.json --bound-pin-file a/pin")?;
+    office.signs(OPERATORS[0], &format!("accept {}", further.id))?;
     office.signs(OPERATORS[1], "continue")?;
-    let card = office.reaches(&spare, Stage::Done).await?.application.binding.card;
+    let card = office.reaches(&further, Stage::Done).await?.application.binding.card;
     office.run.cluster.order(OrderCommand::UnbindAuthenticator { credential, card }, None).await?;
     let (inbox, _) = office.parts().await?;
     until("it is unbound", async || Ok(inbox.sites().cards(credential).await?.len() == 1)).await?;
-    let finder = Person { id: text(&office.json(&apply("j", 1, ""))?, "id")?, ..spare };
+    let finder = Person { id: text(&office.json(&apply("j", 1, ""))?, "id")?, ..further };
     ensure_eq!(office.reaches(&finder, Stage::Review).await?.doubts, [Doubt::FormerCard]);
     let second = office.applicant("k", 1, "")?;
     let outdone = office.desk.dossier(&finder.id).await?;
@@ -169,7 +164,7 @@ async fn a_lost_card(office: &Office, first: &Person) -> anyhow::Result<()> {
     office.run.cluster.order(OrderCommand::SuspendBinding { credential, card }, None).await?;
     until("it has stopped", async || Ok(office.desk.fresh_dossier(&second.id).await?.problem.is_some())).await?;
     let third = office.applicant("l", 1, "")?;
-    office.refused(&office.by(OPERATORS[0], &format!("accept {}", third.id)), &["her earlier application"])?;
+    office.refused(&by(OPERATORS[0], &format!("accept {}", third.id)), &["her earlier application"])?;
     let accept = OfficerVerdict::Accept { checked: None };
     let key = &office.run.cluster.officers.keys[OPERATORS[0]];
     let early = SignedDecision::new(outdone.application.cluster, third.id.parse()?, accept, key, now())?;
@@ -189,7 +184,7 @@ async fn a_new_name_and_a_new_card(office: &Office, first: &Person) -> anyhow::R
         .replace("Hanako", "Suzuki");
     let married = Person { id: text(&office.json(&line)?, "id")?, holder };
     let accept = format!("accept {}", married.id);
-    office.refused(&office.by(OPERATORS[0], &accept), &["RENAMES"])?;
+    office.refused(&by(OPERATORS[0], &accept), &["RENAMES"])?;
     office.signs(OPERATORS[0], &format!("{accept} --checked koseki"))?;
 
     // A doubt after the acceptance needs a person again.
@@ -197,22 +192,19 @@ async fn a_new_name_and_a_new_card(office: &Office, first: &Person) -> anyhow::R
     ensure!(office.signs(OPERATORS[1], "continue")? == 0);
     office.signs(OPERATORS[1], &format!("{accept} --checked telephoned"))?;
     office.replace_register(&register.replace(BORN, "1950-01-01"))?;
-    office.refused(&office.by(OPERATORS[0], &accept), &["for another person"])?;
+    office.refused(&by(OPERATORS[0], &accept), &["for another person"])?;
     office.replace_register(&register)?;
     office.all_continue(&OPERATORS)?;
     office.reaches(&married, Stage::Done).await?;
     ensure_contains!(office.prescribe(&married).await?.subject().to_string(), "Suzuki");
     ensure_eq!(office.json("credential find 鈴木")?["total"], 1);
 
-    let (from, until) = list_times(now());
-    office.run.load_crl(&office.run.cluster.jpki.crl(2, &[office.serial("a/card.json")?], from, until)?).await?;
+    office.revoke_card("a/card.json").await?;
     ensure_eq!(office.json(&format!("registrar status {}", first.id))?["hindrance"], "card-ended");
-    Ended::of(&mut office.command("credential show dentist-1"))?.out_has("(revoked, until")?;
+    office.output("credential show dentist-1")?.out_has("(revoked, until")?;
     let found = office.json("credential find 鈴木")?;
-    ensure_eq!(
-        ["cards", "ended_cards"].map(|list| found["holders"][0][list].as_array().map(Vec::len)),
-        [Some(2), Some(1)]
-    );
+    let counts = ["cards", "ended_cards"].map(|list| found["holders"][0][list].as_array().map(Vec::len));
+    ensure_eq!(counts, [Some(2), Some(1)]);
     ensure_eq!(office.json("credential cards")?, serde_json::json!([]));
     ensure_eq!(office.json("credential cards --ends-before 3000d")?[0]["person"]["holder"], "dentist-1");
     Ok(married)
@@ -220,14 +212,14 @@ async fn a_new_name_and_a_new_card(office: &Office, first: &Person) -> anyhow::R
 
 async fn the_register_against_the_holders(office: &Office, married: &Person) -> anyhow::Result<()> {
     let register = fs::read_to_string(&office.files.register_file)?;
-    let list = |flags: &str| Ended::of(&mut office.command(&format!("registrar withdrawn --csv {flags}")));
+    let list = |flags: &str| office.output(&format!("registrar withdrawn --csv {flags}"));
     office.replace_register(&register.replace(&format!("{MARRIED},{BORN}"), "別人太郎,1950-01-01"))?;
     office.withdraw(1)?;
     ensure_lacks!(list("")?.out, "dentist-1");
     ensure_contains!(list("--unconfirmed")?.out, "dentist-1");
     office.replace_register("half a file")?;
     ensure!(list("")?.code == Some(3));
-    ensure_contains!(Ended::of(&mut office.command("work"))?.out, "licence is withdrawn may be missing");
+    ensure_contains!(office.output("work")?.out, "licence is withdrawn may be missing");
     office.replace_register(&register)?;
     office.withdraw(1)?;
     let found = list("")?;
@@ -238,7 +230,7 @@ async fn the_register_against_the_holders(office: &Office, married: &Person) -> 
     };
     until("the work list begins with both", async || Ok(first_rows()? == 2)).await?;
     fs::write(office.path("withdrawn.csv"), found.out)?;
-    office.run.desk().json(&words("credential suspend --list withdrawn.csv --no-wait +0"))?;
+    office.run.json("credential suspend --list withdrawn.csv --no-wait +0")?;
     until("their rows have ended", async || Ok(first_rows()? == 0)).await?;
     ensure!(office.prescribe(married).await.is_err());
     // A stop holds at once, but the registrar sees it only when the log has it.
@@ -250,39 +242,46 @@ async fn the_register_against_the_holders(office: &Office, married: &Person) -> 
         Ok(())
     })
     .await?;
-    ensure_eq!(
-        office.json("registrar backup --config cluster/registrar/registrar.toml --out backup")?["applications"],
-        14
-    );
+    let backup = office.json("registrar backup --config cluster/registrar/registrar.toml --out backup")?;
+    ensure_eq!(backup["applications"], 14);
     // An order may have the longest life, and an officer may post what only others approve.
-    let desk = Desk { run: &office.run };
-    desk.by("operator-1", 0, "credential resume dentist-1 --inbox --valid-hours 168 --yes --approve-with")?;
-    desk.by("security-1", 0, "facility enrol 1310000009 --name さくら --inbox --yes --approve-with")?;
+    office.run.ends(0, "credential resume dentist-1 --inbox --valid-hours 168 --json +0")?;
+    office.run.ends(0, "facility enrol 1310000009 --name さくら --inbox --json +2")?;
     Ok(())
 }
 
 fn lists_from_a_spreadsheet(office: &Office) -> anyhow::Result<()> {
-    let desk = Desk { run: &office.run };
     fs::write(office.path("new.csv"), "holder,common_name,serial_number\n0771,Taro,A1\n771,Jiro,A2\n")?;
-    desk.json(&words("credential enrol --csv new.csv --as-written --deal --suite rsa-2048 +2 +3"))?;
+    office.run.json("credential enrol --csv new.csv --as-written --deal --suite rsa-2048 +2 +3")?;
     for (command, list, reason) in [
         ("credential revoke", "holder,氏名\ndentist-1,高橋花子\n", "does not fit holder dentist-1"),
         ("credential revoke", "holder\n771\n", "holder 0771 exists too"),
         ("facility enrol", "facility\n110000001\n", "lost a leading zero"),
     ] {
         fs::write(office.path("list.csv"), list)?;
-        desk.types(1, &format!("{command} --list list.csv --json +0"))?.says(reason)?;
+        office.run.ends(1, &format!("{command} --list list.csv --json +0"))?.says(reason)?;
     }
     Ok(())
 }
 
 impl Office {
-    fn applicant(&self, who: &str, number: usize, more: &str) -> anyhow::Result<Person> {
+    pub(super) fn applicant(&self, who: &str, number: usize, more: &str) -> anyhow::Result<Person> {
         let (holder, applied) = (self.card(who, NAME, number)?, self.json(&apply(who, number, more))?);
-        Ok(Person {
-            id: text(&applied, "id")?,
-            holder: Holder { credential: text(&applied, "credential")?.parse()?, ..holder },
-        })
+        let holder = Holder { credential: text(&applied, "credential")?.parse()?, ..holder };
+        Ok(Person { id: text(&applied, "id")?, holder })
+    }
+
+    /// Turns notices on, which go into the file `notices`.
+    pub(super) async fn turn_notices_on(&mut self) -> anyhow::Result<()> {
+        let settings = fs::read_to_string(&self.files.config_file)?;
+        fs::write(&self.files.config_file, settings + "\n[notices]\ncommand = ['sh', '-c', 'cat >> notices']\n")?;
+        self.crash().await
+    }
+
+    /// Loads a CRL that lists the authentication certificate of a card.
+    pub(super) async fn revoke_card(&self, card: &str) -> anyhow::Result<()> {
+        let (from, until) = list_times(now());
+        self.run.load_crl(&self.run.cluster.jpki.crl(2, &[self.serial(card)?], from, until)?).await
     }
 
     pub(super) async fn parts(&self) -> anyhow::Result<(Inbox, warifu_application::RegistrarClient)> {

@@ -7,49 +7,40 @@ use std::process::Command;
 use anyhow::{Context as _, ensure};
 use serde_json::json;
 use warifu_application::{Outlook, RenewedKey, Stage};
-use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::handover::HandoverCode;
-use warifu_protocol::directory::Naming;
-use warifu_protocol::{OrderCommand, SubjectFields};
+use warifu_protocol::OrderCommand;
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually, until};
-use warifu_trial::cluster::{Holder, LocalCluster, NewHolder};
-use warifu_trial::pki::{RevocationReason, Revoked, list_times};
+use warifu_trial::cluster::{Holder, LocalCluster};
 
-use super::{NAME, OPERATORS, Office, SECURITY_OFFICERS, apply, http, text};
+use super::{NAME, OPERATORS, Office, SECURITY_OFFICERS, apply, by, form_token, http, text};
 use crate::cluster::agent::hospital::Hospital;
 use crate::cluster::agent::{Agent, configure, document_of, signed};
 use crate::cluster::commands::Ended;
 use crate::cluster::generation::generated;
 use crate::cluster::recovery::sites::with_journals;
+use crate::cluster::replace_in;
 use crate::support::command::Ends as _;
 
 impl Office {
     async fn with_next_keys() -> anyhow::Result<Self> {
         let office = Self::open(1).await?;
-        let file = &office.files.config_file;
-        fs::write(file, fs::read_to_string(file)?.replace("[keys]", "[keys]\nnext_keys = true"))?;
+        replace_in(&office.files.config_file, "[keys]", "[keys]\nnext_keys = true")?;
         Ok(office)
     }
 
     /// Turns notices on, and takes dentist 1 with the card `old` through her first application.
     async fn first_holder(&mut self) -> anyhow::Result<Holder> {
-        let settings = fs::read_to_string(&self.files.config_file)?;
-        fs::write(&self.files.config_file, settings + "\n[notices]\ncommand = ['sh', '-c', 'cat >> notices']\n")?;
-        self.crash().await?;
-        let holder = self.card("old", NAME, 1)?;
-        let applied = self.json(&apply("old", 1, "--contact own@example.jp"))?;
+        self.turn_notices_on().await?;
+        let holder = self.applicant("old", 1, "--contact own@example.jp")?.holder;
         self.signs(SECURITY_OFFICERS[0], "accept --all")?;
         self.all_continue(&[SECURITY_OFFICERS[1], OPERATORS[0], OPERATORS[1]])?;
         self.all_are_done().await?;
-        Ok(Holder { credential: text(&applied, "credential")?.parse()?, ..holder })
+        Ok(holder)
     }
 
     async fn list_old_card(&self) -> anyhow::Result<()> {
-        let (from, until) = list_times(now());
-        let entry =
-            Revoked { serial: self.serial("old/card.json")?, since: from, reason: RevocationReason::Superseded };
-        self.run.load_crl(&self.run.cluster.jpki.authority().dated_crl(None, 2, &[entry], from, until)?).await
+        self.run.load_crl(&self.run.superseding_crl(self.serial("old/card.json")?)?).await
     }
 
     /// A start makes the registrar look at the cluster at once.
@@ -61,25 +52,19 @@ impl Office {
     }
 
     fn agent(&self, holder: &Holder) -> anyhow::Result<Agent> {
-        let config = configure(&self.run, "machine", &self.run.clinic, &[(holder, true)])?;
+        let config = configure(&self.run, "machine", &[(holder, true)])?;
         crate::cluster::agent::reconfigure(&config, |config| config.holders[0].credential = Some(holder.credential))?;
         Agent::start(&config, None)
     }
 
     /// Configures a gateway, and a machine of it that takes applications.
     fn hospital(&self) -> anyhow::Result<Hospital> {
-        let hospital = Hospital::configure(&self.run, "hospital", &self.run.cluster.url())?;
+        let hospital = Hospital::of(&self.run)?;
         let portal = &self.run.cluster.identity(LocalCluster::CLIENT_CLINIC).files;
-        let table = json!({ "registrar": {
-            "url": self.files.url, "ca": self.files.ca_file, "certificate": portal.certificate, "key": portal.key,
-        } });
-        let file = hospital.directory.join("agent.toml");
-        fs::write(&file, format!("{}\n{}", fs::read_to_string(&file)?, toml::to_string(&table)?))?;
+        let (url, ca) = (&self.files.url, &self.files.ca_file);
+        let registrar = json!({ "url": url, "ca": ca, "certificate": portal.certificate, "key": portal.key });
+        hospital.copy_settings("agent.toml", "agent.toml", |settings| settings["registrar"] = registrar)?;
         Ok(hospital)
-    }
-
-    fn printed(&self, line: &str) -> anyhow::Result<String> {
-        Ok(Ended::of(&mut self.command(line))?.out)
     }
 }
 
@@ -93,8 +78,7 @@ fn type_at_prompt(command: &Command, secret: &str) -> anyhow::Result<String> {
 }
 
 fn send_form(machine: SocketAddr, pin: &str, code: &str) -> anyhow::Result<String> {
-    let page = http(machine, "GET /apply", "")?;
-    let form = page.split("name=\"form\" value=\"").nth(1).and_then(|rest| rest.get(..32)).context("a form")?;
+    let form = form_token(machine)?;
     let fields = format!("form={form}&name={NAME}&latin_name=Hanako&licence=dentist&number=1&registered=H22.4.20");
     http(machine, "POST /apply", &format!("{fields}&pin={pin}&password=SIGN1234&code={code}"))
 }
@@ -111,7 +95,7 @@ async fn renewed_card_signs_after_crl_with_two_approvals() -> anyhow::Result<()>
     let hospital = office.hospital()?;
     let _gateway = hospital.start_gateway()?;
     let machine = hospital.start_machine()?;
-    let address = machine.http()?.trim_start_matches("http://").parse()?;
+    let address = machine.address()?;
     let pin = hospital.insert(&renewed)?;
     fs::copy(office.path("dr-1/card.signature.json"), hospital.directory.join("reader.signature.json"))?;
     let mistyped = send_form(address, &pin, &code[1..])?;
@@ -123,7 +107,7 @@ async fn renewed_card_signs_after_crl_with_two_approvals() -> anyhow::Result<()>
     let id = response.split("location: /apply/").nth(1).and_then(|rest| rest.get(..64)).context(response.clone())?;
     ensure_contains!(http(address, &format!("GET /apply/{id}"), "")?, "失効情報（CRL）を待っています");
     ensure_eq!(office.signs(OPERATORS[0], "accept --all")?, 0);
-    ensure_contains!(office.json(&office.by(OPERATORS[1], "continue"))?.to_string(), "waits for the CRL");
+    ensure_contains!(office.json(&by(OPERATORS[1], "continue"))?.to_string(), "waits for the CRL");
 
     office.list_old_card().await?;
     let agent = office.agent(&renewed)?;
@@ -132,18 +116,18 @@ async fn renewed_card_signs_after_crl_with_two_approvals() -> anyhow::Result<()>
     ensure_eq!(office.signs(OPERATORS[1], "continue")?, 1);
     until("she is logged in", async || Ok(agent.log_in("dr-1")?.0 < 300)).await?;
     let hers = warifu_document::sample::prescription_data().replace("試験　医師", NAME);
-    let answer = agent.call("POST", "/v1/sign", &document_of(&hers, "dr-1", "first"))?;
+    let answer = agent.call("POST /v1/sign", &document_of(&hers, "dr-1", "first"))?;
     fs::write(office.path("at-agent"), signed(&answer)?)?;
     hospital.log_in("dentist-1", &renewed)?;
-    let answer = hospital.call("ehr", "POST /v1/sign", &[], &document_of(&hers, "dentist-1", "second"))?;
+    let answer = hospital.ask("POST /v1/sign", &document_of(&hers, "dentist-1", "second"))?;
     fs::write(office.path("at-gateway"), signed(&answer)?)?;
     office.run.proves("at-agent").await?;
     office.run.proves("at-gateway").await?;
-    ensure_contains!(office.printed("audit verify evidence --document at-gateway")?, "signed its handover");
+    office.output("audit verify evidence --document at-gateway")?.out_has("signed its handover")?;
 
     office.all_are_done().await?;
     office.tells("handover-used", "holder").await?;
-    ensure_contains!(office.printed("credential show dentist-1")?, "handover used");
+    office.output("credential show dentist-1")?.out_has("handover used")?;
     office.card("thief", NAME, 1)?;
     let prompting = apply("thief", 1, "--handover");
     office.command(&prompting).ends(2)?.err_has("pass --handover-file")?;
@@ -159,9 +143,8 @@ async fn without_a_handover_she_is_told_the_end_of_the_notice_period() -> anyhow
     let mut office = Office::open(1).await?;
     let old = office.first_holder().await?;
     let has_cards = |count: u8| {
-        anyhow::Ok(
-            office.printed("credential find --csv")?.replace('"', "").contains(&format!(",{count},{}", old.credential)),
-        )
+        let list = office.output("credential find --csv")?.out.replace('"', "");
+        anyhow::Ok(list.contains(&format!(",{count},{}", old.credential)))
     };
     ensure!(has_cards(1)?);
     office.list_old_card().await?;
@@ -172,15 +155,13 @@ async fn without_a_handover_she_is_told_the_end_of_the_notice_period() -> anyhow
     office.signs(OPERATORS[0], "accept --all")?;
     office.all_continue(&[OPERATORS[1], SECURITY_OFFICERS[0], SECURITY_OFFICERS[1]])?;
     let outlook = eventually(async || office.desk.status(id.parse()?).await?.outlook.context("no date")).await?;
-    ensure_eq!(
-        outlook,
-        Outlook::From(serde_json::from_value(office.json("credential pending")?[0]["effective_at"].take())?)
-    );
+    let effective_at = serde_json::from_value(office.json("credential pending")?[0]["effective_at"].take())?;
+    ensure_eq!(outlook, Outlook::From(effective_at));
     let date = outlook.text().ja;
     let machine = office.hospital()?.start_machine()?;
-    let address = machine.http()?.trim_start_matches("http://").parse()?;
+    let address = machine.address()?;
     ensure_contains!(http(address, &format!("GET /apply/{id}"), "")?, date.as_str());
-    ensure_contains!(office.printed(&format!("registrar status {id}"))?, date.as_str());
+    office.output(&format!("registrar status {id}"))?.out_has(&date)?;
     ensure_contains!(office.agent(&renewed)?.log_in("dr-1")?.1.to_string(), date.as_str());
     Ok(())
 }
@@ -234,10 +215,7 @@ async fn cancelled_next_key_stays_on_work_list_until_revoked() -> anyhow::Result
 async fn a_holder_whose_key_was_replaced_continues_with_the_waiting_key() -> anyhow::Result<()> {
     let office = Office::open(7).await?;
     let cluster = &office.run.cluster;
-    let import = async |holder: &str| {
-        let holder = NewHolder { holder: holder.parse()?, subject: SubjectFields::new("JP", None, "Hanako", "7")? };
-        anyhow::Ok(cluster.import(&holder, office.run.unused_key()).await?)
-    };
+    let import = async |holder: &str| office.run.enrolled(holder, "Hanako", "7").await;
     let destroyed = import("dr-7").await?;
     cluster.certify(destroyed, &["Dentist"]).await?;
     cluster.order(OrderCommand::Destroy { credential: destroyed }, None).await?;
@@ -247,8 +225,7 @@ async fn a_holder_whose_key_was_replaced_continues_with_the_waiting_key() -> any
     ensure_eq!(found().await?, None, "another holder's certificate shows no licence");
     cluster.order(OrderCommand::Destroy { credential: stranger }, None).await?;
     let credential = import("dr-7").await?;
-    let names = vec![Naming::Holder { credential, kanji: Some(NAME.parse()?), kana: None }];
-    cluster.order(OrderCommand::RecordNames { names, with_keys: false }, None).await?;
+    office.run.record_name(credential, NAME).await?;
     ensure_eq!(found().await?, Some(credential));
 
     let holder = Holder { credential, ..office.card("card", NAME, 7)? };
@@ -266,8 +243,7 @@ async fn after_a_recovery_she_is_told_though_nobody_reads_her_application() -> a
     office.run.complete_point(SITES).await?;
     office.first_holder().await?;
     office.run.lose(SITES)?;
-    office.run.approved_plan("plan", &office.run.collect(SITES, "offer", "offer")?)?;
-    office.run.finish(SITES, "plan")?;
+    office.run.agree_on_plan(SITES, "plan")?;
     office.run.come_back(SITES).await?;
     office.tells("refused", "applicant").await?;
     ensure_eq!(office.desk.dossiers(&[Stage::Done]).await?.len(), 0);

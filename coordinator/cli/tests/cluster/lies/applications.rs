@@ -23,10 +23,12 @@ use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::{TrialJpkiSignature, signing_validity};
 
-use super::office::{NAME, Office, Signed, Step};
+use super::office::{Office, Signed, Step};
 use super::registrar::judge;
 use super::relay::Answer;
 use super::tamper::edit_at;
+use crate::cluster::applications::NAME;
+use crate::cluster::applications::applicants::KEY;
 use crate::cluster::browser::Browser;
 
 /// Collects the lies that were believed, so that one run names them all.
@@ -89,18 +91,15 @@ fn not_found() -> Answer {
 }
 
 fn enrolment(Signed { application, .. }: &Signed) -> anyhow::Result<Enrolment> {
-    Ok(Enrolment {
-        credential: application.binding.credential,
-        holder: application.holder(),
-        subject: application.subject()?,
-    })
+    let (credential, holder) = (application.binding.credential, application.holder());
+    Ok(Enrolment { credential, holder, subject: application.subject()? })
 }
 
 /// Returns a CSR with the applicant's subject, for a key that the cluster does not have.
-fn foreign_csr(office: &Office, signed: &Signed) -> anyhow::Result<Vec<u8>> {
-    let key = CertificateKey::parse_spki(&office.key.subject_public_key_info())?;
+fn foreign_csr(signed: &Signed) -> anyhow::Result<Vec<u8>> {
+    let key = CertificateKey::parse_spki(&KEY.subject_public_key_info())?;
     let info = render_csr(&signed.application.subject()?, &key).info;
-    Ok(assemble_csr(&info, &office.key.sign(&info)?)?)
+    Ok(assemble_csr(&info, &KEY.sign(&info)?)?)
 }
 
 async fn enrol(office: &Office, signed: &Signed, enrolment: Enrolment) -> anyhow::Result<()> {
@@ -175,7 +174,7 @@ async fn after_acceptance(office: &Office, real: &Signed, believed: &mut Believe
         (real, vec![("/doubts", json!(["name-differs"]))], "accept it by its identifier"),
         (real, vec![("/standing/stage", json!(Stage::Withdrawal))], "has signed its refusal"),
         (real, vec![certified(&csr, "Pharmacist", now())?], "it is for another licence"),
-        (real, vec![certified(&foreign_csr(office, real)?, "Dentist", now())?], "it is for another key"),
+        (real, vec![certified(&foreign_csr(real)?, "Dentist", now())?], "it is for another key"),
     ] {
         show(office, real, file, &changes).await?;
         believed.unless(office.prepare(Step::Install, real).await, words);
@@ -251,12 +250,8 @@ async fn other_enrolments(office: &Office, believed: &mut Believed) -> anyhow::R
         show(office, &signed, &signed, &[]).await?;
         believed.unless(office.prepare(Step::Accept, &signed).await, words);
         let (inbox, officer) = (office.true_inbox.clone(), office.officer(Step::Accept).officer());
-        let all = ApprovalBatch::accept_passed(
-            inbox,
-            office.registrar.clone(),
-            vec![office.dossier(&signed).await?],
-            officer,
-        );
+        let dossiers = vec![office.dossier(&signed).await?];
+        let all = ApprovalBatch::accept_passed(inbox, office.registrar.clone(), dossiers, officer);
         believed.unless(Ok(all.await?), words);
     }
 
@@ -277,11 +272,9 @@ async fn other_enrolments(office: &Office, believed: &mut Believed) -> anyhow::R
     };
     let approval_batch = eventually(&accept_checked).await?;
     believed.0.extend((!approval_batch.orders().is_empty()).then(|| "a dentist's card for a physician".to_owned()));
-    let (hpki, csr) = (&office.run.cluster.hpki, foreign_csr(office, &signed)?);
+    let (hpki, csr) = (&office.run.cluster.hpki, foreign_csr(&signed)?);
     let of_dentist = json!(Blob(hpki.issue_signing_certificate(&csr, &["Dentist"], signing_validity(now()))?));
-    office
-        .desk_to_coordinator
-        .edit(move |_, body| edit_at(body, "/credential/certificate", &|value| *value = of_dentist.clone()));
+    office.desk_to_coordinator.set("/credential/certificate", of_dentist);
     believed.unless(accept_checked().await, "the certificate that the sites have");
     office.desk_to_coordinator.be_honest();
     office.desk_to_registrar.be_honest();
@@ -291,11 +284,8 @@ async fn other_enrolments(office: &Office, believed: &mut Believed) -> anyhow::R
 async fn other_dealers(office: &Office, believed: &mut Believed) -> anyhow::Result<()> {
     // The poster's desk believes that the second operator approves keys.
     let mut desk = office.true_inbox.desk().clone();
-    desk.cluster
-        .officers
-        .iter_mut()
-        .filter(|one| one.id.as_str() == "operator-2")
-        .for_each(|one| one.role = OfficerRole::SecurityOfficer);
+    let operator = desk.cluster.officers.iter_mut().find(|one| one.id.as_str() == "operator-2");
+    operator.context("an operator")?.role = OfficerRole::SecurityOfficer;
     for (bits, dealer, words) in [
         (3072, "security-2", "posted by operator-1, is not for rsa-2048 keys"),
         (2048, "operator-2", "posted by operator-1, names operator-2 as the dealer instead of security-2"),
@@ -304,12 +294,12 @@ async fn other_dealers(office: &Office, believed: &mut Believed) -> anyhow::Resu
         let request = Request::Enrol(vec![enrolment(&signed)?], NewKeys::RsaByDealer(size, dealer.parse()?));
         let plan = desk.plan(request, &Silent).await?;
         Inbox::of(&desk)?.post(plan.orders(), office.officer(Step::Install), &Silent).await?;
-        let approved = office.sit(Step::Accept, &signed).await?;
+        let approved = office.carry_out(Step::Accept, &signed).await?;
         believed.0.extend(approved.iter().map(|item| format!("approved: {}", item.title)));
         believed.unless(office.prepare(Step::Deal, &signed).await, words);
     }
     let signed = office.apply(&[]).await?;
-    office.desk_to_registrar.edit(|_, body| edit_at(body, "/dealer", &|value| *value = json!("operator-2")));
+    office.desk_to_registrar.set("/dealer", json!("operator-2"));
     believed.unless(office.prepare(Step::Accept, &signed).await, "may not approve keys, and so may not deal them");
     believed.unless(office.prepare(Step::Deal, &signed).await, "who may not approve keys under the policy");
     Ok(())
@@ -329,14 +319,14 @@ async fn registrar_sends_ca_only_proved_csr() -> anyhow::Result<()> {
         Ok(())
     };
     relay.behave(|request, forward| if request.path == "/v1/facts" { Some(not_found()) } else { forward(request) });
-    ensure!(office.sit(Step::Deal, &signed).await.is_err(), "no key is dealt without fresh checks");
+    ensure!(office.carry_out(Step::Deal, &signed).await.is_err(), "no key is dealt without fresh checks");
     let (inbox, dealer) = (&office.true_inbox, office.officer(Step::Deal));
     let approved = inbox.approve(&office.open_orders(&signed).await?, dealer, StopWait::No, &Silent).await?;
     inbox.deal(&approved, dealer, &Silent).await?;
     waits_for("does not know this request").await?;
 
     // An earlier run has left the foreign CSR behind, and the coordinator offers it again.
-    let der = foreign_csr(&office, &signed)?;
+    let der = foreign_csr(&signed)?;
     let pem = pem::encode(&pem::Pem::new("CERTIFICATE REQUEST", der.clone()));
     fs::write(office.csr_file(&signed), &pem)?;
     let foreign = json!({ "credential": signed.credential(), "pem": pem, "der": Blob(der) });
@@ -352,7 +342,7 @@ async fn registrar_sends_ca_only_proved_csr() -> anyhow::Result<()> {
     let is_gone = async || office.dossier(&signed).await.map(|_| !office.csr_file(&signed).exists());
     until("a file with a second CSR is removed", is_gone).await?;
 
-    relay.edit(move |_, body| edit_at(body, "/pem", &|value| *value = json!(pem)));
+    relay.set("/pem", json!(pem));
     office.complete(Step::Deal, &signed).await?;
     judge(&office, &signed).await?;
     let pinned = first_answer(&office, &signed, "pinned", &format!("roster_pin = '{}'", "7".repeat(64))).await?;
@@ -385,9 +375,7 @@ async fn damaged_record_or_hidden_holder_blocks_approval() -> anyhow::Result<()>
     let register = fs::read_to_string(&office.files.register_file)?;
 
     fs::write(&office.files.register_file, register.replace("valid", "withdrawn"))?;
-    office
-        .registrar_to_coordinator
-        .edit(|_, body| edit_at(body, "/holders/holders/*/suspended_by_order", &|value| *value = true.into()));
+    office.registrar_to_coordinator.set("/holders/holders/*/suspended_by_order", json!(true));
     let rows = eventually(async || Ok(office.true_registrar.licences("").await?.rows)).await?;
     ensure!(matches!(&rows[..], [row] if row.finding == LicenceFinding::Withdrawn), "{rows:?}");
     Ok(())

@@ -25,7 +25,7 @@ use warifu_trial::pki::list_times;
 use super::relay::{Answer, Exchange, Relay};
 use super::tamper::{LIE_DEADLINE, Lie, Trick, edit_at, tricks};
 use super::workflows::{CERTIFY, Given, Truth, WORKFLOWS, Workflow};
-use crate::cluster::commands::{Desk, Ended, words};
+use crate::cluster::commands::Ended;
 use crate::cluster::{READY, Running, running};
 
 /// The coordinator's routes that no workflow calls, each with the reason why it needs no lies here.
@@ -240,7 +240,7 @@ async fn a_change_that_the_coordinator_only_lists_as_made_is_not_believed() -> a
     // The order is listed as a part of a batch whose other orders are hidden.
     let batch = "ab".repeat(32);
     let decline = format!("officer inbox decline {} --reason No @1", &batch[..32]);
-    relay.edit(move |_, body| edit_at(body, "/entries/*/batch", &|value| *value = json!(batch)));
+    relay.set("/entries/*/batch", json!(batch));
     let Ended { code, out, err } = case.run(&run, &decline, Some(&relay), READY).await?;
     ensure!(code == Some(3) && err.contains("NOT DECLINED"), "{out}{err}");
 
@@ -260,7 +260,7 @@ async fn an_answer_of_the_wrong_form_leads_to_the_next_coordinator() -> anyhow::
     let run = running().await?;
     let relay = Relay::of_coordinator(&run.cluster)?;
     relay.behave(|_, _| Some(Answer { status: 200, body: json!([]) }));
-    let status = |urls: &str| Ended::of(Desk { run: &run }.command(&["status"]).env("WARIFU_API", urls));
+    let status = |urls: &str| Ended::of(run.warifu("status").env("WARIFU_API", urls));
     ensure!(status(&relay.url())?.code == Some(3));
     let Ended { out, err, .. } = status(&format!("{},{}", relay.url(), run.cluster.url()))?;
     // A new machine asks every coordinator for its roster.
@@ -271,8 +271,8 @@ async fn an_answer_of_the_wrong_form_leads_to_the_next_coordinator() -> anyhow::
     ensure!(err.contains(&relay.url()), "{err}");
 
     run.holder("doctor", "Medical Doctor").await?;
-    let (desk, urls) = (Desk { run: &run }, format!("{},{}", relay.url(), run.cluster.url()));
-    desk.by("operator-1", 0, &format!("credential suspend doctor --api {urls} --no-wait --yes --approve-with"))?;
+    let urls = format!("{},{}", relay.url(), run.cluster.url());
+    run.ends(0, &format!("credential suspend doctor --api {urls} --no-wait --json +0"))?;
     let asked = others();
     ensure!(asked.is_empty(), "a stop returned to the coordinator that had failed: {asked:?}");
     Ok(())
@@ -344,11 +344,8 @@ impl Case {
         }
         // A stop among those commands may be answered before the log has it.
         eventually(async || {
-            ensure!(
-                workflow.command.starts_with("receipts") || case.judge(run, &workflow.truth).await.is_err(),
-                "the result of `{}` holds beforehand",
-                workflow.command
-            );
+            let is_open = workflow.command.starts_with("receipts") || case.judge(run, &workflow.truth).await.is_err();
+            ensure!(is_open, "the result of `{}` holds beforehand", workflow.command);
             Ok(())
         })
         .await?;
@@ -360,7 +357,7 @@ impl Case {
         let (cluster, number) = (&run.cluster, NUMBERS.fetch_add(1, Ordering::Relaxed).to_string());
         let (holder, terminal) = (format!("dr-{number}"), TerminalKey::generate(KeyKind::Ed25519)?);
         let (directory, id, key, clinic) =
-            (run.directory.path().join(&holder), terminal.terminal, terminal.public(), LocalCluster::CLINIC);
+            (run.path(&holder), terminal.terminal, terminal.public(), LocalCluster::CLINIC);
         fs::create_dir(&directory)?;
         for (file, text) in [
             ("list.csv", format!("holder,common_name,serial_number\n{holder},Taro Mihon,{number}\n")),
@@ -407,7 +404,7 @@ impl Case {
     }
 
     async fn run(&self, run: &Running, line: &str, relay: Option<&Relay>, deadline: Duration) -> anyhow::Result<Ended> {
-        let mut command = run.desk().command(&words(&self.fill(line)));
+        let mut command = run.warifu(&self.fill(line));
         let [out, err] = ["out", "err"].map(|file| self.directory.join(file));
         command.current_dir(&self.directory).envs(relay.map(|relay| ("WARIFU_API", relay.url())));
         let mut child = command.stdout(fs::File::create(&out)?).stderr(fs::File::create(&err)?).spawn()?;
@@ -440,10 +437,8 @@ impl Case {
             }
             Truth::Shown(command, text) | Truth::Gone(command, text) => {
                 let (shown, text) = (self.must(run, command).await?.out.replace([' ', '\n'], ""), self.fill(text));
-                ensure!(
-                    shown.contains(&text) == matches!(truth, Truth::Shown(..)),
-                    "`{command}` and `{text}`: {shown}"
-                );
+                let is_wanted = matches!(truth, Truth::Shown(..));
+                ensure!(shown.contains(&text) == is_wanted, "`{command}` and `{text}`: {shown}");
             }
         }
         Ok(())

@@ -6,10 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use rcgen::{KeyPair, PublicKeyData as _};
-use warifu_application::{Applicant, Application, Dossier, Licence, RegistrarClient, Stage, Submission, cms};
+use warifu_application::{Application, Dossier, RegistrarClient, Stage, Submission};
 use warifu_client::card::Pin;
-use warifu_client::clock::now;
 use warifu_client::connection::Connection;
 use warifu_client::keys::OfficerKey;
 use warifu_desk::applications::ApprovalBatch;
@@ -17,19 +15,18 @@ use warifu_desk::directory::{HolderRow, Lookup};
 use warifu_desk::facts::{Asker, Fact};
 use warifu_desk::inbox::{Inbox, Item, Scope};
 use warifu_desk::{Desk, Silent};
-use warifu_pki::CertificateSerial;
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{AuthenticatorKind, Blob, CredentialId, OfficerRole, OrderCommand, Sha256};
+use warifu_protocol::{CredentialId, OfficerRole, OrderCommand, Sha256};
 use warifu_registrar::{Config, Serving};
-use warifu_testkit::{eventually, trial_key_pair};
+use warifu_testkit::eventually;
 use warifu_trial::cluster::{LocalCluster, TrialRegistrar};
-use warifu_trial::pki::{Resident, TrialJpkiSignature, signing_validity};
+use warifu_trial::pki::TrialJpkiSignature;
 
 use super::relay::Relay;
-use crate::cluster::applications::{Held, born, dealing_registrar};
+use crate::cluster::applications::applicants::{self, SharedCard};
+use crate::cluster::applications::{NAME, dealing_registrar};
 use crate::cluster::{Running, running};
 
-pub(super) const NAME: &str = "高橋花子";
 const DENTISTS: usize = 1_000;
 const TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -46,8 +43,6 @@ pub(super) struct Office {
     /// The registrar and the cluster without a relay.
     pub(super) true_registrar: RegistrarClient,
     pub(super) true_inbox: Inbox,
-    /// The key of every card.
-    pub(super) key: KeyPair,
     numbers: AtomicUsize,
 }
 
@@ -95,7 +90,6 @@ impl Office {
             desk: Desk::new(desk.trust.clone(), relayed, Asker::default(), desk.order_life_millis),
             true_registrar: RegistrarClient::new(&direct)?,
             true_inbox: Inbox::open(&desk).await?,
-            key: trial_key_pair(0),
             numbers: AtomicUsize::new(1),
             run,
             files,
@@ -107,29 +101,16 @@ impl Office {
 
     /// Fills in the application of a new dentist, or of the one who wrote `earlier`, for a new card.
     pub(super) fn fill_in(&self, earlier: Option<&Application>) -> anyhow::Result<Application> {
-        let (cluster, next) = (&self.run.cluster, self.numbers.fetch_add(1, Ordering::Relaxed).to_string());
-        let (spki, serial) = (self.key.subject_public_key_info(), CertificateSerial::new(next.as_bytes())?);
-        let mut card = Held(&self.key, cluster.jpki.issue_card_certificate(&spki, &serial, signing_validity(now()))?);
-        let number = earlier.map_or_else(|| next.parse(), |earlier| Ok(earlier.registration_number.clone()))?;
-        let applicant = Applicant::new(NAME, "Hanako", Licence::Dentist, number, "H22.4.20".parse()?, None)?;
-        let (credential, kind) = (earlier.map(|earlier| earlier.binding.credential), AuthenticatorKind::MyNumberCard);
-        Ok(applicant.fill_in(cluster.genesis().cluster(), credential, kind, &mut card, &Pin::on_reader(), now())?)
+        let (cluster, next) = (&self.run.cluster, self.numbers.fetch_add(1, Ordering::Relaxed));
+        let number = earlier.map_or_else(|| next.to_string(), |earlier| earlier.registration_number.to_string());
+        let credential = earlier.map(|earlier| earlier.binding.credential);
+        applicants::fill_in(cluster, number, credential, &mut SharedCard::new(cluster, next)?, &Pin::on_reader())
     }
 
     /// Signs with a certificate that this CA issues for this name.
     pub(super) fn sign(&self, application: Application, ca: &TrialJpkiSignature, name: &str) -> anyhow::Result<Signed> {
-        let (name, address) = (name.to_owned(), "試験市1番".to_owned());
-        let resident = Resident {
-            name,
-            substitutes: String::new(),
-            birth_date: born(application.registration_number.to_string().parse()?).parse()?,
-            address,
-        };
-        let certificate = ca.issue(&self.key.subject_public_key_info(), &resident, signing_validity(now()))?;
-        let file = application.to_bytes();
-        let cms = Blob(cms::sign(&file, &mut Held(&self.key, certificate), &Pin::on_reader())?);
-        let submission = Submission { cms, application: None, contact: None };
-        Ok(Signed { id: Sha256::new(sha256(&file)), application, submission })
+        let submission = applicants::sign(&application, ca, name)?;
+        Ok(Signed { id: Sha256::new(sha256(&application.to_bytes())), application, submission })
     }
 
     pub(super) async fn hand_in(&self, application: Application) -> anyhow::Result<Signed> {
@@ -173,7 +154,7 @@ impl Office {
         })
     }
 
-    pub(super) async fn sit(&self, step: Step, signed: &Signed) -> anyhow::Result<Vec<Item>> {
+    pub(super) async fn carry_out(&self, step: Step, signed: &Signed) -> anyhow::Result<Vec<Item>> {
         Ok(self.prepare(step, signed).await?.run(self.officer(step), &Silent).await?.items)
     }
 
@@ -181,7 +162,7 @@ impl Office {
     pub(super) async fn complete(&self, step: Step, signed: &Signed) -> anyhow::Result<()> {
         let repeat = async || {
             if !self.has_result(step, signed).await? {
-                self.sit(step, signed).await?;
+                self.carry_out(step, signed).await?;
                 ensure!(self.has_result(step, signed).await?, "{step:?} has no result");
             }
             Ok(())

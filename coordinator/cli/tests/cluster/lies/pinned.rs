@@ -8,8 +8,8 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::{InboxState, Sha256};
 use warifu_testkit::{ensure_contains, ensure_matches};
 
-use super::office::{NAME, Office, Step};
-use crate::cluster::commands::{Desk, words};
+use super::office::{Office, Step};
+use crate::cluster::applications::NAME;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn officer_signs_only_what_the_applied_roster_allows() -> anyhow::Result<()> {
@@ -18,9 +18,8 @@ async fn officer_signs_only_what_the_applied_roster_allows() -> anyhow::Result<(
     let waiting = office.apply(&[]).await?;
     let refusal = async || office.prepare(Step::Accept, &waiting).await.err().context("the officer would sign");
 
-    let desk = Desk { run: &office.run };
     let hash = Sha256::new(sha256(office.files.issuer.anchor().certificate.as_slice()));
-    desk.change("drop", &words(&format!("anchors update --remove {hash}")))?;
+    office.run.change("drop", &format!("anchors update --remove {hash}"))?;
     let late = office.sign(office.fill_in(None)?, &office.files.issuer, NAME)?;
     let refused = office.true_registrar.submit(&late.submission).await.err().context("the registrar takes it")?;
     ensure_contains!(chain(&refused), "does not pin");
@@ -34,7 +33,7 @@ async fn officer_signs_only_what_the_applied_roster_allows() -> anyhow::Result<(
     hold_back_unverified(&office.true_inbox, Some(&office.registrar), &mut items).await?;
     ensure_matches!(items[0].state, InboxState::Blocked { reason } if reason.contains("do not vouch"));
 
-    desk.change("forbid", &words("policy keys --forbid dealers"))?;
+    office.run.change("forbid", "policy keys --forbid dealers")?;
     ensure_contains!(refusal().await?.to_string(), "key rule `dealers`");
     Ok(())
 }

@@ -280,11 +280,8 @@ fn claim(item: &Item) -> Option<Claim> {
 async fn check_approval_batch(office: &Office, approval_batch: &ApprovalBatch, signed: &Signed) -> anyhow::Result<()> {
     let (application, credential) = (&signed.application, signed.credential());
     ensure!(approval_batch.decided().iter().all(|one| one.id() == signed.id && one.application == *application));
-    ensure!(
-        approval_batch.grounds().iter().all(|line| line.en.ends_with("accepted by security-1")),
-        "{:?}",
-        approval_batch.grounds()
-    );
+    let grounds = approval_batch.grounds();
+    ensure!(grounds.iter().all(|line| line.en.ends_with("accepted by security-1")), "{grounds:?}");
     for (command, _) in orders(approval_batch) {
         let is_true = match &command {
             OrderCommand::NewRsaKeys { enrolments, bits: 2048, dealer } => {

@@ -7,12 +7,15 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use parking_lot::Mutex;
+use rustls::crypto::aws_lc_rs::default_provider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, ClientConnection, RootCertStore, ServerConfig, ServerConnection, StreamOwned};
 use serde_json::Value;
 use warifu_testkit::http::{self, Message};
-use warifu_trial::cluster::{LocalCluster, TrialRegistrar};
+use warifu_trial::cluster::{ClientFiles, LocalCluster, TrialRegistrar};
+
+use super::tamper::edit_at;
 
 const JSON: &str = "content-type: application/json";
 
@@ -82,23 +85,10 @@ impl Relay {
     }
 
     fn start(cluster: &LocalCluster, url: &str, directory: &Path, ca: &Path, client: &str) -> anyhow::Result<Self> {
-        let chain = |path: &Path| CertificateDer::pem_file_iter(path)?.collect::<Result<Vec<_>, _>>();
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-        let key = PrivateKeyDer::from_pem_file(directory.join("https.key"))?;
-        let server = ServerConfig::builder_with_provider(Arc::clone(&provider))
-            .with_safe_default_protocol_versions()?
-            .with_no_client_auth()
-            .with_single_cert(chain(&directory.join("https.pem"))?, key)?;
-        let (mut roots, own) = (RootCertStore::empty(), &cluster.identity(client).files);
-        roots.add_parsable_certificates(chain(ca)?);
-        let client = ClientConfig::builder_with_provider(provider)
-            .with_safe_default_protocol_versions()?
-            .with_root_certificates(roots)
-            .with_client_auth_cert(chain(&own.certificate)?, PrivateKeyDer::from_pem_file(&own.key)?)?;
         let shared = Arc::new(Shared {
             daemon: url.trim_start_matches("https://").parse()?,
-            server: Arc::new(server),
-            client: Arc::new(client),
+            server: server_tls(&directory.join("https.pem"), &directory.join("https.key"))?,
+            client: client_tls(ca, Some(&cluster.identity(client).files))?,
             behaviour: Mutex::new(Arc::new(honest)),
             exchanges: Mutex::default(),
         });
@@ -139,6 +129,11 @@ impl Relay {
         });
     }
 
+    /// As [`Self::edit`], with this value for a field, which is named as for [`edit_at`].
+    pub(super) fn set(&self, field: &'static str, new: Value) {
+        self.edit(move |_, body| edit_at(body, field, &|value| value.clone_from(&new)));
+    }
+
     /// Returns the exchanges since the last call.
     pub(crate) fn take_exchanges(&self) -> Vec<Exchange> {
         std::mem::take(&mut self.shared.exchanges.lock())
@@ -149,6 +144,25 @@ impl Drop for Relay {
     fn drop(&mut self) {
         self.listening.abort();
     }
+}
+
+fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
+    Ok(CertificateDer::pem_file_iter(path)?.collect::<Result<_, _>>()?)
+}
+
+pub(crate) fn server_tls(certificate: &Path, key: &Path) -> anyhow::Result<Arc<ServerConfig>> {
+    let tls = ServerConfig::builder_with_provider(default_provider().into()).with_safe_default_protocol_versions()?;
+    let (chain, key) = (certificates(certificate)?, PrivateKeyDer::from_pem_file(key)?);
+    Ok(Arc::new(tls.with_no_client_auth().with_single_cert(chain, key)?))
+}
+
+pub(crate) fn client_tls(ca: &Path, own: Option<&ClientFiles>) -> anyhow::Result<Arc<ClientConfig>> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(certificates(ca)?);
+    let tls = ClientConfig::builder_with_provider(default_provider().into()).with_safe_default_protocol_versions()?;
+    let tls = tls.with_root_certificates(roots);
+    let Some(own) = own else { return Ok(Arc::new(tls.with_no_client_auth())) };
+    Ok(Arc::new(tls.with_client_auth_cert(certificates(&own.certificate)?, PrivateKeyDer::from_pem_file(&own.key)?)?))
 }
 
 fn honest(request: &Request, forward: Forward<'_>) -> Option<Answer> {

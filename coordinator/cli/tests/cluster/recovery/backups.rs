@@ -5,28 +5,26 @@ use std::fs;
 use anyhow::ensure;
 use serde_json::json;
 use warifu_protocol::OrderCommand;
-use warifu_testkit::{eventually, until};
+use warifu_testkit::{ensure_contains, eventually, until};
 use warifu_trial::cluster::LocalCluster;
 
 use super::clock::Clock;
 use super::conversion::convert;
-use super::sites::start_with_journals;
-use crate::cluster::{READY, Running, found_legacy};
+use super::sites::legacy_with_journals;
+use crate::cluster::{READY, Running};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs libfaketime and a release run"]
 async fn key_changes_wait_for_recovery_point() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
-    clock.set(0, 1)?;
-    let (directory, options) = Running::options(3, 2)?;
-    let mut run = start_with_journals(found_legacy(&options)?, directory).await?;
+    let mut run = legacy_with_journals().await?;
     crate::cluster::rsa_keys::deposit(&run, &run.path("deposit"), "dr-1")?;
-    let import = |run: &Running| run.desk().types(0, "credential import --rsa-key deposit --json +2 +3");
+    let import = |run: &Running| run.ends(0, "credential import --rsa-key deposit --json +2 +3");
     let is_recoverable = |run: &Running| anyhow::Ok(!run.admin(1, "backups")?["backups"]["recoverable_from"].is_null());
     // Site 3 saves its keys, but stores no point.
-    fs::write(run.desk().path("vault-3/backup/archive"), "")?;
+    run.write("vault-3/backup/archive", "")?;
     run.at(3, 1, "backup --to vault-3/backup --keys-to vault-3/keys")?;
-    fs::remove_file(run.desk().path("vault-3/backup/archive"))?;
+    fs::remove_file(run.path("vault-3/backup/archive"))?;
     run.back_up(1)?;
     ensure!(!is_recoverable(&run)?, "one site is too few");
     run.complete_point(&[1, 2]).await?;
@@ -38,8 +36,7 @@ async fn key_changes_wait_for_recovery_point() -> anyhow::Result<()> {
     let attested =
         async || anyhow::Ok(Vec::from_iter(client.stop(stop).await?.gone.iter().map(|gone| gone.node.get())));
     run.until_retired(&[1, 2], &[1]).await?;
-    until("site 3 waits for no point", async || Ok(run.admin(3, "kek")?["kek"]["kek"]["destroyed"] == json!([1])))
-        .await?;
+    until("site 3 waits for no point", async || Ok(run.kek(3)?["destroyed"] == json!([1]))).await?;
     let old_kek = run.files("vault-1/keys", "site-")?.remove(0).join("kek/kek-00000001");
     fs::write(&old_kek, [7; 32])?;
     run.back_up(1)?;
@@ -59,14 +56,12 @@ async fn key_changes_wait_for_recovery_point() -> anyhow::Result<()> {
     import(&run)?.says("safe to destroy")?;
 
     // The journal's volume goes away, and comes back.
-    let desk = run.desk();
-    let (journal, away) = (run.files("vault-1/journal", ".journal")?.remove(0), desk.path("away"));
-    let suspend = |code| desk.by("operator-1", code, "credential suspend dr-1 --no-wait --yes --approve-with");
+    let (journal, away) = (run.files("vault-1/journal", ".journal")?.remove(0), run.path("away"));
+    let suspend = |code| run.ends(code, "credential suspend dr-1 --no-wait --json +0");
     eventually(async || suspend(0)?.says("journalled: ")).await?;
     fs::rename(&journal, &away)?;
     eventually(async || suspend(3)?.says("node(s) 1 do not confirm that their journals")).await?;
-    let backup = run.back_up(1)?;
-    ensure!(backup.to_string().contains("DOES NOT COUNT"), "{backup}");
+    ensure_contains!(run.back_up(1)?.to_string(), "DOES NOT COUNT");
     fs::rename(&away, &journal)?;
     run.journalled(&[1], "credential-suspended: dr-1").await?;
     until("the sites count again", async || is_recoverable(&run)).await?;

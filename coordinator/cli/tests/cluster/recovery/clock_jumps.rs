@@ -1,35 +1,23 @@
 //! Wall clocks that jump under running nodes.
 
-use std::fs;
-
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
 use warifu_protocol::OrderCommand;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, metric_value, node, until};
 use warifu_trial::cluster::LocalCluster;
 
 use super::DOCTOR;
 use super::sites::with_journals;
-use crate::cluster::agent::faketime;
-use crate::cluster::{READY, Running};
+use crate::cluster::{READY, Running, faketime};
 
 const DOUBT: &str = "this node doubts its clock";
 
 impl Running {
     fn set_clocks(&self, sites: &[u8], offset: &str) -> anyhow::Result<()> {
-        let next = self.desk().path("clock-next");
-        sites.iter().try_for_each(|site| {
-            fs::write(&next, offset)?;
-            Ok(fs::rename(&next, self.desk().path(&format!("clock-{site}")))?)
-        })
+        sites.iter().try_for_each(|site| faketime::set(&self.path(format!("clock-{site}")), offset))
     }
 
     fn restart_with_own_clock(&mut self, site: u8) -> anyhow::Result<()> {
-        let environment = vec![
-            ("LD_PRELOAD".into(), faketime().context("no libfaketime")?.with_file_name("libfaketimeMT.so.1").into()),
-            ("FAKETIME_TIMESTAMP_FILE".into(), self.desk().path(&format!("clock-{site}")).into()),
-            ("FAKETIME_NO_CACHE".into(), "1".into()),
-            ("FAKETIME_DONT_FAKE_MONOTONIC".into(), "1".into()),
-        ];
+        let environment = faketime::from_file(&self.path(format!("clock-{site}")))?;
         self.cluster.stop_node(node(site));
         self.cluster.set_node_environment(node(site), environment);
         Ok(self.cluster.start_node(node(site))?)

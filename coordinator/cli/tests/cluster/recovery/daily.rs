@@ -10,14 +10,15 @@ use tokio::task::block_in_place;
 use warifu_node::disk::local::{LocalStore, Mark};
 use warifu_node::disk::store::Database;
 use warifu_protocol::{CredentialId, OrderCommand, StopId};
-use warifu_testkit::{ensure_eq, eventually, until};
+use warifu_testkit::{ensure_eq, ensure_lacks, eventually, until};
 use warifu_trial::cluster::LocalCluster;
 
 use super::DOCTOR;
 use super::clock::Clock;
 use super::sites::with_journals;
-use crate::cluster::commands::{until_all_applied, words};
+use crate::cluster::commands::until_all_applied;
 use crate::cluster::{READY, Running};
+use crate::support::command::Ends as _;
 
 const ALL: &[u8] = &[1, 2, 3, 4, 5];
 
@@ -25,7 +26,6 @@ const ALL: &[u8] = &[1, 2, 3, 4, 5];
 #[ignore = "needs libfaketime and a release run"]
 async fn staggered_copies_recover_daily_point_despite_destructions() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
-    clock.set(0, 1)?;
     let mut run = with_journals(5, 3).await?;
     let doctor = run.holder("doctor", DOCTOR).await?;
     let first = run.certified("first", DOCTOR).await?;
@@ -59,17 +59,15 @@ async fn staggered_copies_recover_daily_point_despite_destructions() -> anyhow::
     run.lose(ALL)?;
     ALL.iter().try_for_each(|site| run.shell(&format!("rm -r vault-{site} && mv tape-{site} vault-{site}")))?;
     let drills = run.collect(&[1, 3, 5], "drill", "offer --drill")?;
-    run.desk().ends(0, &words(&format!("recover plan --drill {drills} --out drill")))?.says("NEWER points")?;
-    let plan = run.approved_plan("plan", &run.collect(ALL, "offer", "offer")?)?;
-    ensure_eq!(plan["point"]["index"], daily);
-    run.finish(ALL, "plan")?;
+    run.ends(0, &format!("recover plan --drill {drills} --out drill"))?.says("NEWER points")?;
+    ensure_eq!(run.agree_on_plan(ALL, "plan")?["point"]["index"], daily);
     for site in ALL {
         ensure_eq!(run.recover_at(*site, 0, "apply --plan final.json")?.json()?["keys"], 3);
     }
     run.come_back(ALL).await?;
     run.sign_as(&doctor, "after").await?;
-    eventually(async || run.desk().json(&words("credential csr colleague"))).await?;
-    ensure_eq!(run.desk().json(&words("credential show second"))?["credential"]["state"], "destroyed");
+    eventually(async || run.json("credential csr colleague")).await?;
+    ensure_eq!(run.shown("second")?["state"], "destroyed");
     Ok(())
 }
 
@@ -77,7 +75,6 @@ async fn staggered_copies_recover_daily_point_despite_destructions() -> anyhow::
 #[ignore = "needs libfaketime and a release run"]
 async fn nodes_wait_at_most_two_days_for_daily_point() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
-    clock.set(0, 1)?;
     let mut run = with_journals(3, 2).await?;
     let first = run.certified("first", DOCTOR).await?;
     let second = run.certified("second", DOCTOR).await?;
@@ -88,7 +85,7 @@ async fn nodes_wait_at_most_two_days_for_daily_point() -> anyhow::Result<()> {
         until("every site has the day's file", async || {
             let mut have = 0;
             for site in 1..=3 {
-                if fs::remove_file(run.desk().path(&format!("cluster/node-{site}/data/backup-due"))).is_ok() {
+                if fs::remove_file(run.path(format!("cluster/node-{site}/data/backup-due"))).is_ok() {
                     run.back_up(site)?;
                 }
                 have += run.files(&format!("vault-{site}/backup"), &date)?.len();
@@ -122,7 +119,6 @@ async fn nodes_wait_at_most_two_days_for_daily_point() -> anyhow::Result<()> {
 async fn clock_jump_across_restart_deletes_no_point_or_kek() -> anyhow::Result<()> {
     const SITES: &[u8] = &[1, 2, 3];
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
-    clock.set(0, 1)?;
     let mut run = with_journals(3, 2).await?;
     let first = run.certified("first", DOCTOR).await?;
     run.certified("second", DOCTOR).await?;
@@ -139,12 +135,12 @@ async fn clock_jump_across_restart_deletes_no_point_or_kek() -> anyhow::Result<(
     .await?;
     run.back_up(1)?;
     ensure!(daily.exists(), "the earlier daily point is gone");
-    ensure_eq!(run.admin(1, "kek")?["kek"]["kek"]["destroyed"], json!([]));
+    ensure_eq!(run.kek(1)?["destroyed"], json!([]));
 
     run.jump(&clock, 401, 2).await?;
     until("the generation is destroyed once the node has run for its age", async || {
         run.complete_point(SITES).await?;
-        Ok(run.admin(1, "kek")?["kek"]["kek"]["destroyed"][0] == 1)
+        Ok(run.kek(1)?["destroyed"][0] == 1)
     })
     .await
 }
@@ -186,8 +182,7 @@ pub(super) fn a_borrowed_registry_is_no_pin(run: &Running) -> anyhow::Result<()>
     run.shell("cp -a vault-2 whole && cd vault-2 && rm -f journal/*.journal backup/daily-* backup/*.registry")?;
     run.recover_at(2, 1, &borrowing)?.says("site 2 offers point")?;
     run.shell("rm vault-2/backup/*.sha256")?;
-    let unconfirmed = run.recover_at(2, 1, &borrowing)?;
-    ensure!(!unconfirmed.out.contains("replace-store"), "{}", unconfirmed.out);
+    ensure_lacks!(run.recover_at(2, 1, &borrowing)?.out, "replace-store");
     run.shell("rm -r vault-2 && mv whole vault-2")
 }
 
@@ -226,8 +221,7 @@ impl Running {
     /// Waits until these sites have retired exactly these KEK generations.
     pub(super) async fn until_retired(&self, sites: &[u8], retired: &[u32]) -> anyhow::Result<()> {
         for site in sites {
-            let is_retired = async || Ok(self.admin(*site, "kek")?["kek"]["kek"]["retired"] == json!(retired));
-            until("a rotation waits", is_retired).await?;
+            until("a rotation waits", async || Ok(self.kek(*site)?["retired"] == json!(retired))).await?;
         }
         Ok(())
     }
@@ -250,8 +244,6 @@ impl Running {
     }
 
     pub(super) fn shell(&self, line: &str) -> anyhow::Result<()> {
-        let status = Command::new("sh").args(["-c", line]).current_dir(self.directory.path()).status()?;
-        ensure!(status.success(), "`{line}` has failed");
-        Ok(())
+        Command::new("sh").args(["-c", line]).current_dir(self.directory.path()).ends(0).map(drop)
     }
 }

@@ -8,7 +8,6 @@ use warifu_testkit::ensure_eq;
 use super::DOCTOR;
 use super::clock::Clock;
 use super::sites::with_journals;
-use crate::cluster::commands::words;
 use crate::cluster::{READY, Running};
 
 const ALL: &[u8] = &[1, 2, 3];
@@ -17,7 +16,6 @@ const ALL: &[u8] = &[1, 2, 3];
 #[ignore = "needs libfaketime and a release run"]
 async fn recovery_returns_future_cluster_to_true_time() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
-    clock.set(0, 1)?;
     let mut run = with_journals(3, 2).await?;
     let doctor = run.holder("doctor", DOCTOR).await?;
     let before = run.certified("before", DOCTOR).await?;
@@ -33,7 +31,7 @@ async fn recovery_returns_future_cluster_to_true_time() -> anyhow::Result<()> {
 
     run.stop_and_set(&clock, 0, 2)?;
     let offers = run.collect(ALL, "offer", "offer")?;
-    run.desk().ends(1, &words(&format!("recover plan {offers} --out refused")))?.says("--accept-future-time 1 2 3")?;
+    run.ends(1, &format!("recover plan {offers} --out refused"))?.says("--accept-future-time 1 2 3")?;
     let plan = run.approved_plan("plan", &format!("{offers} --accept-future-time 1 2 3"))?;
     let point_time: UnixMillis = serde_json::from_value(plan["point"]["at"].clone())?;
     ensure!(point_time > now() && !plan["future_time"].is_null(), "{plan}");
@@ -41,12 +39,11 @@ async fn recovery_returns_future_cluster_to_true_time() -> anyhow::Result<()> {
     run.come_back(ALL).await?;
 
     for (holder, state) in [("before", "revoked"), ("during", "suspended")] {
-        ensure_eq!(run.desk().json(&["credential", "show", holder])?["credential"]["state"], state);
+        ensure_eq!(run.shown(holder)?["state"], state);
     }
     run.complete_point(ALL).await?;
     let offers = run.collect(ALL, "drill", "offer --drill")?;
-    let drill =
-        run.desk().json(&words(&format!("recover plan --drill {offers} --accept-future-time 1 2 3 --out drill")))?;
+    let drill = run.json(&format!("recover plan --drill {offers} --accept-future-time 1 2 3 --out drill"))?;
     let point_time: UnixMillis = serde_json::from_value(drill["point"]["at"].clone())?;
     ensure!(point_time <= now(), "the new cluster's point is not offered: {drill}");
     run.sign_as(&doctor, "after").await?;

@@ -41,15 +41,14 @@ async fn machines_whose_journals_were_moved_stay_unconfirmed_after_two_recoverie
     ensure_contains!(run.admin(2, "audit")?.to_string(), "old machine: unknown");
 
     rename_disks(&mut run, "", "-recovered")?;
-    run.approved_plan("second", &run.collect(&SITES, "offer", "offer")?)?;
-    run.finish(&SITES, "second")?;
+    run.agree_on_plan(&SITES, "second")?;
     for site in SITES {
         run.recover_at(site, 0, "apply --plan final.json")?;
     }
     rename_disks(&mut run, "", "-never-started")?;
 
     // Site 1 has a bare mount point, site 2 has empty files, and site 3 has removed the setting.
-    let bare = run.desk().path("bare");
+    let bare = run.path("bare");
     fs::create_dir(&bare)?;
     for path in run.files("vault-2/journal", ".journal")? {
         fs::write(bare.join(path.file_name().context("a name")?), "")?;
@@ -81,7 +80,7 @@ async fn site_with_hanging_journal_signs_after_restart() -> anyhow::Result<()> {
     let doctor = run.holder("doctor", DOCTOR).await?;
     run.journalled(&SITES, "doctor").await?;
     let mut launcher = Vec::from(["unshare", "--mount", "sh", "-ec", HANG].map(OsString::from));
-    launcher.push(run.desk().path("vault-1/journal").into());
+    launcher.push(run.path("vault-1/journal").into());
     let http = run.cluster.node_http(node(1)).context("an address")?;
     run.cluster.move_node(node(1), http, launcher);
     run.cluster.stop_node(node(1));

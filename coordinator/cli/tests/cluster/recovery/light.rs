@@ -4,7 +4,7 @@ use std::fs;
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
-use warifu_testkit::{ensure_contains, ensure_eq, eventually, http, node};
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, node};
 use warifu_trial::cluster::LocalCluster;
 
 use crate::cluster::Running;
@@ -13,23 +13,21 @@ use crate::cluster::Running;
 async fn one_light_follows_the_checks_of_the_sites() -> anyhow::Result<()> {
     let other_device = tempfile::tempdir_in("/dev/shm")?;
     let run = start(other_device.path()).await?;
-    let desk = run.desk();
-    crate::cluster::rsa_keys::deposit(&run, &desk.path("deposit"), "dr-1")?;
-    let import = || desk.types(0, "credential import --rsa-key deposit --json +2 +3");
+    crate::cluster::rsa_keys::deposit(&run, &run.path("deposit"), "dr-1")?;
+    let import = || run.ends(0, "credential import --rsa-key deposit --json +2 +3");
     import()?.says("not backed up yet")?;
 
     // Site 3 has only its point on the data disk, and then only its keys.
-    fs::create_dir(desk.path("local"))?;
+    fs::create_dir(run.path("local"))?;
     for places in ["--to local --keys-to vault-3/keys", "--to vault-3/backup --keys-to local"] {
         let backup = run.at(3, 1, &format!("backup {places}"))?.json()?;
         ensure!(backup["point"].is_null() && backup.to_string().contains("DOES NOT COUNT"), "{backup}");
     }
     run.complete_point(&[1, 2]).await?;
     shows(&run, "yes", 3, "on-data-disk").await?;
-    let imported = import()?;
-    imported.says("safe to destroy")?;
+    import()?.says("safe to destroy")?;
 
-    fs::rename(desk.path("vault-2/backup"), desk.path("vault-2/away"))?;
+    fs::rename(run.path("vault-2/backup"), run.path("vault-2/away"))?;
     run.at(2, 1, "backup --to vault-2/backup --keys-to vault-2/keys")?;
     shows(&run, "no", 2, "files-missing").await?;
     let imported = import()?;
@@ -47,9 +45,8 @@ async fn shows(run: &Running, state: &str, site: u8, reason: &str) -> anyhow::Re
         let light = run.admin(3, "backups")?["backups"]["recovery"].clone();
         let lacking = light["lacking"].as_array().context("a list")?;
         ensure!(light["state"] == state && lacking.contains(&json!({ "node": site, "reason": reason })), "{light}");
-        ensure_eq!(run.desk().json(&["status"])?["recovery"], light);
-        let metrics = http::get(run.cluster.node_http(node(3)).context("an address")?, "/metrics").await?.text();
-        ensure_contains!(metrics, &format!("warifu_node_recoverable{{state=\"{state}\"}} 1"));
+        ensure_eq!(run.json("status")?["recovery"], light);
+        ensure_contains!(run.page(3, "/metrics").await?, &format!("warifu_node_recoverable{{state=\"{state}\"}} 1"));
         Ok(())
     })
     .await

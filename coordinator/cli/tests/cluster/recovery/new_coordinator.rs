@@ -1,13 +1,11 @@
 //! The runbook for a new coordinator, after the only one was lost with the sites.
 
-use std::fs;
-
 use anyhow::Context as _;
 use warifu_testkit::{ensure_contains, ensure_eq, eventually, node, until};
 
 use super::sites::with_journals;
 use crate::cluster::agent::{Agent, configure, signed};
-use crate::cluster::commands::{Ended, words};
+use crate::cluster::commands::Ended;
 use crate::cluster::{READY, Running, edit_toml};
 
 /// The options with which a desk writes an order without a coordinator.
@@ -20,39 +18,37 @@ impl Running {
     }
 
     fn save_roster(&self) -> anyhow::Result<()> {
-        Ok(fs::write(self.desk().path("roster.json"), self.admin(1, "roster")?.to_string())?)
+        Ok(self.write("roster.json", self.admin(1, "roster")?.to_string())?)
     }
 
     async fn approve_change(&self, order: &str) -> anyhow::Result<()> {
-        self.desk().approve(order, &[2, 3])?;
+        self.approve(order, &[2, 3])?;
         for site in [1, 2] {
-            eventually(async || self.desk().consent(order, &[site])).await?;
+            eventually(async || self.consent(order, &[site])).await?;
         }
         Ok(())
     }
 }
 
 async fn revoke_without_coordinator(run: &Running) -> anyhow::Result<()> {
-    let desk = run.desk();
     run.save_roster()?;
-    desk.ends(3, &words(&format!("credential revoke leaver {OFFLINE} never")))?.err_has("new-coordinator.md")?;
+    run.ends(3, &format!("credential revoke leaver {OFFLINE} never"))?.err_has("new-coordinator.md")?;
     let found = eventually(async || run.admin(1, "find leaver")).await?;
     let credential = found["holders"][0]["credential"].as_str().context("a credential")?;
     for holder in ["dr-1", "leaver"] {
-        desk.json(&words(&format!("credential revoke {credential} --holder {holder} {OFFLINE} {holder}.order")))?;
-        desk.approve(&format!("{holder}.order"), &[0, 1])?;
+        run.json(&format!("credential revoke {credential} --holder {holder} {OFFLINE} {holder}.order"))?;
+        run.approve(&format!("{holder}.order"), &[0, 1])?;
     }
     run.submit_at_socket(1, "dr-1.order").await?.err_has("another holder's")?;
     run.submit_at_socket(0, "leaver.order --receipts receipts.json").await?.err_has("STOPPED")?;
-    desk.ends(0, &words("receipts verify receipts.json"))?.out_has("CANNOT SIGN")?;
+    run.ends(0, "receipts verify receipts.json")?.out_has("CANNOT SIGN")?;
     eventually(async || run.submit_at_socket(0, "leaver.order").await?.err_has("journalled:")).await
 }
 
 /// Founds the coordinator `spare` at the lost one's address.
 async fn found_coordinator(run: &mut Running) -> anyhow::Result<()> {
-    let desk = run.desk();
-    fs::write(desk.path("spare.toml"), desk.ends(0, &words("genesis new-coordinator --id spare --dir spare"))?.out)?;
-    desk.json(&words(&format!("roster put-coordinator spare.toml {OFFLINE} put.json")))?;
+    run.write("spare.toml", run.ends(0, "genesis new-coordinator --id spare --dir spare")?.out)?;
+    run.json(&format!("roster put-coordinator spare.toml {OFFLINE} put.json"))?;
     run.approve_change("put.json").await?;
     run.submit_at_socket(0, "put.json").await?;
     run.save_roster()?;
@@ -72,9 +68,9 @@ async fn sites_recover_without_coordinator() -> anyhow::Result<()> {
     let mut run = with_journals(3, 2).await?;
     let doctor = run.holder("dr-1", "Medical Doctor").await?;
     run.certified("leaver", "Medical Doctor").await?;
-    eventually(async || run.desk().ends(0, &["status"])?.err_has("only one coordinator")).await?;
+    eventually(async || run.ends(0, "status")?.err_has("only one coordinator")).await?;
     run.complete_point(&[1, 2, 3]).await?;
-    let config = configure(&run, "agent", &run.clinic, &[(&doctor, true)])?;
+    let config = configure(&run, "agent", &[(&doctor, true)])?;
     let agent = Agent::start(&config, None)?;
     let unused = agent.log_in("dr-1")?.1["remaining"].take();
     signed(&agent.sign("dr-1", "before")?)?;
@@ -84,8 +80,7 @@ async fn sites_recover_without_coordinator() -> anyhow::Result<()> {
 
     run.lose(&[1, 2, 3])?;
     run.submit_at_socket(1, "leaver.order").await?.err_has("nothing was submitted")?;
-    run.approved_plan("plan", &run.collect(&[1, 2], "offer", "offer")?)?;
-    run.finish(&[1, 2], "plan")?;
+    run.agree_on_plan(&[1, 2], "plan")?;
     for site in [1, 2] {
         run.recover_at(site, 0, "apply --plan final.json")?;
         run.cluster.start_node(node(site))?;
@@ -96,11 +91,11 @@ async fn sites_recover_without_coordinator() -> anyhow::Result<()> {
     // The point does not have the agent's session, and no signature has told the agent so.
     until("she has a new session", async || Ok(agent.log_in("dr-1")?.1["remaining"] == unused)).await?;
     signed(&agent.sign("dr-1", "after")?)?;
-    ensure_eq!(run.desk().json(&words("credential show leaver"))?["credential"]["state"], "revoked");
+    ensure_eq!(run.shown("leaver")?["state"], "revoked");
 
     let lost = &run.cluster.genesis().body().coordinators[0].id;
-    let removal = run.desk().ends(0, &words(&format!("roster remove-coordinator {lost} --order-out remove.json")))?;
+    let removal = run.ends(0, &format!("roster remove-coordinator {lost} --order-out remove.json"))?;
     ensure_contains!(removal.err, "after this order the cluster has only one coordinator");
     run.approve_change("remove.json").await?;
-    eventually(async || run.desk().json(&words("officer submit --order remove.json")).map(drop)).await
+    eventually(async || run.json("officer submit --order remove.json").map(drop)).await
 }

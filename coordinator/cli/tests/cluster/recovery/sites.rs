@@ -10,8 +10,8 @@ use warifu_protocol::DocumentKind;
 use warifu_testkit::{eventually, http, metric_value, node, until};
 use warifu_trial::cluster::{Holder, LocalCluster, NODE_COMMAND};
 
-use crate::cluster::commands::{Ended, until_all_applied, words};
-use crate::cluster::{READY, Running, edit_toml};
+use crate::cluster::commands::{Ended, until_all_applied};
+use crate::cluster::{READY, Running, edit_toml, found_legacy, replace_in};
 
 /// Starts a cluster whose sites have their journals and backups in `vault-N`.
 pub(crate) async fn with_journals(nodes: u8, threshold: u8) -> anyhow::Result<Running> {
@@ -19,11 +19,13 @@ pub(crate) async fn with_journals(nodes: u8, threshold: u8) -> anyhow::Result<Ru
     start_with_journals(LocalCluster::found(&options)?, directory).await
 }
 
-/// As [`with_journals`], for a cluster that was founded in this directory.
-pub(crate) async fn start_with_journals(
-    cluster: LocalCluster,
-    directory: tempfile::TempDir,
-) -> anyhow::Result<Running> {
+/// As [`with_journals`], for three sites that have not been converted yet.
+pub(crate) async fn legacy_with_journals() -> anyhow::Result<Running> {
+    let (directory, options) = Running::options(3, 2)?;
+    start_with_journals(found_legacy(&options)?, directory).await
+}
+
+async fn start_with_journals(cluster: LocalCluster, directory: tempfile::TempDir) -> anyhow::Result<Running> {
     for site in cluster.genesis().body().nodes.iter().map(|entry| entry.id) {
         for part in ["backup", "keys", "journal"] {
             fs::create_dir_all(directory.path().join(format!("vault-{site}/{part}")))?;
@@ -38,7 +40,7 @@ pub(crate) async fn start_with_journals(
 
 impl Running {
     pub(super) fn at(&self, site: u8, code: i32, line: &str) -> anyhow::Result<Ended> {
-        self.desk().ends(code, &words(&format!("{NODE_COMMAND} {line} --config cluster/node-{site}/config.toml")))
+        self.ends(code, &format!("{NODE_COMMAND} {line} --config cluster/node-{site}/config.toml"))
     }
 
     pub(super) async fn until_unconfirmed(&self, site: u8, reason: &str) -> anyhow::Result<()> {
@@ -62,6 +64,10 @@ impl Running {
     pub(crate) async fn leader_at(&self, site: u8) -> anyhow::Result<u8> {
         let leader = async || self.cluster.node_status(node(site)).await.and_then(|status| status.leader);
         eventually(async || Ok(leader().await.context("no leader")?.get())).await
+    }
+
+    pub(super) fn kek(&self, site: u8) -> anyhow::Result<Value> {
+        Ok(self.admin(site, "kek")?["kek"]["kek"].take())
     }
 
     pub(super) fn back_up(&self, site: u8) -> anyhow::Result<Value> {
@@ -96,7 +102,7 @@ impl Running {
     }
 
     pub(super) fn files(&self, directory: &str, part: &str) -> anyhow::Result<Vec<std::path::PathBuf>> {
-        let entries = fs::read_dir(self.desk().path(directory))?.flatten();
+        let entries = fs::read_dir(self.path(directory))?.flatten();
         Ok(entries
             .filter(|entry| entry.file_name().to_string_lossy().contains(part))
             .map(|entry| entry.path())
@@ -121,23 +127,30 @@ impl Running {
     /// Runs a step at each site, and returns the names of the files with their output.
     pub(crate) fn collect(&self, sites: &[u8], name: &str, line: &str) -> anyhow::Result<String> {
         let step = |site: &u8| {
-            fs::write(self.desk().path(&format!("{name}-{site}.json")), self.recover_at(*site, 0, line)?.out)?;
+            self.write(format!("{name}-{site}.json"), self.recover_at(*site, 0, line)?.out)?;
             anyhow::Ok(format!("{name}-{site}.json"))
         };
         Ok(sites.iter().map(step).collect::<anyhow::Result<Vec<_>>>()?.join(" "))
     }
 
     pub(crate) fn approved_plan(&self, name: &str, arguments: &str) -> anyhow::Result<Value> {
-        let plan = self.desk().json(&words(&format!("recover plan {arguments} --out {name}")))?;
-        for officer in ["security-1", "security-1", "security-2"] {
-            self.desk().by(officer, 0, &format!("recover approve {name} --yes --key"))?;
+        let plan = self.json(&format!("recover plan {arguments} --out {name}"))?;
+        for officer in [2, 2, 3] {
+            self.ends(0, &format!("recover approve {name} --yes --json @{officer}"))?;
         }
         Ok(plan)
     }
 
     pub(crate) fn finish(&self, sites: &[u8], plan: &str) -> anyhow::Result<()> {
         let consents = self.collect(sites, "consent", &format!("consent --yes --plan {plan}"))?;
-        self.desk().json(&words(&format!("recover finish {consents} --out final.json"))).map(drop)
+        self.json(&format!("recover finish {consents} --out final.json")).map(drop)
+    }
+
+    /// Takes the sites from their offers to the final plan, and returns that plan.
+    pub(crate) fn agree_on_plan(&self, sites: &[u8], name: &str) -> anyhow::Result<Value> {
+        let plan = self.approved_plan(name, &self.collect(sites, "offer", "offer")?)?;
+        self.finish(sites, name)?;
+        Ok(plan)
     }
 
     /// Applies the final plan, starts the sites and the coordinator, and loads the CRLs that the point had.
@@ -159,21 +172,19 @@ impl Running {
     pub(super) async fn bring_back(&mut self, site: u8, consenting: &[u8]) -> anyhow::Result<()> {
         let address = self.cluster.genesis().body().nodes[usize::from(site) - 1].address.clone();
         let place = format!("cluster/node-{site}");
-        let init = format!(
-            "{NODE_COMMAND} init --replace {place}/data --genesis cluster/genesis.toml --dir {place}/keys --id {site} --address {address}"
-        );
-        let (desk, order) = (self.desk(), format!("replace-{site}.json"));
-        fs::write(desk.path("entry.toml"), desk.ends(0, &words(&init))?.out)?;
-        desk.json(&["roster", "replace-store", "entry.toml", "--order-out", &order])?;
-        desk.approve(&order, &[2, 3])?;
+        let init =
+            format!("{NODE_COMMAND} init --replace {place}/data --genesis cluster/genesis.toml --dir {place}/keys");
+        let order = format!("replace-{site}.json");
+        self.write("entry.toml", self.ends(0, &format!("{init} --id {site} --address {address}"))?.out)?;
+        self.json(&format!("roster replace-store entry.toml --order-out {order}"))?;
+        self.approve(&order, &[2, 3])?;
         // One by one, because a site refuses to consent twice.
         for other in consenting {
-            eventually(async || desk.consent(&order, &[*other])).await?;
+            eventually(async || self.consent(&order, &[*other])).await?;
         }
-        desk.json(&["officer", "submit", "--order", &order])?;
-        desk.json(&words("roster export --out roster.json"))?;
-        let path = desk.path(&format!("{place}/config.toml"));
-        fs::write(&path, fs::read_to_string(&path)?.replace("[node]\n", "[node]\nroster = '../../roster.json'\n"))?;
+        self.json(&format!("officer submit --order {order}"))?;
+        self.json("roster export --out roster.json")?;
+        replace_in(&self.path(place).join("config.toml"), "[node]\n", "[node]\nroster = '../../roster.json'\n")?;
         self.cluster.start_node(node(site))?;
         // A repair is quick, so only close polling meets a count that falls too early.
         let socket = self.cluster.admin_socket(node(site));
@@ -193,15 +204,15 @@ impl Running {
     pub(crate) async fn sign_as(&self, holder: &Holder, name: &str) -> anyhow::Result<()> {
         let mut session = self.log_in(holder, &format!("{name}.session"), 5).await?;
         let signed = session.sign(sample::prescription(name), DocumentKind::Prescription).await?;
-        Ok(fs::write(self.path(name), signed.xml)?)
+        Ok(self.write(name, signed.xml)?)
     }
 
     /// Has the cluster prove a document, and verifies that the evidence is complete.
     pub(crate) async fn proves(&self, name: &str) -> anyhow::Result<()> {
         eventually(async || {
-            let _ = fs::remove_file(self.desk().path("evidence"));
-            self.desk().by("security-1", 0, &format!("audit prove {name} --out evidence --officer"))?;
-            self.desk().ends(0, &words(&format!("audit verify evidence --document {name}"))).map(drop)
+            let _ = fs::remove_file(self.path("evidence"));
+            self.audit(0, &format!("prove {name} --out evidence --json"))?;
+            self.ends(0, &format!("audit verify evidence --document {name}")).map(drop)
         })
         .await
     }

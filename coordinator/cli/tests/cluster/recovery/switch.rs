@@ -3,13 +3,13 @@
 use anyhow::{Context as _, ensure};
 use serde_json::json;
 use warifu_protocol::OrderCommand;
-use warifu_testkit::{ensure_contains, ensure_eq, eventually, until};
+use warifu_testkit::{ensure_contains, ensure_eq, ensure_lacks, eventually, until};
 use warifu_threshold::rsa::KeySize;
 
 use super::DOCTOR;
 use super::clock::Clock;
 use super::sites::with_journals;
-use crate::cluster::commands::{until_all_applied, words};
+use crate::cluster::commands::until_all_applied;
 use crate::cluster::{READY, Running};
 
 const ALL: &[u8] = &[1, 2, 3];
@@ -18,7 +18,6 @@ const ALL: &[u8] = &[1, 2, 3];
 #[ignore = "needs libfaketime and a release run"]
 async fn key_switch_survives_recovery_from_earlier_backup() -> anyhow::Result<()> {
     let Some(clock) = Clock::take_over()? else { return Ok(()) };
-    clock.set(0, 1)?;
     let mut run = with_journals(3, 2).await?;
     let doctor = run.holder("doctor", DOCTOR).await?;
     let credential = doctor.credential;
@@ -53,12 +52,10 @@ async fn key_switch_survives_recovery_from_earlier_backup() -> anyhow::Result<()
     })
     .await?;
     eventually(async || {
-        let events = run.desk().by("security-1", 0, "audit search --holder doctor --officer")?.out;
+        let events = run.audit(0, "search --holder doctor --json")?.out;
         for kind in ["shares-deleted", "destruction-receipt"] {
-            ensure!(
-                events.contains(&format!("\"key-{kind}\"")) && !events.contains(&format!("\"{kind}\"")),
-                "{events}"
-            );
+            ensure_contains!(events, &format!("\"key-{kind}\""));
+            ensure_lacks!(events, &format!("\"{kind}\""));
         }
         Ok(())
     })
@@ -68,18 +65,16 @@ async fn key_switch_survives_recovery_from_earlier_backup() -> anyhow::Result<()
     run.lose(ALL)?;
     copy_backups(&run, "early", "vault")?;
     let offers = run.collect(ALL, "offer", "offer")?;
-    run.desk().ends(0, &words(&format!("recover plan {offers} --out without-key")))?.says("she has LOST it")?;
+    run.ends(0, &format!("recover plan {offers} --out without-key"))?.says("she has LOST it")?;
     copy_backups(&run, "late", "vault")?;
-    let plan = run.approved_plan("plan", &run.collect(ALL, "offer", "offer")?)?;
-    ensure_eq!(plan["restrictions"], json!(["key-switched: doctor"]));
-    run.finish(ALL, "plan")?;
+    ensure_eq!(run.agree_on_plan(ALL, "plan")?["restrictions"], json!(["key-switched: doctor"]));
     run.come_back(ALL).await?;
-    ensure_eq!(run.desk().json(&words("credential show doctor"))?["credential"]["state"], "active");
+    ensure_eq!(run.shown("doctor")?["state"], "active");
     ensure_eq!(run.cluster.keys_of(credential).await?.keys.in_use, next);
     run.sign_as(&doctor, "recovered").await?;
     run.proves("old").await?;
     run.proves("recovered").await?;
-    eventually(async || run.desk().json(&words("credential csr doctor"))).await?;
+    eventually(async || run.json("credential csr doctor")).await?;
     run.complete_point(ALL).await?;
     until_shares(&run, 1.0).await?;
     run.cluster.order(OrderCommand::Destroy { credential }, None).await?;

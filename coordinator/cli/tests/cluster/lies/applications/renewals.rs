@@ -2,38 +2,26 @@
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
-use warifu_application::{Applicant, Application, Licence, OfficerVerdict, SignedDecision};
-use warifu_client::card::CardAlgorithm;
+use warifu_application::{Application, OfficerVerdict, SignedDecision};
 use warifu_client::clock::now;
 use warifu_client::handover::HandoverCode;
-use warifu_client::keys::TerminalKey;
 use warifu_desk::applications::{ApprovalBatch, Choice, hold_back_unverified};
 use warifu_desk::{Request, Silent};
 use warifu_pki::Certificate;
 use warifu_protocol::renewal::NextKeyOrder;
-use warifu_protocol::{AuthenticatorKind, CredentialId, InboxState};
+use warifu_protocol::{CredentialId, InboxState};
 use warifu_testkit::{ensure_contains, ensure_eq, ensure_matches, until};
 use warifu_threshold::rsa::KeySize;
-use warifu_trial::cluster::{Holder, LocalCluster};
-use warifu_trial::pki::{RevocationReason, Revoked, list_times};
+use warifu_trial::cluster::Holder;
 
 use super::{Believed, NAME, Office, Signed, Step, edit_at, invent, show};
+use crate::cluster::applications::applicants;
 
 const COURSE: [Step; 4] = [Step::Accept, Step::Deal, Step::Install, Step::Bind];
 
 /// Returns the first application of a holder with a trial card.
 async fn holder_with_card(office: &Office) -> anyhow::Result<(Holder, Signed)> {
-    let cluster = &office.run.cluster;
-    let credential = CredentialId::new([5; 16]);
-    let holder = Holder::equip(
-        cluster,
-        &office.run.directory.path().join("holder"),
-        credential,
-        LocalCluster::CLINIC,
-        LocalCluster::CLIENT_CLINIC,
-        CardAlgorithm::EcdsaP384Sha384,
-        TerminalKey::load(&office.run.clinic)?,
-    )?;
+    let holder = office.run.equip("holder", CredentialId::new([5; 16]))?;
     let first = office.hand_in(fill_in(office, &holder)?).await?;
     for step in COURSE {
         office.complete(step, &first).await?;
@@ -42,16 +30,7 @@ async fn holder_with_card(office: &Office) -> anyhow::Result<(Holder, Signed)> {
 }
 
 fn fill_in(office: &Office, holder: &Holder) -> anyhow::Result<Application> {
-    let applicant = Applicant::new(NAME, "Hanako", Licence::Dentist, "50".parse()?, "H22.4.20".parse()?, None)?;
-    let cluster = office.run.cluster.genesis().cluster();
-    Ok(applicant.fill_in(
-        cluster,
-        Some(holder.credential),
-        AuthenticatorKind::MyNumberCard,
-        &mut holder.card()?,
-        &holder.pin()?,
-        now(),
-    )?)
+    applicants::fill_in(&office.run.cluster, 50, Some(holder.credential), &mut holder.card()?, &holder.pin()?)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -70,25 +49,20 @@ async fn each_operator_verifies_handover_with_sites() -> anyhow::Result<()> {
     believed.unless(office.prepare(Step::Accept, &guessed).await, "no valid handover");
 
     office.desk_to_registrar.be_honest();
-    office.sit(Step::Accept, &real).await?;
+    office.carry_out(Step::Accept, &real).await?;
     show(&office, &real, &real, &[("/standing/outlook", json!("now"))]).await?;
     believed.unless(office.prepare(Step::Install, &real).await, "waits for the CRL");
     office.desk_to_registrar.be_honest();
 
-    let (from, until_next) = list_times(now());
     let serial = *Certificate::parse(first.application.card_certificate.as_slice())?.serial();
-    let entry = Revoked { serial, since: from, reason: RevocationReason::Superseded };
-    let crl = cluster.jpki.authority().dated_crl(None, 2, &[entry], from, until_next)?;
-    cluster.order(warifu_desk::crl::crl_command(&crl, None)?, Some(&crl)).await?;
-    until("the binding is posted", async || Ok(!office.sit(Step::Install, &real).await?.is_empty())).await?;
+    office.run.load_crl(&office.run.superseding_crl(serial)?).await?;
+    until("the binding is posted", async || Ok(!office.carry_out(Step::Install, &real).await?.is_empty())).await?;
 
     let items = office.open_orders(&real).await?;
     let choice = Choice { batches: [items[0].batch].into(), ..Choice::default() };
     let from_the_list = async || {
-        let officer = office.officer(Step::Bind).officer();
-        anyhow::Ok(
-            ApprovalBatch::of_rows(office.true_inbox.clone(), Some(office.registrar.clone()), &choice, officer).await?,
-        )
+        let (inbox, officer) = (office.true_inbox.clone(), office.officer(Step::Bind).officer());
+        anyhow::Ok(ApprovalBatch::of_rows(inbox, Some(office.registrar.clone()), &choice, officer).await?)
     };
     // A thief has the code, and the first operator and the registrar are on his side. He states his own name, or hers.
     for stated in ["別人三郎", NAME] {
@@ -128,7 +102,6 @@ async fn each_operator_verifies_handover_with_sites() -> anyhow::Result<()> {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_officer_approves_only_the_next_key_that_the_terms_ask_for() -> anyhow::Result<()> {
     let office = Office::open().await?;
-    let believed = Believed::default();
     let (holder, _) = holder_with_card(&office).await?;
     let renewal = office.hand_in(fill_in(&office, &holder)?).await?;
     office.desk_to_registrar.edit(|request, body| {
@@ -150,5 +123,5 @@ async fn an_officer_approves_only_the_next_key_that_the_terms_ask_for() -> anyho
     until("the CA has issued", async || Ok(office.dossier(&renewal).await?.issued.is_some())).await?;
     let grounds = office.prepare(Step::Install, &renewal).await?.grounds();
     ensure!(matches!(&grounds[..], [line] if !line.en.contains("next key")), "{grounds:?}");
-    believed.none()
+    Ok(())
 }
