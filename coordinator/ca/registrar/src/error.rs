@@ -9,7 +9,9 @@ use warifu_client::cluster::ClusterFileError;
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::chain;
 use warifu_client::files::FileError;
+use warifu_facts::FactsError;
 use warifu_facts::applications::Rejection;
+use warifu_facts::directory::DirectoryError;
 use warifu_protocol::strict::Unconverted;
 
 /// The registrar cannot start.
@@ -68,10 +70,6 @@ impl Failure {
         Self::Unavailable(chain(&error))
     }
 
-    pub(crate) fn cluster(error: impl std::error::Error) -> Self {
-        Self::Cluster(chain(&error))
-    }
-
     pub(crate) fn request(status: u16, code: ProblemCode, detail: impl Into<String>) -> Self {
         Self::Request { status, code, detail: detail.into() }
     }
@@ -80,6 +78,18 @@ impl Failure {
 impl From<Reason> for Failure {
     fn from(reason: Reason) -> Self {
         Self::Refused(reason.into())
+    }
+}
+
+impl From<FactsError> for Failure {
+    fn from(error: FactsError) -> Self {
+        Self::Cluster(chain(&error))
+    }
+}
+
+impl From<DirectoryError> for Failure {
+    fn from(error: DirectoryError) -> Self {
+        Self::Cluster(chain(&error))
     }
 }
 
@@ -95,11 +105,10 @@ impl From<Rejection> for Failure {
         match rejection {
             Rejection::Closed(Stage::Done) => closed("the application is done already"),
             Rejection::Closed(_) => closed("the application is refused already"),
-            Rejection::CheckNeeded => Self::request(
-                422,
-                ProblemCode::CheckNeeded,
-                "a person must check this application; read it again, and state what was checked",
-            ),
+            Rejection::CheckNeeded => {
+                let detail = "a person must check this application; read it again, and state what was checked";
+                Self::request(422, ProblemCode::CheckNeeded, detail)
+            }
             Rejection::Failed(refusal) => Self::Refused(refusal),
             Rejection::Unchecked(reason) => Self::Unavailable(reason),
         }

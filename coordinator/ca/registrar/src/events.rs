@@ -101,8 +101,8 @@ impl Registrar {
                 queries.push(RevocationQuery { certificate: application.card_certificate.clone(), issuer });
             }));
         }
-        let views = self.sites.revocations(&queries).await.map_err(Failure::cluster)?;
-        let owners = self.sites.card_owners(&digests).await.map_err(Failure::cluster)?;
+        let views = self.sites.revocations(&queries).await?;
+        let owners = self.sites.card_owners(&digests).await?;
         for ((place, view), owner) in places.into_iter().zip(views).zip(owners) {
             results[place] = if view.listed {
                 Err(Reason::CardRefused.because("its certificate is revoked").into())
@@ -135,25 +135,18 @@ impl Registrar {
         let mut existing =
             self.existing(application.licence, &application.registration_number, dossier.card_number()).await?;
         if let Some(existing) = existing.as_mut().filter(|_| application.handover.is_some()) {
-            existing.handovers = self
-                .sites
-                .handovers(&[existing.row.credential])
-                .await
-                .map_err(Failure::cluster)?
-                .pop()
-                .unwrap_or_default();
+            existing.handovers = self.sites.handovers(&[existing.row.credential]).await?.pop().unwrap_or_default();
         }
         if let Some(existing) = existing.as_mut().filter(|one| !has_card(&one.row, application.binding.card)) {
-            let histories = self.sites.histories(&[existing.row.credential]).await.map_err(Failure::cluster)?;
+            let histories = self.sites.histories(&[existing.row.credential]).await?;
             existing.former_cards =
                 histories.iter().flat_map(|history| &history.ended_cards).map(|one| one.card).collect();
         }
         if let Some(existing) = &mut existing {
-            let leaked = self.sites.with_leaked_key(&[&existing.row]).await.map_err(Failure::cluster)?;
-            existing.has_leaked = !leaked.is_empty();
+            existing.has_leaked = !self.sites.with_leaked_key(&[&existing.row]).await?.is_empty();
         }
-        let named = self.sites.look_up(&[Lookup::Credential(application.binding.credential)]).await;
-        Ok((existing, named.map_err(Failure::cluster)?.iter().any(|rows| !rows.is_empty())))
+        let named = self.sites.look_up(&[Lookup::Credential(application.binding.credential)]).await?;
+        Ok((existing, named.iter().any(|rows| !rows.is_empty())))
     }
 
     /// Brings the stages of applications up to date with the cluster, and returns their next steps.
@@ -164,7 +157,7 @@ impl Registrar {
     ) -> Result<Vec<(Dossier, Need)>, Failure> {
         let (rules, mut followed) =
             (Rules::new(cluster, self.config.suite()).with_next_keys(self.config.keys.next_keys), Vec::new());
-        let observations = observe(&self.sites, cluster, dossiers).await.map_err(Failure::cluster)?;
+        let observations = observe(&self.sites, cluster, dossiers).await?;
         for (seen, observed) in dossiers.iter().zip(observations) {
             let (id, stage) = (seen.id(), seen.status.stage);
             // A crash or a refusal may have come between the CA and the store.
@@ -173,11 +166,9 @@ impl Registrar {
                 self.apply(id, Event::Certified(Ok(issued)))?;
             }
             let dossier = self.store(|store| record(store, seen, &observed, &rules, now()))?;
-            if let Some(key) = dossier
-                .findings
-                .key
-                .as_ref()
-                .filter(|key| key.is_fallback() && dossier.findings.key != seen.findings.key)
+            if let Some(key) = &dossier.findings.key
+                && key.is_fallback()
+                && dossier.findings.key != seen.findings.key
             {
                 tracing::warn!(application = %id, "{key}");
             }

@@ -25,7 +25,7 @@ pub(crate) async fn existing(
     // Licences print their numbers with six digits.
     let numbers = [number.to_string(), format!("{number:0>6}")].into_iter().chain(card_number);
     let keys = Vec::from_iter(numbers.map(Lookup::SerialNumber).chain([Lookup::Holder(holder.clone())]));
-    let rows = sites.look_up(&keys).await.map_err(Failure::cluster)?.into_iter().flatten();
+    let rows = sites.look_up(&keys).await?.into_iter().flatten();
     let rows: BTreeMap<_, _> =
         rows.filter(|row| row.state != CredentialState::Destroyed).map(|row| (row.credential, row)).collect();
     let mut found = Vec::new();
@@ -35,7 +35,7 @@ pub(crate) async fn existing(
         } else if others.contains(&row.credential) {
             Some(Match::AnotherPerson)
         } else if has_number(&row, licence, number) {
-            let is_hers = has_licence(sites, &row, licence).await.map_err(Failure::cluster)?;
+            let is_hers = has_licence(sites, &row, licence).await?;
             is_hers.map_or(Some(Match::Number), |is_hers| is_hers.then_some(Match::Licence))
         } else {
             (row.subject.serial_number().parse().as_ref() != Ok(number)).then_some(Match::Number)
@@ -45,12 +45,6 @@ pub(crate) async fn existing(
     let Some((row, how)) = found.into_iter().max_by_key(|(row, how)| (row.holder == holder, *how)) else {
         return Ok(None);
     };
-    Ok(Some(Existing {
-        has_leaked: false,
-        cards: sites.cards(row.credential).await.map_err(Failure::cluster)?,
-        former_cards: Vec::new(),
-        handovers: Handovers::default(),
-        row,
-        how,
-    }))
+    let cards = sites.cards(row.credential).await?;
+    Ok(Some(Existing { has_leaked: false, cards, former_cards: Vec::new(), handovers: Handovers::default(), row, how }))
 }

@@ -38,6 +38,7 @@ use crate::store::ID_DIGITS_MIN;
 use crate::sweep;
 
 type App = State<Arc<Registrar>>;
+type Page = Result<Query<PageQuery>, QueryRejection>;
 type Reply<T> = Result<Json<T>, Failure>;
 
 /// The largest CMS and application in base64, with room to spare.
@@ -104,7 +105,7 @@ async fn submit(State(registrar): App, Caller(portal, role): Caller, body: Body)
         async { present(&registrar, registrar.submit(&portal, &read_json(body).await?).await?.id).await }.await;
     registrar.metrics.count_submission(outcome.as_ref().err());
     if let Err(Failure::Refused(refusal)) = &outcome {
-        // The particulars may quote the application.
+        // The detail may quote the application.
         tracing::info!(%portal, code = refusal.reason.code(), "refused an application");
     }
     outcome.map(Json).map_err(|failure| failure.shown_to(role))
@@ -157,11 +158,7 @@ struct PageQuery {
         ("stages" = Option<String>, Query, description = "Stages, separated by commas. The default is all."),
         ("text" = Option<String>, Query, description = "Words of a name, a number, or an identifier.")),
     responses((status = 200, description = "The request succeeded.", body = DossierPage), Failure))]
-async fn dossiers(
-    State(registrar): App,
-    _: Desk,
-    page: Result<Query<PageQuery>, QueryRejection>,
-) -> Reply<DossierPage> {
+async fn dossiers(State(registrar): App, _: Desk, page: Page) -> Reply<DossierPage> {
     let Query(PageQuery { after, stages, text }) = page.map_err(malformed)?;
     let stages = stages.split_terminator(',').map(|word| serde_json::from_value::<Stage>(word.into()));
     let stages = stages.collect::<Result<Vec<_>, _>>().map_err(malformed)?;
@@ -180,11 +177,7 @@ async fn dossiers(
 #[utoipa::path(get, path = "/v1/unused-certificates", tag = "desk",
     params(("after" = Option<i64>, Query, description = "`next` of the previous page.")),
     responses((status = 200, description = "The request succeeded.", body = DossierPage), Failure))]
-async fn unused_certificates(
-    State(registrar): App,
-    _: Desk,
-    page: Result<Query<PageQuery>, QueryRejection>,
-) -> Reply<DossierPage> {
+async fn unused_certificates(State(registrar): App, _: Desk, page: Page) -> Reply<DossierPage> {
     let after = page.map_err(malformed)?.0.after;
     let mut page = registrar.store(|store| store.with_unused(after))?;
     registrar.bring_up_to_date(&mut page.applications).await;
@@ -284,11 +277,7 @@ async fn key_terms(State(registrar): App, _: Desk) -> Json<KeyTerms> {
 #[utoipa::path(get, path = "/v1/erasures", tag = "desk",
     params(("after" = Option<i64>, Query, description = "`next` of the previous page.")),
     responses((status = 200, description = "The request succeeded.", body = ErasurePage), Failure))]
-async fn erasures(
-    State(registrar): App,
-    _: Desk,
-    page: Result<Query<PageQuery>, QueryRejection>,
-) -> Reply<ErasurePage> {
+async fn erasures(State(registrar): App, _: Desk, page: Page) -> Reply<ErasurePage> {
     let after = page.map_err(malformed)?.0.after;
     registrar.store(|store| store.erasures(after)).map(Json)
 }
@@ -340,11 +329,10 @@ impl FromRequestParts<Arc<Registrar>> for Desk {
     async fn from_request_parts(parts: &mut Parts, registrar: &Arc<Registrar>) -> Result<Self, Failure> {
         match Caller::from_request_parts(parts, registrar).await? {
             Caller(name, Role::Desk) => Ok(Self(name)),
-            Caller(name, Role::Portal) => Err(Failure::request(
-                403,
-                ProblemCode::WrongRole,
-                format!("client {name} is a portal, but this request is for a desk"),
-            )),
+            Caller(name, Role::Portal) => {
+                let detail = format!("client {name} is a portal, but this request is for a desk");
+                Err(Failure::request(403, ProblemCode::WrongRole, detail))
+            }
         }
     }
 }
@@ -357,7 +345,7 @@ struct ProblemBody {
     /// For a refused application, and in a legacy cluster: the text for the applicant in Japanese.
     #[serde(skip_serializing_if = "Option::is_none")]
     ja: Option<String>,
-    /// For a refused application: its reason and particulars.
+    /// For a refused application: its reason and details.
     #[serde(skip_serializing_if = "Option::is_none")]
     refusal: Option<Refusal>,
 }
@@ -384,9 +372,9 @@ impl IntoResponse for Failure {
         };
         let (problem, refusal) = match self {
             Self::Refused(refusal) => {
-                let Refusal { reason, particulars } = &refusal;
+                let Refusal { reason, detail } = &refusal;
                 let status = if *reason == Reason::TooLarge { 413 } else { 422 };
-                let detail = format!("{} {}", reason.texts().1, particulars.as_deref().unwrap_or_default());
+                let detail = format!("{} {}", reason.texts().1, detail.as_deref().unwrap_or_default());
                 (Problem::new(status, reason.code(), Fault::Request, detail.trim_end()), Some(refusal))
             }
             Self::Unavailable(detail) | Self::Cluster(detail) => {

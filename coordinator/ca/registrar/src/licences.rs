@@ -1,6 +1,7 @@
 //! The licence check: by a register file, by a command, or by an officer.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -43,6 +44,15 @@ impl Licences {
             (None, Some(words)) => Self::Command { words: words.clone(), directory: directory.to_owned() },
             (None, None) => Self::Officer,
         })
+    }
+
+    /// Returns the register file's present content, or `None` for a licence command.
+    pub(crate) fn register(&self) -> Result<Option<Arc<Register>>, String> {
+        match self {
+            Self::Register(file) => block_in_place(|| file.current(Register::read)).map(Some),
+            Self::Command { .. } => Ok(None),
+            Self::Officer => Err("the registrar has no licence register; set one in [licences]".to_owned()),
+        }
     }
 
     /// Returns true if the register file cannot be read at present.

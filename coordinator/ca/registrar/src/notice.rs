@@ -120,12 +120,8 @@ impl Notice {
             "指示 {reference} が、承認箱で担当者の対応を待っています。",
             "Order {reference} waits for an officer in the inbox."
         );
-        Self::new(
-            Kind::OrderWaiting,
-            Recipient::Officers,
-            text,
-            &format!("{} {}", entry.state.word(), entry.approved_by.len()),
-        )
+        let occasion = format!("{} {}", entry.state.word(), entry.approved_by.len());
+        Self::new(Kind::OrderWaiting, Recipient::Officers, text, &occasion)
     }
 
     pub(crate) fn of_pending(PendingRow { person, effective_at, order, .. }: &PendingRow) -> Self {

@@ -43,15 +43,13 @@ pub(crate) async fn deliver(registrar: &Registrar, words: &[String]) {
 
 async fn watch(registrar: &Registrar) -> Result<(), Failure> {
     let client = registrar.sites.client();
-    for row in pending_bindings(client).await.map_err(Failure::cluster)? {
+    for row in pending_bindings(client).await? {
         registrar.store(|store| {
-            store.queue(
-                &Notice { contact: store.known_contact(row.person.credential)?, ..Notice::of_pending(&row) },
-                now(),
-            )
+            let contact = store.known_contact(row.person.credential)?;
+            store.queue(&Notice { contact, ..Notice::of_pending(&row) }, now())
         })?;
     }
-    let entries = open_entries(client).await.map_err(Failure::cluster)?;
+    let entries = open_entries(client).await?;
     let mut waiting = entries.iter().filter(|entry| entry.state != InboxState::Submitting);
     waiting.try_for_each(|entry| registrar.store(|store| store.queue(&Notice::of_order(entry), now())))
 }
@@ -60,11 +58,11 @@ async fn watch(registrar: &Registrar) -> Result<(), Failure> {
 async fn watch_handovers(registrar: &Registrar) -> Result<(), Failure> {
     let sites = &registrar.sites;
     let mark = registrar.store(|store| store.mark(Mark::Handovers))?;
-    let news = sites.handover_news(mark).await.map_err(Failure::cluster)?;
+    let news = sites.handover_news(mark).await?;
     let Some(latest) = news.iter().map(|one| one.at).max() else { return Ok(()) };
     let credentials = Vec::from_iter(news.iter().map(|one| one.credential));
-    let rows = sites.by_id(&credentials).await.map_err(Failure::cluster)?;
-    let all = sites.handovers(&credentials).await.map_err(Failure::cluster)?;
+    let rows = sites.by_id(&credentials).await?;
+    let all = sites.handovers(&credentials).await?;
     for (entry, found) in news.iter().zip(all) {
         if found.handovers.iter().all(|one| Notice::of_handover(one, entry.at).is_empty())
             && now() < entry.at.plus(SETTLED_MILLIS)
@@ -76,14 +74,8 @@ async fn watch_handovers(registrar: &Registrar) -> Result<(), Failure> {
             for notice in Notice::of_handover(handover, mark) {
                 let holder = rows.get(&entry.credential).map(|row| row.holder.clone());
                 registrar.store(|store| {
-                    store.queue(
-                        &Notice {
-                            holder,
-                            contact: store.contact_before(entry.credential, Some(handover.key))?,
-                            ..notice
-                        },
-                        now(),
-                    )
+                    let contact = store.contact_before(entry.credential, Some(handover.key))?;
+                    store.queue(&Notice { holder, contact, ..notice }, now())
                 })?;
             }
         }

@@ -91,7 +91,7 @@ impl Registrar {
 
     /// Returns the officers and anchors of the roster that t nodes have applied.
     pub(crate) async fn cluster(&self) -> Result<ClusterRecord, Failure> {
-        Ok(self.sites.applied_roster().await.map_err(Failure::cluster)?.cluster().clone())
+        Ok(self.sites.applied_roster().await?.cluster().clone())
     }
 
     pub(crate) fn misfits(&self, cluster: &ClusterRecord) -> Misfits {
@@ -159,11 +159,8 @@ impl Registrar {
             return Err(Failure::request(403, ProblemCode::DecisionUnauthorized, detail));
         }
         if signed.decision.at.distance(now()) > SKEW_MILLIS {
-            return Err(Failure::request(
-                422,
-                ProblemCode::DecisionExpired,
-                "the decision is not current; check the clock",
-            ));
+            let detail = "the decision is not current; check the clock";
+            return Err(Failure::request(422, ProblemCode::DecisionExpired, detail));
         }
         let waiting = self.store(|store| store.find(&id.to_string()))?;
         if matches!(signed.decision.verdict, OfficerVerdict::Accept { .. })

@@ -1,7 +1,6 @@
 //! The licence register against the cluster's holders.
 
 use futures::future::join_all;
-use tokio::task::block_in_place;
 use warifu_application::{
     CHECKS_MAX, Dossier, Licence, LicenceFinding, LicencePage, LicenceRow, LicenceVerdict, name_forms,
 };
@@ -13,7 +12,6 @@ use warifu_protocol::Blob;
 use warifu_protocol::wire::CredentialState::{Active, Certified, Suspended};
 
 use crate::error::Failure;
-use crate::licences::Licences;
 use crate::register::{Entry, Register};
 use crate::service::Registrar;
 
@@ -39,21 +37,13 @@ pub(crate) async fn compare_page(
     after: Option<Blob>,
     is_chosen: fn(&HolderRow) -> bool,
 ) -> Result<(Vec<LicenceRow>, usize, Option<Blob>), Failure> {
-    let register = match &registrar.licences {
-        Licences::Register(file) => {
-            Some(block_in_place(|| file.current(Register::read)).map_err(Failure::Unavailable)?)
-        }
-        Licences::Command { .. } => None,
-        Licences::Officer => {
-            return Err(Failure::Unavailable("the registrar has no licence register; set one in [licences]".into()));
-        }
-    };
+    let register = registrar.licences.register().map_err(Failure::Unavailable)?;
     let search = Search { states: vec![Certified, Active, Suspended], ..Search::default() };
     let limit = if register.is_some() { PAGE_HOLDERS } else { CHECKS_MAX as u16 };
-    let mut found = find(registrar.sites.client(), &search, after, limit).await.map_err(Failure::cluster)?;
+    let mut found = find(registrar.sites.client(), &search, after, limit).await?;
     // The coordinator could give a withdrawn doctor's credential another holder's name.
-    let signed = registrar.sites.by_id(&Vec::from_iter(found.holders.iter().map(|row| row.credential))).await;
-    found.holders = signed.map_err(Failure::cluster)?.into_values().map(Fact::into_inner).collect();
+    let signed = registrar.sites.by_id(&Vec::from_iter(found.holders.iter().map(|row| row.credential))).await?;
+    found.holders = signed.into_values().map(Fact::into_inner).collect();
     found.holders.retain(is_chosen);
     let mut rows = Vec::new();
     for part in found.holders.chunks(CHECKS_MAX) {
@@ -85,12 +75,8 @@ async fn compare(registrar: &Registrar, register: Option<&Register>, row: &Holde
     for entry in Licence::ALL.map(|licence| register.get(licence, number.as_ref()?)).into_iter().flatten() {
         // Only her certificate tells which licence the desk enrolled her for. It is fetched where that matters.
         if entry.is_withdrawn {
-            let row = registrar
-                .sites
-                .credential(&CredentialRef::Credential(row.credential))
-                .await
-                .map_err(Failure::cluster)?;
-            if has_licence(&registrar.sites, &row, entry.licence).await.map_err(Failure::cluster)? == Some(false) {
+            let row = registrar.sites.credential(&CredentialRef::Credential(row.credential)).await?;
+            if has_licence(&registrar.sites, &row, entry.licence).await? == Some(false) {
                 continue;
             }
         }

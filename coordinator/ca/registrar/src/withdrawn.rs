@@ -4,7 +4,6 @@
 
 use std::time::{Duration, Instant};
 
-use tokio::task::block_in_place;
 use tokio::time::timeout;
 use warifu_application::{LicenceFinding, LicenceRow, WITHDRAWN_MAX, WithdrawnLicences};
 use warifu_protocol::Sha256;
@@ -12,7 +11,6 @@ use warifu_protocol::Sha256;
 use crate::comparison::{Comparison, Withdrawn};
 use crate::error::Failure;
 use crate::licences::Licences;
-use crate::register::Register;
 use crate::service::Registrar;
 use crate::sweep;
 
@@ -45,11 +43,7 @@ pub(crate) async fn watch_register(registrar: &Registrar) {
 
 /// Returns `None` for a licence command.
 fn register_hash(registrar: &Registrar) -> Result<Option<Sha256>, String> {
-    match &registrar.licences {
-        Licences::Register(file) => block_in_place(|| file.current(Register::read)).map(|register| Some(register.hash)),
-        Licences::Command { .. } => Ok(None),
-        Licences::Officer => Err("the registrar has no licence register".to_owned()),
-    }
+    Ok(registrar.licences.register()?.map(|register| register.hash))
 }
 
 async fn compare_all(registrar: &Registrar, register: Option<Sha256>) -> Result<Comparison, Failure> {
@@ -91,7 +85,7 @@ pub(crate) async fn list(registrar: &Registrar) -> Result<WithdrawnLicences, Fai
         Err(reason) => Some(reason),
     };
     let credentials = Vec::from_iter(comparison.rows.iter().map(|row| row.holder.credential));
-    let mut present = registrar.sites.by_id(&credentials).await.map_err(Failure::cluster)?;
+    let mut present = registrar.sites.by_id(&credentials).await?;
     let as_now =
         |row: LicenceRow| Some(LicenceRow { holder: present.remove(&row.holder.credential)?.into_inner(), ..row });
     let mut rows = Vec::from_iter(comparison.rows.into_iter().filter_map(as_now));

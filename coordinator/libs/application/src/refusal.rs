@@ -9,8 +9,9 @@ use warifu_pages::{Language, notes};
 #[error("{}\n{}", self.english(), self.japanese())]
 pub struct Refusal {
     pub reason: Reason,
-    /// Particulars for the portal's staff, or the officer's own words.
-    pub particulars: Option<String>,
+    /// Details for the portal's staff, or the officer's own words.
+    #[serde(rename = "particulars")]
+    pub detail: Option<String>,
 }
 
 impl Refusal {
@@ -43,17 +44,17 @@ impl Refusal {
         )
     }
 
-    /// Returns the English text, with the particulars and the code.
+    /// Returns the English text, with the detail and the code.
     #[must_use]
     pub fn english(&self) -> String {
-        let particulars = self.particulars.as_ref().map(|text| format!(": {text}")).unwrap_or_default();
-        format!("{} ({}{particulars})", self.texts().1, self.reason.code())
+        let detail = self.detail.as_ref().map(|text| format!(": {text}")).unwrap_or_default();
+        format!("{} ({}{detail})", self.texts().1, self.reason.code())
     }
 
     /// Returns the Japanese text, with the code and an officer's words.
     #[must_use]
     pub fn japanese(&self) -> String {
-        let words = self.particulars.as_ref().filter(|_| self.reason == Reason::RefusedByOfficer);
+        let words = self.detail.as_ref().filter(|_| self.reason == Reason::RefusedByOfficer);
         let words = words.map(|text| format!(": {}", notes::shown(Language::Japanese, text))).unwrap_or_default();
         format!("{} ({}{words})", self.texts().0, self.reason.code())
     }
@@ -61,7 +62,7 @@ impl Refusal {
 
 impl From<Reason> for Refusal {
     fn from(reason: Reason) -> Self {
-        Self { reason, particulars: None }
+        Self { reason, detail: None }
     }
 }
 
@@ -189,9 +190,9 @@ reasons! {
 }
 
 impl Reason {
-    /// Returns the refusal with these particulars.
+    /// Returns the refusal with this detail.
     #[must_use]
-    pub fn because(self, particulars: impl Into<String>) -> Refusal {
-        Refusal { reason: self, particulars: Some(particulars.into()) }
+    pub fn because(self, detail: impl Into<String>) -> Refusal {
+        Refusal { reason: self, detail: Some(detail.into()) }
     }
 }

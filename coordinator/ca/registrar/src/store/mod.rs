@@ -183,19 +183,12 @@ impl Store {
     pub(crate) fn find(&self, prefix: &str) -> Result<Dossier, Failure> {
         // The letter g sorts after every hexadecimal digit.
         let mut found = self.all_intact("id >= ?1 AND id < ?1 || 'g' LIMIT 2", [prefix])?;
-        match (found.pop(), found.is_empty()) {
-            (Some(dossier), true) => Ok(dossier),
-            (Some(_), false) => Err(Failure::request(
-                409,
-                ProblemCode::ApplicationAmbiguous,
-                "several applications begin so; give more digits",
-            )),
-            (None, _) => Err(Failure::request(
-                404,
-                ProblemCode::ApplicationUnknown,
-                "no such application exists, or it was erased",
-            )),
+        if found.len() > 1 {
+            let detail = "several applications begin so; give more digits";
+            return Err(Failure::request(409, ProblemCode::ApplicationAmbiguous, detail));
         }
+        let detail = "no such application exists, or it was erased";
+        found.pop().ok_or_else(|| Failure::request(404, ProblemCode::ApplicationUnknown, detail))
     }
 
     /// Returns the applications of the holder with this identifier, oldest first.
@@ -269,9 +262,8 @@ impl Store {
 
     /// Counts the applications in one stage.
     pub(crate) fn count(&self, stage: Stage) -> Result<i64, Failure> {
-        Ok(self
-            .database
-            .query_row("SELECT count(*) FROM applications WHERE stage = ?1", [stage.word()], |row| row.get(0))?)
+        let sql = "SELECT count(*) FROM applications WHERE stage = ?1";
+        Ok(self.database.query_row(sql, [stage.word()], |row| row.get(0))?)
     }
 
     /// Returns a mark, or the earliest time if it was never set.
@@ -282,10 +274,8 @@ impl Store {
     }
 
     pub(crate) fn set_mark(&self, mark: Mark, at: UnixMillis) -> Result<(), Failure> {
-        Ok(self
-            .database
-            .execute("INSERT OR REPLACE INTO marks VALUES (?1, ?2)", [mark as i64, number(at)])
-            .map(drop)?)
+        self.database.execute("INSERT OR REPLACE INTO marks VALUES (?1, ?2)", [mark as i64, number(at)])?;
+        Ok(())
     }
 
     /// Makes a write that changes nothing, and so finds a disk that is full or read-only.

@@ -63,7 +63,7 @@ async fn crash_does_not_repeat_certificate_request() {
 
     // The command works once. It finds half a file, as a killed one leaves it.
     fs::write(&file, &good[..100]).unwrap();
-    fs::write(waiting.office.path("Dentist.der"), &good).unwrap();
+    waiting.office.write("Dentist.der", &good);
     waiting.config.ca.command = Some(["mv", "{role}.der", "{certificate}"].map(str::to_owned).into());
     assert_eq!(waiting.certificate().await.unwrap(), good);
     assert_eq!(waiting.certificate().await.unwrap(), good);
@@ -76,8 +76,8 @@ async fn crash_does_not_repeat_certificate_request() {
 async fn documented_cmp_command_works_with_openssl_mock() {
     let mut waiting = Waiting::new().await;
     let good = waiting.issue("Dentist");
-    fs::write(waiting.office.path("issued.pem"), pem_of("CERTIFICATE", &good)).unwrap();
-    fs::write(waiting.office.path("cmp.secret"), "shared secret").unwrap();
+    waiting.office.write("issued.pem", pem_of("CERTIFICATE", &good));
+    waiting.office.write("cmp.secret", "shared secret");
     let block = include_str!("../../README.md").split("```toml\n").find(|block| block.contains("\"cmp\"")).unwrap();
     let table: toml::Table = block.split("```").next().unwrap().parse().unwrap();
     let mut words: Vec<String> = table["ca"]["command"].clone().try_into().unwrap();

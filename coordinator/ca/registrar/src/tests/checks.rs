@@ -1,12 +1,11 @@
 //! Applications that are refused, that go to a person, and that pass.
 
-use std::fs;
+use std::{assert_matches, fs};
 
 use rcgen::CustomExtension;
 use warifu_application::{Application, Dossier, Doubt, Reason, Stage, Submission, Task};
 use warifu_facts::applications::{Existing, Match, place};
 use warifu_facts::directory::HolderRow;
-use warifu_protocol::handover::Handovers;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
     AnchorKind, Blob, BoundCardApproval, CertificateHash, ClusterId, CredentialId, ObjectVersion, SubjectFields,
@@ -16,10 +15,6 @@ use warifu_trial::pki::{Resident, TrialJpkiSignature};
 
 use super::fixture::{JPKI, KEY, Office, certified, pem_of, publish, resident, signed_by};
 use crate::error::Failure;
-
-fn bare(cms: Vec<u8>) -> Submission {
-    Submission { cms: Blob(cms), application: None, contact: None }
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_input_is_refused_by_name() {
@@ -45,8 +40,8 @@ async fn bad_input_is_refused_by_name() {
     let unsigned_approval =
         BoundCardApproval { certificate: good.card_certificate.clone(), signature: Blob(vec![1; 256]) };
     let table = [
-        (bare(changed), Reason::ApplicationChanged),
-        (bare(forged), Reason::ApplicationChanged),
+        (Submission::attached(changed), Reason::ApplicationChanged),
+        (Submission::attached(forged), Reason::ApplicationChanged),
         (Submission { application: Some(Blob(elsewhere.to_bytes())), ..signed.clone() }, Reason::ApplicationChanged),
         (signed_by(good.card_certificate.as_slice(), &file), Reason::AuthenticationKey),
         (signed_by(&revoked, &file), Reason::CertificateRevoked),
@@ -64,20 +59,17 @@ async fn bad_input_is_refused_by_name() {
         (edited(office.application(200)), Reason::LicenceWithdrawn),
         (edited(office.application(300)), Reason::LicenceOfAnother),
         (signed_by(&office.signer, b"{}"), Reason::ApplicationMalformed),
-        (bare(vec![0x30; 10 << 20]), Reason::TooLarge),
-        (bare([0x30, 0x80].repeat(10_000)), Reason::NestedTooDeeply),
-        (bare(signed.cms.0[..1000].to_vec()), Reason::CmsMalformed),
-        (bare(file.clone()), Reason::CmsMalformed),
-        (bare(Vec::new()), Reason::CmsMalformed),
+        (Submission::attached(vec![0x30; 10 << 20]), Reason::TooLarge),
+        (Submission::attached([0x30, 0x80].repeat(10_000)), Reason::NestedTooDeeply),
+        (Submission::attached(signed.cms.0[..1000].to_vec()), Reason::CmsMalformed),
+        (Submission::attached(file.clone()), Reason::CmsMalformed),
+        (Submission::attached(Vec::new()), Reason::CmsMalformed),
     ];
     for (row, (submission, reason)) in table.iter().enumerate() {
         assert_eq!(office.reason(submission).await, Some(*reason), "row {row}");
     }
     let late = office.examine_at(&signed, NOW.plus(72 * HOUR)).await;
-    assert!(
-        matches!(late, Err(Failure::Unavailable(text)) if text.contains("no fresh CRL")),
-        "a stale CRL accepts nothing"
-    );
+    assert_matches!(late, Err(Failure::Unavailable(text)) if text.contains("no fresh CRL"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,8 +78,8 @@ async fn signatures_interoperate_with_openssl() {
     let office = Office::new();
     let application = office.application(100);
     let file = application.to_bytes();
-    fs::write(office.path("a.json"), &file).unwrap();
-    fs::write(office.path("card.pem"), KEY.serialize_pem() + &pem_of("CERTIFICATE", &office.signer)).unwrap();
+    office.write("a.json", &file);
+    office.write("card.pem", KEY.serialize_pem() + &pem_of("CERTIFICATE", &office.signer));
     let table = [
         ("-binary -nodetach -outform DER", false, None),
         ("-binary -outform DER", true, None),
@@ -105,13 +97,14 @@ async fn signatures_interoperate_with_openssl() {
     office.openssl(
         "smime -sign -binary -nodetach -in a.json -signer card.pem -certfile card.pem -outform DER -out twice",
     );
-    assert_eq!(office.reason(&bare(fs::read(office.path("twice")).unwrap())).await, None, "the certificate may repeat");
+    let twice = Submission::attached(fs::read(office.path("twice")).unwrap());
+    assert_eq!(office.reason(&twice).await, None, "the certificate may repeat");
     for (options, with_file, reason) in table {
         office.openssl(&format!("cms -sign -in a.json -signer card.pem -out a.cms {options}"));
         let (cms, application) = (Blob(fs::read(office.path("a.cms")).unwrap()), with_file.then(|| Blob(file.clone())));
         assert_eq!(office.reason(&Submission { cms, application, contact: None }).await, reason, "{options}");
     }
-    fs::write(office.path("own.cms"), office.signed(&application).cms.0).unwrap();
+    office.write("own.cms", office.signed(&application).cms.0);
     let at = NOW.as_secs();
     office.openssl(&format!("cms -verify -binary -inform DER -in own.cms -CAfile ca.crt -attime {at} -out own.json"));
     assert_eq!(fs::read(office.path("own.json")).unwrap(), file);
@@ -132,13 +125,10 @@ async fn a_name_that_differs_or_has_substitutes_goes_to_a_person() {
         (params.not_before, params.not_after) = (office.hpki.params.not_before, office.hpki.params.not_after);
         signed_by(office.hpki.issue(&params, &*KEY).as_slice(), &application.to_bytes())
     };
+    let of_physician = Application { birth_date: "1985-04-12".parse().ok(), ..office.application(400) };
     let table: [(Submission, &[Doubt]); 9] = [
         (
-            hpki(
-                "Medical Doctor",
-                "Hanako Takahashi",
-                Application { birth_date: "1985-04-12".parse().ok(), ..office.application(400) },
-            ),
+            hpki("Medical Doctor", "Hanako Takahashi", of_physician),
             &[Doubt::NameDiffers, Doubt::BirthDateStated, Doubt::NumberDiffers],
         ),
         (office.signed(&good), &[]),
@@ -184,19 +174,10 @@ async fn a_second_application_is_a_renewal_or_a_further_card_or_is_refused() {
     };
     let placed = |row: Option<HolderRow>, is_certain, is_id_used| {
         let mut dossier = dossier.clone();
-        let outcome = place(
-            &mut dossier,
-            row.map(|row| Existing {
-                has_leaked: false,
-                row,
-                cards: Vec::new(),
-                former_cards: Vec::new(),
-                handovers: Handovers::default(),
-                how: if is_certain { Match::Licence } else { Match::Number },
-            }),
-            is_id_used,
-            NOW,
-        );
+        let how = if is_certain { Match::Licence } else { Match::Number };
+        let (cards, former_cards, handovers) = Default::default();
+        let existing = row.map(|row| Existing { has_leaked: false, row, cards, former_cards, handovers, how });
+        let outcome = place(&mut dossier, existing, is_id_used, NOW);
         let Dossier { task, doubts, .. } = dossier;
         outcome.map(|()| (task, doubts)).map_err(|refusal| refusal.reason)
     };
@@ -217,17 +198,13 @@ async fn a_second_application_is_a_renewal_or_a_further_card_or_is_refused() {
     let ending = HolderRow { certificate_ends: Some(NOW.plus(10 * DAY)), ..another_card.clone() };
     assert_eq!(placed(Some(ending), true, true), Ok((renewal, vec![Doubt::HolderUncertain])));
     assert_eq!(placed(Some(another_card), true, true), Ok((Task::FurtherCard, vec![Doubt::HolderUncertain])));
-    assert_eq!(
-        placed(Some(ended), true, true),
-        Ok((renewal, vec![Doubt::HolderUncertain, Doubt::CredentialSuspended]))
-    );
+    let doubts = vec![Doubt::HolderUncertain, Doubt::CredentialSuspended];
+    assert_eq!(placed(Some(ended), true, true), Ok((renewal, doubts)));
     assert_eq!(placed(Some(another_id.clone()), true, false), Err(Reason::HolderHasCredential));
     assert_eq!(placed(Some(another_id), false, false), Ok((Task::New, vec![Doubt::HolderUncertain])));
     assert_eq!(placed(Some(HolderRow { cards: vec![other; 4], ..own.clone() }), true, true), Err(Reason::CardRefused));
-    assert_eq!(
-        placed(Some(HolderRow { state: CredentialState::Revoked, ..own }), true, true),
-        Err(Reason::CredentialRevoked)
-    );
+    let revoked = HolderRow { state: CredentialState::Revoked, ..own };
+    assert_eq!(placed(Some(revoked), true, true), Err(Reason::CredentialRevoked));
 }
 
 #[test]
@@ -265,7 +242,7 @@ fn delta_or_damaged_crl_hides_no_revocation() {
         (indicator.extn_id, indicator.critical) = ("2.5.29.27".parse().unwrap(), true);
         extensions.push(indicator);
     });
-    fs::write(office.path("more.crl"), [vec![0x30, 0], delta].concat()).unwrap();
+    office.write("more.crl", [vec![0x30, 0], delta].concat());
     assert!(matches!(&Vec::from_iter(office.issuers.unusable())[..], [one] if one.contains("more.crl")));
     check(6).unwrap();
     assert!(matches!(check(7), Err(Failure::Refused(refusal)) if refusal.reason == Reason::CertificateRevoked));

@@ -13,10 +13,11 @@ use warifu_testkit::{Ca, DAY, HOUR, NOW, Officers, name, trial_key_pair};
 use warifu_trial::pki::{JPKI_SIGNATURE_POLICY, Resident, TrialJpkiSignature, Validity};
 
 use crate::config::{self, Config, LicenceSettings};
-use crate::error::Failure;
+use crate::error::{Failure, StartError};
 use crate::examine;
 use crate::issuers::Issuers;
 use crate::licences::Licences;
+use crate::store::Store;
 
 /// One key serves every card.
 pub(super) static KEY: LazyLock<KeyPair> = LazyLock::new(|| trial_key_pair(0));
@@ -59,11 +60,7 @@ pub(super) fn certified(ca: &TrialJpkiSignature, resident: &Resident, not_after:
 }
 
 pub(super) fn signed_by(certificate: &[u8], file: &[u8]) -> Submission {
-    Submission {
-        cms: Blob(cms::sign(file, &mut Held(certificate.to_vec()), &Pin::on_reader()).unwrap()),
-        application: None,
-        contact: None,
-    }
+    Submission::attached(cms::sign(file, &mut Held(certificate.to_vec()), &Pin::on_reader()).unwrap())
 }
 
 pub(super) struct Office {
@@ -113,6 +110,19 @@ impl Office {
 
     pub(super) fn path(&self, file: &str) -> PathBuf {
         self.directory.path().join(file)
+    }
+
+    pub(super) fn write(&self, file: &str, content: impl AsRef<[u8]>) {
+        std::fs::write(self.path(file), content).unwrap();
+    }
+
+    pub(super) fn open(&self) -> Result<Store, StartError> {
+        Store::open(&self.path("data"), &self.path("sealing.key"), self.cluster.cluster)
+    }
+
+    /// Examines an application, and stores it.
+    pub(super) async fn insert(&self, store: &mut Store, application: &Application) -> Dossier {
+        store.insert(self.dossier(application).await, &self.signed(application)).unwrap()
     }
 
     /// The application of [`resident`] with this registration number, and a card of that serial number.
@@ -166,10 +176,10 @@ impl Office {
     }
 
     /// Loads the sample configuration from this directory, after an edit.
-    pub(super) fn config(&self, edit: impl FnOnce(&str) -> String) -> Result<Config, crate::StartError> {
+    pub(super) fn config(&self, edit: impl FnOnce(&str) -> String) -> Result<Config, StartError> {
         let sample =
             include_str!("../../../../../deploy/config/registrar.toml").replace("/var/lib/warifu-registrar", ".");
-        std::fs::write(self.path("registrar.toml"), edit(&sample)).unwrap();
+        self.write("registrar.toml", edit(&sample));
         Config::load(&self.path("registrar.toml"))
     }
 }

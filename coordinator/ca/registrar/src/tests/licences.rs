@@ -7,16 +7,13 @@ use warifu_trial::pki::Resident;
 
 use super::fixture::{JPKI, Office, REGISTER, certified, resident};
 use crate::licences::Licences;
-use crate::register::Register;
+use crate::register::{Entry, Register};
 
 fn read(bytes: &[u8]) -> Result<Vec<String>, String> {
-    let entries = Register::parse(bytes.to_vec())?.entries.into_iter();
-    Ok(entries
-        .map(|one| {
-            let (licence, number) = (one.licence, one.number);
-            format!("{licence} {number} {} {} {} {}", one.name, one.birth_date, one.registration_date, one.is_withdrawn)
-        })
-        .collect())
+    let describe = |Entry { licence, number, name, birth_date, registration_date, is_withdrawn, .. }| {
+        format!("{licence} {number} {name} {birth_date} {registration_date} {is_withdrawn}")
+    };
+    Ok(Register::parse(bytes.to_vec())?.entries.into_iter().map(describe).collect())
 }
 
 #[test]
@@ -53,12 +50,8 @@ fn register_columns_are_read_for_each_profession() {
 
 #[test]
 fn a_formatted_number_is_read_unless_it_is_ambiguous() {
-    let register = |number: &str| {
-        read(
-            format!("資格,登録番号,氏名,生年月日,登録年月日,状態\n医師,\"{number}\",A,1970/1/2,1995/3/31,有効\n")
-                .as_bytes(),
-        )
-    };
+    let header = "資格,登録番号,氏名,生年月日,登録年月日,状態";
+    let register = |number: &str| read(format!("{header}\n医師,\"{number}\",A,1970/1/2,1995/3/31,有効\n").as_bytes());
     for number in ["123,000", "123000.0", "123,000.00"] {
         assert_eq!(register(number).unwrap(), ["physician 123000 A 1970-01-02 1995-03-31 false"]);
     }
@@ -86,9 +79,9 @@ async fn register_change_or_damage_takes_effect_at_once() {
     let application = office.application(100);
     let first = office.dossier(&application).await;
     assert!(first.licence.evidence.ends_with(", line 2") && first.note().as_str().ends_with("licence: register)"));
-    std::fs::write(office.path("register.csv"), REGISTER.replace("valid", "suspended")).unwrap();
+    office.write("register.csv", REGISTER.replace("valid", "suspended"));
     assert_eq!(office.reason(&office.signed(&application)).await, Some(Reason::LicenceWithdrawn));
-    std::fs::write(office.path("register.csv"), "half a file").unwrap();
+    office.write("register.csv", "half a file");
     assert_eq!(office.dossier(&application).await.doubts, [Doubt::LicenceUnclear]);
 }
 
@@ -96,16 +89,12 @@ async fn register_change_or_damage_takes_effect_at_once() {
 async fn a_command_answers_or_else_an_officer_must() {
     let mut office = Office::new();
     let application = office.application(100);
+    let failing = r#"echo '{"verdict":"match"}'; echo down >&2; exit 1"#;
     let table: [(&str, LicenceVerdict, &[Doubt], &str); 5] = [
         (r#"grep -q '"1985-04-12"' && echo '{"verdict":"match","case":77}'"#, LicenceVerdict::Match, &[], "77"),
         (r#"echo '{"verdict":"match","name":"鈴木花子"}'"#, LicenceVerdict::Match, &[Doubt::NameDiffers], "鈴木"),
         (r#"echo '{"verdict":"withdrawn"}'"#, LicenceVerdict::Withdrawn, &[], "withdrawn"),
-        (
-            r#"echo '{"verdict":"match"}'; echo down >&2; exit 1"#,
-            LicenceVerdict::Unclear,
-            &[Doubt::LicenceUnclear],
-            "down",
-        ),
+        (failing, LicenceVerdict::Unclear, &[Doubt::LicenceUnclear], "down"),
         ("yes | head -c 1000000", LicenceVerdict::Unclear, &[Doubt::LicenceUnclear], "y\n"),
     ];
     for (script, verdict, doubts, evidence) in table {
@@ -165,10 +154,6 @@ async fn namesake_raises_doubt_but_former_surname_does_not() {
     assert_eq!(office.dossier(&joined).await.doubts, [Doubt::NameDiffers]);
 
     let office = Office::new();
-    std::fs::write(
-        office.path("register.csv"),
-        format!("{REGISTER}dentist,101,高橋花子,1985-04-12,2010-04-20,valid\n"),
-    )
-    .unwrap();
+    office.write("register.csv", format!("{REGISTER}dentist,101,高橋花子,1985-04-12,2010-04-20,valid\n"));
     assert_eq!(office.dossier(&office.application(100)).await.doubts, [Doubt::Namesake]);
 }

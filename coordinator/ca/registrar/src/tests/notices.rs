@@ -8,16 +8,11 @@ use warifu_testkit::NOW;
 use super::fixture::Office;
 use crate::events::record;
 use crate::notice::{Kind, Notice};
-use crate::store::Store;
-
-fn open(office: &Office) -> Store {
-    Store::open(&office.path("data"), &office.path("sealing.key"), office.cluster.cluster).unwrap()
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn applicant_is_told_when_recovery_undoes_application() {
     let office = Office::new();
-    let mut store = open(&office);
+    let mut store = office.open().unwrap();
     let mut done = office.dossier(&office.application(100)).await;
     done.status.stage = Stage::Done;
     store.insert(done.clone(), &office.signed(&done.application)).unwrap();
@@ -47,7 +42,7 @@ async fn officers_are_notified_of_renewal_wait_or_fallback() {
 #[tokio::test(flavor = "multi_thread")]
 async fn whoever_uses_a_code_does_not_choose_who_is_told() {
     let office = Office::new();
-    let mut store = open(&office);
+    let mut store = office.open().unwrap();
     let code = HandoverCode::generate();
     let credential = office.application(100).binding.credential;
     for (contact, has_code) in [("own", false), ("thief", true)] {

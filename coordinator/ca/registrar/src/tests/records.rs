@@ -4,7 +4,7 @@ use warifu_api::ProblemCode;
 use warifu_application::{
     Application, Decision, Dossier, Issued, OfficerVerdict, Reason, SignedDecision, Stage, UnusedCertificate,
 };
-use warifu_client::keys::{OfficerKeyFile, Passphrase};
+use warifu_client::keys::{Kdf, OfficerKeyFile, Passphrase};
 use warifu_facts::applications::{Event, Observed, Rules, advance};
 use warifu_protocol::{Blob, ClusterId, OfficerRole};
 use warifu_testkit::{DAY, NOW, name};
@@ -14,10 +14,6 @@ use crate::error::{Failure, StartError};
 use crate::service::accepted_before;
 use crate::store::Store;
 
-fn open(office: &Office) -> Result<Store, StartError> {
-    Store::open(&office.path("data"), &office.path("sealing.key"), office.cluster.cluster)
-}
-
 fn contains(haystack: &[u8], needle: &[u8]) -> bool {
     haystack.windows(needle.len()).any(|window| window == needle)
 }
@@ -25,7 +21,7 @@ fn contains(haystack: &[u8], needle: &[u8]) -> bool {
 #[tokio::test(flavor = "multi_thread")]
 async fn resubmission_is_idempotent_but_replay_is_refused() {
     let office = Office::new();
-    let (mut store, first) = (open(&office).unwrap(), office.application(100));
+    let (mut store, first) = (office.open().unwrap(), office.application(100));
     let original = office.signed(&first);
     let stored = store.insert(office.dossier(&first).await, &original).unwrap();
     let again = office.examine_at(&original, NOW.plus(1000)).await.unwrap();
@@ -59,7 +55,7 @@ async fn resubmission_is_idempotent_but_replay_is_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_ten_refused_applications_of_a_card_are_kept() {
     let office = Office::new();
-    let (mut store, card) = (open(&office).unwrap(), office.application(100).card_certificate);
+    let (mut store, card) = (office.open().unwrap(), office.application(100).card_certificate);
     for number in (900..912).chain([100]) {
         let application = office.application_with(number, card.clone());
         let dossier = office.dossier(&application).await;
@@ -72,7 +68,7 @@ async fn only_ten_refused_applications_of_a_card_are_kept() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_accepted_application_is_recognized_without_its_issuer() {
     let office = Office::new();
-    let (mut store, application) = (open(&office).unwrap(), office.application(100));
+    let (mut store, application) = (office.open().unwrap(), office.application(100));
     let original = office.signed(&application);
     let id = store.insert(office.dossier(&application).await, &original).unwrap().id();
     assert_eq!(accepted_before(&store, &application.to_bytes(), &original), None);
@@ -89,10 +85,10 @@ async fn an_accepted_application_is_recognized_without_its_issuer() {
 #[tokio::test(flavor = "multi_thread")]
 async fn erasure_of_sealed_records_is_recorded() {
     let office = Office::new();
-    let mut store = open(&office).unwrap();
+    let mut store = office.open().unwrap();
     let mut ids = Vec::new();
-    for application in [office.application(100), office.application(400)] {
-        ids.push(store.insert(office.dossier(&application).await, &office.signed(&application)).unwrap().id());
+    for number in [100, 400] {
+        ids.push(office.insert(&mut store, &office.application(number)).await.id());
     }
     // This certificate ends in 30 days.
     let certify = |dossier: &mut Dossier| {
@@ -100,7 +96,7 @@ async fn erasure_of_sealed_records_is_recorded() {
         Ok(())
     };
     store.update(ids[1], NOW, certify).unwrap();
-    assert!(matches!(open(&office), Err(StartError::Running { .. })));
+    assert!(matches!(office.open(), Err(StartError::Running { .. })));
     assert!(contains(store.original(ids[0]).unwrap().cms.as_slice(), ADDRESS.as_bytes()));
     let database = office.path("data/registrar.sqlite");
     for text in [ADDRESS, "高橋", "Takahashi", "1985-04-12", "dentist", "\"cms\""] {
@@ -115,16 +111,16 @@ async fn erasure_of_sealed_records_is_recorded() {
     assert_eq!(erased.iter().map(|one| (one.id, one.stage)).collect::<Vec<_>>(), [(ids[0], Stage::Review)]);
     assert!(!contains(&std::fs::read(&database).unwrap(), &sealed), "the erased bytes are overwritten");
     drop(store);
-    let mut store = open(&office).unwrap();
+    let mut store = office.open().unwrap();
     assert!(matches!(store.original(ids[0]), Err(Failure::Request { status: 404, .. })));
     assert_eq!(store.erasures(0).unwrap().erasures, erased);
     assert_eq!(store.erase_due(NOW.plus(3685 * DAY), 10).unwrap()[0].id, ids[1]);
 
     drop(store);
-    std::fs::write(office.path("sealing.key"), "00".repeat(32)).unwrap();
-    assert!(matches!(open(&office), Err(StartError::Store { reason, .. }) if reason.contains("another sealing key")));
+    office.write("sealing.key", "00".repeat(32));
+    assert!(matches!(office.open(), Err(StartError::Store { reason, .. }) if reason.contains("another sealing key")));
     std::fs::remove_file(office.path("sealing.key")).unwrap();
-    assert!(open(&office).is_err() && !office.path("sealing.key").exists(), "a lost key is not replaced");
+    assert!(office.open().is_err() && !office.path("sealing.key").exists(), "a lost key is not replaced");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -132,14 +128,8 @@ async fn decision_needs_authorized_officer() {
     let mut office = Office::new();
     let mut dossier = office.dossier(&office.application(400)).await;
     let passphrase = Passphrase::new("correct horse".to_owned()).unwrap();
-    let key = OfficerKeyFile::create_with(
-        warifu_client::keys::Kdf::Cheap,
-        &office.path("o.key"),
-        name("desk-1"),
-        OfficerRole::Operator,
-        &passphrase,
-    )
-    .unwrap();
+    let (file, role) = (office.path("o.key"), OfficerRole::Operator);
+    let key = OfficerKeyFile::create_with(Kdf::Cheap, &file, name("desk-1"), role, &passphrase).unwrap();
     let (cluster, id) = (office.cluster.cluster, dossier.id());
     let signed = |verdict| SignedDecision::new(cluster, id, verdict, &key, NOW).unwrap();
     let accept = signed(OfficerVerdict::Accept { checked: Some("licence seen".parse().unwrap()) });
@@ -170,9 +160,9 @@ async fn decision_needs_authorized_officer() {
 #[tokio::test(flavor = "multi_thread")]
 async fn damaged_or_lost_store_needs_backup() {
     let office = Office::new();
-    let (mut store, mut stored) = (open(&office).unwrap(), Vec::new());
+    let (mut store, mut stored) = (office.open().unwrap(), Vec::new());
     for application in [office.application(100), office.application(400)] {
-        stored.push(store.insert(office.dossier(&application).await, &office.signed(&application)).unwrap());
+        stored.push(office.insert(&mut store, &application).await);
     }
     let back_up = |file| {
         Store::back_up(&office.path("data"), &office.path("sealing.key"), office.cluster.cluster, &office.path(file))
@@ -189,11 +179,11 @@ async fn damaged_or_lost_store_needs_backup() {
 
     drop(store);
     std::fs::write(&database, "").unwrap();
-    assert!(matches!(open(&office), Err(StartError::StoreLost { .. })));
+    assert!(matches!(office.open(), Err(StartError::StoreLost { .. })));
     std::fs::remove_file(&database).unwrap();
-    assert!(matches!(open(&office), Err(StartError::StoreLost { .. })) && back_up("third").is_err());
+    assert!(matches!(office.open(), Err(StartError::StoreLost { .. })) && back_up("third").is_err());
     std::fs::copy(office.path("first"), &database).unwrap();
-    assert_eq!(open(&office).unwrap().page(&[], 0).unwrap().applications, stored);
+    assert_eq!(office.open().unwrap().page(&[], 0).unwrap().applications, stored);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -201,8 +191,7 @@ async fn daily_backup_keeps_30_copies() {
     use crate::daily_backup::{DailyBackup, age, warning};
 
     let office = Office::new();
-    let application = office.application(100);
-    open(&office).unwrap().insert(office.dossier(&application).await, &office.signed(&application)).unwrap();
+    office.insert(&mut office.open().unwrap(), &office.application(100)).await;
     let [data, sealing_key, to, key_to] = ["data", "sealing.key", "to", "key-to"].map(|name| office.path(name));
     [&to, &key_to].into_iter().for_each(|directory| std::fs::create_dir(directory).unwrap());
     std::fs::write(to.join("registrar-by-hand.sqlite"), "").unwrap();
@@ -230,11 +219,11 @@ async fn daily_backup_keeps_30_copies() {
 #[tokio::test(flavor = "multi_thread")]
 async fn notice_is_retried_across_restart_until_delivered() {
     let office = Office::new();
-    let (mut store, application) = (open(&office).unwrap(), office.application(100));
+    let mut store = office.open().unwrap();
     store.notifies = true;
-    store.insert(office.dossier(&application).await, &office.signed(&application)).unwrap();
+    office.insert(&mut store, &office.application(100)).await;
     drop(store);
-    let store = open(&office).unwrap();
+    let store = office.open().unwrap();
     let next = |at| store.next_notice(at).unwrap().map(|notice| notice.id);
     let id = next(NOW).unwrap();
     assert_eq!([next(NOW), next(NOW.plus(DAY))], [None, Some(id.clone())]);
@@ -245,9 +234,9 @@ async fn notice_is_retried_across_restart_until_delivered() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_finished_application_is_listed_until_its_unused_certificate_is_revoked() {
     let office = Office::new();
-    let mut store = open(&office).unwrap();
+    let mut store = office.open().unwrap();
     let application = office.application(100);
-    let id = store.insert(office.dossier(&application).await, &office.signed(&application)).unwrap().id();
+    let id = office.insert(&mut store, &application).await.id();
     let finish = |dossier: &mut Dossier| {
         let certificate = application.card_certificate.clone();
         dossier.findings.unused = Some(UnusedCertificate { certificate, intermediates: Vec::new(), since: NOW });
