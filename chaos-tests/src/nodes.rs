@@ -90,7 +90,7 @@ pub(crate) fn processor_time(cluster: &LocalCluster) -> anyhow::Result<f64> {
 
 /// The memory of each running node.
 pub(crate) fn memory(cluster: &LocalCluster) -> anyhow::Result<Vec<Memory>> {
-    cluster.running().filter_map(|node| cluster.node_process(node)).map(|process| Ok(Memory::of(process)?)).collect()
+    cluster.running().filter_map(|node| cluster.node_process(node)).map(Memory::of).collect()
 }
 
 /// A gauge or counter of a node, if it answers.

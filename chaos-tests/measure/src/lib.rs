@@ -9,5 +9,5 @@ mod processor;
 
 pub use latencies::{Latencies, Spread, median, optional_seconds};
 pub use machine::{LoadAverage, load_average, processors, thread_time, write_load_averages};
-pub use memory::{Memory, MemoryError};
+pub use memory::Memory;
 pub use processor::processor_seconds;

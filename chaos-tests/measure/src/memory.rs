@@ -1,7 +1,6 @@
 //! Memory of a process as Linux accounts for it.
 
-use std::path::PathBuf;
-
+use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -12,29 +11,12 @@ pub struct Memory {
     pub peak_bytes: u64,
 }
 
-/// Why the memory of a process is not known.
-#[derive(Debug, thiserror::Error)]
-pub enum MemoryError {
-    /// The process is gone, or this is not Linux.
-    #[error("cannot read {}", path.display())]
-    Read {
-        path: PathBuf,
-        #[source]
-        source: std::io::Error,
-    },
-    #[error("{} has no line `{field}`", path.display())]
-    Missing { path: PathBuf, field: &'static str },
-}
-
 impl Memory {
-    pub fn of(process: u32) -> Result<Self, MemoryError> {
-        let path = PathBuf::from(format!("/proc/{process}/status"));
-        let status = match std::fs::read_to_string(&path) {
-            Ok(status) => status,
-            Err(source) => return Err(MemoryError::Read { path, source }),
-        };
-        let bytes =
-            |field| field_bytes(&status, field).ok_or_else(|| MemoryError::Missing { path: path.clone(), field });
+    /// Fails if the process is gone, or if this is not Linux.
+    pub fn of(process: u32) -> anyhow::Result<Self> {
+        let path = format!("/proc/{process}/status");
+        let status = std::fs::read_to_string(&path).with_context(|| format!("cannot read {path}"))?;
+        let bytes = |field| field_bytes(&status, field).with_context(|| format!("{path} has no line `{field}`"));
         Ok(Self { rss_bytes: bytes("VmRSS")?, peak_bytes: bytes("VmHWM")? })
     }
 }

@@ -32,45 +32,29 @@ pub enum LocalClusterError {
     /// The directory holds something already.
     #[error("`{}` is not empty: choose a new directory", path.display())]
     NotEmpty { path: PathBuf },
-    /// A node's keys.
     #[error("cannot generate the keys of node {node}")]
-    NodeKeys {
-        node: NodeId,
-        #[source]
-        source: warifu_node::disk::keys::KeysError,
-    },
-    /// A node's configuration.
+    NodeKeys { node: NodeId, source: warifu_node::disk::keys::KeysError },
     #[error(transparent)]
     NodeConfig(#[from] warifu_node::disk::config::ConfigError),
-    /// An officer's passphrase.
     #[error(transparent)]
     Passphrase(#[from] PassphraseError),
-    /// An officer's key.
     #[error(transparent)]
     OfficerKey(#[from] OfficerKeyError),
-    /// A key.
     #[error(transparent)]
     Key(#[from] LocalKeyError),
-    /// A trial CA.
     #[error(transparent)]
     TrialPki(#[from] TrialPkiError),
     /// A holder's existing key, for a trial import.
     #[error("cannot generate a holder's key")]
     SecondKey(#[source] Box<dyn std::error::Error + Send + Sync>),
-    /// A TLS certificate.
     #[error("cannot create a TLS certificate for {whom}")]
-    Certificate {
-        whom: String,
-        #[source]
-        source: rcgen::Error,
-    },
+    Certificate { whom: String, source: rcgen::Error },
     /// The founding terms.
     #[error(transparent)]
     Draft(#[from] FoundingError),
     /// The signed genesis.
     #[error("the genesis is invalid")]
     Genesis(#[from] GenesisError),
-    /// No free port.
     #[error("fewer than {wanted} loopback ports are free between {from} and {to}")]
     Ports {
         wanted: usize,
@@ -84,20 +68,12 @@ pub enum LocalClusterError {
     /// A daemon of an earlier start has not exited.
     #[error("a process of an earlier start still writes to `{}`; stop it, and try again", log.display())]
     StillRunning { log: PathBuf },
-    /// A process cannot be started.
     #[error("cannot start `{}` as {process}", program.display())]
-    Spawn {
-        process: String,
-        program: PathBuf,
-        #[source]
-        source: io::Error,
-    },
-    /// A process exited unexpectedly.
+    Spawn { process: String, program: PathBuf, source: io::Error },
     #[error("{process} exited unexpectedly ({status}); its log {} ends with:\n{tail}", log.display())]
     Ended {
         process: String,
         status: String,
-        /// Its log.
         log: PathBuf,
         /// The last lines of it.
         tail: String,
@@ -111,12 +87,10 @@ pub enum LocalClusterError {
         /// The directory of the logs.
         logs: PathBuf,
     },
-    /// No such node.
     #[error("there is no node {node}")]
     NoNode { node: NodeId },
     #[error(transparent)]
     Api(#[from] ApiError),
-    /// An order.
     #[error(transparent)]
     Order(#[from] OrderError),
     /// The CA's desk.
@@ -130,7 +104,6 @@ pub enum LocalClusterError {
     /// Using a card.
     #[error(transparent)]
     Card(#[from] CardError),
-    /// A terminal.
     #[error(transparent)]
     Terminal(#[from] TerminalError),
     /// A key ceremony did not finish in time.

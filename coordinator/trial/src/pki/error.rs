@@ -11,32 +11,19 @@ use warifu_pki::{CertificateError, CertificateKeyError, CsrError, HcRoleError};
 pub enum TrialPkiError {
     /// The certificate library failed.
     #[error("cannot create a {what}")]
-    Make {
-        what: &'static str,
-        #[source]
-        source: rcgen::Error,
-    },
+    Make { what: &'static str, source: rcgen::Error },
     /// The random number generator failed.
     #[error("the operating system's random number generator failed")]
     Random,
     /// The request for a certificate is not acceptable.
     #[error("the certificate signing request is invalid")]
-    Request {
-        #[source]
-        source: CsrError,
-    },
+    Request { source: CsrError },
     /// Role names that cannot be certified.
     #[error("the roles cannot be encoded in a certificate")]
-    Roles {
-        #[source]
-        source: HcRoleError,
-    },
+    Roles { source: HcRoleError },
     /// The card's public key cannot be parsed, or is not supported.
     #[error("the card's public key is not accepted")]
-    CardKey {
-        #[source]
-        source: CertificateKeyError,
-    },
+    CardKey { source: CertificateKeyError },
     /// The public key is well-formed, but of the wrong algorithm.
     #[error("a card's key must be RSA or P-384, but this key is {kind}")]
     CardKeyKind { kind: &'static str },
@@ -49,7 +36,6 @@ pub enum TrialPkiError {
         /// The operation, as a verb.
         action: &'static str,
         path: PathBuf,
-        #[source]
         source: io::Error,
     },
     /// The key file can be read by others.
@@ -60,11 +46,7 @@ pub enum TrialPkiError {
     Content { path: PathBuf, expected: &'static str },
     /// A certificate file outside the profile.
     #[error("the certificate in {path} is invalid")]
-    Certificate {
-        path: PathBuf,
-        #[source]
-        source: CertificateError,
-    },
+    Certificate { path: PathBuf, source: CertificateError },
     /// Key and certificate of two different CAs.
     #[error("the key and the certificate in {directory} do not match")]
     KeyMismatch { directory: PathBuf },
