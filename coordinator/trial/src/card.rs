@@ -7,7 +7,7 @@ use warifu_client::clock::now;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{AuthenticatorKind, SubjectFields};
 
-use crate::pki::{Resident, TrialHpkiAuthentication, TrialJpki, TrialJpkiSignature, TrialPkiError, Validity};
+use crate::pki::{Resident, TrialHpkiAuthentication, TrialJpki, TrialJpkiSignature, TrialPkiError, signing_validity};
 
 /// A trial card cannot be created.
 #[derive(Debug, thiserror::Error)]
@@ -40,7 +40,7 @@ pub fn new_trial_card_at(
     serial[0] |= 1;
     let serial = CertificateSerial::new(&serial).expect("8 bytes that do not begin with zero are a serial number");
     let spki = SoftwareCard::create(path, AuthenticatorKind::MyNumberCard, algorithm, pin)?;
-    let certificate = ca.issue_card_certificate_at(point, &spki, &serial, card_validity())?;
+    let certificate = ca.issue_card_certificate_at(point, &spki, &serial, signing_validity(now()))?;
     SoftwareCard::set_certificate(path, &certificate)?;
     Ok(certificate)
 }
@@ -55,7 +55,7 @@ pub fn add_signature_key(
 ) -> Result<(), TrialCardError> {
     let path = SoftwareCard::signature_path(card);
     let spki = SoftwareCard::create(&path, AuthenticatorKind::MyNumberCard, algorithm, password)?;
-    Ok(SoftwareCard::set_certificate(&path, &ca.issue(&spki, resident, card_validity())?)?)
+    Ok(SoftwareCard::set_certificate(&path, &ca.issue(&spki, resident, signing_validity(now()))?)?)
 }
 
 /// Creates a trial HPKI card at `path` and certifies it with these hcRoles. Returns the DER of its certificate.
@@ -68,19 +68,10 @@ pub fn new_trial_hpki_card(
     roles: &[&str],
 ) -> Result<Vec<u8>, TrialCardError> {
     let spki = SoftwareCard::create(path, AuthenticatorKind::HpkiCard, algorithm, pin)?;
-    let certificate = ca.issue_card_certificate(&spki, subject, roles, card_validity())?;
+    let certificate = ca.issue_card_certificate(&spki, subject, roles, signing_validity(now()))?;
     SoftwareCard::set_certificate(path, &certificate)?;
     Ok(certificate)
 }
 
-fn card_validity() -> Validity {
-    let start = now().minus(BACKDATING_MILLIS);
-    Validity { not_before: start, not_after: start.plus(CARD_LIFE_MILLIS) }
-}
-
 /// Length of a card's serial number; random, so that no two trial cards of one CA collide.
 const CARD_SERIAL_BYTES: usize = 8;
-/// Certificates begin this much before they are made, for machines whose clocks are behind.
-const BACKDATING_MILLIS: u64 = 60 * 60 * 1000;
-/// Five years, as the real cards.
-const CARD_LIFE_MILLIS: u64 = 5 * 365 * 24 * 60 * 60 * 1000;

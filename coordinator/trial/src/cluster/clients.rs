@@ -3,13 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use rcgen::{CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyPair};
+use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, KeyPair};
 use warifu_api::{ApiClient, ApiClientConfig};
 use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_protocol::SpkiHash;
 use zeroize::Zeroizing;
 
 use super::error::LocalClusterError;
+use crate::pki::named;
 
 /// Files of one client.
 #[derive(Clone, Debug)]
@@ -33,7 +34,8 @@ impl ClientFiles {
     pub(super) fn create(&self, name: &str) -> Result<(), LocalClusterError> {
         let failed = |source| LocalClusterError::Certificate { whom: name.to_owned(), source };
         let key = KeyPair::generate().map_err(failed)?;
-        let mut params = named(name);
+        let mut params = CertificateParams::default();
+        params.distinguished_name = named(name);
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         let certificate = params.self_signed(&key).map_err(failed)?;
         files::write_new(&self.certificate, certificate.pem().as_bytes(), MODE_PUBLIC)?;
@@ -67,18 +69,6 @@ impl ClientIdentity {
         };
         Ok(ApiClient::new(&config)?)
     }
-}
-
-fn named(name: &str) -> CertificateParams {
-    let mut params = CertificateParams::default();
-    params.distinguished_name = subject(name);
-    params
-}
-
-fn subject(name: &str) -> DistinguishedName {
-    let mut subject = DistinguishedName::new();
-    subject.push(DnType::CommonName, name);
-    subject
 }
 
 const PEM_BYTES_MAX: usize = 64 * 1024;

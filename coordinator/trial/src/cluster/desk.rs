@@ -27,7 +27,7 @@ use warifu_threshold::rsa::{KeySize, SecretKey};
 
 use super::error::LocalClusterError;
 use super::local::LocalCluster;
-use crate::pki::{list_times, signing_validity};
+use crate::pki::{Revoked, list_times, signing_validity};
 
 /// A holder to enrol.
 #[derive(Clone, Debug)]
@@ -156,7 +156,8 @@ impl LocalCluster {
     ) -> Result<Vec<u8>, LocalClusterError> {
         let (from, until) = list_times(now());
         let from = revoked.iter().fold(from, |from, (_, since)| from.max(*since));
-        let hpki = self.hpki.dated_crl(number, revoked, from, until)?;
+        let revoked = Vec::from_iter(revoked.iter().map(|(serial, since)| Revoked::ceased(*serial, *since)));
+        let hpki = self.hpki.authority().dated_crl(None, number, &revoked, from, until)?;
         let mut lists = vec![(hpki.clone(), self.intermediate()), (self.jpki.crl(number, &[], from, until)?, None)];
         if self.intermediate().is_some() {
             // The nodes take a CA's CRL only while they have a fresh one of its root.

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::time::Duration;
 
-use aws_lc_rs::rand::{SecureRandom, SystemRandom};
 use rcgen::{
     CertificateParams, CertificateRevocationListParams, CrlIssuingDistributionPoint, Issuer, KeyIdMethod, KeyPair,
     PKCS_ECDSA_P384_SHA384, PKCS_ED25519, PKCS_RSA_SHA256, PublicKeyData, RevocationReason, RevokedCertParams,
@@ -38,7 +37,8 @@ pub struct Authority {
     pub(super) certificate: Vec<u8>,
     /// The root above it, for the two-tier kinds.
     pub(super) root: Option<Root>,
-    params: CertificateParams,
+    /// Only their name, usages and key identifiers matter to what the CA issues.
+    pub(super) params: CertificateParams,
 }
 
 /// The root above an HPKI CA.
@@ -84,23 +84,12 @@ impl Authority {
     pub fn root(&self) -> Result<Self, TrialPkiError> {
         let Some(Root { certificate, key: Some(key) }) = &self.root else { return Err(TrialPkiError::NoRootKey) };
         let key = KeyPair::try_from(key.serialized_der()).map_err(not_certified)?;
-        Ok(Self::from_parts(profile::hpki_root(UnixMillis(0))?, key, certificate.clone(), None))
+        Ok(Self { key, certificate: certificate.clone(), root: None, params: profile::hpki_root(UnixMillis(0))? })
     }
 
     pub(super) fn self_signed(params: CertificateParams, key: KeyPair) -> Result<Self, TrialPkiError> {
         let certificate = params.self_signed(&key).map_err(not_certified)?.der().to_vec();
         Ok(Self { key, certificate, root: None, params })
-    }
-
-    /// Assembles a CA from stored parts, which the caller has checked to belong together.
-    /// Only name, usages and key identifiers of the parameters matter to what it issues.
-    pub(super) const fn from_parts(
-        params: CertificateParams,
-        key: KeyPair,
-        certificate: Vec<u8>,
-        root: Option<Root>,
-    ) -> Self {
-        Self { key, certificate, root, params }
     }
 
     pub(super) fn anchor(&self, kind: AnchorKind) -> AnchorEntry {
@@ -116,18 +105,6 @@ impl Authority {
         certificate
             .map(|made| made.der().to_vec())
             .map_err(|source| TrialPkiError::Make { what: "certificate", source })
-    }
-
-    pub(super) fn crl(
-        &self,
-        point: Option<&str>,
-        number: u64,
-        revoked: &[CertificateSerial],
-        this_update: UnixMillis,
-        next_update: UnixMillis,
-    ) -> Result<Vec<u8>, TrialPkiError> {
-        let revoked = Vec::from_iter(revoked.iter().map(|serial| Revoked::ceased(*serial, this_update)));
-        self.dated_crl(point, number, &revoked, this_update, next_update)
     }
 
     /// Issues a CRL, for one distribution point if it is given. Times are truncated to the second.
@@ -254,7 +231,7 @@ macro_rules! authority_methods {
                 this_update: UnixMillis,
                 next_update: UnixMillis,
             ) -> Result<Vec<u8>, TrialPkiError> {
-                self.0.crl(None, number, revoked, this_update, next_update)
+                self.crl_at(None, number, revoked, this_update, next_update)
             }
 
             /// As [`Self::crl`], for the certificates that name this distribution point, an address.
@@ -266,7 +243,8 @@ macro_rules! authority_methods {
                 this_update: UnixMillis,
                 next_update: UnixMillis,
             ) -> Result<Vec<u8>, TrialPkiError> {
-                self.0.crl(point, number, revoked, this_update, next_update)
+                let revoked = Vec::from_iter(revoked.iter().map(|serial| super::Revoked::ceased(*serial, this_update)));
+                self.0.dated_crl(point, number, &revoked, this_update, next_update)
             }
         }
     };
@@ -314,18 +292,11 @@ impl PublicKeyData for SubjectKey {
 }
 
 /// A random serial number of 16 bytes.
-pub(super) fn random_serial() -> Result<CertificateSerial, TrialPkiError> {
-    let mut bytes = random()?;
+pub(super) fn random_serial() -> CertificateSerial {
+    let mut bytes: [u8; 16] = rand::random();
     // Keeps the number positive and its length fixed.
     bytes[0] = bytes[0] & 0x3f | 0x40;
-    CertificateSerial::new(&bytes).map_err(|_| TrialPkiError::Random)
-}
-
-/// 16 bytes from the operating system.
-pub(super) fn random() -> Result<[u8; 16], TrialPkiError> {
-    let mut bytes = [0; 16];
-    SystemRandom::new().fill(&mut bytes).map_err(|_| TrialPkiError::Random)?;
-    Ok(bytes)
+    CertificateSerial::new(&bytes).expect("16 bytes that do not begin with zero are a serial number")
 }
 
 const fn not_certified(source: rcgen::Error) -> TrialPkiError {

@@ -12,9 +12,6 @@ pub enum TrialPkiError {
     /// The certificate library failed.
     #[error("cannot create a {what}")]
     Make { what: &'static str, source: rcgen::Error },
-    /// The random number generator failed.
-    #[error("the operating system's random number generator failed")]
-    Random,
     /// The request for a certificate is not acceptable.
     #[error("the certificate signing request is invalid")]
     Request { source: CsrError },

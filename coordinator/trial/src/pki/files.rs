@@ -36,10 +36,10 @@ pub(super) fn save(authority: &Authority, directory: &Path) -> Result<(), TrialP
 pub(super) fn load(has_root: bool, params: CertificateParams, directory: &Path) -> Result<Authority, TrialPkiError> {
     let (key, certificate) = load_pair(directory, CA_FILES)?;
     let root = has_root.then(|| load_root(directory)).transpose()?;
-    let authority = Authority::from_parts(params, key, certificate.der().to_vec(), root);
+    let authority = Authority { key, certificate: certificate.der().to_vec(), root, params };
     // A CRL that it signs must verify under the certificate that was read. That compares name and key identifier, and
     // therefore the kind.
-    let list = authority.crl(None, 0, &[], UnixMillis(0), UnixMillis(1000))?;
+    let list = authority.dated_crl(None, 0, &[], UnixMillis(0), UnixMillis(1000))?;
     if !Crl::parse(&list).is_ok_and(|list| list.verify(&certificate).is_ok()) {
         return Err(TrialPkiError::Content {
             path: directory.join(format!("{CA_FILES}.crt")),
@@ -65,7 +65,8 @@ pub(super) fn save_pair(key: &KeyPair, certificate: &[u8], directory: &Path, ste
 }
 
 fn save_certificate(certificate: &[u8], directory: &Path, stem: &str) -> Result<(), TrialPkiError> {
-    write_new(&directory.join(format!("{stem}.crt")), certificate_pem(certificate).as_bytes(), MODE_PUBLIC)
+    let text = pem::encode(&Pem::new(CERTIFICATE_LABEL, certificate));
+    write_new(&directory.join(format!("{stem}.crt")), text.as_bytes(), MODE_PUBLIC)
 }
 
 /// Reads what [`save_pair`] wrote.
@@ -116,10 +117,6 @@ fn read_bounded(path: &Path) -> Result<Zeroizing<String>, TrialPkiError> {
         Ok(text)
     };
     read().map_err(|source| TrialPkiError::File { action: "read", path: path.to_owned(), source })
-}
-
-fn certificate_pem(der: &[u8]) -> String {
-    pem::encode(&Pem::new(CERTIFICATE_LABEL, der))
 }
 
 const CERTIFICATE_LABEL: &str = "CERTIFICATE";

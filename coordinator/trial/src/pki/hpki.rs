@@ -5,7 +5,7 @@ use std::path::Path;
 use warifu_pki::{CertificateSerial, verify_csr};
 use warifu_protocol::{AnchorEntry, AnchorKind, SubjectFields, UnixMillis};
 
-use super::authority::{Authority, Revoked, SubjectKey, authority_methods, random_serial};
+use super::authority::{Authority, SubjectKey, authority_methods, random_serial};
 use super::error::TrialPkiError;
 use super::files;
 use super::profile::{self, Validity};
@@ -72,29 +72,11 @@ impl TrialHpki {
     ) -> Result<Vec<u8>, TrialPkiError> {
         let (subject, key) = verify_csr(csr).map_err(|source| TrialPkiError::Request { source })?;
         let key = SubjectKey::of_holder(&key)?;
-        let mut params = profile::end_entity_under(
-            policy,
-            Self::KIND,
-            profile::holder(&subject)?,
-            &random_serial()?,
-            validity,
-            &key,
-        )?;
+        let mut params =
+            profile::end_entity(policy, Self::KIND, profile::holder(&subject)?, &random_serial(), validity, &key)?;
         params.custom_extensions.push(profile::roles(roles)?);
         params.custom_extensions.extend(name.map(profile::japanese_name).transpose()?);
         self.0.issue(&params, &key)
-    }
-
-    /// As [`Self::crl`], with the time of each revocation.
-    pub fn dated_crl(
-        &self,
-        number: u64,
-        revoked: &[(CertificateSerial, UnixMillis)],
-        this_update: UnixMillis,
-        next_update: UnixMillis,
-    ) -> Result<Vec<u8>, TrialPkiError> {
-        let revoked = Vec::from_iter(revoked.iter().map(|(serial, since)| Revoked::ceased(*serial, *since)));
-        self.0.dated_crl(None, number, &revoked, this_update, next_update)
     }
 }
 
@@ -114,7 +96,8 @@ impl TrialHpkiAuthentication {
         validity: Validity,
     ) -> Result<Vec<u8>, TrialPkiError> {
         let key = SubjectKey::of_card(spki)?;
-        let mut params = profile::end_entity(Self::KIND, profile::holder(subject)?, &random_serial()?, validity, &key)?;
+        let (policy, subject) = (profile::policy(Self::KIND), profile::holder(subject)?);
+        let mut params = profile::end_entity(policy, Self::KIND, subject, &random_serial(), validity, &key)?;
         params.custom_extensions.push(profile::roles(roles)?);
         self.0.issue(&params, &key)
     }

@@ -61,7 +61,7 @@ const fn failed(source: rcgen::Error) -> TrialPkiError {
     TrialPkiError::Make { what: "certificate for these names", source }
 }
 
-fn named(name: &str) -> DistinguishedName {
+pub(crate) fn named(name: &str) -> DistinguishedName {
     let mut subject = DistinguishedName::new();
     subject.push(DnType::CommonName, name);
     subject

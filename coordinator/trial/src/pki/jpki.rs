@@ -5,7 +5,7 @@ use std::path::Path;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{AnchorKind, UnixMillis};
 
-use super::authority::{Authority, SubjectKey, authority_methods, random};
+use super::authority::{Authority, SubjectKey, authority_methods};
 use super::error::TrialPkiError;
 use super::files;
 use super::profile::{self, Validity};
@@ -41,8 +41,8 @@ impl TrialJpki {
         validity: Validity,
     ) -> Result<Vec<u8>, TrialPkiError> {
         let key = SubjectKey::of_card(spki)?;
-        let subject = profile::anonymous(&hex::encode_upper(random()?))?;
-        let mut params = profile::end_entity(Self::KIND, subject, serial, validity, &key)?;
+        let (policy, subject) = (profile::policy(Self::KIND), profile::anonymous());
+        let mut params = profile::end_entity(policy, Self::KIND, subject, serial, validity, &key)?;
         params.crl_distribution_points = point.map(profile::point).into_iter().collect();
         self.0.issue(&params, &key)
     }

@@ -7,7 +7,7 @@ use warifu_application::{Date, JPKI_NAMES};
 use warifu_pki::CertificateSerial;
 use warifu_protocol::{AnchorKind, UnixMillis};
 
-use super::authority::{Authority, SubjectKey, authority_methods, random, random_serial};
+use super::authority::{Authority, SubjectKey, authority_methods, random_serial};
 use super::error::TrialPkiError;
 use super::files;
 use super::profile::{self, Validity};
@@ -34,8 +34,8 @@ impl TrialJpkiSignature {
     /// nobody, and the person is in six otherNames.
     pub fn issue(&self, spki: &[u8], resident: &Resident, validity: Validity) -> Result<Vec<u8>, TrialPkiError> {
         let key = SubjectKey::of_card(spki)?;
-        let subject = profile::anonymous(&hex::encode_upper(random()?))?;
-        let mut params = profile::end_entity(Self::KIND, subject, &random_serial()?, validity, &key)?;
+        let (policy, subject) = (profile::policy(Self::KIND), profile::anonymous());
+        let mut params = profile::end_entity(policy, Self::KIND, subject, &random_serial(), validity, &key)?;
         let other_name = |(arc, value): (u64, String)| {
             SanType::OtherName((JPKI_NAMES.arcs().map(u64::from).chain([arc]).collect(), value.into()))
         };

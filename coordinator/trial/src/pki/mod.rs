@@ -20,9 +20,9 @@ mod tests;
 pub use authority::{Authority, CaKeys, Revoked};
 pub use error::TrialPkiError;
 pub use hpki::{TrialHpki, TrialHpkiAuthentication};
-#[cfg(feature = "cluster")]
-pub(crate) use https::HttpsCa;
 pub use https::create_https;
+#[cfg(feature = "cluster")]
+pub(crate) use https::{HttpsCa, named};
 pub use jpki::TrialJpki;
 pub use jpki_signature::{Resident, TrialJpkiSignature};
 pub use profile::{HPKI_PRODUCTION_POLICY, JPKI_SIGNATURE_POLICY, Validity, list_times, signing_validity};

@@ -88,17 +88,6 @@ pub(super) fn hpki_root(now: UnixMillis) -> Result<CertificateParams, TrialPkiEr
 
 /// Parameters of an end entity's certificate: critical keyUsage, critical policy, key identifiers, no basicConstraints.
 pub(super) fn end_entity(
-    kind: AnchorKind,
-    subject: DistinguishedName,
-    serial: &CertificateSerial,
-    validity: Validity,
-    key: &impl PublicKeyData,
-) -> Result<CertificateParams, TrialPkiError> {
-    end_entity_under(policy(kind), kind, subject, serial, validity, key)
-}
-
-/// As [`end_entity`], under this policy.
-pub(super) fn end_entity_under(
     policy: &str,
     kind: AnchorKind,
     subject: DistinguishedName,
@@ -177,12 +166,11 @@ pub(super) fn holder(subject: &SubjectFields) -> Result<DistinguishedName, Trial
     Ok(name)
 }
 
-/// The subject of a My Number Card's authentication certificate: a number that says nothing about the person.
-pub(super) fn anonymous(number: &str) -> Result<DistinguishedName, TrialPkiError> {
-    let mut name = DistinguishedName::new();
-    name.push(DnType::CountryName, printable("JP")?);
-    name.push(DnType::CommonName, number);
-    Ok(name)
+/// The subject of a My Number Card's certificates: a random number that says nothing about the person.
+pub(super) fn anonymous() -> DistinguishedName {
+    let mut name = in_japan();
+    name.push(DnType::CommonName, hex::encode_upper(rand::random::<[u8; 16]>()));
+    name
 }
 
 fn hpki_name(common_name: &str) -> DistinguishedName {
@@ -193,9 +181,14 @@ fn hpki_name(common_name: &str) -> DistinguishedName {
 }
 
 fn named_in(organization: &str) -> DistinguishedName {
+    let mut name = in_japan();
+    name.push(DnType::OrganizationName, organization);
+    name
+}
+
+fn in_japan() -> DistinguishedName {
     let mut name = DistinguishedName::new();
     name.push(DnType::CountryName, printable("JP").expect("JP is printable"));
-    name.push(DnType::OrganizationName, organization);
     name
 }
 
@@ -249,7 +242,8 @@ fn encoding(_: der::Error) -> TrialPkiError {
     TrialPkiError::Make { what: "certificate extension", source: rcgen::Error::CouldNotParseCertificate }
 }
 
-/// Validity of a trial signing certificate made now: five years, as the real ones have.
+/// Validity of a holder's or a card's certificate made now: five years, as the real ones have. It begins an hour ago,
+/// for machines whose clocks are behind.
 #[must_use]
 pub fn signing_validity(now: UnixMillis) -> Validity {
     let start = now.minus(HOUR_MILLIS);

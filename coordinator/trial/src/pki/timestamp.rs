@@ -17,7 +17,7 @@ use warifu_prescription::uri;
 use warifu_protocol::UnixMillis;
 use x509_cert::spki::AlgorithmIdentifierOwned;
 
-use super::authority::{Authority, random, random_serial, rsa_key};
+use super::authority::{Authority, random_serial, rsa_key};
 use super::error::TrialPkiError;
 use super::{files, profile};
 
@@ -39,7 +39,7 @@ impl TimestampAuthority {
     /// can stamp in the past.
     pub fn new(now: UnixMillis) -> Result<Self, TrialPkiError> {
         let (ca, key) = (Authority::self_signed(profile::timestamp_ca(now)?, rsa_key()?)?, rsa_key()?);
-        let certificate = ca.issue(&profile::timestamp_signer(&random_serial()?, now)?, &key)?;
+        let certificate = ca.issue(&profile::timestamp_signer(&random_serial(), now)?, &key)?;
         Ok(Self { ca, signer: TimestampSigner { key, certificate } })
     }
 
@@ -115,7 +115,7 @@ impl TimestampSigner {
             Any::encode_from(&1_u8)?,
             Any::encode_from(&POLICY)?,
             Any::encode_from(&vec![Any::encode_from(&SHA_256.identifier())?, hash(stamped)?])?,
-            Any::encode_from(&UintRef::new(&random()?)?)?,
+            Any::encode_from(&UintRef::new(&rand::random::<[u8; 16]>())?)?,
             generalized_time(at)?,
         ]
         .to_der()?;
