@@ -7,11 +7,11 @@ use tokio::time::{Instant, sleep};
 use warifu_desk::inbox::{Inbox, Scope};
 use warifu_desk::orders::await_generated;
 use warifu_desk::{Desk, NewKeys, Request, Silent, StopWait};
+use warifu_protocol::Enrolment;
 use warifu_protocol::generation::GenerationStatus;
-use warifu_protocol::{CredentialId, Enrolment};
 use warifu_testkit::Wait;
 use warifu_threshold::rsa::KeySize;
-use warifu_trial::cluster::{LocalCluster, NewHolder};
+use warifu_trial::cluster::LocalCluster;
 
 use crate::site::numbered_holder;
 
@@ -55,10 +55,7 @@ pub(crate) struct OrderedKeys {
 impl OrderedKeys {
     /// Orders keys for new holders, and waits until the nodes search for the first.
     pub(crate) async fn begin(cluster: &LocalCluster, count: u32, size: KeySize) -> anyhow::Result<Self> {
-        let enrolment = |_| {
-            let NewHolder { holder, subject } = numbered_holder("joint", rand::random::<u32>().into())?;
-            Ok(Enrolment { credential: CredentialId::new(rand::random()), holder, subject })
-        };
+        let enrolment = |_| Ok(numbered_holder("joint", rand::random::<u32>().into())?.enrolment());
         let enrolments = (0..count).map(enrolment).collect::<anyhow::Result<Vec<_>>>()?;
         let desk = cluster.desk(CALL_DEADLINE).refreshed().await?;
         let seen = desk.sites()?.client().generation().await?.context("no node reports on key generation")?;

@@ -47,6 +47,7 @@ impl Bulk<'_> {
     /// Enrols `count` holders, a few ceremonies at a time, and waits until the last
     /// credential of each has a key: all of one ceremony change at once.
     pub(crate) async fn enrol(&self, count: u32) -> anyhow::Result<Vec<CredentialId>> {
+        let enrolment = |number: u32| Ok(numbered_holder("bulk", number.into())?.enrolment());
         let all = (0..count).map(enrolment).collect::<anyhow::Result<Vec<_>>>()?;
         let (client, end) = (self.client()?, Instant::now() + self.deadline);
         let (mut waiting, mut running) = (all.chunks(self.batch), Vec::<&[Enrolment]>::new());
@@ -354,11 +355,6 @@ fn needs_shares(view: &CredentialView) -> bool {
 pub(crate) fn numbered_holder(word: &str, number: u64) -> anyhow::Result<NewHolder> {
     let subject = SubjectFields::new("JP", None, "TRIAL Ishi", format!("{}-{number:06}", word.to_uppercase()))?;
     Ok(NewHolder { holder: format!("{word}-{number}").parse()?, subject })
-}
-
-fn enrolment(number: u32) -> anyhow::Result<Enrolment> {
-    let NewHolder { holder, subject } = numbered_holder("bulk", number.into())?;
-    Ok(Enrolment { credential: CredentialId::new(rand::random()), holder, subject })
 }
 
 #[cfg(test)]

@@ -21,7 +21,6 @@ use warifu_agent::gateway::{GatewayConfig, Running, start};
 use warifu_agent::{SignedResponse, TrustConfig};
 use warifu_api::ApiClient;
 use warifu_client::clock::now;
-use warifu_client::connection::Connection;
 use warifu_client::verify::{Check, Verifier, VerifyOptions};
 use warifu_document::sample;
 use warifu_pki::{CertificateSerial, Crl};
@@ -230,15 +229,8 @@ impl Gateway {
         for Doctor { name, holder } in doctors {
             running.log_in(&facility, name, &mut holder.card()?, &holder.pin()?).await?;
         }
-        let connection = Connection {
-            url: running.mutual_address.map(|address| format!("https://{address}")),
-            ca: Some(ca_file),
-            certificate: Some(application.files.certificate.clone()),
-            key: Some(application.files.key.clone()),
-            proxy: None,
-            timeout: DEADLINE,
-        };
-        let gateway = Self { client: connection.client()?, running, config };
+        let url = format!("https://{}", running.mutual_address.context("the gateway has no mutual TLS")?);
+        let gateway = Self { client: application.connection(&url, &ca_file, DEADLINE).client()?, running, config };
         for doctor in doctors {
             gateway.sign(&doctor.name, "first").await?;
         }

@@ -9,10 +9,9 @@ use tokio::sync::watch;
 use tokio::task::{JoinHandle, JoinSet, spawn_blocking};
 use tokio::time::{Instant, sleep};
 use warifu_api::{ApiClient, ApiError, StopReport, StopReportState};
-use warifu_client::clock::now;
-use warifu_client::keys::{KeyKind, LocalKey};
-use warifu_client::terminal::{LoginTerms, SessionFile, SessionSecret, close, prepare, trust_anchors};
-use warifu_protocol::{ClusterRecord, Genesis, SessionClosing, SessionOpening};
+use warifu_client::keys::KeyKind;
+use warifu_client::terminal::close;
+use warifu_protocol::{Genesis, SessionClosing};
 use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
 use super::oracle::Oracle;
@@ -102,52 +101,24 @@ impl Opener {
         number: usize,
         stopped: watch::Receiver<bool>,
     ) -> anyhow::Result<(OpenSession, Written)> {
-        let opener = Arc::clone(self);
-        let (opening, secret) = spawn_blocking(move || opener.sign_with_card()).await??;
         let path = self.directory.join(format!("session-{number}.json"));
-        SessionFile::create(&path, &secret)?;
-        let began = Instant::now();
-        let (client, last_failure) = self.written(&opening, &secret, number, stopped).await?;
-        let written = Written { began, ended: Instant::now(), last_failure };
-        let anchors = trust_anchors(&secret.anchors)?;
-        Ok((OpenSession { file: SessionFile::open(&path)?, path, client, anchors }, written))
-    }
-
-    /// A trial card takes about a second to check its PIN. That is no part of a write, and must not block a thread that
-    /// also carries the cluster's datagrams.
-    fn sign_with_card(&self) -> anyhow::Result<(SessionOpening, SessionSecret)> {
-        let terms = LoginTerms {
-            cluster: self.genesis.cluster(),
-            credential: self.holder.credential,
-            facility: self.holder.facility.clone(),
-            not_before: now(),
-            life_millis: self.genesis.body().policy.session_millis_max,
-            max_signatures: SIGNATURES,
-        };
-        let key = LocalKey::generate(KeyKind::Ed25519)?;
-        let opening =
-            prepare(&terms, &self.holder.terminal, &key, &mut self.holder.card()?, &self.holder.pin()?, Vec::new())?;
-        let secret = SessionSecret::new(opening.statement.clone(), key, &ClusterRecord::founded(&self.genesis));
-        Ok((opening, secret))
-    }
-
-    /// The client that was told of it, and when the last try that failed was begun.
-    async fn written(
-        &self,
-        opening: &SessionOpening,
-        secret: &SessionSecret,
-        number: usize,
-        stopped: watch::Receiver<bool>,
-    ) -> anyhow::Result<(ApiClient, Option<Instant>)> {
-        let (mut patience, mut last_failure) = (Patience::new(stopped), None);
+        let (opener, file) = (Arc::clone(self), path.clone());
+        // A trial card takes about a second to check its PIN. That is no part of a write, and must not block a thread that
+        // also carries the cluster's datagrams.
+        let sign = move || opener.holder.prepare_login(&opener.genesis, &file, KeyKind::Ed25519, SIGNATURES);
+        let opening = spawn_blocking(sign).await??;
+        let (began, mut patience, mut last_failure) = (Instant::now(), Patience::new(stopped), None);
         for step in number.. {
             let (client, begun) = (self.platform.client(step), Instant::now());
-            let Err(error) = client.open_session(opening).await else { return Ok((client.clone(), last_failure)) };
-            if client.session(secret.session()).await.is_ok() {
-                return Ok((client.clone(), last_failure));
+            if let Err(error) = client.open_session(&opening).await
+                && client.session(opening.statement.session()).await.is_err()
+            {
+                last_failure = Some(begun);
+                patience.wait(&error).await?;
+                continue;
             }
-            last_failure = Some(begun);
-            patience.wait(&error).await?;
+            let written = Written { began, ended: Instant::now(), last_failure };
+            return Ok((OpenSession::open(&path, client.clone())?, written));
         }
         unreachable!("a step is never the last")
     }

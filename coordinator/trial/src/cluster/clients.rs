@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rcgen::{CertificateParams, ExtendedKeyUsagePurpose, KeyPair};
-use warifu_api::{ApiClient, ApiClientConfig};
+use warifu_client::connection::Connection;
 use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_protocol::SpkiHash;
 use zeroize::Zeroizing;
@@ -55,20 +55,16 @@ pub struct ClientIdentity {
 }
 
 impl ClientIdentity {
-    /// A client of the coordinator at `base`.
-    ///
-    /// # Errors
-    /// [`LocalClusterError::File`] or [`LocalClusterError::Api`].
-    pub(super) fn connect(&self, base: &str, ca: &Path, deadline: Duration) -> Result<ApiClient, LocalClusterError> {
-        let config = ApiClientConfig {
-            base: base.to_owned(),
-            ca_pem: files::read(ca, "CA certificate", PEM_BYTES_MAX)?,
-            certificate_pem: files::read(&self.files.certificate, "client certificate", PEM_BYTES_MAX)?,
-            key_pem: files::read_secret(&self.files.key, "client key", PEM_BYTES_MAX)?.to_vec(),
-            deadline,
-        };
-        Ok(ApiClient::new(&config)?)
+    /// Returns this client's connection to the server at `url`, which `ca` verifies.
+    #[must_use]
+    pub fn connection(&self, url: &str, ca: &Path, timeout: Duration) -> Connection {
+        Connection {
+            url: Some(url.to_owned()),
+            ca: Some(ca.to_owned()),
+            certificate: Some(self.files.certificate.clone()),
+            key: Some(self.files.key.clone()),
+            proxy: None,
+            timeout,
+        }
     }
 }
-
-const PEM_BYTES_MAX: usize = 64 * 1024;

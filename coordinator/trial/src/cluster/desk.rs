@@ -7,7 +7,6 @@ use warifu_api::{OrderAnswer, ProblemCode};
 use warifu_client::card::{Card, Pin};
 use warifu_client::clock::now;
 use warifu_client::cluster::Trust;
-use warifu_client::connection::Connection;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::{KeyKind, TerminalKey};
 use warifu_client::verify::{Report, Verifier, VerifyOptions};
@@ -16,7 +15,7 @@ use warifu_desk::crl::crl_command;
 use warifu_desk::facts::Asker;
 use warifu_desk::orders::{OrderError, RsaKeys, await_generated};
 use warifu_desk::rsa_keys::KeysInMemory;
-use warifu_desk::{Desk, Progress, Request, Silent, StopWait};
+use warifu_desk::{Desk, NewKeys, Progress, Request, Silent, StopWait};
 use warifu_pki::{Certificate, CertificateSerial, Crl};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
@@ -36,6 +35,15 @@ pub struct NewHolder {
     pub holder: Name,
     /// Subject of the certificate.
     pub subject: SubjectFields,
+}
+
+impl NewHolder {
+    /// Returns an enrolment of this holder under a new credential.
+    #[must_use]
+    pub fn enrolment(&self) -> Enrolment {
+        let credential = CredentialId::new(rand::random());
+        Enrolment { credential, holder: self.holder.clone(), subject: self.subject.clone() }
+    }
 }
 
 impl LocalCluster {
@@ -66,16 +74,8 @@ impl LocalCluster {
     /// Returns the CA's desk, with the roster of the genesis.
     #[must_use]
     pub fn desk(&self, timeout: Duration) -> Desk {
-        let (genesis, files) = (self.genesis(), &self.identity(Self::CLIENT_CA).files);
-        let connection = Connection {
-            url: Some(self.url()),
-            ca: Some(self.ca_file()),
-            certificate: Some(files.certificate.clone()),
-            key: Some(files.key.clone()),
-            proxy: None,
-            timeout,
-        };
-        Desk::new(Trust::founded(genesis.clone()), connection, Asker::default(), ORDER_LIFE_MILLIS)
+        let connection = self.identity(Self::CLIENT_CA).connection(&self.url(), &self.ca_file(), timeout);
+        Desk::new(Trust::founded(self.genesis().clone()), connection, Asker::default(), ORDER_LIFE_MILLIS)
     }
 
     /// Plans, approves and submits one order. It does not wait for a stop, and returns an incomplete one.
@@ -104,9 +104,8 @@ impl LocalCluster {
 
     /// Imports a holder's RSA key, which is in use when this returns.
     pub async fn import(&self, holder: &NewHolder, key: SecretKey) -> Result<CredentialId, LocalClusterError> {
-        let credential = CredentialId::new(rand::random());
-        let enrolment = Enrolment { credential, holder: holder.holder.clone(), subject: holder.subject.clone() };
-        let mut secrets = KeysInMemory::default();
+        let enrolment = holder.enrolment();
+        let (credential, mut secrets) = (enrolment.credential, KeysInMemory::default());
         let keys = vec![secrets.add(enrolment, key, KeyMaking::Imported)];
         self.carry_out(Request::ImportRsa { keys, source: RsaKeys::InMemory(secrets) }, DEALING_DEADLINE).await?;
         Ok(credential)
@@ -124,15 +123,11 @@ impl LocalCluster {
         holder: &NewHolder,
         progress: &dyn Progress,
     ) -> Result<CredentialId, LocalClusterError> {
-        let credential = CredentialId::new(rand::random());
-        let enrolments = vec![Enrolment { credential, holder: holder.holder.clone(), subject: holder.subject.clone() }];
-        self.carry_out(
-            Request::Enrol(enrolments.clone(), warifu_desk::NewKeys::RsaAtSites(KeySize::Rsa2048)),
-            ORDER_DEADLINE,
-        )
-        .await?;
+        let enrolments = vec![holder.enrolment()];
+        self.carry_out(Request::Enrol(enrolments.clone(), NewKeys::RsaAtSites(KeySize::Rsa2048)), ORDER_DEADLINE)
+            .await?;
         await_generated(self.desk(ORDER_DEADLINE).sites().map_err(OrderError::from)?, &enrolments, progress).await?;
-        Ok(credential)
+        Ok(enrolments[0].credential)
     }
 
     /// Returns the signing CA's certificate if the genesis pins its root. Its certificates and CRLs must then bring it.
@@ -204,14 +199,7 @@ impl LocalCluster {
     /// # Errors
     /// [`LocalClusterError::Ceremony`] when the ceremony takes too long, and see [`LocalClusterError`].
     pub async fn enrol(&self, holders: &[NewHolder]) -> Result<Vec<CredentialId>, LocalClusterError> {
-        let enrolments: Vec<Enrolment> = holders
-            .iter()
-            .map(|one| Enrolment {
-                credential: CredentialId::new(rand::random()),
-                holder: one.holder.clone(),
-                subject: one.subject.clone(),
-            })
-            .collect();
+        let enrolments: Vec<Enrolment> = holders.iter().map(NewHolder::enrolment).collect();
         let credentials: Vec<CredentialId> = enrolments.iter().map(|one| one.credential).collect();
         self.order(OrderCommand::Enrol { enrolments }, None).await?;
         let client = self.client(Self::CLIENT_CA, ORDER_DEADLINE)?;

@@ -8,6 +8,7 @@ use std::time::Duration;
 use warifu_api::ApiError;
 use warifu_client::card::CardError;
 use warifu_client::cluster::ClusterFileError;
+use warifu_client::connection::ConnectionError;
 use warifu_client::error::ErrorKind;
 use warifu_client::files::FileError;
 use warifu_client::keys::{LocalKeyError, OfficerKeyError, PassphraseError};
@@ -92,6 +93,8 @@ pub enum LocalClusterError {
     #[error(transparent)]
     Api(#[from] ApiError),
     #[error(transparent)]
+    Connection(#[from] ConnectionError),
+    #[error(transparent)]
     Order(#[from] OrderError),
     /// The CA's desk.
     #[error(transparent)]
@@ -134,6 +137,7 @@ impl LocalClusterError {
         match self {
             Self::Unavailable { .. } => ErrorKind::Unknown,
             Self::Api(error) => ErrorKind::of_api(error),
+            Self::Connection(error) => error.kind(),
             Self::Order(error) => error.kind(),
             Self::Terminal(error) => error.kind(),
             _ => ErrorKind::Refused,

@@ -13,7 +13,7 @@ use warifu_client::terminal::{
     FollowedRoster, LoginTerms, Prepared, SessionFile, SessionSecret, SignedDocument, close, prepare, trust_anchors,
 };
 use warifu_pki::TrustAnchor;
-use warifu_protocol::{ClusterRecord, CredentialId, DocumentKind, Name, SessionId};
+use warifu_protocol::{ClusterRecord, CredentialId, DocumentKind, Genesis, Name, SessionId, SessionOpening};
 
 use super::error::LocalClusterError;
 use super::local::LocalCluster;
@@ -115,7 +115,19 @@ impl Holder {
         max_signatures: u32,
     ) -> Result<OpenSession, LocalClusterError> {
         let client = cluster.client(self.client, CALL_DEADLINE)?;
-        let genesis = cluster.genesis();
+        let opening = self.prepare_login(cluster.genesis(), path, kind, max_signatures)?;
+        client.open_session(&opening).await?;
+        OpenSession::open(path, client)
+    }
+
+    /// Has the card sign the opening of a session, and writes the session's file to `path`. Nothing is sent.
+    pub fn prepare_login(
+        &self,
+        genesis: &Genesis,
+        path: &Path,
+        kind: KeyKind,
+        max_signatures: u32,
+    ) -> Result<SessionOpening, LocalClusterError> {
         let terms = LoginTerms {
             cluster: genesis.cluster(),
             credential: self.credential,
@@ -128,9 +140,7 @@ impl Holder {
         let opening = prepare(&terms, &self.terminal, &key, &mut self.card()?, &self.pin()?, Vec::new())?;
         let secret = SessionSecret::new(opening.statement.clone(), key, &ClusterRecord::founded(genesis));
         SessionFile::create(path, &secret)?;
-        client.open_session(&opening).await?;
-        let anchors = trust_anchors(&secret.anchors)?;
-        Ok(OpenSession { file: SessionFile::open(path)?, path: path.to_owned(), client, anchors })
+        Ok(opening)
     }
 
     /// Makes a handover with the card's PIN, and returns its code.
@@ -152,6 +162,12 @@ impl Holder {
 }
 
 impl OpenSession {
+    /// Opens the file of a session that the cluster has accepted.
+    pub fn open(path: &Path, client: ApiClient) -> Result<Self, LocalClusterError> {
+        let file = SessionFile::open(path)?;
+        Ok(Self { anchors: trust_anchors(&file.secret.anchors)?, file, path: path.to_owned(), client })
+    }
+
     /// The session's identifier.
     #[must_use]
     pub fn session(&self) -> SessionId {

@@ -2,6 +2,11 @@
 
 mod founding;
 mod reopening;
+mod sample;
+mod sites;
+
+pub use sample::{Sample, sign_sample};
+pub use sites::status_at;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
@@ -15,16 +20,14 @@ use warifu_api::{ApiClient, StatusAnswer};
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_daemon::LogSettings;
 use warifu_node::disk::config::{BackgroundSection, ListenSection, NodeConfig, NodeSection};
-use warifu_node::disk::keys::NodeKeys;
-use warifu_protocol::{Genesis, KeyRules, NodeEntry, NodeId, Policy};
+use warifu_protocol::{Genesis, KeyRules, NodeId, Policy};
 use warifu_setup::GENESIS_FILE;
 
-use super::EXIT_WITH_STDIN;
 use super::clients::ClientIdentity;
 use super::error::LocalClusterError;
 use super::officers::Officers;
 use super::process::Process;
-use super::{COORDINATOR_COMMAND, NODE_COMMAND};
+use super::{COORDINATOR_COMMAND, EXIT_WITH_STDIN, NODE_COMMAND};
 use crate::pki::{CaKeys, TrialHpki, TrialJpki};
 
 /// The options for founding a local cluster.
@@ -86,29 +89,24 @@ pub struct LocalCluster {
     coordinators: Vec<CoordinatorProcess>,
 }
 
-/// One coordinator: where it is, and its process while it runs.
 #[derive(Debug)]
 struct CoordinatorProcess {
-    directory: PathBuf,
+    daemon: Daemon,
     url: String,
     ca: PathBuf,
-    /// The command that wraps the daemon; empty if it is run directly.
-    launcher: Vec<OsString>,
-    process: Option<Process>,
 }
 
-impl CoordinatorProcess {
-    const fn new(directory: PathBuf, url: String, ca: PathBuf) -> Self {
-        Self { directory, url, ca, launcher: Vec::new(), process: None }
-    }
-}
-
-/// One node: its directory, and its process while it runs.
 #[derive(Debug)]
 struct NodeProcess {
-    directory: PathBuf,
+    daemon: Daemon,
     http: SocketAddr,
     founded: bool,
+}
+
+/// The directory of a node or a coordinator, and its process while it runs.
+#[derive(Debug)]
+struct Daemon {
+    directory: PathBuf,
     /// Additional environment variables for its next start.
     environment: Vec<(OsString, OsString)>,
     /// The command that wraps the daemon; empty if it is run directly.
@@ -116,9 +114,19 @@ struct NodeProcess {
     process: Option<Process>,
 }
 
-impl NodeProcess {
-    const fn new(directory: PathBuf, http: SocketAddr) -> Self {
-        Self { directory, http, founded: false, environment: Vec::new(), launcher: Vec::new(), process: None }
+impl Daemon {
+    const fn at(directory: PathBuf) -> Self {
+        Self { directory, environment: Vec::new(), launcher: Vec::new(), process: None }
+    }
+
+    /// Runs `program` with these words and the daemon's configuration. The log goes to the daemon's directory.
+    fn spawn(&self, name: String, program: &Path, words: [&str; 2], log: &str) -> Result<Process, LocalClusterError> {
+        let config = self.directory.join(CONFIG_FILE);
+        let mut line: Vec<&Path> = self.launcher.iter().map(Path::new).collect();
+        line.push(program);
+        line.extend(words.map(Path::new));
+        line.extend([Path::new("--config"), &config]);
+        Process::start_in(name, line[0], &line[1..], &self.directory.join(log), &self.environment)
     }
 }
 
@@ -136,41 +144,20 @@ impl LocalCluster {
     /// Client: the operator.
     pub const CLIENT_OPERATIONS: &str = "operations";
 
-    /// Returns a cluster whose daemons somebody else runs, so it must not be started. `url` may name several
-    /// coordinators, separated by commas, and `ca` verifies them.
-    pub(super) fn attach(
-        directory: PathBuf,
-        genesis: Genesis,
-        officers: Officers,
-        (hpki, jpki): (TrialHpki, TrialJpki),
-        clients: Vec<ClientIdentity>,
-        url: String,
-        ca: PathBuf,
-    ) -> Self {
-        let coordinators = vec![CoordinatorProcess::new(directory.clone(), url, ca)];
-        let (program, nodes) = (PathBuf::new(), BTreeMap::new());
-        Self { directory, program, genesis, officers, hpki, jpki, clients, nodes, coordinators }
-    }
-
     /// Starts every process that is not running.
     pub fn start(&mut self) -> Result<(), LocalClusterError> {
-        let stopped: Vec<NodeId> =
-            self.nodes.iter().filter(|(_, node)| node.process.is_none()).map(|(&id, _)| id).collect();
-        for id in stopped {
-            self.start_node(id)?;
-        }
+        let stopped = Vec::from_iter(self.nodes.keys().copied().filter(|id| self.node_process(*id).is_none()));
+        stopped.into_iter().try_for_each(|id| self.start_node(id))?;
         (0..self.coordinators.len()).try_for_each(|place| self.start_coordinator(place))
     }
 
     /// Starts the coordinator at this index. Does nothing if it is running or does not exist.
     pub fn start_coordinator(&mut self, place: usize) -> Result<(), LocalClusterError> {
-        let Some(CoordinatorProcess { directory, launcher, process: None, .. }) = self.coordinators.get(place) else {
-            return Ok(());
-        };
-        let (name, words) = (format!("coordinator {}", place + 1), [COORDINATOR_COMMAND, EXIT_WITH_STDIN]);
-        let process = self.spawn(name, &words, directory, LOG_FILE, &[], launcher)?;
-        if let Some(coordinator) = self.coordinators.get_mut(place) {
-            coordinator.process = Some(process);
+        if let Some(CoordinatorProcess { daemon, .. }) = self.coordinators.get_mut(place)
+            && daemon.process.is_none()
+        {
+            let (name, words) = (format!("coordinator {}", place + 1), [COORDINATOR_COMMAND, EXIT_WITH_STDIN]);
+            daemon.process = Some(daemon.spawn(name, &self.program, words, LOG_FILE)?);
         }
         Ok(())
     }
@@ -183,21 +170,24 @@ impl LocalCluster {
         Ok(files::update(&path, toml_text(&config).as_bytes(), MODE_PUBLIC)?)
     }
 
+    /// As [`Self::configure_node`], for every node.
+    pub fn configure_nodes(&self, change: impl Fn(&mut NodeConfig)) -> Result<(), LocalClusterError> {
+        self.nodes.keys().try_for_each(|id| self.configure_node(*id, &change))
+    }
+
     /// Gives the nodes' background work a normal priority, so that the user's other programs cannot starve it.
     pub fn share_the_machine(&self) -> Result<(), LocalClusterError> {
-        self.nodes.keys().try_for_each(|id| self.configure_node(*id, |config| config.background.normal_priority = true))
+        self.configure_nodes(|config| config.background.normal_priority = true)
     }
 
     /// Gives each node a journal beside its stores, and lets backups on that disk count.
     pub fn keep_journals(&self) -> Result<(), LocalClusterError> {
-        self.nodes.keys().try_for_each(|id| self.configure_node(*id, keep_journal))
+        self.configure_nodes(keep_journal)
     }
 
     /// Kills the coordinator at this index (SIGKILL). Does nothing if it is not running.
     pub fn kill_coordinator(&mut self, place: usize) {
-        if let Some(process) = self.coordinators.get_mut(place).and_then(|coordinator| coordinator.process.take()) {
-            process.kill();
-        }
+        drop(self.take_coordinator(place));
     }
 
     /// Starts a node that is not running, after founding its store if this is its first start.
@@ -206,20 +196,11 @@ impl LocalCluster {
     /// [`LocalClusterError::Spawn`], [`LocalClusterError::Ended`] or [`LocalClusterError::NoNode`].
     pub fn start_node(&mut self, id: NodeId) -> Result<(), LocalClusterError> {
         let node = self.nodes.get(&id).ok_or(LocalClusterError::NoNode { node: id })?;
-        let spawn = |word, log| {
-            self.spawn(
-                format!("node {id}"),
-                &[NODE_COMMAND, word],
-                &node.directory,
-                log,
-                &node.environment,
-                &node.launcher,
-            )
-        };
+        let spawn = |word, log| node.daemon.spawn(format!("node {id}"), &self.program, [NODE_COMMAND, word], log);
         // Only ever at the first start: a store that is missing later was lost.
         if !node.founded {
             // A store is made only with a journal. The node keeps one only if its own configuration says so.
-            let path = node.directory.join(CONFIG_FILE);
+            let path = node.daemon.directory.join(CONFIG_FILE);
             let own = files::read(&path, "configuration", CONFIG_BYTES_MAX)?;
             self.configure_node(id, keep_journal)?;
             let founded = spawn("found", FOUNDING_LOG_FILE).and_then(Process::finish);
@@ -229,26 +210,24 @@ impl LocalCluster {
         let process = spawn(EXIT_WITH_STDIN, LOG_FILE)?;
         if let Some(node) = self.nodes.get_mut(&id) {
             node.founded = true;
-            node.process = Some(process);
+            node.daemon.process = Some(process);
         }
         Ok(())
     }
 
     /// Kills every node at one instant, as a power cut would (SIGKILL).
     pub fn kill_all_nodes(&mut self) {
-        Process::kill_together(self.nodes.values_mut().filter_map(|node| node.process.take()).collect());
+        Process::kill_together(self.nodes.values_mut().filter_map(|node| node.daemon.process.take()).collect());
     }
 
     /// Kills a node as a power cut would (SIGKILL). Nothing happens to one that is not running.
     pub fn kill_node(&mut self, id: NodeId) {
-        if let Some(process) = self.nodes.get_mut(&id).and_then(|node| node.process.take()) {
-            process.kill();
-        }
+        drop(self.take_node(id));
     }
 
     /// Asks a node to shut down gracefully, and kills it after a timeout. Does nothing if it is not running.
     pub fn stop_node(&mut self, id: NodeId) {
-        if let Some(mut process) = self.nodes.get_mut(&id).and_then(|node| node.process.take()) {
+        if let Some(mut process) = self.take_node(id) {
             process.ask_to_stop();
             process.wait_stopped(Instant::now() + STOP_DEADLINE);
         }
@@ -257,30 +236,30 @@ impl LocalCluster {
     /// The process id of a node that is running.
     #[must_use]
     pub fn node_process(&self, id: NodeId) -> Option<u32> {
-        Some(self.nodes.get(&id)?.process.as_ref()?.id())
+        Some(self.nodes.get(&id)?.daemon.process.as_ref()?.id())
     }
 
     /// Returns the process id of the coordinator at this index, if it is running.
     #[must_use]
     pub fn coordinator_process(&self, place: usize) -> Option<u32> {
-        Some(self.coordinators.get(place)?.process.as_ref()?.id())
+        Some(self.coordinators.get(place)?.daemon.process.as_ref()?.id())
     }
 
     /// Waits for a node that was told to stop, and kills it after `deadline`. Returns its exit status if it exited by
     /// itself.
     pub fn node_ended(&mut self, id: NodeId, deadline: Duration) -> Option<ExitStatus> {
-        self.nodes.get_mut(&id)?.process.take()?.wait_stopped(Instant::now() + deadline)
+        self.take_node(id)?.wait_stopped(Instant::now() + deadline)
     }
 
     /// As [`Self::node_ended`], for the coordinator at this index.
     pub fn coordinator_ended(&mut self, place: usize, deadline: Duration) -> Option<ExitStatus> {
-        self.coordinators.get_mut(place)?.process.take()?.wait_stopped(Instant::now() + deadline)
+        self.take_coordinator(place)?.wait_stopped(Instant::now() + deadline)
     }
 
     /// Sets additional environment variables for a node, from its next start on.
     pub fn set_node_environment(&mut self, id: NodeId, environment: Vec<(OsString, OsString)>) {
         if let Some(node) = self.nodes.get_mut(&id) {
-            node.environment = environment;
+            node.daemon.environment = environment;
         }
     }
 
@@ -288,20 +267,20 @@ impl LocalCluster {
     /// That command must `exec` the daemon, as `ip netns exec` does.
     pub fn move_node(&mut self, id: NodeId, http: SocketAddr, launcher: Vec<OsString>) {
         if let Some(node) = self.nodes.get_mut(&id) {
-            (node.http, node.launcher) = (http, launcher);
+            (node.http, node.daemon.launcher) = (http, launcher);
         }
     }
 
     /// Sets the command that wraps the coordinator at this index, as [`Self::move_node`] does for a node.
     pub fn wrap_coordinator(&mut self, place: usize, launcher: Vec<OsString>) {
         if let Some(coordinator) = self.coordinators.get_mut(place) {
-            coordinator.launcher = launcher;
+            coordinator.daemon.launcher = launcher;
         }
     }
 
     /// The nodes whose processes were started and not killed.
     pub fn running(&self) -> impl Iterator<Item = NodeId> {
-        self.nodes.iter().filter(|(_, node)| node.process.is_some()).map(|(&id, _)| id)
+        self.nodes.iter().filter(|(_, node)| node.daemon.process.is_some()).map(|(&id, _)| id)
     }
 
     /// Waits until the coordinator answers and every running node is confirmed and sees one leader.
@@ -333,9 +312,8 @@ impl LocalCluster {
     /// # Errors
     /// As [`Self::start`] and [`Self::wait_ready`].
     pub async fn revive(&mut self, deadline: Duration) -> Result<(), LocalClusterError> {
-        let nodes = self.nodes.values_mut().map(|node| &mut node.process);
-        for process in nodes.chain(self.coordinators.iter_mut().map(|one| &mut one.process)) {
-            process.take_if(|process| process.check().is_err());
+        for daemon in self.daemons() {
+            daemon.process.take_if(|process| process.check().is_err());
         }
         self.start()?;
         self.wait_ready(deadline).await
@@ -346,7 +324,7 @@ impl LocalCluster {
     /// # Errors
     /// [`LocalClusterError::Ended`], or [`LocalClusterError::NoNode`] for one that was not started or was killed.
     pub fn check_node(&mut self, id: NodeId) -> Result<(), LocalClusterError> {
-        let process = self.nodes.get_mut(&id).and_then(|node| node.process.as_mut());
+        let process = self.nodes.get_mut(&id).and_then(|node| node.daemon.process.as_mut());
         process.ok_or(LocalClusterError::NoNode { node: id })?.check()
     }
 
@@ -357,16 +335,14 @@ impl LocalCluster {
 
     /// As [`Self::check_processes`], but these nodes may exit.
     pub fn check_processes_but(&mut self, but: &BTreeSet<NodeId>) -> Result<(), LocalClusterError> {
-        let nodes =
-            self.nodes.iter_mut().filter(|(id, _)| !but.contains(id)).filter_map(|(_, node)| node.process.as_mut());
-        nodes.chain(self.coordinators.iter_mut().filter_map(|one| one.process.as_mut())).try_for_each(Process::check)
+        let nodes = self.nodes.iter_mut().filter(|(id, _)| !but.contains(id)).map(|(_, node)| &mut node.daemon);
+        let daemons = nodes.chain(self.coordinators.iter_mut().map(|coordinator| &mut coordinator.daemon));
+        daemons.filter_map(|daemon| daemon.process.as_mut()).try_for_each(Process::check)
     }
 
     /// Asks every process to stop, and kills those that have not stopped after a while.
     pub fn stop(mut self) {
-        let nodes = self.nodes.values_mut().filter_map(|node| node.process.take());
-        let coordinators = self.coordinators.iter_mut().filter_map(|one| one.process.take());
-        let mut processes: Vec<Process> = coordinators.chain(nodes).collect();
+        let mut processes: Vec<Process> = self.daemons().filter_map(|daemon| daemon.process.take()).collect();
         processes.iter_mut().for_each(Process::ask_to_stop);
         let deadline = Instant::now() + STOP_DEADLINE;
         for process in processes {
@@ -377,7 +353,7 @@ impl LocalCluster {
     /// A client of the coordinator under one of the names in this type's constants.
     ///
     /// # Errors
-    /// [`LocalClusterError::File`] or [`LocalClusterError::Api`].
+    /// [`LocalClusterError::Connection`].
     ///
     /// # Panics
     /// For any other name.
@@ -396,7 +372,7 @@ impl LocalCluster {
         deadline: Duration,
     ) -> Result<ApiClient, LocalClusterError> {
         let coordinator = self.coordinators.get(coordinator).expect("one of the cluster's own coordinators");
-        self.identity(name).connect(&coordinator.url, &coordinator.ca, deadline)
+        Ok(self.identity(name).connection(&coordinator.url, &coordinator.ca, deadline).client()?)
     }
 
     /// Files of a client.
@@ -429,7 +405,7 @@ impl LocalCluster {
     /// Returns the directory with the configuration and identity of the coordinator at this index.
     #[must_use]
     pub fn coordinator_directory(&self, coordinator: usize) -> Option<&Path> {
-        self.coordinators.get(coordinator).map(|coordinator| coordinator.directory.as_path())
+        self.coordinators.get(coordinator).map(|coordinator| coordinator.daemon.directory.as_path())
     }
 
     /// Address of a node's `/metrics`, `/healthz` and `/readyz`.
@@ -456,31 +432,24 @@ impl LocalCluster {
         &self.directory
     }
 
-    pub(super) fn insert_node(&mut self, id: NodeId, directory: PathBuf, http: SocketAddr) {
-        self.nodes.insert(id, NodeProcess::new(directory, http));
+    /// Returns the program that runs the daemons.
+    #[must_use]
+    pub fn program(&self) -> &Path {
+        &self.program
     }
 
-    pub(super) fn take_node(&mut self, id: NodeId) {
-        self.nodes.remove(&id);
+    /// The coordinators, and then the nodes.
+    fn daemons(&mut self) -> impl Iterator<Item = &mut Daemon> {
+        let coordinators = self.coordinators.iter_mut().map(|coordinator| &mut coordinator.daemon);
+        coordinators.chain(self.nodes.values_mut().map(|node| &mut node.daemon))
     }
 
-    /// Runs `warifu` with these words and the configuration in `directory`, where its log goes too.
-    fn spawn(
-        &self,
-        name: String,
-        words: &[&str],
-        directory: &Path,
-        log: &str,
-        environment: &[(OsString, OsString)],
-        launcher: &[OsString],
-    ) -> Result<Process, LocalClusterError> {
-        let config = directory.join(CONFIG_FILE);
-        let mut line: Vec<&Path> = launcher.iter().map(Path::new).collect();
-        line.push(&self.program);
-        line.extend(words.iter().map(Path::new));
-        line.extend([Path::new("--config"), &config]);
-        let (program, arguments) = line.split_first().expect("the program is in it");
-        Process::start_in(name, program, arguments, &directory.join(log), environment)
+    fn take_node(&mut self, id: NodeId) -> Option<Process> {
+        self.nodes.get_mut(&id)?.daemon.process.take()
+    }
+
+    fn take_coordinator(&mut self, place: usize) -> Option<Process> {
+        self.coordinators.get_mut(place)?.daemon.process.take()
     }
 
     /// Returns the first unmet condition of readiness, if any.
@@ -494,10 +463,8 @@ impl LocalCluster {
                 Some(node) if node.confirmed => leaders.extend(node.leader),
                 Some(node) => return Some(format!("node {id} is not confirmed: {}", node.reasons.join("; "))),
                 None => {
-                    return Some(format!(
-                        "node {id} does not respond: {}",
-                        report.unreachable.as_deref().unwrap_or("no response")
-                    ));
+                    let reason = report.unreachable.as_deref().unwrap_or("no response");
+                    return Some(format!("node {id} does not respond: {reason}"));
                 }
             }
         }
@@ -517,20 +484,6 @@ impl LocalCluster {
         }
         None
     }
-}
-
-pub(super) fn make_node(
-    directory: &Path,
-    id: NodeId,
-    quic: SocketAddr,
-    http: SocketAddr,
-    roster: Option<PathBuf>,
-) -> Result<NodeEntry, LocalClusterError> {
-    let keys = directory.join("keys");
-    let entry = NodeKeys::init(&keys, id, &quic.to_string())
-        .map_err(|source| LocalClusterError::NodeKeys { node: id, source })?;
-    write_node_config(directory, id, quic, http, roster)?;
-    Ok(entry)
 }
 
 fn keep_journal(config: &mut NodeConfig) {

@@ -19,10 +19,8 @@ mod ports;
 mod process;
 mod readiness;
 mod registrar;
-mod sample;
 mod second_key;
 mod setup;
-mod sites;
 
 pub use clients::{ClientFiles, ClientIdentity};
 pub use desk::NewHolder;
@@ -31,14 +29,12 @@ pub use gateway::TrialGateway;
 pub use holder::{Holder, OpenSession};
 pub use load::{Load, LoadSummary, RATE, SECONDS_MAX, document_id, rounded};
 pub use load_generator::{Call, LoadGenerator};
-pub use local::{LocalCluster, LocalClusterOptions};
+pub use local::{LocalCluster, LocalClusterOptions, Sample, sign_sample, status_at};
 pub use officers::Officers;
 pub use ports::{check_port, free_addresses};
 pub use process::Process;
 pub use registrar::TrialRegistrar;
-pub use sample::{Sample, sign_sample};
 pub use setup::set_up;
-pub use sites::status_at;
 
 /// Hidden command of `warifu` that is the node daemon.
 pub const NODE_COMMAND: &str = "__node";

@@ -84,8 +84,8 @@ impl Process {
     }
 
     /// Kills it at once, as a power cut would (SIGKILL), and waits until it is gone.
-    pub fn kill(mut self) {
-        self.end();
+    pub fn kill(self) {
+        drop(self);
     }
 
     /// Kills several at one instant, as a power cut would (SIGKILL), and waits until they are gone.
@@ -94,7 +94,6 @@ impl Process {
             // Fails only when it has ended already.
             let _ = process.child.kill();
         }
-        processes.iter_mut().for_each(Self::end);
     }
 
     /// Asks it to stop, by ending its standard input.
@@ -110,20 +109,15 @@ impl Process {
                 ended => return ended.ok().flatten(),
             }
         }
-        self.end();
         None
-    }
-
-    fn end(&mut self) {
-        // Both fail only when it has ended already.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
 impl Drop for Process {
     fn drop(&mut self) {
-        self.end();
+        // Both fail only when it has ended already.
+        let _ = self.child.kill();
+        let _ = self.child.wait();
     }
 }
 

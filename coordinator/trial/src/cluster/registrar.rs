@@ -79,14 +79,6 @@ impl TrialRegistrar {
     /// Returns the connection of one of the cluster's clients to the registrar.
     #[must_use]
     pub fn connection(&self, cluster: &LocalCluster, client: &str) -> Connection {
-        let files = cluster.identity(client).files.clone();
-        Connection {
-            url: Some(self.url.clone()),
-            ca: Some(self.ca_file.clone()),
-            certificate: Some(files.certificate),
-            key: Some(files.key),
-            proxy: None,
-            timeout: REQUEST_DEADLINE,
-        }
+        cluster.identity(client).connection(&self.url, &self.ca_file, REQUEST_DEADLINE)
     }
 }

@@ -13,7 +13,9 @@ use warifu_setup::{
     ClientEntry, ClientRole, CoordinatorConfig, CoordinatorFiles, GENESIS_FILE, SETUP_FILE, client_key,
 };
 
-use super::{CONFIG_FILE, CoordinatorProcess, LocalCluster, LocalClusterOptions, NodeProcess, write_node_config};
+use super::{
+    CONFIG_FILE, CoordinatorProcess, Daemon, LocalCluster, LocalClusterOptions, NodeProcess, write_node_config,
+};
 use crate::cluster::clients::{ClientFiles, ClientIdentity};
 use crate::cluster::error::LocalClusterError;
 use crate::cluster::officers::{Officers, PASSPHRASE_FILE};
@@ -171,7 +173,7 @@ impl Layout<'_> {
         let mut directory = self.take(&format!("site-{id}/keys"), &format!("node-{id}/keys"))?;
         directory.pop();
         write_node_config(&directory, id, quic, http, None)?;
-        Ok((id, NodeProcess::new(directory, http)))
+        Ok((id, NodeProcess { daemon: Daemon::at(directory), http, founded: false }))
     }
 
     fn coordinator(
@@ -190,7 +192,7 @@ impl Layout<'_> {
         let (config, directory) =
             (CoordinatorConfig { name: &parse(&name), listen, metrics, files, clients }, self.0.join(home));
         files::write_new(&directory.join(CONFIG_FILE), config.to_string().as_bytes(), MODE_PUBLIC)?;
-        Ok(CoordinatorProcess::new(directory, format!("https://{listen}"), ca))
+        Ok(CoordinatorProcess { daemon: Daemon::at(directory), url: format!("https://{listen}"), ca })
     }
 }
 

@@ -14,7 +14,9 @@ use warifu_node::disk::config::NodeConfig;
 use warifu_setup::{GENESIS_FILE, client_key};
 
 use super::founding::{CLIENTS, CRL_LOADER};
-use super::{CONFIG_BYTES_MAX, CONFIG_FILE, CoordinatorProcess, LOG_FILE, LocalCluster, NodeProcess, POLL_INTERVAL};
+use super::{
+    CONFIG_BYTES_MAX, CONFIG_FILE, CoordinatorProcess, Daemon, LOG_FILE, LocalCluster, NodeProcess, POLL_INTERVAL,
+};
 use crate::cluster::clients::{ClientFiles, ClientIdentity};
 use crate::cluster::error::LocalClusterError;
 use crate::cluster::officers::{Officers, PASSPHRASE_FILE};
@@ -61,7 +63,7 @@ impl LocalCluster {
             let home = directory.join(format!("node-{}", node.id));
             let listen = NodeConfig::from_toml(&config(&home)?)?.listen;
             [listen.quic, listen.http].into_iter().try_for_each(check_port)?;
-            nodes.insert(node.id, NodeProcess { founded: true, ..NodeProcess::new(home, listen.http) });
+            nodes.insert(node.id, NodeProcess { daemon: Daemon::at(home), http: listen.http, founded: true });
         }
         let home = directory.join("coordinator");
         let Addresses { metrics, https } = toml::from_str(&config(&home)?)
@@ -86,12 +88,10 @@ impl LocalCluster {
             jpki: TrialJpki::load(&directory.join(JPKI_DIRECTORY))?,
             clients,
             nodes,
-            coordinators: vec![CoordinatorProcess::new(home, url, ca)],
+            coordinators: vec![CoordinatorProcess { daemon: Daemon::at(home), url, ca }],
         };
         // A cluster of 0.5.0 lacks the setting.
-        for id in cluster.nodes.keys() {
-            cluster.configure_node(*id, |config| config.node.allow_unprotected_memory = true)?;
-        }
+        cluster.configure_nodes(|config| config.node.allow_unprotected_memory = true)?;
         Ok(cluster)
     }
 }

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use warifu_client::files;
 use warifu_node::daemon::admin::{self, AdminReply, AdminRequest};
+use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::NodeId;
 use warifu_protocol::wire::NodeStatus;
 
-use super::error::LocalClusterError;
-use super::local::{LocalCluster, make_node, write_toml};
-use super::ports::free_addresses;
+use super::{Daemon, LocalCluster, NodeProcess, write_node_config, write_toml};
+use crate::cluster::error::LocalClusterError;
+use crate::cluster::ports::free_addresses;
 
 impl LocalCluster {
     /// Returns the path to which `warifu roster export` should write, and from which added nodes read the roster.
@@ -45,17 +46,18 @@ impl LocalCluster {
         let directory = self.node_directory(id);
         let &[quic, http] = free_addresses(2)?.as_slice() else { unreachable!("as many addresses as were asked for") };
         files::make_directory(&directory)?;
-        let entry = make_node(&directory, id, quic, http, Some(Path::new("..").join(ROSTER_FILE)))?;
+        let entry = NodeKeys::init(&directory.join("keys"), id, &quic.to_string())
+            .map_err(|source| LocalClusterError::NodeKeys { node: id, source })?;
+        write_node_config(&directory, id, quic, http, Some(Path::new("..").join(ROSTER_FILE)))?;
         let file = directory.join("entry.toml");
         write_toml(&file, &entry)?;
-        self.insert_node(id, directory, http);
+        self.nodes.insert(id, NodeProcess { daemon: Daemon::at(directory), http, founded: false });
         Ok(file)
     }
 
     /// Kills a node that an order has removed, and forgets it. Its files are kept.
     pub fn forget_node(&mut self, id: NodeId) {
-        self.kill_node(id);
-        self.take_node(id);
+        self.nodes.remove(&id);
     }
 }
 

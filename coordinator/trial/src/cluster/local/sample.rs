@@ -1,5 +1,6 @@
 //! The first signature of a cluster that a trial set-up has prepared and somebody else runs.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -16,14 +17,14 @@ use warifu_protocol::wire::ObjectRef;
 use warifu_protocol::{CredentialId, DocumentKind, Name, ObjectVersion, OrderCommand, SubjectFields};
 use warifu_setup::{ClientRole, GENESIS_FILE, Mode, SETUP_FILE, Setup, client_key};
 
-use super::clients::{ClientFiles, ClientIdentity};
-use super::desk::NewHolder;
-use super::error::LocalClusterError;
-use super::holder::Holder;
-use super::local::{LocalCluster, write_toml};
-use super::officers::{Officers, PASSPHRASE_FILE};
-use super::readiness::{POLL_DEADLINE, cannot_sign, lacks_nodes, wait_for};
-use super::setup::{HPKI_DIRECTORY, HTTPS_CA_FILE, JPKI_DIRECTORY, officer_file, open_officer};
+use super::{CoordinatorProcess, Daemon, LocalCluster, write_toml};
+use crate::cluster::clients::{ClientFiles, ClientIdentity};
+use crate::cluster::desk::NewHolder;
+use crate::cluster::error::LocalClusterError;
+use crate::cluster::holder::Holder;
+use crate::cluster::officers::{Officers, PASSPHRASE_FILE};
+use crate::cluster::readiness::{POLL_DEADLINE, cannot_sign, lacks_nodes, wait_for};
+use crate::cluster::setup::{HPKI_DIRECTORY, HTTPS_CA_FILE, JPKI_DIRECTORY, officer_file, open_officer};
 use crate::pki::{TrialHpki, TrialJpki};
 
 /// The doctor's directory. It gets this name only when the enrolment is complete.
@@ -105,7 +106,8 @@ pub async fn sign_sample(
     Ok(Sample { credential, signer, suite, prescription, trust, agent: home.join(AGENT_FILE) })
 }
 
-/// Opens the trial's directory, and returns the cluster with a facility of its first platform.
+/// Opens the trial's directory, and returns the cluster with a facility of its first platform. Somebody else runs its
+/// daemons, so it must not be started.
 fn attach(directory: &Path, urls: &[String]) -> Result<(LocalCluster, Name), LocalClusterError> {
     if ![SETUP_FILE, GENESIS_FILE, PASSPHRASE_FILE].iter().all(|name| directory.join(name).exists()) {
         return Err(LocalClusterError::NoTrial { path: directory.to_owned() });
@@ -136,10 +138,19 @@ fn attach(directory: &Path, urls: &[String]) -> Result<(LocalCluster, Name), Loc
         files: setup.officers.keys().map(|name| officer_file(directory, name)).collect(),
         passphrase_file: directory.join(PASSPHRASE_FILE),
     };
-    let cas = (TrialHpki::load(&directory.join(HPKI_DIRECTORY))?, TrialJpki::load(&directory.join(JPKI_DIRECTORY))?);
     let url = if urls.is_empty() { setup.urls().join(",") } else { urls.join(",") };
-    let ca = directory.join(HTTPS_CA_FILE);
-    let cluster = LocalCluster::attach(directory.to_owned(), genesis, officers, cas, vec![desk, clinic], url, ca);
+    let (daemon, ca) = (Daemon::at(directory.to_owned()), directory.join(HTTPS_CA_FILE));
+    let cluster = LocalCluster {
+        directory: directory.to_owned(),
+        program: PathBuf::new(),
+        genesis,
+        officers,
+        hpki: TrialHpki::load(&directory.join(HPKI_DIRECTORY))?,
+        jpki: TrialJpki::load(&directory.join(JPKI_DIRECTORY))?,
+        clients: vec![desk, clinic],
+        nodes: BTreeMap::new(),
+        coordinators: vec![CoordinatorProcess { daemon, url, ca }],
+    };
     Ok((cluster, facility.expect("a checked set-up file has no platform without facilities")))
 }
 
