@@ -79,7 +79,11 @@ impl CommonOptions {
 
 impl ClusterOptions {
     pub(crate) fn program(&self) -> anyhow::Result<PathBuf> {
-        self.program.clone().map_or_else(|| std::env::current_exe().context("cannot find the path of this binary"), Ok)
+        let Some(program) = &self.program else {
+            return std::env::current_exe().context("cannot find the path of this binary");
+        };
+        // Commands run in other directories. A name that is no file is left to the search in `PATH`.
+        Ok(program.canonicalize().unwrap_or_else(|_| program.clone()))
     }
 }
 

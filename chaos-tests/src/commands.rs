@@ -1,4 +1,6 @@
-//! Runs `warifu` and `warifu-node` as a user does: as processes, judged by exit code and output.
+//! Runs `warifu` and the daemons' commands as a user does: as processes, judged by exit code and output.
+//!
+//! A line is split at its spaces, so it names files by their paths from the directory in which it runs.
 
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Output, Stdio};
@@ -7,131 +9,111 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use tokio::process::Command;
 use warifu_measure::Memory;
-use warifu_protocol::OfficerRole;
+use warifu_protocol::{NodeId, OfficerRole};
 use warifu_trial::cluster::{LocalCluster, NODE_COMMAND};
 
 use crate::command::WARIFU_COMMAND;
 
-/// A shell with the cluster's genesis and the CA desk's connection in its environment.
-#[derive(Debug, Clone)]
-pub(crate) struct Commands {
-    pub(crate) program: PathBuf,
-    environment: Vec<(&'static str, PathBuf)>,
-    url: String,
-    passphrase: PathBuf,
-    officers: Vec<(OfficerRole, PathBuf)>,
+/// Prepares a line that begins with a daemon's hidden command, in that daemon's directory.
+pub(crate) fn at_daemon(cluster: &LocalCluster, directory: &Path, line: &str) -> Command {
+    in_directory(Command::new(cluster.program()), directory, line)
 }
 
-impl Commands {
-    pub(crate) fn of(cluster: &LocalCluster, program: &Path) -> Self {
-        let files = &cluster.identity(LocalCluster::CLIENT_CA).files;
-        let environment = vec![
-            ("WARIFU_GENESIS", cluster.genesis_file()),
-            ("WARIFU_CA", cluster.ca_file()),
-            ("XDG_STATE_HOME", cluster.directory().join("desk-state")),
-            ("WARIFU_CERT", files.certificate.clone()),
-            ("WARIFU_KEY", files.key.clone()),
-        ];
-        let officers = &cluster.officers;
-        let keys = officers.keys.iter().map(|key| key.officer().role).zip(officers.files.iter().cloned()).collect();
-        Self {
-            program: program.to_owned(),
-            environment,
-            url: cluster.url(),
-            passphrase: officers.passphrase_file.clone(),
-            officers: keys,
-        }
-    }
+/// Prepares `warifu-node LINE` in a site's directory.
+pub(crate) fn at_site(cluster: &LocalCluster, site: NodeId, line: &str) -> Command {
+    at_daemon(cluster, &cluster.node_directory(site), &format!("{NODE_COMMAND} {line}"))
+}
 
-    /// What `warifu ARGUMENTS` prints, which must succeed.
-    pub(crate) async fn warifu(&self, arguments: &[&str]) -> anyhow::Result<String> {
-        self.must(self.prefix(), arguments).await
-    }
+/// Prepares `warifu LINE` at the CA's desk, which is the cluster's directory.
+pub(crate) fn at_desk(cluster: &LocalCluster, line: &str) -> Command {
+    with_desk(Command::new(cluster.program()), cluster, &warifu_line(cluster, line))
+}
 
-    /// Prepares `warifu LINE` in the cluster's directory.
-    pub(crate) fn in_directory(&self, cluster: &LocalCluster, line: &str) -> Command {
-        let mut process = Command::new(&self.program);
-        process.args(self.prefix()).args(line.split(' ')).current_dir(cluster.directory());
-        process
-            .envs(self.environment.iter().cloned())
-            .env("WARIFU_API", &self.url)
-            .stdin(Stdio::null())
-            .kill_on_drop(true);
-        process
-    }
+/// As [`at_desk`] for `warifu audit`, with a security officer's key.
+pub(crate) fn audit(cluster: &LocalCluster, line: &str) -> Command {
+    let mut command = at_desk(cluster, &format!("audit {line} --officer"));
+    command.args(key_files(cluster, OfficerRole::SecurityOfficer).next());
+    command.arg("--passphrase-file").arg(&cluster.officers.passphrase_file);
+    command
+}
 
-    /// As [`Self::in_directory`] for `warifu audit`, with a security officer's key.
-    pub(crate) fn audit(&self, cluster: &LocalCluster, line: &str) -> Command {
-        let mut process = self.in_directory(cluster, &format!("audit {line} --officer"));
-        process.args(self.keys(OfficerRole::SecurityOfficer).next()).arg("--passphrase-file").arg(&self.passphrase);
-        process
-    }
+/// Returns what `warifu LINE` prints at the desk. It must succeed.
+pub(crate) async fn warifu(cluster: &LocalCluster, line: &str) -> anyhow::Result<String> {
+    must_succeed(&mut nice(cluster, &warifu_line(cluster, line)), line).await
+}
 
-    fn prefix(&self) -> Option<&str> {
-        std::env::current_exe().is_ok_and(|own| own == self.program).then_some(WARIFU_COMMAND)
-    }
+/// The same of `warifu-node LINE`.
+pub(crate) async fn warifu_node(cluster: &LocalCluster, line: &str) -> anyhow::Result<String> {
+    must_succeed(&mut nice(cluster, &format!("{NODE_COMMAND} {line}")), line).await
+}
 
-    /// The same of `warifu-node ARGUMENTS`.
-    pub(crate) async fn node(&self, arguments: &[&str]) -> anyhow::Result<String> {
-        self.must(Some(NODE_COMMAND), arguments).await
-    }
+/// Runs `warifu LINE`, which the two officers of this role approve at once.
+pub(crate) async fn approved(cluster: &LocalCluster, role: OfficerRole, line: &str) -> anyhow::Result<String> {
+    must_succeed(approval(cluster, line).arg("--approve-with").args(key_files(cluster, role)), line).await
+}
 
-    /// `warifu ARGUMENTS`, approved at once by two officers of this role.
-    pub(crate) async fn approved(&self, role: OfficerRole, arguments: &[&str]) -> anyhow::Result<String> {
-        let keys = self.keys(role).map(text).collect::<anyhow::Result<Vec<_>>>()?;
-        let approval = ["--yes", "--passphrase-file", text(&self.passphrase)?, "--approve-with"];
-        self.warifu(&[arguments, &approval, &keys].concat()).await
+/// Has each security officer in turn run `warifu LINE`, which approves a file.
+pub(crate) async fn approve_in_turn(cluster: &LocalCluster, line: &str) -> anyhow::Result<()> {
+    for key in key_files(cluster, OfficerRole::SecurityOfficer) {
+        must_succeed(approval(cluster, line).arg("--key").arg(key), line).await?;
     }
+    Ok(())
+}
 
-    /// `warifu ARGUMENTS` for an order that needs the security officers and sites: written to `file`, approved,
-    /// consented to at each of these sockets, and submitted.
-    pub(crate) async fn consented(
-        &self,
-        arguments: &[&str],
-        file: &Path,
-        sockets: &[PathBuf],
-    ) -> anyhow::Result<String> {
-        let order = text(file)?;
-        self.warifu(&[arguments, &["--order-out", order]].concat()).await?;
-        for key in self.keys(OfficerRole::SecurityOfficer) {
-            let (key, passphrase) = (text(key)?, text(&self.passphrase)?);
-            self.warifu(&[
-                "officer",
-                "approve",
-                "--order",
-                order,
-                "--key",
-                key,
-                "--yes",
-                "--passphrase-file",
-                passphrase,
-            ])
-            .await?;
-        }
-        for socket in sockets {
-            self.node(&["admin", "--socket", text(socket)?, "consent", "--order", order, "--yes"]).await?;
-        }
-        self.warifu(&["officer", "submit", "--order", order]).await
+/// Writes the order of `warifu LINE` to `file`, has the security officers approve and these sites consent, and submits it.
+pub(crate) async fn consented(cluster: &LocalCluster, line: &str, file: &str, sites: &[NodeId]) -> anyhow::Result<()> {
+    warifu(cluster, &format!("{line} --order-out {file}")).await?;
+    approve_in_turn(cluster, &format!("officer approve --order {file}")).await?;
+    for site in sites {
+        let consent = format!("admin --socket node-{site}/data/admin.sock consent --order {file} --yes");
+        warifu_node(cluster, &consent).await?;
     }
+    warifu(cluster, &format!("officer submit --order {file}")).await.map(drop)
+}
 
-    pub(crate) fn keys(&self, role: OfficerRole) -> impl Iterator<Item = &Path> {
-        self.officers.iter().filter(move |(of, _)| *of == role).map(|(_, key)| key.as_path())
-    }
+pub(crate) fn key_files(cluster: &LocalCluster, role: OfficerRole) -> impl Iterator<Item = &PathBuf> {
+    let officers = cluster.officers.keys.iter().zip(&cluster.officers.files);
+    officers.filter(move |(key, _)| key.officer().role == role).map(|(_, file)| file)
+}
 
-    async fn must(&self, command: Option<&str>, arguments: &[&str]) -> anyhow::Result<String> {
-        let Output { status, stdout, stderr } = self.run(command, arguments).await?;
-        let (out, err) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
-        ensure!(status.success(), "`{}` exited with {:?}: {out}{err}", arguments.join(" "), status.code());
-        Ok(out.into_owned())
-    }
+fn approval(cluster: &LocalCluster, line: &str) -> Command {
+    let mut command = nice(cluster, &warifu_line(cluster, line));
+    command.args(["--yes", "--passphrase-file"]).arg(&cluster.officers.passphrase_file);
+    command
+}
 
-    /// At the lowest priority: in service people's commands run on machines of their own, and take nothing from sites.
-    pub(crate) async fn run(&self, command: Option<&str>, arguments: &[&str]) -> anyhow::Result<Output> {
-        let mut process = Command::new("nice");
-        process.args(["-n", "19"]).arg(&self.program).args(command).args(arguments);
-        process.envs(self.environment.iter().cloned()).env("WARIFU_API", &self.url);
-        process.stdin(Stdio::null()).kill_on_drop(true).output().await.context("cannot start the command")
-    }
+/// This program is `warifu` only under its hidden command.
+fn warifu_line(cluster: &LocalCluster, line: &str) -> String {
+    let is_this_program = std::env::current_exe().is_ok_and(|own| own == cluster.program());
+    if is_this_program { format!("{WARIFU_COMMAND} {line}") } else { line.to_owned() }
+}
+
+/// At the lowest priority: in service people's commands run on machines of their own, and take nothing from sites.
+fn nice(cluster: &LocalCluster, line: &str) -> Command {
+    let mut command = Command::new("nice");
+    command.args(["-n", "19"]).arg(cluster.program());
+    with_desk(command, cluster, line)
+}
+
+/// Puts the cluster's genesis and the desk's connection into the environment.
+fn with_desk(mut command: Command, cluster: &LocalCluster, line: &str) -> Command {
+    let files = &cluster.identity(LocalCluster::CLIENT_CA).files;
+    command.env("WARIFU_API", cluster.url()).env("WARIFU_CA", cluster.ca_file());
+    command.env("WARIFU_CERT", &files.certificate).env("WARIFU_KEY", &files.key);
+    command.env("WARIFU_GENESIS", cluster.genesis_file()).env("XDG_STATE_HOME", cluster.directory().join("desk-state"));
+    in_directory(command, cluster.directory(), line)
+}
+
+fn in_directory(mut command: Command, directory: &Path, line: &str) -> Command {
+    command.args(line.split_whitespace()).current_dir(directory).stdin(Stdio::null()).kill_on_drop(true);
+    command
+}
+
+async fn must_succeed(command: &mut Command, line: &str) -> anyhow::Result<String> {
+    let Output { status, stdout, stderr } = command.output().await.context("cannot start the command")?;
+    let (out, err) = (String::from_utf8_lossy(&stdout), String::from_utf8_lossy(&stderr));
+    ensure!(status.success(), "`{line}` exited with {:?}: {out}{err}", status.code());
+    Ok(out.into_owned())
 }
 
 /// What a command took.
@@ -145,20 +127,14 @@ pub(crate) struct Cost {
 pub(crate) async fn watch(command: &mut Command, helper: Option<u32>) -> anyhow::Result<(ExitStatus, Cost)> {
     const POLL: Duration = Duration::from_millis(10);
     let (since, mut peak_bytes) = (Instant::now(), 0);
-    let mut child = command.stdin(Stdio::null()).kill_on_drop(true).spawn()?;
+    let mut child = command.spawn()?;
     loop {
         if let Some(status) = child.try_wait()? {
-            return Ok((
-                status,
-                Cost { seconds: since.elapsed().as_secs_f64(), peak_megabytes: peak_bytes as f64 / 1e6 },
-            ));
+            let seconds = since.elapsed().as_secs_f64();
+            return Ok((status, Cost { seconds, peak_megabytes: peak_bytes as f64 / 1e6 }));
         }
         let memories = child.id().into_iter().chain(helper).flat_map(Memory::of);
         peak_bytes = memories.fold(peak_bytes, |peak, memory| memory.peak_bytes.max(peak));
         tokio::time::sleep(POLL).await;
     }
-}
-
-pub(crate) fn text(path: &Path) -> anyhow::Result<&str> {
-    path.to_str().with_context(|| format!("{} is not UTF-8", path.display()))
 }

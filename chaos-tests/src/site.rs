@@ -1,6 +1,6 @@
 //! Operations on nodes and their keys: bulk enrolment, loss and replacement of a disk, repair and refresh.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -10,15 +10,16 @@ use warifu_api::limits::CREDENTIALS_PAGE_MAX;
 use warifu_api::{ApiClient, ApiError, CredentialView};
 use warifu_client::clock::now;
 use warifu_desk::crl::crl_command;
-use warifu_node::daemon::admin::AdminReply;
+use warifu_node::disk::config::NodeConfig;
 use warifu_pki::CertificateSerial;
 use warifu_protocol::limits::DAY_MILLIS;
-use warifu_protocol::wire::CredentialState;
+use warifu_protocol::wire::{CredentialState, NodeStatus};
 use warifu_protocol::{CredentialId, Enrolment, Epoch, NodeId, OfficerRole, OrderCommand, SubjectFields};
-use warifu_trial::cluster::{LocalCluster, NODE_COMMAND, NewHolder, Process};
+use warifu_testkit::Wait;
+use warifu_trial::cluster::{EXIT_WITH_STDIN, LocalCluster, NODE_COMMAND, NewHolder, Process, status_at};
 
 use crate::command::Progress;
-use crate::commands::{Commands, text};
+use crate::commands::{approved, consented, warifu, warifu_node};
 use crate::nodes::{POLL, metric};
 
 /// How often all credentials are listed, once a node has counted what it lacks, and before.
@@ -31,8 +32,10 @@ const ANSWER_DEADLINE: Duration = Duration::from_secs(15);
 const ORDERED_MAX: usize = 2;
 /// Time for consensus and all nodes to follow a changed roster.
 pub(crate) const FOLLOW_DEADLINE: Duration = Duration::from_secs(120);
-/// What a node's data and keys are called once they are lost.
+/// What a node's data directory is called once it is lost.
 const LOST: &str = "lost-data";
+/// The directory of its keys after that.
+const NEW_KEYS: &str = "keys-2";
 
 /// Whoever has bulk work done, and how long it may take.
 pub(crate) struct Bulk<'a> {
@@ -144,19 +147,14 @@ impl Bulk<'_> {
 }
 
 /// Makes RSA keys with certificates, and imports them with one command. Returns that command's keys per second.
-pub(crate) async fn import_rsa_keys(
-    cluster: &LocalCluster,
-    commands: &Commands,
-    name: &str,
-    keys: u32,
-) -> anyhow::Result<f64> {
+pub(crate) async fn import_rsa_keys(cluster: &LocalCluster, name: &str, keys: u32) -> anyhow::Result<f64> {
     let directory = cluster.directory().join(name);
     std::fs::create_dir(&directory)?;
     // One after the other, since the cluster may sign meanwhile.
     let deposit = |number| anyhow::Ok(cluster.deposit_second_key(&directory, &format!("{name}-{number}"))?);
     tokio::task::block_in_place(|| (0..keys).try_for_each(deposit))?;
     let begun = Instant::now();
-    commands.approved(OfficerRole::SecurityOfficer, &["credential", "import", "--rsa-key", text(&directory)?]).await?;
+    approved(cluster, OfficerRole::SecurityOfficer, &format!("credential import --rsa-key {name}")).await?;
     Ok(f64::from(keys) / begun.elapsed().as_secs_f64())
 }
 
@@ -182,138 +180,94 @@ pub(crate) fn lose_disk(cluster: &mut LocalCluster, node: NodeId) -> anyhow::Res
 
 /// Brings a site that lost its disk back on an empty store with new keys, by order, with the commands that the runbook
 /// gives.
-pub(crate) async fn replace_store(cluster: &mut LocalCluster, commands: &Commands, node: NodeId) -> anyhow::Result<()> {
-    let directory = cluster.node_directory(node);
-    let address = cluster.genesis().node(node).context("a founder")?.address.clone();
-    let (data, keys, genesis, id) =
-        (directory.join("data"), directory.join("keys-2"), cluster.genesis_file(), node.to_string());
-    let (data, keys, genesis) = (text(&data)?, text(&keys)?, text(&genesis)?);
-    let init = ["init", "--replace", data, "--genesis", genesis, "--dir", keys, "--id", &id, "--address", &address];
-    let entry = commands.node(&init).await?;
-    let file = directory.join("replacement.toml");
-    std::fs::write(&file, entry)?;
-    let replace = ["roster", "replace-store", text(&file)?];
-    commands.consented(&replace, &directory.join("replace.json"), &consenting_sites(cluster).await?).await?;
-    export_roster(cluster, commands).await?;
-    let (config, before) = (directory.join("config.toml"), directory.join("config-before.toml"));
-    let text = std::fs::read_to_string(&config)?;
-    std::fs::write(before, &text)?;
-    let changed = text.replace("keys = \"keys\"", "keys = \"keys-2\"\nroster = \"../roster.json\"");
-    ensure!(changed != text, "the configuration in {} is not as expected", config.display());
-    std::fs::write(config, changed)?;
+pub(crate) async fn replace_store(cluster: &mut LocalCluster, node: NodeId) -> anyhow::Result<()> {
+    let address = &cluster.genesis().node(node).context("a founder")?.address;
+    let paths = format!("--replace node-{node}/data --genesis genesis.toml --dir node-{node}/{NEW_KEYS}");
+    let entry = warifu_node(cluster, &format!("init {paths} --id {node} --address {address}")).await?;
+    std::fs::write(cluster.node_directory(node).join("replacement.toml"), entry)?;
+    let replace = format!("roster replace-store node-{node}/replacement.toml");
+    consented(cluster, &replace, &format!("replace-{node}.json"), &consenting_sites(cluster).await?).await?;
+    export_roster(cluster).await?;
+    cluster.configure_node(node, |config| {
+        config.node.keys = NEW_KEYS.into();
+        config.node.roster = Some("../roster.json".into());
+    })?;
     cluster.start_node(node)?;
     Ok(())
 }
 
-/// Returns the admin sockets of t confirmed nodes. Another fault may have stopped or cut off the rest.
-async fn consenting_sites(cluster: &LocalCluster) -> anyhow::Result<Vec<PathBuf>> {
+/// Returns t confirmed nodes. Another fault may have stopped or cut off the rest.
+async fn consenting_sites(cluster: &LocalCluster) -> anyhow::Result<Vec<NodeId>> {
     let needed = usize::from(cluster.genesis().body().threshold.0);
-    let end = Instant::now() + FOLLOW_DEADLINE;
+    let wait = Wait::at_most(FOLLOW_DEADLINE).every(POLL);
     loop {
-        let mut sockets = Vec::new();
+        let mut sites = Vec::new();
         for site in cluster.running() {
             if cluster.node_status(site).await.is_some_and(|status| status.confirmed) {
-                sockets.push(cluster.admin_socket(site));
+                sites.push(site);
             }
-            if sockets.len() == needed {
-                return Ok(sockets);
+            if sites.len() == needed {
+                return Ok(sites);
             }
         }
-        ensure!(Instant::now() < end, "only {} of {needed} sites can consent", sockets.len());
-        tokio::time::sleep(POLL).await;
+        wait.pause().await.with_context(|| format!("only {} of {needed} sites can consent", sites.len()))?;
     }
 }
 
 /// Takes a further site in, with the consent of `t` others.
-pub(crate) async fn add_site(
-    cluster: &mut LocalCluster,
-    commands: &Commands,
-    node: NodeId,
-    consenting: &[NodeId],
-) -> anyhow::Result<()> {
-    let entry = cluster.add_site(node)?;
-    let order = cluster.directory().join(format!("add-{node}.json"));
-    let sockets: Vec<PathBuf> = consenting.iter().map(|site| cluster.admin_socket(*site)).collect();
-    commands.consented(&["roster", "add-node", text(&entry)?], &order, &sockets).await?;
-    export_roster(cluster, commands).await?;
+pub(crate) async fn add_site(cluster: &mut LocalCluster, node: NodeId, consenting: &[NodeId]) -> anyhow::Result<()> {
+    cluster.add_site(node)?;
+    let add = format!("roster add-node node-{node}/entry.toml");
+    consented(cluster, &add, &format!("add-{node}.json"), consenting).await?;
+    export_roster(cluster).await?;
     cluster.start_node(node)?;
     Ok(())
 }
 
 /// Takes a site out, with the consent of `t` others, and ends its process.
-pub(crate) async fn remove_site(
-    cluster: &mut LocalCluster,
-    commands: &Commands,
-    node: NodeId,
-    consenting: &[NodeId],
-) -> anyhow::Result<()> {
-    let order = cluster.directory().join(format!("remove-{node}.json"));
-    let sockets: Vec<PathBuf> = consenting.iter().map(|site| cluster.admin_socket(*site)).collect();
-    commands.consented(&["roster", "remove-node", &node.to_string()], &order, &sockets).await?;
+pub(crate) async fn remove_site(cluster: &mut LocalCluster, node: NodeId, consenting: &[NodeId]) -> anyhow::Result<()> {
+    consented(cluster, &format!("roster remove-node {node}"), &format!("remove-{node}.json"), consenting).await?;
     cluster.forget_node(node);
-    export_roster(cluster, commands).await
+    export_roster(cluster).await
 }
 
-async fn export_roster(cluster: &LocalCluster, commands: &Commands) -> anyhow::Result<()> {
-    commands.warifu(&["roster", "export", "--out", text(&cluster.roster_file())?]).await.map(drop)
+async fn export_roster(cluster: &LocalCluster) -> anyhow::Result<()> {
+    warifu(cluster, "roster export --out roster.json").await.map(drop)
 }
 
-/// What became of a disk that was lost and found again.
-#[derive(Debug)]
-pub(crate) struct OldDisk {
-    /// What the node said, in its own words.
-    pub(crate) words: String,
-    /// Whether the process ended by itself.
-    pub(crate) ended: bool,
-    pub(crate) shares_given: u64,
-    pub(crate) confirmed: bool,
-}
-
-/// Starts a node on its old disk with its old keys, beside the cluster, and watches it for `time`.
-pub(crate) async fn start_old_disk(
-    cluster: &LocalCluster,
-    commands: &Commands,
-    node: NodeId,
-    time: Duration,
-) -> anyhow::Result<OldDisk> {
+/// Starts a node on its lost disk with its old keys, beside the cluster, and watches it for `time`. It must stay
+/// unconfirmed, give no share and say why. Returns what became of it.
+pub(crate) async fn start_old_disk(cluster: &LocalCluster, node: NodeId, time: Duration) -> anyhow::Result<String> {
     let directory = cluster.node_directory(node);
-    let before = std::fs::read_to_string(directory.join("config-before.toml"))?;
-    let mut old = before.replace("data = \"data\"", &format!("data = \"{LOST}\""));
-    for address in cluster_addresses(&before) {
-        old = old.replace(&address, "127.0.0.1:0");
-    }
+    let mut old = NodeConfig::from_toml(&std::fs::read_to_string(directory.join("config.toml"))?)?;
+    (old.node.data, old.node.keys, old.node.roster) = (LOST.into(), "keys".into(), None);
+    old.listen.quic.set_port(0);
+    old.listen.http.set_port(0);
     let (config, log) = (directory.join("config-old.toml"), directory.join("log-old"));
-    std::fs::write(&config, old)?;
-    let name = format!("node {node} on its old disk");
-    let arguments = [NODE_COMMAND.as_ref(), "--config".as_ref(), config.as_path(), "--exit-with-stdin".as_ref()];
-    let mut process = Process::start(name, &commands.program, &arguments, &log)?;
-    let socket = directory.join(LOST).join("admin.sock");
-    let status_arguments = ["admin", "--socket", text(&socket)?, "status"];
-    let mut disk = OldDisk { words: String::new(), ended: false, shares_given: 0, confirmed: false };
-    let end = Instant::now() + time;
+    std::fs::write(&config, toml::to_string_pretty(&old)?)?;
+    let arguments = [NODE_COMMAND.as_ref(), "--config".as_ref(), config.as_path(), EXIT_WITH_STDIN.as_ref()];
+    let mut process = Process::start(format!("node {node} on its old disk"), cluster.program(), &arguments, &log)?;
+    let (end, mut words) = (Instant::now() + time, String::new());
     while Instant::now() < end {
         if let Err(ended) = process.check() {
-            disk.ended = true;
-            disk.words = ended.to_string();
-            break;
+            return Ok(format!("it exited: {ended}"));
         }
-        let said = commands.run(Some(NODE_COMMAND), &status_arguments).await?;
-        if let Ok(AdminReply::Status(status)) = serde_json::from_slice(&said.stdout) {
-            disk.confirmed |= status.confirmed;
-            disk.shares_given = disk.shares_given.max(status.shares_given);
-            disk.words = status.reasons.join("; ");
+        if let Some(status) = status_at(&directory.join(LOST).join("admin.sock")).await {
+            check_old_disk(node, &status)?;
+            words = status.reasons.join("; ");
         }
         tokio::time::sleep(POLL).await;
     }
-    process.kill();
-    Ok(disk)
+    let is_told = words.contains("do not admit this node");
+    ensure!(is_told, "node {node} on its old disk does not report why it is refused: {words}");
+    Ok(format!("it stayed up, unconfirmed: {words}"))
 }
 
-/// The addresses on which a configuration listens.
-fn cluster_addresses(config: &str) -> BTreeSet<String> {
-    let values =
-        config.lines().filter_map(|line| line.split_once(" = ")).filter(|(key, _)| matches!(*key, "quic" | "http"));
-    values.map(|(_, value)| value.trim_matches('"').to_owned()).collect()
+/// Fails if a node that runs on an old disk has been confirmed, or has signed.
+pub(crate) fn check_old_disk(node: NodeId, status: &NodeStatus) -> anyhow::Result<()> {
+    ensure!(!status.confirmed, "node {node} was confirmed on its old disk");
+    ensure!(status.shares_given == 0, "node {node} gave {} signature shares on its old disk", status.shares_given);
+    Ok(())
 }
 
 async fn credentials(client: &ApiClient) -> anyhow::Result<Vec<CredentialView>> {
@@ -355,15 +309,4 @@ fn needs_shares(view: &CredentialView) -> bool {
 pub(crate) fn numbered_holder(word: &str, number: u64) -> anyhow::Result<NewHolder> {
     let subject = SubjectFields::new("JP", None, "TRIAL Ishi", format!("{}-{number:06}", word.to_uppercase()))?;
     Ok(NewHolder { holder: format!("{word}-{number}").parse()?, subject })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_addresses_of_a_configuration_are_those_that_it_listens_on() {
-        let text = "[node]\nid = 3\n[listen]\nquic = \"127.0.0.1:20001\"\nhttp = \"127.0.0.1:20002\"\n";
-        assert_eq!(cluster_addresses(text), ["127.0.0.1:20001", "127.0.0.1:20002"].map(str::to_owned).into());
-    }
 }

@@ -11,7 +11,6 @@ use warifu_protocol::{NodeId, OrderCommand};
 use warifu_testkit::proxy::{Faults, Mesh, Party, SLOW_BITS_PER_SECOND};
 
 use crate::command::Progress;
-use crate::commands::Commands;
 use crate::fixture::{Fixture, NODES};
 use crate::nodes::{POLL, founders, leader_first, metric, until_confirmed};
 use crate::raft_lines::Options;
@@ -84,7 +83,6 @@ const STEPS: [(&str, Step); 8] = [
 struct Trial {
     fixture: Fixture,
     mesh: Mesh,
-    commands: Commands,
     link: Link,
     site: NodeId,
     crl_bytes: u32,
@@ -92,15 +90,14 @@ struct Trial {
 
 impl Trial {
     async fn start(directory: &Path, link: Link, crl_bytes: u32, seed: u64) -> anyhow::Result<Self> {
-        let program = &std::env::current_exe()?;
-        let mut cluster = Fixture::found(directory, program, NODES).await?;
+        let mut cluster = Fixture::found(directory, &std::env::current_exe()?, NODES).await?;
         let mesh = lay(&mut cluster, 1, None, seed).await?;
         for node in founders(&cluster) {
             cluster.configure_node(node, |config| config.raft.snapshot_entries = SNAPSHOT_ENTRIES)?;
         }
         let mut fixture = Fixture::open(cluster).await?;
-        let (commands, site) = (Commands::of(&fixture.cluster, program), leader_first(&mut fixture.cluster).await?[1]);
-        let trial = Self { fixture, mesh, commands, link, site, crl_bytes };
+        let site = leader_first(&mut fixture.cluster).await?[1];
+        let trial = Self { fixture, mesh, link, site, crl_bytes };
         trial.put_behind_link(site);
         Ok(trial)
     }
@@ -142,7 +139,7 @@ impl Trial {
             Step::Snapshot => {
                 lose_disk(&mut self.fixture.cluster, site)?;
                 self.fill_log().await?;
-                replace_store(&mut self.fixture.cluster, &self.commands, site).await?;
+                replace_store(&mut self.fixture.cluster, site).await?;
                 began = Instant::now();
                 until_confirmed(&mut self.fixture.cluster, site, POLL).await?;
                 ensure!(self.has_installed_snapshot()?, "it was sent the log and no snapshot");

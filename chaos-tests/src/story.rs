@@ -7,7 +7,6 @@ use anyhow::ensure;
 use tokio::time::{Instant, sleep};
 use warifu_protocol::{CredentialId, Epoch, NodeId};
 
-use crate::commands::Commands;
 use crate::fixture::Fixture;
 use crate::load::{Attempts, Load, NUMBERS_SPENT};
 use crate::report::Report;
@@ -20,15 +19,14 @@ const QUIET: Duration = Duration::from_secs(5);
 
 pub(crate) struct Story<'a> {
     pub(crate) fixture: Fixture,
-    pub(crate) commands: Commands,
     report: &'a mut Report,
     /// The name, beginning and end of each step so far.
     steps: Vec<(String, Instant, Instant)>,
 }
 
 impl<'a> Story<'a> {
-    pub(crate) const fn new(fixture: Fixture, commands: Commands, report: &'a mut Report) -> Self {
-        Self { fixture, commands, report, steps: Vec::new() }
+    pub(crate) const fn new(fixture: Fixture, report: &'a mut Report) -> Self {
+        Self { fixture, report, steps: Vec::new() }
     }
 
     /// Does the steps while the loads go on. Every document must be signed.
@@ -100,7 +98,7 @@ impl<'a> Story<'a> {
             return Ok(());
         }
         let import = async |story: &mut Self| {
-            let rate = site::import_rsa_keys(&story.fixture.cluster, &story.commands, "second", count).await?;
+            let rate = site::import_rsa_keys(&story.fixture.cluster, "second", count).await?;
             Ok(format!("one command imports {rate:.1} a second"))
         };
         self.step(&format!("make and import {count} RSA keys"), import).await
@@ -110,7 +108,7 @@ impl<'a> Story<'a> {
     /// refreshed.
     pub(crate) async fn readmit(&mut self, node: NodeId, epochs: &BTreeMap<CredentialId, Epoch>) -> anyhow::Result<()> {
         let admit = async |story: &mut Self| {
-            site::replace_store(&mut story.fixture.cluster, &story.commands, node).await?;
+            site::replace_store(&mut story.fixture.cluster, node).await?;
             story.fixture.cluster.wait_ready(FOLLOW_DEADLINE).await?;
             Ok("confirmed under new keys".to_owned())
         };

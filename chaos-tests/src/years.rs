@@ -22,7 +22,7 @@ use warifu_threshold::rsa::KeySize;
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::command::{ClusterOptions, Progress};
-use crate::commands::{Commands, text};
+use crate::commands::{approved, warifu};
 use crate::fixture::{Fixture, NODES, THRESHOLD, document_id};
 use crate::key_queue::approve_again;
 use crate::ledger::{self, Extent};
@@ -97,8 +97,7 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
         }
         fixture.take_rsa_doctor().await?;
         loads.push(fixture.start_load(rsa_rate).await?);
-        let commands = Commands::of(&fixture.cluster, &program);
-        Story::new(fixture, commands, report).run(loads, async |story| live(story, options).await).await
+        Story::new(fixture, report).run(loads, async |story| live(story, options).await).await
     };
     Ok(Report::of(PROGRESS, work).await)
 }
@@ -125,7 +124,10 @@ async fn live(story: &mut Story<'_>, options: &Options) -> anyhow::Result<()> {
     story.step("order a next key for a physician who is signing", order).await?;
     let next = &next.context("the step has ordered a key")?;
     story.readmit(loser, &epochs).await?;
-    let find = async |story: &mut Story<'_>| story.find_old_disk(loser, Duration::from_secs(options.old_disk)).await;
+    let find = async |story: &mut Story<'_>| {
+        let end = site::start_old_disk(&story.fixture.cluster, loser, Duration::from_secs(options.old_disk)).await?;
+        Ok(format!("no signature share; {end}"))
+    };
     story.step(&format!("node {loser}'s lost disk is found and started"), find).await?;
 
     story.step("hand a renewed card over", async |story| story.hand_over().await).await?;
@@ -141,7 +143,7 @@ async fn live(story: &mut Story<'_>, options: &Options) -> anyhow::Result<()> {
     // The last site has spent its day's KEK rotation on the former key. The rotation after a refresh allows another.
     let refresh = async |story: &mut Story<'_>| {
         let epochs = story.bulk(1).epochs().await?;
-        story.commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
+        approved(&story.fixture.cluster, OfficerRole::SecurityOfficer, "credential refresh-all").await?;
         story.refreshed(&epochs, NODES.into()).await
     };
     story.step("refresh every key, by one order of two security officers", refresh).await?;
@@ -162,7 +164,7 @@ async fn replace_site(story: &mut Story<'_>, leaver: NodeId, comer: NodeId) -> a
     let consenting: Vec<NodeId> = staying.take(THRESHOLD.into()).collect();
     let epochs = story.bulk(1).epochs().await?;
     let take_out = async |story: &mut Story<'_>| {
-        site::remove_site(&mut story.fixture.cluster, &story.commands, leaver, &consenting).await?;
+        site::remove_site(&mut story.fixture.cluster, leaver, &consenting).await?;
         story.fixture.cluster.wait_ready(FOLLOW_DEADLINE).await?;
         Ok(format!("the nodes are {}", story.without(leaver).await?.join(", ")))
     };
@@ -170,7 +172,7 @@ async fn replace_site(story: &mut Story<'_>, leaver: NodeId, comer: NodeId) -> a
     let name = "the keys that it held are refreshed without an order, which makes its shares useless";
     story.step(name, async |story| story.refreshed(&epochs, usize::from(NODES) - 1).await).await?;
     let take_in = async |story: &mut Story<'_>| {
-        site::add_site(&mut story.fixture.cluster, &story.commands, comer, &consenting).await?;
+        site::add_site(&mut story.fixture.cluster, comer, &consenting).await?;
         story.fixture.cluster.wait_ready(FOLLOW_DEADLINE).await?;
         story.repaired(comer).await
     };
@@ -231,22 +233,20 @@ impl Story<'_> {
         let mut session = condemned.log_in(cluster, &file, KeyKind::Ed25519, 10).await?;
         let signed = session.sign(sample::prescription(&document_id()), DocumentKind::Prescription).await;
         signed.context("the key must sign before its revocation")?;
-        let receipts = cluster.directory().join("revoked.json");
-        let revoke = ["credential", "revoke", &condemned.credential.to_string(), "--receipts", text(&receipts)?];
-        self.commands.approved(OfficerRole::Operator, &revoke).await?;
+        let revoke = format!("credential revoke {} --receipts revoked.json", condemned.credential);
+        approved(cluster, OfficerRole::Operator, &revoke).await?;
         let refused = session.sign(sample::prescription(&document_id()), DocumentKind::Prescription).await;
         let refusal = refused.err().context("it signed after its revocation was acknowledged")?;
-        let proof = self.verified(&receipts).await?;
+        let proof = self.verified("revoked.json").await?;
         let (given, needed) = (proof.nodes.len(), proof.needed);
         ensure!(given >= needed, "the receipts prove too little: {proof:?}");
         Ok(format!("receipts: {given} verified offline, {needed} needed\nits next document: {refusal:#}"))
     }
 
     async fn destroy(&self, condemned: &Holder) -> anyhow::Result<String> {
-        let certificate = self.fixture.cluster.directory().join("destroyed.json");
-        let destroy = ["credential", "destroy", &condemned.credential.to_string(), "--receipts", text(&certificate)?];
-        self.commands.approved(OfficerRole::SecurityOfficer, &destroy).await?;
-        let proof = self.verified(&certificate).await?;
+        let destroy = format!("credential destroy {} --receipts destroyed.json", condemned.credential);
+        approved(&self.fixture.cluster, OfficerRole::SecurityOfficer, &destroy).await?;
+        let proof = self.verified("destroyed.json").await?;
         let (gone, level) = (proof.gone.len(), &proof.level);
         ensure!(
             proof.not_gone.is_empty() && gone == usize::from(NODES),
@@ -256,21 +256,9 @@ impl Story<'_> {
     }
 
     /// Verifies a file of receipts without the cluster: only the genesis and the exported roster are read.
-    async fn verified(&self, receipts: &std::path::Path) -> anyhow::Result<Proof> {
-        let (genesis, roster) = (self.fixture.cluster.genesis_file(), self.fixture.cluster.roster_file());
-        let verify =
-            ["receipts", "verify", text(receipts)?, "--genesis", text(&genesis)?, "--roster", text(&roster)?, "--json"];
-        let said = self.commands.warifu(&verify).await?;
+    async fn verified(&self, receipts: &str) -> anyhow::Result<Proof> {
+        let verify = format!("receipts verify {receipts} --genesis genesis.toml --roster roster.json --json");
+        let said = warifu(&self.fixture.cluster, &verify).await?;
         serde_json::from_str(&said).with_context(|| format!("the output is not the expected JSON: {said}"))
-    }
-
-    async fn find_old_disk(&self, node: NodeId, time: Duration) -> anyhow::Result<String> {
-        let disk = site::start_old_disk(&self.fixture.cluster, &self.commands, node, time).await?;
-        ensure!(!disk.confirmed, "the node on its old disk was confirmed");
-        ensure!(disk.shares_given == 0, "the node on its old disk gave {} signature shares", disk.shares_given);
-        let is_told = disk.ended || disk.words.contains("do not admit this node");
-        ensure!(is_told, "the node on its old disk does not report why it is refused: {}", disk.words);
-        let end = if disk.ended { "it exited" } else { "it stayed up, unconfirmed" };
-        Ok(format!("no signature share; {end}: {}", disk.words))
     }
 }

@@ -7,13 +7,11 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use warifu_protocol::NodeId;
 use warifu_testkit::Wait;
-use warifu_trial::cluster::NODE_COMMAND;
 
-use super::programs::words_of;
+use super::programs::{output_of, words_of};
 use super::stage::Stage;
+use crate::commands::at_site;
 
-const BACK_UP: [&str; 8] = [NODE_COMMAND, "backup", "--config", "config.toml", "--to", "backup", "--keys-to", "saved"];
-const ROTATE: [&str; 5] = [NODE_COMMAND, "admin", "--socket", "data/admin.sock", "rotate-kek"];
 /// Time for every site to store a point.
 const POINT_DEADLINE: Duration = Duration::from_secs(120);
 
@@ -40,7 +38,8 @@ pub(super) async fn make_first(stage: &Stage) -> anyhow::Result<()> {
     }
     let first = back_up_until(stage, "a daily point", |files| files.iter().any(|file| file.is_daily())).await?;
     for site in stage.nodes() {
-        let output = stage.programs.run(&stage.cluster().node_directory(site), &ROTATE, Vec::new()).await?;
+        let output =
+            output_of(&mut at_site(stage.cluster(), site, "admin --socket data/admin.sock rotate-kek")).await?;
         ensure!(output.status.success(), "site {site} does not rotate its KEK: {}", words_of(&output));
     }
     let is_replaced = |files: &[&PointFile]| files.iter().all(|file| file.is_daily() || !first.contains(file));
@@ -67,8 +66,8 @@ async fn back_up_until(
 pub(super) async fn back_up_all(stage: &Stage) -> anyhow::Result<Vec<String>> {
     let mut refusals = Vec::new();
     for site in stage.nodes() {
-        let environment = stage.machine(site)?.environment(Vec::new());
-        let output = stage.programs.run(&stage.cluster().node_directory(site), &BACK_UP, environment).await?;
+        let mut backup = at_site(stage.cluster(), site, "backup --config config.toml --to backup --keys-to saved");
+        let output = output_of(backup.envs(stage.machine(site)?.environment(Vec::new()))).await?;
         if !output.status.success() {
             refusals.push(format!("the backup of site {site} failed: {}", words_of(&output)));
         }

@@ -97,7 +97,7 @@ async fn start_agent(stage: &Stage, name: &str, holders: &[Holder]) -> anyhow::R
     let arguments = [WARIFU_COMMAND, "terminal", "serve", "--config"].map(Path::new);
     let arguments = [arguments.as_slice(), &[&file]].concat();
     let mut process =
-        Process::start(format!("the agent for {name}"), stage.programs.path(), &arguments, &directory.join("log"))?;
+        Process::start(format!("the agent for {name}"), stage.cluster().program(), &arguments, &directory.join("log"))?;
     let (token_file, wait) = (config.state.join(TOKENS_DIRECTORY).join("ehr.token"), Wait::at_most(START_DEADLINE));
     while !token_file.exists() || TcpStream::connect(address).await.is_err() {
         process.check()?;

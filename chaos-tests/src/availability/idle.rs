@@ -7,7 +7,6 @@ use anyhow::Context as _;
 use tokio::time::sleep;
 
 use super::goals::IdleCost;
-use super::programs::Programs;
 use super::stage::Stage;
 use crate::nodes::processor_time;
 use crate::report::Report;
@@ -18,14 +17,14 @@ const SETTLE: Duration = Duration::from_secs(20);
 /// Measures both clusters over the same seconds, so that the machine's other work disturbs them alike.
 pub(super) async fn measure(
     directory: &Path,
-    programs: &Programs,
-    baseline: Option<&Programs>,
+    program: &Path,
+    baseline: Option<&Path>,
     length: Duration,
     report: &mut Report,
 ) -> anyhow::Result<()> {
-    let stage = Stage::set(&directory.join("idle"), programs, None).await?;
+    let stage = Stage::set(&directory.join("idle"), program, None).await?;
     let other = match baseline {
-        Some(programs) => Some(Stage::set(&directory.join("idle-baseline"), programs, None).await?),
+        Some(program) => Some(Stage::set(&directory.join("idle-baseline"), program, None).await?),
         None => None,
     };
     sleep(SETTLE).await;

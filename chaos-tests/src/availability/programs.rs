@@ -1,10 +1,9 @@
 //! The programs under test, which may be of another version than this one.
 
-use std::ffi::OsString;
 use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
-use std::process::{Output, Stdio};
+use std::process::Output;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -17,21 +16,17 @@ const NAMES: [&str; 3] = ["warifu", "warifu-node", "warifu-coordinator"];
 /// Longer than a drain or a backup of a few keys takes.
 const COMMAND_DEADLINE: Duration = Duration::from_secs(90);
 
-/// One program that is each of the three, by the hidden command in its first argument, as `chaos` is.
-#[derive(Debug, Clone)]
-pub(super) struct Programs(PathBuf);
-
-impl Programs {
-    /// Takes the programs in a directory, or else this one. The script that chooses among them goes to `script`.
-    pub(super) fn new(directory: Option<&Path>, script: &Path) -> anyhow::Result<Self> {
-        let Some(directory) = directory else { return Ok(Self(std::env::current_exe()?)) };
-        for name in NAMES {
-            ensure!(directory.join(name).is_file(), "{} has no program `{name}`", directory.display());
-        }
-        // Through a link, so that no path has to be quoted for the shell.
-        symlink(directory.canonicalize()?, script.with_extension("d"))?;
-        let text = format!(
-            r#"#!/bin/sh
+/// Returns one program that is each of the three in a directory, by the hidden command in its first argument, as `chaos`
+/// is. It is written to `script`. Without a directory it is this program.
+pub(super) fn combine(directory: Option<&Path>, script: &Path) -> anyhow::Result<PathBuf> {
+    let Some(directory) = directory else { return Ok(std::env::current_exe()?) };
+    for name in NAMES {
+        ensure!(directory.join(name).is_file(), "{} has no program `{name}`", directory.display());
+    }
+    // Through a link, so that no path has to be quoted for the shell.
+    symlink(directory.canonicalize()?, script.with_extension("d"))?;
+    let text = format!(
+        r#"#!/bin/sh
 command=$1; shift
 case $command in
 {NODE_COMMAND}) exec "$0.d/warifu-node" "$@" ;;
@@ -43,28 +38,16 @@ case $command in
 esac
 exit 2
 "#
-        );
-        fs::write(script, text)?;
-        fs::set_permissions(script, fs::Permissions::from_mode(0o700))?;
-        Ok(Self(script.canonicalize()?))
-    }
+    );
+    fs::write(script, text)?;
+    fs::set_permissions(script, fs::Permissions::from_mode(0o700))?;
+    Ok(script.canonicalize()?)
+}
 
-    pub(super) fn path(&self) -> &Path {
-        &self.0
-    }
-
-    /// Runs a command in a daemon's directory, whatever its exit code.
-    pub(super) async fn run(
-        &self,
-        directory: &Path,
-        arguments: &[&str],
-        environment: Vec<(OsString, OsString)>,
-    ) -> anyhow::Result<Output> {
-        let mut command = Command::new(&self.0);
-        command.args(arguments).current_dir(directory).envs(environment).stdin(Stdio::null()).kill_on_drop(true);
-        let output = tokio::time::timeout(COMMAND_DEADLINE, command.output()).await;
-        Ok(output.with_context(|| format!("`{}` does not end", arguments.join(" ")))??)
-    }
+/// Runs a command to its end, whatever its exit code.
+pub(super) async fn output_of(command: &mut Command) -> anyhow::Result<Output> {
+    let output = tokio::time::timeout(COMMAND_DEADLINE, command.output()).await;
+    Ok(output.with_context(|| format!("{:?} does not end", command.as_std()))??)
 }
 
 /// What a command printed, in one line.

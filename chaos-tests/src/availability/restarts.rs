@@ -8,26 +8,25 @@ use anyhow::{Context as _, ensure};
 use rustix::process::Signal;
 use tokio::task::block_in_place;
 use warifu_testkit::Wait;
-use warifu_trial::cluster::{COORDINATOR_COMMAND, NODE_COMMAND};
+use warifu_trial::cluster::{COORDINATOR_COMMAND, LocalCluster, NODE_COMMAND};
 
-use super::programs::{Programs, words_of};
+use super::programs::{output_of, words_of};
 use super::stage::{COORDINATORS, Stage};
+use crate::commands::at_daemon;
 use crate::torment::signal_process;
 
 /// `drain` may refuse until the process before has caught up.
 const DRAIN_DEADLINE: Duration = Duration::from_secs(60);
 const DRAIN_PAUSE: Duration = Duration::from_secs(1);
 const STOP_DEADLINE: Duration = Duration::from_secs(30);
-const DRAIN_NODE: [&str; 5] = [NODE_COMMAND, "admin", "--socket", "data/admin.sock", "drain"];
-const DRAIN_COORDINATOR: [&str; 4] = [COORDINATOR_COMMAND, "drain", "--config", "config.toml"];
 
 /// Returns what was unusual.
 pub(super) async fn restart_all(stage: &mut Stage) -> anyhow::Result<Vec<String>> {
     let mut notes = Vec::new();
     for node in stage.nodes() {
-        let directory = stage.cluster().node_directory(node);
-        notes.extend(drain(&stage.programs, &directory, &DRAIN_NODE, "a node").await?);
         let cluster = &mut stage.fixture.cluster;
+        let line = format!("{NODE_COMMAND} admin --socket data/admin.sock drain");
+        notes.extend(drain(cluster, &cluster.node_directory(node), &line, "a node").await?);
         signal_process(cluster.node_process(node).context("the node runs")?, Signal::TERM)?;
         let ended = block_in_place(|| cluster.node_ended(node, STOP_DEADLINE));
         notes.extend(unclean(&format!("node {node}"), ended));
@@ -35,9 +34,10 @@ pub(super) async fn restart_all(stage: &mut Stage) -> anyhow::Result<Vec<String>
         stage.until_green().await?;
     }
     for place in 0..COORDINATORS.into() {
-        let directory = stage.cluster().coordinator_directory(place).context("there are so many coordinators")?;
-        notes.extend(drain(&stage.programs, directory, &DRAIN_COORDINATOR, "a coordinator").await?);
         let cluster = &mut stage.fixture.cluster;
+        let directory = cluster.coordinator_directory(place).context("there are so many coordinators")?;
+        let line = format!("{COORDINATOR_COMMAND} drain --config config.toml");
+        notes.extend(drain(cluster, directory, &line, "a coordinator").await?);
         signal_process(cluster.coordinator_process(place).context("the coordinator runs")?, Signal::TERM)?;
         let ended = block_in_place(|| cluster.coordinator_ended(place, STOP_DEADLINE));
         notes.extend(unclean(&format!("coordinator {}", place + 1), ended));
@@ -49,13 +49,13 @@ pub(super) async fn restart_all(stage: &mut Stage) -> anyhow::Result<Vec<String>
 }
 
 /// Repeats the command until it allows the stop. Returns a note if it is missing, or has refused at first.
-async fn drain(programs: &Programs, directory: &Path, command: &[&str], whom: &str) -> anyhow::Result<Option<String>> {
-    if !programs.run(directory, &[command, &["--help"]].concat(), Vec::new()).await?.status.success() {
+async fn drain(cluster: &LocalCluster, directory: &Path, line: &str, whom: &str) -> anyhow::Result<Option<String>> {
+    if !output_of(at_daemon(cluster, directory, line).arg("--help")).await?.status.success() {
         return Ok(Some(format!("these programs cannot drain {whom}, so it got a plain stop")));
     }
     let (wait, mut note) = (Wait::at_most(DRAIN_DEADLINE).every(DRAIN_PAUSE), None);
     loop {
-        let output = programs.run(directory, command, Vec::new()).await?;
+        let output = output_of(&mut at_daemon(cluster, directory, line)).await?;
         if output.status.success() {
             return Ok(note);
         }

@@ -10,7 +10,7 @@ use super::clinic::Clinic;
 use super::faults::{Struck, strike};
 use super::goals::{Measured, Requests};
 use super::options::Options;
-use super::programs::Programs;
+use super::programs::combine;
 use super::rows::{Fault, Row};
 use super::stage::Stage;
 use super::{backups, idle};
@@ -29,8 +29,8 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
     let mut directory = options.common.working_directory(PROGRESS)?;
     directory.disable_cleanup(options.keep);
     let directory = directory.path();
-    let programs = Programs::new(options.programs.as_deref(), &directory.join("programs"))?;
-    let baseline = options.idle_baseline.as_deref().map(|path| Programs::new(Some(path), &directory.join("baseline")));
+    let program = combine(options.programs.as_deref(), &directory.join("programs"))?;
+    let baseline = options.idle_baseline.as_deref().map(|path| combine(Some(path), &directory.join("baseline")));
     let baseline = baseline.transpose()?;
     let rows: Vec<(String, Option<Fault>)> = match options.busy_minutes {
         Some(minutes) => vec![(format!("busy-{minutes}-minutes"), Some(Fault::BusyMachine))],
@@ -43,10 +43,10 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
         for (name, fault) in &rows {
             report.section(name);
             let outcome = match fault {
-                Some(fault) => measure(*fault, &directory.join(name), &programs, options, report).await,
+                Some(fault) => measure(*fault, &directory.join(name), &program, options, report).await,
                 None => {
                     let length = Duration::from_secs(options.idle_seconds);
-                    idle::measure(directory, &programs, baseline.as_ref(), length, report).await
+                    idle::measure(directory, &program, baseline.as_deref(), length, report).await
                 }
             };
             // The other rows have clusters of their own.
@@ -65,11 +65,11 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
 async fn measure(
     fault: Fault,
     directory: &Path,
-    programs: &Programs,
+    program: &Path,
     options: &Options,
     report: &mut Report,
 ) -> anyhow::Result<()> {
-    let mut stage = Stage::set(directory, programs, Some(fault)).await?;
+    let mut stage = Stage::set(directory, program, Some(fault)).await?;
     let clinic = Clinic::open(&stage, options.rate).await?;
     if fault == Fault::Clocks {
         backups::make_first(&stage).await?;

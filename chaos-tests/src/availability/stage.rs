@@ -10,7 +10,6 @@ use warifu_testkit::Wait;
 use warifu_testkit::proxy::Mesh;
 use warifu_trial::cluster::LocalCluster;
 
-use super::programs::Programs;
 use super::rows::Fault;
 use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::half_faults::{ClientLink, Lights, Machine};
@@ -23,7 +22,6 @@ const GREEN_DEADLINE: Duration = Duration::from_secs(90);
 
 pub(super) struct Stage {
     pub(super) fixture: Fixture,
-    pub(super) programs: Programs,
     pub(super) lights: Lights,
     machines: BTreeMap<NodeId, Machine>,
     pub(super) mesh: Option<Mesh>,
@@ -33,9 +31,9 @@ pub(super) struct Stage {
 
 impl Stage {
     /// Starts a cluster whose nodes keep journals, and whose doctor has an RSA key.
-    pub(super) async fn set(directory: &Path, programs: &Programs, fault: Option<Fault>) -> anyhow::Result<Self> {
+    pub(super) async fn set(directory: &Path, program: &Path, fault: Option<Fault>) -> anyhow::Result<Self> {
         std::fs::create_dir(directory)?;
-        let options = Fixture::options(&directory.join("cluster"), programs.path(), NODES, THRESHOLD);
+        let options = Fixture::options(&directory.join("cluster"), program, NODES, THRESHOLD);
         let mut cluster = Fixture::found_with(options, COORDINATORS).await?;
         let (mut machines, mut mesh, mut client_link) = (BTreeMap::new(), None, None);
         match fault {
@@ -55,7 +53,7 @@ impl Stage {
         let lights = Lights::of(&cluster)?;
         let mut fixture = Fixture::open(cluster).await?;
         fixture.take_rsa_doctor().await?;
-        let stage = Self { fixture, programs: programs.clone(), lights, machines, mesh, client_link };
+        let stage = Self { fixture, lights, machines, mesh, client_link };
         stage.until_green().await?;
         Ok(stage)
     }

@@ -22,7 +22,7 @@ use warifu_trial::cluster::LocalCluster;
 use super::audit_history::{ENTRIES_PER_HOLDER, HOLDERS_PER_FACILITY, History, SIGNATURES_PER_HOLDER};
 use super::measuring::{disk_megabytes, medians};
 use super::{Bench, PROGRESS};
-use crate::commands::{Commands, Cost, watch};
+use crate::commands::{Cost, at_desk, audit, watch};
 use crate::fixture::Fixture;
 use crate::nodes::{STEP_DEADLINE, start_stopped, until_confirmed};
 use crate::report::Report;
@@ -72,7 +72,6 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
 /// A cluster whose first node has a log of so many days.
 struct Log {
     fixture: Fixture,
-    commands: Commands,
     history: History,
     days: u64,
 }
@@ -81,14 +80,14 @@ impl Log {
     /// Founds a cluster, writes the days into the node's log, and waits for their index.
     async fn write(bench: &Bench, holders: u32, days: u64) -> anyhow::Result<Self> {
         let mut fixture = bench.start(&days.to_string()).await?;
-        let (commands, cluster) = (bench.commands(&fixture), &mut fixture.cluster);
+        let cluster = &mut fixture.cluster;
         PROGRESS.tell(&format!("writing and indexing {days} days"))?;
         let history = History { cluster: cluster.genesis().cluster(), holders, start: now().minus((days + 1) * DAY) };
         block_in_place(|| cluster.stop_node(NODE));
         history.write(&cluster.node_directory(NODE).join("data"), NODE, days).await?;
         start_stopped(cluster).await?;
         find_a_day(cluster, &history, days - 1).await?;
-        let log = Self { fixture, commands, history, days };
+        let log = Self { fixture, history, days };
         // The first search builds the copy's index.
         log.search_the_copy().await?;
         Ok(log)
@@ -137,13 +136,13 @@ impl Log {
             "audit search --kind signature --csv --archive node-{NODE}/data/archive --index index --holder {holder} \
              --from {start} --to {end} --waive coverage"
         );
-        Ok(self.export(self.commands.in_directory(&self.fixture.cluster, &line), 1).await?.seconds)
+        Ok(self.export(at_desk(&self.fixture.cluster, &line), 1).await?.seconds)
     }
 
     /// Returns the peak megabytes of the command that exports all signatures.
     async fn export_all(&self) -> anyhow::Result<f64> {
         let line = format!("search --kind signature --csv --limit {}", self.logins() * ENTRIES_PER_HOLDER);
-        Ok(self.export(self.commands.audit(&self.fixture.cluster, &line), self.logins()).await?.peak_megabytes)
+        Ok(self.export(audit(&self.fixture.cluster, &line), self.logins()).await?.peak_megabytes)
     }
 
     /// Runs a search, which must print the signatures of so many logins.
@@ -158,10 +157,10 @@ impl Log {
 
     /// Replaces the node's disk, and returns the seconds from the return of its old archive until a search is complete.
     async fn lose_and_restore(&mut self) -> anyhow::Result<f64> {
-        let Self { fixture: Fixture { cluster, .. }, commands, history, days } = self;
+        let Self { fixture: Fixture { cluster, .. }, history, days } = self;
         let day = *days - 1;
         let lost = site::lose_disk(cluster, NODE)?;
-        site::replace_store(cluster, commands, NODE).await?;
+        site::replace_store(cluster, NODE).await?;
         cluster.wait_ready(STEP_DEADLINE).await?;
         let without = search_a_day(&open_auditor(cluster).await?, history, day).await?;
         let is_named = without.coverage.unheard.iter().any(|unheard| unheard.log == LogId { node: NODE, store: 0 });

@@ -12,7 +12,7 @@ const BATCH: u32 = 128;
 
 pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
     let mut fixture = bench.start("cluster").await?;
-    let (load, commands) = (fixture.start_load(bench.sizes.rate).await?, bench.commands(&fixture));
+    let load = fixture.start_load(bench.sizes.rate).await?;
     let steps = async |story: &mut Story<'_>| {
         story.quiet(bench.period()).await?;
         story.enrol(bench.sizes.size, BATCH).await?;
@@ -23,5 +23,5 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
         story.readmit(loser, &epochs).await?;
         story.quiet(bench.period()).await
     };
-    Story::new(fixture, commands, report).run(vec![load], steps).await
+    Story::new(fixture, report).run(vec![load], steps).await
 }

@@ -26,7 +26,6 @@ pub(crate) use options::Options;
 use options::{Scenario, Sizes};
 
 use crate::command::Progress;
-use crate::commands::Commands;
 use crate::fixture::Fixture;
 use crate::report::Report;
 use crate::torment::lay;
@@ -114,10 +113,6 @@ impl Bench {
         let mut fixture = Fixture::open(cluster).await?;
         fixture.mesh = mesh;
         Ok(fixture)
-    }
-
-    fn commands(&self, fixture: &Fixture) -> Commands {
-        Commands::of(&fixture.cluster, &self.program)
     }
 }
 

@@ -9,7 +9,7 @@ use warifu_protocol::{CredentialId, Epoch};
 use super::Bench;
 use super::copies::{add_pairs, open_local};
 use crate::backups::{back_up, give_journal, recover};
-use crate::commands::Cost;
+use crate::commands::{Cost, warifu};
 use crate::fixture::Fixture;
 use crate::nodes::{founders, start_stopped};
 use crate::report::Report;
@@ -38,15 +38,14 @@ async fn measure(bench: &Bench, keys: u32, report: &mut Report) -> anyhow::Resul
     report.section(format!("{keys} keys"));
     let mut fixture = bench.start(&keys.to_string()).await?;
     fill(&mut fixture, keys).await?;
-    let commands = bench.commands(&fixture);
 
     let (load, began) = (fixture.start_load(bench.sizes.rate).await?, Instant::now());
-    let backup = back_up(&fixture.cluster, &commands, bench.nodes()).await?;
+    let backup = back_up(&fixture.cluster, bench.nodes()).await?;
     load.stop().await?.between(began, Instant::now()).require_signed("signing during the backup", report);
 
-    let [offer, apply] = recover(&mut fixture.cluster, &commands, bench.threshold()).await?;
+    let [offer, apply] = recover(&mut fixture.cluster, bench.threshold()).await?;
     // The command verifies the signature of the request.
-    commands.warifu(&["credential", "csr", &copy_id(keys - 1).to_string()]).await?;
+    warifu(&fixture.cluster, &format!("credential csr {}", copy_id(keys - 1))).await?;
     Ok([backup, offer, apply])
 }
 
@@ -77,7 +76,7 @@ async fn fill(fixture: &mut Fixture, keys: u32) -> anyhow::Result<()> {
         shares.iter_mut().zip(0..).for_each(|(share, number)| share.credential = copy_id(number));
         shares.sort_by_key(|share| share.credential);
         local.store_shares(&shares).await?;
-        give_journal(&fixture.cluster.node_directory(site))?;
+        give_journal(&fixture.cluster, site)?;
     }
     start_stopped(&mut fixture.cluster).await
 }

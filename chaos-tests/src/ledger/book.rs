@@ -17,7 +17,7 @@ use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::{CredentialId, DocumentKind, OfficerRole, OrderCommand};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
-use crate::commands::{Commands, text};
+use crate::commands::{approved, audit, warifu};
 use crate::fixture::{document_id, enrol_terminal};
 
 /// What was done. Nothing in it is read from the audit.
@@ -45,7 +45,6 @@ pub(super) struct Ledger {
 
 pub(super) struct Book {
     pub(super) cluster: LocalCluster,
-    pub(super) commands: Commands,
     pub(super) ledger: Ledger,
 }
 
@@ -59,8 +58,8 @@ impl Book {
         let directory = self.path(&format!("whole-{name}"));
         fs::create_dir(&directory)?;
         self.cluster.deposit_second_key(&directory, name)?;
-        let import = ["credential", "import", "--rsa-key", text(&directory)?];
-        self.commands.approved(OfficerRole::SecurityOfficer, &import).await?;
+        approved(&self.cluster, OfficerRole::SecurityOfficer, &format!("credential import --rsa-key whole-{name}"))
+            .await?;
         self.bind(name, "imported").await
     }
 
@@ -70,14 +69,14 @@ impl Book {
         let line = format!(
             "credential enrol --holder {origin} --common-name {origin} --serial-number {origin} --suite rsa-2048{how}"
         );
-        self.commands.approved(OfficerRole::SecurityOfficer, &Vec::from_iter(line.split(' '))).await?;
+        approved(&self.cluster, OfficerRole::SecurityOfficer, &line).await?;
         self.cluster.certify(self.credential(origin).await?, &["Medical Doctor"]).await?;
         self.bind(origin, origin).await
     }
 
     async fn credential(&self, name: &str) -> anyhow::Result<CredentialId> {
         let mut shown: Value =
-            serde_json::from_str(&self.commands.warifu(&["credential", "show", name, "--json"]).await?)?;
+            serde_json::from_str(&warifu(&self.cluster, &format!("credential show {name} --json")).await?)?;
         Ok(serde_json::from_value(shown["credential"]["credential"].take())?)
     }
 
@@ -113,9 +112,7 @@ impl Book {
     }
 
     pub(super) async fn destroy(&mut self, credential: CredentialId) -> anyhow::Result<()> {
-        self.commands
-            .approved(OfficerRole::SecurityOfficer, &["credential", "destroy", &credential.to_string()])
-            .await?;
+        approved(&self.cluster, OfficerRole::SecurityOfficer, &format!("credential destroy {credential}")).await?;
         self.ledger.destructions += 1;
         self.ledger.refreshed.remove(&credential);
         self.note_state(credential, "destroyed")
@@ -139,7 +136,7 @@ impl Book {
     /// Runs `warifu audit`, and returns its exit code and its JSON, or else its message.
     pub(super) async fn audit(&self, line: &str) -> anyhow::Result<(i32, Value)> {
         let _ = fs::remove_file(self.path("out"));
-        let ended = self.commands.audit(&self.cluster, &format!("{line} --json")).output().await?;
+        let ended = audit(&self.cluster, &format!("{line} --json")).output().await?;
         let said =
             serde_json::from_slice(&ended.stdout).unwrap_or_else(|_| String::from_utf8_lossy(&ended.stderr).into());
         Ok((ended.status.code().context("the command was killed")?, said))

@@ -13,7 +13,7 @@ use super::book::{Book, Ledger};
 use super::comparison::REPORT;
 use crate::backups;
 use crate::command::Progress;
-use crate::commands::{Commands, text};
+use crate::commands::{approved, at_desk, warifu_node};
 use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::report::Report;
 use crate::site::{self, Bulk, FOLLOW_DEADLINE};
@@ -41,16 +41,12 @@ pub(crate) enum Extent {
 
 pub(crate) async fn run(directory: &Path, program: &Path, extent: Extent, report: &mut Report) -> anyhow::Result<()> {
     let mut cluster = Fixture::found(directory, program, NODES).await?;
-    (1..=BACKED_UP).try_for_each(|site| backups::give_journal(&cluster.node_directory(node(site))))?;
+    (1..=BACKED_UP).try_for_each(|site| backups::give_journal(&cluster, node(site)))?;
     cluster.start()?;
     cluster.wait_ready(FOLLOW_DEADLINE).await?;
     cluster.publish_crls(1).await?;
     cluster.order(OrderCommand::EnrolFacility { facility: LocalCluster::CLINIC.parse()? }, None).await?;
-    let book = &mut Book {
-        commands: Commands::of(&cluster, program),
-        cluster,
-        ledger: Ledger { starts: 5, ..Ledger::default() },
-    };
+    let book = &mut Book { cluster, ledger: Ledger { starts: 5, ..Ledger::default() } };
     let doctor = a_key_leaks(book, report).await?;
     if extent == Extent::Whole {
         keys_end(book, report).await?;
@@ -97,8 +93,7 @@ async fn a_key_leaks(book: &mut Book, report: &mut Report) -> anyhow::Result<Hol
 /// Compares the exit codes of `prove` and `verify` for the signature that was made outside.
 async fn disowns(book: &Book, report: &mut Report, has_enough_logs: bool) -> anyhow::Result<()> {
     let (proved, _) = book.audit("prove mixed/0.xml --out out").await?;
-    let verified =
-        book.commands.in_directory(&book.cluster, "audit verify out --document mixed/0.xml").output().await?;
+    let verified = at_desk(&book.cluster, "audit verify out --document mixed/0.xml").output().await?;
     let expected = if has_enough_logs { (1, Some(4)) } else { (3, None) };
     report.equal(
         "exit codes for the outside signature",
@@ -119,7 +114,7 @@ async fn keys_end(book: &mut Book, report: &mut Report) -> anyhow::Result<()> {
 
     report.section("a refresh, and a late CRL");
     let epochs = bulk(book).epochs().await?;
-    book.commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
+    approved(&book.cluster, OfficerRole::SecurityOfficer, "credential refresh-all").await?;
     bulk(book).until_refreshed(&epochs, 5).await?;
     book.ledger.refresh_orders += 1;
     book.ledger.refreshed.extend(epochs.keys());
@@ -177,7 +172,7 @@ async fn sites_change(book: &mut Book, report: &mut Report, doctor: &Holder) -> 
     report.section("a disk is lost");
     let epochs = bulk(book).epochs().await?;
     site::lose_disk(&mut book.cluster, node(4))?;
-    site::replace_store(&mut book.cluster, &book.commands, node(4)).await?;
+    site::replace_store(&mut book.cluster, node(4)).await?;
     book.cluster.wait_ready(FOLLOW_DEADLINE).await?;
     bulk(book).until_refreshed(&epochs, 5).await?;
     book.ledger.refreshed.extend(epochs.keys());
@@ -188,10 +183,10 @@ async fn sites_change(book: &mut Book, report: &mut Report, doctor: &Holder) -> 
 
     report.section("a site is replaced, and hands over its archive");
     let (consenting, epochs) = ([1, 2, 3].map(node), bulk(book).epochs().await?);
-    book.commands.node(&["admin", "--socket", text(&book.cluster.admin_socket(node(5)))?, "archive", "close"]).await?;
-    site::remove_site(&mut book.cluster, &book.commands, node(5), &consenting).await?;
+    warifu_node(&book.cluster, "admin --socket node-5/data/admin.sock archive close").await?;
+    site::remove_site(&mut book.cluster, node(5), &consenting).await?;
     bulk(book).until_refreshed(&epochs, 4).await?;
-    site::add_site(&mut book.cluster, &book.commands, node(6), &consenting).await?;
+    site::add_site(&mut book.cluster, node(6), &consenting).await?;
     book.cluster.wait_ready(FOLLOW_DEADLINE).await?;
     bulk(book).until_repaired(node(6)).await?;
     book.ledger.changes += 2;
@@ -210,7 +205,7 @@ async fn sites_change(book: &mut Book, report: &mut Report, doctor: &Holder) -> 
 async fn all_disks_are_lost(book: &mut Book, report: &mut Report, doctor: &Holder) -> anyhow::Result<()> {
     report.section("three sites recover the cluster from their backups");
     eventually(async || {
-        backups::back_up(&book.cluster, &book.commands, BACKED_UP).await?;
+        backups::back_up(&book.cluster, BACKED_UP).await?;
         // The fourth site does not return, nor does its log.
         for site in 1..=THRESHOLD {
             let files = fs::read_dir(book.path(&format!("node-{site}/backup")))?.flatten();
@@ -221,7 +216,7 @@ async fn all_disks_are_lost(book: &mut Book, report: &mut Report, doctor: &Holde
         backups::check_recoverable(&book.cluster, BACKED_UP)
     })
     .await?;
-    backups::recover(&mut book.cluster, &book.commands, THRESHOLD).await?;
+    backups::recover(&mut book.cluster, THRESHOLD).await?;
     book.ledger.changes += 5;
     (book.ledger.restores, book.ledger.starts) = (3, 2 * 3);
     site::bring_large_crl(&book.cluster, 0).await?;

@@ -20,7 +20,6 @@ use super::checker::{Checked, TriedDisk};
 use super::faulted_sites::FaultedSites;
 use super::oracle::Oracle;
 use super::platform::Platform;
-use crate::commands::Commands;
 use crate::fixture::Fixture;
 use crate::half_faults::{ClientLink, Lights, Machine};
 use crate::key_queue::{OrderedKeys, approve_again};
@@ -37,7 +36,6 @@ pub(super) const COORDINATORS: u8 = 2;
 pub(super) struct Cluster {
     pub(super) fixture: Fixture,
     pub(super) mesh: Mesh,
-    pub(super) commands: Commands,
     pub(super) dice: Dice,
     pub(super) platform: Platform,
     pub(super) oracle: Oracle,

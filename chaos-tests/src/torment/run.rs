@@ -32,7 +32,6 @@ use super::report::{Failure, Report, Round, SLICE};
 use super::sessions::{Sessions, Written};
 use super::writers::Writers;
 use crate::command::{Again, ClusterOptions, Progress};
-use crate::commands::Commands;
 use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::half_faults::{ClientLink, Lights, Machine, Reading};
 use crate::load::{Attempts, Load, NUMBERS_SPENT, Numbers};
@@ -187,7 +186,6 @@ impl Course<'_> {
         fixture.take_rsa_doctor().await?;
         let with_rsa = vec![fixture.log_in().await?];
         sessions.iter().chain(&with_rsa).for_each(|session| oracle.opened(session.session()));
-        let commands = Commands::of(&fixture.cluster, &program);
         let sign = |numbers, rate| {
             let platform = platform.clone();
             Load::start_with(numbers, rate, move |session, seq| {
@@ -200,7 +198,6 @@ impl Course<'_> {
         let mut cluster = Cluster {
             fixture,
             mesh,
-            commands,
             dice: SeedTree::new(seed).rng("victims", 0),
             platform,
             oracle,

@@ -15,7 +15,7 @@ use warifu_trial::cluster::LocalCluster;
 
 use crate::bench::Bench;
 use crate::bench::measuring::{medians, millis};
-use crate::commands::{Commands, text};
+use crate::commands::{approved, at_desk, key_files};
 use crate::report::Report;
 use crate::site::import_rsa_keys;
 
@@ -26,27 +26,18 @@ const PAGES: [(&str, &str, &str); 3] = [
     ("the console's sessions", "/lists/sessions", "dr-"),
 ];
 
-pub(super) async fn measure(
-    bench: &Bench,
-    cluster: &LocalCluster,
-    commands: &Commands,
-    report: &mut Report,
-) -> anyhow::Result<()> {
+pub(super) async fn measure(bench: &Bench, cluster: &LocalCluster, report: &mut Report) -> anyhow::Result<()> {
     report.section("the desk");
     // The copies did not come through this desk, so it has to learn their keys once.
-    report.note("a first import", 1.0 / import_rsa_keys(cluster, commands, "first", 1).await?, "s");
-    report.note("keys imported", import_rsa_keys(cluster, commands, "later", bench.sizes.keys).await?, "/s");
+    report.note("a first import", 1.0 / import_rsa_keys(cluster, "first", 1).await?, "s");
+    report.note("keys imported", import_rsa_keys(cluster, "later", bench.sizes.keys).await?, "/s");
 
-    let list = cluster.directory().join("holders.csv");
-    fs::write(&list, "holder,common_name,serial_number\nnew,TRIAL Ishi,NEW\n")?;
-    let enrol = ["credential", "enrol", "--deal", "--suite", "rsa-2048", "--csv", text(&list)?];
-    report.note(
-        "an enrolment with a dealt key",
-        millis(commands.approved(OfficerRole::SecurityOfficer, &enrol)).await?,
-        "ms",
-    );
+    fs::write(cluster.directory().join("holders.csv"), "holder,common_name,serial_number\nnew,TRIAL Ishi,NEW\n")?;
+    let enrol = "credential enrol --deal --suite rsa-2048 --csv holders.csv";
+    let took = millis(approved(cluster, OfficerRole::SecurityOfficer, enrol)).await?;
+    report.note("an enrolment with a dealt key", took, "ms");
 
-    let console = Console::start(cluster, commands).await?;
+    let console = Console::start(cluster).await?;
     for (name, path, row) in PAGES {
         let [millis] = medians(0, bench.sizes.samples, async |_| Ok([console.time(path, &[row])?])).await?;
         report.note(name, millis, "ms");
@@ -62,9 +53,10 @@ pub(super) struct Console {
 }
 
 impl Console {
-    pub(super) async fn start(cluster: &LocalCluster, commands: &Commands) -> anyhow::Result<Self> {
-        let mut command = commands.in_directory(cluster, "console --officer");
-        let mut process = command.args(commands.keys(OfficerRole::Operator).next()).stdout(Stdio::piped()).spawn()?;
+    pub(super) async fn start(cluster: &LocalCluster) -> anyhow::Result<Self> {
+        let mut command = at_desk(cluster, "console --officer");
+        let mut process =
+            command.args(key_files(cluster, OfficerRole::Operator).next()).stdout(Stdio::piped()).spawn()?;
         let output = process.stdout.as_mut().context("the console's output")?;
         let line = BufReader::new(output).lines().next_line().await?.context("the console did not start")?;
         let (address, entrance) =

@@ -33,13 +33,13 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
         "--keys must be at least 128, because a refresh refuses a batch with one key twice"
     );
     let (mut fixture, population) = Population::found(bench, bench.sizes.size, |_, _| {}).await?;
-    let (commands, cluster) = (bench.commands(&fixture), &mut fixture.cluster);
+    let cluster = &mut fixture.cluster;
     sites::start(cluster, report).await?;
     clinics::measure(bench, cluster, &population, report).await?;
-    desk::measure(bench, cluster, &commands, report).await?;
-    sites::refresh(bench, cluster, &commands, report).await?;
+    desk::measure(bench, cluster, report).await?;
+    sites::refresh(bench, cluster, report).await?;
     let peak = peak_megabytes(cluster)?;
-    sites::replace(cluster, &commands, report).await?;
+    sites::replace(cluster, report).await?;
     let peak = peak.max(peak_megabytes(cluster)?);
     sites::repair(bench, cluster, report).await?;
     report.aim("peak memory of a node", peak.max(peak_megabytes(cluster)?), "MB", AtMost(PEAK_MEGABYTES_MAX));
@@ -48,17 +48,17 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
 
 pub(super) async fn capacity(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
     let (mut fixture, population) = Population::found(bench, bench.sizes.size, |_, _| {}).await?;
-    let (commands, cluster) = (bench.commands(&fixture), &mut fixture.cluster);
-    founders(cluster).into_iter().try_for_each(|site| give_journal(&cluster.node_directory(site)))?;
+    let cluster = &mut fixture.cluster;
+    founders(cluster).into_iter().try_for_each(|site| give_journal(cluster, site))?;
     sites::start(cluster, report).await?;
     clinics::measure(bench, cluster, &population, report).await?;
 
     report.section("backups");
-    let backup = back_up(cluster, &commands, bench.nodes()).await?;
+    let backup = back_up(cluster, bench.nodes()).await?;
     check_recoverable(cluster, bench.nodes())?;
     report.note("a site's backup", backup.seconds, "s");
     let peak = backup.peak_megabytes.max(peak_megabytes(cluster)?);
-    sites::replace(cluster, &commands, report).await?;
+    sites::replace(cluster, report).await?;
     report.aim("peak memory of a node", peak.max(peak_megabytes(cluster)?), "MB", AtMost(PEAK_MEGABYTES_MAX));
     Ok(())
 }

@@ -64,7 +64,7 @@ impl Population {
         snapshot_every(&fixture.cluster, RaftSection::default().snapshot_entries)?;
         sites::start_all(&mut fixture.cluster).await?;
         PROGRESS.tell("importing the originals")?;
-        import_rsa_keys(&fixture.cluster, &bench.commands(&fixture), "original", bench.sizes.keys).await?;
+        import_rsa_keys(&fixture.cluster, "original", bench.sizes.keys).await?;
         let population = Self::copy(&mut fixture, holders, vary).await?;
         Ok((fixture, population))
     }

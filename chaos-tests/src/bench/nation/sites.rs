@@ -12,7 +12,7 @@ use warifu_trial::cluster::LocalCluster;
 
 use crate::bench::Bench;
 use crate::bench::measuring::disk_megabytes;
-use crate::commands::Commands;
+use crate::commands::approved;
 use crate::nodes::{POLL, STEP_DEADLINE, founders, start_stopped, until, until_confirmed, until_metric};
 use crate::report::Goal::AtMost;
 use crate::report::Report;
@@ -52,25 +52,16 @@ pub(super) async fn start(cluster: &mut LocalCluster, report: &mut Report) -> an
 }
 
 /// Times the beginning of a refresh of all keys, which then goes on.
-pub(super) async fn refresh(
-    bench: &Bench,
-    cluster: &mut LocalCluster,
-    commands: &Commands,
-    report: &mut Report,
-) -> anyhow::Result<()> {
+pub(super) async fn refresh(bench: &Bench, cluster: &mut LocalCluster, report: &mut Report) -> anyhow::Result<()> {
     report.section("a refresh, once the nodes have checked their shares");
     sleep(Duration::from_secs(bench.sizes.size.div_ceil(SHARES_CHECKED_PER_SECOND).into())).await;
-    commands.approved(OfficerRole::SecurityOfficer, &["credential", "refresh-all"]).await?;
+    approved(cluster, OfficerRole::SecurityOfficer, "credential refresh-all").await?;
     report.note("keys refreshed", pace(cluster, "warifu_node_shares_superseded_total", bench.period()).await?, "/s");
     Ok(())
 }
 
 /// Gives the last node a new store, and waits for its registry.
-pub(super) async fn replace(
-    cluster: &mut LocalCluster,
-    commands: &Commands,
-    report: &mut Report,
-) -> anyhow::Result<()> {
+pub(super) async fn replace(cluster: &mut LocalCluster, report: &mut Report) -> anyhow::Result<()> {
     report.section("a new store");
     let site = last(cluster);
     fs::remove_dir_all(lose_disk(cluster, site)?)?;
@@ -84,7 +75,7 @@ pub(super) async fn replace(
         let look = async |cluster: &LocalCluster| (newest_snapshot(cluster, other) > old).then_some(());
         until(cluster, "a node makes a snapshot", POLL, look).await?;
     }
-    replace_store(cluster, commands, site).await?;
+    replace_store(cluster, site).await?;
     report.note("until it has the registry", until_confirmed(cluster, site, POLL).await?, "s");
     let snapshot = newest_snapshot(cluster, site).context("it got no snapshot")?.metadata()?.len() as f64 / 1e6;
     report.note("its snapshot", snapshot, "MB");

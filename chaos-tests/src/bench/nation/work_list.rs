@@ -47,7 +47,7 @@ async fn open_console(bench: &Bench, holders: u32) -> anyhow::Result<(Console, F
     while let Err(error) = check_whole_list(&fixture, holders).await {
         wait.pause().await.with_context(|| format!("{error:#}"))?;
     }
-    Ok((Console::start(&fixture.cluster, &bench.commands(&fixture)).await?, fixture))
+    Ok((Console::start(&fixture.cluster).await?, fixture))
 }
 
 fn owe(holder: u32, record: &mut CredentialRecord) {

@@ -20,8 +20,7 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let disk = lose_disk(cluster.local(), node)?;
     cluster.lost.push((node, disk));
     sleep(cluster.hold).await;
-    let commands = cluster.commands.clone();
-    replace_store(cluster.local(), &commands, node).await?;
+    replace_store(cluster.local(), node).await?;
     cluster.replaced.insert(node);
     let started = Instant::now();
     let count = cluster.fixture.bulk(Progress("torment"), 1, DEADLINE).until_repaired(node).await?;

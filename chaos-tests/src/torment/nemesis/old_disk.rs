@@ -4,10 +4,10 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::ensure;
 use tokio::time::{Instant, sleep};
 
 use super::Injection;
+use crate::site::check_old_disk;
 use crate::torment::checker::{TriedDisk, audit_size};
 use crate::torment::cluster::Cluster;
 
@@ -32,9 +32,7 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let (started, mut ended) = (Instant::now(), None);
     while started.elapsed() < cluster.hold * 2 {
         if let Some(status) = cluster.status(node).await {
-            ensure!(!status.confirmed, "node {node} was confirmed on its old disk");
-            let given = status.shares_given;
-            ensure!(given == 0, "node {node} gave {given} signature shares on its old disk");
+            check_old_disk(node, &status)?;
         }
         if let Err(error) = cluster.local().check_node(node) {
             ended = Some(error.to_string());
