@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use warifu_client::card::CardAlgorithm;
-use warifu_client::keys::{KeyKind, OfficerKey, OfficerKeyFile, Passphrase, TerminalKey};
+use warifu_client::keys::{KeyKind, OfficerKeyFile, Passphrase, TerminalKey};
+use warifu_document::sample;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{CredentialId, KeyRules, OrderCommand, Policy, SubjectFields};
 use warifu_testkit::proxy::Mesh;
 use warifu_threshold::rsa::{KeySize, SecretKey};
-use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder, OpenSession};
+use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder, Officers, OpenSession, document_id};
 
 use crate::command::Progress;
 use crate::load::{Load, Numbers};
@@ -21,7 +22,7 @@ use crate::site::Bulk;
 pub(crate) const NODES: u8 = 5;
 pub(crate) const THRESHOLD: u8 = 3;
 /// Elections and confirmations on a busy machine take some seconds.
-const READY_DEADLINE: Duration = Duration::from_secs(90);
+const READY_DEADLINE: Duration = Duration::from_secs(120);
 /// Open sessions of one physician, below what the policy allows.
 const SESSIONS_OF_ONE: u32 = 12;
 /// A load has request numbers for so long, as far as [`LOAD_SESSIONS_MAX`] go.
@@ -36,7 +37,8 @@ pub(crate) struct Fixture {
     pub(crate) cluster: LocalCluster,
     /// The proxies between the daemons, if the fixture keeps them.
     pub(crate) mesh: Option<Mesh>,
-    doctor: Holder,
+    /// The physician who logs in.
+    pub(crate) doctor: Holder,
     sessions: u32,
     doctors: u32,
     /// Sessions of the present doctor.
@@ -76,10 +78,7 @@ impl Fixture {
 
     /// Starts a founded cluster; enrols, certifies and binds.
     pub(crate) async fn open(mut cluster: LocalCluster) -> anyhow::Result<Self> {
-        cluster.start()?;
-        cluster.wait_ready(READY_DEADLINE).await?;
-        cluster.publish_crls(1).await?;
-        cluster.order(OrderCommand::EnrolFacility { facility: LocalCluster::CLINIC.parse()? }, None).await?;
+        start_with_clinic(&mut cluster).await?;
         let doctor = physician(&cluster, "doctor", None).await?;
         Ok(Self { cluster, mesh: None, doctor, sessions: 0, doctors: 1, of_doctor: 0, rsa_size: None })
     }
@@ -105,16 +104,6 @@ impl Fixture {
     pub(crate) async fn take_doctor(&mut self, name: &str, credential: CredentialId) -> anyhow::Result<()> {
         (self.doctor, self.of_doctor) = (equip(&self.cluster, name, credential).await?, 0);
         Ok(())
-    }
-
-    /// The physician who logs in.
-    pub(crate) const fn doctor(&self) -> &Holder {
-        &self.doctor
-    }
-
-    /// The key of the physician who logs in.
-    pub(crate) const fn credential(&self) -> CredentialId {
-        self.doctor.credential
     }
 
     /// A further physician of the same clinic, with a terminal and a card.
@@ -146,8 +135,8 @@ impl Fixture {
         Ok(Load::start(self.numbers(sessions as usize).await?, rate))
     }
 
-    pub(crate) fn bulk(&self, progress: Progress, batch: u32, deadline: Duration) -> Bulk<'_> {
-        Bulk { cluster: &self.cluster, progress, batch: batch as usize, deadline }
+    pub(crate) fn bulk(&self, progress: Progress, deadline: Duration) -> Bulk<'_> {
+        Bulk { cluster: &self.cluster, progress, deadline }
     }
 
     /// A fresh session for as many documents as a session may sign, at a terminal of its own: another at the same one
@@ -161,10 +150,21 @@ impl Fixture {
     }
 }
 
+/// Starts a founded cluster, loads its first CRLs and enrols the clinic.
+pub async fn start_with_clinic(cluster: &mut LocalCluster) -> anyhow::Result<()> {
+    cluster.start()?;
+    cluster.wait_ready(READY_DEADLINE).await?;
+    cluster.publish_crls(1).await?;
+    cluster.order(OrderCommand::EnrolFacility { facility: LocalCluster::CLINIC.parse()? }, None).await?;
+    Ok(())
+}
+
 /// Opens the officers' keys once more, for a task that cannot borrow the cluster.
-pub(crate) fn officer_keys(cluster: &LocalCluster) -> anyhow::Result<Vec<OfficerKey>> {
-    let passphrase = Passphrase::new(std::fs::read_to_string(&cluster.officers.passphrase_file)?)?;
-    cluster.officers.files.iter().map(|file| anyhow::Ok(OfficerKeyFile::read(file)?.open(&passphrase)?)).collect()
+pub(crate) fn reopen_officers(cluster: &LocalCluster) -> anyhow::Result<Officers> {
+    let (files, passphrase_file) = (cluster.officers.files.clone(), cluster.officers.passphrase_file.clone());
+    let passphrase = Passphrase::read(&passphrase_file)?;
+    let keys = files.iter().map(|file| OfficerKeyFile::read(file)?.open(&passphrase)).collect::<Result<_, _>>()?;
+    Ok(Officers { keys, files, passphrase_file })
 }
 
 pub(crate) fn append(config: &Path, text: &str) -> anyhow::Result<()> {
@@ -173,50 +173,50 @@ pub(crate) fn append(config: &Path, text: &str) -> anyhow::Result<()> {
     Ok(file.write_all(text.as_bytes())?)
 }
 
-pub(crate) async fn enrol_terminal(cluster: &LocalCluster) -> anyhow::Result<TerminalKey> {
-    let (terminal, facility) = (TerminalKey::generate(KeyKind::Ed25519)?, LocalCluster::CLINIC.parse()?);
-    cluster
-        .order(OrderCommand::EnrolTerminal { terminal: terminal.terminal, facility, key: terminal.public() }, None)
-        .await?;
+async fn enrol_terminal(cluster: &LocalCluster) -> anyhow::Result<TerminalKey> {
+    let terminal = TerminalKey::generate(KeyKind::Ed25519)?;
+    cluster.enrol_terminal(&LocalCluster::CLINIC.parse()?, terminal.terminal, terminal.public()).await?;
     Ok(terminal)
 }
 
-pub(crate) fn new_holder(name: &str) -> anyhow::Result<NewHolder> {
+/// Returns a holder for a trial, whose identifier and serial number have this name in them.
+pub fn new_holder(name: &str) -> anyhow::Result<NewHolder> {
     let subject = SubjectFields::new("JP", None, "TRIAL Ishi", format!("TRIAL-{name}"))?;
     Ok(NewHolder { holder: format!("trial-{name}").parse()?, subject })
 }
 
 /// Makes a physician who can log in, with an imported RSA key of this size, or else with an Ed25519 key.
-pub(crate) async fn physician(cluster: &LocalCluster, name: &str, rsa_size: Option<KeySize>) -> anyhow::Result<Holder> {
+pub async fn physician(cluster: &LocalCluster, name: &str, rsa_size: Option<KeySize>) -> anyhow::Result<Holder> {
     let credential = if let Some(size) = rsa_size {
         let generate = move || SecretKey::generate(size, &mut rand::rngs::OsRng);
         cluster.import(&new_holder(name)?, tokio::task::spawn_blocking(generate).await?).await?
     } else {
-        enrol(cluster, name).await?
+        cluster.enrol(&[new_holder(name)?]).await?[0]
     };
     equip(cluster, name, credential).await
 }
 
-async fn enrol(cluster: &LocalCluster, name: &str) -> anyhow::Result<CredentialId> {
-    let credentials = cluster.enrol(&[new_holder(name)?]).await?;
-    let &[credential] = credentials.as_slice() else {
-        anyhow::bail!("{} credentials for one holder", credentials.len())
-    };
-    Ok(credential)
-}
-
-/// Certifies a credential, and gives its holder a terminal and a card.
+/// Certifies a credential, and binds a new card to it.
 async fn equip(cluster: &LocalCluster, name: &str, credential: CredentialId) -> anyhow::Result<Holder> {
-    let terminal = enrol_terminal(cluster).await?;
     cluster.certify(credential, &["Medical Doctor"]).await?;
-    let directory = cluster.directory().join(name);
-    let (clinic, client) = (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC);
-    let holder = Holder::equip(cluster, &directory, credential, clinic, client, CardAlgorithm::RsaSha256, terminal)?;
+    let holder = give_card(cluster, name, credential, CardAlgorithm::RsaSha256).await?;
     cluster.bind(credential, &mut holder.card()?, &holder.pin()?).await?;
     Ok(holder)
 }
 
-/// A random UUID of version 4.
-pub(crate) fn document_id() -> String {
-    warifu_trial::cluster::document_id().to_string()
+/// Gives a credential's holder a terminal at the clinic, and a card that is not bound yet, in the directory `name`.
+pub(crate) async fn give_card(
+    cluster: &LocalCluster,
+    name: &str,
+    credential: CredentialId,
+    algorithm: CardAlgorithm,
+) -> anyhow::Result<Holder> {
+    let (directory, terminal) = (cluster.directory().join(name), enrol_terminal(cluster).await?);
+    let (clinic, client) = (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC);
+    Ok(Holder::equip(cluster, &directory, credential, clinic, client, algorithm, terminal)?)
+}
+
+/// Returns the sample prescription under a new identifier.
+pub(crate) fn new_prescription() -> String {
+    sample::prescription(document_id().as_str())
 }

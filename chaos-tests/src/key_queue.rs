@@ -59,13 +59,7 @@ impl OrderedKeys {
         let enrolments = (0..count).map(enrolment).collect::<anyhow::Result<Vec<_>>>()?;
         let desk = cluster.desk(CALL_DEADLINE).refreshed().await?;
         let seen = desk.sites()?.client().generation().await?.context("no node reports on key generation")?;
-        let mut plan = desk.plan(Request::Enrol(enrolments.clone(), NewKeys::RsaAtSites(size)), &Silent).await?;
-        for rule in cluster.genesis().body().policy.rules_for(plan.orders()[0].0.body.command.class()) {
-            for officer in cluster.officers.of_role(rule.role, rule.count.into()) {
-                desk.approve(&mut plan, officer)?;
-            }
-        }
-        plan.submit(desk.sites()?, StopWait::No, &Silent).await.map_err(|failure| failure.error)?;
+        cluster.officers.carry_out(&desk, Request::Enrol(enrolments.clone(), NewKeys::RsaAtSites(size))).await?;
         let (before, mut keys) = (seen.generated, Self { desk, enrolments, void_attempts: 0, seen });
         keys.until(|status| status.batches > Some(0) || status.generated > before).await?;
         Ok(keys)

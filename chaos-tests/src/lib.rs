@@ -28,5 +28,6 @@ mod tools;
 pub mod torment;
 mod years;
 
+pub use fixture::{new_holder, physician, start_with_clinic};
 pub use nodes::node_page;
 pub use tools::run_main;

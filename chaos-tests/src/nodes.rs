@@ -19,13 +19,9 @@ pub(crate) fn founders(cluster: &LocalCluster) -> Vec<NodeId> {
     cluster.genesis().body().nodes.iter().map(|entry| entry.id).collect()
 }
 
-/// Starts those of them that do not run, and waits until all may sign.
+/// Starts the daemons that do not run, and waits until all may sign.
 pub(crate) async fn start_stopped(cluster: &mut LocalCluster) -> anyhow::Result<()> {
-    for node in founders(cluster) {
-        if cluster.node_process(node).is_none() {
-            cluster.start_node(node)?;
-        }
-    }
+    cluster.start()?;
     Ok(cluster.wait_ready(STEP_DEADLINE).await?)
 }
 

@@ -4,7 +4,7 @@ use ed25519_dalek::SigningKey;
 use rand_core::OsRng;
 use warifu_client::clock::now;
 use warifu_pki::CertificateSerial;
-use warifu_protocol::{CredentialId, OrderCommand, SessionOpening, Statement, TerminalId};
+use warifu_protocol::{CredentialId, SessionOpening, Statement, TerminalId};
 use warifu_testkit::{Card, DAY, TestSigner, name, statement};
 use warifu_trial::cluster::LocalCluster;
 use warifu_trial::pki::Validity;
@@ -38,8 +38,7 @@ impl Physician {
         point: Option<&str>,
     ) -> anyhow::Result<Self> {
         let (terminal, terminal_key) = (TerminalId::new(rand::random()), TestSigner::ed25519(number));
-        let (facility, key) = (name(LocalCluster::CLINIC), terminal_key.public());
-        cluster.order(OrderCommand::EnrolTerminal { terminal, facility, key }, None).await?;
+        cluster.enrol_terminal(&name(LocalCluster::CLINIC), terminal, terminal_key.public()).await?;
         cluster.certify(credential, &["Medical Doctor"]).await?;
         let validity = Validity { not_before: now().minus(DAY), not_after: now().plus(DAY) };
         let serial = CertificateSerial::new(&[number])?;

@@ -5,20 +5,20 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 use warifu_client::card::{Card as _, CardAlgorithm};
 use warifu_client::clock::now;
-use warifu_client::keys::{KeyKind, OfficerKey};
+use warifu_client::error::chain;
+use warifu_client::keys::KeyKind;
 use warifu_desk::credential::bind_command;
 use warifu_desk::crl::crl_command;
-use warifu_desk::{Desk, Request, Silent, StopWait};
-use warifu_document::sample;
+use warifu_desk::{Desk, Request};
 use warifu_pki::Certificate;
 use warifu_protocol::handover::HandoverState;
 use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::{AuthenticatorKind, Blob, DocumentKind, OrderCommand};
 use warifu_testkit::Wait;
-use warifu_trial::cluster::{Holder, LocalCluster};
+use warifu_trial::cluster::{Holder, LocalCluster, Officers};
 use warifu_trial::pki::{RevocationReason, Revoked, list_times, signing_validity};
 
-use crate::fixture::{Fixture, document_id, enrol_terminal, officer_keys};
+use crate::fixture::{Fixture, give_card, new_prescription, reopen_officers};
 
 const CALL_DEADLINE: Duration = Duration::from_secs(10);
 /// Longer than any fault keeps the log from taking an order.
@@ -63,27 +63,10 @@ impl Cardholder {
         let list = cluster.jpki.authority().dated_crl(None, number, &self.superseded, since, until)?;
         cluster.order(crl_command(&list, None)?, Some(&list)).await?;
 
-        let Holder { credential, client, .. } = self.holder;
-        let directory = cluster.directory().join(format!("cardholder-{number}"));
-        let terminal = enrol_terminal(cluster).await?;
-        let renewed = Holder::equip(
-            cluster,
-            &directory,
-            credential,
-            LocalCluster::CLINIC,
-            client,
-            CardAlgorithm::RsaSha256,
-            terminal,
-        )?;
-        let kind = AuthenticatorKind::MyNumberCard;
-        let signed = bind_command(
-            cluster.genesis().cluster(),
-            credential,
-            kind,
-            Vec::new(),
-            &mut renewed.card()?,
-            &renewed.pin()?,
-        )?;
+        let (credential, kind) = (self.holder.credential, AuthenticatorKind::MyNumberCard);
+        let renewed = give_card(cluster, &format!("cardholder-{number}"), credential, CardAlgorithm::RsaSha256).await?;
+        let (mut card, pin) = (renewed.card()?, renewed.pin()?);
+        let signed = bind_command(cluster.genesis().cluster(), credential, kind, Vec::new(), &mut card, &pin)?;
         let OrderCommand::BindAuthenticator { binding, certificate, intermediates, card_signature, .. } = signed else {
             bail!("the desk wrote no binding");
         };
@@ -103,10 +86,7 @@ impl Cardholder {
     pub(crate) async fn try_cards(&self, cluster: &LocalCluster) -> anyhow::Result<()> {
         let file = |name: &str| self.holder.card_file.with_file_name(name);
         let mut session = self.holder.log_in(cluster, &file("new-session.json"), KeyKind::Ed25519, 1).await?;
-        session
-            .sign(sample::prescription(&document_id()), DocumentKind::Prescription)
-            .await
-            .context("the renewed card does not sign")?;
+        session.sign(new_prescription(), DocumentKind::Prescription).await.context("the renewed card does not sign")?;
         let before = self.before.as_ref().context("no card was renewed")?;
         let refused = before.log_in(cluster, &file("old-session.json"), KeyKind::Ed25519, 1).await;
         ensure!(refused.is_err(), "the old card logs in after its handover");
@@ -117,37 +97,26 @@ impl Cardholder {
 /// A desk with its officers, which works while a fault has the cluster.
 pub(crate) struct PatientDesk {
     desk: Desk,
-    officers: Vec<OfficerKey>,
+    officers: Officers,
 }
 
 impl PatientDesk {
     pub(crate) fn of(cluster: &LocalCluster) -> anyhow::Result<Self> {
-        Ok(Self { desk: cluster.desk(CALL_DEADLINE), officers: officer_keys(cluster)? })
+        Ok(Self { desk: cluster.desk(CALL_DEADLINE), officers: reopen_officers(cluster)? })
     }
 
     /// Orders a switch or a binding by handover until it is acknowledged, or the sites show it. Returns the tries.
     pub(crate) async fn insist(&self, command: &OrderCommand) -> anyhow::Result<u32> {
         let wait = Wait::at_most(ORDER_DEADLINE).every(RETRY);
         let mut tries = 1;
-        while let Err(error) = self.submit(command).await {
+        while let Err(error) = self.officers.carry_out(&self.desk, Request::order(command.clone())).await {
             if self.is_shown(command).await.unwrap_or(false) {
                 break;
             }
-            wait.pause().await.with_context(|| format!("{} is not applied: {error:#}", command.kind()))?;
+            wait.pause().await.with_context(|| format!("{} is not applied: {}", command.kind(), chain(&error)))?;
             tries += 1;
         }
         Ok(tries)
-    }
-
-    async fn submit(&self, command: &OrderCommand) -> anyhow::Result<()> {
-        let mut plan = self.desk.plan(Request::order(command.clone()), &Silent).await?;
-        for rule in self.desk.cluster.policy.rules_for(command.class()) {
-            for officer in self.officers.iter().filter(|key| key.officer().role == rule.role).take(rule.count.into()) {
-                self.desk.approve(&mut plan, officer)?;
-            }
-        }
-        plan.submit(self.desk.sites()?, StopWait::No, &Silent).await.map_err(|failure| failure.error)?;
-        Ok(())
     }
 
     async fn is_shown(&self, command: &OrderCommand) -> anyhow::Result<bool> {

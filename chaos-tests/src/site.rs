@@ -41,19 +41,17 @@ const NEW_KEYS: &str = "keys-2";
 pub(crate) struct Bulk<'a> {
     pub(crate) cluster: &'a LocalCluster,
     pub(crate) progress: Progress,
-    /// Credentials in one ceremony.
-    pub(crate) batch: usize,
     pub(crate) deadline: Duration,
 }
 
 impl Bulk<'_> {
-    /// Enrols `count` holders, a few ceremonies at a time, and waits until the last
+    /// Enrols `count` holders in ceremonies of `batch`, a few at a time, and waits until the last
     /// credential of each has a key: all of one ceremony change at once.
-    pub(crate) async fn enrol(&self, count: u32) -> anyhow::Result<Vec<CredentialId>> {
+    pub(crate) async fn enrol(&self, count: u32, batch: u32) -> anyhow::Result<Vec<CredentialId>> {
         let enrolment = |number: u32| Ok(numbered_holder("bulk", number.into())?.enrolment());
         let all = (0..count).map(enrolment).collect::<anyhow::Result<Vec<_>>>()?;
         let (client, end) = (self.client()?, Instant::now() + self.deadline);
-        let (mut waiting, mut running) = (all.chunks(self.batch), Vec::<&[Enrolment]>::new());
+        let (mut waiting, mut running) = (all.chunks(batch as usize), Vec::<&[Enrolment]>::new());
         let (mut done, mut told) = (Vec::new(), Instant::now());
         while done.len() < all.len() {
             if running.len() < ORDERED_MAX

@@ -12,7 +12,7 @@ use warifu_testkit::proxy::{Faults, Mesh, Party, SLOW_BITS_PER_SECOND};
 
 use crate::command::Progress;
 use crate::fixture::{Fixture, NODES};
-use crate::nodes::{POLL, founders, leader_first, metric, until_confirmed};
+use crate::nodes::{POLL, leader_first, metric, until_confirmed};
 use crate::raft_lines::Options;
 use crate::report::Report;
 use crate::site::{bring_large_crl, lose_disk, replace_store};
@@ -92,9 +92,7 @@ impl Trial {
     async fn start(directory: &Path, link: Link, crl_bytes: u32, seed: u64) -> anyhow::Result<Self> {
         let mut cluster = Fixture::found(directory, &std::env::current_exe()?, NODES).await?;
         let mesh = lay(&mut cluster, 1, None, seed).await?;
-        for node in founders(&cluster) {
-            cluster.configure_node(node, |config| config.raft.snapshot_entries = SNAPSHOT_ENTRIES)?;
-        }
+        cluster.configure_nodes(|config| config.raft.snapshot_entries = SNAPSHOT_ENTRIES)?;
         let mut fixture = Fixture::open(cluster).await?;
         let site = leader_first(&mut fixture.cluster).await?[1];
         let trial = Self { fixture, mesh, link, site, crl_bytes };
@@ -118,8 +116,8 @@ impl Trial {
             Step::Stop => self.suspend_behind_crl().await?,
             Step::Ceremony => {
                 let keys = CEREMONY_CREDENTIALS_MAX as u32;
-                let bulk = self.fixture.bulk(PROGRESS, keys, DEADLINE);
-                bulk.enrol(keys).await?;
+                let bulk = self.fixture.bulk(PROGRESS, DEADLINE);
+                bulk.enrol(keys, keys).await?;
                 bulk.until_repaired(site).await?;
                 let repaired = metric(&self.fixture.cluster, site, "warifu_node_shares_repaired_total").await;
                 ensure!(repaired == Some(0.0), "it was excluded, and got its shares by repair");
@@ -144,7 +142,7 @@ impl Trial {
                 until_confirmed(&mut self.fixture.cluster, site, POLL).await?;
                 ensure!(self.has_installed_snapshot()?, "it was sent the log and no snapshot");
             }
-            Step::Repair => drop(self.fixture.bulk(PROGRESS, 1, DEADLINE).until_repaired(site).await?),
+            Step::Repair => drop(self.fixture.bulk(PROGRESS, DEADLINE).until_repaired(site).await?),
             Step::Leader => {
                 let leader = leader_first(&mut self.fixture.cluster).await?[0];
                 self.put_behind_link(leader);
@@ -155,7 +153,7 @@ impl Trial {
     }
 
     async fn suspend_behind_crl(&mut self) -> anyhow::Result<()> {
-        let (cluster, credential) = (&self.fixture.cluster, self.fixture.credential());
+        let (cluster, credential) = (&self.fixture.cluster, self.fixture.doctor.credential);
         bring_large_crl(cluster, self.crl_bytes).await?;
         cluster.order(OrderCommand::Suspend { credential }, None).await?;
         cluster.order(OrderCommand::Resume { credential }, None).await?;

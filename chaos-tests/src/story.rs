@@ -70,9 +70,8 @@ impl<'a> Story<'a> {
         Ok(self.fixture.cluster.check_processes()?)
     }
 
-    /// Bulk work in ceremonies of so many credentials.
-    pub(crate) fn bulk(&self, batch: u32) -> Bulk<'_> {
-        self.fixture.bulk(self.report.progress, batch, BULK_DEADLINE)
+    pub(crate) fn bulk(&self) -> Bulk<'_> {
+        self.fixture.bulk(self.report.progress, BULK_DEADLINE)
     }
 
     /// A step in which nothing happens but signing.
@@ -87,7 +86,7 @@ impl<'a> Story<'a> {
     /// A step in which the nodes generate Ed25519 keys, in ceremonies of `batch`.
     pub(crate) async fn enrol(&mut self, count: u32, batch: u32) -> anyhow::Result<()> {
         let enrol = async |story: &mut Self| {
-            let credentials = story.bulk(batch).enrol(count).await?;
+            let credentials = story.bulk().enrol(count, batch).await?;
             Ok(format!("{} keys are generated, and no node holds a complete one", credentials.len()))
         };
         self.step(&format!("enrol {count} holders by batch key generation"), enrol).await
@@ -121,7 +120,7 @@ impl<'a> Story<'a> {
 
     /// Waits until a site has all shares again.
     pub(crate) async fn repaired(&self, node: NodeId) -> anyhow::Result<String> {
-        let count = self.bulk(1).until_repaired(node).await?;
+        let count = self.bulk().until_repaired(node).await?;
         Ok(format!("node {node} holds its shares of all {count} keys"))
     }
 
@@ -131,7 +130,7 @@ impl<'a> Story<'a> {
         epochs: &BTreeMap<CredentialId, Epoch>,
         sites: usize,
     ) -> anyhow::Result<String> {
-        let count = self.bulk(1).until_refreshed(epochs, sites).await?;
+        let count = self.bulk().until_refreshed(epochs, sites).await?;
         Ok(format!("{count} keys have new shares at {sites} nodes"))
     }
 }

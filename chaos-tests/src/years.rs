@@ -12,7 +12,6 @@ use serde::Deserialize;
 use tokio::task::block_in_place;
 use tokio::time::sleep;
 use warifu_client::keys::KeyKind;
-use warifu_document::sample;
 use warifu_pki::{CertificateKey, verify_csr};
 use warifu_protocol::limits::CEREMONY_CREDENTIALS_MAX;
 use warifu_protocol::renewal::NextKeyOrder;
@@ -23,7 +22,7 @@ use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::command::{ClusterOptions, Progress};
 use crate::commands::{approved, warifu};
-use crate::fixture::{Fixture, NODES, THRESHOLD, document_id};
+use crate::fixture::{Fixture, NODES, THRESHOLD, new_prescription};
 use crate::key_queue::approve_again;
 use crate::ledger::{self, Extent};
 use crate::nodes::POLL;
@@ -110,7 +109,7 @@ async fn live(story: &mut Story<'_>, options: &Options) -> anyhow::Result<()> {
 
     let mut epochs = BTreeMap::new();
     let lose = async |story: &mut Story<'_>| {
-        epochs = story.bulk(1).epochs().await?;
+        epochs = story.bulk().epochs().await?;
         let lost = site::lose_disk(&mut story.fixture.cluster, loser)?;
         sleep(QUIET).await;
         Ok(format!("killed; {} is gone", lost.display()))
@@ -118,7 +117,7 @@ async fn live(story: &mut Story<'_>, options: &Options) -> anyhow::Result<()> {
     story.step(&format!("node {loser} loses its disk under load"), lose).await?;
     let mut next = None;
     let order = async |story: &mut Story<'_>| {
-        next = Some(story.fixture.cluster.order_next_key(story.fixture.credential(), KeySize::Rsa2048).await?);
+        next = Some(story.fixture.cluster.order_next_key(story.fixture.doctor.credential, KeySize::Rsa2048).await?);
         Ok(format!("it waits in the queue for node {loser}"))
     };
     story.step("order a next key for a physician who is signing", order).await?;
@@ -142,7 +141,7 @@ async fn live(story: &mut Story<'_>, options: &Options) -> anyhow::Result<()> {
 
     // The last site has spent its day's KEK rotation on the former key. The rotation after a refresh allows another.
     let refresh = async |story: &mut Story<'_>| {
-        let epochs = story.bulk(1).epochs().await?;
+        let epochs = story.bulk().epochs().await?;
         approved(&story.fixture.cluster, OfficerRole::SecurityOfficer, "credential refresh-all").await?;
         story.refreshed(&epochs, NODES.into()).await
     };
@@ -162,7 +161,7 @@ async fn live(story: &mut Story<'_>, options: &Options) -> anyhow::Result<()> {
 async fn replace_site(story: &mut Story<'_>, leaver: NodeId, comer: NodeId) -> anyhow::Result<()> {
     let staying = story.fixture.cluster.running().filter(|node| *node != leaver);
     let consenting: Vec<NodeId> = staying.take(THRESHOLD.into()).collect();
-    let epochs = story.bulk(1).epochs().await?;
+    let epochs = story.bulk().epochs().await?;
     let take_out = async |story: &mut Story<'_>| {
         site::remove_site(&mut story.fixture.cluster, leaver, &consenting).await?;
         story.fixture.cluster.wait_ready(FOLLOW_DEADLINE).await?;
@@ -204,7 +203,7 @@ impl Story<'_> {
     /// Has each live key sign its certificate request, which needs no card, and verifies the signature.
     async fn sign_with_every_key(&self) -> anyhow::Result<String> {
         let client = self.fixture.cluster.client(LocalCluster::CLIENT_CA, FOLLOW_DEADLINE)?;
-        let (credentials, mut rsa) = (self.bulk(1).epochs().await?, 0);
+        let (credentials, mut rsa) = (self.bulk().epochs().await?, 0);
         for credential in credentials.keys() {
             let csr = client.csr(*credential).await.with_context(|| format!("key {credential} does not sign"))?;
             let (_, key) = verify_csr(csr.der.as_slice())
@@ -231,11 +230,11 @@ impl Story<'_> {
         let cluster = &self.fixture.cluster;
         let file = cluster.directory().join("condemned-session.json");
         let mut session = condemned.log_in(cluster, &file, KeyKind::Ed25519, 10).await?;
-        let signed = session.sign(sample::prescription(&document_id()), DocumentKind::Prescription).await;
+        let signed = session.sign(new_prescription(), DocumentKind::Prescription).await;
         signed.context("the key must sign before its revocation")?;
         let revoke = format!("credential revoke {} --receipts revoked.json", condemned.credential);
         approved(cluster, OfficerRole::Operator, &revoke).await?;
-        let refused = session.sign(sample::prescription(&document_id()), DocumentKind::Prescription).await;
+        let refused = session.sign(new_prescription(), DocumentKind::Prescription).await;
         let refusal = refused.err().context("it signed after its revocation was acknowledged")?;
         let proof = self.verified("revoked.json").await?;
         let (given, needed) = (proof.nodes.len(), proof.needed);

@@ -53,7 +53,7 @@ impl Clinic {
             doctors.push(stage.fixture.physician(&format!("visitor-{number}")).await?);
         }
         let (signing_agent, signing) =
-            start_agent(stage, "signing", std::slice::from_ref(stage.fixture.doctor())).await?;
+            start_agent(stage, "signing", std::slice::from_ref(&stage.fixture.doctor)).await?;
         let (login_agent, logging_in) = start_agent(stage, "logins", &doctors).await?;
         signing.clone().log_in(0).await.map_err(anyhow::Error::msg).context("the first login")?;
 

@@ -18,7 +18,7 @@ use super::measuring::{disk_megabytes, medians, millis};
 use super::signing::saturate;
 use crate::fixture::Fixture;
 use crate::load::{Callers, request};
-use crate::nodes::{founders, memory};
+use crate::nodes::memory;
 use crate::physician::Physician;
 use crate::report::Goal::AtMost;
 use crate::report::Report;
@@ -66,18 +66,9 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
 
 /// Starts a cluster with small caches, and enrols a physician of the first municipality.
 async fn start(bench: &Bench, name: &str) -> anyhow::Result<(Fixture, Physician)> {
-    let shrink = |cluster: &LocalCluster| {
-        for site in founders(cluster) {
-            let store = StoreSection {
-                state_cache_bytes: CACHE_BYTES,
-                log_cache_bytes: CACHE_BYTES,
-                local_cache_bytes: CACHE_BYTES,
-            };
-            cluster.configure_node(site, |config| config.store = store)?;
-        }
-        Ok(())
-    };
-    let mut fixture = bench.start_with(name, shrink).await?;
+    let store =
+        StoreSection { state_cache_bytes: CACHE_BYTES, log_cache_bytes: CACHE_BYTES, local_cache_bytes: CACHE_BYTES };
+    let mut fixture = bench.start_with(name, |config| config.store = store.clone()).await?;
     fixture.take_rsa_doctor().await?;
     let physician = Physician::enrol(&fixture.cluster, 1, Some(&point(0))).await?.remove(0);
     Ok((fixture, physician))

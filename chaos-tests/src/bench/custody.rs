@@ -18,7 +18,7 @@ pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()
         story.enrol(bench.sizes.size, BATCH).await?;
         story.import_rsa_keys(bench.sizes.keys).await?;
         story.quiet(bench.period()).await?;
-        let (loser, epochs) = (node(bench.nodes()), story.bulk(BATCH).epochs().await?);
+        let (loser, epochs) = (node(bench.nodes()), story.bulk().epochs().await?);
         lose_disk(&mut story.fixture.cluster, loser)?;
         story.readmit(loser, &epochs).await?;
         story.quiet(bench.period()).await

@@ -19,8 +19,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use tempfile::TempDir;
+use warifu_node::disk::config::NodeConfig;
 use warifu_testkit::proxy::{Faults, Mesh};
-use warifu_trial::cluster::LocalCluster;
 
 pub(crate) use options::Options;
 use options::{Scenario, Sizes};
@@ -93,18 +93,14 @@ impl Bench {
 
     /// Starts a cluster in a directory of this name.
     async fn start(&self, name: &str) -> anyhow::Result<Fixture> {
-        self.start_with(name, |_| Ok(())).await
+        self.start_with(name, |_| ()).await
     }
 
-    /// As [`Self::start`], with a change to the configurations first.
-    async fn start_with(
-        &self,
-        name: &str,
-        configure: impl FnOnce(&LocalCluster) -> anyhow::Result<()>,
-    ) -> anyhow::Result<Fixture> {
+    /// As [`Self::start`], with a change to the nodes' configurations first.
+    async fn start_with(&self, name: &str, configure: impl Fn(&mut NodeConfig)) -> anyhow::Result<Fixture> {
         PROGRESS.tell("founding a cluster")?;
         let mut cluster = Fixture::found(&self.directory.path().join(name), &self.program, self.nodes()).await?;
-        configure(&cluster)?;
+        cluster.configure_nodes(configure)?;
         let mut mesh = None;
         if let Some(millis) = self.round_trip {
             // A constant delay draws no random numbers, so any seed will do.

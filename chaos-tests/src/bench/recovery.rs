@@ -56,7 +56,7 @@ fn copy_id(number: u32) -> CredentialId {
 /// Gives every node the keys and a journal.
 async fn fill(fixture: &mut Fixture, keys: u32) -> anyhow::Result<()> {
     fixture.take_rsa_doctor().await?;
-    let (original, mut epoch) = (fixture.credential(), Epoch(0));
+    let (original, mut epoch) = (fixture.doctor.credential, Epoch(0));
     add_pairs(fixture, |state| {
         let (mut record, mut pairs) =
             (state.credential(original)?.context("the physician is not enrolled")?, Vec::new());

@@ -11,14 +11,13 @@ use warifu_client::card::CardAlgorithm;
 use warifu_client::clock::now;
 use warifu_client::keys::KeyKind;
 use warifu_desk::crl::crl_command;
-use warifu_document::sample;
 use warifu_pki::Certificate;
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::{CredentialId, DocumentKind, OfficerRole, OrderCommand};
 use warifu_trial::cluster::{Holder, LocalCluster};
 
 use crate::commands::{approved, audit, warifu};
-use crate::fixture::{document_id, enrol_terminal};
+use crate::fixture::{give_card, new_prescription};
 
 /// What was done. Nothing in it is read from the audit.
 #[derive(Default)]
@@ -81,10 +80,8 @@ impl Book {
     }
 
     async fn bind(&mut self, name: &str, origin: &'static str) -> anyhow::Result<Holder> {
-        let (credential, terminal) = (self.credential(name).await?, enrol_terminal(&self.cluster).await?);
-        let (clinic, client, card) =
-            (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC, CardAlgorithm::EcdsaP384Sha384);
-        let holder = Holder::equip(&self.cluster, &self.path(name), credential, clinic, client, card, terminal)?;
+        let credential = self.credential(name).await?;
+        let holder = give_card(&self.cluster, name, credential, CardAlgorithm::EcdsaP384Sha384).await?;
         self.cluster.bind(credential, &mut holder.card()?, &holder.pin()?).await?;
         self.ledger.keys.insert(credential, (origin, "active"));
         self.ledger.bindings += 1;
@@ -97,7 +94,7 @@ impl Book {
         let mut session = holder.log_in(&self.cluster, &file, KeyKind::Ed25519, 5).await?;
         self.ledger.logins.push((holder.credential, began.0 - ENTRY_LAG_MILLIS..=now().0));
         fs::create_dir_all(self.path("documents"))?;
-        for xml in std::iter::repeat_n(sample::prescription(&document_id()), 2) {
+        for xml in std::iter::repeat_n(new_prescription(), 2) {
             let signed = session.sign(xml, DocumentKind::Prescription).await?;
             fs::write(self.path(&format!("documents/{}.xml", self.ledger.documents.len())), signed.xml)?;
             self.ledger.documents.push(holder.credential);

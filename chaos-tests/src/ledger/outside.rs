@@ -4,12 +4,12 @@ use std::fs;
 
 use anyhow::Context as _;
 use rcgen::{KeyPair, SigningKey as _};
-use warifu_document::{Embedding, canonical_digest, sample};
+use warifu_document::{Embedding, canonical_digest};
 use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::{DocumentKind, RequestHash, UnixMillis};
 
 use super::book::Book;
-use crate::fixture::document_id;
+use crate::fixture::new_prescription;
 
 impl Book {
     /// Writes prescriptions that look like the cluster's to a new directory, as `0.xml` and so on.
@@ -19,7 +19,7 @@ impl Book {
         let (kind, signing_time) = (DocumentKind::Prescription, UnixMillis(at.0.next_multiple_of(1000)));
         fs::create_dir_all(self.path(directory))?;
         for number in 0..count {
-            let (xml, request) = (sample::prescription(&document_id()), RequestHash::new(rand::random()));
+            let (xml, request) = (new_prescription(), RequestHash::new(rand::random()));
             let document = canonical_digest(xml.as_bytes(), kind)?;
             let fields = SignatureFields { kind, request, document, signing_time, certificate: certificate.der() };
             let rendered = render_with(&fields, certificate.key().suite().context("no suite")?)?;

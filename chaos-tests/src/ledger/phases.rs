@@ -5,16 +5,16 @@ use std::path::Path;
 
 use serde_json::json;
 use warifu_client::clock::now;
-use warifu_protocol::{OfficerRole, OrderCommand, UnixMillis};
+use warifu_protocol::{OfficerRole, UnixMillis};
 use warifu_testkit::{DAY, HOUR, eventually, node};
-use warifu_trial::cluster::{Holder, LocalCluster};
+use warifu_trial::cluster::Holder;
 
 use super::book::{Book, Ledger};
 use super::comparison::REPORT;
 use crate::backups;
 use crate::command::Progress;
 use crate::commands::{approved, at_desk, warifu_node};
-use crate::fixture::{Fixture, NODES, THRESHOLD};
+use crate::fixture::{Fixture, NODES, THRESHOLD, start_with_clinic};
 use crate::report::Report;
 use crate::site::{self, Bulk, FOLLOW_DEADLINE};
 
@@ -42,10 +42,7 @@ pub(crate) enum Extent {
 pub(crate) async fn run(directory: &Path, program: &Path, extent: Extent, report: &mut Report) -> anyhow::Result<()> {
     let mut cluster = Fixture::found(directory, program, NODES).await?;
     (1..=BACKED_UP).try_for_each(|site| backups::give_journal(&cluster, node(site)))?;
-    cluster.start()?;
-    cluster.wait_ready(FOLLOW_DEADLINE).await?;
-    cluster.publish_crls(1).await?;
-    cluster.order(OrderCommand::EnrolFacility { facility: LocalCluster::CLINIC.parse()? }, None).await?;
+    start_with_clinic(&mut cluster).await?;
     let book = &mut Book { cluster, ledger: Ledger { starts: 5, ..Ledger::default() } };
     let doctor = a_key_leaks(book, report).await?;
     if extent == Extent::Whole {
@@ -58,7 +55,7 @@ pub(crate) async fn run(directory: &Path, program: &Path, extent: Extent, report
 }
 
 const fn bulk(book: &Book) -> Bulk<'_> {
-    Bulk { cluster: &book.cluster, progress: Progress("years"), batch: 50, deadline: FOLLOW_DEADLINE }
+    Bulk { cluster: &book.cluster, progress: Progress("years"), deadline: FOLLOW_DEADLINE }
 }
 
 async fn a_key_leaks(book: &mut Book, report: &mut Report) -> anyhow::Result<Holder> {
@@ -137,7 +134,7 @@ async fn costs_grow(book: &mut Book, report: &mut Report) -> anyhow::Result<()> 
         Ok((book.search("--kind queried").await?.len() - before, said))
     }
     report.section("ten times the ended keys, and 10,000 documents");
-    let (mut keys, mut counts) = (bulk(book).enrol(100 - book.ledger.revocations as u32).await?, Vec::new());
+    let (mut keys, mut counts) = (bulk(book).enrol(100 - book.ledger.revocations as u32, 50).await?, Vec::new());
     for ended in [10, 100] {
         while book.ledger.revocations < ended
             && let Some(credential) = keys.pop()

@@ -8,15 +8,12 @@ use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 use warifu_api::ApiError;
-use warifu_client::clock::now;
-use warifu_client::terminal::{Prepared, TerminalError};
-use warifu_document::sample;
+use warifu_client::terminal::TerminalError;
 use warifu_measure::{Latencies, Spread};
-use warifu_protocol::DocumentKind;
 use warifu_trial::cluster::{Call, LoadGenerator, OpenSession};
 
 use super::Numbers;
-use crate::fixture::document_id;
+use super::request::prepare_checked;
 use crate::report::Report;
 
 /// What is said of a run that was too long for its rate.
@@ -215,10 +212,7 @@ impl Attempts {
 
 /// Has one document signed under this number; returns how many sets of sites the coordinator asked.
 async fn sign(session: &OpenSession, seq: u32) -> anyhow::Result<u32> {
-    let xml = sample::prescription(&document_id());
-    let prepared =
-        Prepared::new(xml, DocumentKind::Prescription, session.session(), seq, &session.file.secret.key, now())?;
-    Ok(prepared.sign(&session.client, &session.anchors).await?.attempts)
+    Ok(prepare_checked(session, seq)?.sign(&session.client, &session.anchors).await?.attempts)
 }
 
 #[cfg(test)]

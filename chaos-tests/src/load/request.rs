@@ -6,12 +6,12 @@ use std::time::Instant;
 use anyhow::{bail, ensure};
 use warifu_api::{ApiClient, SignBody, SignDocument, SignResult};
 use warifu_client::clock::now;
-use warifu_client::terminal::check_answer;
+use warifu_client::terminal::{Prepared, TerminalError, check_answer};
 use warifu_document::{canonical_digest, sample};
 use warifu_protocol::{Blob, DocumentKind, Request, SessionId, SignedRequest, UnixMillis};
-use warifu_trial::cluster::OpenSession;
+use warifu_trial::cluster::{OpenSession, document_id};
 
-use crate::fixture::document_id;
+use crate::fixture::new_prescription;
 
 /// Makes a request with a new prescription for each of these numbers. `sign` signs with the session's key.
 pub(crate) fn prepare(
@@ -23,9 +23,9 @@ pub(crate) fn prepare(
     let (mut texts, mut requests) = (Vec::new(), Vec::new());
     for seq in numbers {
         let reference = document_id();
-        let xml = sample::prescription(&reference);
+        let xml = sample::prescription(reference.as_str());
         let digest = canonical_digest(xml.as_bytes(), kind)?;
-        requests.push(Request { session, seq, kind, document_id: reference.parse()?, digest, signing_time });
+        requests.push(Request { session, seq, kind, document_id: reference, digest, signing_time });
         texts.push(xml);
     }
     let signed = SignedRequest::sign_all(requests, sign)?;
@@ -36,6 +36,18 @@ pub(crate) fn prepare(
 
 fn prepare_in(session: &OpenSession, numbers: Range<u32>) -> anyhow::Result<SignBody> {
     prepare(session.session(), numbers, |message| Ok(session.file.secret.key.sign(message)?))
+}
+
+/// Prepares a new prescription under this number, as a terminal that checks the answer does.
+pub(crate) fn prepare_checked(session: &OpenSession, seq: u32) -> Result<Prepared, TerminalError> {
+    Prepared::new(
+        new_prescription(),
+        DocumentKind::Prescription,
+        session.session(),
+        seq,
+        &session.file.secret.key,
+        now(),
+    )
 }
 
 pub(crate) struct Signed {

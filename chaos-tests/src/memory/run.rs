@@ -52,7 +52,7 @@ async fn live(options: &Options, report: &mut Report) -> anyhow::Result<()> {
     cluster.share_the_machine()?;
     let mut searcher = Searcher { secrets: vec![plant(&mut cluster)], report };
     let mut fixture = Fixture::open(cluster).await?;
-    let ed25519 = fixture.credential();
+    let ed25519 = fixture.doctor.credential;
 
     PROGRESS.tell("generating an RSA key")?;
     let generation = tokio::time::timeout(GENERATION_DEADLINE, Box::pin(generate(&fixture.cluster)));

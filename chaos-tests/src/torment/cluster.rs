@@ -117,7 +117,7 @@ impl Cluster {
     pub(super) async fn refresh_rsa_key(&self) -> anyhow::Result<()> {
         self.fixture
             .cluster
-            .order(OrderCommand::Refresh { credentials: vec![self.fixture.credential()] }, None)
+            .order(OrderCommand::Refresh { credentials: vec![self.fixture.doctor.credential] }, None)
             .await?;
         Ok(())
     }

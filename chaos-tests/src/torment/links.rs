@@ -5,7 +5,6 @@ use std::fmt::Write as _;
 use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::Context as _;
-use warifu_node::disk::config::NodeConfig;
 use warifu_protocol::NodeEntry;
 use warifu_testkit::proxy::{Mesh, Party};
 use warifu_trial::cluster::LocalCluster;
@@ -33,15 +32,14 @@ pub(crate) async fn lay(
     let own = namespaces.map_or(Ipv4Addr::LOCALHOST, Namespaces::own);
     let mesh = Mesh::open(&nodes, coordinators, own, seed).await?;
     for (node, listens) in nodes {
-        let path = cluster.node_directory(node).join("config.toml");
-        let mut config = NodeConfig::from_toml(&std::fs::read_to_string(&path)?)?;
         let peers = mesh.addresses_for(Party::Node(node));
-        config.peers = peers.iter().map(|(node, address)| (node.to_string(), address.to_string())).collect();
-        config.listen.quic = listens;
-        config.listen.http.set_ip(listens.ip());
-        std::fs::write(&path, toml::to_string_pretty(&config)?)?;
+        let http = SocketAddr::new(listens.ip(), cluster.node_http(node).context("a node has an address")?.port());
+        cluster.configure_node(node, |config| {
+            config.peers = peers.iter().map(|(node, address)| (node.to_string(), address.to_string())).collect();
+            (config.listen.quic, config.listen.http) = (listens, http);
+        })?;
         let launcher = namespaces.map(|namespaces| namespaces.launcher(node)).unwrap_or_default();
-        cluster.move_node(node, config.listen.http, launcher);
+        cluster.move_node(node, http, launcher);
     }
     for place in 0..coordinators {
         let directory = cluster.coordinator_directory(place.into()).context("as many coordinators as were founded")?;

@@ -7,17 +7,14 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 use warifu_api::{ApiClient, ApiError, SignAnswerBody, SignBody, SignDocument, SignResult};
-use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::terminal::{Prepared, TerminalError, check_answer};
-use warifu_document::sample;
 use warifu_pki::{Certificate, TrustAnchor};
-use warifu_protocol::DocumentKind;
 use warifu_trial::cluster::{LocalCluster, OpenSession};
 
 use super::oracle::{Oracle, Outcome};
-use crate::fixture::document_id;
 use crate::load::NotSigned;
+use crate::load::request::prepare_checked;
 
 /// Longer than a coordinator tries.
 const CALL_DEADLINE: Duration = Duration::from_secs(8);
@@ -107,10 +104,7 @@ impl Platform {
     /// is not signed. A coordinator's no is final, and so is its silence beyond its deadline; only one that is gone or
     /// distrusted is passed over.
     pub(super) async fn sign(&self, session: &OpenSession, seq: u32) -> Result<u32, NotSigned> {
-        let xml = sample::prescription(&document_id());
-        let prepared =
-            Prepared::new(xml, DocumentKind::Prescription, session.session(), seq, &session.file.secret.key, now());
-        let prepared = prepared.map_err(|error| NotSigned::Refused(chain(&error)))?;
+        let prepared = prepare_checked(session, seq).map_err(|error| NotSigned::Refused(chain(&error)))?;
         for step in 0..self.clients.len() {
             let (place, sent) = ((seq as usize + step) % self.clients.len(), Instant::now());
             let was_distrusted = self.distrusts(place);

@@ -23,7 +23,7 @@ impl Renewals {
         let Some(cardholder) = &mut cluster.cardholder else { return Ok(None) };
         let local = &cluster.fixture.cluster;
         let binding = cardholder.prepare_binding(local).await?;
-        let next = local.order_next_key(cluster.fixture.credential(), KeySize::Rsa2048).await?;
+        let next = local.order_next_key(cluster.fixture.doctor.credential, KeySize::Rsa2048).await?;
         cluster.oracle.ordered(next.key);
         let switch = prepare_switch(local, &next).await?;
         let longest = cluster.hold.as_millis() as u64;

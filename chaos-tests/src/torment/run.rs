@@ -422,15 +422,16 @@ async fn with_session(fixture: &Fixture, name: &str, signatures: u32) -> anyhow:
 /// Has the RSA key refreshed once more. That needs right shares at t nodes and every node's confirmation, so it shows
 /// that the refreshes which faults have met left the key whole.
 async fn until_refreshed(cluster: &Cluster, progress: Progress) -> anyhow::Result<()> {
-    let bulk = cluster.fixture.bulk(progress, 1, REFRESH_DEADLINE);
+    let bulk = cluster.fixture.bulk(progress, REFRESH_DEADLINE);
     let mut epochs = bulk.epochs().await?;
-    epochs.retain(|credential, _| *credential == cluster.fixture.credential());
+    epochs.retain(|credential, _| *credential == cluster.fixture.doctor.credential);
     let wait = Wait::at_most(REFRESH_DEADLINE).every(SETTLE);
     while let Err(error) = cluster.refresh_rsa_key().await {
         wait.pause().await.with_context(|| format!("the refresh of the RSA key cannot be ordered: {error:#}"))?;
     }
     bulk.until_refreshed(&epochs, cluster.taken.all().len()).await?;
-    let Epoch(epoch) = bulk.epochs().await?.remove(&cluster.fixture.credential()).context("the RSA key is gone")?;
+    let Epoch(epoch) =
+        bulk.epochs().await?.remove(&cluster.fixture.doctor.credential).context("the RSA key is gone")?;
     progress.tell(&format!("the RSA key has new shares at all nodes, of epoch {epoch}"))
 }
 

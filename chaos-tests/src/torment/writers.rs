@@ -9,18 +9,17 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 use warifu_client::clock::now;
-use warifu_client::keys::OfficerKey;
 use warifu_desk::orders::OrderFile;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{OrderCall, OrderReply};
-use warifu_protocol::{Command, Genesis, Name, NodeEntry, NodeId, ObjectVersion, OrderCommand, OrderId, Refusal};
+use warifu_protocol::{ClusterRecord, Command, Name, NodeEntry, ObjectVersion, OrderCommand, OrderId, Refusal};
 use warifu_testkit::proxy::{Mesh, Party};
 use warifu_testkit::{Dice, SeedTree};
-use warifu_trial::cluster::LocalCluster;
+use warifu_trial::cluster::{LocalCluster, Officers};
 
 use super::cluster::COORDINATORS;
 use super::oracle::Oracle;
-use crate::fixture::officer_keys;
+use crate::fixture::reopen_officers;
 
 /// Time for one call: a client that waited for a lost leader would find no other.
 const CALL_DEADLINE: Duration = Duration::from_secs(3);
@@ -44,10 +43,9 @@ pub(super) struct Writers {
 }
 
 struct Writer {
-    genesis: Genesis,
-    operators: Arc<Vec<OfficerKey>>,
+    cluster: ClusterRecord,
+    officers: Arc<Officers>,
     peers: PeerClient,
-    nodes: Vec<NodeId>,
     dice: Dice,
     oracle: Oracle,
 }
@@ -65,7 +63,7 @@ impl Writers {
         let (stop, stopped) = watch::channel(false);
         let mut running = JoinSet::new();
         let entries = &cluster.genesis().body().nodes;
-        let operators = Arc::new(officer_keys(cluster)?);
+        let officers = Arc::new(reopen_officers(cluster)?);
         for number in 0..count {
             let place = number % COORDINATORS;
             let directory =
@@ -78,10 +76,9 @@ impl Writers {
             };
             let roster = PeerRoster::new(cluster.genesis().cluster(), entries.iter().map(peer).collect());
             let writer = Writer {
-                genesis: cluster.genesis().clone(),
-                operators: Arc::clone(&operators),
+                cluster: ClusterRecord::founded(cluster.genesis()),
+                officers: Arc::clone(&officers),
                 peers: PeerClient::new(&identity, Arc::new(roster) as _)?,
-                nodes: entries.iter().map(|entry| entry.id).collect(),
                 dice: seeds.rng("writer", number.into()),
                 oracle: oracle.clone(),
             };
@@ -110,13 +107,9 @@ impl Writer {
             let command = OrderCommand::EnrolFacility { facility: facility.clone() };
             let id = OrderId::new(self.dice.bytes());
             let mut order =
-                OrderFile::draft_as(id, self.genesis.cluster(), command, ObjectVersion(0), now(), ORDER_LIFE_MILLIS);
-            for rule in self.genesis.body().policy.rules_for(order.0.body.command.class()) {
-                for officer in
-                    self.operators.iter().filter(|key| key.officer().role == rule.role).take(rule.count.into())
-                {
-                    order.approve(officer, now())?;
-                }
+                OrderFile::draft_as(id, self.cluster.cluster, command, ObjectVersion(0), now(), ORDER_LIFE_MILLIS);
+            for officer in self.officers.approvers(&self.cluster, order.0.body.command.class()) {
+                order.approve(officer, now())?;
             }
             let place = self.oracle.writes(Write { order: id, facility, is_acknowledged: false });
             match self.written(Command::Order(order.0)).await? {
@@ -133,7 +126,7 @@ impl Writer {
         let call = postcard::to_vec(&OrderCall::Propose(Box::new(command)))?;
         let mut is_first = true;
         loop {
-            let node = *self.dice.pick(&self.nodes).context("there are nodes")?;
+            let node = self.dice.pick(&self.cluster.nodes).context("there are nodes")?.id;
             let reply = self.peers.call(node, Role::Order, &call, CALL_DEADLINE).await;
             let reply = reply.ok().map(|reply| postcard::from_bytes::<OrderReply>(&reply)).transpose()?;
             if let Some(OrderReply::Verdict(verdict)) = reply {

@@ -7,20 +7,19 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use rustix::net::netlink::{KOBJECT_UEVENT, SocketAddrNetlink};
 use rustix::net::{AddressFamily, SendFlags, SocketFlags, SocketType, sendto, socket_with};
 use unit::{Place, Unit, must_run};
-use warifu_client::card::CardAlgorithm;
-use warifu_client::keys::{KeyKind, TerminalKey};
+use warifu_chaos::{new_holder, physician, start_with_clinic};
+use warifu_client::keys::KeyKind;
 use warifu_document::sample;
 use warifu_node::daemon::admin::{self, AdminReply, AdminRequest, CustodyStatus, RotationOutcome};
 use warifu_node::disk::config::{KekProviderName, KekSection, NodeConfig};
-use warifu_protocol::{CredentialId, DocumentKind, KeyRules, NodeId, OrderCommand, SubjectFields};
+use warifu_protocol::{DocumentKind, KeyRules, NodeId, OrderCommand};
 use warifu_testkit::until;
-use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, NewHolder};
+use warifu_trial::cluster::{LocalCluster, LocalClusterOptions};
 
 const NODE_UNIT: &str = include_str!("../../../deploy/systemd/warifu-node.service");
 const COORDINATOR_UNIT: &str = include_str!("../../../deploy/systemd/warifu-coordinator.service");
@@ -31,8 +30,6 @@ const SOFTHSM: &str = "/usr/lib/softhsm/libsofthsm2.so";
 
 /// Set in the process that has a network of its own.
 const INSIDE: &str = "WARIFU_UNITS_INSIDE";
-/// Longer than anything here takes on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(120);
 
 #[test]
 #[ignore = "needs root, ip, setpriv, systemd-analyze and SoftHSM2"]
@@ -58,10 +55,9 @@ async fn scenario() -> anyhow::Result<()> {
     for node in confined {
         put_in_place(&mut cluster, node, program, node == in_token)?;
     }
-    cluster.start()?;
-    cluster.wait_ready(PATIENCE).await?;
-    cluster.publish_crls(1).await?;
-    let (doctor, other) = enrol(&cluster).await?;
+    start_with_clinic(&mut cluster).await?;
+    let doctor = physician(&cluster, "doctor", None).await?;
+    let other = cluster.enrol(&[new_holder("other")?]).await?[0];
     let mut session = doctor.log_in(&cluster, &directory.path().join("session"), KeyKind::Ed25519, 10).await?;
 
     // From here on nothing is signed but by both of them.
@@ -129,13 +125,11 @@ async fn scenario() -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Founds the cluster. Its coordinator is put where its unit does when it is started: a local cluster starts it by its
-/// program alone.
+/// Founds the cluster, and has its coordinator started as its unit says.
 fn found(directory: &Path, program: &Path) -> anyhow::Result<LocalCluster> {
-    let starter = directory.join("starter");
     let options =
-        LocalClusterOptions::new(directory.join("cluster"), starter.clone(), 3, 2).allowing(KeyRules::ALLOW_ALL);
-    let cluster = LocalCluster::found(&options)?;
+        LocalClusterOptions::new(directory.join("cluster"), program.to_owned(), 3, 2).allowing(KeyRules::ALLOW_ALL);
+    let mut cluster = LocalCluster::found(&options)?;
     let home = cluster.coordinator_directory(0).context("a coordinator")?.to_owned();
     let mut config =
         std::fs::read_to_string(home.join("config.toml"))?.replace("\"../genesis.toml\"", "\"genesis.toml\"");
@@ -152,14 +146,7 @@ fn found(directory: &Path, program: &Path) -> anyhow::Result<LocalCluster> {
         directories: vec![(home, "/etc/warifu/coordinator".into())],
     };
     std::fs::create_dir(&place.directory)?;
-    let launcher = Unit::read(COORDINATOR_UNIT, &[])?.launcher(&place)?;
-    let launcher = launcher.iter().map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ");
-    let text = format!(
-        "#!/bin/sh\n[ \"$1\" = __coordinator ] && exec {launcher} \"$0\" \"$@\"\nexec {} \"$@\"\n",
-        program.display()
-    );
-    std::fs::write(&starter, text)?;
-    must_run(Command::new("chmod").arg("755").arg(&starter))?;
+    cluster.wrap_coordinator(0, Unit::read(COORDINATOR_UNIT, &[])?.launcher(&place)?);
     Ok(cluster)
 }
 
@@ -209,26 +196,6 @@ fn make_token(home: &Path, tokens: &PathBuf) -> anyhow::Result<()> {
     std::fs::write(&settings, format!("directories.tokendir = {}\n", tokens.display()))?;
     let arguments = ["--init-token", "--free", "--label", "warifu", "--so-pin", "12345678", "--pin", "4711"];
     must_run(Command::new("softhsm2-util").args(arguments).env("SOFTHSM2_CONF", settings)).map(drop)
-}
-
-/// A physician who can log in, and another one's credential.
-async fn enrol(cluster: &LocalCluster) -> anyhow::Result<(Holder, CredentialId)> {
-    let terminal = TerminalKey::generate(KeyKind::Ed25519)?;
-    cluster.enrol_facility(&LocalCluster::CLINIC.parse()?, terminal.terminal, terminal.public()).await?;
-    let holder = |name: &str| -> anyhow::Result<NewHolder> {
-        Ok(NewHolder {
-            holder: name.parse()?,
-            subject: SubjectFields::new("JP", None, "TRIAL Ishi", format!("TRIAL-{name}"))?,
-        })
-    };
-    let credentials = cluster.enrol(&[holder("doctor")?, holder("other")?]).await?;
-    let &[doctor, other] = credentials.as_slice() else { bail!("{} credentials for two holders", credentials.len()) };
-    cluster.certify(doctor, &["Medical Doctor"]).await?;
-    let (clinic, client) = (LocalCluster::CLINIC, LocalCluster::CLIENT_CLINIC);
-    let directory = cluster.directory().join("doctor");
-    let doctor = Holder::equip(cluster, &directory, doctor, clinic, client, CardAlgorithm::RsaSha256, terminal)?;
-    cluster.bind(doctor.credential, &mut doctor.card()?, &doctor.pin()?).await?;
-    Ok((doctor, other))
 }
 
 async fn custody(socket: &Path, request: AdminRequest) -> anyhow::Result<CustodyStatus> {

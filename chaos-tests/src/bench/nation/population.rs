@@ -52,16 +52,11 @@ pub(super) struct Population {
 impl Population {
     /// Founds a cluster with so many holders, and leaves its nodes stopped. `vary` may change each holder's record.
     pub(super) async fn found(bench: &Bench, holders: u32, vary: Vary) -> anyhow::Result<(Fixture, Self)> {
-        let snapshot_every = |cluster: &LocalCluster, entries| {
-            for site in founders(cluster) {
-                cluster.configure_node(site, |config| config.raft.snapshot_entries = entries)?;
-            }
-            anyhow::Ok(())
-        };
         // The nodes purge the beginning of their log, so that a new store needs a snapshot: no entry has the copies.
-        let mut fixture = bench.start_with(&holders.to_string(), |cluster| snapshot_every(cluster, 4)).await?;
+        let mut fixture = bench.start_with(&holders.to_string(), |config| config.raft.snapshot_entries = 4).await?;
         fixture.cluster.kill_all_nodes();
-        snapshot_every(&fixture.cluster, RaftSection::default().snapshot_entries)?;
+        let usual = RaftSection::default().snapshot_entries;
+        fixture.cluster.configure_nodes(|config| config.raft.snapshot_entries = usual)?;
         sites::start_all(&mut fixture.cluster).await?;
         PROGRESS.tell("importing the originals")?;
         import_rsa_keys(&fixture.cluster, "original", bench.sizes.keys).await?;

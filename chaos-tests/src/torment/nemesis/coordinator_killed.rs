@@ -13,13 +13,12 @@ use tokio::time::{Instant, sleep};
 use warifu_api::ApiError;
 use warifu_client::clock::now;
 use warifu_client::terminal::Prepared;
-use warifu_document::sample;
-use warifu_protocol::{DocumentKind, NodeId};
+use warifu_protocol::NodeId;
 use warifu_testkit::Wait;
 use warifu_trial::cluster::LocalCluster;
 
 use super::Injection;
-use crate::fixture::document_id;
+use crate::load::request::prepare_checked;
 use crate::torment::cluster::{COORDINATORS, Cluster};
 
 const BATCH: u32 = 32;
@@ -84,9 +83,7 @@ async fn until_back(cluster: &mut Cluster, place: usize) -> anyhow::Result<Durat
 /// their way, which is none if the answer was faster.
 async fn kill_under_batch(cluster: &mut Cluster, place: usize) -> anyhow::Result<u32> {
     let first = cluster.batches.file.take_seqs(BATCH, now())?;
-    let (session, key) = (cluster.batches.session(), &cluster.batches.file.secret.key);
-    let prepared =
-        |seq| Prepared::new(sample::prescription(&document_id()), DocumentKind::Prescription, session, seq, key, now());
+    let prepared = |seq| prepare_checked(&cluster.batches, seq);
     let batch: Vec<Prepared> = (first..first + BATCH).map(prepared).collect::<Result<_, _>>()?;
     let (platform, anchors) = (cluster.platform.clone(), cluster.batches.anchors.clone());
     let before = shares_given(cluster).await;

@@ -23,7 +23,7 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     replace_store(cluster.local(), node).await?;
     cluster.replaced.insert(node);
     let started = Instant::now();
-    let count = cluster.fixture.bulk(Progress("torment"), 1, DEADLINE).until_repaired(node).await?;
+    let count = cluster.fixture.bulk(Progress("torment"), DEADLINE).until_repaired(node).await?;
     let repaired = started.elapsed();
     cluster.until_serving(&[node], started).await?;
     let note = format!(

@@ -15,7 +15,7 @@ use warifu_desk::crl::crl_command;
 use warifu_desk::facts::Asker;
 use warifu_desk::orders::{OrderError, RsaKeys, await_generated};
 use warifu_desk::rsa_keys::KeysInMemory;
-use warifu_desk::{Desk, NewKeys, Progress, Request, Silent, StopWait};
+use warifu_desk::{Desk, NewKeys, Progress, Request};
 use warifu_pki::{Certificate, CertificateSerial, Crl};
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
@@ -78,7 +78,7 @@ impl LocalCluster {
         Desk::new(Trust::founded(self.genesis().clone()), connection, Asker::default(), ORDER_LIFE_MILLIS)
     }
 
-    /// Plans, approves and submits one order. It does not wait for a stop, and returns an incomplete one.
+    /// Has the officers carry out one order at a new desk.
     pub(super) async fn carry_out(
         &self,
         request: Request,
@@ -89,17 +89,7 @@ impl LocalCluster {
         if matches!(request, Request::ImportRsa { .. } | Request::NextKeys { .. }) {
             desk = Box::pin(desk.refreshed()).await.map_err(OrderError::from)?;
         }
-        let mut plan = desk.plan(request, &Silent).await?;
-        let class = plan.orders()[0].0.body.command.class();
-        for officer in self.officers.approvers(&desk.cluster, class) {
-            desk.approve(&mut plan, officer)?;
-        }
-        let sites = desk.sites().map_err(OrderError::from)?;
-        match plan.submit(sites, StopWait::No, &Silent).await.map_err(|failure| failure.error) {
-            Ok(mut outcomes) => Ok(outcomes.remove(0).answer),
-            Err(OrderError::StopIncomplete { answer, .. }) => Ok(*answer),
-            Err(error) => Err(error.into()),
-        }
+        Ok(self.officers.carry_out(&desk, request).await?)
     }
 
     /// Imports a holder's RSA key, which is in use when this returns.

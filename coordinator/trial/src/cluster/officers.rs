@@ -2,8 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use warifu_api::OrderAnswer;
 use warifu_client::files::{self, MODE_SECRET};
 use warifu_client::keys::{OfficerKey, Passphrase};
+use warifu_desk::orders::OrderError;
+use warifu_desk::{Desk, Request, Silent, StopWait};
 use warifu_protocol::{ClusterRecord, CommandClass, OfficerRole};
 use zeroize::Zeroizing;
 
@@ -37,6 +40,20 @@ impl Officers {
             approvers.extend(counted.copied().take(rule.count.into()));
         }
         approvers
+    }
+
+    /// Plans one order at `desk`, approves it and submits it. It does not wait for a stop, and returns an incomplete one.
+    pub async fn carry_out(&self, desk: &Desk, request: Request) -> Result<OrderAnswer, OrderError> {
+        let mut plan = desk.plan(request, &Silent).await?;
+        let class = plan.orders()[0].0.body.command.class();
+        for officer in self.approvers(&desk.cluster, class) {
+            desk.approve(&mut plan, officer)?;
+        }
+        match plan.submit(desk.sites()?, StopWait::No, &Silent).await.map_err(|failure| failure.error) {
+            Ok(mut outcomes) => Ok(outcomes.remove(0).answer),
+            Err(OrderError::StopIncomplete { answer, .. }) => Ok(*answer),
+            Err(error) => Err(error),
+        }
     }
 }
 
