@@ -157,16 +157,18 @@ impl fmt::Display for Report {
     }
 }
 
+/// Whether a report with these rows passes.
+#[cfg(test)]
+pub(crate) fn passes(add: impl FnOnce(&mut Report)) -> bool {
+    let mut report = Report::new(Progress("test"));
+    add(&mut report);
+    assert_eq!(report.to_string().ends_with("PASS"), report.passes());
+    report.passes()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn passes(add: impl FnOnce(&mut Report)) -> bool {
-        let mut report = Report::new(Progress("test"));
-        add(&mut report);
-        assert_eq!(report.to_string().contains("PASS"), report.passes());
-        report.passes()
-    }
 
     #[test]
     fn required_figure_passes_only_within_its_goal() {

@@ -16,7 +16,7 @@ const DIGITS: u8 = 3;
 pub struct Latencies(Histogram<u64>);
 
 /// Quantiles of a collection, in microseconds.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub struct Spread {
     pub count: u64,
     pub p50_us: f64,
@@ -57,6 +57,14 @@ impl Latencies {
     }
 }
 
+impl FromIterator<Duration> for Spread {
+    fn from_iter<I: IntoIterator<Item = Duration>>(times: I) -> Self {
+        let mut latencies = Latencies::default();
+        times.into_iter().for_each(|time| latencies.record(time));
+        latencies.spread()
+    }
+}
+
 impl fmt::Display for Spread {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let millis = |micros: f64| micros / 1e3;
@@ -94,12 +102,7 @@ mod tests {
 
     #[test]
     fn quantiles_are_those_of_the_times_recorded() {
-        let mut latencies = Latencies::default();
-        for millis in 1..=99 {
-            latencies.record(Duration::from_millis(millis));
-        }
-        latencies.record(Duration::from_secs(1));
-        let spread = latencies.spread();
+        let spread: Spread = (1..=99).chain([1_000]).map(Duration::from_millis).collect();
         let near = |value: f64, wanted: f64| (value - wanted).abs() <= wanted / 500.0;
         assert_eq!(spread.count, 100);
         assert!(near(spread.p50_us, 50_000.0), "{spread:?}");

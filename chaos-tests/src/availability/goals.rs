@@ -117,13 +117,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::command::{Outcome as _, Progress};
-
-    fn passes(judge: impl FnOnce(&mut Report)) -> bool {
-        let mut report = Report::new(Progress("test"));
-        judge(&mut report);
-        report.passes()
-    }
+    use crate::report::passes;
 
     /// Sums up requests, given by their first and last second and their success, for a fault from second 10 to 40.
     fn requests(calls: &[(u64, u64, bool)]) -> Requests {

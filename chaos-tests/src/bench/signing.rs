@@ -123,7 +123,7 @@ async fn on_schedule(fixture: &mut Fixture, rounds: u32, report: &mut Report) ->
         let rate = (LOAD * median(&reached[round..])).max(1.0);
         // Clinics check what they get on machines of their own.
         let load = Load::start_with(numbers.clone(), rate as u32, |session, seq| async move {
-            request::sign(&session, seq, 1).await.map_err(|error| NotSigned::from(&error))
+            request::sign(&session, seq, 1).await.map_err(NotSigned::of)
         });
         let from = Instant::now() + ROUND_WARM_UP;
         sleep(ROUND_WARM_UP + ROUND_TIME).await;

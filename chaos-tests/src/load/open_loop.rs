@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use tokio::time::Instant;
 use warifu_api::ApiError;
 use warifu_client::terminal::TerminalError;
-use warifu_measure::{Latencies, Spread};
+use warifu_measure::Spread;
 use warifu_trial::cluster::{Call, LoadGenerator, OpenSession};
 
 use super::Numbers;
@@ -26,35 +26,26 @@ pub(crate) struct Load(LoadGenerator<Result<u32, NotSigned>>);
 /// A document, with the sets of sites that the coordinator asked, or why it was not signed.
 type Attempt = Call<Result<u32, NotSigned>>;
 
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum NotSigned {
-    /// Somebody said no.
-    Refused(String),
-    /// Nobody answered: it may be signed.
-    Unanswered(String),
-}
-
-impl From<&anyhow::Error> for NotSigned {
-    fn from(error: &anyhow::Error) -> Self {
-        let reason = format!("{error:#}");
-        match error.downcast_ref() {
-            Some(TerminalError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. })) => {
-                Self::Unanswered(reason)
-            }
-            _ => Self::Refused(reason),
-        }
-    }
+#[derive(Debug, Clone)]
+pub(crate) struct NotSigned {
+    reason: String,
+    /// Whether somebody said no. If nobody answered, the document may be signed.
+    is_refused: bool,
 }
 
 impl NotSigned {
-    const fn reason(&self) -> &String {
-        let (Self::Refused(reason) | Self::Unanswered(reason)) = self;
-        reason
+    pub(crate) fn of(error: impl Into<anyhow::Error>) -> Self {
+        let error = error.into();
+        let is_unanswered = matches!(
+            error.downcast_ref(),
+            Some(TerminalError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }))
+        );
+        Self { reason: format!("{error:#}"), is_refused: !is_unanswered }
     }
 }
 
 /// Signing in one stretch of the run, by the instants at which documents came.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub struct Phase {
     pub attempted: u64,
     pub failed: u64,
@@ -92,7 +83,8 @@ impl Load {
     /// until all are spent.
     pub(crate) fn start(numbers: Numbers, rate: u32) -> Self {
         Self::start_with(numbers, rate, |session, seq| async move {
-            sign(&session, seq).await.map_err(|error| NotSigned::from(&error))
+            let prepared = prepare_checked(&session, seq).map_err(NotSigned::of)?;
+            Ok(prepared.sign(&session.client, &session.anchors).await.map_err(NotSigned::of)?.attempts)
         })
     }
 
@@ -138,23 +130,22 @@ impl Attempts {
 
     /// The documents that came from `from` until before `until`.
     pub(crate) fn between(&self, from: Instant, until: Instant) -> Phase {
-        let mut latencies = Latencies::default();
-        let mut phase = Phase { attempted: 0, failed: 0, retried: 0, call: latencies.spread(), first_failure: None };
-        for attempt in self.0.iter().filter(|attempt| attempt.scheduled >= from && attempt.scheduled < until) {
-            phase.attempted += 1;
-            match &attempt.outcome {
-                Ok(sets) => {
-                    phase.retried += u64::from(*sets > 1);
-                    latencies.record(attempt.ended - attempt.scheduled);
-                }
-                Err(reason) => {
-                    phase.failed += 1;
-                    phase.first_failure.get_or_insert_with(|| reason.reason().clone());
-                }
-            }
+        let came = self.came(from, until);
+        let mut failures = came.clone().filter_map(|attempt| attempt.outcome.as_ref().err());
+        Phase {
+            attempted: came.clone().count() as u64,
+            failed: failures.clone().count() as u64,
+            retried: came.clone().filter(|attempt| matches!(attempt.outcome, Ok(2..))).count() as u64,
+            call: came
+                .filter(|attempt| attempt.outcome.is_ok())
+                .map(|attempt| attempt.ended - attempt.scheduled)
+                .collect(),
+            first_failure: failures.next().map(|failure| failure.reason.clone()),
         }
-        phase.call = latencies.spread();
-        phase
+    }
+
+    fn came(&self, from: Instant, until: Instant) -> impl Iterator<Item = &Attempt> + Clone {
+        self.0.iter().filter(move |attempt| (from..until).contains(&attempt.scheduled))
     }
 
     /// The longest time from `from` to `until` in which no document was signed.
@@ -168,8 +159,8 @@ impl Attempts {
 
     /// Documents that came from `from` until before `until` and got no answer at all.
     pub(crate) fn unanswered(&self, from: Instant, until: Instant) -> u64 {
-        let came = self.0.iter().filter(|attempt| attempt.scheduled >= from && attempt.scheduled < until);
-        came.filter(|attempt| matches!(attempt.outcome, Err(NotSigned::Unanswered(_)))).count() as u64
+        let failures = self.came(from, until).filter_map(|attempt| attempt.outcome.as_ref().err());
+        failures.filter(|failure| !failure.is_refused).count() as u64
     }
 
     /// Documents that came in one of these stretches and were signed before its end.
@@ -188,7 +179,7 @@ impl Attempts {
         self.0
             .iter()
             .filter(outside)
-            .filter_map(|attempt| Some((attempt.scheduled, attempt.outcome.as_ref().err()?.reason().as_str())))
+            .filter_map(|attempt| Some((attempt.scheduled, attempt.outcome.as_ref().err()?.reason.as_str())))
     }
 
     /// The documents since `start`, in slices by the instants at which they came.
@@ -201,43 +192,29 @@ impl Attempts {
             }
             slices[place].push(attempt.ended - attempt.scheduled);
         }
-        let spread = |times: &Vec<Duration>| {
-            let mut latencies = Latencies::default();
-            times.iter().for_each(|time| latencies.record(*time));
-            latencies.spread()
-        };
-        slices.iter().map(spread).collect()
+        slices.into_iter().map(Spread::from_iter).collect()
     }
-}
-
-/// Has one document signed under this number; returns how many sets of sites the coordinator asked.
-async fn sign(session: &OpenSession, seq: u32) -> anyhow::Result<u32> {
-    Ok(prepare_checked(session, seq)?.sign(&session.client, &session.anchors).await?.attempts)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::{Outcome as _, Progress};
+    use crate::report::passes;
 
     #[test]
     fn phase_passes_only_with_every_document_signed() {
-        for (attempted, failed, passes) in [(9, 0, true), (9, 1, false), (0, 0, false)] {
-            let phase =
-                Phase { attempted, failed, retried: 0, call: Latencies::default().spread(), first_failure: None };
-            let mut report = Report::new(Progress("test"));
-            phase.require_signed("signing", &mut report);
-            assert_eq!(report.passes(), passes, "{report}");
+        for (attempted, failed, expected) in [(9, 0, true), (9, 1, false), (0, 0, false)] {
+            let phase = Phase { attempted, failed, ..Phase::default() };
+            assert_eq!(passes(|report| phase.require_signed("signing", report)), expected, "{phase}");
         }
     }
 
     #[test]
     fn unanswered_request_differs_from_refused() {
         let deadline = ApiError::Deadline { url: String::new(), deadline: Duration::ZERO };
-        let unanswered = NotSigned::from(&anyhow::Error::from(TerminalError::Api(deadline)));
-        assert!(matches!(unanswered, NotSigned::Unanswered(_)));
+        assert!(!NotSigned::of(TerminalError::Api(deadline)).is_refused);
         let refused = TerminalError::Answer { reason: "not the document that was sent".to_owned() };
-        assert!(matches!(NotSigned::from(&refused.into()), NotSigned::Refused(_)));
+        assert!(NotSigned::of(refused).is_refused);
     }
 
     #[test]
@@ -248,7 +225,7 @@ mod tests {
         let attempts = Attempts(vec![
             attempt(0, 10, Ok(1)),
             attempt(100, 300, Ok(2)),
-            attempt(150, 160, Err(NotSigned::Refused("refused".to_owned()))),
+            attempt(150, 160, Err(NotSigned::of(anyhow::anyhow!("refused")))),
             attempt(200, 210, Ok(1)),
         ]);
         let phase = attempts.between(at(100), at(200));

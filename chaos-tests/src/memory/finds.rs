@@ -36,7 +36,7 @@ pub(super) fn report_finds(node: NodeId, memory: &[Mapping], secrets: &[Secret],
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::command::{Outcome as _, Progress};
+    use crate::report::passes;
 
     #[test]
     fn search_passes_only_with_control_but_no_leftover() {
@@ -45,11 +45,9 @@ mod tests {
             Secret { is_control: true, ..Secret::new("control".to_owned(), b"abcdefgh".to_vec(), vec![node]) },
             Secret::new("old share".to_owned(), b"12345678".to_vec(), Vec::new()),
         ];
-        for (memory, passes) in [("abcdefgh", true), ("abcdefgh 87654321", false), ("", false)] {
-            let mut report = Report::new(Progress("test"));
-            assert!(!report.passes());
-            report_finds(node, &[Mapping { kind: "heap", bytes: memory.into() }], &secrets, &mut report);
-            assert_eq!(report.passes(), passes, "{report}");
+        for (bytes, expected) in [("abcdefgh", true), ("abcdefgh 87654321", false), ("", false)] {
+            let memory = [Mapping { kind: "heap", bytes: bytes.into() }];
+            assert_eq!(passes(|report| report_finds(node, &memory, &secrets, report)), expected, "{bytes}");
         }
     }
 
@@ -57,10 +55,9 @@ mod tests {
     fn a_share_in_use_may_be_on_the_heap_but_not_on_a_stack() {
         let node = NodeId::new(1).expect("a node");
         let secrets = [Secret::new("share".to_owned(), b"12345678".to_vec(), vec![node])];
-        for (kind, passes) in [("heap", true), ("stack", false)] {
-            let mut report = Report::new(Progress("test"));
-            report_finds(node, &[Mapping { kind, bytes: "12345678".into() }], &secrets, &mut report);
-            assert_eq!(report.passes(), passes, "{report}");
+        for (kind, expected) in [("heap", true), ("stack", false)] {
+            let memory = [Mapping { kind, bytes: "12345678".into() }];
+            assert_eq!(passes(|report| report_finds(node, &memory, &secrets, report)), expected, "{kind}");
         }
     }
 }

@@ -81,7 +81,7 @@ impl Cluster {
     /// Has a key made for somebody new, which every node must know from then on. What fails may have been done.
     pub(super) async fn make_key(&self, number: u64) -> anyhow::Result<()> {
         if let Ok(keys) = self.fixture.cluster.enrol(&[numbered_holder("key", number)?]).await {
-            self.oracle.made(keys);
+            self.oracle.lock().keys.extend(keys);
         }
         Ok(())
     }
@@ -89,7 +89,7 @@ impl Cluster {
     /// Orders an RSA key, and waits until the nodes search for it.
     pub(super) async fn begin_generation(&self) -> anyhow::Result<OrderedKeys> {
         let key = OrderedKeys::begin(&self.fixture.cluster, 1, KeySize::Rsa2048).await?;
-        self.oracle.ordered(key.enrolments[0].credential);
+        self.oracle.lock().ordered.push(key.enrolments[0].credential);
         Ok(key)
     }
 
@@ -104,7 +104,7 @@ impl Cluster {
         }
         key.finish().await?;
         let credential = key.enrolments[0].credential;
-        self.oracle.made(vec![credential]);
+        self.oracle.lock().keys.push(credential);
         self.fixture
             .cluster
             .certify(credential, &["Medical Doctor"])

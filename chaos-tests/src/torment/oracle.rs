@@ -10,8 +10,7 @@ use warifu_protocol::{CredentialId, OrderCommand, Request, SessionId, StopObject
 use super::writers::Write;
 
 /// Everything that was asked and what was answered. Cheap to clone.
-#[derive(Debug, Clone, Default)]
-pub(super) struct Oracle(Arc<Mutex<Said>>);
+pub(super) type Oracle = Arc<Mutex<Said>>;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Said {
@@ -36,10 +35,7 @@ pub(super) struct Said {
 impl Said {
     /// Every request for which a client has a signed document, with that document.
     pub(super) fn signed(&self) -> impl Iterator<Item = (&Request, &str)> {
-        self.requests.iter().filter_map(|asked| match &asked.outcome {
-            Outcome::Signed(xml) => Some((&asked.request, xml.as_str())),
-            Outcome::Failed | Outcome::Unknown => None,
-        })
+        self.requests.iter().filter_map(|asked| Some((&asked.request, asked.signed.as_deref()?)))
     }
 
     /// Every session that something was said of.
@@ -56,63 +52,6 @@ impl Said {
 #[derive(Debug, Clone)]
 pub(super) struct Asked {
     pub(super) request: Request,
-    pub(super) outcome: Outcome,
-}
-
-/// What a client knows of its request at the end.
-#[derive(Debug, Clone)]
-pub(super) enum Outcome {
-    /// The signed document, checked when it came.
-    Signed(String),
-    /// A coordinator said no.
-    Failed,
-    /// Nobody answered: it may be signed.
-    Unknown,
-}
-
-impl Oracle {
-    pub(super) fn asked(&self, request: Request, outcome: Outcome) {
-        self.0.lock().requests.push(Asked { request, outcome });
-    }
-
-    pub(super) fn opened(&self, session: SessionId) {
-        self.0.lock().opened.push(session);
-    }
-
-    pub(super) fn ordered(&self, credential: CredentialId) {
-        self.0.lock().ordered.push(credential);
-    }
-
-    pub(super) fn renewed(&self, command: OrderCommand) {
-        self.0.lock().renewed.push(command);
-    }
-
-    pub(super) fn made(&self, keys: Vec<CredentialId>) {
-        self.0.lock().keys.extend(keys);
-    }
-
-    /// Somebody begins to write; its place is for [`Self::written`].
-    pub(super) fn writes(&self, write: Write) -> usize {
-        let writes = &mut self.0.lock().writes;
-        writes.push(write);
-        writes.len() - 1
-    }
-
-    pub(super) fn written(&self, place: usize) {
-        if let Some(write) = self.0.lock().writes.get_mut(place) {
-            write.is_acknowledged = true;
-        }
-    }
-
-    pub(super) fn stopped(&self, stopped: StopReport) {
-        self.0.lock().stopped.push(stopped);
-    }
-
-    pub(super) fn broken(&self, what: String) {
-        self.0.lock().broken.push(what);
-    }
-
-    pub(super) fn said(&self) -> Said {
-        self.0.lock().clone()
-    }
+    /// The signed document, checked when it came. `None` if a coordinator refused it, or if nobody answered.
+    pub(super) signed: Option<String>,
 }

@@ -10,9 +10,10 @@ use warifu_api::{ApiClient, ApiError, SignAnswerBody, SignBody, SignDocument, Si
 use warifu_client::error::chain;
 use warifu_client::terminal::{Prepared, TerminalError, check_answer};
 use warifu_pki::{Certificate, TrustAnchor};
+use warifu_protocol::Request;
 use warifu_trial::cluster::{LocalCluster, OpenSession};
 
-use super::oracle::{Oracle, Outcome};
+use super::oracle::{Asked, Oracle};
 use crate::load::NotSigned;
 use crate::load::request::prepare_checked;
 
@@ -78,7 +79,7 @@ impl Platform {
         let above =
             Vec::from_iter(intermediates.iter().flatten().filter_map(|der| Certificate::parse(der.as_slice()).ok()));
         if results.len() != batch.len() {
-            self.oracle.broken(format!("{} results for {} documents", results.len(), batch.len()));
+            self.oracle.lock().broken.push(format!("{} results for {} documents", results.len(), batch.len()));
         }
         let mut unsigned: Vec<String> =
             batch.iter().skip(results.len()).map(|_| "it has no result".to_owned()).collect();
@@ -88,14 +89,14 @@ impl Platform {
                 SignResult::Failed { problem, .. } => Err(problem.detail),
                 SignResult::Signed { xml: signed, signature, .. } => {
                     let checked = check_answer(xml, request, &signed, signature.as_slice(), anchors, &above);
-                    checked.map(|_| signed).map_err(|error| chain(&error)).inspect_err(|reason| {
-                        self.oracle
-                            .broken(format!("document {} of session {}: {reason}", request.seq, request.session));
-                    })
+                    checked
+                        .map(|_| signed)
+                        .map_err(|error| chain(&error))
+                        .inspect_err(|reason| self.misled(request, reason))
                 }
             };
             unsigned.extend(signed.as_ref().err().cloned());
-            self.oracle.asked(request.clone(), signed.map_or(Outcome::Failed, Outcome::Signed));
+            self.oracle.lock().requests.push(Asked { request: request.clone(), signed: signed.ok() });
         }
         Ok(unsigned)
     }
@@ -104,35 +105,33 @@ impl Platform {
     /// is not signed. A coordinator's no is final, and so is its silence beyond its deadline; only one that is gone or
     /// distrusted is passed over.
     pub(super) async fn sign(&self, session: &OpenSession, seq: u32) -> Result<u32, NotSigned> {
-        let prepared = prepare_checked(session, seq).map_err(|error| NotSigned::Refused(chain(&error)))?;
+        let prepared = prepare_checked(session, seq).map_err(NotSigned::of)?;
+        let request = &prepared.request.request;
         for step in 0..self.clients.len() {
             let (place, sent) = ((seq as usize + step) % self.clients.len(), Instant::now());
             let was_distrusted = self.distrusts(place);
             let outcome = prepared.sign(&self.clients[place], &session.anchors).await;
             let has_next = step + 1 < self.clients.len();
             let passes_over = has_next && (was_distrusted || self.distrusts(place));
-            let (outcome, answer) = match outcome {
-                Ok(signed) => (Outcome::Signed(signed.xml), Ok(signed.attempts)),
+            match &outcome {
                 Err(TerminalError::Api(ApiError::Unreachable { .. })) if has_next => continue,
                 Err(TerminalError::Api(ApiError::Deadline { .. })) if passes_over => continue,
-                Err(error) if passes_over && !matches!(error, TerminalError::Answer { .. }) => {
+                Err(error @ TerminalError::Answer { .. }) => self.misled(request, &chain(error)),
+                Err(_) if passes_over => {
                     self.distrust.lock().refusals.push(sent);
                     continue;
                 }
-                Err(error @ TerminalError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. })) => {
-                    (Outcome::Unknown, Err(NotSigned::Unanswered(chain(&error))))
-                }
-                Err(error) => {
-                    let reason = chain(&error);
-                    if matches!(error, TerminalError::Answer { .. }) {
-                        self.oracle.broken(format!("document {seq} of session {}: {reason}", session.session()));
-                    }
-                    (Outcome::Failed, Err(NotSigned::Refused(reason)))
-                }
-            };
-            self.oracle.asked(prepared.request.request.clone(), outcome);
-            return answer;
+                _ => {}
+            }
+            let signed = outcome.as_ref().ok().map(|signed| signed.xml.clone());
+            self.oracle.lock().requests.push(Asked { request: request.clone(), signed });
+            return outcome.map(|signed| signed.attempts).map_err(NotSigned::of);
         }
         unreachable!("the last client's outcome ends the loop, and there is one")
+    }
+
+    /// Notes that the answer to a request failed the terminal's check.
+    fn misled(&self, request: &Request, reason: &str) {
+        self.oracle.lock().broken.push(format!("document {} of session {}: {reason}", request.seq, request.session));
     }
 }

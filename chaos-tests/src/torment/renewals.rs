@@ -24,7 +24,7 @@ impl Renewals {
         let local = &cluster.fixture.cluster;
         let binding = cardholder.prepare_binding(local).await?;
         let next = local.order_next_key(cluster.fixture.doctor.credential, KeySize::Rsa2048).await?;
-        cluster.oracle.ordered(next.key);
+        cluster.oracle.lock().ordered.push(next.key);
         let switch = prepare_switch(local, &next).await?;
         let longest = cluster.hold.as_millis() as u64;
         let orders = [switch, binding].map(|command| (Duration::from_millis(cluster.dice.below(longest)), command));
@@ -41,7 +41,7 @@ impl Renewals {
     async fn submit_one(&self, (delay, command): &(Duration, OrderCommand)) -> anyhow::Result<u32> {
         sleep(*delay).await;
         let tries = Box::pin(self.desk.insist(command)).await?;
-        self.oracle.renewed(command.clone());
+        self.oracle.lock().renewed.push(command.clone());
         Ok(tries)
     }
 }

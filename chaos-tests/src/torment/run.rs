@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use clap::ValueEnum as _;
 use tokio::time::{Instant, sleep};
 use warifu_client::keys::KeyKind;
-use warifu_measure::{Latencies, Spread, load_average};
+use warifu_measure::{Spread, load_average};
 use warifu_pki::Certificate;
 use warifu_protocol::limits::SESSION_SIGNATURES_MAX;
 use warifu_protocol::{Epoch, NodeId};
@@ -180,12 +180,12 @@ impl Course<'_> {
         let cardholder = if self.renews { Some(Cardholder::enrol(&fixture).await?) } else { None };
         let condemned = with_session(&fixture, "condemned", CONDEMNED_SIGNATURES).await?;
         let (_, batches) = with_session(&fixture, "batches", SESSION_SIGNATURES_MAX).await?;
-        oracle.opened(batches.session());
+        oracle.lock().opened.push(batches.session());
         let numbers = u64::from(rate) * self.length.as_secs();
         let sessions = fixture.log_in_often(usize::try_from(numbers.div_ceil(SESSION_SIGNATURES_MAX.into()))?).await?;
         fixture.take_rsa_doctor().await?;
         let with_rsa = vec![fixture.log_in().await?];
-        sessions.iter().chain(&with_rsa).for_each(|session| oracle.opened(session.session()));
+        sessions.iter().chain(&with_rsa).for_each(|session| oracle.lock().opened.push(session.session()));
         let sign = |numbers, rate| {
             let platform = platform.clone();
             Load::start_with(numbers, rate, move |session, seq| {
@@ -482,7 +482,7 @@ async fn check(cluster: Cluster, level: Option<u64>) -> anyhow::Result<Vec<Check
     let nodes: Vec<NodeId> = cluster.running().collect();
     nodes.into_iter().for_each(|node| cluster.kill_node(node));
     drop(mesh);
-    let (genesis, said) = (cluster.genesis().clone(), oracle.said());
+    let (genesis, said) = (cluster.genesis().clone(), oracle.lock().clone());
     let configs: Vec<PathBuf> =
         taken.all().iter().map(|node| cluster.node_directory(*node).join("config.toml")).collect();
     let anchors = vec![Certificate::parse(cluster.hpki.certificate_der())?];
@@ -527,9 +527,5 @@ fn seconds(at: Instant, started: Instant) -> f64 {
 }
 
 fn spread(writes: &[Written], from: Instant, until: Instant) -> Spread {
-    let mut latencies = Latencies::default();
-    for one in writes.iter().filter(|one| (from..until).contains(&one.began)) {
-        latencies.record(one.ended - one.began);
-    }
-    latencies.spread()
+    writes.iter().filter(|one| (from..until).contains(&one.began)).map(|one| one.ended - one.began).collect()
 }

@@ -80,7 +80,7 @@ impl Opener {
             let opened = self.open(number, stopped.clone()).await;
             let (session, written) = opened.with_context(|| format!("session {number} cannot be opened"))?;
             writes.push(written);
-            self.oracle.opened(session.session());
+            self.oracle.lock().opened.push(session.session());
             // Whether it is signed is in the oracle; here it only has to be used.
             let _ = self.platform.sign(&session, 1).await;
             closings.spawn(end(self.platform.clone(), self.oracle.clone(), session, number, stopped.clone()));
@@ -143,9 +143,9 @@ async fn end(
         }
         step += 1;
     };
-    oracle.stopped(report);
+    oracle.lock().stopped.push(report);
     if platform.sign(&session, SIGNATURES).await.is_ok() {
-        oracle.broken(format!("session {} signed after its closing was acknowledged", session.session()));
+        oracle.lock().broken.push(format!("session {} signed after its closing was acknowledged", session.session()));
     }
     Ok(())
 }

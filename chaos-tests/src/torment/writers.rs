@@ -111,10 +111,14 @@ impl Writer {
             for officer in self.officers.approvers(&self.cluster, order.0.body.command.class()) {
                 order.approve(officer, now())?;
             }
-            let place = self.oracle.writes(Write { order: id, facility, is_acknowledged: false });
+            let place = {
+                let writes = &mut self.oracle.lock().writes;
+                writes.push(Write { order: id, facility, is_acknowledged: false });
+                writes.len() - 1
+            };
             match self.written(Command::Order(order.0)).await? {
-                Ok(()) => self.oracle.written(place),
-                Err(refusal) => self.oracle.broken(format!("order {id} was refused: {refusal}")),
+                Ok(()) => self.oracle.lock().writes[place].is_acknowledged = true,
+                Err(refusal) => self.oracle.lock().broken.push(format!("order {id} was refused: {refusal}")),
             }
             sleep(pause).await;
         }

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 
 use tlog_tiles::tlog::{self, Hash, HashReader};
 use warifu_core::audit::{self, AuditTreeError};
-use warifu_protocol::{AuditEntry, NodeId, Sha256, StoreId};
+use warifu_protocol::{AuditEntry, Command, NodeId, Sha256, StoreId};
 
-use super::evidence::{AuditLog, Spoken};
+use super::evidence::AuditLog;
 use super::{Checked, Evidence};
 
 pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
@@ -25,15 +25,14 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
     let mut stores: BTreeMap<NodeId, StoreId> = BTreeMap::new();
     for (index, spoken) in evidence.spoken.iter().filter(|(index, _)| outcomes.get(index) != Some(&false)) {
         let (node, size, root, is_signed) = match spoken {
-            Spoken::Started(signed) => {
+            Command::NodeStarted(signed) => {
                 stores.insert(signed.node, signed.body.store);
-                let is_signed = evidence.keys_of(signed.node).any(|key| signed.verify(evidence.cluster, key).is_ok());
-                (signed.node, signed.body.audit_size, None, is_signed)
+                (signed.node, signed.body.audit_size, None, evidence.is_signed(signed))
             }
-            Spoken::Checkpoint(signed) => {
-                let is_signed = evidence.keys_of(signed.node).any(|key| signed.verify(evidence.cluster, key).is_ok());
-                (signed.node, signed.body.size, Some(signed.body.root), is_signed)
+            Command::CheckpointWitnessed(signed) => {
+                (signed.node, signed.body.size, Some(signed.body.root), evidence.is_signed(signed))
             }
+            _ => continue,
         };
         checked.look(is_signed, || format!("entry {index} of the log is not signed by node {node}"));
         checked.look(has(node, stores.get(&node).copied(), size, root), || {

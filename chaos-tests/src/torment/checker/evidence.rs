@@ -17,8 +17,8 @@ use warifu_pki::Certificate;
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    AuditEntry, AuditEvent, Checkpoint, ClusterId, Command, CredentialId, Genesis, LogEntry, Name, NodeId, NodeSigned,
-    NodeStarted, OrderCommand, OrderId, PublicKey, SessionId, Sha256, StoreId,
+    AuditEntry, AuditEvent, ClusterId, Command, CredentialId, Genesis, LogEntry, Name, NodeId, NodeSigned,
+    NodeStatement, OrderCommand, OrderId, PublicKey, SessionId, Sha256, StoreId,
 };
 
 use super::generation_leaves_a_key_or_nothing::Remains;
@@ -50,12 +50,12 @@ pub(in crate::torment) struct Evidence {
     pub(super) raft: BTreeMap<NodeId, BTreeMap<u64, (LogPosition, Sha256)>>,
     /// Where each order stands in some raft log.
     pub(super) orders: BTreeMap<OrderId, BTreeSet<u64>>,
-    /// What nodes said of their own audit logs before all others, by index in the raft log.
-    pub(super) spoken: BTreeMap<u64, Spoken>,
+    /// The starts and checkpoints in which nodes describe their audit logs, by index in the raft log.
+    pub(super) spoken: BTreeMap<u64, Command>,
     /// What the registries of the nodes that live remember of each node's audit log.
     pub(super) remembered: Vec<(NodeId, NodeRecord)>,
     /// The keys that nodes have and had.
-    pub(super) identities: BTreeMap<NodeId, Vec<PublicKey>>,
+    pub(super) identities: Vec<(NodeId, PublicKey)>,
     /// What each node that lives has of each RSA key that the nodes were to generate.
     pub(super) generated: Vec<Remains>,
     /// What each node that lives has of each credential with a switch or a handover.
@@ -91,15 +91,6 @@ pub(super) struct TriedLog {
 /// How many entries the audit log in a directory of a node has that does not run.
 pub(in crate::torment) fn audit_size(node: NodeId, data: &Path, cluster: ClusterId) -> anyhow::Result<u64> {
     Ok(LocalStore::open_locked(open_unchanged(&data.join("local.redb"))?, node, cluster)?.checkpoint()?.size)
-}
-
-/// What a node says of its audit log in the raft log.
-#[derive(Debug, Clone)]
-pub(super) enum Spoken {
-    /// How many entries it has when the node starts.
-    Started(NodeSigned<NodeStarted>),
-    /// How many, and the root of their tree.
-    Checkpoint(NodeSigned<Checkpoint>),
 }
 
 impl AuditLog {
@@ -148,7 +139,7 @@ impl Evidence {
             orders: BTreeMap::new(),
             spoken: BTreeMap::new(),
             remembered: Vec::new(),
-            identities: BTreeMap::new(),
+            identities: Vec::new(),
             generated: Vec::new(),
             renewed: Vec::new(),
             disks: 0,
@@ -168,15 +159,8 @@ impl Evidence {
         level: Option<u64>,
     ) -> anyhow::Result<Self> {
         let cluster = genesis.cluster();
-        let mut identities: BTreeMap<NodeId, Vec<PublicKey>> = BTreeMap::new();
-        let mut note = |node: NodeId, identity: PublicKey| {
-            let known = identities.entry(node).or_default();
-            if !known.contains(&identity) {
-                known.push(identity);
-            }
-        };
-        genesis.body().nodes.iter().for_each(|entry| note(entry.id, entry.identity));
         let mut evidence = Self { said, anchors, level, ..Self::empty(cluster, genesis.body().threshold.0.into()) };
+        evidence.identities.extend(genesis.body().nodes.iter().map(|entry| (entry.id, entry.identity)));
         for path in configs {
             let config = NodeConfig::load(path)?;
             let node = config.node.id;
@@ -197,7 +181,7 @@ impl Evidence {
                 evidence.generated.push(Remains::read(genesis, &config, &view, handle)?);
             }
             for entry in &view.cluster()?.nodes {
-                note(entry.id, entry.identity);
+                evidence.identities.push((entry.id, entry.identity));
                 evidence.remembered.extend(view.node(entry.id)?.map(|record| (entry.id, record)));
             }
             evidence.read_raft(node, &config.node.data.join("raft").join("raft.redb"))?;
@@ -210,13 +194,12 @@ impl Evidence {
             let log = evidence.read_left(*node, data, "old")?;
             evidence.tried.push(TriedLog { log, copied: *copied });
         }
-        evidence.identities = identities;
         Ok(evidence)
     }
 
-    /// The keys that a node has and had.
-    pub(super) fn keys_of(&self, node: NodeId) -> impl Iterator<Item = &PublicKey> {
-        self.identities.get(&node).into_iter().flatten()
+    /// Whether a statement is signed with a key that its node has or had.
+    pub(super) fn is_signed<T: NodeStatement>(&self, signed: &NodeSigned<T>) -> bool {
+        self.identities.iter().any(|(node, key)| *node == signed.node && signed.verify(self.cluster, key).is_ok())
     }
 
     /// Everything that is on record, with the log that it is in.
@@ -281,11 +264,8 @@ impl Evidence {
                         Ok(Command::Order(order)) => {
                             self.orders.entry(order.body.id).or_default().insert(position.index);
                         }
-                        Ok(Command::NodeStarted(signed)) => {
-                            drop(self.spoken.insert(position.index, Spoken::Started(signed)))
-                        }
-                        Ok(Command::CheckpointWitnessed(signed)) => {
-                            drop(self.spoken.insert(position.index, Spoken::Checkpoint(signed)))
+                        Ok(spoken @ (Command::NodeStarted(_) | Command::CheckpointWitnessed(_))) => {
+                            self.spoken.insert(position.index, spoken);
                         }
                         _ => {}
                     }

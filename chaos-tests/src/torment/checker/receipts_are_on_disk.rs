@@ -19,8 +19,7 @@ pub(super) fn check(evidence: &Evidence, checked: &mut Checked) {
         for receipt in
             stop.receipts.iter().filter(|receipt| receipt.body.stop == stop.stop && receipt.body.object == stop.object)
         {
-            let is_signed = evidence.keys_of(receipt.node).any(|key| receipt.verify(evidence.cluster, key).is_ok());
-            if is_signed && on_disk.contains(&(receipt.node, stop.stop)) {
+            if evidence.is_signed(receipt) && on_disk.contains(&(receipt.node, stop.stop)) {
                 good.insert(receipt.node);
             }
         }

@@ -44,10 +44,10 @@ fn signed_bytes(xml: &str) -> Option<Sha256> {
 mod tests {
     use super::*;
     use crate::torment::checker::testing::{counts, evidence, must_node, must_signed, share_of_bytes, violations};
-    use crate::torment::oracle::{Asked, Outcome};
+    use crate::torment::oracle::Asked;
 
     fn signed(xml: &str) -> Vec<Asked> {
-        vec![Asked { outcome: Outcome::Signed(xml.to_owned()), ..must_signed(1, 1) }]
+        vec![Asked { signed: Some(xml.to_owned()), ..must_signed(1, 1) }]
     }
 
     fn document(content: &str) -> (String, Sha256) {

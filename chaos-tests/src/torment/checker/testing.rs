@@ -6,15 +6,15 @@ use warifu_api::{StopReport, StopReportState};
 use warifu_core::identity::NodeIdentity;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{
-    AuditEntry, AuditEvent, Blob, BootId, CertificateHash, Checkpoint, ClusterId, CredentialId, DocumentDigest,
-    DocumentKind, Epoch, NodeId, NodeStarted, NonceId, Receipt, Refusal, Request, SessionId, Sha256, SignedRequest,
-    StopId, StopKind, StopObject, StoreId, UnixMillis,
+    AuditEntry, AuditEvent, Blob, BootId, CertificateHash, Checkpoint, ClusterId, Command, CredentialId,
+    DocumentDigest, DocumentKind, Epoch, NodeId, NodeStarted, NonceId, Receipt, Refusal, Request, SessionId, Sha256,
+    SignedRequest, StopId, StopKind, StopObject, StoreId, UnixMillis,
 };
 pub(super) use warifu_testkit::node as must_node;
 
-use super::evidence::{AuditLog, Evidence, Spoken, State};
+use super::evidence::{AuditLog, Evidence, State};
 use super::{Check, make};
-use crate::torment::oracle::{Asked, Outcome};
+use crate::torment::oracle::Asked;
 
 const CLUSTER: ClusterId = ClusterId::new([1; ClusterId::LEN]);
 const NODES: u8 = 5;
@@ -53,7 +53,7 @@ pub(super) fn evidence() -> Evidence {
     Evidence {
         logs: nodes.clone().map(log).collect(),
         states: nodes.map(state).collect(),
-        identities: (1..=NODES).map(|node| (must_node(node), vec![identity(node).public_key()])).collect(),
+        identities: (1..=NODES).map(|node| (must_node(node), identity(node).public_key())).collect(),
         disks: NODES.into(),
         ..Evidence::empty(CLUSTER, 3)
     }
@@ -72,7 +72,7 @@ fn request(document: &str, session: u8, seq: u32) -> Request {
 
 /// A document that a client was given under this number, whatever is in it.
 pub(super) fn must_signed(session: u8, seq: u32) -> Asked {
-    Asked { request: request("document", session, seq), outcome: Outcome::Signed("<Prescription/>".to_owned()) }
+    Asked { request: request("document", session, seq), signed: Some("<Prescription/>".to_owned()) }
 }
 
 const fn entry(event: AuditEvent) -> AuditEntry {
@@ -108,7 +108,7 @@ pub(super) fn share_of_bytes(rendered: Sha256, signers: &[NodeId]) -> AuditEntry
 }
 
 /// What a node says when it starts, with so many entries in its audit log.
-pub(super) fn started_with(node: u8, audit_size: u64) -> Spoken {
+pub(super) fn started_with(node: u8, audit_size: u64) -> Command {
     let body = NodeStarted {
         store: StoreId::new([0; StoreId::LEN]),
         incarnation: 1,
@@ -118,11 +118,11 @@ pub(super) fn started_with(node: u8, audit_size: u64) -> Spoken {
         earlier: Vec::new(),
         log_version: warifu_protocol::LOG_ENTRY_VERSION,
     };
-    Spoken::Started(identity(node).sign(body))
+    Command::NodeStarted(identity(node).sign(body))
 }
 
-pub(super) fn checkpoint(node: u8, size: u64, root: Sha256) -> Spoken {
-    Spoken::Checkpoint(identity(node).sign(Checkpoint { size, root }))
+pub(super) fn checkpoint(node: u8, size: u64, root: Sha256) -> Command {
+    Command::CheckpointWitnessed(identity(node).sign(Checkpoint { size, root }))
 }
 
 /// The entry of whoever applied an entry of the raft log that was refused.

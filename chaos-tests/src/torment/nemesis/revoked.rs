@@ -24,10 +24,14 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let report = answer.stop.context("a revocation is a stop")?;
     ensure!(is_acknowledged(&report), "every node is up, but receipts are missing: {:?}", report.missing);
     let receipts = report.receipts.len();
-    cluster.oracle.stopped(report);
+    cluster.oracle.lock().stopped.push(report);
     for seq in 2..2 + TRIES {
         if cluster.platform.sign(&session, seq).await.is_ok() {
-            cluster.oracle.broken(format!("credential {credential} signed after its revocation was acknowledged"));
+            cluster
+                .oracle
+                .lock()
+                .broken
+                .push(format!("credential {credential} signed after its revocation was acknowledged"));
         }
     }
     cluster.mesh.link_faults().clear();
