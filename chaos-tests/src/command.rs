@@ -16,7 +16,7 @@ pub use warifu_measure::outcome::{Outcome, Progress};
 pub(crate) const WARIFU_COMMAND: &str = "__warifu";
 
 /// The working directory and the output format.
-#[derive(Debug, Clone, clap::Args)]
+#[derive(Debug, Clone, Default, clap::Args)]
 pub struct CommonOptions {
     /// Working directory, which must be on a disk and not in memory. The run's files are removed at the end. Default:
     /// the system's temporary directory.
@@ -28,7 +28,7 @@ pub struct CommonOptions {
 }
 
 /// Options for starting a cluster of processes.
-#[derive(Debug, Clone, clap::Args)]
+#[derive(Debug, Clone, Default, clap::Args)]
 pub struct ClusterOptions {
     /// The `warifu` binary whose daemons and commands to run. Default: this binary, which includes their code.
     #[arg(long)]
@@ -85,6 +85,11 @@ impl ClusterOptions {
         // Commands run in other directories. A name that is no file is left to the search in `PATH`.
         Ok(program.canonicalize().unwrap_or_else(|_| program.clone()))
     }
+}
+
+/// Returns a value as it is written on the command line.
+pub(crate) fn value_name(value: impl clap::ValueEnum) -> String {
+    value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }
 
 /// Prints what came of a run. The exit code says whether it passes.

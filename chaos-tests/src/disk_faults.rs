@@ -71,26 +71,18 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let plan = all.map(|(number, nemesis)| (number.into(), Planned { nemesis, second: None, untidy: false }));
     let course = Course {
         progress: Progress("disk-faults"),
-        cluster,
+        cluster: cluster.clone(),
         seed: *seed,
         sites: [*nodes, *threshold],
-        plan: Box::new(plan),
         needs_disks: true,
-        has_half_faults: false,
         length: ROUND * (iterations + faults + 1),
         rate: *rate,
         clients: CLIENTS,
-        write_pause: Duration::ZERO,
         quiet: HOLD,
         hold: HOLD,
         heal: ROUND,
-        is_restless: false,
-        has_goals: false,
-        generates: false,
-        renews: false,
-        netns: false,
-        keep: false,
-        html: html.as_deref(),
+        html: html.clone(),
+        ..Course::default()
     };
-    course.run().await
+    course.run(plan).await
 }

@@ -82,31 +82,24 @@ const RATE: u32 = 5;
 /// Founds, has clients write under faults, heals, checks.
 pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
     let seed = options.seed.unwrap_or_else(rand::random);
-    let cluster = &ClusterOptions { program: None, common: options.common.clone() };
     let (length, heal) = (Duration::from_secs(options.seconds), Duration::from_secs(options.heal));
     let rounds = usize::try_from(options.rounds.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
     let course = Course {
         progress: Progress("raft-lines"),
-        cluster,
+        cluster: ClusterOptions { program: None, common: options.common.clone() },
         seed,
         sites: [NODES, THRESHOLD],
-        plan: Box::new(plan(KINDS.to_vec(), seed, length, 0).take(rounds)),
         needs_disks: true,
-        has_half_faults: false,
         length: length + heal,
         rate: RATE,
         clients: options.clients,
-        write_pause: Duration::ZERO,
         quiet: Duration::from_secs(1),
         hold: Duration::from_millis(options.round_millis / 2),
         heal,
         is_restless: true,
-        has_goals: false,
-        generates: false,
-        renews: false,
-        netns: false,
         keep: options.keep,
-        html: options.html.as_deref(),
+        html: options.html.clone(),
+        ..Course::default()
     };
-    course.run().await
+    course.run(plan(KINDS.to_vec(), seed, length, 0).take(rounds)).await
 }

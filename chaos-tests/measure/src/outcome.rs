@@ -21,7 +21,7 @@ pub trait Outcome: Serialize + fmt::Display {
 }
 
 /// The name under which a program tells how far it is, on standard error.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, Default)]
 pub struct Progress(pub &'static str);
 
 impl Progress {

@@ -43,10 +43,6 @@ pub(super) enum Fault {
 }
 
 impl Row {
-    pub(super) fn name(self) -> String {
-        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
-    }
-
     /// The idle row has none.
     pub(super) const fn fault(self) -> Option<Fault> {
         Some(match self {

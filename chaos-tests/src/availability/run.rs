@@ -14,7 +14,7 @@ use super::programs::combine;
 use super::rows::{Fault, Row};
 use super::stage::Stage;
 use super::{backups, idle};
-use crate::command::Progress;
+use crate::command::{Progress, value_name};
 use crate::half_faults::Reading;
 use crate::nodes::newest_status;
 use crate::report::Report;
@@ -36,7 +36,7 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
         Some(minutes) => vec![(format!("busy-{minutes}-minutes"), Some(Fault::BusyMachine))],
         None => {
             let is_selected = |row: &&Row| options.only.is_empty() || options.only.contains(row);
-            Row::value_variants().iter().filter(is_selected).map(|row| (row.name(), row.fault())).collect()
+            Row::value_variants().iter().filter(is_selected).map(|row| (value_name(*row), row.fault())).collect()
         }
     };
     let work = async |report: &mut Report| {

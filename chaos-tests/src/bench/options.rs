@@ -4,7 +4,7 @@ use anyhow::ensure;
 use clap::{Parser, ValueEnum, value_parser};
 use warifu_threshold::rsa::KeySize;
 
-use crate::command::ClusterOptions;
+use crate::command::{ClusterOptions, value_name};
 
 /// Measure a cluster of real processes in one scenario.
 ///
@@ -94,10 +94,6 @@ pub(super) struct Sizes {
 }
 
 impl Scenario {
-    pub(super) fn name(self) -> String {
-        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
-    }
-
     fn defaults(self) -> Sizes {
         let five = Sizes { nodes: 5, ..Sizes::default() };
         let three = Sizes { nodes: 3, ..five };
@@ -125,7 +121,7 @@ impl Scenario {
 impl Options {
     /// Returns the sizes of the run, and the command that repeats them.
     pub(super) fn sizes(&self) -> anyhow::Result<(Sizes, String)> {
-        let (scenario, mut sizes) = (self.scenario.name(), self.scenario.defaults());
+        let (scenario, mut sizes) = (value_name(self.scenario), self.scenario.defaults());
         let mut command = format!("bench {scenario}");
         for (name, given, value) in [
             ("size", self.size, &mut sizes.size),

@@ -5,12 +5,12 @@ use std::process::Stdio;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use anyhow::Context as _;
-use clap::ValueEnum as _;
 use serde::Deserialize;
 
 use super::options::Options;
 use super::programs::Programs;
 use super::weakening::BySeeds;
+use crate::command::value_name;
 
 #[derive(Clone, Debug)]
 pub(super) struct Broken {
@@ -42,7 +42,7 @@ pub(super) fn search(
     seeds: Range<u64>,
     options: &Options,
 ) -> anyhow::Result<Option<Broken>> {
-    let threads = options.threads.unwrap_or_else(|| std::thread::available_parallelism().map_or(1, usize::from));
+    let threads = options.threads.unwrap_or_else(warifu_measure::processors);
     let (next, is_found) = (AtomicU64::new(seeds.start), AtomicBool::new(false));
     let work = || loop {
         let seed = next.fetch_add(1, Ordering::Relaxed);
@@ -70,9 +70,8 @@ pub(super) fn try_seed(
     seed: u64,
     seconds: u64,
 ) -> anyhow::Result<Option<String>> {
-    let focus = by.focus.0.to_possible_value().context("a focus has a name")?;
     let mut simulator = programs.simulator(weakening)?;
-    simulator.args(["--iterations", "1", "--threads", "1", "--json", "--focus", focus.get_name()]);
+    simulator.args(["--iterations", "1", "--threads", "1", "--json", "--focus", &value_name(by.focus.0)]);
     simulator.args(["--seed", &seed.to_string(), "--seconds", &seconds.to_string()]).stderr(Stdio::null());
     let output = simulator.output().context("cannot run the simulator")?;
     let report: Simulated =

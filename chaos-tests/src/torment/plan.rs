@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use warifu_testkit::SeedTree;
 
 use super::nemesis::Nemesis;
+use crate::command::value_name;
 
 /// Of a thousand rounds of kinds that bear it, so many have untidy lines as well.
 const LINK_FAULTS_PERMILLE: u32 = 400;
@@ -21,8 +22,8 @@ pub(crate) struct Planned {
 
 impl Planned {
     pub(super) fn title(&self) -> String {
-        let second = self.second.map(|second| format!(" + {}", second.name())).unwrap_or_default();
-        format!("{}{second}{}", self.nemesis.name(), if self.untidy { " + untidy" } else { "" })
+        let second = self.second.map(|second| format!(" + {}", value_name(second))).unwrap_or_default();
+        format!("{}{second}{}", value_name(self.nemesis), if self.untidy { " + untidy" } else { "" })
     }
 }
 

@@ -11,7 +11,7 @@ use warifu_testkit::proxy::Injected;
 
 use super::checker::Checked;
 use super::nemesis::{Away, MEANWHILE, NOT_DONE, Nemesis};
-use crate::command::{Again, Outcome};
+use crate::command::{Again, Outcome, value_name};
 use crate::load::Phase;
 
 /// Longest time without a signature while at most n - t nodes are away.
@@ -82,7 +82,7 @@ pub struct Failure {
     pub reason: String,
 }
 
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Default, Serialize)]
 pub struct Report {
     pub program: &'static str,
     /// Whether times have goals; if not, a run must have met a fault.
@@ -212,12 +212,8 @@ fn times_missed(rounds: &[Round], slowness: f64) -> Vec<String> {
     for round in rounds {
         if round.away == Away::Spare {
             look("a time without a signature", round, round.longest_gap, SIGNING_GAP_GOAL);
-            look(
-                "a write of the log",
-                round,
-                round.longest_write.unwrap_or_default() - round.write_allowance,
-                WRITE_GOAL,
-            );
+            let write = round.longest_write.unwrap_or_default() - round.write_allowance;
+            look("a write of the log", round, write, WRITE_GOAL);
         }
         look("a recovery", round, round.recovery.unwrap_or_default(), RECOVERY_GOAL);
     }
@@ -302,7 +298,7 @@ impl fmt::Display for Report {
             )?;
         }
         for (nemesis, reason) in &self.not_done {
-            writeln!(f, "  {}: {reason}", nemesis.name())?;
+            writeln!(f, "  {}: {reason}", value_name(*nemesis))?;
         }
         if let Some(kept) = &self.kept {
             writeln!(f, "  disks and logs: {kept}")?;
@@ -316,11 +312,6 @@ impl fmt::Display for Report {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use warifu_measure::Latencies;
-
-    fn phase() -> Phase {
-        Phase { attempted: 10, failed: 2, retried: 0, call: Latencies::default().spread(), first_failure: None }
-    }
 
     fn report() -> Report {
         let round = Round {
@@ -333,7 +324,7 @@ mod tests {
             second_times: Some(1),
             from: 1.0,
             until: 9.0,
-            signing: phase(),
+            signing: Phase { attempted: 10, failed: 2, ..Phase::default() },
             unknown: 1,
             longest_gap: 0.5,
             longest_write: None,
@@ -345,30 +336,11 @@ mod tests {
             notes: vec!["nodes 1, 2".to_owned()],
         };
         Report {
-            program: "torment",
             has_goals: true,
-            seed: 7,
             again: Again { commit: "abc".to_owned(), command: "torment --seed 7".to_owned() },
-            nodes: 5,
-            threshold: 3,
-            rate: 20,
-            load_average: [None, None],
-            quiet: phase(),
-            quiet_gap: 0.1,
-            quiet_writes: Latencies::default().spread(),
             rounds: vec![round],
-            signing: phase(),
-            writes: Latencies::default().spread(),
-            failures: Vec::new(),
-            stuck: None,
-            not_done: BTreeMap::new(),
-            slowness: 1.0,
-            times_missed: Vec::new(),
             checked: vec![Checked { invariant: "nonce_used_at_most_once", looked_at: 30, violations: Vec::new() }],
-            seconds: 10.0,
-            kept: None,
-            namespaces: Vec::new(),
-            over_time: Vec::new(),
+            ..Report::default()
         }
     }
 

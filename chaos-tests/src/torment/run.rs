@@ -68,15 +68,14 @@ struct Struck {
 }
 
 /// What a run is, whichever program asks for it.
-pub(crate) struct Course<'a> {
+#[derive(Default)]
+pub(crate) struct Course {
     pub(crate) progress: Progress,
-    pub(crate) cluster: &'a ClusterOptions,
+    pub(crate) cluster: ClusterOptions,
     pub(crate) seed: u64,
     /// n and t.
     pub(crate) sites: [u8; 2],
-    /// The rounds with their numbers, from which their victims are drawn.
-    pub(crate) plan: Box<dyn Iterator<Item = (u64, Planned)> + Send + 'a>,
-    /// Whether any of them needs disks that forget and fail.
+    /// Whether any round needs disks that forget and fail.
     pub(crate) needs_disks: bool,
     /// Whether any of them is half present. The nodes then keep journals, and clients go through a relay.
     pub(crate) has_half_faults: bool,
@@ -104,7 +103,7 @@ pub(crate) struct Course<'a> {
     pub(crate) renews: bool,
     pub(crate) netns: bool,
     pub(crate) keep: bool,
-    pub(crate) html: Option<&'a Path>,
+    pub(crate) html: Option<PathBuf>,
 }
 
 /// Torments a cluster as the options say.
@@ -115,12 +114,11 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
     let for_keys = GENERATION_TIME * kinds.len() as u32 * (u32::from(options.generate) + u32::from(options.renew));
     let course = Course {
         progress: Progress("torment"),
-        cluster: &options.cluster,
+        cluster: options.cluster.clone(),
         seed,
         sites: [NODES, THRESHOLD],
         needs_disks: kinds.iter().any(|kind| kind.needs_disks()),
         has_half_faults: kinds.iter().any(|kind| kind.is_half_fault()),
-        plan: Box::new(plan(kinds.clone(), seed, length, kinds.len() as u64)),
         length: Duration::from_secs(options.quiet) + length + OVERTIME + for_keys,
         rate: options.rate,
         clients: CLIENTS,
@@ -134,7 +132,7 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         renews: options.renew,
         netns: options.netns,
         keep: options.keep,
-        html: options.html.as_deref(),
+        html: options.html.clone(),
     };
     course.progress.tell(&format!(
         "this run will outlast {} s: each of {} kinds of faults runs at least once, most for about {} s, and all disks are \
@@ -143,11 +141,12 @@ pub async fn run(options: &Options) -> anyhow::Result<Report> {
         kinds.len(),
         (course.hold * 2 + ROUND_RECOVERY + for_keys / kinds.len() as u32).as_secs(),
     ))?;
-    course.run().await
+    course.run(plan(kinds.clone(), seed, length, kinds.len() as u64)).await
 }
 
-impl Course<'_> {
-    pub(crate) async fn run(self) -> anyhow::Result<Report> {
+impl Course {
+    /// Runs these rounds. Each draws its victims by its number.
+    pub(crate) async fn run(self, plan: impl Iterator<Item = (u64, Planned)>) -> anyhow::Result<Report> {
         let Self { progress, seed, sites: [nodes, threshold], rate, has_goals, .. } = self;
         let (before, start) = (load_average(), Instant::now());
         let program = self.cluster.program()?;
@@ -218,21 +217,14 @@ impl Course<'_> {
             generates: self.generates,
             cardholder,
         };
-        let writers = Writers::start(
-            &cluster.fixture.cluster,
-            &cluster.mesh,
-            self.clients,
-            self.write_pause,
-            SeedTree::new(seed),
-            &cluster.oracle,
-        )?;
+        let writers = Writers::start(&cluster, self.clients, self.write_pause, SeedTree::new(seed))?;
         progress.tell(&format!("{rate} documents a second without faults, for {} s", self.quiet.as_secs()))?;
         // The first documents come while connections are made.
         sleep(SETTLE).await;
         let (started, watch) = (Instant::now(), cluster.lights.watch());
         sleep(self.quiet).await;
         let quiet = Instant::now();
-        let (struck, mut stuck) = torment(&mut cluster, self.plan, seed, self.hold, progress).await;
+        let (struck, mut stuck) = torment(&mut cluster, plan, seed, self.hold, progress).await;
         if let Some(error) = &stuck {
             progress.tell(&format!("STUCK: {error}"))?;
         }
@@ -295,17 +287,15 @@ impl Course<'_> {
             writes: spread(&writes, started, ended),
             failures,
             stuck,
-            not_done: BTreeMap::new(),
-            slowness: 1.0,
-            times_missed: Vec::new(),
             checked,
             seconds: start.elapsed().as_secs_f64(),
             kept,
             over_time,
             namespaces: namespaces.map(|namespaces| namespaces.names()).unwrap_or_default(),
+            ..Report::default()
         }
         .judged();
-        if let Some(path) = self.html {
+        if let Some(path) = &self.html {
             std::fs::write(path, report.html()).with_context(|| format!("cannot write {}", path.display()))?;
         }
         Ok(report)

@@ -13,13 +13,13 @@ use warifu_desk::orders::OrderFile;
 use warifu_protocol::transport::{PeerClient, PeerEntry, PeerId, PeerRoster, Role, TlsIdentity};
 use warifu_protocol::wire::{OrderCall, OrderReply};
 use warifu_protocol::{ClusterRecord, Command, Name, NodeEntry, ObjectVersion, OrderCommand, OrderId, Refusal};
-use warifu_testkit::proxy::{Mesh, Party};
+use warifu_testkit::proxy::Party;
 use warifu_testkit::{Dice, SeedTree};
-use warifu_trial::cluster::{LocalCluster, Officers};
+use warifu_trial::cluster::Officers;
 
-use super::cluster::COORDINATORS;
+use super::cluster::{COORDINATORS, Cluster};
 use super::oracle::Oracle;
-use crate::fixture::reopen_officers;
+use crate::fixture::{Fixture, reopen_officers};
 
 /// Time for one call: a client that waited for a lost leader would find no other.
 const CALL_DEADLINE: Duration = Duration::from_secs(3);
@@ -52,14 +52,8 @@ struct Writer {
 
 impl Writers {
     /// Begins, with so many clients, which call over the lines of coordinators.
-    pub(super) fn start(
-        cluster: &LocalCluster,
-        mesh: &Mesh,
-        count: u8,
-        pause: Duration,
-        seeds: SeedTree,
-        oracle: &Oracle,
-    ) -> anyhow::Result<Self> {
+    pub(super) fn start(tormented: &Cluster, count: u8, pause: Duration, seeds: SeedTree) -> anyhow::Result<Self> {
+        let Cluster { fixture: Fixture { cluster, .. }, mesh, oracle, .. } = tormented;
         let (stop, stopped) = watch::channel(false);
         let mut running = JoinSet::new();
         let entries = &cluster.genesis().body().nodes;

@@ -224,11 +224,6 @@ impl Nemesis {
         )
     }
 
-    /// As it is written on the command line.
-    pub fn name(self) -> String {
-        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
-    }
-
     /// Does it, and takes it back.
     async fn strike(self, cluster: &mut Cluster) -> anyhow::Result<Injection> {
         match self {
