@@ -28,7 +28,7 @@ use options::{Scenario, Sizes};
 use crate::command::Progress;
 use crate::fixture::Fixture;
 use crate::report::Report;
-use crate::torment::lay;
+use crate::torment::{lay, set_faults};
 
 const PROGRESS: Progress = Progress("bench");
 
@@ -114,7 +114,5 @@ impl Bench {
 
 fn add_round_trip(mesh: &Mesh, millis: u32) {
     let delayed = Faults { delay: Duration::from_millis(millis.into()) / 2, ..Faults::CLEAR };
-    for from in mesh.parties() {
-        mesh.parties().into_iter().for_each(|to| mesh.link_faults().set(from, to, delayed));
-    }
+    set_faults(mesh, &mesh.parties(), &mesh.parties(), delayed);
 }

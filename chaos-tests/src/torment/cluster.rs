@@ -18,6 +18,7 @@ use warifu_trial::cluster::{Holder, LocalCluster, OpenSession};
 
 use super::checker::{Checked, TriedDisk};
 use super::faulted_sites::FaultedSites;
+use super::links::set_faults;
 use super::oracle::Oracle;
 use super::platform::Platform;
 use crate::fixture::Fixture;
@@ -115,11 +116,8 @@ impl Cluster {
 
     /// Orders new shares of the RSA key that signs, and does not wait for them. What fails may have been done.
     pub(super) async fn refresh_rsa_key(&self) -> anyhow::Result<()> {
-        self.fixture
-            .cluster
-            .order(OrderCommand::Refresh { credentials: vec![self.fixture.doctor.credential] }, None)
-            .await?;
-        Ok(())
+        let refresh = OrderCommand::Refresh { credentials: vec![self.fixture.doctor.credential] };
+        Ok(self.fixture.cluster.order(refresh, None).await.map(drop)?)
     }
 
     /// So many of the free nodes, drawn; `first` among them if it is given.
@@ -147,17 +145,12 @@ impl Cluster {
     pub(super) async fn leader(&self) -> anyhow::Result<NodeId> {
         let wait = Wait::at_most(LEADER_DEADLINE).every(POLL);
         loop {
-            let mut newest = None;
+            let mut statuses = Vec::new();
             for node in self.fixture.cluster.running().filter(|node| !self.taken.has(*node)) {
-                if let Some(status) = self.status(node).await
-                    && newest.as_ref().is_none_or(|before: &NodeStatus| before.term <= status.term)
-                {
-                    newest = Some(status);
-                }
+                statuses.extend(self.status(node).await);
             }
-            if let Some(leader) = newest.and_then(|status| status.leader)
-                && !self.taken.has(leader)
-            {
+            let leader = statuses.into_iter().max_by_key(|status| status.term).and_then(|status| status.leader);
+            if let Some(leader) = leader.filter(|leader| !self.taken.has(*leader)) {
                 return Ok(leader);
             }
             wait.pause().await.context("no node sees a leader, or none but one that is about to be lost")?;
@@ -196,7 +189,7 @@ impl Cluster {
     }
 
     /// Starts these nodes and waits until they serve; how long each took.
-    pub(super) async fn bring_back(&mut self, nodes: &[NodeId]) -> anyhow::Result<BTreeMap<NodeId, Duration>> {
+    pub(super) async fn bring_back(&mut self, nodes: &[NodeId]) -> anyhow::Result<Vec<Duration>> {
         let started = Instant::now();
         self.start(nodes)?;
         self.until_serving(nodes, started).await
@@ -219,17 +212,19 @@ impl Cluster {
 
     /// Puts faults on every pair of these parties, in both directions.
     pub(super) fn among(&self, parties: &[Party], others: &[Party], faults: Faults) {
-        for one in parties {
-            for other in others.iter().filter(|other| *other != one) {
-                self.mesh.link_faults().set_both(*one, *other, faults);
-            }
-        }
+        set_faults(&self.mesh, parties, others, faults);
+        set_faults(&self.mesh, others, parties, faults);
+    }
+
+    /// Drops all that one of `senders` sends to one of `receivers`.
+    pub(super) fn cut(&self, senders: &[Party], receivers: &[Party]) {
+        set_faults(&self.mesh, senders, receivers, Faults::CUT);
     }
 
     /// Puts faults on every line.
     pub(super) fn everywhere(&self, faults: Faults) {
         let parties = self.mesh.parties();
-        self.among(&parties, &parties, faults);
+        set_faults(&self.mesh, &parties, &parties, faults);
     }
 
     pub(super) fn parties(nodes: &[NodeId]) -> Vec<Party> {
@@ -238,13 +233,8 @@ impl Cluster {
 
     /// Waits until each of these nodes is confirmed and has given a signature share since its start; how long each took
     /// since `since`.
-    pub(super) async fn until_serving(
-        &mut self,
-        nodes: &[NodeId],
-        since: Instant,
-    ) -> anyhow::Result<BTreeMap<NodeId, Duration>> {
-        let before = nodes.iter().map(|node| (*node, 0)).collect();
-        self.until_more_than(before, since).await
+    pub(super) async fn until_serving(&mut self, nodes: &[NodeId], since: Instant) -> anyhow::Result<Vec<Duration>> {
+        self.until_more_than(nodes.iter().map(|node| (*node, 0)).collect(), since).await
     }
 
     /// Waits until every free node has given a further signature share, for right after a fault that took nobody's
@@ -260,34 +250,33 @@ impl Cluster {
         Ok(since.elapsed())
     }
 
-    /// Waits until each node is confirmed and has given more shares than this; how long each took since `since`.
+    /// Waits until each node is confirmed and has given more shares than this. Returns how long each took since `since`,
+    /// the shortest first.
     async fn until_more_than(
         &mut self,
-        before: BTreeMap<NodeId, u64>,
+        mut waiting: BTreeMap<NodeId, u64>,
         since: Instant,
-    ) -> anyhow::Result<BTreeMap<NodeId, Duration>> {
-        let mut serving = BTreeMap::new();
+    ) -> anyhow::Result<Vec<Duration>> {
+        let mut times = Vec::new();
         loop {
             self.check_processes()?;
             let mut last = String::new();
-            for (node, shares) in &before {
-                if serving.contains_key(node) {
-                    continue;
-                }
-                match self.status(*node).await {
-                    Some(status) if status.confirmed && status.shares_given > *shares => {
-                        serving.insert(*node, since.elapsed());
+            for (node, shares) in waiting.clone() {
+                match self.status(node).await {
+                    Some(status) if status.confirmed && status.shares_given > shares => {
+                        waiting.remove(&node);
+                        times.push(since.elapsed());
                     }
                     Some(status) => {
-                        let given = status.shares_given.saturating_sub(*shares);
+                        let given = status.shares_given.saturating_sub(shares);
                         let (confirmed, reasons) = (status.confirmed, status.reasons.join("; "));
                         last = format!("node {node}: confirmed {confirmed}, {given} shares given, {reasons}");
                     }
                     None => last = format!("node {node} does not respond on its admin socket"),
                 }
             }
-            if serving.len() == before.len() {
-                return Ok(serving);
+            if waiting.is_empty() {
+                return Ok(times);
             }
             ensure!(since.elapsed() < SERVING_DEADLINE, "not serving after {SERVING_DEADLINE:?}; {last}");
             sleep(POLL).await;

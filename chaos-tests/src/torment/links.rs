@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 
 use anyhow::Context as _;
 use warifu_protocol::NodeEntry;
-use warifu_testkit::proxy::{Mesh, Party};
+use warifu_testkit::proxy::{Faults, Mesh, Party};
 use warifu_trial::cluster::LocalCluster;
 
 use super::namespaces::Namespaces;
@@ -50,4 +50,13 @@ pub(crate) async fn lay(
         append(&directory.join("config.toml"), &text)?;
     }
     Ok(mesh)
+}
+
+/// Puts these faults on all that one of `senders` sends to one of `receivers`.
+pub(crate) fn set_faults(mesh: &Mesh, senders: &[Party], receivers: &[Party], faults: Faults) {
+    for sender in senders {
+        for receiver in receivers.iter().filter(|receiver| *receiver != sender) {
+            mesh.link_faults().set(*sender, *receiver, faults);
+        }
+    }
 }

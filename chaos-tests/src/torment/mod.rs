@@ -19,7 +19,7 @@ mod writers;
 
 pub use checker::Checked;
 pub(crate) use cluster::signal_process;
-pub(crate) use links::lay;
+pub(crate) use links::{lay, set_faults};
 pub use nemesis::Nemesis;
 pub use options::Options;
 pub(crate) use plan::{Planned, plan};

@@ -503,7 +503,7 @@ impl Struck {
             longest_gap: attempts.longest_gap(*from, *until).as_secs_f64(),
             longest_write: meanwhile.map(|one| one.ended - one.began).max().map(|time| time.as_secs_f64()),
             write_allowance: injection.write_allowance.as_secs_f64(),
-            recovery: injection.recoveries.iter().map(|(_, time)| *time).max().map(|time| time.as_secs_f64()),
+            recovery: injection.recoveries.iter().max().map(Duration::as_secs_f64),
             healed: injection.healed.map(|time| time.as_secs_f64()),
             signed_in_the_dark: attempts.signed_within(&injection.dark),
             datagrams: *datagrams,

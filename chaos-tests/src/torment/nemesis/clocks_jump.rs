@@ -3,11 +3,10 @@
 
 use std::time::Duration;
 
-use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
 
-use super::{Injection, NO_SHIM, lasting, named};
+use super::{Injection, lasting, named};
 use crate::half_faults::{Part, YEAR_SECONDS};
 use crate::torment::checker::Culprit;
 use crate::torment::cluster::Cluster;
@@ -16,9 +15,6 @@ use crate::torment::cluster::Cluster;
 const NOTICED_WITHIN: Duration = Duration::from_millis(1_500);
 
 pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
-    if cluster.machines.is_empty() {
-        return Ok(Injection::of(0, NO_SHIM));
-    }
     let leader = cluster.leader().await?;
     let nodes = cluster.draw(cluster.taken.all().len() / 2 + 1, Some(leader));
     let note = format!("{} a year ahead, and later a year behind", named(&nodes));
@@ -40,7 +36,5 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
 }
 
 fn set_clocks(cluster: &Cluster, nodes: &[NodeId], offset_seconds: i64) -> anyhow::Result<()> {
-    nodes
-        .iter()
-        .try_for_each(|node| cluster.machines.get(node).context("each node has a machine")?.set_clock(offset_seconds))
+    nodes.iter().try_for_each(|node| cluster.machines[node].set_clock(offset_seconds))
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 use warifu_testkit::Wait;
-use warifu_testkit::proxy::{Faults, Party};
+use warifu_testkit::proxy::Party;
 
 use super::{Injection, lasting};
 use crate::half_faults::{Light, Part};
@@ -23,14 +23,12 @@ const CUTS: [(bool, bool, &str); 3] =
 pub(super) async fn from_nodes(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let place = draw(cluster).await;
     let (loses_sent, loses_received, words) = *cluster.dice.pick(&CUTS).context("there are cuts")?;
-    let coordinator = Party::Coordinator(place.try_into()?);
-    for node in Cluster::parties(cluster.taken.all()) {
-        if loses_sent {
-            cluster.mesh.link_faults().set(coordinator, node, Faults::CUT);
-        }
-        if loses_received {
-            cluster.mesh.link_faults().set(node, coordinator, Faults::CUT);
-        }
+    let (coordinator, nodes) = ([Party::Coordinator(place.try_into()?)], Cluster::parties(cluster.taken.all()));
+    if loses_sent {
+        cluster.cut(&coordinator, &nodes);
+    }
+    if loses_received {
+        cluster.cut(&nodes, &coordinator);
     }
     let from = Instant::now();
     sleep(lasting(cluster)).await;

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
 use warifu_testkit::disk::{Fault, Loss, Occasion};
 
-use super::{Injection, NO_SHIM};
+use super::Injection;
 use crate::nodes::node_page;
 use crate::torment::cluster::Cluster;
 
@@ -51,7 +51,6 @@ pub(super) async fn strike(cluster: &mut Cluster, kind: Kind) -> anyhow::Result<
     if at_start {
         cluster.start(&[node])?;
     }
-    let Some(failing) = failing else { return Ok(Injection::of(0, NO_SHIM)) };
     sleep(cluster.hold * 2).await;
     failing.end(cluster).await
 }
@@ -66,21 +65,21 @@ pub(super) struct FailingDisk {
 }
 
 impl FailingDisk {
-    /// Has it fail from now on, or soon; nothing without the shim.
-    pub(super) fn begin(cluster: &mut Cluster, node: NodeId, kind: Kind) -> anyhow::Result<Option<Self>> {
+    /// Has it fail from now on, or soon.
+    pub(super) fn begin(cluster: &mut Cluster, node: NodeId, kind: Kind) -> anyhow::Result<Self> {
         let fault = *cluster.dice.pick(kind.faults()).context("there are kinds")?;
         let file = *cluster.dice.pick(&FILES).context("there are files")?;
         let nth = cluster.dice.between(1, SYNCS_MAX);
-        let Some(disk) = cluster.disks.get(&node) else { return Ok(None) };
+        let disk = &cluster.disks[&node];
         let before = disk.counts()?.fired;
         disk.arm(fault, &Occasion { nth, file, lasting: kind != Kind::Fails })?;
-        Ok(Some(Self { node, fault, file, before }))
+        Ok(Self { node, fault, file, before })
     }
 
     /// Ends it as people would: the machine is turned off, the disk mended, the machine turned on.
     pub(super) async fn end(self, cluster: &mut Cluster) -> anyhow::Result<Injection> {
         let Self { node, fault, file, before } = self;
-        let disk = cluster.disks.get(&node).context("it was there")?;
+        let disk = &cluster.disks[&node];
         let fired = disk.counts()?.fired - before;
         if fault.pause().is_some() {
             disk.disarm()?;
@@ -88,7 +87,7 @@ impl FailingDisk {
         let said = if fired > 0 { self.word(cluster).await } else { "the fault was not triggered".to_owned() };
         cluster.kill(&[node]);
         let loss = Loss::Pieces(cluster.dice.below(u64::MAX));
-        let disk = cluster.disks.get(&node).context("it was there")?;
+        let disk = &cluster.disks[&node];
         disk.disarm()?;
         disk.cut_power(loss)?;
         let recoveries = cluster.bring_back(&[node]).await?;

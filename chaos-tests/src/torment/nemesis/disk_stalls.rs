@@ -6,7 +6,7 @@ use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
 
-use super::{Injection, NO_SHIM, end_darkness, lasting, named};
+use super::{Injection, end_darkness, lasting, named};
 use crate::half_faults::{Part, Stall, Store};
 use crate::site::bring_large_crl;
 use crate::torment::checker::Culprit;
@@ -22,9 +22,6 @@ const POLL: Duration = Duration::from_millis(250);
 
 /// Stalls each store in turn, at the leader or at a follower.
 pub(super) async fn each_store(cluster: &mut Cluster, stall: Stall) -> anyhow::Result<Injection> {
-    if cluster.machines.is_empty() {
-        return Ok(Injection::of(0, NO_SHIM));
-    }
     let mut injection = Injection::default();
     for store in STORES {
         let leader = cluster.leader().await?;
@@ -45,9 +42,6 @@ pub(super) async fn each_store(cluster: &mut Cluster, stall: Stall) -> anyhow::R
 /// As many nodes as may be away are down, and the audit log of another one hangs. The nodes that are down are the
 /// obvious explanation, and the lights must not stop at them.
 pub(super) async fn last_signer(cluster: &mut Cluster) -> anyhow::Result<Injection> {
-    if cluster.machines.is_empty() {
-        return Ok(Injection::of(0, NO_SHIM));
-    }
     let mut down = cluster.draw(cluster.taken.all().len() - cluster.taken.missing(0) + 1, None);
     let node = down.pop().context("there are nodes")?;
     cluster.kill(&down);
@@ -69,7 +63,7 @@ async fn stall_for_a_while(
     store: Store,
     stall: Stall,
 ) -> anyhow::Result<(Culprit, u64)> {
-    let (part, machine) = (Part::Disk(node, store), cluster.machines.get(&node).context("each node has a machine")?);
+    let (part, machine) = (Part::Disk(node, store), &cluster.machines[&node]);
     machine.stall(store, stall)?;
     let from = Instant::now();
     let end = from + lasting(cluster);

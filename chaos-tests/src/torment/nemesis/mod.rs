@@ -14,7 +14,6 @@ mod processes;
 mod revoked;
 mod second;
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use clap::ValueEnum;
@@ -130,8 +129,8 @@ pub(super) struct Injection {
     pub(super) times: u32,
     /// How often the second was done, if there is one.
     pub(super) second_times: Option<u32>,
-    /// How long each node took to sign again after its start.
-    pub(super) recoveries: Vec<(NodeId, Duration)>,
+    /// How long each node took to sign again after its start. Of those that started together, the fastest is first.
+    pub(super) recoveries: Vec<Duration>,
     /// The longest time from its end until whoever it had hit served again, where that took no start of a node on its
     /// own disk.
     pub(super) healed: Option<Duration>,
@@ -151,23 +150,16 @@ impl Injection {
         Self { times, notes: vec![note.into()], ..Self::default() }
     }
 
-    /// It was dark from `down` until nodes were `started`, each of which took so long to serve, and so many are
-    /// `missing`.
-    fn darkened(
-        mut self,
-        down: Instant,
-        started: Instant,
-        recoveries: &BTreeMap<NodeId, Duration>,
-        missing: usize,
-    ) -> Self {
+    /// It was dark from `down` until these nodes were `started`. A signature needs `missing` of them.
+    fn darkened(mut self, nodes: &[NodeId], down: Instant, started: Instant, missing: usize) -> Self {
         self.dark.push((down, started));
-        let culprit = |node: &NodeId| Culprit { part: Part::Node(*node), from: down, until: started };
-        self.culprits.extend(recoveries.keys().map(culprit));
-        self.excused.push((down, started + until_enough(recoveries, missing) + COORDINATORS_APART));
-        self.recovered(recoveries.clone())
+        self.culprits.extend(nodes.iter().map(|node| Culprit { part: Part::Node(*node), from: down, until: started }));
+        let until_enough = self.recoveries.iter().take(missing).max().copied().unwrap_or_default();
+        self.excused.push((down, started + until_enough + COORDINATORS_APART));
+        self
     }
 
-    fn recovered(mut self, recoveries: impl IntoIterator<Item = (NodeId, Duration)>) -> Self {
+    fn recovered(mut self, recoveries: Vec<Duration>) -> Self {
         self.recoveries.extend(recoveries);
         self
     }
@@ -212,21 +204,25 @@ impl Nemesis {
         matches!(self, Self::PowerCut | Self::DiskFull | Self::DiskFails | Self::DiskSlow)
     }
 
-    /// Whether it needs disks that stall, clocks that jump, or links to clients that can be cut.
+    /// Whether it needs disks that stall, or clocks that can be set.
+    const fn needs_machines(self) -> bool {
+        matches!(self, Self::DiskHangs | Self::DiskCrawls | Self::LastSignerHangs | Self::ClocksJump)
+    }
+
+    /// Whether it needs such machines, or links to clients that can be cut.
     pub const fn is_half_fault(self) -> bool {
-        matches!(
-            self,
-            Self::DiskHangs
-                | Self::DiskCrawls
-                | Self::LastSignerHangs
-                | Self::ClocksJump
-                | Self::CoordinatorWithoutClients
-        )
+        self.needs_machines() || matches!(self, Self::CoordinatorWithoutClients)
+    }
+
+    /// Whether the library that it needs could not be compiled.
+    fn lacks_shim(self, cluster: &Cluster) -> bool {
+        (self.needs_disks() && cluster.disks.is_empty()) || (self.needs_machines() && cluster.machines.is_empty())
     }
 
     /// Does it, and takes it back.
     async fn strike(self, cluster: &mut Cluster) -> anyhow::Result<Injection> {
         match self {
+            _ if self.lacks_shim(cluster) => Ok(Injection::of(0, NO_SHIM)),
             Self::Killed => processes::killed(cluster).await,
             Self::Paused => processes::paused(cluster).await,
             Self::LeaderKilled => processes::leader_killed(cluster).await,
@@ -270,19 +266,12 @@ impl Planned {
     /// Does what is planned, and takes it back.
     pub(super) async fn strike(self, cluster: &mut Cluster) -> anyhow::Result<Injection> {
         let Some(kind) = self.second else { return self.nemesis.strike(cluster).await };
-        let second = Second::begin(cluster, kind).await?;
+        let second = if kind.lacks_shim(cluster) { None } else { Some(Second::begin(cluster, kind).await?) };
         let mut injection = self.nemesis.strike(cluster).await?;
-        let Injection {
-            times,
-            recoveries,
-            healed,
-            notes,
-            second_times: _,
-            write_allowance: _,
-            dark: _,
-            excused: _,
-            culprits: _,
-        } = second.end(cluster).await?;
+        let Injection { times, recoveries, healed, notes, .. } = match second {
+            Some(second) => second.end(cluster).await?,
+            None => Injection::of(0, NO_SHIM),
+        };
         injection.second_times = Some(times);
         injection.recoveries.extend(recoveries);
         injection.healed = injection.healed.max(healed);
@@ -300,19 +289,12 @@ async fn end_darkness(
 ) -> anyhow::Result<Injection> {
     let (missing, started) = (cluster.taken.missing(cluster.taken.free().len() - nodes.len()), Instant::now());
     let recoveries = cluster.bring_back(nodes).await?;
-    Ok(Injection::of(nodes.len() as u32, note).darkened(down, started, &recoveries, missing))
+    Ok(Injection::of(nodes.len() as u32, note).recovered(recoveries).darkened(nodes, down, started, missing))
 }
 
 /// How long a fault is held that a light must show.
 fn lasting(cluster: &Cluster) -> Duration {
     (cluster.hold * 2).max(LASTING_MIN)
-}
-
-/// How long it took until so many nodes served.
-fn until_enough(recoveries: &BTreeMap<NodeId, Duration>, missing: usize) -> Duration {
-    let mut times: Vec<Duration> = recoveries.values().copied().collect();
-    times.sort_unstable();
-    times.into_iter().take(missing).next_back().unwrap_or_default()
 }
 
 fn named(nodes: &[NodeId]) -> String {
@@ -326,15 +308,13 @@ mod tests {
 
     #[test]
     fn failures_are_excused_only_below_threshold() {
-        let seconds = [9, 2, 5, 7].map(Duration::from_secs);
-        let recoveries: BTreeMap<NodeId, Duration> = (1..).filter_map(NodeId::new).zip(seconds).collect();
-        assert_eq!(until_enough(&recoveries, 3), Duration::from_secs(7), "the third of them");
-        assert_eq!(until_enough(&recoveries, 1), Duration::from_secs(2), "two were left");
         let down = Instant::now();
         let started = down + Duration::from_secs(1);
-        let injection = Injection::of(1, "dark").darkened(down, started, &recoveries, 2);
-        assert_eq!(injection.dark, [(down, started)]);
-        assert_eq!(injection.excused, [(down, started + Duration::from_secs(5) + COORDINATORS_APART)]);
-        assert_eq!(injection.recoveries.len(), 4);
+        for (missing, seconds) in [(1, 2), (2, 5), (3, 7)] {
+            let recoveries = [2, 5, 7, 9].map(Duration::from_secs).to_vec();
+            let injection = Injection::of(1, "dark").recovered(recoveries).darkened(&[], down, started, missing);
+            assert_eq!(injection.dark, [(down, started)]);
+            assert_eq!(injection.excused, [(down, started + Duration::from_secs(seconds) + COORDINATORS_APART)]);
+        }
     }
 }

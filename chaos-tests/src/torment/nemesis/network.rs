@@ -39,9 +39,7 @@ pub(super) async fn leader_nearly_alone(cluster: &mut Cluster) -> anyhow::Result
     let &[leader, middle, one, other, ..] = drawn.as_slice() else { bail!("{} nodes are free", drawn.len()) };
     let nodes = Cluster::parties(cluster.taken.all());
     cluster.among(&nodes, &nodes, Faults::CUT);
-    for reached in [leader, one, other] {
-        cluster.mesh.link_faults().set_both(Party::Node(middle), Party::Node(reached), Faults::CLEAR);
-    }
+    cluster.among(&[Party::Node(middle)], &Cluster::parties(&[leader, one, other]), Faults::CLEAR);
     let wait = Wait::at_most(LEADER_DEADLINE).every(POLL);
     loop {
         let mut shown = Vec::new();
@@ -72,21 +70,15 @@ pub(super) async fn split(cluster: &mut Cluster) -> anyhow::Result<Injection> {
 
 /// A node is heard by all and hears nobody.
 pub(super) async fn deaf(cluster: &mut Cluster) -> anyhow::Result<Injection> {
-    let nodes = cluster.draw(1, None);
-    for other in cluster.mesh.parties() {
-        for deaf in Cluster::parties(&nodes).into_iter().filter(|deaf| *deaf != other) {
-            cluster.mesh.link_faults().set(other, deaf, Faults::CUT);
-        }
-    }
-    over(cluster, named(&nodes)).await
+    let node = cluster.draw_one()?;
+    cluster.cut(&cluster.mesh.parties(), &[Party::Node(node)]);
+    over(cluster, named(&[node])).await
 }
 
 /// A node hears all and is heard by nobody.
 pub(super) async fn mute(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let node = cluster.draw_one()?;
-    for other in cluster.mesh.parties().into_iter().filter(|other| *other != Party::Node(node)) {
-        cluster.mesh.link_faults().set(Party::Node(node), other, Faults::CUT);
-    }
+    cluster.cut(&[Party::Node(node)], &cluster.mesh.parties());
     over(cluster, named(&[node])).await
 }
 
@@ -151,9 +143,11 @@ pub(super) async fn storm(cluster: &mut Cluster) -> anyhow::Result<Injection> {
 /// The leader does not hear other nodes, or is not heard by them.
 pub(super) async fn one_way(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let (leader, is_deaf) = (cluster.leader().await?, cluster.dice.permille(500));
-    for other in cluster.taken.all().iter().filter(|other| **other != leader) {
-        let (from, to) = if is_deaf { (*other, leader) } else { (leader, *other) };
-        cluster.mesh.link_faults().set(Party::Node(from), Party::Node(to), Faults::CUT);
+    let (alone, all) = ([Party::Node(leader)], Cluster::parties(cluster.taken.all()));
+    if is_deaf {
+        cluster.cut(&all, &alone)
+    } else {
+        cluster.cut(&alone, &all)
     }
     over(cluster, format!("leader {leader} {}", if is_deaf { "hears nobody" } else { "is heard by nobody" })).await
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 use warifu_testkit::disk::{Fault, Loss, Lost, Occasion};
 
-use super::{Injection, NO_SHIM, end_darkness};
+use super::{Injection, end_darkness};
 use crate::torment::cluster::Cluster;
 
 /// Of a thousand disks, so many lose everything that was not fsynced; the others lose pieces of it.
@@ -17,21 +17,17 @@ const SYNCS_MAX: u64 = 40;
 const POLL: Duration = Duration::from_millis(2);
 
 pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
-    if cluster.disks.is_empty() {
-        return Ok(Injection::of(0, NO_SHIM));
-    }
     let nodes = cluster.taken.free();
     // At an fsync, before or after it: between two there is rarely anything to lose.
     let nth = cluster.dice.between(1, SYNCS_MAX);
-    let first = cluster.draw(1, None);
-    if let Some(disk) = first.first().and_then(|node| cluster.disks.get(node)) {
-        let before = disk.counts()?.fired;
-        let fault = if cluster.dice.permille(500) { Fault::CutBeforeSync } else { Fault::CutAfterSync };
-        disk.arm(fault, &Occasion { nth, file: None, lasting: false })?;
-        let end = Instant::now() + cluster.hold * 2;
-        while disk.counts()?.fired == before && Instant::now() < end {
-            sleep(POLL).await;
-        }
+    let first = cluster.draw_one()?;
+    let disk = &cluster.disks[&first];
+    let before = disk.counts()?.fired;
+    let fault = if cluster.dice.permille(500) { Fault::CutBeforeSync } else { Fault::CutAfterSync };
+    disk.arm(fault, &Occasion { nth, file: None, lasting: false })?;
+    let end = Instant::now() + cluster.hold * 2;
+    while disk.counts()?.fired == before && Instant::now() < end {
+        sleep(POLL).await;
     }
     cluster.local().kill_all_nodes();
     let (down, mut lost) = (Instant::now(), Lost::default());

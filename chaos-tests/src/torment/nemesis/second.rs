@@ -5,7 +5,7 @@ use rustix::process::Signal;
 use warifu_protocol::NodeId;
 
 use super::disk::{FailingDisk, Kind};
-use super::{Injection, NO_SHIM, Nemesis};
+use super::{Injection, Nemesis};
 use crate::torment::cluster::Cluster;
 
 #[derive(Debug)]
@@ -19,7 +19,6 @@ enum What {
     Killed,
     Paused,
     Disk(FailingDisk),
-    NotDone,
 }
 
 impl Second {
@@ -28,7 +27,7 @@ impl Second {
         let leader = cluster.leader().await?;
         let followers: Vec<NodeId> = cluster.taken.free().into_iter().filter(|node| *node != leader).collect();
         let node = *cluster.dice.pick(&followers).context("there are followers")?;
-        let mut disk = |kind| anyhow::Ok(FailingDisk::begin(cluster, node, kind)?.map_or(What::NotDone, What::Disk));
+        let mut disk = |kind| FailingDisk::begin(cluster, node, kind).map(What::Disk);
         let what = match kind {
             Nemesis::DiskFull => disk(Kind::Full)?,
             Nemesis::DiskFails => disk(Kind::Fails)?,
@@ -42,9 +41,7 @@ impl Second {
                 What::Killed
             }
         };
-        if !matches!(what, What::NotDone) {
-            cluster.taken.take(node);
-        }
+        cluster.taken.take(node);
         Ok(Self { node, what })
     }
 
@@ -53,7 +50,6 @@ impl Second {
         let Self { node, what } = self;
         cluster.taken.give_back(node);
         match what {
-            What::NotDone => Ok(Injection::of(0, NO_SHIM)),
             What::Disk(failing) => failing.end(cluster).await,
             What::Paused if cluster.local().node_process(node).is_some() => {
                 cluster.signal(&[node], Signal::CONT)?;
