@@ -15,7 +15,7 @@ use super::options::Options;
 use super::restarts::restart_all;
 use super::rows::Fault;
 use super::stage::Stage;
-use crate::half_faults::{Part, Stall, Store, YEAR_SECONDS};
+use crate::half_faults::{Part, Stall, Store, YEAR_MILLIS};
 use crate::nodes::leader_first;
 use crate::site::bring_large_crl;
 
@@ -102,7 +102,7 @@ async fn stall_disk(
 async fn jump_clocks(stage: &Stage, nodes: &[NodeId], length: Duration) -> anyhow::Result<Struck> {
     let set_clocks = |offset| nodes.iter().try_for_each(|node| stage.machine(*node)?.set_clock(offset));
     let before = point_files(stage)?;
-    set_clocks(YEAR_SECONDS)?;
+    set_clocks(YEAR_MILLIS)?;
     let end = Instant::now() + length;
     let jump = async {
         sleep_until(end).await;

@@ -21,7 +21,7 @@
 #define STEP_MILLIS 20
 
 struct control {
-    _Atomic int64_t clock_offset_seconds;
+    _Atomic int64_t clock_offset_millis;
     _Atomic uint64_t stall_millis; /* 0 for a sound disk */
     _Atomic uint64_t stalled_calls;
     char prefix[PATH_MAX]; /* only files whose path begins with this stall */
@@ -86,7 +86,9 @@ ssize_t pwrite64(int fd, const void *bytes, size_t length, off64_t offset) {
 int clock_gettime(clockid_t clock, struct timespec *time) {
     NEXT(clock_gettime);
     int outcome = next(clock, time);
-    if (outcome == 0 && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE))
-        time->tv_sec += control->clock_offset_seconds;
+    if (outcome == 0 && (clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE)) {
+        int64_t millis = time->tv_sec * 1000LL + time->tv_nsec / 1000000 + control->clock_offset_millis;
+        *time = (struct timespec){millis / 1000, millis % 1000 * 1000000 + time->tv_nsec % 1000000};
+    }
     return outcome;
 }

@@ -15,10 +15,10 @@ use warifu_trial::cluster::LocalCluster;
 
 use super::Store;
 
-pub(crate) const YEAR_SECONDS: i64 = 365 * 24 * 60 * 60;
+pub(crate) const YEAR_MILLIS: i64 = 365 * 24 * 60 * 60 * 1000;
 
 /// The places of the fields of `struct control`, and its size.
-const CLOCK_OFFSET_SECONDS: u64 = 0;
+const CLOCK_OFFSET_MILLIS: u64 = 0;
 const STALL_MILLIS: u64 = 8;
 const STALLED_CALLS: u64 = 16;
 const PREFIX: u64 = 24;
@@ -118,8 +118,8 @@ impl Machine {
     }
 
     /// Sets the wall clock ahead of the true time, or behind it. The clocks that measure time go on as they do.
-    pub(crate) fn set_clock(&self, offset_seconds: i64) -> anyhow::Result<()> {
-        Ok(self.control.write_all_at(&offset_seconds.to_ne_bytes(), CLOCK_OFFSET_SECONDS)?)
+    pub(crate) fn set_clock(&self, offset_millis: i64) -> anyhow::Result<()> {
+        Ok(self.control.write_all_at(&offset_millis.to_ne_bytes(), CLOCK_OFFSET_MILLIS)?)
     }
 }
 
@@ -169,12 +169,12 @@ mod tests {
     fn the_wall_clock_is_off_by_what_was_set() -> anyhow::Result<()> {
         let directory = tempfile::tempdir()?;
         let machine = machine(directory.path())?;
-        for offset in [YEAR_SECONDS, -YEAR_SECONDS, 0] {
+        for offset in [YEAR_MILLIS, -YEAR_MILLIS, 0] {
             machine.set_clock(offset)?;
             let shown: i64 =
                 String::from_utf8(command(&machine, "date").arg("+%s").output()?.stdout)?.trim().parse()?;
-            let error = shown - offset - i64::try_from(now().0 / 1000)?;
-            assert!(error.abs() < 3600, "{error} s beside an offset of {offset} s");
+            let error = shown - offset / 1000 - i64::try_from(now().0 / 1000)?;
+            assert!(error.abs() < 3600, "{error} s beside an offset of {offset} ms");
         }
         Ok(())
     }

@@ -8,5 +8,5 @@ mod part;
 
 pub(crate) use client_link::ClientLink;
 pub(crate) use lights::{Light, Lights, Reading};
-pub(crate) use machine::{Machine, Stall, YEAR_SECONDS};
+pub(crate) use machine::{Machine, Stall, YEAR_MILLIS};
 pub(crate) use part::{Part, Store};

@@ -162,13 +162,12 @@ impl Cluster {
         self.fixture.cluster.node_status(node).await
     }
 
-    /// What a node has in its environment when nothing is done to it.
-    pub(super) fn environment(&self, node: NodeId) -> Vec<(OsString, OsString)> {
+    /// Has a node pass for the next version, from its next start on.
+    pub(super) fn upgrade(&mut self, node: NodeId) {
+        self.upgraded.insert(node);
         let mut environment = hardware_environment(self.disks.get(&node), self.machines.get(&node));
-        if self.upgraded.contains(&node) {
-            environment.push((versions::VARIABLE.into(), "next".into()));
-        }
-        environment
+        environment.push((versions::VARIABLE.into(), "next".into()));
+        self.local().set_node_environment(node, environment);
     }
 
     /// Refuses to go on when a process has ended by itself at which no other fault is.

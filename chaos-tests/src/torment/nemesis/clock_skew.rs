@@ -1,9 +1,6 @@
 //! A node's wall clock is ahead or behind from its start, slightly or by more than the cluster tolerates. A node that
-//! is ahead within the allowed skew is made leader, and the others must not follow it into the future. This needs
-//! libfaketime; without it the fault is skipped and the report says so.
+//! is ahead within the allowed skew is made leader, and the others must not follow it into the future.
 
-use std::ffi::OsString;
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -14,13 +11,6 @@ use warifu_testkit::Wait;
 use super::{Injection, NOT_DONE};
 use crate::torment::cluster::Cluster;
 
-/// Where distributions put it.
-const LIBRARIES: [&str; 4] = [
-    "/usr/lib/x86_64-linux-gnu/faketime/libfaketime.so.1",
-    "/usr/lib/aarch64-linux-gnu/faketime/libfaketime.so.1",
-    "/usr/lib64/faketime/libfaketime.so.1",
-    "/usr/lib/faketime/libfaketime.so.1",
-];
 /// Milliseconds that a clock is off: by what the dating of entries bears, by more, and by more than the policy's skew,
 /// which takes the node away.
 const OFFSETS: [i64; 6] = [400, 1_500, 20_000, -20_000, 600_000, -600_000];
@@ -33,14 +23,10 @@ const ELECTION_DEADLINE: Duration = Duration::from_secs(10);
 const POLL: Duration = Duration::from_millis(20);
 
 pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
-    let Some(library) = LIBRARIES.into_iter().find(|path| Path::new(path).exists()) else {
-        return Ok(Injection::of(0, "libfaketime is not installed: not done"));
-    };
     let node = cluster.draw_one()?;
     let offset = *cluster.dice.pick(&OFFSETS).context("there are offsets")?;
     cluster.kill(&[node]);
-    let usual = cluster.environment(node);
-    cluster.local().set_node_environment(node, skewed(usual.clone(), library, offset));
+    cluster.machines[&node].set_clock(offset)?;
     cluster.start(&[node])?;
     let mut notes = Vec::new();
     if (1..=LEADS_MILLIS_MAX).contains(&offset) {
@@ -53,7 +39,7 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
         None => "it did not respond".to_owned(),
     };
     cluster.kill(&[node]);
-    cluster.local().set_node_environment(node, usual);
+    cluster.machines[&node].set_clock(0)?;
     let recoveries = cluster.bring_back(&[node]).await?;
     notes.insert(0, format!("node {node} off by {offset} ms: {seen}"));
     Ok(Injection { times: 1, notes, ..Injection::default() }.recovered(recoveries))
@@ -103,42 +89,5 @@ async fn next_leader(cluster: &Cluster, node: NodeId, last: Option<NodeId>) -> O
             return seen;
         }
         wait.pause().await.ok()?;
-    }
-}
-
-/// An environment with a clock that is off by so many milliseconds; what is preloaded already stays.
-fn skewed(mut environment: Vec<(OsString, OsString)>, library: &str, offset: i64) -> Vec<(OsString, OsString)> {
-    match environment.iter_mut().find(|(name, _)| name == PRELOAD) {
-        Some((_, libraries)) => {
-            libraries.push(":");
-            libraries.push(library);
-        }
-        None => environment.push((PRELOAD.into(), library.into())),
-    }
-    let sign = if offset < 0 { '-' } else { '+' };
-    let (seconds, millis) = (offset.unsigned_abs() / 1_000, offset.unsigned_abs() % 1_000);
-    environment.push(("FAKETIME".into(), format!("{sign}{seconds}.{millis:03}s").into()));
-    // Only the wall clock is off: those that measure time go on as they do.
-    environment.push(("FAKETIME_DONT_FAKE_MONOTONIC".into(), "1".into()));
-    environment
-}
-
-const PRELOAD: &str = "LD_PRELOAD";
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn what_is_preloaded_already_stays() {
-        let value = |environment: &[(OsString, OsString)]| {
-            let found = environment.iter().find(|(name, _)| name == PRELOAD);
-            found.and_then(|(_, value)| value.to_str()).map(str::to_owned)
-        };
-        assert_eq!(value(&skewed(Vec::new(), "clock.so", 20_000)).as_deref(), Some("clock.so"));
-        let usual = vec![(PRELOAD.into(), "disk.so".into())];
-        let environment = skewed(usual, "clock.so", -1_050);
-        assert_eq!(value(&environment).as_deref(), Some("disk.so:clock.so"));
-        assert!(environment.contains(&("FAKETIME".into(), "-1.050s".into())));
     }
 }

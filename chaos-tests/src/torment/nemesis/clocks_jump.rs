@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use warifu_protocol::NodeId;
 
 use super::{Injection, lasting, named};
-use crate::half_faults::{Part, YEAR_SECONDS};
+use crate::half_faults::{Part, YEAR_MILLIS};
 use crate::torment::checker::Culprit;
 use crate::torment::cluster::Cluster;
 
@@ -19,7 +19,7 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let nodes = cluster.draw(cluster.taken.all().len() / 2 + 1, Some(leader));
     let note = format!("{} a year ahead, and later a year behind", named(&nodes));
     let mut injection = Injection::of(2, note);
-    for offset in [YEAR_SECONDS, -YEAR_SECONDS] {
+    for offset in [YEAR_MILLIS, -YEAR_MILLIS] {
         set_clocks(cluster, &nodes, offset)?;
         let from = Instant::now();
         sleep(lasting(cluster)).await;
@@ -35,6 +35,6 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     Ok(injection)
 }
 
-fn set_clocks(cluster: &Cluster, nodes: &[NodeId], offset_seconds: i64) -> anyhow::Result<()> {
-    nodes.iter().try_for_each(|node| cluster.machines[node].set_clock(offset_seconds))
+fn set_clocks(cluster: &Cluster, nodes: &[NodeId], offset_millis: i64) -> anyhow::Result<()> {
+    nodes.iter().try_for_each(|node| cluster.machines[node].set_clock(offset_millis))
 }

@@ -109,7 +109,7 @@ pub enum Nemesis {
     LastSignerHangs,
     /// Let the wall clocks of a majority jump a year ahead and return, and then a year behind.
     ClocksJump,
-    /// Skew a node's wall clock. Needs libfaketime.
+    /// Skew a node's wall clock.
     ClockSkew,
     /// Revoke a physician's key while links lose, duplicate and reorder datagrams.
     Revoked,
@@ -206,7 +206,7 @@ impl Nemesis {
 
     /// Whether it needs disks that stall, or clocks that can be set.
     const fn needs_machines(self) -> bool {
-        matches!(self, Self::DiskHangs | Self::DiskCrawls | Self::LastSignerHangs | Self::ClocksJump)
+        matches!(self, Self::DiskHangs | Self::DiskCrawls | Self::LastSignerHangs | Self::ClocksJump | Self::ClockSkew)
     }
 
     /// Whether it needs such machines, or links to clients that can be cut.

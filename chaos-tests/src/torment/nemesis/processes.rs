@@ -83,12 +83,7 @@ pub(super) async fn rolling_upgrade(cluster: &mut Cluster) -> anyhow::Result<Inj
         return Ok(Injection::of(0, "a release build cannot simulate the next version: not done"));
     }
     let nodes = cluster.taken.free().into_iter().filter(|node| !cluster.upgraded.contains(node)).collect();
-    let upgrade = |cluster: &mut Cluster, node: NodeId| {
-        cluster.upgraded.insert(node);
-        let environment = cluster.environment(node);
-        cluster.local().set_node_environment(node, environment);
-    };
-    let injection = one_after_the_other(cluster, nodes, upgrade).await?;
+    let injection = one_after_the_other(cluster, nodes, Cluster::upgrade).await?;
     let note = format!("{} nodes speak version {} now", cluster.upgraded.len(), versions::PROTOCOL_VERSION + 1);
     Ok(Injection { notes: vec![note], ..injection })
 }
