@@ -31,6 +31,8 @@ pub(crate) struct NotSigned {
     reason: String,
     /// Whether somebody said no. If nobody answered, the document may be signed.
     is_refused: bool,
+    /// When its coordinator had last signed before it was sent, if the load knows that.
+    last_signature: Option<Instant>,
 }
 
 impl NotSigned {
@@ -40,7 +42,11 @@ impl NotSigned {
             error.downcast_ref(),
             Some(TerminalError::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }))
         );
-        Self { reason: format!("{error:#}"), is_refused: !is_unanswered }
+        Self { reason: format!("{error:#}"), is_refused: !is_unanswered, last_signature: None }
+    }
+
+    pub(crate) fn after(self, last_signature: Option<Instant>) -> Self {
+        Self { last_signature, ..self }
     }
 }
 
@@ -171,15 +177,20 @@ impl Attempts {
         self.0.iter().filter(|attempt| attempt.outcome.is_ok()).filter(within).count()
     }
 
-    /// Why documents were not signed that were on their way in none of these stretches.
-    pub(crate) fn failures_outside(&self, stretches: &[(Instant, Instant)]) -> impl Iterator<Item = (Instant, &str)> {
-        let outside = |attempt: &&Attempt| {
-            !stretches.iter().any(|(from, until)| attempt.scheduled < *until && attempt.ended > *from)
-        };
-        self.0
-            .iter()
-            .filter(outside)
-            .filter_map(|attempt| Some((attempt.scheduled, attempt.outcome.as_ref().err()?.reason.as_str())))
+    /// When each unsigned document came and why it failed, unless it was on its way in an `excused` stretch. A
+    /// `returning` stretch excuses it only if its coordinator had not yet signed in that stretch.
+    pub(crate) fn unexcused(
+        &self,
+        excused: &[(Instant, Instant)],
+        returning: &[(Instant, Instant)],
+    ) -> impl Iterator<Item = (Instant, &str)> {
+        self.0.iter().filter_map(|attempt| {
+            let failure = attempt.outcome.as_ref().err()?;
+            let not_back = returning.iter().filter(|(from, _)| failure.last_signature.is_none_or(|last| last < *from));
+            let is_excused =
+                excused.iter().chain(not_back).any(|(from, until)| attempt.scheduled < *until && attempt.ended > *from);
+            (!is_excused).then_some((attempt.scheduled, failure.reason.as_str()))
+        })
     }
 
     /// The documents since `start`, in slices by the instants at which they came.
@@ -241,7 +252,20 @@ mod tests {
             (attempts.signed_within(&[(at(90), at(301))]), attempts.signed_within(&[(at(90), at(300))])),
             (2, 1)
         );
-        assert_eq!(attempts.failures_outside(&[(at(0), at(150))]).count(), 1);
-        assert_eq!(attempts.failures_outside(&[(at(155), at(158))]).count(), 0, "it was on its way then");
+        assert_eq!(attempts.unexcused(&[(at(0), at(150))], &[]).count(), 1);
+        assert_eq!(attempts.unexcused(&[(at(155), at(158))], &[]).count(), 0, "it was on its way then");
+    }
+
+    #[test]
+    fn excuse_ends_when_the_coordinator_has_signed_again() {
+        let start = Instant::now();
+        let at = |millis| start + Duration::from_millis(millis);
+        for (case, signed, sent, failures) in
+            [("not back", 50, 150, 0), ("back", 120, 150, 1), ("too late", 50, 250, 1)]
+        {
+            let outcome = Err(NotSigned::of(anyhow::anyhow!("refused")).after(Some(at(signed))));
+            let attempts = Attempts(vec![Attempt { scheduled: at(sent), ended: at(sent + 10), outcome }]);
+            assert_eq!(attempts.unexcused(&[], &[(at(100), at(200))]).count(), failures, "{case}");
+        }
     }
 }

@@ -1,6 +1,7 @@
 //! A platform with several coordinators: it asks another one when the first cannot be reached or goes away, with the
 //! same request.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -26,6 +27,8 @@ pub(super) struct Platform {
     clients: Vec<ApiClient>,
     oracle: Oracle,
     distrust: Arc<Mutex<Distrust>>,
+    /// When each coordinator last signed a single document.
+    last_signatures: Arc<Mutex<BTreeMap<usize, Instant>>>,
 }
 
 #[derive(Debug, Default)]
@@ -41,7 +44,7 @@ impl Platform {
     pub(super) fn new(cluster: &LocalCluster, coordinators: u8, oracle: Oracle) -> anyhow::Result<Self> {
         let client = |place| Ok(cluster.client_of(place, LocalCluster::CLIENT_CLINIC, CALL_DEADLINE)?);
         let clients = (0..coordinators.into()).map(client).collect::<anyhow::Result<_>>()?;
-        Ok(Self { clients, oracle, distrust: Arc::default() })
+        Ok(Self { clients, oracle, distrust: Arc::default(), last_signatures: Arc::default() })
     }
 
     /// A client, another one with every number, but not that of a distrusted coordinator.
@@ -110,6 +113,7 @@ impl Platform {
         for step in 0..self.clients.len() {
             let (place, sent) = ((seq as usize + step) % self.clients.len(), Instant::now());
             let was_distrusted = self.distrusts(place);
+            let last_signature = self.last_signatures.lock().get(&place).copied();
             let outcome = prepared.sign(&self.clients[place], &session.anchors).await;
             let has_next = step + 1 < self.clients.len();
             let passes_over = has_next && (was_distrusted || self.distrusts(place));
@@ -121,11 +125,14 @@ impl Platform {
                     self.distrust.lock().refusals.push(sent);
                     continue;
                 }
-                _ => {}
+                Err(_) => {}
+                Ok(_) => {
+                    self.last_signatures.lock().insert(place, Instant::now());
+                }
             }
             let signed = outcome.as_ref().ok().map(|signed| signed.xml.clone());
             self.oracle.lock().requests.push(Asked { request: request.clone(), signed });
-            return outcome.map(|signed| signed.attempts).map_err(NotSigned::of);
+            return outcome.map(|signed| signed.attempts).map_err(|error| NotSigned::of(error).after(last_signature));
         }
         unreachable!("the last client's outcome ends the loop, and there is one")
     }

@@ -261,7 +261,8 @@ impl Course {
         let over_time = attempts.over_time(started, SLICE);
         let excused: Vec<(Instant, Instant)> =
             struck.iter().flat_map(|one| one.injection.excused.iter().copied()).collect();
-        let failures = attempts.failures_outside(&excused).filter(|_| !self.is_restless);
+        let returning = Vec::from_iter(struck.iter().filter_map(|one| one.injection.returning));
+        let failures = attempts.unexcused(&excused, &returning).filter(|_| !self.is_restless);
         let failures =
             failures.map(|(at, reason)| Failure { at: seconds(at, started), reason: reason.to_owned() }).collect();
         let rounds = struck.iter().map(|one| one.round(&attempts, &writes, started)).collect();
@@ -457,7 +458,7 @@ fn check_lights(
     readings: &[Reading],
     started: Instant,
 ) -> Checked {
-    let failed = attempts.failures_outside(&[]).map(|(sent, _)| sent);
+    let failed = attempts.unexcused(&[], &[]).map(|(sent, _)| sent);
     let mut outages = Outage::of_documents(failed.chain(platform.refusals_passed_over()).collect());
     let of_login = |one: &Written| Some(Outage { of: Requests::Logins, from: one.began, until: one.last_failure? });
     outages.extend(writes.iter().filter_map(of_login));

@@ -51,7 +51,7 @@ pub(super) async fn last_signer(cluster: &mut Cluster) -> anyhow::Result<Injecti
     let mut injection = end_darkness(cluster, &down, killed, note).await?;
     let healed = cluster.until_all_serve().await?;
     injection.dark = vec![(culprit.from, culprit.until)];
-    injection.excused = vec![(killed, Instant::now())];
+    (injection.excused, injection.returning) = (vec![(killed, Instant::now())], None);
     injection.culprits.push(culprit);
     Ok(injection.healed_after(healed))
 }

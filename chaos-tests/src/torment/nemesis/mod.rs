@@ -138,8 +138,10 @@ pub(super) struct Injection {
     pub(super) write_allowance: Duration,
     /// When fewer than t nodes were there.
     pub(super) dark: Vec<(Instant, Instant)>,
-    /// When documents may fail: from the beginning of the dark until every coordinator can reach t nodes again.
+    /// When documents may fail.
     pub(super) excused: Vec<(Instant, Instant)>,
+    /// When the nodes return from the dark. A coordinator may fail then, until it has signed again.
+    pub(super) returning: Option<(Instant, Instant)>,
     /// What the lights must name if requests fail for long.
     pub(super) culprits: Vec<Culprit>,
     pub(super) notes: Vec<String>,
@@ -155,7 +157,8 @@ impl Injection {
         self.dark.push((down, started));
         self.culprits.extend(nodes.iter().map(|node| Culprit { part: Part::Node(*node), from: down, until: started }));
         let until_enough = self.recoveries.iter().take(missing).max().copied().unwrap_or_default();
-        self.excused.push((down, started + until_enough + COORDINATORS_APART));
+        self.excused.push((down, started));
+        self.returning = Some((started, started + until_enough + COORDINATORS_APART));
         self
     }
 
@@ -313,8 +316,9 @@ mod tests {
         for (missing, seconds) in [(1, 2), (2, 5), (3, 7)] {
             let recoveries = [2, 5, 7, 9].map(Duration::from_secs).to_vec();
             let injection = Injection::of(1, "dark").recovered(recoveries).darkened(&[], down, started, missing);
-            assert_eq!(injection.dark, [(down, started)]);
-            assert_eq!(injection.excused, [(down, started + Duration::from_secs(seconds) + COORDINATORS_APART)]);
+            let latest = started + Duration::from_secs(seconds) + COORDINATORS_APART;
+            assert_eq!([injection.dark, injection.excused], [[(down, started)]; 2]);
+            assert_eq!(injection.returning, Some((started, latest)));
         }
     }
 }
