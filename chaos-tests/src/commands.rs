@@ -116,6 +116,13 @@ async fn must_succeed(command: &mut Command, line: &str) -> anyhow::Result<Strin
     Ok(out.into_owned())
 }
 
+/// Runs another program, which must succeed, and returns what it prints.
+pub fn must_run(command: &mut std::process::Command) -> anyhow::Result<String> {
+    let output = command.output().with_context(|| format!("cannot run {command:?}"))?;
+    ensure!(output.status.success(), "{command:?} says: {}", String::from_utf8_lossy(&output.stderr).trim());
+    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+}
+
 /// What a command took.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Cost {

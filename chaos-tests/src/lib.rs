@@ -28,6 +28,7 @@ mod tools;
 pub mod torment;
 mod years;
 
+pub use commands::must_run;
 pub use fixture::{new_holder, physician, start_with_clinic};
 pub use nodes::node_page;
 pub use tools::run_main;

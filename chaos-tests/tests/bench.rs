@@ -1,16 +1,12 @@
 //! `chaos bench`, as far as it needs no cluster.
 
-use std::process::{Command, Output};
-
 use serde_json::Value;
 
-fn bench(arguments: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_chaos")).arg("bench").args(arguments).output().expect("chaos runs")
-}
+use crate::chaos;
 
 #[test]
 fn threshold_arithmetic_includes_every_part() {
-    let output = bench(&["arithmetic", "--samples", "3", "--json"]);
+    let output = chaos("bench arithmetic --samples 3 --json", &[]);
     assert!(output.status.success(), "{output:?}");
     let report: Value = serde_json::from_slice(&output.stdout).expect("JSON");
     for section in ["RSA-2048", "RSA-3072"] {
@@ -23,7 +19,7 @@ fn threshold_arithmetic_includes_every_part() {
 
 #[test]
 fn unused_size_is_refused() {
-    let output = bench(&["arithmetic", "--keys", "3"]);
+    let output = chaos("bench arithmetic --keys 3", &[]);
     let error = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && error.contains("does not use --keys"), "{error}");
 }

@@ -3,8 +3,7 @@
 #[test]
 #[ignore = "needs a release run"]
 fn audit_tells_imported_key_signature_from_outside_one() -> anyhow::Result<()> {
-    let ended =
-        std::process::Command::new(env!("CARGO_BIN_EXE_chaos")).args(["years", "--ledger", "brief"]).output()?;
+    let ended = crate::chaos("years --ledger brief", &[]);
     let [out, err] = [&ended.stdout, &ended.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     anyhow::ensure!(ended.status.success() && out.contains("ok   reconciled"), "{out}{err}");
     Ok(())

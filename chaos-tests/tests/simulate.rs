@@ -1,17 +1,13 @@
 //! The commands `simulate` and `replay`.
 
-use std::process::Command;
-
 use warifu_simulator::run_seed;
+
+use crate::chaos;
 
 #[test]
 fn two_processes_get_the_same_facts_from_the_same_seeds() {
     let hash = || {
-        let output = Command::new(env!("CARGO_BIN_EXE_chaos"))
-            .arg("simulate")
-            .args(["--seed", "40", "--iterations", "2", "--seconds", "3", "--json"])
-            .output()
-            .expect("the simulator runs");
+        let output = chaos("simulate --seed 40 --iterations 2 --seconds 3 --json", &[]);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
         let report: serde_json::Value = serde_json::from_slice(&output.stdout).expect("a report");
         report["hash"].as_str().expect("a hash").to_owned()
@@ -28,19 +24,14 @@ fn replay_exit_code_tells_whether_facts_matched() {
     let mut file = std::fs::File::create(&log).expect("a file");
     run_seed(7, 3_000, Some(&mut file)).expect("a run can be set up");
     drop(file);
-    let replay = |arguments: &[&str]| {
-        let output = Command::new(env!("CARGO_BIN_EXE_chaos"))
-            .arg("replay")
-            .arg(&log)
-            .args(arguments)
-            .output()
-            .expect("replay runs");
+    let replay = |options: &str| {
+        let output = chaos(&format!("replay {options}"), &[&log]);
         (output.status.code(), String::from_utf8_lossy(&output.stdout).lines().count())
     };
-    assert_eq!(replay(&["--kind", "started", "--last", "2"]), (Some(0), 2));
-    assert_eq!(replay(&["--kind", "no-such-kind"]), (Some(1), 0));
-    let (code, of_one) = replay(&["--site", "1", "--to", "2000"]);
-    assert!(code == Some(0) && of_one < replay(&[]).1, "{of_one} lines");
+    assert_eq!(replay("--kind started --last 2"), (Some(0), 2));
+    assert_eq!(replay("--kind no-such-kind"), (Some(1), 0));
+    let (code, of_one) = replay("--site 1 --to 2000");
+    assert!(code == Some(0) && of_one < replay("").1, "{of_one} lines");
     std::fs::write(&log, "no log\n").expect("a file");
-    assert_eq!(replay(&[]).0, Some(2));
+    assert_eq!(replay("").0, Some(2));
 }

@@ -2,13 +2,14 @@
 //! process of its own.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::{BufReader, Read as _};
+use std::io::BufReader;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use cargo_metadata::{Message, TargetKind};
+use warifu_testkit::Wait;
 
 use super::tree::Tree;
 use super::weakening::{Test, TestProgram, VARIABLE};
@@ -89,27 +90,17 @@ impl Programs {
             .current_dir(directory)
             .env("CARGO_MANIFEST_DIR", directory);
         command.env_remove(VARIABLE).envs(weakening.map(|weakening| (VARIABLE, weakening)));
-        let mut running = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-        let mut out = running.stdout.take().context("a test has an output")?;
-        let reader = std::thread::spawn(move || {
-            let mut text = Vec::new();
-            out.read_to_end(&mut text).map(|_| String::from_utf8_lossy(&text).into_owned())
-        });
-        let end = Instant::now() + TEST_DEADLINE;
-        let status = loop {
-            if let Some(status) = running.try_wait()? {
-                break status;
-            }
-            if Instant::now() >= end {
-                running.kill()?;
-                running.wait()?;
-                return Ok(TestOutcome::Hung);
-            }
-            std::thread::sleep(Duration::from_millis(10));
+        let out = tempfile::NamedTempFile::new()?;
+        let mut running = command.stdin(Stdio::null()).stdout(out.reopen()?).stderr(Stdio::null()).spawn()?;
+        let wait = Wait::at_most(TEST_DEADLINE).every(Duration::from_millis(10));
+        let Ok(status) = wait.block_until("the test", &mut || running.try_wait().transpose()) else {
+            running.kill()?;
+            running.wait()?;
+            return Ok(TestOutcome::Hung);
         };
-        let text = reader.join().map_err(|_| anyhow::anyhow!("a reader panicked"))??;
+        let text = String::from_utf8_lossy(&std::fs::read(out.path())?).into_owned();
         ensure!(text.contains("running 1 test\n"), "there is no test {}", test.describe());
-        Ok(if status.success() { TestOutcome::Passed } else { TestOutcome::Failed(text) })
+        Ok(if status?.success() { TestOutcome::Passed } else { TestOutcome::Failed(text) })
     }
 
     /// The simulator, weakened so or not at all.

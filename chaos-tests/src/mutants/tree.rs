@@ -9,6 +9,7 @@ use std::process::Command;
 use anyhow::{Context as _, bail, ensure};
 
 use super::weakening::{Weakening, read_unsettled, workspace};
+use crate::commands::must_run;
 
 /// Where the copy and what is built of it are, in the workspace.
 const PLACE: &str = "target/mutants";
@@ -49,10 +50,8 @@ fn changed_sources(weakenings: &[Weakening]) -> anyhow::Result<BTreeMap<PathBuf,
 
 /// The files that git knows, and new ones that it does not ignore.
 fn sources() -> anyhow::Result<BTreeSet<PathBuf>> {
-    let listed =
-        Command::new("git").args(["ls-files", "-co", "--exclude-standard", "-z"]).current_dir(workspace()).output()?;
-    ensure!(listed.status.success(), "git cannot list the sources: {}", String::from_utf8_lossy(&listed.stderr));
-    let names = String::from_utf8(listed.stdout).context("names in UTF-8")?;
+    let mut git = Command::new("git");
+    let names = must_run(git.args(["ls-files", "-co", "--exclude-standard", "-z"]).current_dir(workspace()))?;
     let there = |file: &PathBuf| workspace().join(file).is_file();
     Ok(names.split_terminator('\0').map(PathBuf::from).filter(there).collect())
 }
@@ -109,14 +108,9 @@ pub(super) fn weaken(
     let mut weakened = BTreeMap::new();
     for (file, (mut text, mut pieces)) in files {
         pieces.sort_by_key(|piece| piece.range.start);
-        for pair in pieces.windows(2) {
-            let [first, second] = pair else { continue };
-            let (one, other) = (first.weakening, second.weakening);
-            ensure!(
-                first.range.end <= second.range.start,
-                "{one} and {other} change the same piece of {}",
-                file.display()
-            );
+        for [first, second] in pieces.array_windows() {
+            let (one, other, file) = (first.weakening, second.weakening, file.display());
+            ensure!(first.range.end <= second.range.start, "{one} and {other} change the same piece of {file}");
         }
         for piece in pieces.into_iter().rev() {
             text.replace_range(piece.range, &piece.source);
@@ -156,16 +150,10 @@ mod tests {
                 && text.ends_with("refuse() }\nif worse { refuse() }\n"),
             "{text}"
         );
-        assert!(
-            weaken(&[weakening("one", "if good {")])
-                .expect_err("gone")
-                .starts_with("one: the quoted code occurs 0 times in guard.rs")
-        );
-        assert!(
-            weaken(&[weakening("one", "refuse()")])
-                .expect_err("twice")
-                .starts_with("one: the quoted code occurs 2 times in guard.rs")
-        );
+        for (find, times) in [("if good {", 0), ("refuse()", 2)] {
+            let error = weaken(&[weakening("one", find)]).expect_err(find);
+            assert!(error.starts_with(&format!("one: the quoted code occurs {times} times in guard.rs")), "{error}");
+        }
         let both = weaken(&[weakening("one", "if bad {"), weakening("two", "bad { refuse() }")]);
         assert!(both.expect_err("the same piece").contains("one and two change the same piece"));
     }

@@ -9,9 +9,11 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 use warifu_testkit::Wait;
+
+use crate::commands::must_run;
 
 /// Stand-ins for programs that need a real machine, and the script that sets up a simulated one.
 const SCRIPTS: &str = "chaos-tests/runbooks/machine";
@@ -178,10 +180,5 @@ impl Machine {
 }
 
 fn run(words: &[&str]) -> anyhow::Result<()> {
-    let (program, arguments) = words.split_first().context("a program")?;
-    let output = Command::new(program).args(arguments).output().with_context(|| (*program).to_owned())?;
-    if !output.status.success() {
-        bail!("`{}` says: {}", words.join(" "), String::from_utf8_lossy(&output.stderr).trim());
-    }
-    Ok(())
+    must_run(Command::new(words[0]).args(&words[1..])).map(drop)
 }

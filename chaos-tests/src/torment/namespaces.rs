@@ -7,8 +7,10 @@ use std::net::Ipv4Addr;
 use std::path::Path;
 use std::process::Command;
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, bail};
 use warifu_protocol::NodeId;
+
+use crate::commands::must_run;
 
 /// Networks that are tried: those of RFC 2544, which measurements have to themselves.
 const NETWORKS: [(u8, u8); 2] = [(198, 18), (198, 19)];
@@ -119,14 +121,7 @@ fn free_network(process: u32) -> anyhow::Result<[u8; 3]> {
 }
 
 fn ip(arguments: &[&str]) -> anyhow::Result<String> {
-    let output = Command::new("ip").args(arguments).output().context("--netns needs the program `ip` of iproute2")?;
-    let (words, said) = (arguments.join(" "), String::from_utf8_lossy(&output.stderr));
-    ensure!(
-        output.status.success(),
-        "--netns needs root and network namespaces; `ip {words}` reports: {}",
-        said.trim()
-    );
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
+    must_run(Command::new("ip").args(arguments)).context("--netns needs root, network namespaces and `ip` of iproute2")
 }
 
 #[cfg(test)]

@@ -186,7 +186,7 @@ fn load_lists(trial: &mut Trial) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn load_list(trial: &mut Trial, der: Vec<u8>, number: u64) -> anyhow::Result<()> {
+pub(crate) fn load_list(trial: &mut Trial, der: Vec<u8>, number: u64) -> anyhow::Result<()> {
     let Applied::CrlExpected { order, next } = trial.order(OrderCommand::update_crl(&der, number, None))? else {
         bail!("no list is expected")
     };

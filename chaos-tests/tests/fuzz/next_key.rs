@@ -4,10 +4,10 @@ use anyhow::Context as _;
 use warifu_core::registry::Registry as _;
 use warifu_protocol::generation::{GenerationStep, RsaGeneration};
 use warifu_protocol::renewal::{KeyHandle, NextKeyOrder};
-use warifu_protocol::wire::Applied;
-use warifu_protocol::{AnchorKind, Blob, Command, CredentialId, Epoch, OrderBody, OrderCommand, OrderId};
+use warifu_protocol::{AnchorKind, Command, CredentialId, Epoch, OrderBody, OrderCommand, OrderId};
 use warifu_testkit::{Ca, HOUR, order_body, trial_confirmation};
 
+use super::life::load_list;
 use super::trial::Trial;
 
 /// Cancels one next key and switches to another. It then goes back to the state for which the kept inputs were written.
@@ -18,10 +18,7 @@ pub(crate) fn change_key(trial: &mut Trial, credential: CredentialId) -> anyhow:
     let anchors = [trial.world.store.cluster()?.anchors, vec![ca.anchor()]].concat();
     trial.order(OrderCommand::UpdateAnchors { anchors })?;
     let crl = ca.crl(1, trial.world.now, &[]);
-    let Applied::CrlExpected { order, .. } = trial.order(OrderCommand::update_crl(&crl, 1, None))? else {
-        anyhow::bail!("no CRL is expected")
-    };
-    trial.say(Command::CrlChunk { order, index: 0, bytes: Blob(crl) })?;
+    load_list(trial, crl, 1)?;
     let key = order_key(trial, credential, 0x4b)?;
     trial.order(OrderCommand::CancelNextKey { credential, key })?;
 

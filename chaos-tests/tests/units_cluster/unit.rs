@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, ensure};
+use warifu_chaos::must_run;
 
 const SCRIPT: &str = include_str!("confine.sh");
 const FILTER: &str = include_str!("confine.c");
@@ -249,10 +250,4 @@ fn group(name: &str) -> anyhow::Result<String> {
         .lines()
         .find_map(|line| line.strip_prefix(name)?.strip_prefix(":x:")?.split(':').next().map(str::to_owned));
     id.with_context(|| format!("there is no group {name}"))
-}
-
-pub(crate) fn must_run(command: &mut Command) -> anyhow::Result<String> {
-    let output = command.output().with_context(|| format!("{command:?}"))?;
-    ensure!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
