@@ -51,6 +51,24 @@ pub(crate) async fn until_confirmed(cluster: &mut LocalCluster, node: NodeId, po
     Ok(since.elapsed().as_secs_f64())
 }
 
+/// Waits until every founder has applied everything that any has in its log. Returns the index of that entry.
+pub(crate) async fn until_level(cluster: &LocalCluster, deadline: Duration) -> anyhow::Result<u64> {
+    let wait = Wait::at_most(deadline).every(POLL);
+    loop {
+        let mut places = Vec::new();
+        for node in founders(cluster) {
+            places.push(cluster.node_status(node).await.map(|status| (status.applied, status.last_log)));
+        }
+        if let Some((index, _)) = places[0]
+            && places.iter().all(|place| *place == Some((index, index)))
+        {
+            return Ok(index);
+        }
+        let what = || format!("the nodes do not converge on one entry; their applied and last indices are {places:?}");
+        wait.pause().await.with_context(what)?;
+    }
+}
+
 pub(crate) async fn until_metric(
     cluster: &mut LocalCluster,
     node: NodeId,

@@ -1,29 +1,18 @@
 //! A switch of keys and a handover of a card on a real cluster. Each is prepared first, so that its order can meet a fault.
 
-use std::time::Duration;
-
 use anyhow::{Context as _, bail, ensure};
 use warifu_client::card::{Card as _, CardAlgorithm};
 use warifu_client::clock::now;
-use warifu_client::error::chain;
 use warifu_client::keys::KeyKind;
 use warifu_desk::credential::bind_command;
 use warifu_desk::crl::crl_command;
-use warifu_desk::{Desk, Request};
 use warifu_pki::Certificate;
-use warifu_protocol::handover::HandoverState;
 use warifu_protocol::renewal::NextKeyOrder;
 use warifu_protocol::{AuthenticatorKind, Blob, DocumentKind, OrderCommand};
-use warifu_testkit::Wait;
-use warifu_trial::cluster::{Holder, LocalCluster, Officers};
+use warifu_trial::cluster::{Holder, LocalCluster};
 use warifu_trial::pki::{RevocationReason, Revoked, list_times, signing_validity};
 
-use crate::fixture::{Fixture, give_card, new_prescription, reopen_officers};
-
-const CALL_DEADLINE: Duration = Duration::from_secs(10);
-/// Longer than any fault keeps the log from taking an order.
-const ORDER_DEADLINE: Duration = Duration::from_secs(300);
-const RETRY: Duration = Duration::from_millis(300);
+use crate::fixture::{Fixture, give_card, new_prescription};
 
 /// Waits for a next key, has it certified, and returns the switch to it.
 pub(crate) async fn prepare_switch(cluster: &LocalCluster, next: &NextKeyOrder) -> anyhow::Result<OrderCommand> {
@@ -91,44 +80,5 @@ impl Cardholder {
         let refused = before.log_in(cluster, &file("old-session.json"), KeyKind::Ed25519, 1).await;
         ensure!(refused.is_err(), "the old card logs in after its handover");
         Ok(())
-    }
-}
-
-/// A desk with its officers, which works while a fault has the cluster.
-pub(crate) struct PatientDesk {
-    desk: Desk,
-    officers: Officers,
-}
-
-impl PatientDesk {
-    pub(crate) fn of(cluster: &LocalCluster) -> anyhow::Result<Self> {
-        Ok(Self { desk: cluster.desk(CALL_DEADLINE), officers: reopen_officers(cluster)? })
-    }
-
-    /// Orders a switch or a binding by handover until it is acknowledged, or the sites show it. Returns the tries.
-    pub(crate) async fn insist(&self, command: &OrderCommand) -> anyhow::Result<u32> {
-        let wait = Wait::at_most(ORDER_DEADLINE).every(RETRY);
-        let mut tries = 1;
-        while let Err(error) = self.officers.carry_out(&self.desk, Request::order(command.clone())).await {
-            if self.is_shown(command).await.unwrap_or(false) {
-                break;
-            }
-            wait.pause().await.with_context(|| format!("{} is not applied: {}", command.kind(), chain(&error)))?;
-            tries += 1;
-        }
-        Ok(tries)
-    }
-
-    async fn is_shown(&self, command: &OrderCommand) -> anyhow::Result<bool> {
-        let sites = self.desk.sites()?;
-        if let OrderCommand::SwitchKey { credential, key, .. } = command {
-            return Ok(sites.keys_of(*credential).await?.keys.in_use == *key);
-        }
-        let OrderCommand::BindByHandover { binding, handover, .. } = command else { return Ok(false) };
-        let shown = sites.handovers(&[binding.credential]).await?;
-        Ok(shown
-            .iter()
-            .filter_map(|all| all.with_key(&handover.key))
-            .any(|one| matches!(one.state, HandoverState::Used { .. })))
     }
 }

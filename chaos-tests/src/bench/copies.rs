@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::sync::Arc;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use tokio::task::block_in_place;
 use warifu_core::registry::{StateStore as _, table};
 use warifu_node::disk::config::StoreSection;
@@ -12,10 +12,12 @@ use warifu_node::disk::local::LocalStore;
 use warifu_node::disk::store::DatabaseOptions;
 use warifu_node::replicated::state::{PairWriter, StateDatabase, StateView};
 use warifu_protocol::NodeId;
-use warifu_testkit::{eventually, node};
+use warifu_testkit::node;
 use warifu_trial::cluster::LocalCluster;
 
 use crate::fixture::Fixture;
+use crate::nodes::until_level;
+use crate::site::FOLLOW_DEADLINE;
 
 /// The registry, below the directory of a site.
 const STATE: &str = "data/state.redb";
@@ -29,7 +31,8 @@ pub(super) async fn add_pairs(
     make: impl FnOnce(&StateView) -> anyhow::Result<Pairs>,
 ) -> anyhow::Result<()> {
     let applied = fixture.cluster.node_status(node(1)).await.context("node 1 is down")?.applied;
-    stop_in_step(fixture).await?;
+    until_level(&fixture.cluster, FOLLOW_DEADLINE).await?;
+    fixture.cluster.kill_all_nodes();
     block_in_place(|| {
         let (cluster, first) = (&fixture.cluster, fixture.cluster.node_directory(node(1)));
         let options = DatabaseOptions { cache_bytes: 256 << 20 };
@@ -48,20 +51,6 @@ pub(super) async fn add_pairs(
         std::fs::remove_file(first.join("holders"))?;
         cluster.genesis().body().nodes[1..].iter().try_for_each(|other| copy_registry(cluster, other.id))
     })
-}
-
-/// Kills all sites once they have applied the same entries.
-async fn stop_in_step(Fixture { cluster, .. }: &mut Fixture) -> anyhow::Result<()> {
-    let in_step = async || {
-        let all = futures::future::join_all(cluster.running().map(|site| cluster.node_status(site))).await;
-        let stands = Vec::from_iter(all.into_iter().map(|status| status.and_then(|it| Some((it.leader?, it.applied)))));
-        let agree = stands.iter().all(|stand| stand.is_some() && *stand == stands[0]);
-        ensure!(agree, "the nodes do not converge on one leader and entry: {stands:?}");
-        Ok(())
-    };
-    eventually(in_step).await?;
-    cluster.kill_all_nodes();
-    Ok(())
 }
 
 /// Gives another site the first one's registry, as if it had applied the same log.

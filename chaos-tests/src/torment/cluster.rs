@@ -172,7 +172,7 @@ impl Cluster {
 
     /// Refuses to go on when a process has ended by itself at which no other fault is.
     pub(super) fn check_processes(&mut self) -> anyhow::Result<()> {
-        Ok(self.fixture.cluster.check_processes_but(self.taken.nodes())?)
+        Ok(self.fixture.cluster.check_processes_but(self.taken.second)?)
     }
 
     /// SIGKILL.

@@ -1,55 +1,28 @@
-//! The nodes that another fault of the round affects, and the number of further nodes that may go down.
-
-use std::collections::BTreeSet;
+//! The node that another fault of the round affects, and the number of further nodes that may go down.
 
 use warifu_protocol::NodeId;
 
-/// Nodes that another fault of this round has: nobody else touches them, waits for them, or counts on them.
 #[derive(Debug)]
 pub(super) struct FaultedSites {
-    nodes: Vec<NodeId>,
-    threshold: usize,
-    taken: BTreeSet<NodeId>,
+    pub(super) all: Vec<NodeId>,
+    pub(super) threshold: usize,
+    /// The node of the round's second fault: nobody else touches it, waits for it, or counts on it.
+    pub(super) second: Option<NodeId>,
 }
 
 impl FaultedSites {
-    pub(super) const fn new(nodes: Vec<NodeId>, threshold: usize) -> Self {
-        Self { nodes, threshold, taken: BTreeSet::new() }
-    }
-
-    pub(super) fn take(&mut self, node: NodeId) {
-        self.taken.insert(node);
-    }
-
-    pub(super) fn give_back(&mut self, node: NodeId) {
-        self.taken.remove(&node);
-    }
-
     pub(super) fn has(&self, node: NodeId) -> bool {
-        self.taken.contains(&node)
-    }
-
-    pub(super) const fn nodes(&self) -> &BTreeSet<NodeId> {
-        &self.taken
-    }
-
-    pub(super) fn all(&self) -> &[NodeId] {
-        &self.nodes
+        self.second == Some(node)
     }
 
     /// The nodes that no other fault has.
     pub(super) fn free(&self) -> Vec<NodeId> {
-        self.nodes.iter().copied().filter(|node| !self.has(*node)).collect()
+        self.all.iter().copied().filter(|node| !self.has(*node)).collect()
     }
 
-    /// As many as may be away beside those that another fault has: n - t in sum.
+    /// As many as may be away beside the one that another fault has: n - t in sum.
     pub(super) fn spare(&self) -> usize {
-        (self.nodes.len() - self.threshold).saturating_sub(self.taken.len())
-    }
-
-    /// How many more nodes a signature takes than are left.
-    pub(super) const fn missing(&self, left: usize) -> usize {
-        self.threshold.saturating_sub(left)
+        self.free().len().saturating_sub(self.threshold)
     }
 }
 
@@ -60,14 +33,9 @@ mod tests {
     #[test]
     fn second_fault_leaves_threshold_of_sites() {
         let nodes: Vec<NodeId> = (1..=5).filter_map(NodeId::new).collect();
-        let mut taken = FaultedSites::new(nodes.clone(), 3);
-        for (count, node) in nodes.iter().take(2).enumerate() {
-            assert_eq!(taken.spare() + count, 2);
-            taken.take(*node);
-            assert!(!taken.free().contains(node) && taken.free().len() == 4 - count);
-        }
-        assert_eq!(taken.spare(), 0);
-        taken.give_back(nodes[0]);
-        assert!(taken.spare() == 1 && taken.free().contains(&nodes[0]));
+        let mut taken = FaultedSites { all: nodes.clone(), threshold: 3, second: None };
+        assert_eq!((taken.spare(), taken.free()), (2, nodes.clone()));
+        taken.second = Some(nodes[0]);
+        assert_eq!((taken.spare(), taken.free()), (1, nodes[1..].to_vec()));
     }
 }

@@ -35,7 +35,7 @@ use crate::command::{Again, ClusterOptions, Progress};
 use crate::fixture::{Fixture, NODES, THRESHOLD};
 use crate::half_faults::{ClientLink, Lights, Machine, Reading};
 use crate::load::{Attempts, Load, NUMBERS_SPENT, Numbers};
-use crate::nodes::founders;
+use crate::nodes::{founders, until_level};
 use crate::renewal::Cardholder;
 
 /// Between rounds, and after the last: what was on its way is over.
@@ -45,7 +45,6 @@ const LEVEL_DEADLINE: Duration = Duration::from_secs(60);
 /// Time for the last refresh: an attempt that a fault has stopped, the pause after failed ones, and its own.
 const REFRESH_DEADLINE: Duration = Duration::from_secs(180);
 const CLIENTS: u8 = 2;
-const POLL: Duration = Duration::from_millis(100);
 /// Documents a second that a physician with an RSA key signs, beside the others: enough for one in every fault, at a
 /// hundredth of a core each.
 const RSA_RATE: u32 = 2;
@@ -206,7 +205,7 @@ impl Course {
             tried: Vec::new(),
             replaced: BTreeSet::new(),
             upgraded: BTreeSet::new(),
-            taken: FaultedSites::new(sites, threshold.into()),
+            taken: FaultedSites { all: sites, threshold: threshold.into(), second: None },
             disks,
             machines,
             client_links,
@@ -252,7 +251,7 @@ impl Course {
         }
         let mut level = None;
         if stuck.is_none() {
-            match until_level(&mut cluster, self.heal).await {
+            match until_level(&cluster.fixture.cluster, self.heal).await {
                 Ok(index) => level = Some(index),
                 Err(error) => stuck = Some(format!("{error:#}")),
             }
@@ -420,33 +419,10 @@ async fn until_refreshed(cluster: &Cluster, progress: Progress) -> anyhow::Resul
     while let Err(error) = cluster.refresh_rsa_key().await {
         wait.pause().await.with_context(|| format!("the refresh of the RSA key cannot be ordered: {error:#}"))?;
     }
-    bulk.until_refreshed(&epochs, cluster.taken.all().len()).await?;
+    bulk.until_refreshed(&epochs, cluster.taken.all.len()).await?;
     let Epoch(epoch) =
         bulk.epochs().await?.remove(&cluster.fixture.doctor.credential).context("the RSA key is gone")?;
     progress.tell(&format!("the RSA key has new shares at all nodes, of epoch {epoch}"))
-}
-
-/// Waits until every node has applied everything that any has, so that their disks can be compared. Returns the index
-/// of that entry.
-async fn until_level(cluster: &mut Cluster, deadline: Duration) -> anyhow::Result<u64> {
-    let wait = Wait::at_most(deadline).every(POLL);
-    loop {
-        let mut places = Vec::new();
-        for &node in cluster.taken.all() {
-            places.extend(cluster.status(node).await.map(|status| (status.applied, status.last_log)));
-        }
-        if places.len() == cluster.taken.all().len()
-            && places.iter().all(|place| *place == places[0] && place.0 == place.1)
-        {
-            return Ok(places[0].0);
-        }
-        wait.pause().await.with_context(|| {
-            format!(
-                "the nodes do not converge on one entry; the applied and last indices of those that respond are \
-             {places:?}"
-            )
-        })?;
-    }
 }
 
 /// Compares the times in which documents or logins failed with the lights, and with the faults that were in force.
@@ -475,7 +451,7 @@ async fn check(cluster: Cluster, level: Option<u64>) -> anyhow::Result<Vec<Check
     drop(mesh);
     let (genesis, said) = (cluster.genesis().clone(), oracle.lock().clone());
     let configs: Vec<PathBuf> =
-        taken.all().iter().map(|node| cluster.node_directory(*node).join("config.toml")).collect();
+        taken.all.iter().map(|node| cluster.node_directory(*node).join("config.toml")).collect();
     let anchors = vec![Certificate::parse(cluster.hpki.certificate_der())?];
     tokio::task::spawn_blocking(move || {
         let evidence = Evidence::read(&genesis, &configs, &lost, &tried, said, anchors, level)?;

@@ -16,7 +16,7 @@ const NOTICED_WITHIN: Duration = Duration::from_millis(1_500);
 
 pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let leader = cluster.leader().await?;
-    let nodes = cluster.draw(cluster.taken.all().len() / 2 + 1, Some(leader));
+    let nodes = cluster.draw(cluster.taken.all.len() / 2 + 1, Some(leader));
     let note = format!("{} a year ahead, and later a year behind", named(&nodes));
     let mut injection = Injection::of(2, note);
     for offset in [YEAR_MILLIS, -YEAR_MILLIS] {

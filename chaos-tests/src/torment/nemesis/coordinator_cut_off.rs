@@ -23,7 +23,7 @@ const CUTS: [(bool, bool, &str); 3] =
 pub(super) async fn from_nodes(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let place = draw(cluster).await;
     let (loses_sent, loses_received, words) = *cluster.dice.pick(&CUTS).context("there are cuts")?;
-    let (coordinator, nodes) = ([Party::Coordinator(place.try_into()?)], Cluster::parties(cluster.taken.all()));
+    let (coordinator, nodes) = ([Party::Coordinator(place.try_into()?)], Cluster::parties(&cluster.taken.all));
     if loses_sent {
         cluster.cut(&coordinator, &nodes);
     }

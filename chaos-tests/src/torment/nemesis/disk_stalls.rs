@@ -42,7 +42,7 @@ pub(super) async fn each_store(cluster: &mut Cluster, stall: Stall) -> anyhow::R
 /// As many nodes as may be away are down, and the audit log of another one hangs. The nodes that are down are the
 /// obvious explanation, and the lights must not stop at them.
 pub(super) async fn last_signer(cluster: &mut Cluster) -> anyhow::Result<Injection> {
-    let mut down = cluster.draw(cluster.taken.all().len() - cluster.taken.missing(0) + 1, None);
+    let mut down = cluster.draw(cluster.taken.all.len() - cluster.taken.threshold + 1, None);
     let node = down.pop().context("there are nodes")?;
     cluster.kill(&down);
     let killed = Instant::now();

@@ -27,7 +27,7 @@ const POLL: Duration = Duration::from_millis(100);
 /// The leader hears no other node and is not heard by them; coordinators reach it as before.
 pub(super) async fn leader_isolated(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let leader = cluster.leader().await?;
-    cluster.among(&[Party::Node(leader)], &Cluster::parties(cluster.taken.all()), Faults::CUT);
+    cluster.among(&[Party::Node(leader)], &Cluster::parties(&cluster.taken.all), Faults::CUT);
     over(cluster, format!("leader {leader}")).await
 }
 
@@ -35,9 +35,9 @@ pub(super) async fn leader_isolated(cluster: &mut Cluster) -> anyhow::Result<Inj
 /// one in the middle must lead, and the nodes' pages must show it and nobody else.
 pub(super) async fn leader_nearly_alone(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let leader = cluster.leader().await?;
-    let drawn = cluster.draw(cluster.taken.all().len(), Some(leader));
+    let drawn = cluster.draw(cluster.taken.all.len(), Some(leader));
     let &[leader, middle, one, other, ..] = drawn.as_slice() else { bail!("{} nodes are free", drawn.len()) };
-    let nodes = Cluster::parties(cluster.taken.all());
+    let nodes = Cluster::parties(&cluster.taken.all);
     cluster.among(&nodes, &nodes, Faults::CUT);
     cluster.among(&[Party::Node(middle)], &Cluster::parties(&[leader, one, other]), Faults::CLEAR);
     let wait = Wait::at_most(LEADER_DEADLINE).every(POLL);
@@ -63,7 +63,7 @@ pub(super) async fn leader_nearly_alone(cluster: &mut Cluster) -> anyhow::Result
 /// The nodes fall into two parts; coordinators reach both.
 pub(super) async fn split(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let minority = cluster.draw(cluster.taken.spare(), None);
-    let majority: Vec<NodeId> = cluster.taken.all().iter().copied().filter(|node| !minority.contains(node)).collect();
+    let majority: Vec<NodeId> = cluster.taken.all.iter().copied().filter(|node| !minority.contains(node)).collect();
     cluster.among(&Cluster::parties(&minority), &Cluster::parties(&majority), Faults::CUT);
     over(cluster, format!("{} | {}", named(&minority), named(&majority))).await
 }
@@ -101,7 +101,7 @@ pub(super) async fn slow_sites(cluster: &mut Cluster) -> anyhow::Result<Injectio
 pub(super) async fn slow_link(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let node = if cluster.dice.permille(500) { cluster.leader().await? } else { cluster.draw_one()? };
     let leads = cluster.status(node).await.is_some_and(|status| status.leader == Some(node));
-    let copies = if leads { cluster.taken.all().len() - 1 } else { 0 };
+    let copies = if leads { cluster.taken.all.len() - 1 } else { 0 };
     let write_allowance = Duration::from_secs((8 * CRL_CHUNK_BYTES * copies) as u64) / SLOW_BITS_PER_SECOND;
     cluster.mesh.link_faults().throttle(Party::Node(node), SLOW_BITS_PER_SECOND);
     let since = Instant::now();
@@ -143,7 +143,7 @@ pub(super) async fn storm(cluster: &mut Cluster) -> anyhow::Result<Injection> {
 /// The leader does not hear other nodes, or is not heard by them.
 pub(super) async fn one_way(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     let (leader, is_deaf) = (cluster.leader().await?, cluster.dice.permille(500));
-    let (alone, all) = ([Party::Node(leader)], Cluster::parties(cluster.taken.all()));
+    let (alone, all) = ([Party::Node(leader)], Cluster::parties(&cluster.taken.all));
     if is_deaf {
         cluster.cut(&all, &alone)
     } else {

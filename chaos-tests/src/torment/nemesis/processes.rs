@@ -54,7 +54,7 @@ pub(super) async fn leader_killed(cluster: &mut Cluster) -> anyhow::Result<Injec
 
 /// One node more than may be away: fewer than t are left, so nothing may be signed; nor is there a majority.
 pub(super) async fn too_many_lost(cluster: &mut Cluster) -> anyhow::Result<Injection> {
-    let nodes = cluster.draw(cluster.taken.all().len() - cluster.taken.missing(0) + 1, None);
+    let nodes = cluster.draw(cluster.taken.all.len() - cluster.taken.threshold + 1, None);
     cluster.kill(&nodes);
     let down = Instant::now();
     sleep(cluster.hold).await;

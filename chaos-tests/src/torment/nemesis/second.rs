@@ -41,14 +41,14 @@ impl Second {
                 What::Killed
             }
         };
-        cluster.taken.take(node);
+        cluster.taken.second = Some(node);
         Ok(Self { node, what })
     }
 
     /// Takes it back, and waits until the node serves.
     pub(super) async fn end(self, cluster: &mut Cluster) -> anyhow::Result<Injection> {
         let Self { node, what } = self;
-        cluster.taken.give_back(node);
+        cluster.taken.second = None;
         match what {
             What::Disk(failing) => failing.end(cluster).await,
             What::Paused if cluster.local().node_process(node).is_some() => {

@@ -8,7 +8,7 @@ mod sites;
 pub use sample::{Sample, sign_sample};
 pub use sites::status_at;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -330,12 +330,12 @@ impl LocalCluster {
 
     /// Fails if any process has exited by itself.
     pub fn check_processes(&mut self) -> Result<(), LocalClusterError> {
-        self.check_processes_but(&BTreeSet::new())
+        self.check_processes_but(None)
     }
 
-    /// As [`Self::check_processes`], but these nodes may exit.
-    pub fn check_processes_but(&mut self, but: &BTreeSet<NodeId>) -> Result<(), LocalClusterError> {
-        let nodes = self.nodes.iter_mut().filter(|(id, _)| !but.contains(id)).map(|(_, node)| &mut node.daemon);
+    /// As [`Self::check_processes`], but this node may exit.
+    pub fn check_processes_but(&mut self, but: Option<NodeId>) -> Result<(), LocalClusterError> {
+        let nodes = self.nodes.iter_mut().filter(|(id, _)| Some(**id) != but).map(|(_, node)| &mut node.daemon);
         let daemons = nodes.chain(self.coordinators.iter_mut().map(|coordinator| &mut coordinator.daemon));
         daemons.filter_map(|daemon| daemon.process.as_mut()).try_for_each(Process::check)
     }
