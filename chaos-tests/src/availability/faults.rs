@@ -1,7 +1,6 @@
 //! Does a row's fault to its cluster, and takes it back.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
@@ -72,7 +71,7 @@ pub(super) async fn strike(stage: &mut Stage, fault: Fault, options: &Options) -
         }
         Fault::Clocks => return jump_clocks(stage, &nodes[..=nodes.len() / 2], length).await,
         Fault::BusyMachine => {
-            let _spinners = Spinners::start(processors() * usize::from(options.spinners));
+            let _spinners = spin(processors() * usize::from(options.spinners));
             sleep(Duration::from_secs(60 * options.busy_minutes.unwrap_or_default())).await;
             Struck::ended_now(Vec::new())
         }
@@ -129,26 +128,15 @@ async fn jump_clocks(stage: &Stage, nodes: &[NodeId], length: Duration) -> anyho
     Ok(Struck { until, parts: nodes.iter().copied().map(Part::Clock).collect(), lost_backups: lost.count(), notes })
 }
 
-/// Threads that compete for the cores until this is dropped.
-struct Spinners(Arc<AtomicBool>);
-
-impl Spinners {
-    fn start(count: usize) -> Self {
-        let is_over = Arc::new(AtomicBool::new(false));
-        for _ in 0..count {
-            let is_over = Arc::clone(&is_over);
-            std::thread::spawn(move || {
-                while !is_over.load(Ordering::Relaxed) {
-                    std::hint::spin_loop();
-                }
-            });
-        }
-        Self(is_over)
+/// Starts threads that compete for the cores until the result is dropped.
+fn spin(count: usize) -> Arc<()> {
+    let running = Arc::new(());
+    for running in std::iter::repeat_n(Arc::downgrade(&running), count) {
+        std::thread::spawn(move || {
+            while running.strong_count() > 0 {
+                std::hint::spin_loop();
+            }
+        });
     }
-}
-
-impl Drop for Spinners {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
+    running
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use futures::future::try_join_all;
 use tokio::time::sleep;
 
 use super::goals::IdleCost;
@@ -22,20 +23,13 @@ pub(super) async fn measure(
     length: Duration,
     report: &mut Report,
 ) -> anyhow::Result<()> {
-    let stage = Stage::set(&directory.join("idle"), program, None).await?;
-    let other = match baseline {
-        Some(program) => Some(Stage::set(&directory.join("idle-baseline"), program, None).await?),
-        None => None,
-    };
+    let mut stages = vec![Stage::set(&directory.join("idle"), program, None).await?];
+    if let Some(program) = baseline {
+        stages.push(Stage::set(&directory.join("idle-baseline"), program, None).await?);
+    }
     sleep(SETTLE).await;
-    let of_other = async {
-        match &other {
-            Some(other) => cost(other, length).await.map(Some),
-            None => Ok(None),
-        }
-    };
-    let (cost, baseline) = tokio::try_join!(cost(&stage, length), of_other)?;
-    cost.judge(baseline, report);
+    let costs = try_join_all(stages.iter().map(|stage| cost(stage, length))).await?;
+    costs[0].judge(costs.get(1).copied(), report);
     Ok(())
 }
 

@@ -32,6 +32,7 @@ use warifu_trial::pki::list_times;
 use super::Bench;
 use super::measuring::{medians, millis};
 use crate::fixture::{new_holder, physician};
+use crate::half_faults::accept_all;
 use crate::report::Goal::AtMost;
 use crate::report::Report;
 
@@ -172,12 +173,8 @@ impl Link {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let url = format!("https://{}", listener.local_addr()?);
         let (target, stalled) = (coordinator.trim_start_matches("https://").to_owned(), Arc::new(Notify::new()));
-        let (mut task, own) = (JoinSet::new(), Arc::clone(&stalled));
-        task.spawn(async move {
-            while let Ok((near, _)) = listener.accept().await {
-                tokio::spawn(Self::relay(near, target.clone(), Arc::clone(&own)));
-            }
-        });
+        let own = Arc::clone(&stalled);
+        let task = accept_all(listener, move |near| Self::relay(near, target.clone(), Arc::clone(&own)));
         Ok(Self { url, stalled, _task: task })
     }
 

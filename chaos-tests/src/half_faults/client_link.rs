@@ -7,7 +7,7 @@ use tokio::io::{self, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinSet;
 use warifu_coordinator::config::Config;
 use warifu_trial::cluster::{LocalCluster, free_addresses};
 
@@ -16,7 +16,7 @@ const BUFFER_BYTES: usize = 16 * 1024;
 #[derive(Debug)]
 pub(crate) struct ClientLink {
     is_cut: watch::Sender<bool>,
-    relay: JoinHandle<()>,
+    _relay: JoinSet<()>,
 }
 
 impl ClientLink {
@@ -34,14 +34,7 @@ impl ClientLink {
 
     fn open(listener: TcpListener, server: SocketAddr) -> Self {
         let (is_cut, watched) = watch::channel(false);
-        let relay = tokio::spawn(async move {
-            let mut connections = JoinSet::new();
-            while let Ok((client, _)) = listener.accept().await {
-                connections.spawn(relay(client, server, watched.clone()));
-                while connections.try_join_next().is_some() {}
-            }
-        });
-        Self { is_cut, relay }
+        Self { is_cut, _relay: accept_all(listener, move |client| relay(client, server, watched.clone())) }
     }
 
     /// Holds every byte back, and closes nothing: a client learns of it only by its own deadline.
@@ -54,10 +47,18 @@ impl ClientLink {
     }
 }
 
-impl Drop for ClientLink {
-    fn drop(&mut self) {
-        self.relay.abort();
-    }
+/// Serves each connection in a task of its own, until the result is dropped.
+pub(crate) fn accept_all<F>(listener: TcpListener, serve: impl Fn(TcpStream) -> F + Send + 'static) -> JoinSet<()>
+where
+    F: Future<Output = io::Result<()>> + Send + 'static,
+{
+    JoinSet::from_iter([async move {
+        let mut connections = JoinSet::new();
+        while let Ok((client, _)) = listener.accept().await {
+            connections.spawn(serve(client));
+            while connections.try_join_next().is_some() {}
+        }
+    }])
 }
 
 async fn relay(client: TcpStream, server: SocketAddr, mut is_cut: watch::Receiver<bool>) -> io::Result<()> {

@@ -6,7 +6,7 @@ mod lights;
 mod machine;
 mod part;
 
-pub(crate) use client_link::ClientLink;
+pub(crate) use client_link::{ClientLink, accept_all};
 pub(crate) use lights::{Light, Lights, Reading};
 pub(crate) use machine::{Machine, Stall, YEAR_MILLIS};
 pub(crate) use part::{Part, Store};

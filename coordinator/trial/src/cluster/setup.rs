@@ -2,7 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use warifu_client::clock::now;
 use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::{Kdf, OfficerKey, OfficerKeyFile};
 use warifu_desk::genesis::{OfficerClient, new_coordinator};
@@ -44,22 +43,10 @@ pub(super) fn set_up_with_keys(
     mut ca_keys: CaKeys,
 ) -> Result<(Report, Vec<OfficerKey>), LocalClusterError> {
     let (hpki_directory, jpki_directory) = (directory.join(HPKI_DIRECTORY), directory.join(JPKI_DIRECTORY));
-    let hpki = if hpki_directory.exists() {
-        TrialHpki::load(&hpki_directory)
-    } else {
-        TrialHpki::with_keys(now(), &mut ca_keys)
-    }?;
-    let jpki = if jpki_directory.exists() {
-        TrialJpki::load(&jpki_directory)
-    } else {
-        TrialJpki::with_keys(now(), &mut ca_keys)
-    }?;
+    let hpki = TrialHpki::load_or_create(&hpki_directory, &mut ca_keys)?;
+    let jpki = TrialJpki::load_or_create(&jpki_directory, &mut ca_keys)?;
     let applicants_directory = directory.join(APPLICANTS_CA_DIRECTORY);
-    let applicants = if applicants_directory.exists() {
-        TrialJpkiSignature::load(&applicants_directory)
-    } else {
-        TrialJpkiSignature::with_keys(now(), &mut ca_keys)
-    }?;
+    let applicants = TrialJpkiSignature::load_or_create(&applicants_directory, &mut ca_keys)?;
     let signing = if pins_root { hpki.root_anchor()? } else { hpki.anchor() };
     let mode = Mode::Trial(vec![signing, jpki.anchor(), applicants.anchor()]);
     let earlier = directory.join(SETUP_FILE);

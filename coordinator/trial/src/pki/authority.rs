@@ -160,14 +160,15 @@ macro_rules! authority_methods {
             ///
             /// [`TrialPkiError`] when keys or certificates cannot be made.
             pub fn new(now: UnixMillis) -> Result<Self, TrialPkiError> {
-                Self::with_keys(now, &mut super::authority::CaKeys::default())
+                Authority::new(Self::KIND, now, &mut super::CaKeys::default()).map(Self)
             }
 
-            pub(crate) fn with_keys(
-                now: warifu_protocol::UnixMillis,
-                keys: &mut super::authority::CaKeys,
-            ) -> Result<Self, TrialPkiError> {
-                Authority::new(Self::KIND, now, keys).map(Self)
+            /// Loads the CA if `directory` exists. Otherwise it creates one, which takes `keys` first, and saves nothing.
+            pub fn load_or_create(directory: &Path, keys: &mut super::CaKeys) -> Result<Self, TrialPkiError> {
+                if directory.exists() {
+                    return Self::load(directory);
+                }
+                Authority::new(Self::KIND, warifu_client::clock::now(), keys).map(Self)
             }
 
             /// Writes key (mode 0600) and certificates into a directory, which is made when it is absent.
