@@ -45,6 +45,7 @@ impl NotSigned {
         Self { reason: format!("{error:#}"), is_refused: !is_unanswered, last_signature: None }
     }
 
+    /// Adds when its coordinator had last signed.
     pub(crate) fn after(self, last_signature: Option<Instant>) -> Self {
         Self { last_signature, ..self }
     }

@@ -40,14 +40,8 @@ fn prepare_in(session: &OpenSession, numbers: Range<u32>) -> anyhow::Result<Sign
 
 /// Prepares a new prescription under this number, as a terminal that checks the answer does.
 pub(crate) fn prepare_checked(session: &OpenSession, seq: u32) -> Result<Prepared, TerminalError> {
-    Prepared::new(
-        new_prescription(),
-        DocumentKind::Prescription,
-        session.session(),
-        seq,
-        &session.file.secret.key,
-        now(),
-    )
+    let key = &session.file.secret.key;
+    Prepared::new(new_prescription(), DocumentKind::Prescription, session.session(), seq, key, now())
 }
 
 pub(crate) struct Signed {

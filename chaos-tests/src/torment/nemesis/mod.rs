@@ -290,8 +290,8 @@ async fn end_darkness(
     down: Instant,
     note: impl Into<String>,
 ) -> anyhow::Result<Injection> {
-    let (missing, started) =
-        (cluster.taken.threshold.saturating_sub(cluster.taken.free().len() - nodes.len()), Instant::now());
+    let left = cluster.taken.free().len() - nodes.len();
+    let (missing, started) = (cluster.taken.threshold.saturating_sub(left), Instant::now());
     let recoveries = cluster.bring_back(nodes).await?;
     Ok(Injection::of(nodes.len() as u32, note).recovered(recoveries).darkened(nodes, down, started, missing))
 }

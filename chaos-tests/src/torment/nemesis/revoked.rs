@@ -27,11 +27,8 @@ pub(super) async fn strike(cluster: &mut Cluster) -> anyhow::Result<Injection> {
     cluster.oracle.lock().stopped.push(report);
     for seq in 2..2 + TRIES {
         if cluster.platform.sign(&session, seq).await.is_ok() {
-            cluster
-                .oracle
-                .lock()
-                .broken
-                .push(format!("credential {credential} signed after its revocation was acknowledged"));
+            let broken = format!("credential {credential} signed after its revocation was acknowledged");
+            cluster.oracle.lock().broken.push(broken);
         }
     }
     cluster.mesh.link_faults().clear();
