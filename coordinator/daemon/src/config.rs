@@ -76,14 +76,6 @@ pub struct Https {
     pub key: PathBuf,
 }
 
-impl Https {
-    /// Its certificate and key.
-    #[must_use]
-    pub fn tls(&self) -> TlsFiles {
-        TlsFiles { certificate: self.certificate.clone(), key: self.key.clone() }
-    }
-}
-
 /// A client that may connect.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use axum_server::Handle;
 use axum_server::tls_rustls::RustlsConfig;
+use rustls::ServerConfig;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -14,7 +15,7 @@ use tokio_util::task::TaskTracker;
 use warifu_daemon::connections::serve_plain;
 use warifu_daemon::probe::ProbeError;
 use warifu_https::limits::LINGER_QUIET;
-use warifu_https::{IsFavoured, TlsError, serve, tls_config};
+use warifu_https::{IsFavoured, TlsError, Validity, serve, tls_config};
 use warifu_protocol::cluster::RosterFileError;
 use warifu_protocol::transport::{ClientError, IdentityError, TlsIdentity};
 use warifu_protocol::{ClusterId, ClusterRecord, Genesis, GenesisError, Name, RosterChain, RosterFile, SpkiHash, text};
@@ -105,25 +106,13 @@ pub enum RunError {
 }
 
 /// A running coordinator.
-#[derive(Debug)]
 pub struct Running {
     /// The bound address of the HTTPS listener.
     pub https: SocketAddr,
     /// The bound address of the metrics and health endpoints.
     pub metrics: SocketAddr,
-    server_tls: ServerTls,
-    stop: Stop,
-}
-
-/// The server's TLS state, for reloading the certificate.
-#[derive(Debug)]
-struct ServerTls {
+    /// The server's TLS state, for reloading the certificate.
     tls: RustlsConfig,
-    files: TlsFiles,
-    clients: Arc<Clients>,
-}
-
-struct Stop {
     app: Arc<App>,
     handle: Handle<SocketAddr>,
     server: JoinHandle<std::io::Result<()>>,
@@ -132,12 +121,6 @@ struct Stop {
     tasks: TaskTracker,
     lingering: TaskTracker,
     config: Config,
-}
-
-impl std::fmt::Debug for Stop {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Stop")
-    }
 }
 
 /// Runs a coordinator until `until_shutdown` completes, then lets running requests finish.
@@ -169,14 +152,10 @@ pub async fn start(
     let background = CancellationToken::new();
     let tasks = TaskTracker::new();
     let clients = Arc::new(Clients::new(&config.clients));
-    let files = config.https.tls();
-    let (tls, chain) = tls_config(&files.certificate, &files.key, Some(Arc::clone(&clients) as _))?;
+    let (tls, chain) = server_tls(&config, &clients)?;
     let tls = RustlsConfig::from_config(Arc::new(tls));
-    let server_tls = ServerTls { tls: tls.clone(), files, clients: Arc::clone(&clients) };
-    let listener = listen(config.https.listen).await?;
-    let https = local(&listener, config.https.listen)?;
-    let pages_listener = listen(config.metrics).await?;
-    let metrics_address = local(&pages_listener, config.metrics)?;
+    let (listener, https) = listen(config.https.listen).await?;
+    let (pages_listener, metrics) = listen(config.metrics).await?;
 
     let cluster = roster.cluster().clone();
     let nodes = Nodes::start(cluster, config.name.clone(), calls, Arc::new(Metrics::new()), &background, &tasks);
@@ -194,9 +173,10 @@ pub async fn start(
     let is_desk: IsFavoured =
         Arc::new(move |certificate| clients.by_certificate(certificate).is_some_and(|one| one.role == ClientRole::Ca));
     let port = Arc::clone(&app.https_port);
-    let server = tokio::spawn(serve(listener, tls, port, Some(is_desk), handle.clone(), lingering.clone(), routes));
+    let server =
+        tokio::spawn(serve(listener, tls.clone(), port, Some(is_desk), handle.clone(), lingering.clone(), routes));
 
-    match drain::listen(metrics_address) {
+    match drain::listen(metrics) {
         Ok(listener) => {
             drop(tasks.spawn(background.clone().run_until_cancelled_owned(drain::serve(listener, Arc::clone(&app)))))
         }
@@ -208,8 +188,7 @@ pub async fn start(
             tracing::error!(%error, "the metrics and health endpoints stopped");
         }
     });
-    let stop = Stop { app, handle, server, background, pages, tasks, lingering, config };
-    Ok(Running { https, metrics: metrics_address, server_tls, stop })
+    Ok(Running { https, metrics, tls, app, handle, server, background, pages, tasks, lingering, config })
 }
 
 impl Running {
@@ -218,34 +197,31 @@ impl Running {
     /// # Errors
     /// Fails if they cannot be used. The previous ones then stay in use.
     pub fn renew_certificate(&self) -> Result<(), TlsError> {
-        let ServerTls { tls, files, clients } = &self.server_tls;
-        let (config, chain) = tls_config(&files.certificate, &files.key, Some(Arc::clone(clients) as _))?;
-        tls.reload_from_config(Arc::new(config));
-        self.stop.app.set_https_chain(chain);
+        let (tls, chain) = server_tls(&self.config, &self.app.clients)?;
+        self.tls.reload_from_config(Arc::new(tls));
+        self.app.set_https_chain(chain);
         Ok(())
     }
 
     /// Replaces the clients. One that is no longer listed is refused from its next request on.
     pub fn replace_clients(&self, entries: &[ClientEntry]) {
-        self.server_tls.clients.replace(entries);
+        self.app.clients.replace(entries);
     }
 
     /// Notes the size of a reloaded configuration.
     pub(crate) fn set_config_bytes(&self, bytes: u64) {
-        self.stop.app.nodes.metrics.set_config_bytes(bytes);
+        self.app.nodes.metrics.set_config_bytes(bytes);
     }
 
     /// Shuts down in this order: reports not ready, refuses new connections, finishes or aborts running requests, and
     /// stops background tasks.
     pub async fn stop(self) {
-        let Stop { app, handle, server, background, pages, tasks, lingering, config } = self.stop;
+        let Self { app, handle, server, background, pages, tasks, lingering, config, .. } = self;
         app.begin_stopping();
         handle.graceful_shutdown(Some(config.shutdown_deadline));
         let (server, _) = tokio::join!(server, timeout(UPKEEP_CALL_DEADLINE, app.nodes.announce_leaving(true)));
-        match server {
-            Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::error!(%error, "the HTTPS server failed"),
-            Err(error) => tracing::error!(%error, "the HTTPS server failed"),
+        if let Err(error) = server.map_err(std::io::Error::from).flatten() {
+            tracing::error!(%error, "the HTTPS server failed");
         }
         background.cancel();
         tasks.close();
@@ -262,7 +238,7 @@ impl Running {
 pub(crate) fn check(config: &Config) -> Result<ClusterId, RunError> {
     let (genesis, chain) = read_roster(config)?;
     identity(config, chain.cluster())?;
-    tls_config(&config.https.certificate, &config.https.key, Some(Arc::new(Clients::new(&config.clients))))?;
+    server_tls(config, &Arc::new(Clients::new(&config.clients)))?;
     warifu_https::require_alt_name(&config.https.certificate)?;
     Ok(genesis.cluster())
 }
@@ -297,10 +273,14 @@ fn identity(config: &Config, cluster: &ClusterRecord) -> Result<TlsIdentity, Run
     Ok(identity)
 }
 
-async fn listen(address: SocketAddr) -> Result<TcpListener, RunError> {
-    TcpListener::bind(address).await.map_err(|source| RunError::Listen { address, source })
+fn server_tls(config: &Config, clients: &Arc<Clients>) -> Result<(ServerConfig, Vec<Validity>), TlsError> {
+    tls_config(&config.https.certificate, &config.https.key, Some(Arc::clone(clients) as _))
 }
 
-fn local(listener: &TcpListener, address: SocketAddr) -> Result<SocketAddr, RunError> {
-    listener.local_addr().map_err(|source| RunError::Listen { address, source })
+/// Returns the listener with its address, whose port the system may have chosen.
+async fn listen(address: SocketAddr) -> Result<(TcpListener, SocketAddr), RunError> {
+    let failed = |source| RunError::Listen { address, source };
+    let listener = TcpListener::bind(address).await.map_err(failed)?;
+    let bound = listener.local_addr().map_err(failed)?;
+    Ok((listener, bound))
 }

@@ -6,7 +6,7 @@ use futures::future::join_all;
 use tokio::time::Instant;
 use warifu_api::{DealKeyBody, Problem, ProblemCode};
 use warifu_coordinator_core::{GroupKey, Job};
-use warifu_protocol::wire::{OrderCall, Read, View};
+use warifu_protocol::wire::{OrderCall, Read};
 use warifu_protocol::{
     Blob, Command, CredentialId, DealingKeyView, DealingView, DealtKey, Fault, KeyPacket, OrderId, Refusal, TestedKey,
 };
@@ -14,13 +14,13 @@ use warifu_threshold::rsa::KeyState;
 
 use crate::limits::DEALT_KEY_DEADLINE;
 use crate::nodes::Nodes;
-use crate::signing::{gather, read_problem, sign_problem};
+use crate::signing::{gather, sign_problem};
 
 impl Nodes {
     /// Returns the progress of a dealing.
     pub(crate) async fn dealing(self: &Arc<Self>, order: OrderId) -> Result<DealingView, Problem> {
-        match self.read_changing(&Read::Dealing(order)).await.map_err(|error| read_problem(&error))? {
-            Some(View::Dealing(view)) if view.order == order => Ok(*view),
+        match self.read_changing::<Box<DealingView>>(Read::Dealing(order)).await? {
+            Some(view) if view.order == order => Ok(*view),
             Some(_) | None => {
                 let detail = "no node knows this dealing yet; a dealing has the identifier of its order";
                 Err(Problem::of(404, ProblemCode::DealingUnknown, Fault::Request, detail).retry_after(1))

@@ -1,5 +1,6 @@
 //! The directory: searches for holders, and lists of sessions, facilities, terminals and pending bindings.
 
+use derive_more::TryInto;
 use serde::{Deserialize, Serialize};
 
 use crate::wire::CredentialState;
@@ -113,7 +114,7 @@ pub enum Lookup {
 }
 
 /// The response to a query of the directory. A page without `next` is the last; an earlier page may be empty.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, TryInto)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum DirectoryAnswer {

@@ -9,6 +9,7 @@
 
 use std::collections::BTreeSet;
 
+use derive_more::TryInto;
 use serde::{Deserialize, Serialize};
 
 use crate::canonical::{TAG_FACT_QUERY, TAG_FACTS, postcard_message, sha256};
@@ -100,7 +101,7 @@ pub enum Question {
 }
 
 /// A node's answer to a question.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, TryInto)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Answer {

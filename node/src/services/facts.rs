@@ -1,5 +1,6 @@
 //! Signed answers to questions of fact.
 
+use anyhow::{Context as _, ensure};
 use parking_lot::Mutex;
 use warifu_core::directory::answer_all;
 use warifu_core::registry::{Registry as _, StateStoreError};
@@ -18,27 +19,23 @@ pub(super) struct FactSigner {
 
 impl FactSigner {
     /// Answers a query from one view of the state.
-    pub(super) fn sign(&self, context: &NodeContext, query: &FactQuery) -> Result<NodeSigned<Answers>, String> {
-        if !query.is_within_limits() {
-            return Err("the query exceeds the limits".to_owned());
-        }
+    pub(super) fn sign(&self, context: &NodeContext, query: &FactQuery) -> anyhow::Result<NodeSigned<Answers>> {
+        ensure!(query.is_within_limits(), "the query exceeds the limits");
         let boot = context.gate.boot();
         // A snapshot that is installed meanwhile closes the gate, and confirming it takes a new boot id.
         let check_confirmed = || {
             let is_confirmed = context.gate.is_open() && context.gate.boot() == boot;
-            is_confirmed
-                .then_some(())
-                .ok_or_else(|| "it is unconfirmed, locked or stopped; its status says why".to_owned())
+            is_confirmed.then_some(()).context("it is unconfirmed, locked or stopped; its status says why")
         };
         check_confirmed()?;
         let before_reading = context.holds.mark();
         let read = context.state.with_index(|view, index| {
             Ok::<_, StateStoreError>((self.chain(view)?, answer_all(view, index, &query.questions)?))
         });
-        let (chain, answers) = read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())?;
-        let mut answers = answers.ok_or("it is still building its search index")?;
+        let (chain, answers) = read??;
+        let mut answers = answers.context("it is still building its search index")?;
         // The log learns of a journal only some seconds after the start.
-        if context.local.mark(Mark::JournalLines).map_err(|error| error.to_string())? > 0 {
+        if context.local.mark(Mark::JournalLines)? > 0 {
             for answer in &mut answers {
                 if let Answer::BackedUp(known) | Answer::Journalled(known) = answer {
                     known.get_or_insert(false);
@@ -48,7 +45,7 @@ impl FactSigner {
         for pair in query.questions.iter().zip(&mut answers) {
             match pair {
                 (Question::Journalled(order), Answer::Journalled(Some(has))) => {
-                    *has = context.local.has_journalled(*order).map_err(|error| error.to_string())?
+                    *has = context.local.has_journalled(*order)?
                 }
                 (Question::Handovers(id), Answer::Handovers(all)) => {
                     context.holds.void_handovers(*id, all, before_reading)

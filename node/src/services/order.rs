@@ -4,21 +4,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
-use warifu_core::directory::next_key_view;
-use warifu_core::registry::{
-    self, CrlRecord, KeyReads as _, Overlay, Registry as _, StateStoreError, VerifiedLogin, crl_number, crls_in_use,
-};
-use warifu_protocol::limits::{
-    CRLS_MAX, CRLS_PER_REPLY_MAX, ROSTER_CONSENTS_PER_REPLY_MAX, ROSTER_ORDERS_PER_REPLY_MAX,
-};
+use warifu_core::directory;
+use warifu_core::registry::{self, KeyReads as _, Overlay, Registry as _, VerifiedLogin};
 use warifu_protocol::request_id::{RequestId, SLOW_REQUEST};
 use warifu_protocol::transport::RpcRefusal;
-use warifu_protocol::wire::{
-    Applied, CeremonyView, CrlDetails, CrlPlace, CrlView, EntryVerdict, OrderReply, Read, View,
-};
+use warifu_protocol::wire::{Applied, EntryVerdict, OrderReply, Read, View};
 use warifu_protocol::{
-    CardClosing, CeremonyId, Command, InboxPage, InboxState, LogEntry, LogEntryError, Name, NodeId, Order, OrderId,
-    PeerId, Refusal, SessionClosing,
+    CardClosing, Command, InboxPage, InboxState, LogEntry, LogEntryError, Name, Order, PeerId, Refusal, SessionClosing,
 };
 
 use super::crls::KnownCrls;
@@ -38,15 +30,12 @@ use crate::replicated::departure::Departure;
 use crate::replicated::intake;
 use crate::replicated::peer_watch::PeerWatch;
 use crate::replicated::raft::Proposed;
-use crate::replicated::state::StateView;
 use crate::services::origins;
 
 /// The time that a command may wait for a leader and its commit: several elections.
 pub(super) const PROPOSE_DEADLINE: Duration = Duration::from_secs(8);
 /// The time for this node to apply its administrator's command. After it, the answer shows the state before.
 const OWN_APPLY_DEADLINE: Duration = Duration::from_secs(3);
-/// Credentials in one page of a listing.
-const PAGE_MAX: u16 = 1000;
 
 /// Takes commands and answers questions.
 pub struct OrderService {
@@ -91,7 +80,7 @@ impl OrderService {
         let service = Arc::clone(self);
         match blocking::run(move || service.look_up(&read)).await {
             Ok(Ok(view)) => OrderReply::View(view),
-            Ok(Err(error)) => OrderReply::Unknown { reason: error },
+            Ok(Err(error)) => OrderReply::Unknown { reason: error.to_string() },
             Err(_) => OrderReply::Unknown { reason: "the read was interrupted".to_owned() },
         }
     }
@@ -316,31 +305,21 @@ impl OrderService {
         self.refusals.command(peer, command, refusal).await;
     }
 
-    fn look_up(&self, read: &Read) -> Result<Option<View>, String> {
-        if *read == Read::RsaKeys {
-            return Ok(Some(View::RsaKeys(self.context.metrics.rsa_keys_by_sites())));
-        }
-        if *read == Read::Generation {
-            return Ok(self.context.metrics.generation().map(View::Generation));
-        }
-        if let Read::OriginProofs(credentials) = read {
-            let proofs = origins::read_proofs(&self.context, credentials).map_err(|error| error.to_string())?;
-            return Ok(Some(View::OriginProofs(proofs)));
-        }
-        if let Read::Facts(query) = read {
-            return Ok(Some(View::Facts(Box::new(self.facts.sign(&self.context, query)?))));
-        }
-        if let Read::Directory(query) = read {
-            let answer = self.context.state.query_directory(query).map_err(|error| error.to_string())?;
-            return Ok(answer.map(View::Directory));
-        }
-        let view = self.context.state.view().map_err(|error| error.to_string())?;
-        if let Read::KeyReceipt(key) = read {
-            let credential = view.owner_of_key(*key).map_err(|error| error.to_string())?;
-            let receipt = self.context.local.key_gone(credential, *key).map_err(|error| error.to_string())?;
-            return Ok(receipt.map(|signed| View::KeyReceipt(Box::new(signed))));
-        }
-        let mut found = answer(&view, read).map_err(|error| error.to_string())?;
+    /// Answers the reads that need more than the replicated state, and leaves the others to the core.
+    fn look_up(&self, read: &Read) -> anyhow::Result<Option<View>> {
+        let context = &self.context;
+        let mut found = match read {
+            Read::RsaKeys => Some(View::RsaKeys(context.metrics.rsa_keys_by_sites())),
+            Read::Generation => context.metrics.generation().map(View::Generation),
+            Read::OriginProofs(keys) => Some(View::OriginProofs(origins::read_proofs(context, keys)?)),
+            Read::Facts(query) => Some(View::Facts(Box::new(self.facts.sign(context, query)?))),
+            Read::Directory(query) => context.state.query_directory(query)?.map(View::Directory),
+            Read::KeyReceipt(key) => {
+                let credential = context.state.view()?.owner_of_key(*key)?;
+                context.local.key_gone(credential, *key)?.map(|signed| View::KeyReceipt(Box::new(signed)))
+            }
+            read => directory::view(&context.state.view()?, read)?,
+        };
         if let Some(View::Inbox(page)) = &mut found {
             self.mark_vetoed(page);
         }
@@ -376,121 +355,6 @@ fn said(peer: &PeerId, done: &Proposed) -> OrderReply {
     }
 }
 
-fn answer(state: &StateView, read: &Read) -> Result<Option<View>, StateStoreError> {
-    Ok(match read {
-        Read::Credential(id) => {
-            let stores = state.store_numbers()?;
-            state.credential(*id)?.map(|record| View::Credential(Box::new(record.view(*id, &stores))))
-        }
-        Read::Session(id) => state.session(*id)?.map(|record| View::Session(Box::new(record.view()))),
-        Read::SessionWithCredential(id) => {
-            let Some(session) = state.session(*id)? else { return Ok(None) };
-            let (id, stores) = (session.statement.credential, state.store_numbers()?);
-            state
-                .credential(id)?
-                .map(|record| View::SessionWithCredential(Box::new(session.view()), Box::new(record.view(id, &stores))))
-        }
-        Read::OpenSessions(id) => match state.credential(*id)? {
-            Some(_) => Some(View::OpenSessions(state.open_sessions(*id)?)),
-            None => None,
-        },
-        Read::Ceremony(id) => ceremony(state, *id)?.map(View::Ceremony),
-        Read::CredentialOf(whose) => state.holder_view(whose)?.map(|view| View::CredentialOf(Box::new(view))),
-        Read::Dealing(order) => match state.dealing(*order)? {
-            Some(record) => Some(View::Dealing(Box::new(record.view(*order, &state.dealing_keys(*order)?)))),
-            None => None,
-        },
-        Read::ObjectVersion(object) => Some(View::ObjectVersion(state.object_version(object)?)),
-        Read::Credentials { after, limit } => {
-            let found = state.credentials(*after, usize::from((*limit).clamp(1, PAGE_MAX)))?;
-            let stores = state.store_numbers()?;
-            Some(View::Credentials(found.iter().map(|(id, record)| record.view(*id, &stores)).collect()))
-        }
-        Read::Intermediates(der) => registry::intermediates_of(state, der)?.map(View::Intermediates),
-        Read::Revocations(queries) => registry::revocation_views(state, queries)?.map(View::Revocations),
-        Read::SignerRevocations(queries) => registry::signer_revocations(state, queries)?.map(View::SignerRevocations),
-        Read::Inbox(query) => Some(View::Inbox(registry::inbox_page(state, query)?)),
-        Read::RsaKeys
-        | Read::Directory(_)
-        | Read::Facts(_)
-        | Read::Generation
-        | Read::OriginProofs(_)
-        | Read::KeyReceipt(_) => None,
-        Read::NextKey(id) => next_key_view(state, *id)?.map(|view| View::Credential(Box::new(view))),
-        Read::RosterConsents { after } => {
-            Some(View::RosterConsents(registry::roster_consents(state, *after, ROSTER_CONSENTS_PER_REPLY_MAX)?))
-        }
-        Read::Backups => Some(View::Backups(registry::backups(state)?)),
-        Read::RecoveryStatus => Some(View::RecoveryStatus(registry::recovery_status(state, &state.cluster()?)?)),
-        Read::ConsentRule => Some(View::ConsentRule(registry::consent_rule(state)?)),
-        Read::OrderApplied(digest) => state.order_applied(*digest)?.then_some(View::OrderApplied(*digest)),
-        Read::History(id) => Some(View::History(state.history(*id)?)),
-        Read::RosterOrders { after } => {
-            Some(View::RosterOrders(state.roster_orders(*after, ROSTER_ORDERS_PER_REPLY_MAX)?))
-        }
-        Read::Crls => {
-            let all = crls_in_use(state, None, CRLS_MAX as usize)?;
-            Some(View::Crls(all.into_iter().map(|(place, crl)| crl_view(state, place, crl)).collect::<Result<_, _>>()?))
-        }
-        Read::CrlsAfter(after) => {
-            let mut page = Vec::new();
-            for (place, crl) in crls_in_use(state, *after, CRLS_PER_REPLY_MAX)? {
-                let (hash, points) = (crl.hash, crl.scope.points());
-                page.push(CrlDetails { place, view: crl_view(state, place, crl)?, hash, points });
-            }
-            Some(View::CrlsAfter(page))
-        }
-    })
-}
-
-fn crl_view(state: &StateView, (_, series): CrlPlace, crl: CrlRecord) -> Result<CrlView, StateStoreError> {
-    let number = crl_number(state, series, &crl)?.to_string();
-    Ok(CrlView {
-        issuer: crl.issuer,
-        number,
-        this_update: crl.this_update,
-        next_update: crl.next_update,
-        revoked: crl.revoked,
-    })
-}
-
-fn ceremony(state: &StateView, id: CeremonyId) -> Result<Option<CeremonyView>, StateStoreError> {
-    if let Some(record) = state.ceremony(id)? {
-        return Ok(Some(CeremonyView {
-            ceremony: id,
-            attempt: record.attempt,
-            participants: record.participants,
-            round1: record.round1,
-            confirmed: record.confirmed,
-            done: record.step == registry::CeremonyStep::Done,
-            failed: record.step == registry::CeremonyStep::Failed,
-        }));
-    }
-    if let Some(record) = state.dealing(OrderId::new(*id.as_bytes()))? {
-        let keys = state.dealing_keys(OrderId::new(*id.as_bytes()))?;
-        let is_ready = |node: &NodeId| keys.iter().all(|(_, key)| key.in_use || key.ready.contains(node));
-        let in_use = keys.iter().filter(|(_, key)| key.in_use).count();
-        return Ok(Some(CeremonyView {
-            ceremony: id,
-            attempt: 1,
-            participants: record.nodes(),
-            round1: record.one_time_keys.iter().map(|key| key.node).collect(),
-            confirmed: record.nodes().into_iter().filter(is_ready).collect(),
-            done: record.left == 0 && in_use > 0,
-            failed: record.left == 0 && in_use == 0,
-        }));
-    }
-    Ok(state.import(id)?.map(|record| CeremonyView {
-        ceremony: id,
-        attempt: 1,
-        participants: record.nodes(),
-        round1: Vec::new(),
-        done: record.step == registry::ImportStep::Done,
-        failed: record.step == registry::ImportStep::Failed,
-        confirmed: record.confirmed,
-    }))
-}
-
 fn log_login(request_id: RequestId, reply: &OrderReply, took: Duration) {
     let seconds = took.as_secs_f64();
     let code = match reply {
@@ -510,6 +374,8 @@ const fn refused(refusal: Refusal) -> OrderReply {
 
 #[cfg(test)]
 mod tests {
+    use warifu_protocol::NodeId;
+
     use super::*;
     use crate::replicated::raft::LogPosition;
 

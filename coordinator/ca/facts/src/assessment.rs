@@ -5,7 +5,7 @@ use std::time::Duration;
 use warifu_client::error::chain;
 use warifu_pages::{Text, text};
 use warifu_protocol::ClusterId;
-use warifu_protocol::facts::{Answer, ConversionStage, Question};
+use warifu_protocol::facts::{ConversionStage, Question};
 use warifu_protocol::generation::WaitingKeys;
 use warifu_protocol::recovery_status::RecoveryStatus;
 
@@ -90,10 +90,7 @@ impl Sites {
         if self.trust()?.genesis.body().is_strict() {
             return Some(ConversionStage::Done);
         }
-        match self.ask_briefly(&[Question::Conversion]).await.pop() {
-            Some(Answer::Conversion(stage)) => Some(stage),
-            _ => None,
-        }
+        self.ask_briefly(Question::Conversion).await
     }
 
     async fn assess_roster(&self, reported: ClusterId) -> Assessment {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use warifu_api::retry::patiently;
 use warifu_protocol::directory::HolderRow;
-use warifu_protocol::facts::{Answer, Question};
+use warifu_protocol::facts::Question;
 use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{CredentialId, KeyDestructionReceipt, NodeSigned, check_key_gone};
@@ -27,8 +27,7 @@ impl Sites {
         &self,
         credentials: &[CredentialId],
     ) -> Result<BTreeMap<CredentialId, Fact<KeysRow>>, FactsError> {
-        let row = |answer| if let Answer::Keys(row) = answer { Some(row) } else { None };
-        let rows = self.typed(credentials, Question::Keys, row).await?;
+        let rows: Vec<Option<Box<KeysRow>>> = self.ask_each(credentials, Question::Keys).await?;
         Ok(rows.into_iter().flatten().map(|row| (row.holder.credential, Fact(*row))).collect())
     }
 

@@ -1,11 +1,12 @@
 //! Facts about holders, facilities, terminals and versions.
 
 use std::collections::BTreeMap;
+use std::convert::identity;
 use std::ops::Deref;
 use std::time::Duration;
 
 use warifu_protocol::directory::{Annotation, CardStatus, FacilityRow, HolderRow, Lookup, TerminalRow};
-use warifu_protocol::facts::{Answer, ConversionStage, Question};
+use warifu_protocol::facts::{Answer, Cards, ConversionStage, OrderProgress, Question};
 use warifu_protocol::handover::{HANDOVER_NEWS_MAX, HandoverNews, Handovers};
 use warifu_protocol::wire::{ObjectRef, RevocationQuery, RevocationView};
 use warifu_protocol::{CredentialId, Name, NodeId, ObjectVersion, Sha256, TerminalId, UnixMillis};
@@ -39,8 +40,7 @@ impl<T> Fact<T> {
 impl Sites {
     /// Returns the credentials of each key, in the sequence of the keys.
     pub async fn look_up(&self, keys: &[Lookup]) -> Result<Vec<Vec<Fact<HolderRow>>>, FactsError> {
-        let rows = |answer| if let Answer::Credentials(rows) = answer { Some(facts(rows)) } else { None };
-        self.typed(keys, Question::Credentials, rows).await
+        Ok(self.ask_each::<_, Vec<HolderRow>>(keys, Question::Credentials).await?.into_iter().map(facts).collect())
     }
 
     /// Returns a credential. For a holder it is the current one, or else a destroyed one.
@@ -73,43 +73,36 @@ impl Sites {
 
     /// Returns the nodes that took shares of each credential's key.
     pub async fn shares(&self, ids: &[CredentialId]) -> Result<Vec<Fact<Vec<NodeId>>>, FactsError> {
-        let nodes = |answer| if let Answer::Shares(nodes) = answer { Some(Fact(nodes)) } else { None };
-        self.typed(ids, Question::Shares, nodes).await
+        self.ask_each(ids, Question::Shares).await.map(facts)
     }
 
     /// Returns for each credential whether the complete backup point has its key. That is absent in a cluster without
     /// journals.
     pub async fn backed_up(&self, ids: &[CredentialId]) -> Result<Vec<Fact<Option<bool>>>, FactsError> {
-        let is_in = |answer| if let Answer::BackedUp(is_in) = answer { Some(Fact(is_in)) } else { None };
-        self.typed(ids, Question::BackedUp, is_in).await
+        self.ask_each(ids, Question::BackedUp).await.map(facts)
     }
 
     /// Returns how far the cluster is converted to a strict one.
     pub async fn conversion_stage(&self) -> Result<ConversionStage, FactsError> {
-        let stage = |answer| if let Answer::Conversion(stage) = answer { Some(stage) } else { None };
-        Ok(self.typed(&[()], |()| Question::Conversion, stage).await?.pop().ok_or(DirectoryError::Unexpected)?)
+        self.ask_for(Question::Conversion).await
     }
 
     /// Returns the validity of a credential's cards.
     pub async fn cards(&self, id: CredentialId) -> Result<Vec<CardStatus>, FactsError> {
-        let cards = |answer| if let Answer::Cards(found) = answer { Some(found.cards) } else { None };
-        Ok(self.typed(&[id], Question::Cards, cards).await?.concat())
+        Ok(self.ask_for::<Cards>(Question::Cards(id)).await?.cards)
     }
 
     /// Returns the handovers of each credential.
     pub async fn handovers(&self, credentials: &[CredentialId]) -> Result<Vec<Handovers>, FactsError> {
-        let handovers = |answer| if let Answer::Handovers(found) = answer { Some(found) } else { None };
-        self.typed(credentials, Question::Handovers, handovers).await
+        self.ask_each(credentials, Question::Handovers).await
     }
 
     /// Returns the credentials whose handover was made or used since this time, the earliest first.
     pub async fn handover_news(&self, since: UnixMillis) -> Result<Vec<HandoverNews>, FactsError> {
-        let news = |answer| if let Answer::HandoverNews(found) = answer { Some(found) } else { None };
         let start = HandoverNews { at: since.minus(1), credential: CredentialId::new([u8::MAX; CredentialId::LEN]) };
         let mut all: Vec<HandoverNews> = Vec::new();
         loop {
-            let after = [all.last().copied().unwrap_or(start)];
-            let page = self.typed(&after, Question::HandoverNews, news).await?.concat();
+            let page: Vec<HandoverNews> = self.ask_for(Question::HandoverNews(*all.last().unwrap_or(&start))).await?;
             all.extend_from_slice(&page);
             if page.len() < HANDOVER_NEWS_MAX {
                 return Ok(all);
@@ -119,8 +112,7 @@ impl Sites {
 
     /// Returns the credential of each card, which is given by the digest of its issuer and serial number.
     pub async fn card_owners(&self, cards: &[Sha256]) -> Result<Vec<Option<CredentialId>>, FactsError> {
-        let owner = |answer| if let Answer::CardOwner(owner) = answer { Some(owner) } else { None };
-        self.typed(cards, Question::CardOwner, owner).await
+        self.ask_each(cards, Question::CardOwner).await
     }
 
     /// Returns the revocation status of each certificate.
@@ -128,50 +120,50 @@ impl Sites {
         // The keys of an import share an intermediate CA, so each certificate is asked about once.
         let by_key = BTreeMap::from_iter(queries.iter().map(|query| ((query.issuer, &query.certificate), query)));
         let distinct = Vec::from_iter(by_key.values().copied().cloned());
-        let view = |answer| if let Answer::Revocation(view) = answer { view } else { None };
-        let views = self.typed(&distinct, Question::Revocation, view).await?;
+        let views: Vec<Option<RevocationView>> = self.ask_each(&distinct, Question::Revocation).await?;
+        let views: Vec<_> = views.into_iter().collect::<Option<_>>().ok_or(DirectoryError::Unexpected)?;
         let views = BTreeMap::from_iter(by_key.into_keys().zip(views));
         Ok(queries.iter().map(|query| views[&(query.issuer, &query.certificate)]).collect())
     }
 
     /// Returns the sites that have consented to each of these replacements of a store.
     pub async fn consents(&self, orders: &[Sha256]) -> Result<Vec<Fact<Vec<NodeId>>>, FactsError> {
-        let sites = |answer| if let Answer::Order(order) = answer { Some(Fact(order.consented_by)) } else { None };
-        self.typed(orders, Question::Order, sites).await
+        let orders: Vec<OrderProgress> = self.ask_each(orders, Question::Order).await?;
+        Ok(facts(orders.into_iter().map(|order| order.consented_by)))
     }
 
     /// Returns those of the facilities that were enrolled.
     pub async fn facilities(&self, ids: &[Name]) -> Result<Vec<Fact<FacilityRow>>, FactsError> {
-        let row = |answer| if let Answer::Facility(row) = answer { Some(row) } else { None };
-        Ok(facts(self.typed(ids, Question::Facility, row).await?.into_iter().flatten()))
+        Ok(facts(self.ask_each::<_, Option<_>>(ids, Question::Facility).await?.into_iter().flatten()))
     }
 
     /// Returns those of the terminals that were enrolled.
     pub async fn terminals(&self, ids: &[TerminalId]) -> Result<Vec<Fact<TerminalRow>>, FactsError> {
-        let row = |answer| if let Answer::Terminal(row) = answer { Some(row) } else { None };
-        Ok(facts(self.typed(ids, Question::Terminal, row).await?.into_iter().flatten()))
+        Ok(facts(self.ask_each::<_, Option<_>>(ids, Question::Terminal).await?.into_iter().flatten()))
     }
 
     /// Returns an object's version. With a version of its own choice, a coordinator could keep an approved order until
     /// the object has changed.
     pub async fn version(&self, object: &ObjectRef) -> Result<Fact<ObjectVersion>, FactsError> {
-        let version = |answer| if let Answer::Version(version) = answer { Some(version) } else { None };
-        let mut signed = self.typed(std::slice::from_ref(object), Question::Version, version).await?;
-        Ok(Fact(signed.pop().ok_or(DirectoryError::Unexpected)?))
+        self.ask_for(Question::Version(object.clone())).await.map(Fact)
     }
 
-    /// Returns the value of the answer about each key, and fails if one has none.
-    pub(crate) async fn typed<K: Clone + Sync, T>(
+    /// Asks one question about each key. `T` is the content of its [`Answer`].
+    pub(crate) async fn ask_each<K: Clone + Sync, T: TryFrom<Answer>>(
         &self,
         keys: &[K],
         question: fn(K) -> Question,
-        value: fn(Answer) -> Option<T>,
     ) -> Result<Vec<T>, FactsError> {
         let answers = self.ask(&Vec::from_iter(keys.iter().cloned().map(question))).await?;
-        Ok(answers.into_iter().map(value).collect::<Option<_>>().ok_or(DirectoryError::Unexpected)?)
+        answers.into_iter().map(|answer| answer.try_into().map_err(|_| DirectoryError::Unexpected.into())).collect()
+    }
+
+    /// As [`Self::ask_each`], for one question.
+    pub(crate) async fn ask_for<T: TryFrom<Answer>>(&self, question: Question) -> Result<T, FactsError> {
+        Ok(self.ask_each(&[question], identity).await?.pop().ok_or(DirectoryError::Unexpected)?)
     }
 }
 
-fn facts<T>(values: impl IntoIterator<Item = T>) -> Vec<Fact<T>> {
+pub(crate) fn facts<T>(values: impl IntoIterator<Item = T>) -> Vec<Fact<T>> {
     values.into_iter().map(Fact).collect()
 }

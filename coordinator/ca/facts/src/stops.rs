@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use warifu_protocol::CredentialId;
 use warifu_protocol::directory::HolderRow;
-use warifu_protocol::facts::{Answer, Question};
+use warifu_protocol::facts::Question;
 use warifu_protocol::genesis::{FORMAT_LEGACY, FORMAT_STRICT};
 use warifu_protocol::stop_reason::{REASONS_SINCE, StopRecord};
 use warifu_protocol::wire::CredentialState;
 
 use crate::error::FactsError;
-use crate::lookups::Fact;
+use crate::lookups::{Fact, facts};
 use crate::sites::Sites;
 
 /// The time for the log's version. A stop then goes out without its reason.
@@ -23,8 +23,7 @@ impl Sites {
         &self,
         credentials: &[CredentialId],
     ) -> Result<BTreeMap<CredentialId, Fact<StopRecord>>, FactsError> {
-        let record = |answer| if let Answer::Stops(record) = answer { Some(Fact(record)) } else { None };
-        let records = self.typed(credentials, Question::Stops, record).await?;
+        let records = facts(self.ask_each(credentials, Question::Stops).await?);
         Ok(credentials.iter().copied().zip(records).collect())
     }
 
@@ -42,7 +41,8 @@ impl Sites {
         if !matches!(self.trust()?.genesis.body().format, FORMAT_LEGACY | FORMAT_STRICT) {
             return Some(true);
         }
-        let answers = tokio::time::timeout(VERSION_DEADLINE, self.ask_briefly(&[Question::LogVersion])).await.ok()?;
-        if let [Answer::LogVersion(version)] = answers[..] { Some(version >= REASONS_SINCE) } else { None }
+        let version: u16 =
+            tokio::time::timeout(VERSION_DEADLINE, self.ask_briefly(Question::LogVersion)).await.ok()??;
+        Some(version >= REASONS_SINCE)
     }
 }

@@ -10,32 +10,31 @@ use warifu_api::{
 };
 use warifu_pki::Certificate;
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, LOOKUP_KEYS_MAX, Lookup};
-use warifu_protocol::wire::{AuthenticatorView, PendingView, Read, RevocationQuery, View};
+use warifu_protocol::wire::{AuthenticatorView, PendingView, Read, RevocationQuery, RevocationView};
 use warifu_protocol::{Fault, UnixMillis};
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Caller, Platform};
 use super::holders::{BoundCard, bound};
-use super::problem_response::{ProblemResponse, malformed};
-use super::reads::{read, sound_queries};
+use super::problem_response::{ProblemResponse, Reply, malformed};
+use super::reads::sound_queries;
 use crate::clock::wall_now;
 
 /// Checks that holders can log in at these terminals through this client.
 #[utoipa::path(post, path = "/v1/checks/terminals", tag = "platform", request_body = TerminalsBody,
-    responses((status = 200, body = TerminalsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = TerminalsAnswer)))]
 pub(super) async fn check_terminals(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     body: UnreadBody,
-) -> Result<Json<TerminalsAnswer>, ProblemResponse> {
+) -> Reply<TerminalsAnswer> {
     let Received { value, .. } = body.json::<TerminalsBody>(&app, &caller.client).await?;
     if value.terminals.len() > LOOKUP_KEYS_MAX {
         return Err(malformed(format!("the request may name at most {LOOKUP_KEYS_MAX} terminals")).into());
     }
     let query = DirectoryQuery::TerminalsById(value.terminals.iter().map(|shown| shown.terminal).collect());
-    let Some(View::Directory(DirectoryAnswer::Terminals { rows, .. })) = read(&app, Read::Directory(query)).await?
-    else {
+    let Some(DirectoryAnswer::Terminals { rows, .. }) = app.nodes.read(Read::Directory(query)).await? else {
         return Err(unanswered());
     };
     let client = &caller.client;
@@ -60,19 +59,20 @@ pub(super) async fn check_terminals(
 
 /// Checks that a bound card can log in, provided that its credential is active. No PIN is needed.
 #[utoipa::path(post, path = "/v1/checks/card", tag = "platform", request_body = CardShown,
-    responses((status = 200, body = CardAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = CardAnswer)))]
 pub(super) async fn check_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     body: UnreadBody,
-) -> Result<Json<CardAnswer>, ProblemResponse> {
+) -> Reply<CardAnswer> {
     let Received { value, .. } = body.json::<CardShown>(&app, &caller.client).await?;
     let BoundCard { card, issuer, credential } = bound(&app, &value).await?;
+    let query = RevocationQuery { certificate: value.card_certificate, issuer };
     let (listing, row) = tokio::try_join!(
-        read(&app, Read::Revocations(vec![RevocationQuery { certificate: value.card_certificate, issuer }])),
-        read(&app, Read::Directory(DirectoryQuery::LookUp(vec![Lookup::Credential(credential.credential)]))),
+        app.nodes.read::<Vec<RevocationView>>(Read::Revocations(vec![query])),
+        app.nodes.read(Read::Directory(DirectoryQuery::LookUp(vec![Lookup::Credential(credential.credential)]))),
     )?;
-    let (Some(View::Revocations(listing)), Some(View::Directory(DirectoryAnswer::Found(rows)))) = (listing, row) else {
+    let (Some(listing), Some(DirectoryAnswer::Found(rows))) = (listing, row) else {
         return Err(unanswered());
     };
     let problem = if listing.iter().any(|view| view.listed) {
@@ -107,17 +107,15 @@ fn card_problem(
 
 /// Looks signing certificates up in the active CRLs.
 #[utoipa::path(post, path = "/v1/checks/signers", tag = "platform", request_body = RevocationsBody,
-    responses((status = 200, body = SignersAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = SignersAnswer)))]
 pub(super) async fn check_signers(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     body: UnreadBody,
-) -> Result<Json<SignersAnswer>, ProblemResponse> {
+) -> Reply<SignersAnswer> {
     let Received { value, .. } = body.json::<RevocationsBody>(&app, &caller.client).await?;
-    match read(&app, Read::SignerRevocations(sound_queries(value)?)).await? {
-        Some(View::SignerRevocations(results)) => Ok(Json(SignersAnswer { results })),
-        _ => Err(unanswered()),
-    }
+    let results = app.nodes.read(Read::SignerRevocations(sound_queries(value)?)).await?;
+    Ok(Json(SignersAnswer { results: results.ok_or_else(unanswered)? }))
 }
 
 fn unanswered() -> ProblemResponse {

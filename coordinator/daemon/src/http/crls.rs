@@ -6,29 +6,25 @@ use axum::Json;
 use axum::extract::{Path, Query, State};
 use warifu_api::{ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, Problem, RefusedCrl};
 use warifu_protocol::limits::{CRL_SET_PIECE_BYTES, CRLS_PER_REPLY_MAX};
-use warifu_protocol::wire::{Applied, CrlDetails, CrlPlace, CrlsTaken, Read, View};
+use warifu_protocol::wire::{Applied, CrlDetails, CrlPlace, CrlsTaken, Read};
 use warifu_protocol::{Command, OrderId, Refusal, Sha256, SpkiHash};
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Authority, Caller, Reader};
-use super::orders::parse_id;
-use super::problem_response::{ProblemResponse, malformed};
-use crate::signing::read_problem;
+use super::problem_response::{Reply, malformed};
 
 /// Uploads a piece of the CRL set that an applied order announced. Each CRL becomes active as soon as the piece that
 /// completes it is applied.
 #[utoipa::path(post, path = "/v1/crls/{order}/pieces/{piece}", tag = "ca", params(("order" = OrderId, Path), ("piece" = u32, Path)),
     request_body(content = warifu_api::schema::Binary, content_type = "application/octet-stream"),
-    responses((status = 200, body = CrlPieceAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = CrlPieceAnswer)))]
 pub(super) async fn upload_crl_piece(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
-    Path((order, piece)): Path<(String, String)>,
+    Path((order, piece)): Path<(OrderId, u32)>,
     body: UnreadBody,
-) -> Result<Json<CrlPieceAnswer>, ProblemResponse> {
-    let order: OrderId = parse_id(&order)?;
-    let index: u32 = piece.parse().map_err(|_| malformed(format!("the piece number must be 0 to {}", u32::MAX)))?;
+) -> Reply<CrlPieceAnswer> {
     let Received { value: bytes, .. } = body.bytes(&app, &caller.client, "application/octet-stream").await?;
     if bytes.is_empty() || bytes.len() > CRL_SET_PIECE_BYTES {
         return Err(malformed(format!(
@@ -37,7 +33,7 @@ pub(super) async fn upload_crl_piece(
         ))
         .into());
     }
-    let proposed = app.nodes.log(Command::CrlChunk { order, index, bytes: bytes.as_ref().into() }).await?;
+    let proposed = app.nodes.log(Command::CrlChunk { order, index: piece, bytes: bytes.as_ref().into() }).await?;
     let answer =
         |next, active| CrlPieceAnswer { index: Some(proposed.index), next, active, unchanged: 0, refused: Vec::new() };
     let taken_before = |next| CrlPieceAnswer { index: None, ..answer(next, 0) };
@@ -50,7 +46,7 @@ pub(super) async fn upload_crl_piece(
         // The order announced one CRL, whose pieces are of the same size.
         Ok(Applied::CrlExpected { next, .. }) => answer(Some(next), 0),
         Ok(_) => answer(None, 1),
-        Err(Refusal::CrlChunkUnexpected { next: Some(next), .. }) if next > index => taken_before(Some(next)),
+        Err(Refusal::CrlChunkUnexpected { next: Some(next), .. }) if next > piece => taken_before(Some(next)),
         // An earlier attempt applied the last piece, but its response was lost.
         Err(Refusal::CrlChunkUnexpected { next: None, .. }) if proposed.after_unknown => taken_before(None),
         Err(refusal) => return Err(Problem::from(&refusal).into()),
@@ -63,22 +59,18 @@ pub(super) async fn upload_crl_piece(
 
 /// Returns a page of the active CRLs with their scopes.
 #[utoipa::path(get, path = "/v1/crls/details", tag = "registry", params(("after" = Option<String>, Query, pattern = "^[0-9a-f]{128}$")),
-    responses((status = 200, body = CrlDetailsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = CrlDetailsAnswer)))]
 pub(super) async fn crl_details(
     State(app): State<Arc<App>>,
     _: Caller<Reader>,
-    query: Result<Query<CrlDetailsQuery>, axum::extract::rejection::QueryRejection>,
-) -> Result<Json<CrlDetailsAnswer>, ProblemResponse> {
-    let Query(CrlDetailsQuery { after }) = query.map_err(|error| malformed(error.body_text()))?;
+    Query(CrlDetailsQuery { after }): Query<CrlDetailsQuery>,
+) -> Reply<CrlDetailsAnswer> {
     let after = after
         .map(|after| {
             read_place(&after).ok_or_else(|| malformed("`after` must be the `next` value of the previous page"))
         })
         .transpose()?;
-    let crls = match app.nodes.read(&Read::CrlsAfter(after)).await.map_err(|error| read_problem(&error))? {
-        Some(View::CrlsAfter(crls)) => crls,
-        _ => Vec::new(),
-    };
+    let crls: Vec<CrlDetails> = app.nodes.read(Read::CrlsAfter(after)).await?.unwrap_or_default();
     let next =
         crls.last().filter(|_| crls.len() >= CRLS_PER_REPLY_MAX).map(|CrlDetails { place, .. }| place_text(*place));
     Ok(Json(CrlDetailsAnswer { crls: crls.into_iter().map(ActiveCrl::from).collect(), next }))

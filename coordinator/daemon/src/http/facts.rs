@@ -14,7 +14,7 @@ use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Anyone, Caller};
 use super::clients::Client;
-use super::problem_response::{ProblemResponse, malformed};
+use super::problem_response::{Reply, malformed};
 use crate::config::ClientRole;
 use crate::limits::PLATFORM_FACTS_WAIT;
 
@@ -22,12 +22,8 @@ use crate::limits::PLATFORM_FACTS_WAIT;
 /// roster have signed it for the client's nonce. A platform learns which roster chain the nodes
 /// have applied, and may ask only for one credential's handovers.
 #[utoipa::path(post, path = "/v1/facts", tag = "registry", request_body = FactQuery,
-    responses((status = 200, body = FactsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
-pub(super) async fn facts(
-    State(app): State<Arc<App>>,
-    caller: Caller<Anyone>,
-    body: UnreadBody,
-) -> Result<Json<FactsAnswer>, ProblemResponse> {
+    responses((status = 200, body = FactsAnswer)))]
+pub(super) async fn facts(State(app): State<Arc<App>>, caller: Caller<Anyone>, body: UnreadBody) -> Reply<FactsAnswer> {
     // The permits limit the answers that one client has in memory.
     let Received { value: query, permits } = body.json::<FactQuery>(&app, &caller.client).await?;
     let _turn = if caller.client.role == ClientRole::Platform {

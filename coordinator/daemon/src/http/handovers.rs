@@ -12,18 +12,18 @@ use warifu_protocol::{Command, Refusal};
 use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Caller, Platform};
-use super::problem_response::ProblemResponse;
+use super::problem_response::Reply;
 use super::sessions::check_facility;
 
 /// Makes or ends a card's handover at one of the client's facilities. The request can be repeated. The client shows the
 /// code only after the nodes have signed the fact `handovers`.
 #[utoipa::path(post, path = "/v1/handovers", tag = "platform", request_body = SignedHandover,
-    responses((status = 200, body = OrderAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = OrderAnswer)))]
 pub(super) async fn send_handover(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     body: UnreadBody,
-) -> Result<Json<OrderAnswer>, ProblemResponse> {
+) -> Reply<OrderAnswer> {
     let Received { value: mut signed, permits: _permits } = body.json::<SignedHandover>(&app, &caller.client).await?;
     check_facility(&caller.client, &signed.statement.facility)?;
     if signed.intermediates.is_empty() {

@@ -11,24 +11,23 @@ use axum::extract::{Path, State};
 use warifu_api::{CardShown, HolderCredential, Problem, ProblemCode};
 use warifu_pki::{Certificate, named_issuers, serial_digest};
 use warifu_protocol::limits::INTERMEDIATES_MAX;
-use warifu_protocol::wire::{CredentialSelector, CredentialView, HolderView, Read, View};
+use warifu_protocol::wire::{CredentialSelector, CredentialView, HolderView, Read};
 use warifu_protocol::{Fault, Name, Refusal, SpkiHash};
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Caller, Platform};
-use super::problem_response::{ProblemResponse, malformed};
+use super::problem_response::Reply;
 use crate::clock::wall_now;
-use crate::signing::read_problem;
 
 /// Finds the credential that a card opens sessions for, from the card's certificate. No PIN is needed.
 #[utoipa::path(post, path = "/v1/credentials/by-card", tag = "platform", request_body = CardShown,
-    responses((status = 200, body = HolderCredential), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = HolderCredential)))]
 pub(super) async fn credential_by_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     body: UnreadBody,
-) -> Result<Json<HolderCredential>, ProblemResponse> {
+) -> Reply<HolderCredential> {
     let Received { value: shown, .. } = body.json::<CardShown>(&app, &caller.client).await?;
     Ok(Json(seen(&app, bound(&app, &shown).await?.credential).await))
 }
@@ -56,18 +55,17 @@ pub(super) async fn bound(app: &App, shown: &CardShown) -> Result<BoundCard, Pro
 
 /// Returns the credential of a holder who has logged in at one of the client's facilities within the last year.
 #[utoipa::path(get, path = "/v1/holders/{holder}/credential", tag = "platform", params(("holder" = Name, Path)),
-    responses((status = 200, body = HolderCredential), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = HolderCredential)))]
 pub(super) async fn credential_of_holder(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    Path(holder): Path<String>,
-) -> Result<Json<HolderCredential>, ProblemResponse> {
-    let holder: Name = holder.parse().map_err(|error| malformed(format!("{error}")))?;
+    Path(holder): Path<Name>,
+) -> Reply<HolderCredential> {
     let (view, now) = (find(&app, CredentialSelector::Holder(holder.clone())).await?, wall_now());
     let works_here = |view: &HolderView| {
         view.workplaces.iter().any(|place| place.counts_at(now) && caller.client.has_facility(&place.facility))
     };
-    match view.filter(works_here) {
+    match view.filter(|view| works_here(view)) {
         Some(view) => Ok(Json(seen(&app, view.credential).await)),
         None => {
             let detail = format!(
@@ -79,11 +77,8 @@ pub(super) async fn credential_of_holder(
     }
 }
 
-async fn find(app: &App, whose: CredentialSelector) -> Result<Option<HolderView>, Problem> {
-    match app.nodes.read(&Read::CredentialOf(whose)).await.map_err(|error| read_problem(&error))? {
-        Some(View::CredentialOf(view)) => Ok(Some(*view)),
-        Some(_) | None => Ok(None),
-    }
+async fn find(app: &App, whose: CredentialSelector) -> Result<Option<Box<HolderView>>, Problem> {
+    app.nodes.read(Read::CredentialOf(whose)).await
 }
 
 fn parse(der: &[u8]) -> Result<Certificate, Problem> {

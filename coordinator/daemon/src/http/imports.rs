@@ -5,26 +5,24 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, State};
-use warifu_api::{PacketsAnswer, PacketsBody, Problem};
+use warifu_api::{PacketsAnswer, PacketsBody};
 use warifu_protocol::OrderId;
 use warifu_protocol::limits::IMPORT_PACKET_BYTES_MAX;
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Authority, Caller};
-use super::orders::parse_id;
-use super::problem_response::{ProblemResponse, malformed};
+use super::problem_response::{Reply, malformed};
 
 /// Delivers the packets of an applied import to the nodes. The nodes verify them, and the coordinator stores nothing.
 #[utoipa::path(post, path = "/v1/imports/{order}", tag = "ca", params(("order" = OrderId, Path)), request_body = PacketsBody,
-    responses((status = 200, body = PacketsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = PacketsAnswer)))]
 pub(super) async fn bring_packets(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
-    Path(order): Path<String>,
+    Path(order): Path<OrderId>,
     body: UnreadBody,
-) -> Result<Json<PacketsAnswer>, ProblemResponse> {
-    let order: OrderId = parse_id(&order)?;
+) -> Reply<PacketsAnswer> {
     let Received { value: PacketsBody { packets }, .. } = body.json(&app, &caller.client).await?;
     let mut recipients = BTreeSet::new();
     if packets.is_empty() || !packets.iter().all(|packet| recipients.insert(packet.node)) {

@@ -6,23 +6,22 @@ use axum::Json;
 use axum::extract::State;
 use warifu_api::{InboxChanged, Problem, ProblemCode};
 use warifu_protocol::limits::INBOX_COMMAND_ORDERS_MAX;
-use warifu_protocol::wire::{Read, View};
+use warifu_protocol::wire::Read;
 use warifu_protocol::{Command, Fault, InboxCommand, InboxPage, InboxQuery, InboxSelection, Refusal};
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Authority, Caller};
-use super::problem_response::{ProblemResponse, malformed};
-use crate::signing::read_problem;
+use super::problem_response::{Reply, malformed};
 
 /// Relays a change to the inbox. The nodes verify it, and it is safe to repeat.
 #[utoipa::path(post, path = "/v1/inbox", tag = "ca", request_body = InboxCommand,
-    responses((status = 200, body = InboxChanged), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = InboxChanged)))]
 pub(super) async fn change_inbox(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
     body: UnreadBody,
-) -> Result<Json<InboxChanged>, ProblemResponse> {
+) -> Reply<InboxChanged> {
     let Received { value: command, .. } = body.json::<InboxCommand>(&app, &caller.client).await?;
     let proposed = app.nodes.log(Command::Inbox(command)).await?;
     match proposed.outcome {
@@ -34,19 +33,19 @@ pub(super) async fn change_inbox(
 
 /// Returns a page of the inbox, as f + 1 nodes report it.
 #[utoipa::path(post, path = "/v1/inbox/lookup", tag = "ca", request_body = InboxQuery,
-    responses((status = 200, body = InboxPage), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = InboxPage)))]
 pub(super) async fn read_inbox(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
     body: UnreadBody,
-) -> Result<Json<InboxPage>, ProblemResponse> {
+) -> Reply<InboxPage> {
     let Received { value: query, .. } = body.json::<InboxQuery>(&app, &caller.client).await?;
     if matches!(&query.select, InboxSelection::Orders(orders) if orders.len() > INBOX_COMMAND_ORDERS_MAX) {
         return Err(malformed(format!("one lookup takes at most {INBOX_COMMAND_ORDERS_MAX} orders")).into());
     }
-    match app.nodes.read(&Read::Inbox(query)).await.map_err(|error| read_problem(&error))? {
-        Some(View::Inbox(page)) => Ok(Json(page)),
-        Some(_) | None => {
+    match app.nodes.read(Read::Inbox(query)).await? {
+        Some(page) => Ok(Json(page)),
+        None => {
             let detail =
                 "the nodes did not return the inbox; try again, and check the status of the cluster if this lasts";
             Err(Problem::of(503, ProblemCode::InboxUnavailable, Fault::Cluster, detail).into())

@@ -1,6 +1,5 @@
 //! Handlers for the CA's orders and CRLs.
 
-use std::str::FromStr;
 use std::sync::Arc;
 
 use axum::Json;
@@ -8,27 +7,26 @@ use axum::extract::{Path, State};
 use tokio::time::{Instant, sleep};
 use warifu_api::{OrderAnswer, Problem, ProblemCode, schema};
 use warifu_protocol::limits::{CRL_BYTES_MAX, CRL_CHUNK_BYTES};
-use warifu_protocol::wire::{Applied, Read, View};
+use warifu_protocol::wire::{Applied, CredentialView, Read};
 use warifu_protocol::{
-    CeremonyId, Command, Fault, Order, OrderCommand, OrderDocument, OrderId, ParseIdError, Refusal, Sha256, StopCommand,
+    CeremonyId, Command, Fault, Order, OrderCommand, OrderDocument, OrderId, Refusal, Sha256, StopCommand,
 };
 
 use super::app::App;
 use super::body::UnreadBody;
 use super::caller::{Authority, Caller};
-use super::problem_response::{ProblemResponse, malformed};
+use super::problem_response::{Reply, malformed};
 use super::stops;
 use crate::limits::{APPLIED_DEADLINE, APPLIED_PAUSE};
-use crate::signing::read_problem;
 
 /// Relays an order. The nodes verify it.
 #[utoipa::path(post, path = "/v1/orders", tag = "ca", request_body = Order,
-    responses((status = 200, body = OrderAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = OrderAnswer)))]
 pub(super) async fn relay_order(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
     body: UnreadBody,
-) -> Result<Json<OrderAnswer>, ProblemResponse> {
+) -> Reply<OrderAnswer> {
     // An order file may be posted as it is. The nodes need only the order, which commits to its holder.
     let (order, _) = body.json::<OrderDocument>(&app, &caller.client).await?.value.into_parts();
     if order.body.cluster != app.nodes.facts.cluster {
@@ -55,14 +53,13 @@ pub(super) async fn relay_order(
 /// resumes it.
 #[utoipa::path(post, path = "/v1/crls/{order}", tag = "ca", params(("order" = OrderId, Path)),
     request_body(content = schema::Binary, content_type = "application/octet-stream"),
-    responses((status = 200, body = OrderAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = OrderAnswer)))]
 pub(super) async fn upload_crl(
     State(app): State<Arc<App>>,
     caller: Caller<Authority>,
-    Path(order): Path<String>,
+    Path(order): Path<OrderId>,
     body: UnreadBody,
-) -> Result<Json<OrderAnswer>, ProblemResponse> {
-    let order: OrderId = parse_id(&order)?;
+) -> Reply<OrderAnswer> {
     let received = body.bytes(&app, &caller.client, "application/octet-stream").await?;
     let der = &received.value;
     if der.is_empty() || der.len() as u64 > CRL_BYTES_MAX {
@@ -103,10 +100,7 @@ pub(super) async fn upload_crl(
 async fn confirm_applied(app: &App, order: Sha256) -> Result<(), Problem> {
     let end = Instant::now() + APPLIED_DEADLINE;
     loop {
-        let read = app.nodes.read(&Read::OrderApplied(order)).await;
-        if let Ok(Some(View::OrderApplied(found))) = read
-            && found == order
-        {
+        if app.nodes.read(Read::OrderApplied(order)).await == Ok(Some(order)) {
             return Ok(());
         }
         if Instant::now() >= end {
@@ -118,19 +112,14 @@ async fn confirm_applied(app: &App, order: Sha256) -> Result<(), Problem> {
     }
 }
 
-/// Parses an id in a path.
-pub(super) fn parse_id<T: FromStr<Err = ParseIdError>>(text: &str) -> Result<T, Problem> {
-    text.parse().map_err(|error: ParseIdError| malformed(error.to_string()))
-}
-
 /// Reconstructs the result of an order that was applied by an attempt whose response was lost.
 async fn applied_before(app: &App, order: &Order) -> Result<Applied, Problem> {
     match &order.body.command {
         OrderCommand::Enrol { enrolments } => {
             let Some(first) = enrolments.first() else { return Ok(Applied::Done) };
-            match app.nodes.read(&Read::Credential(first.credential)).await.map_err(|error| read_problem(&error))? {
-                Some(View::Credential(view)) => Ok(Applied::CeremonyStarted(view.ceremony)),
-                Some(_) | None => Err(Problem::from(&Refusal::OrderReplayed)),
+            match app.nodes.read::<Box<CredentialView>>(Read::Credential(first.credential)).await? {
+                Some(view) => Ok(Applied::CeremonyStarted(view.ceremony)),
+                None => Err(Problem::from(&Refusal::OrderReplayed)),
             }
         }
         OrderCommand::UpdateCrl { .. } | OrderCommand::UpdateCrls { .. } => {

@@ -1,11 +1,15 @@
 //! Problem documents as HTTP responses.
 
+use axum::Json;
 use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::header::{CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, StatusCode};
 use warifu_api::{PROBLEM_CONTENT_TYPE, Problem, ProblemCode};
 use warifu_protocol::Fault;
+
+/// What a handler returns.
+pub(super) type Reply<T> = Result<Json<T>, ProblemResponse>;
 
 /// A problem that converts to a response. It is also stored in the response's extensions, where [`super::trace`] adds
 /// the request id.

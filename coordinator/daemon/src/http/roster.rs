@@ -6,18 +6,16 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Query, State};
-use warifu_api::{PlanShown, PlansAnswer, Problem, RosterAnswer, RosterConsentsAnswer, RosterHead};
+use warifu_api::{PlanShown, PlansAnswer, RosterAnswer, RosterConsentsAnswer, RosterHead};
 use warifu_protocol::FinishedPlan;
 use warifu_protocol::limits::ROSTER_CONSENTS_PER_REPLY_MAX;
-use warifu_protocol::wire::{Read, View};
+use warifu_protocol::wire::Read;
 
 use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Anyone, Caller, Reader};
-use super::problem_response::{ProblemResponse, malformed};
-use super::reads::read;
+use super::problem_response::{Reply, malformed};
 use crate::config::ClientRole;
 
 /// The revision after which to list orders.
@@ -28,8 +26,7 @@ pub(super) struct RosterQuery {
 }
 
 /// Returns the length and hash of the roster chain that this coordinator follows. The data is about two seconds old.
-#[utoipa::path(get, path = "/v1/roster/head", tag = "registry",
-    responses((status = 200, body = RosterHead), (status = "default", body = Problem, content_type = "application/problem+json")))]
+#[utoipa::path(get, path = "/v1/roster/head", tag = "registry", responses((status = 200, body = RosterHead)))]
 pub(super) async fn roster_head(State(app): State<Arc<App>>, _: Caller<Anyone>) -> Json<RosterHead> {
     let chain = app.roster.chain();
     Json(RosterHead { revision: chain.cluster().revision(), chain: chain.hash() })
@@ -37,46 +34,39 @@ pub(super) async fn roster_head(State(app): State<Arc<App>>, _: Caller<Anyone>) 
 
 /// Returns the orders that changed the cluster after a revision, as agreed by f + 1 nodes.
 #[utoipa::path(get, path = "/v1/roster", tag = "registry", params(("after" = Option<u64>, Query)),
-    responses((status = 200, body = RosterAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = RosterAnswer)))]
 pub(super) async fn roster(
     State(app): State<Arc<App>>,
     caller: Caller<Anyone>,
-    query: Result<Query<RosterQuery>, QueryRejection>,
-) -> Result<Json<RosterAnswer>, ProblemResponse> {
-    let Query(RosterQuery { after }) = query.map_err(|error| malformed(error.body_text()))?;
+    Query(RosterQuery { after }): Query<RosterQuery>,
+) -> Reply<RosterAnswer> {
     let orders = if caller.client.role == ClientRole::Platform {
         app.roster.orders_after(after)
-    } else if let Some(View::RosterOrders(orders)) = read(&app, Read::RosterOrders { after }).await? {
-        orders
     } else {
-        Vec::new()
+        app.nodes.read(Read::RosterOrders { after }).await?.unwrap_or_default()
     };
     Ok(Json(RosterAnswer { orders }))
 }
 
 /// Returns the sites' consents to the replacements of stores after a revision.
 #[utoipa::path(get, path = "/v1/roster/consents", tag = "registry", params(("after" = Option<u64>, Query, description = "A revision: the number of orders since the genesis")),
-    responses((status = 200, body = RosterConsentsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = RosterConsentsAnswer)))]
 pub(super) async fn roster_consents(
     State(app): State<Arc<App>>,
     caller: Caller<Anyone>,
-    query: Result<Query<RosterQuery>, QueryRejection>,
-) -> Result<Json<RosterConsentsAnswer>, ProblemResponse> {
-    let Query(RosterQuery { after }) = query.map_err(|rejection| malformed(rejection.body_text()))?;
+    Query(RosterQuery { after }): Query<RosterQuery>,
+) -> Reply<RosterConsentsAnswer> {
     let page = if caller.client.role == ClientRole::Platform {
         app.roster.consents_after(after)
-    } else if let Some(View::RosterConsents(page)) = read(&app, Read::RosterConsents { after }).await? {
-        page
     } else {
-        Vec::new()
+        app.nodes.read(Read::RosterConsents { after }).await?.unwrap_or_default()
     };
     let next = page.last().filter(|_| page.len() == ROSTER_CONSENTS_PER_REPLY_MAX).map(|(revision, _)| *revision);
     Ok(Json(RosterConsentsAnswer { consents: page.into_iter().flat_map(|(_, consents)| consents).collect(), next }))
 }
 
 /// Returns the nodes' proofs of the finished recovery plans in the roster chain.
-#[utoipa::path(get, path = "/v1/roster/plans", tag = "registry",
-    responses((status = 200, body = PlansAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+#[utoipa::path(get, path = "/v1/roster/plans", tag = "registry", responses((status = 200, body = PlansAnswer)))]
 pub(super) async fn plans(State(app): State<Arc<App>>, _: Caller<Reader>) -> Json<PlansAnswer> {
     Json(PlansAnswer { proofs: app.nodes.plan_proofs().await })
 }
@@ -84,12 +74,12 @@ pub(super) async fn plans(State(app): State<Arc<App>>, _: Caller<Reader>) -> Jso
 /// Shows a finished recovery plan to every node, unless the roster chain has it. Each node verifies the plan, and stops for
 /// good if the plan has retired its store. This needs no leader.
 #[utoipa::path(post, path = "/v1/roster/plans", tag = "registry", request_body = FinishedPlan,
-    responses((status = 200, body = PlanShown), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = PlanShown)))]
 pub(super) async fn show_plan(
     State(app): State<Arc<App>>,
     caller: Caller<Reader>,
     body: UnreadBody,
-) -> Result<Json<PlanShown>, ProblemResponse> {
+) -> Reply<PlanShown> {
     let Received { value: plan, permits: _permits } = body.json::<FinishedPlan>(&app, &caller.client).await?;
     if plan.is_in(app.roster.chain().orders()) {
         return Ok(Json(PlanShown { has_plan: true, ..PlanShown::default() }));

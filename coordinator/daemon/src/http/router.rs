@@ -6,10 +6,11 @@ use axum::extract::{DefaultBodyLimit, State};
 use axum::{Json, Router, middleware};
 use tower_http::catch_panic::CatchPanicLayer;
 use utoipa::OpenApi;
+use utoipa::openapi::{Content, Ref, ResponseBuilder};
 use utoipa_axum::router::OpenApiRouter;
 use utoipa_axum::routes;
 use warifu_api::description::complete;
-use warifu_api::{Problem, ProblemCode, paths};
+use warifu_api::{PROBLEM_CONTENT_TYPE, Problem, ProblemCode, paths};
 use warifu_protocol::Fault;
 
 use super::app::App;
@@ -20,17 +21,19 @@ use super::{
 };
 
 #[derive(OpenApi)]
-#[openapi(info(
-    title = "Warifu coordinator",
-    description = "Threshold signatures for e-prescriptions. Every request needs the TLS client certificate of a configured \
+#[openapi(
+    components(schemas(Problem)),
+    info(
+        title = "Warifu coordinator",
+        description = "Threshold signatures for e-prescriptions. Every request needs the TLS client certificate of a configured \
          client."
-))]
+    )
+)]
 struct ApiDoc;
 
 /// The interface, with its own description at `/openapi.json`.
 pub(crate) fn router(app: Arc<App>) -> Router {
-    let (router, mut description) = described().split_for_parts();
-    complete(&mut description);
+    let (router, description) = described().split_for_parts();
     let description = Arc::new(description);
     router
         .route(
@@ -65,7 +68,7 @@ pub(crate) fn router(app: Arc<App>) -> Router {
 }
 
 fn described() -> OpenApiRouter<Arc<App>> {
-    OpenApiRouter::with_openapi(ApiDoc::openapi())
+    let mut router = OpenApiRouter::with_openapi(ApiDoc::openapi())
         .routes(routes!(sessions::open_session, sessions::open_sessions))
         .routes(routes!(sessions::open_sessions_by_card))
         .routes(routes!(sessions::read_session))
@@ -107,7 +110,21 @@ fn described() -> OpenApiRouter<Arc<App>> {
         .routes(routes!(reads::ceremony))
         .routes(routes!(audit::relay_audit_call))
         .routes(routes!(stops::stop))
-        .routes(routes!(status::status))
+        .routes(routes!(status::status));
+    add_problem_responses(router.get_openapi_mut());
+    complete(router.get_openapi_mut());
+    router
+}
+
+/// Every operation may fail with a problem document.
+fn add_problem_responses(description: &mut utoipa::openapi::OpenApi) {
+    let content = Content::new(Some(Ref::from_schema_name("Problem")));
+    let problem = ResponseBuilder::new().content(PROBLEM_CONTENT_TYPE, content).build();
+    for item in description.paths.paths.values_mut() {
+        for operation in [&mut item.get, &mut item.post].into_iter().flatten() {
+            operation.responses.responses.insert("default".to_owned(), problem.clone().into());
+        }
+    }
 }
 
 #[cfg(test)]
@@ -118,16 +135,14 @@ mod tests {
 
     #[test]
     fn the_openapi_file_is_current() {
-        let mut description = described().into_openapi();
-        complete(&mut description);
+        let description = described().into_openapi();
         expect_test::expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/../api/openapi/coordinator.json")]
             .assert_eq(&(description.to_pretty_json().expect("serializes") + "\n"));
     }
 
     #[test]
     fn every_answer_is_described() {
-        let mut description = described().into_openapi();
-        complete(&mut description);
+        let description = described().into_openapi();
         let description = serde_json::to_value(description).expect("serializes");
         let items = description["paths"].as_object().expect("paths").values();
         let operations: Vec<_> = items.flat_map(|item| item.as_object().expect("operations").values()).collect();

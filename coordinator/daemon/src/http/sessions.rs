@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use axum::Json;
-use axum::extract::rejection::QueryRejection;
 use axum::extract::{Path, Query, State};
 use http::StatusCode;
 use tokio::time::{Instant, sleep, timeout};
@@ -12,7 +11,7 @@ use warifu_api::{
 };
 use warifu_pki::enquiry;
 use warifu_protocol::request_id::RequestId;
-use warifu_protocol::wire::{Read, View};
+use warifu_protocol::wire::{Read, SessionView};
 use warifu_protocol::{
     CardClosing, Command, CredentialId, Fault, Name, Refusal, SessionClosing, SessionId, SessionOpening, SignedEnquiry,
     StopCommand,
@@ -22,8 +21,7 @@ use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Anyone, Caller, Platform};
 use super::clients::Client;
-use super::orders::parse_id;
-use super::problem_response::{ProblemResponse, malformed};
+use super::problem_response::{ProblemResponse, Reply, malformed};
 use super::stops;
 use super::trace::log_outcome;
 use crate::clock::wall_now;
@@ -33,7 +31,7 @@ use crate::limits::{PROPOSE_CALL_DEADLINE, PROPOSE_DEADLINE, PROPOSE_PAUSE};
 /// Opens a session at one of the client's facilities. Repeating the request while the session is open returns the same
 /// session.
 #[utoipa::path(post, path = "/v1/sessions", tag = "platform", request_body = SessionOpening,
-    responses((status = 201, body = SessionOpened), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 201, body = SessionOpened)))]
 pub(super) async fn open_session(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
@@ -101,13 +99,12 @@ fn sees_sessions_at(client: &Client, facility: &Name) -> bool {
 
 /// Lists the open sessions of a credential. A platform sees only those at its own facilities.
 #[utoipa::path(get, path = "/v1/sessions", tag = "platform", params(("credential" = CredentialId, Query)),
-    responses((status = 200, body = OpenSessionsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = OpenSessionsAnswer)))]
 pub(super) async fn open_sessions(
     State(app): State<Arc<App>>,
     caller: Caller<Anyone>,
-    query: Result<Query<OpenSessionsQuery>, QueryRejection>,
-) -> Result<Json<OpenSessionsAnswer>, ProblemResponse> {
-    let Query(OpenSessionsQuery { credential }) = query.map_err(|error| malformed(error.body_text()))?;
+    Query(OpenSessionsQuery { credential }): Query<OpenSessionsQuery>,
+) -> Reply<OpenSessionsAnswer> {
     let mut sessions = app.views.open_sessions(credential, wall_now()).await?;
     sessions.retain(|open| sees_sessions_at(&caller.client, &open.statement.facility));
     Ok(Json(OpenSessionsAnswer { sessions }))
@@ -116,12 +113,12 @@ pub(super) async fn open_sessions(
 /// Lists all open sessions of a holder, including those at other clients' facilities. The holder's card signs the
 /// enquiry.
 #[utoipa::path(post, path = "/v1/sessions/by-card", tag = "platform", request_body = SignedEnquiry,
-    responses((status = 200, body = OpenSessionsAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = OpenSessionsAnswer)))]
 pub(super) async fn open_sessions_by_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     body: UnreadBody,
-) -> Result<Json<OpenSessionsAnswer>, ProblemResponse> {
+) -> Reply<OpenSessionsAnswer> {
     let Received { value: signed, .. } = body.json::<SignedEnquiry>(&app, &caller.client).await?;
     let credential = app.views.credential(signed.enquiry.credential).await?;
     let (now, cluster) = (wall_now(), app.nodes.cluster());
@@ -131,13 +128,13 @@ pub(super) async fn open_sessions_by_card(
 
 /// Returns a session. A platform sees only those at its own facilities.
 #[utoipa::path(get, path = "/v1/sessions/{session}", tag = "platform", params(("session" = SessionId, Path)),
-    responses((status = 200, body = SessionAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = SessionAnswer)))]
 pub(super) async fn read_session(
     State(app): State<Arc<App>>,
     caller: Caller<Anyone>,
-    Path(session): Path<String>,
-) -> Result<Json<SessionAnswer>, ProblemResponse> {
-    let session = app.views.session(parse_id(&session)?, |facility| sees_sessions_at(&caller.client, facility)).await?;
+    Path(session): Path<SessionId>,
+) -> Reply<SessionAnswer> {
+    let session = app.views.session(session, |facility| sees_sessions_at(&caller.client, facility)).await?;
     Ok(Json(SessionAnswer { session }))
 }
 
@@ -150,14 +147,13 @@ fn check_same(path: SessionId, body: SessionId) -> Result<(), Problem> {
 /// Closes a session with a signature of its session key.
 #[utoipa::path(post, path = "/v1/sessions/{session}/close", tag = "platform", params(("session" = SessionId, Path)),
     request_body = SessionClosing,
-    responses((status = 200, body = OrderAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = OrderAnswer)))]
 pub(super) async fn close_session(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    Path(session): Path<String>,
+    Path(session): Path<SessionId>,
     body: UnreadBody,
-) -> Result<Json<OrderAnswer>, ProblemResponse> {
-    let session: SessionId = parse_id(&session)?;
+) -> Reply<OrderAnswer> {
     let Received { value: closing, .. } = body.json::<SessionClosing>(&app, &caller.client).await?;
     check_same(session, closing.session)?;
     app.views.statement(session, |facility| caller.client.has_facility(facility)).await?;
@@ -167,14 +163,13 @@ pub(super) async fn close_session(
 /// Closes a session at any facility, with a signature of the card that opened it.
 #[utoipa::path(post, path = "/v1/sessions/{session}/close-by-card", tag = "platform", params(("session" = SessionId, Path)),
     request_body = CardClosing,
-    responses((status = 200, body = OrderAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = OrderAnswer)))]
 pub(super) async fn close_session_by_card(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
-    Path(session): Path<String>,
+    Path(session): Path<SessionId>,
     body: UnreadBody,
-) -> Result<Json<OrderAnswer>, ProblemResponse> {
-    let session: SessionId = parse_id(&session)?;
+) -> Reply<OrderAnswer> {
     let Received { value: closing, .. } = body.json::<CardClosing>(&app, &caller.client).await?;
     check_same(session, closing.session)?;
     let closed = stops::carry_out(&app, StopCommand::CardClosing(closing)).await;
@@ -191,9 +186,7 @@ pub(super) async fn close_session_by_card(
 async fn is_open(app: &App, session: SessionId) -> Result<bool, Problem> {
     let until = Instant::now() + PROPOSE_CALL_DEADLINE;
     while Instant::now() < until {
-        let view =
-            app.nodes.read(&Read::Session(session)).await.map_err(|error| crate::signing::read_problem(&error))?;
-        if let Some(View::Session(view)) = view {
+        if let Some(view) = app.nodes.read::<Box<SessionView>>(Read::Session(session)).await? {
             return Ok(view.session == session && !view.closed);
         }
         sleep(PROPOSE_PAUSE).await;

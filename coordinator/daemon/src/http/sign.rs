@@ -16,18 +16,18 @@ use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Caller, Platform};
 use super::clients::Client;
-use super::problem_response::{ProblemResponse, malformed};
+use super::problem_response::{Reply, malformed};
 use super::trace::log_outcome;
 use crate::signing::sign_document;
 
 /// Signs documents. Each document succeeds or fails independently, and the results are in the order of the request.
 #[utoipa::path(post, path = "/v1/sign", tag = "platform", request_body = DocumentsToSign,
-    responses((status = 200, body = SignAnswerBody), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = SignAnswerBody)))]
 pub(super) async fn sign(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     body: UnreadBody,
-) -> Result<Json<SignAnswerBody>, ProblemResponse> {
+) -> Reply<SignAnswerBody> {
     let Received { value: DocumentsToSign { documents }, permits: of_body } = body.json(&app, &caller.client).await?;
     let count = documents.len();
     if count == 0 || count > DOCUMENTS_MAX {

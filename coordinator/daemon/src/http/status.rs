@@ -4,22 +4,17 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use warifu_api::{ConsentRuleAnswer, NodeReport, Problem, RsaKeysAtSites, StatusAnswer};
+use warifu_api::{ConsentRuleAnswer, NodeReport, RsaKeysAtSites, StatusAnswer};
 use warifu_protocol::health::RefreshProgress;
-use warifu_protocol::wire::{Read, View};
+use warifu_protocol::wire::Read;
 
 use super::app::App;
 use super::caller::{Anyone, Caller};
-use super::problem_response::ProblemResponse;
 use crate::readiness::Probe;
 
 /// Returns the cluster's status as this coordinator sees it. The data is about one second old.
-#[utoipa::path(get, path = "/v1/status", tag = "status",
-    responses((status = 200, body = StatusAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
-pub(super) async fn status(
-    State(app): State<Arc<App>>,
-    _: Caller<Anyone>,
-) -> Result<Json<StatusAnswer>, ProblemResponse> {
+#[utoipa::path(get, path = "/v1/status", tag = "status", responses((status = 200, body = StatusAnswer)))]
+pub(super) async fn status(State(app): State<Arc<App>>, _: Caller<Anyone>) -> Json<StatusAnswer> {
     let readiness = app.readiness();
     let facts = &app.nodes.facts;
     let now = app.nodes.clock.now();
@@ -49,7 +44,7 @@ pub(super) async fn status(
         });
     }
     let refreshes = members.iter().filter_map(|node| probes.get(node)?.report()?.health.refresh.as_ref());
-    Ok(Json(StatusAnswer {
+    Json(StatusAnswer {
         cluster: facts.cluster,
         coordinator: facts.coordinator.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -64,16 +59,11 @@ pub(super) async fn status(
         warnings: readiness.warnings,
         refresh: RefreshProgress::attested(refreshes, facts.liars).cloned(),
         nodes,
-    }))
+    })
 }
 
 /// Returns whether replacing a store needs the consent of t sites.
-#[utoipa::path(get, path = "/v1/consent-rule", tag = "status",
-    responses((status = 200, body = ConsentRuleAnswer), (status = "default", body = Problem, content_type = "application/problem+json")))]
+#[utoipa::path(get, path = "/v1/consent-rule", tag = "status", responses((status = 200, body = ConsentRuleAnswer)))]
 pub(super) async fn consent_rule(State(app): State<Arc<App>>, _: Caller<Anyone>) -> Json<ConsentRuleAnswer> {
-    let rule = match app.nodes.read(&Read::ConsentRule).await {
-        Ok(Some(View::ConsentRule(rule))) => Some(rule),
-        Ok(_) | Err(_) => None,
-    };
-    Json(ConsentRuleAnswer { rule })
+    Json(ConsentRuleAnswer { rule: app.nodes.read(Read::ConsentRule).await.ok().flatten() })
 }

@@ -10,20 +10,18 @@ use warifu_protocol::{Fault, Refusal, StopCommand, StopId, StopObject};
 
 use super::app::App;
 use super::caller::{Anyone, Caller};
-use super::orders::parse_id;
-use super::problem_response::ProblemResponse;
+use super::problem_response::Reply;
 use crate::config::ClientRole;
 
 /// Returns the progress of a stop. The coordinator asks the nodes again and sends the stop to those that have not
 /// received it.
 #[utoipa::path(get, path = "/v1/stops/{stop}", tag = "registry", params(("stop" = StopId, Path)),
-    responses((status = 200, body = StopAnswerBody), (status = "default", body = Problem, content_type = "application/problem+json")))]
+    responses((status = 200, body = StopAnswerBody)))]
 pub(super) async fn stop(
     State(app): State<Arc<App>>,
     caller: Caller<Anyone>,
-    Path(stop): Path<String>,
-) -> Result<Json<StopAnswerBody>, ProblemResponse> {
-    let id: StopId = parse_id(&stop)?;
+    Path(stop): Path<StopId>,
+) -> Reply<StopAnswerBody> {
     let unknown = || {
         Problem::of(
             404,
@@ -33,7 +31,7 @@ pub(super) async fn stop(
              session",
         )
     };
-    let report = app.stops.look(id).await.ok_or_else(unknown)?;
+    let report = app.stops.look(stop).await.ok_or_else(unknown)?;
     if caller.client.role == ClientRole::Platform {
         // A platform sees its own sessions only.
         let StopObject::Session(session) = report.object else { return Err(unknown().into()) };

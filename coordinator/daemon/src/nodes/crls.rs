@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tokio::time::{Instant, timeout};
-use warifu_protocol::wire::{Read, View};
+use warifu_protocol::wire::Read;
 
 use super::Nodes;
 use crate::limits::{CRLS_EVERY, CRLS_EVERY_STALE, CRLS_LOOKED_AT_EVERY};
@@ -21,7 +21,7 @@ pub(super) async fn keep_crls(nodes: Arc<Nodes>) {
             let pause = || if nodes.readiness(&Local::default()).lacks_crls { CRLS_EVERY_STALE } else { CRLS_EVERY };
             before != applied && (is_brought || at.elapsed() >= pause())
         });
-        if is_due && let Ok(Some(View::Crls(crls))) = nodes.read(&Read::Crls).await {
+        if is_due && let Ok(Some(crls)) = nodes.read(Read::Crls).await {
             *nodes.crls.lock() = Some(crls);
             last = Some((applied, Instant::now()));
             is_brought = false;

@@ -30,7 +30,7 @@ use super::rsa_keys::keep_rsa_keys;
 use super::rsa_turns::RsaTurns;
 use super::storage::keep_storage_faults;
 use crate::clock::Clock;
-use crate::limits::NODE_QUEUE_MAX;
+use crate::limits::{NODE_QUEUE_MAX, UPKEEP_CALL_DEADLINE};
 use crate::metrics::{Member, Metrics, OwnState};
 use crate::readiness::{Probe, Readiness};
 
@@ -226,6 +226,26 @@ impl Nodes {
         deadline: Duration,
     ) -> Result<OrderReply, CallFailure> {
         self.exchange(node, Role::Order, encode(call), deadline).await
+    }
+
+    /// As [`Self::ask`], for a call with one kind of reply, whose content is `T`. An error is the reason, for people.
+    pub(crate) async fn ask_for<T: TryFrom<OrderReply>>(
+        &self,
+        node: NodeId,
+        call: &OrderCall,
+        deadline: Duration,
+    ) -> Result<T, String> {
+        let reply = self.ask(node, call, deadline).await.map_err(|failure| failure.reason)?;
+        reply.try_into().map_err(|_| "it sent an unexpected response".to_owned())
+    }
+
+    /// As [`Self::ask_for`], for a call that the release before lacks. Such a node is not asked, because it would audit the
+    /// call as malformed.
+    pub(super) async fn ask_if_newest<T: TryFrom<OrderReply>>(&self, node: NodeId, call: OrderCall) -> Option<T> {
+        if !self.speaks_newest(node) {
+            return None;
+        }
+        self.ask_for(node, &call, UPKEEP_CALL_DEADLINE).await.ok()
     }
 
     pub(super) async fn exchange<R: DeserializeOwned>(

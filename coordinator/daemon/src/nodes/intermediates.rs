@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use moka::sync::Cache;
+use warifu_api::Problem;
 use warifu_pki::Certificate;
 use warifu_pki::path::names_issuer;
 use warifu_protocol::Blob;
-use warifu_protocol::wire::{Read, View};
+use warifu_protocol::wire::Read;
 
 use super::fleet::Nodes;
-use super::reads::ReadError;
 use crate::limits::{ISSUER_CACHE_ENTRIES, ISSUER_CACHE_LIFE};
 
 /// The roster's revision, and the name and key identifier of an issuer.
@@ -31,7 +31,7 @@ impl Intermediates {
     }
 
     /// Returns the certificates between this one and a pinned CA. There are none if its issuer is pinned or unknown.
-    pub(crate) async fn of(&self, der: &Blob) -> Result<Vec<Blob>, ReadError> {
+    pub(crate) async fn of(&self, der: &Blob) -> Result<Vec<Blob>, Problem> {
         let Ok(certificate) = Certificate::parse(der.as_slice()) else { return Ok(Vec::new()) };
         let cluster = self.nodes.cluster();
         let key_id = certificate.authority_key_id().map(<[u8]>::to_vec);
@@ -55,11 +55,8 @@ impl Intermediates {
         Ok(found)
     }
 
-    async fn read(&self, der: &Blob) -> Result<Vec<Blob>, ReadError> {
-        match self.nodes.read(&Read::Intermediates(der.clone())).await? {
-            Some(View::Intermediates(found)) => Ok(found),
-            Some(_) | None => Ok(Vec::new()),
-        }
+    async fn read(&self, der: &Blob) -> Result<Vec<Blob>, Problem> {
+        Ok(self.nodes.read(Read::Intermediates(der.clone())).await?.unwrap_or_default())
     }
 }
 

@@ -7,32 +7,24 @@ use futures::future::join_all;
 use tokio::time::sleep;
 use warifu_protocol::health::LogVersion;
 use warifu_protocol::versions::LOG_ENTRY_VERSION_SERVED;
-use warifu_protocol::wire::{OrderCall, OrderReply};
+use warifu_protocol::wire::OrderCall;
 use warifu_protocol::{NodeId, Threshold};
 
 use super::fleet::Nodes;
-use crate::limits::{LOG_VERSION_EVERY, UPKEEP_CALL_DEADLINE};
+use crate::limits::LOG_VERSION_EVERY;
 
 /// Asks until the log waits for nobody, which it then does for good.
 pub(super) async fn keep_log_version(nodes: Arc<Nodes>) {
     loop {
         sleep(LOG_VERSION_EVERY).await;
-        let answers = join_all(nodes.cluster().node_ids().into_iter().map(|node| ask(&nodes, node))).await;
+        let ask = |node| nodes.ask_if_newest::<LogVersion>(node, OrderCall::LogVersion);
+        let answers = join_all(nodes.cluster().node_ids().into_iter().map(ask)).await;
         let Some(log) = attested(answers.into_iter().flatten().collect(), nodes.facts.liars) else { continue };
         *nodes.log_warning.lock() = warning(&log, nodes.facts.threshold);
         if log.waits_for.is_empty() {
             return;
         }
     }
-}
-
-/// A node of the release before is not asked, because it would audit the call as malformed.
-async fn ask(nodes: &Nodes, node: NodeId) -> Option<LogVersion> {
-    if !nodes.speaks_newest(node) {
-        return None;
-    }
-    let reply = nodes.ask(node, &OrderCall::LogVersion, UPKEEP_CALL_DEADLINE).await;
-    if let Ok(OrderReply::LogVersion(log)) = reply { Some(log) } else { None }
 }
 
 /// Takes the most advanced answer after as many as may be lies.

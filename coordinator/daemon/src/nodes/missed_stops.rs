@@ -5,11 +5,10 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use tokio::time::sleep;
-use warifu_protocol::NodeId;
-use warifu_protocol::wire::{OrderCall, OrderReply};
+use warifu_protocol::wire::OrderCall;
 
 use super::fleet::Nodes;
-use crate::limits::{STATUS_EVERY, UPKEEP_CALL_DEADLINE};
+use crate::limits::STATUS_EVERY;
 
 /// Asks the other nodes while one is behind. A node that has not answered since this coordinator started may lack every
 /// stop.
@@ -26,19 +25,11 @@ pub(super) async fn keep_missed_stops(nodes: Arc<Nodes>) {
         nodes.missed_stops.lock().retain(|node, _| behind.contains(node));
         for node in behind {
             let after = applied.get(&node).copied().unwrap_or(0);
-            let counts = join_all(current.iter().map(|other| ask(&nodes, *other, after))).await;
+            let ask = |other| nodes.ask_if_newest::<u64>(other, OrderCall::StopsAfter(after));
+            let counts = join_all(current.iter().copied().map(ask)).await;
             // A lie can then add a row to the work list, but hide none.
             let most = counts.into_iter().flatten().max();
             nodes.missed_stops.lock().extend(most.map(|count| (node, count)));
         }
     }
-}
-
-/// A node of the release before is not asked, because it would audit the call as malformed.
-async fn ask(nodes: &Nodes, node: NodeId, after: u64) -> Option<u64> {
-    if !nodes.speaks_newest(node) {
-        return None;
-    }
-    let reply = nodes.ask(node, &OrderCall::StopsAfter(after), UPKEEP_CALL_DEADLINE).await;
-    if let Ok(OrderReply::StopsAfter(count)) = reply { Some(count) } else { None }
 }

@@ -32,6 +32,5 @@ pub(crate) use call::QuicNodes;
 pub use call::{CallFailure, CallNode};
 pub(crate) use fleet::Nodes;
 pub(crate) use intermediates::Intermediates;
-pub(crate) use reads::ReadError;
 pub(crate) use roster::Roster;
 pub(crate) use stops::Stops;

@@ -48,15 +48,10 @@ impl Nodes {
     /// Shows a plan to every node. Returns `None` if it does not fit into a frame.
     pub(crate) async fn show_plan(&self, plan: FinishedPlan) -> Option<PlanShown> {
         let call = &call_within(plan, Role::Order.frame_max())?;
-        let ask = |node| async move { (node, self.ask(node, call, CALL_DEADLINE).await) };
+        let ask = |node| async move { (node, self.ask_for::<Result<(), String>>(node, call, CALL_DEADLINE).await) };
         let mut shown = PlanShown::default();
         for (node, reply) in join_all(self.cluster().node_ids().into_iter().map(ask)).await {
-            let outcome = match reply {
-                Ok(OrderReply::PlanShown(outcome)) => outcome,
-                Ok(_) => Err("it sent an unexpected response".to_owned()),
-                Err(failure) => Err(failure.reason),
-            };
-            match outcome {
+            match reply.flatten() {
                 Ok(()) => shown.stopped.push(node),
                 Err(reason) => shown.failures.push(FactsFailure { node, reason }),
             }

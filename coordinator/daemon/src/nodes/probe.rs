@@ -7,7 +7,7 @@ use warifu_coordinator_core::NodeNote;
 use warifu_coordinator_core::readiness::{Meters, Probe};
 use warifu_protocol::NodeId;
 use warifu_protocol::health::{NodeHealth, clock_offset_millis};
-use warifu_protocol::wire::{NodeStatus, OrderCall, OrderReply};
+use warifu_protocol::wire::{NodeStatus, OrderCall};
 
 use super::fleet::Nodes;
 use crate::clock::{micros_since, wall_now};
@@ -47,15 +47,11 @@ pub(super) async fn keep_status(nodes: Arc<Nodes>, node: NodeId) {
 }
 
 async fn ask_health(nodes: &Nodes, node: NodeId) -> Result<NodeHealth, String> {
-    let health = match nodes.ask(node, &OrderCall::Health, UPKEEP_CALL_DEADLINE).await {
-        Ok(OrderReply::Health(health)) => *health,
-        Ok(_) => return Err("it sent an unexpected response to a status request".to_owned()),
-        Err(failure) => return Err(failure.reason),
-    };
+    let health: Box<NodeHealth> = nodes.ask_for(node, &OrderCall::Health, UPKEEP_CALL_DEADLINE).await?;
     if health.status.node != node || health.status.cluster != nodes.facts.cluster {
         return Err("it identifies itself as a different node, or as a node of a different cluster".to_owned());
     }
-    Ok(health)
+    Ok(*health)
 }
 
 fn log_change(node: NodeId, before: Option<&NodeStatus>, now: &Probe) {

@@ -130,22 +130,7 @@ fn verdict(node: NodeId, answer: Result<OrderReply, CallFailure>) -> Result<Entr
         Ok(OrderReply::Unknown { reason }) => {
             Err(NoVerdict { may_be_applied: true, reason: format!("node {node}: {reason}") })
         }
-        Ok(
-            OrderReply::View(_)
-            | OrderReply::Status(_)
-            | OrderReply::Health(_)
-            | OrderReply::Audit(_)
-            | OrderReply::Plans(_)
-            | OrderReply::PlanShown(_)
-            | OrderReply::LogVersion(_)
-            | OrderReply::StorageFaults(_)
-            | OrderReply::Clock(_)
-            | OrderReply::ServingCoordinators(_)
-            | OrderReply::StopsAfter(_)
-            | OrderReply::Stop(_)
-            | OrderReply::Receipts(_)
-            | OrderReply::ImportPacket(_),
-        ) => Err(NoVerdict {
+        Ok(_) => Err(NoVerdict {
             may_be_applied: false,
             reason: format!("node {node} sent an unexpected response to a proposal"),
         }),

@@ -1,16 +1,16 @@
 //! Reads of applied state. A single node is not trusted, so a result counts only when f + 1 nodes agree on it.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
-use warifu_protocol::DealingKeyView;
 
 use futures::StreamExt;
 use futures::future::try_join_all;
 use futures::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep, timeout_at};
+use warifu_api::{Problem, ProblemCode};
 use warifu_protocol::directory::{DirectoryAnswer, HolderRow};
 use warifu_protocol::limits::STATEMENT_AGE_MILLIS_MAX;
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
+use warifu_protocol::{DealingKeyView, Fault};
 
 use super::fleet::{Nodes, encode};
 use crate::clock::wall_now;
@@ -19,25 +19,27 @@ use crate::limits::{
     READ_TRANSFER_DEADLINE,
 };
 
-/// A failed read.
+/// Too few nodes answered, or too few of those that did agree.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum ReadError {
-    /// Too few nodes answered, or too few of those that did agree.
-    #[error(
-        "{answered} nodes responded and {agreeing} of them agree, but {needed} must agree{}; try again, and contact \
-         the nodes' operators if this persists",
-        failure.as_deref().map(|failure| format!(" ({failure})")).unwrap_or_default()
-    )]
-    NoAgreement {
-        /// Size of the largest group.
-        agreeing: usize,
-        /// Answers.
-        answered: usize,
-        /// f+1.
-        needed: usize,
-        /// The error of one of the nodes that did not respond.
-        failure: Option<String>,
-    },
+#[error(
+    "{answered} nodes responded and {agreeing} of them agree, but {needed} must agree{}; try again, and contact the \
+     nodes' operators if this persists",
+    failure.as_deref().map(|failure| format!(" ({failure})")).unwrap_or_default()
+)]
+struct NoAgreement {
+    /// Size of the largest group.
+    agreeing: usize,
+    answered: usize,
+    /// f + 1.
+    needed: usize,
+    /// The error of one of the nodes that did not respond.
+    failure: Option<String>,
+}
+
+impl From<NoAgreement> for Problem {
+    fn from(error: NoAgreement) -> Self {
+        Self::of(503, ProblemCode::NodesDisagree, Fault::Cluster, error.to_string()).retry_after(1)
+    }
 }
 
 /// One round of answers.
@@ -52,21 +54,24 @@ struct Round {
 impl Nodes {
     /// Reads until f+1 nodes agree and no other node says anything else, or for a short while: then the newest that f+1
     /// agree on counts. An entry that was applied before this call is so seen as soon as f+1 nodes have applied it.
-    pub(crate) async fn read(self: &Arc<Self>, read: &Read) -> Result<Option<View>, ReadError> {
-        self.read_until(read, |round| round.groups.len() == 1).await
+    ///
+    /// `T` is the content of the [`View`] that answers this read. The result is `None` if there is no such object.
+    pub(crate) async fn read<T: TryFrom<View>>(&self, read: Read) -> Result<Option<T>, Problem> {
+        self.read_until(&read, |round| round.groups.len() == 1).await
     }
 
     /// Reads without waiting for the nodes to agree if f + 1 do, for a caller that polls an object which keeps changing.
-    pub(crate) async fn read_changing(self: &Arc<Self>, read: &Read) -> Result<Option<View>, ReadError> {
+    pub(crate) async fn read_changing<T: TryFrom<View>>(&self, read: Read) -> Result<Option<T>, Problem> {
         let needed = self.facts.honest_quorum();
-        self.read_until(read, |round| round.groups.values().any(|(view, size)| view.is_some() && *size >= needed)).await
+        let is_agreed = |round: &Round| round.groups.values().any(|(view, size)| view.is_some() && *size >= needed);
+        self.read_until(&read, is_agreed).await
     }
 
-    async fn read_until(
-        self: &Arc<Self>,
+    async fn read_until<T: TryFrom<View>>(
+        &self,
         read: &Read,
         is_settled: impl Fn(&Round) -> bool,
-    ) -> Result<Option<View>, ReadError> {
+    ) -> Result<Option<T>, Problem> {
         let begun = Instant::now();
         loop {
             let mut round = self.read_round(read).await;
@@ -76,7 +81,7 @@ impl Nodes {
             let agreed = round.agreed(self.facts.honest_quorum());
             let awaits_them = some_lag && agreed.is_err() && begun.elapsed() < NEW_SESSION_SETTLE;
             if is_over && !awaits_them {
-                return agreed;
+                return Ok(agreed?.and_then(|view| view.try_into().ok()));
             }
             sleep(READ_SETTLE_PAUSE).await;
         }
@@ -94,16 +99,12 @@ impl Nodes {
         }
     }
 
-    async fn read_round(self: &Arc<Self>, read: &Read) -> Round {
+    async fn read_round(&self, read: &Read) -> Round {
         let order = self.fleet.lock().by_health(self.clock.now());
         let majority = order.len() / 2 + 1;
-        let mut asked: FuturesUnordered<_> = order
-            .into_iter()
-            .map(|node| {
-                let (nodes, call) = (Arc::clone(self), OrderCall::Read(read.clone()));
-                async move { nodes.ask(node, &call, READ_CALL_DEADLINE).await }
-            })
-            .collect();
+        let call = OrderCall::Read(read.clone());
+        let mut asked =
+            FuturesUnordered::from_iter(order.into_iter().map(|node| self.ask(node, &call, READ_CALL_DEADLINE)));
         let mut round = Round { groups: BTreeMap::new(), answered: 0, failure: None };
         let started = Instant::now();
         let mut until = started + READ_TRANSFER_DEADLINE;
@@ -142,7 +143,7 @@ impl Round {
         })
     }
 
-    fn agreed(self, needed: usize) -> Result<Option<View>, ReadError> {
+    fn agreed(self, needed: usize) -> Result<Option<View>, NoAgreement> {
         let agreeing = self.groups.values().map(|(_, size)| *size).max().unwrap_or(0);
         let newest = self
             .groups
@@ -151,7 +152,7 @@ impl Round {
             .max_by_key(|(view, size)| (newness(view.as_ref()), *size));
         match newest {
             Some((view, _)) => Ok(view),
-            None => Err(ReadError::NoAgreement { agreeing, answered: self.answered, needed, failure: self.failure }),
+            None => Err(NoAgreement { agreeing, answered: self.answered, needed, failure: self.failure }),
         }
     }
 }
@@ -241,13 +242,13 @@ mod tests {
             (vec![None, None, None, Some(2), Some(2)], 2, Ok(version(2))),
             (vec![None, None, Some(7)], 2, Ok(None)),
             (vec![Some(3)], 1, Ok(version(3))),
-            (vec![Some(3)], 2, Err(ReadError::NoAgreement { agreeing: 1, answered: 1, needed: 2, failure: None })),
+            (vec![Some(3)], 2, Err(NoAgreement { agreeing: 1, answered: 1, needed: 2, failure: None })),
             (
                 vec![Some(1), Some(2), Some(3)],
                 2,
-                Err(ReadError::NoAgreement { agreeing: 1, answered: 3, needed: 2, failure: None }),
+                Err(NoAgreement { agreeing: 1, answered: 3, needed: 2, failure: None }),
             ),
-            (vec![], 1, Err(ReadError::NoAgreement { agreeing: 0, answered: 0, needed: 1, failure: None })),
+            (vec![], 1, Err(NoAgreement { agreeing: 0, answered: 0, needed: 1, failure: None })),
         ];
         for (answers, needed, expected) in table {
             assert_eq!(round(&answers).agreed(needed), expected, "{answers:?}");

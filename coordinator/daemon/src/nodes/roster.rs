@@ -6,7 +6,7 @@ use parking_lot::RwLock;
 use tokio::time::{Instant, sleep};
 use warifu_api::limits::ROSTER_ORDERS_MAX;
 use warifu_protocol::limits::{ROSTER_CONSENTS_PER_REPLY_MAX, ROSTER_ORDERS_PER_REPLY_MAX};
-use warifu_protocol::wire::{Read, View};
+use warifu_protocol::wire::Read;
 use warifu_protocol::{Consent, Genesis, NodeSigned, Order, RosterChain};
 
 use super::fleet::Nodes;
@@ -85,8 +85,8 @@ async fn read_orders(nodes: &Arc<Nodes>, known: usize) -> Vec<Order> {
     let mut orders = Vec::new();
     while orders.len() < ROSTER_ORDERS_MAX {
         let read = Read::RosterOrders { after: (known + orders.len()) as u64 };
-        match nodes.read(&read).await {
-            Ok(Some(View::RosterOrders(page))) if !page.is_empty() => orders.extend(page),
+        match nodes.read::<Vec<Order>>(read).await {
+            Ok(Some(page)) if !page.is_empty() => orders.extend(page),
             _ => break,
         }
     }
@@ -98,7 +98,7 @@ async fn read_consents(nodes: &Arc<Nodes>) -> Vec<NodeSigned<Consent>> {
     let mut consents = Vec::new();
     let mut after = 0;
     for _ in 0..ROSTER_ORDERS_MAX.div_ceil(ROSTER_CONSENTS_PER_REPLY_MAX) {
-        let Ok(Some(View::RosterConsents(page))) = nodes.read(&Read::RosterConsents { after }).await else { break };
+        let Ok(Some(page)) = nodes.read::<Vec<(u64, Vec<_>)>>(Read::RosterConsents { after }).await else { break };
         let next = page.get(ROSTER_CONSENTS_PER_REPLY_MAX - 1).map(|(revision, _)| *revision);
         consents.extend(page.into_iter().flat_map(|(_, consents)| consents));
         let Some(next) = next else { break };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use tokio::time::sleep;
-use warifu_protocol::wire::{Read, View};
+use warifu_protocol::wire::Read;
 
 use super::fleet::Nodes;
 use crate::limits::RSA_KEYS_EVERY;
@@ -11,7 +11,7 @@ use crate::limits::RSA_KEYS_EVERY;
 pub(super) async fn keep_rsa_keys(nodes: Arc<Nodes>) {
     loop {
         // Nodes that count at this moment may disagree.
-        if let Ok(Some(View::RsaKeys(keys))) = nodes.read(&Read::RsaKeys).await {
+        if let Ok(Some(keys)) = nodes.read(Read::RsaKeys).await {
             *nodes.rsa_keys.lock() = Some(keys);
         }
         sleep(RSA_KEYS_EVERY).await;

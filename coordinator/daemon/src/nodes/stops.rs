@@ -89,14 +89,9 @@ impl Stops {
     /// Asks all nodes what they keep of a stop, brings it to those that have not heard of it, and says how far it is.
     /// `None` when no node knows of it.
     pub(crate) async fn look(&self, id: StopId) -> Option<StopReport> {
-        let order = self.nodes.cluster().node_ids();
-        let mut asked: FuturesUnordered<_> = order
-            .into_iter()
-            .map(|node| {
-                let nodes = Arc::clone(&self.nodes);
-                async move { (node, nodes.ask(node, &OrderCall::Receipts(id), RECEIPTS_CALL_DEADLINE).await) }
-            })
-            .collect();
+        let ask =
+            |node| async move { (node, self.nodes.ask(node, &OrderCall::Receipts(id), RECEIPTS_CALL_DEADLINE).await) };
+        let mut asked = FuturesUnordered::from_iter(self.nodes.cluster().node_ids().into_iter().map(ask));
         while let Some((node, reply)) = asked.next().await {
             let Ok(OrderReply::Receipts(Some(kept))) = reply else { continue };
             // The id is the hash of what the authors signed, so that no node can put another stop in its place.
@@ -181,22 +176,13 @@ async fn round(nodes: &Arc<Nodes>, pursuit: &Arc<TrackedStop>) {
         let progress = pursuit.progress.lock();
         (progress.stop().clone(), progress.missing())
     };
-    let call = OrderCall::Stop(Box::new(stop));
-    let mut asked: FuturesUnordered<_> = missing
-        .into_iter()
-        .map(|(node, _): (NodeId, String)| {
-            let (nodes, call) = (Arc::clone(nodes), call.clone());
-            async move { (node, nodes.ask(node, &call, STOP_CALL_DEADLINE).await) }
-        })
-        .collect();
+    let call = &OrderCall::Stop(Box::new(stop));
+    let ask = |(node, _)| async move { (node, nodes.ask_for(node, call, STOP_CALL_DEADLINE).await) };
+    let mut asked = FuturesUnordered::from_iter(missing.into_iter().map(ask));
     while let Some((node, reply)) = asked.next().await {
-        {
-            let mut progress = pursuit.progress.lock();
-            match reply {
-                Ok(OrderReply::Stop(answer)) => progress.answered(wall_now(), node, answer),
-                Ok(_) => progress.failed(node, "it sent an unexpected response to the stop".to_owned()),
-                Err(failure) => progress.failed(node, failure.reason),
-            }
+        match reply {
+            Ok(answer) => pursuit.progress.lock().answered(wall_now(), node, answer),
+            Err(reason) => pursuit.progress.lock().failed(node, reason),
         }
         pursuit.changed.send_replace(());
     }

@@ -7,5 +7,5 @@ mod views;
 
 pub(crate) use documents::{csr, next_csr, sign_document};
 pub(crate) use gather::gather;
-pub(crate) use problems::{read_problem, sign_problem};
+pub(crate) use problems::sign_problem;
 pub(crate) use views::Views;

@@ -2,11 +2,9 @@
 
 use warifu_api::{Problem, ProblemCode};
 use warifu_coordinator_core::{JobError, SignFailure};
-use warifu_protocol::Fault;
-
-use crate::nodes::ReadError;
 use warifu_document::DocumentError;
 use warifu_document::signature::PrescriptionProblem;
+use warifu_protocol::Fault;
 
 /// Callers may try again after this; the coordinator has tried for its whole deadline by then.
 const RETRY_AFTER_SECONDS: u32 = 1;
@@ -21,10 +19,6 @@ pub(crate) fn sign_problem(failure: &SignFailure) -> Problem {
                 .retry_after(RETRY_AFTER_SECONDS)
         }
     }
-}
-
-pub(crate) fn read_problem(error: &ReadError) -> Problem {
-    Problem::of(503, ProblemCode::NodesDisagree, Fault::Cluster, error.to_string()).retry_after(RETRY_AFTER_SECONDS)
 }
 
 pub(super) fn document_problem(error: &DocumentError) -> Problem {

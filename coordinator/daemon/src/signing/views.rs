@@ -15,7 +15,6 @@ use warifu_protocol::{
     SubjectFields, UnixMillis,
 };
 
-use super::problems::read_problem;
 use crate::limits::{CACHE_LIFE, CREDENTIAL_CACHE_ENTRIES, HOLDERS_LOOK_PAUSE, SESSION_CACHE_ENTRIES};
 use crate::nodes::{Intermediates, Nodes};
 
@@ -61,7 +60,7 @@ impl Views {
 
     /// See [`Intermediates::of`].
     pub(crate) async fn intermediates(&self, certificate: &Blob) -> Result<Vec<Blob>, Problem> {
-        self.intermediates.of(certificate).await.map_err(|error| read_problem(&error))
+        self.intermediates.of(certificate).await
     }
 
     /// Fills both caches for a session with one read. If that fails, they are filled from all nodes when they are used.
@@ -100,10 +99,9 @@ impl Views {
         facility: impl Fn(&Name) -> bool,
     ) -> Result<SessionView, Problem> {
         let unknown = || Problem::from(&Refusal::SessionUnknown);
-        let view = match self.nodes.read(&Read::Session(session)).await.map_err(|error| read_problem(&error))? {
-            Some(View::Session(view)) if view.session == session && view.statement.session() == session => *view,
-            Some(_) | None => return Err(unknown()),
-        };
+        let view = self.nodes.read::<Box<SessionView>>(Read::Session(session)).await?;
+        let view =
+            *view.filter(|view| view.session == session && view.statement.session() == session).ok_or_else(unknown)?;
         self.sessions.insert(session, Arc::new(view.statement.clone()));
         if facility(&view.statement.facility) { Ok(view) } else { Err(unknown()) }
     }
@@ -114,11 +112,8 @@ impl Views {
         credential: CredentialId,
         now: UnixMillis,
     ) -> Result<Vec<OpenSession>, Problem> {
-        let read = Read::OpenSessions(credential);
-        let Some(View::OpenSessions(mut open)) = self.nodes.read(&read).await.map_err(|error| read_problem(&error))?
-        else {
-            return Err(Problem::from(&Refusal::CredentialUnknown { credential }));
-        };
+        let open = self.nodes.read::<Vec<OpenSession>>(Read::OpenSessions(credential)).await?;
+        let mut open = open.ok_or_else(|| Problem::from(&Refusal::CredentialUnknown { credential }))?;
         open.retain(|open| open.statement.credential == credential && open.statement.not_after > now);
         open.sort_by_key(|open| (open.statement.not_before, open.session));
         Ok(open)
@@ -131,8 +126,8 @@ impl Views {
 
     /// A credential as the nodes know it now.
     pub(crate) async fn credential(&self, credential: CredentialId) -> Result<CredentialView, Problem> {
-        match self.nodes.read(&Read::Credential(credential)).await.map_err(|error| read_problem(&error))? {
-            Some(View::Credential(view)) if view.credential == credential => Ok(*view),
+        match self.nodes.read::<Box<CredentialView>>(Read::Credential(credential)).await? {
+            Some(view) if view.credential == credential => Ok(*view),
             Some(_) | None => Err(Problem::from(&Refusal::CredentialUnknown { credential })),
         }
     }
@@ -173,8 +168,7 @@ impl Views {
 
     /// Reads a credential's next key, which is never cached.
     pub(crate) async fn next_key(&self, credential: CredentialId) -> Result<(KeyHandle, SigningView), Problem> {
-        let found = self.nodes.read(&Read::NextKey(credential)).await.map_err(|error| read_problem(&error))?;
-        let Some(View::Credential(view)) = found else {
+        let Some(view) = self.nodes.read::<Box<CredentialView>>(Read::NextKey(credential)).await? else {
             let state = self.credential(credential).await?.state.to_string();
             return Err(Problem::from(&Refusal::CredentialState { state, needs: "a next key".to_owned() }));
         };

@@ -10,6 +10,7 @@ mod keys;
 mod queries;
 mod rows;
 mod slots;
+mod views;
 
 pub use changes::changed_credentials;
 pub use facts::{answer_all, due_page};
@@ -17,4 +18,5 @@ pub use index::HolderIndex;
 pub use keys::{key_histories, keys_of_credentials, known_key};
 pub use queries::{answer, needs_index};
 pub use rows::next_key_view;
+pub use views::view;
 pub use warifu_pki::folding::{bare_number, fold, fold_romaji, has_words};

@@ -1,5 +1,6 @@
 //! Frames that change or read the replicated state.
 
+use derive_more::TryInto;
 use serde::{Deserialize, Serialize};
 
 use super::views::{
@@ -161,7 +162,7 @@ pub enum ObjectRef {
 }
 
 /// Reply to [`OrderCall`].
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, TryInto)]
 pub enum OrderReply {
     /// The command is in the log and was applied with this verdict.
     Verdict(EntryVerdict),
@@ -281,7 +282,7 @@ pub struct CrlsTaken {
 }
 
 /// A view of one object.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, TryInto)]
 pub enum View {
     /// A credential.
     Credential(Box<CredentialView>),

@@ -24,10 +24,7 @@ pub async fn find(
     after: Option<Blob>,
     limit: u16,
 ) -> Result<HolderPage, DirectoryError> {
-    match ask(client, &DirectoryQuery::Search { search: search.clone(), after, limit }).await? {
-        DirectoryAnswer::Holders(page) => Ok(page),
-        _ => Err(DirectoryError::Unexpected),
-    }
+    ask(client, &DirectoryQuery::Search { search: search.clone(), after, limit }).await
 }
 
 /// Returns the first `limit` matches of a search, from as many pages as that takes.
@@ -53,10 +50,7 @@ pub async fn find_keys(
     after: Option<Blob>,
     limit: u16,
 ) -> Result<KeysPage, DirectoryError> {
-    match ask(client, &DirectoryQuery::Keys { search: search.clone(), filter: filter.clone(), after, limit }).await? {
-        DirectoryAnswer::Keys(page) => Ok(page),
-        _ => Err(DirectoryError::Unexpected),
-    }
+    ask(client, &DirectoryQuery::Keys { search: search.clone(), filter: filter.clone(), after, limit }).await
 }
 
 /// As [`find_all`], with conditions on the keys.
@@ -81,21 +75,18 @@ pub async fn find_all_keys(
 
 /// Returns the numbers of keys. It asks only once, because a status must not wait for nodes that are down.
 pub async fn key_counts(client: &ApiClient) -> Result<KeyCounts, DirectoryError> {
-    match client.directory(&DirectoryQuery::KeyCounts).await? {
-        DirectoryAnswer::KeyCounts(counts) => Ok(counts),
-        DirectoryAnswer::Indexing => Err(DirectoryError::Indexing),
-        _ => Err(DirectoryError::Unexpected),
-    }
+    content(client.directory(&DirectoryQuery::KeyCounts).await?)
 }
 
 /// Returns the credentials of each key, in the order of the keys.
 pub async fn look_up(client: &ApiClient, keys: &[Lookup]) -> Result<Vec<Vec<HolderRow>>, DirectoryError> {
     let mut all = Vec::with_capacity(keys.len());
     for part in keys.chunks(LOOKUP_KEYS_MAX) {
-        match ask(client, &DirectoryQuery::LookUp(part.to_vec())).await? {
-            DirectoryAnswer::Found(found) if answers(part, &found) => all.extend(found),
-            _ => return Err(DirectoryError::Unexpected),
+        let found: Vec<Vec<HolderRow>> = ask(client, &DirectoryQuery::LookUp(part.to_vec())).await?;
+        if !answers(part, &found) {
+            return Err(DirectoryError::Unexpected);
         }
+        all.extend(found);
     }
     Ok(all)
 }
@@ -134,26 +125,17 @@ fn answers(keys: &[Lookup], found: &[Vec<HolderRow>]) -> bool {
 /// One of the directory's lists, to be read whole or in parts.
 pub struct Listing<T> {
     query: Box<dyn Fn(Option<Blob>) -> DirectoryQuery + Send + Sync>,
-    page: fn(DirectoryAnswer) -> Page<T>,
+    page: fn(DirectoryAnswer) -> Result<Page<T>, DirectoryError>,
     order: fn(&T, &T) -> Ordering,
 }
 
 impl<T> Listing<T> {
-    /// A list that `query` reads from a position on. `page` takes the rows and the next position out of an answer.
-    #[must_use]
-    pub fn new(
-        query: fn(Option<Blob>) -> DirectoryQuery,
-        page: fn(DirectoryAnswer) -> Page<T>,
-        order: fn(&T, &T) -> Ordering,
-    ) -> Self {
-        Self { query: Box::new(query), page, order }
-    }
-
     /// Returns all rows, sorted.
     pub async fn all(&self, client: &ApiClient) -> Result<Vec<T>, DirectoryError> {
-        let mut rows = list(client, &self.query, self.page).await?;
-        rows.sort_by(self.order);
-        Ok(rows)
+        match self.part(client, None, |_| true, usize::MAX, PAGES_MAX).await? {
+            (rows, None) => Ok(rows),
+            (_, Some(_)) => Err(DirectoryError::Unexpected),
+        }
     }
 
     /// Reads from `after` on, until it has `enough` wanted rows or has read `pages_max` pages. Returns these rows, sorted
@@ -168,8 +150,8 @@ impl<T> Listing<T> {
     ) -> Result<(Vec<T>, Option<Blob>), DirectoryError> {
         let mut found = Vec::new();
         for _ in 0..pages_max.min(PAGES_MAX) {
-            let (rows, next) =
-                (self.page)(ask(client, &(self.query)(after)).await?).ok_or(DirectoryError::Unexpected)?;
+            let query = (self.query)(after);
+            let (rows, next) = (self.page)(patiently(|| client.directory(&query)).await?)?;
             found.extend(rows.into_iter().filter(&is_wanted));
             after = next;
             if after.is_none() || found.len() >= enough {
@@ -188,9 +170,7 @@ impl Listing<SessionRow> {
         let (facility, at) = (facility.cloned(), now());
         Self {
             query: Box::new(move |after| DirectoryQuery::Sessions { facility: facility.clone(), at, after }),
-            page: |answer| {
-                if let DirectoryAnswer::Sessions { rows, next } = answer { Some((rows, next)) } else { None }
-            },
+            page: content,
             order: |one, other| (&one.person.holder, one.not_before).cmp(&(&other.person.holder, other.not_before)),
         }
     }
@@ -202,7 +182,7 @@ impl Listing<FacilityRow> {
     pub fn facilities() -> Self {
         Self {
             query: Box::new(|after| DirectoryQuery::Facilities { after }),
-            page: facility_rows,
+            page: content,
             order: |_, _| Ordering::Equal,
         }
     }
@@ -215,7 +195,7 @@ impl Listing<TerminalRow> {
         let facility = facility.cloned();
         Self {
             query: Box::new(move |after| DirectoryQuery::Terminals { facility: facility.clone(), after }),
-            page: terminal_rows,
+            page: content,
             order: |one, other| (&one.facility, &one.name).cmp(&(&other.facility, &other.name)),
         }
     }
@@ -227,9 +207,7 @@ impl Listing<PendingRow> {
     pub fn pending_bindings() -> Self {
         Self {
             query: Box::new(|after| DirectoryQuery::PendingBindings { after }),
-            page: |answer| {
-                if let DirectoryAnswer::PendingBindings { rows, next } = answer { Some((rows, next)) } else { None }
-            },
+            page: content,
             order: |_, _| Ordering::Equal,
         }
     }
@@ -241,9 +219,7 @@ impl Listing<CardRow> {
     pub fn ending_cards(before: UnixMillis) -> Self {
         Self {
             query: Box::new(move |after| DirectoryQuery::EndingCards { before, after }),
-            page: |answer| {
-                if let DirectoryAnswer::EndingCards { rows, next } = answer { Some((rows, next)) } else { None }
-            },
+            page: content,
             order: |one, other| {
                 let key = |CardRow { status, .. }: &CardRow| (!status.is_revoked, status.ends.is_none(), status.ends);
                 key(one).cmp(&key(other))
@@ -295,38 +271,18 @@ pub async fn ending_cards(client: &ApiClient, before: UnixMillis) -> Result<Vec<
     Listing::ending_cards(before).all(client).await
 }
 
-/// The rows of a page and the position after it, or `None` for an answer of another kind.
-type Page<T> = Option<(Vec<T>, Option<Blob>)>;
+/// The rows of a page, and the position after it.
+type Page<T> = (Vec<T>, Option<Blob>);
 
-fn facility_rows(answer: DirectoryAnswer) -> Page<FacilityRow> {
-    if let DirectoryAnswer::Facilities { rows, next } = answer { Some((rows, next)) } else { None }
+/// `T` is the content of the [`DirectoryAnswer`] to this query.
+async fn ask<T: TryFrom<DirectoryAnswer>>(client: &ApiClient, query: &DirectoryQuery) -> Result<T, DirectoryError> {
+    content(patiently(|| client.directory(query)).await?)
 }
 
-fn terminal_rows(answer: DirectoryAnswer) -> Page<TerminalRow> {
-    if let DirectoryAnswer::Terminals { rows, next } = answer { Some((rows, next)) } else { None }
-}
-
-async fn list<T>(
-    client: &ApiClient,
-    query: impl Fn(Option<Blob>) -> DirectoryQuery,
-    page: fn(DirectoryAnswer) -> Page<T>,
-) -> Result<Vec<T>, DirectoryError> {
-    let (mut all, mut after) = (Vec::new(), None);
-    for _ in 0..PAGES_MAX {
-        let (rows, next) = page(ask(client, &query(after)).await?).ok_or(DirectoryError::Unexpected)?;
-        all.extend(rows);
-        if next.is_none() {
-            return Ok(all);
-        }
-        after = next;
-    }
-    Err(DirectoryError::Unexpected)
-}
-
-async fn ask(client: &ApiClient, query: &DirectoryQuery) -> Result<DirectoryAnswer, DirectoryError> {
-    match patiently(|| client.directory(query)).await {
-        Ok(DirectoryAnswer::Indexing) => Err(DirectoryError::Indexing),
-        answer => Ok(answer?),
+fn content<T: TryFrom<DirectoryAnswer>>(answer: DirectoryAnswer) -> Result<T, DirectoryError> {
+    match answer {
+        DirectoryAnswer::Indexing => Err(DirectoryError::Indexing),
+        answer => answer.try_into().map_err(|_| DirectoryError::Unexpected),
     }
 }
 

@@ -174,18 +174,12 @@ impl Sites {
 
     /// Returns whether the cluster could be recovered. It is unknown unless t nodes sign the same answer in time.
     pub async fn recovery_status(&self) -> RecoveryStatus {
-        match self.ask_briefly(&[Question::RecoveryStatus]).await.pop() {
-            Some(Answer::RecoveryStatus(light)) => light,
-            _ => RecoveryStatus::default(),
-        }
+        self.ask_briefly(Question::RecoveryStatus).await.unwrap_or_default()
     }
 
     /// Returns the keys that wait for a new approval, if t nodes sign in time that their queue lasts.
     pub async fn waiting_keys(&self) -> Option<WaitingKeys> {
-        match self.ask_briefly(&[Question::WaitingKeys]).await.pop() {
-            Some(Answer::WaitingKeys(keys)) => keys,
-            _ => None,
-        }
+        self.ask_briefly::<Option<WaitingKeys>>(Question::WaitingKeys).await?
     }
 
     /// Returns those of the orders that t nodes show as written by the sites, for such keys.
@@ -196,14 +190,15 @@ impl Sites {
         shown.map(|(order, _)| *order).collect()
     }
 
-    /// Asks once. Any failure gives no answers.
-    pub(crate) async fn ask_briefly(&self, questions: &[Question]) -> Vec<Answer> {
+    /// Asks once. Any failure gives no answer.
+    pub(crate) async fn ask_briefly<T: TryFrom<Answer>>(&self, question: Question) -> Option<T> {
+        let questions = &[question];
         let ask = async {
             self.recall_chain().ok()?;
             let trust = self.trust()?;
             from_any(&self.client, |one| self.ask_one(one, &trust, questions)).await.ok()
         };
-        tokio::time::timeout(BRIEF_DEADLINE, Box::pin(ask)).await.ok().flatten().unwrap_or_default()
+        tokio::time::timeout(BRIEF_DEADLINE, Box::pin(ask)).await.ok()??.pop()?.try_into().ok()
     }
 
     /// Returns the answer that t nodes have signed for each question.
