@@ -30,7 +30,7 @@ pub(crate) fn prepare(
     }
     let signed = SignedRequest::sign_all(requests, sign)?;
     Ok(SignBody {
-        documents: texts.into_iter().zip(signed).map(|(xml, request)| SignDocument { xml, request }).collect(),
+        documents: texts.into_iter().zip(signed).map(|(xml, request)| SignDocument::new(xml, request)).collect(),
     })
 }
 

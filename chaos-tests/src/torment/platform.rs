@@ -76,7 +76,7 @@ impl Platform {
         batch: &[Prepared],
         anchors: &[TrustAnchor],
     ) -> Result<Vec<String>, ApiError> {
-        let document = |one: &Prepared| SignDocument { xml: one.xml.clone(), request: one.request.clone() };
+        let document = |one: &Prepared| SignDocument::new(one.xml.clone(), one.request.clone());
         let SignAnswerBody { results, intermediates } =
             self.client(place).sign(&SignBody { documents: batch.iter().map(document).collect() }).await?;
         let above =

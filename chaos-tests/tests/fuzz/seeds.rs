@@ -205,9 +205,7 @@ pub(crate) fn seeds() -> Seeds {
         ("document", documents(ground, &document).expect("a document can be signed")),
         (
             "sign_body",
-            vec![json(&SignBody {
-                documents: vec![SignDocument { xml: document.xml.clone(), request: request.clone() }],
-            })],
+            vec![json(&SignBody { documents: vec![SignDocument::new(document.xml.clone(), request.clone())] })],
         ),
         ("packets_body", vec![json(&PacketsBody { packets: vec![ground.life.import.1.clone()] })]),
         ("receipts_file", vec![json(&ReceiptsFile { stop, receipts: Vec::new(), gone: Vec::new() })]),

@@ -47,7 +47,7 @@ pub struct OpenSessionsAnswer {
     pub sessions: Vec<OpenSession>,
 }
 
-/// Documents to sign.
+/// Documents to sign, each with its options.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SignBody {
@@ -56,32 +56,10 @@ pub struct SignBody {
     pub documents: Vec<SignDocument>,
 }
 
-/// One document to sign.
+/// One document to sign, with its options.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SignDocument {
-    /// The complete document with an empty signature element.
-    pub xml: String,
-    /// The request, signed by the session key. Its session and request number are the idempotency key: an identical
-    /// request is signed again.
-    pub request: SignedRequest,
-}
-
-/// Documents to sign, each with its options. The JSON of every [`SignBody`] is valid for this type.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = SignBody)]
-#[serde(deny_unknown_fields)]
-pub struct DocumentsToSign {
-    /// 1 to [`DOCUMENTS_MAX`](crate::limits::DOCUMENTS_MAX) documents; each succeeds or fails independently.
-    #[schema(min_items = 1, max_items = 128)]
-    pub documents: Vec<DocumentToSign>,
-}
-
-/// One document to sign, with its options.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
-#[schema(as = SignDocument)]
-#[serde(deny_unknown_fields)]
-pub struct DocumentToSign {
     /// The complete, unsigned document. The element that receives the signature may be empty or missing.
     pub xml: String,
     /// The request, signed by the session key. Its session and request number are the idempotency key: an identical
@@ -96,12 +74,6 @@ impl SignDocument {
     /// Creates a document with the default options.
     #[must_use]
     pub const fn new(xml: String, request: SignedRequest) -> Self {
-        Self { xml, request }
-    }
-}
-
-impl From<SignDocument> for DocumentToSign {
-    fn from(SignDocument { xml, request }: SignDocument) -> Self {
         Self { xml, request, accept_unverified_prescription: false }
     }
 }

@@ -80,6 +80,12 @@ impl Problem {
         ProblemCode::parse(self.code())
     }
 
+    /// Returns true if another coordinator, or the same one later, may succeed.
+    #[must_use]
+    pub const fn is_transient(&self) -> bool {
+        self.status >= 500 || self.status == 429
+    }
+
     /// Returns true if the problem has this code.
     #[must_use]
     pub fn is(&self, code: ProblemCode) -> bool {

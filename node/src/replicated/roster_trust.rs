@@ -1,7 +1,7 @@
 //! The roster chains that a node believes before it has applied them: its roster file's, and a snapshot's.
 //!
 //! Officers alone can sign a chain that replaces stores, so a chain needs the sites' consents after the node's pin.
-//! The pin is the [one that the store was given](super::store_pin), until the state has reached it, and else the
+//! The pin is the one that the store was given, until the state has reached it, and else the
 //! applied chain, which is the genesis in an empty store.
 
 use std::sync::Arc;

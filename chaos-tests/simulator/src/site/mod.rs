@@ -22,11 +22,11 @@ pub(crate) use process::Process;
 use std::sync::Arc;
 
 use warifu_core::identity::NodeIdentity;
-use warifu_core::registry::{ClusterRecord, Registry as _};
+use warifu_core::registry::ClusterRecord;
 use warifu_core::signer::MonotonicMillis;
 use warifu_core::site::{DurableFile, Reading};
-use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, Read, SignCall, View};
-use warifu_protocol::{Command, CredentialId, NodeId, StoreId, UnixMillis};
+use warifu_protocol::wire::{CeremonyCall, CeremonyReply, OrderCall, OrderReply, Read, SignCall};
+use warifu_protocol::{Command, NodeId, StoreId, UnixMillis};
 use warifu_testkit::{Dice, founded_store};
 
 use super::disk::{Disk, Survive};
@@ -282,7 +282,7 @@ impl World {
                     .propose_then(place, *command, move |world, reply| world.reply(place, from, Reply::Order(reply))),
             },
             Request::Order(OrderCall::Stop(stop)) => self.obey(place, from, *stop),
-            Request::Order(OrderCall::Read(Read::Credential(id))) => self.give_view(place, from, id),
+            Request::Order(OrderCall::Read(read)) => self.give_view(place, from, &read),
             Request::Order(OrderCall::Health) => self.give_health(place, from),
             Request::Order(OrderCall::ImportPacket(packet)) => self.take_packet(place, from, &packet),
             Request::Order(OrderCall::KeyPacket(packet)) => self.take_key_packet(place, from, &packet),
@@ -323,11 +323,9 @@ impl World {
         });
     }
 
-    fn give_view(&mut self, place: Place, from: ReplyTo, id: CredentialId) {
+    fn give_view(&mut self, place: Place, from: ReplyTo, read: &Read) {
         let Some(site) = self.sites.get(&place) else { return };
-        let state = &site.disk.state.registry;
-        let stores = state.store_numbers().unwrap_or_default();
-        let view = state.credential(id).ok().flatten().map(|record| Box::new(record.view(id, &stores)));
-        self.reply(place, from, Reply::Order(OrderReply::View(view.map(View::Credential))));
+        let view = warifu_core::directory::view(&site.disk.state.registry, read).unwrap_or_default();
+        self.reply(place, from, Reply::Order(OrderReply::View(view)));
     }
 }

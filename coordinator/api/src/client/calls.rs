@@ -22,9 +22,9 @@ use crate::generation::{GenerationAnswer, OriginsAnswer, OriginsBody};
 use crate::limits::ROSTER_ORDERS_MAX;
 use crate::messages::{
     CeremonyAnswer, CredentialAnswer, CredentialsAnswer, CrlsAnswer, CsrAnswer, DealKeyAnswer, DealKeyBody,
-    DealingAnswer, DocumentsToSign, HistoryAnswer, OpenSessionsAnswer, OrderAnswer, PacketsAnswer, PacketsBody,
-    RosterAnswer, SessionAnswer, SessionOpened, SignAnswerBody, SignBody, SignResult, StatusAnswer, StopAnswerBody,
-    StopReport, VersionAnswer,
+    DealingAnswer, HistoryAnswer, OpenSessionsAnswer, OrderAnswer, PacketsAnswer, PacketsBody, RosterAnswer,
+    SessionAnswer, SessionOpened, SignAnswerBody, SignBody, SignResult, StatusAnswer, StopAnswerBody, StopReport,
+    VersionAnswer,
 };
 use crate::{
     ActiveCrl, CardAnswer, CardShown, ConsentRuleAnswer, CredentialEvent, CredentialView, CrlDetailsAnswer,
@@ -86,11 +86,6 @@ impl ApiClient {
 
     /// Signs documents. Each document succeeds or fails independently.
     pub async fn sign(&self, body: &SignBody) -> Result<SignAnswerBody, ApiError> {
-        self.post(paths::SIGN, body).await
-    }
-
-    /// Signs documents like [`Self::sign`], with options for each document.
-    pub async fn sign_documents(&self, body: &DocumentsToSign) -> Result<SignAnswerBody, ApiError> {
         self.post_or_move_on(paths::SIGN, body, |answer: &SignAnswerBody| {
             let is_fault = |result: &_| matches!(result, SignResult::Failed { problem, .. } if problem.status >= 500);
             answer.results.iter().any(is_fault)

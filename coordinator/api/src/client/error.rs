@@ -94,7 +94,7 @@ impl ApiError {
     /// Returns true if another coordinator, or the same one later, may succeed.
     #[must_use]
     pub fn is_transient(&self) -> bool {
-        self.problem().is_none_or(|problem| problem.status >= 500 || problem.status == 429)
+        self.problem().is_none_or(Problem::is_transient)
     }
 
     /// Returns what this failure shows of its request.

@@ -50,7 +50,7 @@ async fn last_audited(cluster: &LocalCluster, id: NodeId) -> anyhow::Result<Audi
 /// Many documents for one call.
 fn batch(session: &SharedSession) -> anyhow::Result<SignBody> {
     let prepared = (0..BATCH).map(|_| session.prepare(warifu_client::clock::now()));
-    let document = |Prepared { xml, request, .. }| SignDocument { xml, request };
+    let document = |Prepared { xml, request, .. }| SignDocument::new(xml, request);
     Ok(SignBody { documents: prepared.map(|prepared| prepared.map(document)).collect::<Result<_, _>>()? })
 }
 

@@ -8,7 +8,7 @@ use axum::Json;
 use axum::extract::State;
 use tokio::sync::{OnceCell, OwnedSemaphorePermit, Semaphore};
 use warifu_api::limits::DOCUMENTS_MAX;
-use warifu_api::{DocumentToSign, DocumentsToSign, Problem, ProblemCode, SignAnswerBody, SignResult};
+use warifu_api::{Problem, ProblemCode, SignAnswerBody, SignBody, SignDocument, SignResult};
 use warifu_protocol::request_id::RequestId;
 use warifu_protocol::{Blob, Fault};
 
@@ -21,14 +21,14 @@ use super::trace::log_outcome;
 use crate::signing::sign_document;
 
 /// Signs documents. Each document succeeds or fails independently, and the results are in the order of the request.
-#[utoipa::path(post, path = "/v1/sign", tag = "platform", request_body = DocumentsToSign,
+#[utoipa::path(post, path = "/v1/sign", tag = "platform", request_body = SignBody,
     responses((status = 200, body = SignAnswerBody)))]
 pub(super) async fn sign(
     State(app): State<Arc<App>>,
     caller: Caller<Platform>,
     body: UnreadBody,
 ) -> Reply<SignAnswerBody> {
-    let Received { value: DocumentsToSign { documents }, permits: of_body } = body.json(&app, &caller.client).await?;
+    let Received { value: SignBody { documents }, permits: of_body } = body.json(&app, &caller.client).await?;
     let count = documents.len();
     if count == 0 || count > DOCUMENTS_MAX {
         let detail = format!("a request must have 1 to {DOCUMENTS_MAX} documents, not {count}");
@@ -54,7 +54,7 @@ pub(super) async fn sign(
 async fn sign_all(
     app: &App,
     client: &Arc<Client>,
-    documents: Vec<DocumentToSign>,
+    documents: Vec<SignDocument>,
     of_body: [OwnedSemaphorePermit; 2],
 ) -> Result<SignAnswerBody, Problem> {
     let count = documents.len();

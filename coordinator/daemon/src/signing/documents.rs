@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tokio::sync::OnceCell;
-use warifu_api::{CsrAnswer, DocumentToSign, Problem, ProblemCode, SignResult};
+use warifu_api::{CsrAnswer, Problem, ProblemCode, SignDocument, SignResult};
 use warifu_coordinator_core::{DocumentJob, Job, SignFailure, Signed};
 use warifu_pki::{Certificate, CertificateKey, Profile, assemble_csr, parse_authority, render_csr};
 use warifu_protocol::health::KeyAlgorithm;
@@ -28,11 +28,11 @@ const VIEWS_MAX: u32 = 2;
 pub(crate) async fn sign_document(
     nodes: &Arc<Nodes>,
     views: &Arc<Views>,
-    document: DocumentToSign,
+    document: SignDocument,
     read: &OnceCell<()>,
     facility: impl Fn(&Name) -> bool,
 ) -> (SignResult, Option<Blob>) {
-    let DocumentToSign { xml, request, accept_unverified_prescription } = document;
+    let SignDocument { xml, request, accept_unverified_prescription } = document;
     let (session, seq) = (request.request.session, request.request.seq);
     let started = Instant::now();
     let outcome = async {

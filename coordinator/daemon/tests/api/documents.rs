@@ -1,7 +1,7 @@
 //! Documents: what is signed, and what is refused before or by the nodes.
 
 use ed25519_dalek::{Signer as _, SigningKey};
-use warifu_api::{DocumentToSign, DocumentsToSign, SignDocument, SignResult};
+use warifu_api::{SignBody, SignDocument, SignResult};
 use warifu_document::{canonical_digest, embed, sample};
 use warifu_prescription::{SignatureFields, render};
 use warifu_protocol::{
@@ -19,7 +19,7 @@ async fn request_number_signs_only_same_prescription_again() {
         must_sign(&fixture, &document).await;
     }
     let other = Request { seq: 1, ..fixture.document(2).request.request };
-    let other = SignDocument { xml: fixture.document(2).xml, request: fixture.sign(other) };
+    let other = SignDocument::new(fixture.document(2).xml, fixture.sign(other));
     assert_eq!(failed(&sign_one(&fixture, other).await), ("seq-used", 409));
 }
 
@@ -46,9 +46,9 @@ async fn documents_that_are_not_what_the_request_says_reach_no_node() {
     let with = |change: &dyn Fn(&mut Request)| {
         let mut request = good.request.request.clone();
         change(&mut request);
-        SignDocument { xml: good.xml.clone(), request: fixture.sign(request) }
+        SignDocument::new(good.xml.clone(), fixture.sign(request))
     };
-    let xml = |xml: String| SignDocument { xml, request: good.request.clone() };
+    let xml = |xml: String| SignDocument::new(xml, good.request.clone());
     let in_place = |text: &str| good.xml.replace("<PrescriptionSign></PrescriptionSign>", text);
     let undeclared = good.xml.split_once("?>").map_or(good.xml.as_str(), |(_, rest)| rest);
     let signed = "<PrescriptionSign><Signature xmlns=\"http://www.w3.org/2000/09/xmldsig#\"/></PrescriptionSign>";
@@ -90,7 +90,7 @@ async fn document_is_signed_under_callers_reference() {
         good.xml.replace("<PrescriptionSign></PrescriptionSign>", "<PrescriptionSign><!-- here --></PrescriptionSign>"),
     ];
     for xml in rows {
-        must_sign(&fixture, &SignDocument { xml, request: good.request.clone() }).await;
+        must_sign(&fixture, &SignDocument::new(xml, good.request.clone())).await;
     }
 }
 
@@ -115,7 +115,7 @@ async fn dispensing_needs_valid_doctor_signature_despite_override() {
         let xml = sample::new_dispensing(&prescription).unwrap();
         let digest = canonical_digest(xml.as_bytes(), kind).unwrap();
         let request = fixture.sign(Request { seq, kind, digest, ..fixture.document(1).request.request });
-        let document = SignDocument { xml, request };
+        let document = SignDocument::new(xml, request);
         let results = sign(&fixture, vec![document.clone()]).await;
         let SignResult::Failed { problem, .. } = &results[0] else { panic!("{reason}: it was signed") };
         assert_eq!(failed(&results[0]), ("prescription-unverified", 400));
@@ -125,9 +125,8 @@ async fn dispensing_needs_valid_doctor_signature_despite_override() {
         refused.push(document);
     }
     for document in refused {
-        let accepted = DocumentToSign { accept_unverified_prescription: true, ..document.into() };
-        let answer =
-            fixture.client("clinic").sign_documents(&DocumentsToSign { documents: vec![accepted] }).await.unwrap();
+        let accepted = SignDocument { accept_unverified_prescription: true, ..document };
+        let answer = fixture.client("clinic").sign(&SignBody { documents: vec![accepted] }).await.unwrap();
         assert_eq!(failed(&answer.results[0]), ("prescription-unverified", 400));
     }
     assert_eq!(fixture.sites.all_shares(), 0, "no site was asked");
@@ -175,7 +174,7 @@ async fn a_doctor_who_names_a_ca_below_a_root_must_have_her_certificate_from_it(
         let xml = sample::new_dispensing(&embed(unsigned.as_bytes(), kind, &element).unwrap()).unwrap();
         let kind = DocumentKind::Dispensing;
         let digest = canonical_digest(xml.as_bytes(), kind).unwrap();
-        SignDocument { xml, request: fixture.sign(Request { kind, digest, ..request }) }
+        SignDocument::new(xml, fixture.sign(Request { kind, digest, ..request }))
     };
     must_sign(&fixture, &dispensing(1, &certificate)).await;
     *certificate.last_mut().unwrap() ^= 1;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use warifu_api::{ApiClient, ApiClientConfig, DocumentsToSign, Problem, ProblemCode, SignResult};
+use warifu_api::{ApiClient, ApiClientConfig, Problem, ProblemCode, SignBody, SignResult};
 use warifu_protocol::{Fault, SessionId, Sha256};
 
 use super::newer_coordinator::mock_coordinator;
@@ -92,12 +92,12 @@ async fn client_avoids_failed_coordinator_until_ready() {
         let problem = Problem::of(status, ProblemCode::SignersUnavailable, fault, "no");
         json!([SignResult::Failed { session: SessionId::new([1; SessionId::LEN]), seq: 1, problem }])
     };
-    let nothing = DocumentsToSign { documents: Vec::new() };
+    let nothing = SignBody { documents: Vec::new() };
     for (status, fault, moves) in [(409, Fault::Request, false), (503, Fault::Cluster, true)] {
         for reasons in [json!([]), json!(["it is cut off"])] {
             let first = json!({ "results": failed(status, fault), "reasons": reasons });
             let client = client_answered_with(&[first, json!({ "reasons": [] })]).await;
-            client.sign_documents(&nothing).await.expect("an answer");
+            client.sign(&nothing).await.expect("an answer");
             assert_eq!(client.has_moved(), moves, "{status}");
             client.prefer_ready().await.expect("a status");
             assert_eq!(client.has_moved(), reasons != json!([]));

@@ -245,7 +245,7 @@ async fn the_register_against_the_holders(office: &Office, married: &Person) -> 
     let backup = office.json("registrar backup --config cluster/registrar/registrar.toml --out backup")?;
     ensure_eq!(backup["applications"], 14);
     // An order may have the longest life, and an officer may post what only others approve.
-    office.run.ends(0, "credential resume dentist-1 --inbox --valid-hours 168 --json +0")?;
+    office.run.ends(0, "credential rename dentist-1 --common-name Renamed --inbox --valid-hours 168 --json +0")?;
     office.run.ends(0, "facility enrol 1310000009 --name さくら --inbox --json +2")?;
     Ok(())
 }

@@ -234,7 +234,7 @@ pub(crate) fn cause_of(problem: &Problem) -> Cause {
         Some(SessionUnknown | SessionClosed | SessionNotValid | SeqOutOfRange) => Cause::SessionEnded,
         // Only the CA or an operator can end this, so a retry would keep the patient waiting for nothing.
         Some(CrlStale | CrlMissing | ApiVersion | CertificateRevoked | CertificateNotValid) => Cause::Refused,
-        _ if ApiError::Problem(Box::new(problem.clone())).is_transient() => Cause::Unknown,
+        _ if problem.is_transient() => Cause::Unknown,
         _ => Cause::Refused,
     }
 }

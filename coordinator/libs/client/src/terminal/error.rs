@@ -128,12 +128,9 @@ impl TerminalError {
     /// response, the request may have been signed or may still be.
     #[must_use]
     pub fn is_definite(&self) -> bool {
-        matches!(self, Self::Refused { problem } if problem.status < SERVER_ERROR_STATUS)
+        matches!(self, Self::Refused { problem } if !problem.is_transient())
     }
 }
-
-/// The lowest HTTP status of server errors, after which the outcome is unknown.
-pub(super) const SERVER_ERROR_STATUS: u16 = 500;
 
 #[cfg(test)]
 mod tests {

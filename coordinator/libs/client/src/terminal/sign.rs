@@ -1,7 +1,7 @@
 //! Signing documents in an open session.
 
 use warifu_agent_core::signing_time;
-use warifu_api::{ApiClient, DocumentToSign, DocumentsToSign, SignAnswerBody, SignResult};
+use warifu_api::{ApiClient, SignAnswerBody, SignBody, SignDocument, SignResult};
 use warifu_document::signature::check_prescription_inside;
 use warifu_document::{Embedding, Gap};
 use warifu_pki::{Certificate, TrustAnchor};
@@ -180,13 +180,12 @@ pub async fn sign_all(
     anchors: &[TrustAnchor],
     intermediates: &[Certificate],
 ) -> Result<Vec<Result<SignedDocument, TerminalError>>, TerminalError> {
-    let body = documents.iter().map(|document| DocumentToSign {
+    let body = documents.iter().map(|document| SignDocument {
         xml: document.xml.clone(),
         request: document.request.clone(),
         accept_unverified_prescription: document.accept_unverified_prescription,
     });
-    let SignAnswerBody { results, intermediates: sent } =
-        client.sign_documents(&DocumentsToSign { documents: body.collect() }).await?;
+    let SignAnswerBody { results, intermediates: sent } = client.sign(&SignBody { documents: body.collect() }).await?;
     if results.len() != documents.len() {
         return Err(TerminalError::Answer { reason: "it does not have one result for each document".to_owned() });
     }
