@@ -105,7 +105,8 @@ impl Opener {
         let (opener, file) = (Arc::clone(self), path.clone());
         // A trial card takes about a second to check its PIN. That is no part of a write, and must not block a thread that
         // also carries the cluster's datagrams.
-        let sign = move || opener.holder.prepare_login(&opener.genesis, &file, KeyKind::Ed25519, SIGNATURES);
+        let sign =
+            move || anyhow::Ok(opener.holder.prepare_login(&opener.genesis, &file, KeyKind::Ed25519, SIGNATURES)?);
         let opening = spawn_blocking(sign).await??;
         let (began, mut patience, mut last_failure) = (Instant::now(), Patience::new(stopped), None);
         for step in number.. {

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::watch;
 use tokio::time::Instant;
 use warifu_core::registry::{DESTROYED_PER_ENTRY_MAX, KeyReads as _, Registry as _, StateStore, StateStoreError};
 use warifu_protocol::{DestructionReceipt, KeyDestructionReceipt, Sha256, UnixMillis};
@@ -51,12 +52,17 @@ impl DestroyService {
     }
 
     /// Deletes nothing while the node is unconfirmed, because its state may be forged.
-    pub async fn run(self: Arc<Self>) {
+    ///
+    /// It ends only between two steps, because an interrupted step rotates the KEK or signs its receipts a second time.
+    pub async fn run(self: Arc<Self>, mut shutdown: watch::Receiver<bool>) {
         let (mut shred_at, mut rotated) = (None, None);
         let mut changes = self.context.changes();
         let mut is_idle = false;
         loop {
-            changes.tick(TICK, quiet_if(is_idle)).await;
+            tokio::select! {
+                _ = shutdown.wait_for(|is_due| *is_due) => return,
+                () = changes.tick(TICK, quiet_if(is_idle)) => {}
+            }
             is_idle = false;
             if !self.context.gate.is_open() {
                 continue;

@@ -454,7 +454,7 @@ impl Node {
             (self.context.state.clone(), BulkThread::start().context("the thread for the audit index")?);
         self.spawn(Arc::clone(&self.searched).run(state, thread, self.context.changes()));
         self.spawn(Arc::clone(&self.backfill).run());
-        self.spawn(Arc::new(DestroyService::new(self.context.clone())).run());
+        tokio::spawn(Arc::new(DestroyService::new(self.context.clone())).run(self.shutdown.subscribe()).boxed());
         let shred = ShredService::new(self.context.clone(), Arc::clone(&self.kek_manager));
         self.spawn(Arc::new(shred).run());
         self.spawn(retention::run(self.context.clone()));

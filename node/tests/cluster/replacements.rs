@@ -124,7 +124,7 @@ async fn legacy_cluster_refuses_replacement_without_consent() -> anyhow::Result<
 }
 
 /// Makes new keys and an empty store for a stopped node, and returns the order that admits them.
-async fn new_store(cluster: &mut TestCluster, site: u8, version: u64) -> anyhow::Result<Order> {
+fn new_store(cluster: &mut TestCluster, site: u8, version: u64) -> anyhow::Result<Order> {
     let (node, directory) = (node_id(site), cluster.path(&format!("new-{site}")));
     let config = cluster.config_mut(node);
     (config.node.keys, config.node.data) = (directory.join("keys"), directory.join("data"));
@@ -141,7 +141,7 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
     let before_admission = log_until_snapshot(&cluster, &survivors, SNAPSHOT_ENTRIES, 10).await?;
     let mut chain = Vec::new();
     for (site, version) in (threshold + 1..=nodes).zip(1..) {
-        let (node, order) = (node_id(site), new_store(&mut cluster, site, version).await?);
+        let (node, order) = (node_id(site), new_store(&mut cluster, site, version)?);
         if version == 1 {
             post(&cluster, &order).await?;
         }
@@ -227,7 +227,7 @@ async fn a_running_node_is_kept(nodes: u8, threshold: u8) -> anyhow::Result<()> 
         |item: &SiteItem| matches!(&item.state, InboxState::Blocked { reason } if reason.contains(&is_running));
     until_listed(&cluster, 1, &wrong, is_blocked).await?;
     // The leader passes the wrong order on its way to this one, and only one of them can be applied.
-    let right = new_store(&mut cluster, nodes, 1).await?;
+    let right = new_store(&mut cluster, nodes, 1)?;
     consent(&cluster, threshold, &right).await?;
     post(&cluster, &right).await?;
     until_listed(&cluster, 1, &wrong, |item| matches!(item.state, InboxState::Outdated { .. })).await

@@ -96,8 +96,8 @@ pub(super) fn record_key<S: StateStore + ?Sized>(state: &S, handle: KeyHandle) -
 
 /// Decodes a place that consists of a table, a log index and a handle.
 pub(super) fn indexed_handle(place: &[u8]) -> Result<(u64, KeyHandle), StateStoreError> {
-    let index = place.get(1..).and_then(|rest| rest.first_chunk::<8>()).ok_or_else(damaged)?;
-    Ok((u64::from_be_bytes(*index), handle_in(place)?))
+    let (index, handle) = place.get(1..).and_then(<[u8]>::split_first_chunk).ok_or_else(damaged)?;
+    Ok((u64::from_be_bytes(*index), KeyHandle::new(handle.try_into().map_err(|_| damaged())?)))
 }
 
 pub(super) fn handle_in(place: &[u8]) -> Result<KeyHandle, StateStoreError> {

@@ -5,7 +5,8 @@
 //! list, its binding, the signatures of card, terminal and session key, and that the statement was never used. The
 //! session's id is the statement's hash, so after a lost answer anybody can ask whether the session is open.
 //!
-//! A login ends the session that the same credential has at the same terminal, because that has lost its key.
+//! A login ends the session that the same credential has at the same terminal, because a terminal that has lost
+//! its key could not close it.
 
 use warifu_protocol::limits::{SESSIONS_OPEN_MAX, STATEMENT_AGE_MILLIS_MAX};
 use warifu_protocol::wire::{Applied, CredentialState};

@@ -86,11 +86,6 @@ fn a_ca_that_no_pinned_ca_vouches_for_brings_no_list() {
         ("of a CA of the same name", stranger.under(512, "Sub CA", |_| {})),
         ("of a CA below an intermediate one", below.under(513, "Sub Sub CA", |_| {})),
         ("of an expired CA", expired),
-        ("of a CA below an intermediate one", below.under(513, "Sub Sub CA", |_| {})),
-        (
-            "of an expired CA",
-            world.card_ca.under(514, "Sub CA", |params| set_validity(params, NOW.minus(9 * DAY), NOW.minus(DAY))),
-        ),
         ("of a CA of another policy", world.card_ca.under(515, "Sub CA", |params| params.custom_extensions.clear())),
         ("of something that is no CA", world.card_ca.under(517, "Sub CA", |params| params.is_ca = rcgen::IsCa::NoCa)),
     ];

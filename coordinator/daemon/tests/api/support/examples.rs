@@ -44,7 +44,6 @@ pub fn bodies() -> Vec<(&'static str, &'static str, Side, Vec<Value>)> {
         ("post", paths::CREDENTIAL_BY_CARD, Side::Answer, of::<api::HolderCredential>()),
         ("get", paths::CREDENTIAL_OF_HOLDER, Side::Answer, of::<api::HolderCredential>()),
         ("post", paths::SIGN, Side::Body, of::<api::SignBody>()),
-        ("post", paths::SIGN, Side::Body, of::<api::SignBody>()),
         ("post", paths::SIGN, Side::Answer, of::<api::SignAnswerBody>()),
         ("post", paths::ORDERS, Side::Body, of::<Order>()),
         ("post", paths::ORDERS, Side::Answer, of::<api::OrderAnswer>()),
