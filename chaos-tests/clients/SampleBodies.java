@@ -8,7 +8,7 @@ final class SampleBodies extends Trial {
     static void run() throws Exception {
         var json = ApiClient.createDefaultObjectMapper();
         for (var line : Files.readAllLines(Path.of(setup("/bodies")))) {
-            var sample = line.replace("DocumentsToSign", "SignBody").replace("CardDetails", "CardAnswer").split(" ", 2);
+            var sample = line.replace("CardDetails", "CardAnswer").split(" ", 2);
             var back = json.writeValueAsString(json.readValue(sample[1], Class.forName("coordinator.model." + sample[0])));
             check(withoutNulls(json.readTree(back)).equals(withoutNulls(json.readTree(sample[1]))), line + "\n" + back);
         }

@@ -169,7 +169,7 @@ def sample_bodies() -> None:
     """The coordinator's sample bodies have every field and variant. Each must come back from its class unchanged."""
     models = importlib.import_module("coordinator.models")
     for line in Path(SETUP["bodies"]).read_text().splitlines():
-        name, body = line.replace("DocumentsToSign", "SignBody").replace("CardDetails", "CardAnswer").split(" ", 1)
+        name, body = line.replace("CardDetails", "CardAnswer").split(" ", 1)
         value = json.loads(body)
         # A union has no class of its own.
         if isinstance(value, str):
