@@ -13,7 +13,7 @@ use warifu_protocol::{
     Command, Consent, ConsentsFile, InboxCommand, InboxState, NodeEntry, Order, OrderCommand, Posting, RosterFile,
     Sha256, StoreId, chain_hash, verify_roster_chain,
 };
-use warifu_testkit::{ensure_eq, eventually, node_entry, until, until_some};
+use warifu_testkit::{ensure_contains, ensure_eq, eventually, node_entry, until, until_some};
 
 use crate::cluster::pushed_snapshots::{Parts, SNAPSHOT_ENTRIES, log_until_snapshot, newest_snapshot, start};
 use crate::cluster::roster::{export, must_in_time, roster};
@@ -164,7 +164,8 @@ async fn lost_disks_are_replaced(nodes: u8, threshold: u8) -> anyhow::Result<()>
         let file = roster_file(&cluster, &format!("roster-{site}.json"), &chain)?;
         cluster.config_mut(node).node.roster = Some(file.clone());
         cluster.config_mut(node).node.roster_pin = None;
-        fails(start_files::check(&as_trial(cluster.config(node)), &Default::default()), "with the consent of 0")?;
+        let checked = start_files::check(&as_trial(cluster.config(node)), &Default::default());
+        ensure_contains!(format!("{checked:?}"), "with the consent of 0");
         for (pin, words) in [(Sha256::new([1; 32]), "does not go through"), (founded, "with the consent of 0")] {
             cluster.config_mut(node).node.roster_pin = Some(pin);
             cluster.start_fails(node, words).await?;

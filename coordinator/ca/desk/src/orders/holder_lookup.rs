@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use futures::stream::{self, StreamExt as _};
 use tokio::time::timeout;
-use warifu_api::{ApiClient, ApiError};
+use warifu_api::{ApiClient, ApiError, ProblemCode};
 use warifu_client::error::chain;
 use warifu_client::files::FileError;
 use warifu_protocol::directory::{HolderRow, Lookup};
@@ -149,7 +149,15 @@ impl HolderLookup {
     async fn gather<T>(&mut self, calls: Vec<impl Future<Output = Result<T, ApiError>>>) -> Vec<T> {
         let (count, until) = (calls.len(), tokio::time::sleep(LOOKUPS_DEADLINE));
         let answers: Vec<_> = stream::iter(calls).buffered(LOOKUPS_AT_ONCE).take_until(until).collect().await;
-        let failed = answers.iter().find_map(|answer| answer.as_ref().err()).map(|error| chain(error));
+        // The nodes word this refusal for the holder, who can log in again.
+        let describe = |error: &ApiError| {
+            if error.is(ProblemCode::SessionUnknown) {
+                "the coordinator knows no such session".to_owned()
+            } else {
+                chain(error)
+            }
+        };
+        let failed = answers.iter().find_map(|answer| answer.as_ref().err()).map(describe);
         self.reason =
             failed.or_else(|| (answers.len() < count).then(|| LATE.to_owned())).or_else(|| self.reason.take());
         answers.into_iter().flatten().collect()

@@ -12,7 +12,7 @@ use super::coordinator::{Coordinator, Lying as _, desk, ready_now};
 use super::results::{by, with_approvals};
 use crate::batch::{EnrolmentPlan, List};
 use crate::inbox::{Inbox, Scope};
-use crate::orders::{Attachment, OrderError, Request};
+use crate::orders::{Attachment, HolderLookup, OrderError, Request};
 use crate::{Desk, IfIncomplete, NewKeys, OrderPlan, Silent, StopWait};
 
 async fn proposed(desk: &Desk, command: OrderCommand) -> OrderPlan {
@@ -93,6 +93,9 @@ async fn unknown_session_is_explained_to_the_officer() {
     let (tls, world) = (MockTls::default(), World::present());
     let desk = desk(&world, &tls, &[&Coordinator::of(&world, &tls)]);
     let plan = with_approvals(&world, &proposed(&desk, OrderCommand::CloseSession { session: [7; 32].into() }).await);
+    let lookup = HolderLookup::ask(&desk, plan.orders(), &[]).await.expect("no files");
+    let review = desk.review(&plan.orders()[0], &lookup).holders.concat();
+    assert!(review.contains("knows no such session") && !review.contains("log in again"), "{review}");
     let sent = plan.submit(desk.sites().expect("a client"), StopWait::No, &Silent).await;
     assert_matches!(sent.map_err(|failure| failure.error), Err(OrderError::SessionUnknown { .. }));
 }
