@@ -91,6 +91,7 @@ fuzz![
     admin_reply: is_json::<AdminReply>,
     checkpoint_note: targets::checkpoint_note,
     snapshot: targets::snapshot,
+    kernel: super::kernel::powers,
 ];
 
 /// Where the inputs of a target are kept; the tool that searches for new ones names the directory.

@@ -12,6 +12,7 @@ mod corpus;
 mod dealing;
 mod files;
 mod inbox;
+mod kernel;
 mod kinds;
 mod life;
 mod neighbours;

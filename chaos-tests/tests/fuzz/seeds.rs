@@ -186,6 +186,7 @@ pub(crate) fn seeds() -> Seeds {
         ("stop_command", commands.iter().filter_map(Command::as_stop).map(|stop| postcard(&stop)).collect()),
         ("uevent", vec![b"change@/devices/virtual/misc/vmgenid\0ACTION=change\0NEW_VMGENID=1\0".to_vec()]),
         ("membership", memberships()),
+        ("kernel", super::kernel::seeds()),
         ("genesis", vec![genesis.document().to_toml().into_bytes()]),
         ("peer_certificate", vec![pem::parse(peer).expect("a certificate").into_contents()]),
         ("card_certificate", vec![authorities[0].clone(), ground.life.card.clone()]),

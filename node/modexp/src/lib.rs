@@ -1,14 +1,20 @@
 //! Modular exponentiation for threshold RSA.
 //!
-//! AWS-LC is twice as fast at it as crypto-bigint, but `aws-lc-rs` does not offer the call. This crate wraps it, and is
-//! the only one in Warifu with unsafe code. On Windows, where no site runs, crypto-bigint does the work.
+//! AWS-LC computes a single power twice as fast as crypto-bigint, but `aws-lc-rs` does not offer the call, so this crate
+//! wraps it. On Windows, where no site runs, crypto-bigint does that work. Several powers go to the [`Kernel`], which
+//! computes one in each lane of a vector register.
 //!
-//! Nothing is kept between calls. AWS-LC's copy of the modulus is made anew for each power, so a caller that has just
-//! checked its own copy has checked the one that is used.
+//! Nothing is kept between calls. Each takes its own copy of the modulus, so a caller that has just checked its copy has
+//! checked the one that is used.
 
 #[cfg(not(windows))]
 #[expect(unsafe_code, reason = "calls AWS-LC")]
 mod aws_lc;
+mod coprime;
+mod kernel;
+#[cfg(test)]
+mod kernel_tests;
+mod lanes;
 #[cfg(any(windows, test))]
 mod portable;
 
@@ -17,6 +23,7 @@ use zeroize::{ZeroizeOnDrop, Zeroizing};
 
 #[cfg(not(windows))]
 use crate::aws_lc as backend;
+pub use crate::kernel::Kernel;
 #[cfg(windows)]
 use crate::portable as backend;
 
@@ -56,6 +63,19 @@ pub fn power(base: &BoxedUint, exponent: &SecretExponent, modulus: &Odd<BoxedUin
 #[must_use]
 pub fn power_vartime(base: &BoxedUint, exponent: &BoxedUint, modulus: &Odd<BoxedUint>) -> BoxedUint {
     backend::power_vartime(base, exponent, modulus)
+}
+
+/// One of several powers that are computed together. Base and modulus are public.
+pub struct Power<'a, Exponent: ?Sized> {
+    pub base: &'a BoxedUint,
+    pub exponent: &'a Exponent,
+    pub modulus: &'a Odd<BoxedUint>,
+}
+
+impl<'a, Exponent> Power<'a, Exponent> {
+    const fn with_exponent(&self, exponent: &'a [u8]) -> Power<'a, [u8]> {
+        Power { base: self.base, exponent, modulus: self.modulus }
+    }
 }
 
 #[cfg(test)]
