@@ -17,7 +17,7 @@ pub(super) struct Run {
 impl Run {
     pub(super) fn start(parameters: Parameters) -> anyhow::Result<Self> {
         let mut run = Self::default();
-        let mut rng = ChaCha20Rng::seed_from_u64(1);
+        let mut rng = ChaCha20Rng::seed_from_u64(2);
         for site in parameters.members().sites().iter() {
             let (generation, mail) = Generation::start(parameters, [0; 32], site, Unsealed, &mut rng)?;
             run.sites.insert(site, generation);

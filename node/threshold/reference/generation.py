@@ -6,8 +6,10 @@ The tests in ../src/rsa/generate/tests cover liars.
 
 import math
 from collections.abc import Callable
+from enum import IntEnum
 from itertools import count, islice, permutations
 
+from chacha20 import key_stream
 from notation import (
     E,
     Nodes,
@@ -30,12 +32,21 @@ M = 4 * 3 * 5 * 7 * 11 * 13
 BATCH = 512
 LIST_MAX = 64
 NO_CLAIM = 255
-TEST_ROUNDS = 8
+TEST_ROUNDS = 4
 BASES_PER_ROUND = 16
 ONE_TIME_KEY_BYTES = 32 + 1184
+SMALL_FACTOR_BITS = {2048: 20, 3072: 21}
 
 Mail = dict[tuple[int, int], bytes]  # By sender and recipient.
 Candidates = list[tuple[int, int]]  # Each has j and N_j.
+
+
+class Use(IntEnum):
+    FACTORS = 1
+    SEARCH_MASK = 2
+    X = 3
+    Y = 4
+    CHECK_MASK = 5
 
 
 def passes(base: int, powers: list[int], n: int) -> bool:
@@ -58,7 +69,7 @@ class Generation:
         self.context = sha("gen-context", subject + numbers + encode_set(members))
         self.tau = self.context
         self.seeds: dict[Nodes, bytes] = {}
-        self.offsets: dict[str, int] = {}
+        self.offsets: list[int] = []
         self.rounds: list[tuple[str, bytes]] = []
 
     def run(self, random: Callable[[int, int], bytes]) -> tuple[int, Sharing]:
@@ -77,16 +88,21 @@ class Generation:
         drawn = (xof(tag, self.tau + c.to_bytes(4), half) | 3 << (half - 2) | 3 for c in count())
         return next(value for value in drawn if value < limit and math.gcd(value, M) == 1)
 
-    def draw(self, tag: str, j: int, bits: int) -> Shared:
-        return {b: xof(tag, seed + j.to_bytes(4), bits) for b, seed in self.seeds.items()}
+    def draw(self, b: Nodes, use: Use, i: int, j: int, bits: int) -> int:
+        """Returns R_B(use, i, j, bits)."""
+        stream = key_stream(sha("gen-stream", self.seeds[b]), pack([use, i, j], 4), bits // 8)
+        return int.from_bytes(stream, "little")
 
-    def factor(self, tag: str, j: int) -> Shared:
-        summands = {b: M * value for b, value in self.draw(tag, j, self.w).items()}
-        summands[self.sets[0]] += self.offsets[tag]
-        return summands
+    def shared(self, use: Use, j: int, bits: int) -> Shared:
+        return {b: self.draw(b, use, 0, j, bits) for b in self.sets}
 
     def factors(self, j: int) -> tuple[Shared, Shared]:
-        return self.factor("gen-p", j), self.factor("gen-q", j)
+        drawn = self.shared(Use.FACTORS, j, self.bits)
+        p = {b: M * (value % (1 << self.w)) for b, value in drawn.items()}
+        q = {b: M * ((value >> self.bits // 2) % (1 << self.w)) for b, value in drawn.items()}
+        p[self.sets[0]] += self.offsets[0]
+        q[self.sets[0]] += self.offsets[1]
+        return p, q
 
     def s(self, j: int) -> Shared:
         p, q = self.factors(j)
@@ -96,7 +112,7 @@ class Generation:
         return {b: value // 4 for b, value in self.s(j).items()}
 
     def has_form(self, n: int) -> bool:
-        return n.bit_length() == self.bits and (n - math.prod(self.offsets.values())) % M == 0
+        return n.bit_length() == self.bits and (n - math.prod(self.offsets)) % M == 0
 
     # Exchanges
 
@@ -115,12 +131,12 @@ class Generation:
         self.reveal(step, {b: value.to_bytes(size) for b, value in values.items()})
         return sum(values.values())
 
-    def terms(self, left: Shared, right: Shared, tag: str, j: int, bits: int) -> dict[int, int]:
+    def terms(self, left: Shared, right: Shared, use: Use, j: int, bits: int) -> dict[int, int]:
         terms = dict.fromkeys(self.members, 0)
         for b in self.sets:
             for a in self.sets:
                 terms[min(set(a) & set(b))] += left[a] * right[b]
-            masks = [xof(tag, self.seeds[b] + j.to_bytes(4) + i.to_bytes(2), bits) for i in b]
+            masks = [self.draw(b, use, i, j, bits) for i in b]
             for at, i in enumerate(b):
                 terms[i] += masks[at] - masks[(at + 1) % len(b)]
         return {i: term % (1 << bits) for i, term in terms.items()}
@@ -135,7 +151,7 @@ class Generation:
         for b in self.sets:
             self.seeds[b] = sha("gen-seed", self.tau + encode_set(b) + b"".join(drawn[i][b] for i in b))
         self.reveal("hashes", {b: sha("gen-hash", seed) for b, seed in self.seeds.items()})
-        self.offsets = {"gen-p": self.offset("gen-p0"), "gen-q": self.offset("gen-q0")}
+        self.offsets = [self.offset("gen-p0"), self.offset("gen-q0")]
 
     def search(self) -> tuple[int, int]:
         """Repeats steps 4 to 7, and returns j and N."""
@@ -152,7 +168,8 @@ class Generation:
         collected = {}
         for at, collector in enumerate(self.members):
             first = BATCH * (batch * len(self.members) + at)
-            terms = {j: self.terms(*self.factors(j), "gen-mask", j, self.bits) for j in range(first, first + BATCH)}
+            indices = range(first, first + BATCH)
+            terms = {j: self.terms(*self.factors(j), Use.SEARCH_MASK, j, self.bits) for j in indices}
             for i in self.members:
                 mail[i, collector] = pack((row[i] for row in terms.values()), self.size)
             collected[collector] = [(j, sum(row.values()) % (1 << self.bits)) for j, row in terms.items()]
@@ -162,7 +179,9 @@ class Generation:
 
     def shortlist(self, collected: dict[int, Candidates]) -> dict[int, Candidates]:
         """Runs step 5."""
-        lists = {i: [(j, n) for j, n in own if not has_small_factor(n)][:LIST_MAX] for i, own in collected.items()}
+        bits = SMALL_FACTOR_BITS[self.bits]
+        kept = {i: [(j, n) for j, n in own if not has_small_factor(n, bits)] for i, own in collected.items()}
+        lists = {i: own[:LIST_MAX] for i, own in kept.items()}
         bodies = {}
         for i, own in lists.items():
             bitmap = sum(1 << (BATCH - 1 - j % BATCH) for j, _ in own).to_bytes(BATCH // 8)
@@ -178,7 +197,7 @@ class Generation:
             quorum = (self.members * 2)[at : at + self.t]
             own = lists[collector]
             powers = {i: [power(4, used_sum(i, quorum, self.f(j)), n) for j, n in own] for i in quorum}
-            for i in quorum:
+            for i in quorum[1:]:
                 mail[i, collector] = pack(powers[i], self.size)
             passing = (place for place, (_, n) in enumerate(own) if passes(4, [powers[i][place] for i in quorum], n))
             claims[collector] = next(passing, NO_CLAIM)
@@ -192,8 +211,8 @@ class Generation:
         size = bits // 8
         ring = 1 << bits
         p, q = self.factors(j)
-        x, y = self.draw("gen-x", j, bits), self.draw("gen-y", j, bits)
-        terms = self.terms(x, q, "gen-check", j, bits)
+        x, y = self.shared(Use.X, j, bits), self.shared(Use.Y, j, bits)
+        terms = self.terms(x, q, Use.CHECK_MASK, j, bits)
         z = {i: (terms[i] + used_sum(i, self.members, y)) % ring for i in self.members}
         self.broadcast("triple", {i: value.to_bytes(size) for i, value in z.items()})
         r = int.from_bytes(sha("gen-challenge", self.tau))

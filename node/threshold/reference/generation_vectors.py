@@ -38,8 +38,8 @@ def case(t: int, members: Nodes, label: str) -> dict[str, object]:
         "label": label,
         "context": attempt.context.hex(),
         "seeds": by_name(attempt.seeds, bytes.hex),
-        "p0": f"{attempt.offsets['gen-p']:x}",
-        "q0": f"{attempt.offsets['gen-q']:x}",
+        "p0": f"{attempt.offsets[0]:x}",
+        "q0": f"{attempt.offsets[1]:x}",
         "rounds": [f"{step} {sha256(bodies).digest()[:8].hex()}" for step, bodies in attempt.rounds],
         "j": j,
         "p": f"{p:x}",
@@ -54,5 +54,5 @@ def case(t: int, members: Nodes, label: str) -> dict[str, object]:
 
 
 def make() -> str:
-    cases = [case(2, (1, 2, 3), "42"), case(3, (1, 2, 4, 5, 7), "10")]
+    cases = [case(2, (1, 2, 3), "5"), case(3, (1, 2, 4, 5, 7), "3")]
     return json.dumps({"note": NOTE, "cases": cases}, indent=1) + "\n"

@@ -6,11 +6,11 @@ These programs use the symbols of that page. They are not for real keys: nothing
 import hashlib
 import math
 from collections.abc import Callable, Iterable
+from functools import cache
 from itertools import combinations
 from typing import TypeVar
 
 E = 65537
-SMALL_PRIMES = math.prod(p for p in range(2, 1 << 16) if all(p % r for r in range(2, math.isqrt(p) + 1)))
 
 Nodes = tuple[int, ...]
 Shared = dict[Nodes, int]  # One number for each set B.
@@ -72,15 +72,27 @@ def by_name(values: dict[Nodes, Value], show: Callable[[Value], object]) -> dict
     return {",".join(map(str, b)): show(value) for b, value in values.items()}
 
 
-def has_small_factor(n: int) -> bool:
-    return math.gcd(n, SMALL_PRIMES) != 1
+@cache
+def product_of_primes(bits: int) -> int:
+    """Multiplies the primes below 2^bits."""
+    factors = [p for p in range(2, 1 << bits) if all(p % r for r in range(2, math.isqrt(p) + 1))]
+    while len(factors) > 1:
+        factors = [math.prod(factors[at : at + 2]) for at in range(0, len(factors), 2)]
+    return factors[0]
+
+
+def has_small_factor(n: int, bits: int) -> bool:
+    """Looks for a prime factor below 2^bits. The first test only saves time."""
+    return math.gcd(n, product_of_primes(12)) != 1 or math.gcd(n, product_of_primes(bits)) != 1
 
 
 def is_prime(p: int) -> bool:
     """Runs Miller-Rabin with fixed bases, which is enough for a large random number."""
+    if has_small_factor(p, 16):
+        return False
     twos = ((p - 1) & (1 - p)).bit_length() - 1
     starts = (pow(base, (p - 1) >> twos, p) for base in range(2, 22))
-    return not has_small_factor(p) and all(y == 1 or p - 1 in (pow(y, 1 << i, p) for i in range(twos)) for y in starts)
+    return all(y == 1 or p - 1 in (pow(y, 1 << i, p) for i in range(twos)) for y in starts)
 
 
 def jacobi(a: int, n: int) -> int:

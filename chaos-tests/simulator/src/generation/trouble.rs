@@ -23,7 +23,7 @@ const AIMED: [Fault; 9] = [
     Fault::Roster,
 ];
 /// The rounds of the set-up and the first batch, and those of an average attempt.
-const ROUNDS: [u64; 2] = [11, 80];
+const ROUNDS: [u64; 2] = [11, 72];
 /// Attempts, of a thousand, in which corrupt nodes lie. In the others, keys come about while they are there.
 const LIED_IN: u32 = 750;
 /// Proposals, of a thousand, that a node which falls silent keeps back.

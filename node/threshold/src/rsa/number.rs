@@ -14,8 +14,8 @@ pub(super) fn zero(width: u32) -> Secret {
 }
 
 /// Adds a product to `sum`, modulo the width of `sum`. The time depends only on the widths, and no copy is made.
-pub(super) fn add_product(sum: &mut BoxedUint, left: &[Limb], right: &BoxedUint) {
-    let (sum, right) = (sum.as_mut_limbs(), right.as_limbs());
+pub(super) fn add_product(sum: &mut BoxedUint, left: &[Limb], right: &(impl AsRef<[Limb]> + ?Sized)) {
+    let (sum, right) = (sum.as_mut_limbs(), right.as_ref());
     for (place, factor) in left.iter().enumerate().take(sum.len()) {
         let row = &mut sum[place..];
         let (low, high) = row.split_at_mut(right.len().min(row.len()));

@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
+use chacha20::ChaCha20;
+use chacha20::cipher::{KeyIvInit as _, StreamCipher as _};
 use crypto_bigint::BoxedUint;
 use pkcs1::UintRef;
 use pkcs1::der::Encode as _;
@@ -174,7 +176,7 @@ fn supported_rosters_match_the_refusal() {
 #[ignore = "needs a release run"]
 fn generated_3072_bit_key_survives_repair_then_refresh() {
     // With this label, the first batch has a pair of primes.
-    let run = Run::new(Parameters::new(members(2, 3), KeySize::Rsa3072).unwrap(), "9");
+    let run = Run::new(Parameters::new(members(2, 3), KeySize::Rsa3072).unwrap(), "5");
     assert_eq!((run.batches, run.made[&1].0.key().bits()), (1, 3072));
     let mut cluster = run.stored();
     assert_signs(&cluster);
@@ -200,9 +202,14 @@ fn openssl_accepts_the_reassembled_key() {
 
     let packets: Vec<_> = run.made.values().map(|(_, packet)| packet.encode()).collect();
     let seeds: BTreeSet<_> = packets.iter().flat_map(|packet| packet.chunks(32)).collect();
-    let index = (vector["j"].as_u64().unwrap() as u32).to_be_bytes();
-    let [p, q] = [("gen-p", "p0"), ("gen-q", "q0")].map(|(tag, offset)| {
-        let drawn = seeds.iter().map(|seed| number(&xof(tag, &[seed, &index], 125)));
+    let nonce = [1, 0, vector["j"].as_u64().unwrap() as u32].map(u32::to_be_bytes);
+    let [p, q] = [(0, "p0"), (128, "q0")].map(|(start, offset)| {
+        let drawn = seeds.iter().map(|seed| {
+            let key = Sha256::new_with_prefix("warifu-rsa-gen-stream-v1\n").chain_update(seed).finalize();
+            let mut stream = [0; 256];
+            ChaCha20::new_from_slices(&key, nonce.as_flattened()).unwrap().write_keystream(&mut stream);
+            BoxedUint::from_le_slice(&stream[start..][..125], 2048).unwrap()
+        });
         drawn.fold(number(&bytes(&vector[offset])), |sum, drawn| sum + drawn.wrapping_mul(BoxedUint::from(60_060_u32)))
     });
     for prime in [&p, &q] {

@@ -8,11 +8,11 @@
 //! 3. They compare hashes of that seed.
 //! 4. Each node sends its masked term of each product N = pq to that candidate's collector (`search.rs`).
 //! 5. Each collector lists the moduli that have no small factor.
-//! 6. t nodes send the collector their powers for one round of the biprimality test.
+//! 6. t - 1 nodes send the collector their powers for one round of the biprimality test.
 //! 7. Each collector claims its first modulus that passes. The first claim fixes N.
 //! 8. The nodes compute a masked multiplication triple (`product.rs`).
 //! 9. They use it to check that N is the product of the shared p and q.
-//! 10. They run the biprimality test with 128 bases (`biprime.rs`).
+//! 10. They run the biprimality test with 64 bases (`biprime.rs`).
 //! 11. They reveal phi modulo e (`sharing.rs`).
 //! 12. They derive their shares of d from the seeds, and compute delta.
 //!
@@ -38,6 +38,7 @@ mod seeds;
 mod sharing;
 mod site;
 mod small_primes;
+mod stream;
 #[cfg(test)]
 mod tests;
 mod workers;

@@ -3,7 +3,7 @@
 use crypto_bigint::{BoxedUint, Limb};
 use rand_core::CryptoRngCore;
 
-use super::biprime::Bases;
+use super::biprime::{Bases, Test};
 use super::candidates::Candidates;
 use super::parameters::Seat;
 use super::rounds::{Bodies, Exchange, Incoming, Outgoing};
@@ -85,7 +85,7 @@ pub(super) enum Step {
     Triple(Chosen),
     Rho { chosen: Chosen, expected: BoxedUint },
     Sigma { chosen: Chosen, expected: BoxedUint },
-    Test(Chosen, Bases),
+    Test(Chosen, Test),
     Residue(Chosen),
     Pieces { chosen: Chosen, k: Limb },
 }
@@ -101,7 +101,10 @@ impl Step {
     ) -> Result<Progress<Self, Outgoing>, Abort> {
         let key = || key.expect("the one-time key is kept until step 2 is over");
         let search = |batch: Batch| (batch.terms(workers), Self::Terms(batch));
-        let test = |bases: Bases, chosen| (bases.powers(&chosen, workers), Self::Test(chosen, bases));
+        let test = |bases: Bases, chosen| {
+            let (outgoing, test) = bases.test(&chosen, workers);
+            (outgoing, Self::Test(chosen, test))
+        };
         let (outgoing, step) = match self {
             Self::Keys(own) => (own.seal(key(), transcript, bodies)?, Self::Seeds(own)),
             Self::Seeds(own) => {
@@ -133,7 +136,7 @@ impl Step {
                 chosen.check_product(&expected, bodies)?;
                 test(Bases::of(&chosen.key), chosen)
             }
-            Self::Test(chosen, bases) => match bases.check(&chosen.key, bodies, workers)? {
+            Self::Test(chosen, sent) => match sent.check(&chosen.key, bodies, workers)? {
                 Some(bases) => test(bases, chosen),
                 None => (chosen.residues(), Self::Residue(chosen)),
             },

@@ -4,6 +4,8 @@ use std::fmt;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use warifu_modexp::Kernel;
+
 use crate::wiping_stack;
 
 /// The stack that is overwritten after each round, because hash functions leave their input there. It is several times
@@ -26,13 +28,23 @@ impl Workers for OneThread {
     }
 }
 
-/// Computes a public value for each place below `count`. Threads take one place at a time, so that a thread which
-/// yields to signing holds up little.
+/// Computes a value for each place below `count`. Threads take one place at a time, so that a thread which yields to
+/// signing holds up little. A secret in a value must be on the heap, because values are moved.
 pub(super) fn map<T: Send + Sync>(workers: &dyn Workers, count: usize, compute: impl Fn(usize) -> T + Sync) -> Vec<T> {
     let results = Vec::from_iter((0..count).map(|_| OnceLock::new()));
     let next = AtomicUsize::new(0);
     workers.run(&|| wiping_stack::<STACK_WIPED_BYTES, _>(|| fill(&results, &next, &compute)));
     results.into_iter().map(|result| result.into_inner().expect("a worker has run to the end")).collect()
+}
+
+/// As [`map`], for a value of each item. Threads take as many items at a time as the kernel has lanes.
+pub(super) fn map_groups<Item: Sync, T: Send + Sync>(
+    workers: &dyn Workers,
+    items: &[Item],
+    compute: impl Fn(&[Item]) -> Vec<T> + Sync,
+) -> Vec<T> {
+    let groups = Vec::from_iter(items.chunks(Kernel::chosen().lanes()));
+    map(workers, groups.len(), |place| compute(groups[place])).into_iter().flatten().collect()
 }
 
 fn fill<T>(results: &[OnceLock<T>], next: &AtomicUsize, compute: &impl Fn(usize) -> T) {

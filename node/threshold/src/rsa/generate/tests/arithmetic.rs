@@ -2,12 +2,14 @@
 
 use crypto_bigint::{BoxedUint, Resize as _, U512};
 
-use super::network::{BITS, SIZE, number, parameters, play};
+use super::network::{BITS, SIZE, is_prime, number, parameters, play};
 use super::thefts::rest;
+use crate::rsa::KeySize;
+use crate::rsa::generate::OneThread;
 use crate::rsa::generate::biprime::{Bases, has_jacobi_symbol_one};
 use crate::rsa::generate::candidates::{STRIDE, offset};
 use crate::rsa::generate::search::{LISTED_MAX, MAP_BYTES, encode_list};
-use crate::rsa::generate::small_primes::has_small_factor;
+use crate::rsa::generate::small_primes::without_small_factors;
 use crate::rsa::number::{add_product, expand};
 
 #[test]
@@ -21,9 +23,18 @@ fn products_match_crypto_bigint() {
 }
 
 #[test]
-fn trial_division_finds_factors_below_65536() {
-    assert!((2..65_536).all(|factor| has_small_factor(&BoxedUint::from(factor * 65_537_u64))));
-    assert!(!has_small_factor(&BoxedUint::from(65_539 * 65_537_u64)));
+fn trial_division_finds_the_factors_below_its_bound() {
+    // Every small number is tried, and those around the bounds of the stages.
+    let around = [16, 18, 20, 21].into_iter().flat_map(|bits| (1 << bits) - 60..(1 << bits) + 60);
+    let factors = Vec::from_iter((3..2000).chain(around).filter(|factor| factor % 2 == 1).map(number));
+    let large_prime = number(1).shl(127) - number(1);
+    for (size, bits) in [(SIZE, 16), (KeySize::Rsa2048, 20), (KeySize::Rsa3072, 21)] {
+        let moduli = factors.iter().map(|factor| factor.wrapping_mul(&large_prime).into_odd().expect("odd"));
+        let kept = without_small_factors(size, moduli.collect(), &OneThread).into_iter().map(|(place, _)| place);
+        let expected =
+            (0..factors.len()).filter(|place| factors[*place].bit_width() > bits && is_prime(&factors[*place]));
+        assert_eq!(Vec::from_iter(kept), Vec::from_iter(expected));
+    }
 }
 
 #[test]
@@ -57,7 +68,7 @@ fn jacobi_symbols_are_those_of_crypto_bigint() {
 fn bases_are_squares_modulo_both_primes_or_neither() {
     let outcome = play(parameters(2, 3), 0, &mut |_| ());
     let (Bases(bases), primes) = (Bases::of(outcome.made[&1].0.key()), outcome.factors.expect("a key"));
-    assert_eq!(bases.len(), 128);
+    assert_eq!(bases.len(), 64);
     for base in bases {
         let [first, second] = primes.each_ref().map(|prime| {
             let modulus = prime.to_odd().expect("odd");

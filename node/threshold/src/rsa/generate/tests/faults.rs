@@ -124,7 +124,7 @@ fn primes_for_which_e_divides_phi_abort_the_attempt() {
 fn the_last_base_is_checked_like_the_first() {
     // Sites 1 and 2 make up the first set, so their copies agree.
     let abort = abort(&mut |turn| {
-        let is_last = matches!(&turn.state.step, Step::Test(_, bases) if bases.0.len() == 16);
+        let is_last = matches!(&turn.state.step, Step::Test(_, test) if test.bases.0.len() == 16);
         if turn.site < 3 && turn.name == "test" && is_last {
             turn.tell_all(|body| bump(&mut body[..16 * BYTES]));
         }

@@ -39,7 +39,7 @@ impl Lie {
             (Self::Lists(change), "list") => {
                 let mut moduli = turn.moduli().into_iter().enumerate();
                 let (place, modulus) = moduli.find(|(_, modulus)| remainder(modulus, 17) == 0).expect("a multiple");
-                list(turn, change(modulus).map(|modulus| (place, modulus)).into_iter().collect());
+                list(turn, change(modulus.get()).map(|modulus| (place, modulus)).into_iter().collect());
             }
             (Self::Lists(_), "claim") => turn.send(Outgoing::Broadcast(vec![0])),
             (Self::Steals(plan), _) => thief.act(plan, turn),
@@ -61,7 +61,7 @@ fn cancel_errors(body: &mut [u8]) {
 }
 
 fn falsify_last_test(turn: &mut Turn<'_>) {
-    if matches!(&turn.state.step, Step::Test(_, bases) if bases.0.len() == 16) {
+    if matches!(&turn.state.step, Step::Test(_, test) if test.bases.0.len() == 16) {
         turn.tell_all(|body| bump(body));
     }
 }
@@ -163,11 +163,11 @@ fn try_lies(parameters: Parameters, late_seed: u64) {
 
 #[test]
 fn lies_of_one_site_in_three_do_no_harm() {
-    try_lies(parameters(2, 3), 2);
+    try_lies(parameters(2, 3), 6);
 }
 
 #[test]
 #[ignore = "needs a release run"]
 fn lies_of_two_sites_in_five_do_no_harm() {
-    try_lies(parameters(3, 5), 7);
+    try_lies(parameters(3, 5), 16);
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crypto_bigint::{BoxedUint, Resize as _};
+use crypto_bigint::{BoxedUint, Odd, Resize as _};
 use rand_chacha::ChaCha20Rng;
 use rand_core::{RngCore as _, SeedableRng as _};
 use zeroize::Zeroizing;
@@ -12,8 +12,9 @@ use crate::rsa::generate::rounds::Outgoing;
 use crate::rsa::generate::search::Batch;
 use crate::rsa::generate::seeds::ONE_TIME_KEY_BYTES;
 use crate::rsa::generate::site::{Site, Step};
+use crate::rsa::generate::stream::{Stream, Use};
 use crate::rsa::generate::{Abort, Generation, Mail, Next, OneThread, OneTimeKey, Parameters};
-use crate::rsa::number::{expand, hash, integer};
+use crate::rsa::number::{hash, integer};
 use crate::rsa::{Gathering, KeyOrder, KeySize, Members, Packet, Shares, SiteSet};
 
 pub(super) const SIZE: KeySize = KeySize::Short;
@@ -66,10 +67,16 @@ pub(super) struct Observer(BTreeMap<SiteSet, [u8; 32]>);
 impl Observer {
     /// Returns p and q of a candidate.
     pub(super) fn factors(&self, offsets: &[BoxedUint; 2], index: u32) -> [BoxedUint; 2] {
-        [("gen-p", &offsets[0]), ("gen-q", &offsets[1])].map(|(tag, offset)| {
-            let drawn = self.0.values().map(|seed| expand(tag, &[seed, &index.to_be_bytes()], BITS / 2 - 24, BITS));
-            drawn.fold(offset.resize_unchecked(BITS), |sum, drawn| sum + drawn.wrapping_mul(number(STRIDE)))
-        })
+        let mut factors = offsets.each_ref().map(|offset| offset.resize_unchecked(BITS));
+        for seed in self.0.values() {
+            Stream::new(seed).draw(Use::Factors, 0, index, BITS, |drawn| {
+                let drawn = BoxedUint::from(drawn.as_limbs());
+                for (factor, shift) in factors.iter_mut().zip([BITS / 2 + 24, 24]) {
+                    *factor += drawn.shl(shift).shr(BITS / 2 + 24).wrapping_mul(number(STRIDE));
+                }
+            });
+        }
+        factors
     }
 }
 
@@ -115,7 +122,7 @@ impl Turn<'_> {
     }
 
     /// Returns the moduli that the site has collected, in the turn "list".
-    pub(super) fn moduli(&mut self) -> Vec<BoxedUint> {
+    pub(super) fn moduli(&mut self) -> Vec<Odd<BoxedUint>> {
         let terms = self.received.values().cloned().collect();
         self.batch().moduli(&terms).expect("the site has accepted them")
     }

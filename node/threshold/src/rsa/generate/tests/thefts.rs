@@ -8,13 +8,13 @@ use crypto_bigint::{BoxedUint, Resize as _};
 
 use super::network::{BITS, BYTES, SIZE, Turn, add, is_prime, number, parameters, play};
 use crate::rsa::PublicKey;
-use crate::rsa::generate::Check;
 use crate::rsa::generate::candidates::STRIDE;
 use crate::rsa::generate::product::challenge;
 use crate::rsa::generate::rounds::Outgoing;
 use crate::rsa::generate::search::{LISTED_MAX, NO_CLAIM, encode_list};
 use crate::rsa::generate::site::Step;
-use crate::rsa::generate::small_primes::has_small_factor;
+use crate::rsa::generate::small_primes::without_small_factors;
+use crate::rsa::generate::{Check, OneThread};
 use crate::rsa::group::Group;
 use crate::rsa::number::{integer, public_sum};
 
@@ -86,19 +86,21 @@ impl Thief {
     }
 
     fn list_weak_moduli(&mut self, turn: &mut Turn<'_>) {
-        let kept = turn.moduli().into_iter().enumerate().filter(|(_, modulus)| !has_small_factor(modulus));
-        self.honest = kept.take(LISTED_MAX).collect();
+        let kept = without_small_factors(SIZE, turn.moduli(), &OneThread).into_iter().take(LISTED_MAX);
+        self.honest = kept.map(|(place, modulus)| (place, modulus.get())).collect();
         let (step, near) = (power_of_19(DIGITS), &self.honest[0].1);
         let mut multiples = successors(Some(near - rest(near, &step)), |multiple| Some(multiple + &step));
         let weak = multiples.find(|multiple| turn.batch().candidates.has_form(multiple)).expect("19 is coprime to M");
         list(turn, self.honest.iter().map(|(place, _)| (*place, weak.clone())).collect());
     }
 
-    /// Factors every listed candidate from messages alone. Returns the position of a pair of primes, or 0.
-    fn factor(&mut self, turn: &Turn<'_>) -> u8 {
-        let factors = self.honest.iter().enumerate().map(|(entry, (_, modulus))| {
-            let powers = turn.received.values().filter_map(|body| body.chunks(BYTES).nth(entry));
-            let half_sum = logarithm(powers).shl(1) + number(1);
+    /// Factors every listed candidate from the messages and its own exponent. Returns the position of a pair of primes, or 0.
+    fn factor(&mut self, turn: &mut Turn<'_>) -> u8 {
+        let (site, received, batch) = (turn.site, turn.received, turn.batch());
+        let factors = self.honest.iter().enumerate().map(|(entry, (place, modulus))| {
+            let own = batch.exponent(site, batch.indices(site).start + *place as u32);
+            let powers = received.values().filter_map(|body| body.chunks(BYTES).nth(entry));
+            let half_sum = (logarithm(powers) + &*own).shl(1) + number(1);
             let half_gap = (half_sum.wrapping_mul(&half_sum) - modulus).floor_sqrt_vartime();
             let factors = [&half_sum - &half_gap, &half_sum + &half_gap];
             assert_eq!(factors[0].wrapping_mul(&factors[1]), *modulus);
@@ -151,7 +153,7 @@ fn logarithm<'a>(factors: impl Iterator<Item = &'a [u8]>) -> BoxedUint {
 /// Asserts that site 1 gets a factor of a key that signs if all sites make `mistake`, and is stopped if they do not.
 fn assert_stolen_only_with(plan: Plan, mistake: &mut dyn FnMut(&mut Turn<'_>, &Thief)) {
     // With these seeds, the first batch has a pair of primes at site 1 and at no other site.
-    for (parameters, seed) in [(parameters(2, 3), 0), (parameters(3, 5), 60)] {
+    for (parameters, seed) in [(parameters(2, 3), 3), (parameters(3, 5), 29)] {
         let attempt = |mistake: &mut dyn FnMut(&mut Turn<'_>, &Thief)| {
             let mut thief = Thief::default();
             let outcome = play(parameters, seed, &mut |turn| {
