@@ -95,12 +95,7 @@ impl Attempt {
         self.combination.is_complete()
     }
 
-    /// Precomputes what combining needs besides the partial signatures. The result serves every set of the same job.
-    pub(crate) fn begin(&self, job: &Job) -> Option<Begun> {
-        self.combination.begin(job.key.public(), &job.message)
-    }
-
-    /// Combines the partial signatures and verifies the result. `begun` comes from [`Self::begin`].
+    /// Combines the partial signatures and verifies the result. `begun` comes from [`Begun::compute_all`].
     pub(crate) fn combine(&mut self, job: &Job, begun: Option<&Begun>) -> Combined {
         self.combination.combine(job.key.public(), &job.message, begun)
     }

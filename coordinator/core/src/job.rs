@@ -93,6 +93,12 @@ impl Job {
         &self.work
     }
 
+    /// Returns the suite of the key.
+    #[must_use]
+    pub fn suite(&self) -> Suite {
+        self.key.suite()
+    }
+
     /// Returns the algorithm of the key.
     #[must_use]
     pub fn algorithm(&self) -> KeyAlgorithm {

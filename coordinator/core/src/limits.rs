@@ -30,6 +30,7 @@ pub const SIGNERS_RETRY_MILLIS: u64 = 20;
 /// share. Larger calls spread over all nodes.
 pub const SHARED_SET_DOCUMENTS_MAX: usize = 32;
 /// The same for RSA, whose arithmetic takes longer. A node gives no sign of life until it has done a whole frame.
+/// It is a multiple of the lanes of every processor, so that a full frame leaves none of them empty.
 pub const SHARED_SET_RSA_DOCUMENTS_MAX: usize = 16;
 /// Longest time for which the first of them waits for the others. It counts towards [`HEDGE_MILLIS_MIN`] and is well
 /// below it.

@@ -230,10 +230,15 @@ impl Signing {
         self.begun.is_none() && !self.attempts.is_empty() && self.job.is_costly()
     }
 
-    /// Computes what needs no answer. Call it while the signers work; else it is done when all have answered.
-    pub fn work_ahead(&mut self) {
-        if self.can_work_ahead() {
-            self.begun = self.attempts.values().find_map(|attempt| attempt.begin(&self.job));
+    /// Computes what needs no answer, for all these signatures together. Call it while the signers work; else it is
+    /// done when all have answered. No result depends on which signatures are taken together.
+    pub fn work_ahead(signings: &mut [Self]) {
+        let due = Vec::from_iter(signings.iter_mut().filter(|signing| signing.can_work_ahead()));
+        let messages =
+            Vec::from_iter(due.iter().map(|signing| (signing.job.key.public(), signing.job.message.as_slice())));
+        let begun = Begun::compute_all(&messages);
+        for (signing, begun) in due.into_iter().zip(begun) {
+            signing.begun = begun;
         }
     }
 
@@ -353,7 +358,7 @@ impl Signing {
         if self.attempts.get(&id).is_none_or(|attempt| attempt.is_void || !attempt.is_complete()) {
             return;
         }
-        self.work_ahead();
+        Self::work_ahead(std::slice::from_mut(self));
         let Some(attempt) = self.attempts.get_mut(&id) else { return };
         match attempt.combine(&self.job, self.begun.as_ref()) {
             Combined::Signature(signature) => {

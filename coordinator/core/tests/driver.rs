@@ -161,7 +161,13 @@ impl Driver {
 
     /// Runs one job to its end.
     pub(crate) fn sign(&mut self) -> Result<Signed, SignFailure> {
-        let (mut signing, mut queue) = (self.start(), BTreeMap::new());
+        let signing = self.start();
+        self.finish(signing)
+    }
+
+    /// Runs a job that was started to its end.
+    pub(crate) fn finish(&mut self, mut signing: Signing) -> Result<Signed, SignFailure> {
+        let mut queue = BTreeMap::new();
         loop {
             while let Some(effect) = signing.poll_effect() {
                 match effect {
@@ -182,7 +188,7 @@ impl Driver {
                     }
                 }
             }
-            signing.work_ahead();
+            Signing::work_ahead(std::slice::from_mut(&mut signing));
             let timeout = signing.poll_timeout().expect("not done");
             if let Some(first) = queue.first_entry().filter(|first| first.key().0 <= timeout) {
                 let ((at, _), (attempt, node, answer)) = first.remove_entry();

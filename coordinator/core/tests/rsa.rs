@@ -4,9 +4,9 @@ use std::assert_matches;
 use std::sync::Arc;
 
 use warifu_coordinator_core::limits::SHARED_SET_RSA_DOCUMENTS_MAX;
-use warifu_coordinator_core::{GroupKey, NodeNote, SignFailure};
+use warifu_coordinator_core::{GroupKey, NodeNote, SignFailure, Signing};
 use warifu_protocol::wire::{NotYet, SignAnswer};
-use warifu_protocol::{Blob, NodeId, Refusal, Threshold};
+use warifu_protocol::{Blob, NodeId, Refusal, SubjectFields, Threshold};
 use warifu_testkit::node;
 
 use crate::driver::{Behaviour, CREDENTIAL, Driver, distinct};
@@ -128,4 +128,22 @@ fn announced_documents_share_their_signers_group_by_group() {
     let [first, second] = [(); 2].map(|()| distinct(&driver.must_launch(SHARED_SET_RSA_DOCUMENTS_MAX)));
     assert_eq!((first.len(), second.len()), (3, 3));
     assert_ne!(first, second);
+}
+
+#[test]
+fn working_ahead_together_changes_no_signature() {
+    let mut drivers = [Driver::rsa(), Driver::new(5, 3, 1, 1), Driver::rsa(), Driver::rsa()];
+    // Another name makes another message.
+    drivers[2].sites.world.edit_credential(CREDENTIAL, |record| {
+        record.subject = SubjectFields::new("JP", None, "Hanako Shinryo", "HPKI-2").unwrap();
+    });
+    let mut signings = drivers.each_mut().map(Driver::start);
+    // This one needs nothing more, like the one with an Ed25519 key.
+    Signing::work_ahead(&mut signings[..1]);
+    assert_eq!(signings.each_ref().map(Signing::can_work_ahead), [false, false, true, true]);
+    Signing::work_ahead(&mut signings);
+    assert!(!signings.iter().any(Signing::can_work_ahead));
+    for (driver, signing) in drivers.iter_mut().zip(signings) {
+        assert_eq!(driver.finish(signing).unwrap().attempts, 1);
+    }
 }

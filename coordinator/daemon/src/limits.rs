@@ -44,6 +44,7 @@ pub const BATCH_WINDOW: Duration = Duration::from_millis(1);
 
 /// Concurrent RSA signatures for each core of this machine; further ones are queued. One costs ten times as much as an
 /// Ed25519 signature. A few hundred at once would all be late at the nodes, be hedged to further sets, and fail.
+/// With eight lanes, these are one group that the core computes and one that waits for it.
 pub const RSA_TURNS_PER_CORE: usize = 16;
 /// Bounds on concurrent RSA signatures, whatever the cores: 40 sustain 600 signatures a second with nodes 40 ms away,
 /// and 128 are a fifth of a second of work for a node with one core.

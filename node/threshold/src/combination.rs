@@ -10,7 +10,7 @@ use frost_ed25519::round2::SignatureShare;
 
 use crate::ed25519::{Commitments, PublicPackage, Signers, aggregate, identifier, signing_package, site_of, under};
 use crate::group_key::{GroupKey, Public};
-use crate::rsa::{Blame, CombineError, Gathering, KeyState, PartialSignature, Proof, SiteSet};
+use crate::rsa::{Blame, CombineError, Gathering, KeyState, PartialSignature, Proof, PublicFactor, SiteSet};
 
 /// One set of signers at work on one message. A set is fixed by what its signers were told of each other.
 pub struct Combination {
@@ -36,7 +36,7 @@ struct Trial {
 
 /// The precomputation before all partial signatures have arrived. It serves every signer set for the same message.
 #[derive(Debug)]
-pub struct Begun(Gathering);
+pub struct Begun(PublicFactor);
 
 /// The result of combining the contributions of all signers.
 #[derive(Debug, PartialEq, Eq)]
@@ -58,6 +58,20 @@ pub struct Verdict {
     pub unproved: SiteSet,
     /// Every proof holds, so the shares do not make up the key.
     pub is_key_faulty: bool,
+}
+
+impl Begun {
+    /// Precomputes for several messages together what combining needs besides the contributions: for RSA, one
+    /// exponentiation each. Returns a result for each message, which is `None` if its suite needs nothing.
+    #[must_use]
+    pub fn compute_all(messages: &[(&GroupKey, &[u8])]) -> Vec<Option<Self>> {
+        let of_rsa = Vec::from_iter(messages.iter().map(|&(key, message)| match &key.0 {
+            Public::Rsa(state) => Some((&**state, message)),
+            Public::Ed25519 { .. } => None,
+        }));
+        let mut factors = PublicFactor::compute_all(&Vec::from_iter(of_rsa.iter().flatten().copied())).into_iter();
+        of_rsa.iter().map(|message| message.and_then(|_| factors.next()).map(Self)).collect()
+    }
 }
 
 impl Combination {
@@ -93,23 +107,14 @@ impl Combination {
         self.given.len() == self.sites.len()
     }
 
-    /// Precomputes the part of combining that needs no contributions: for RSA, one exponentiation.
-    #[must_use]
-    pub fn begin(&self, key: &GroupKey, message: &[u8]) -> Option<Begun> {
-        match &key.0 {
-            Public::Rsa(state) => Gathering::new(state, self.sites, message).ok().map(Begun),
-            Public::Ed25519 { .. } => None,
-        }
-    }
-
-    /// Puts everything together and verifies the result. `begun` is of [`Self::begin`].
+    /// Puts everything together and verifies the result. `begun` is of [`Begun::compute_all`].
     pub fn combine(&mut self, key: &GroupKey, message: &[u8], begun: Option<&Begun>) -> Combined {
         match (&mut self.kind, &key.0) {
             (Kind::Ed25519(commitments), Public::Ed25519 { package, verifying, .. }) => {
                 aggregated(commitments, &self.given, (package, verifying), message)
             }
             (Kind::Rsa(trial), Public::Rsa(state)) => {
-                let gathering = begun.and_then(|begun| begun.0.with_signers(self.sites).ok());
+                let gathering = begun.and_then(|begun| begun.0.gathering(self.sites).ok());
                 let Some(gathering) = gathering else { return Combined::Culprits(SiteSet::EMPTY) };
                 multiplied(gathering, &self.given, state, trial)
             }

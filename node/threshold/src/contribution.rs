@@ -6,7 +6,7 @@ use rand_chacha::ChaCha20Rng;
 use rand_core::SeedableRng as _;
 
 use crate::ed25519::{self, Commitments, Factors, Nonces, StoredShare};
-use crate::rsa::{KeyState, Shares, SiteSet};
+use crate::rsa::{KeySize, KeyState, PendingPart, Shares, SiteSet};
 use crate::{KeyShare, Suite};
 
 /// One node's signing task before its nonces are taken: the signers, with the data that their suite needs from them.
@@ -47,6 +47,15 @@ pub enum Given {
     Proof(Vec<u8>),
 }
 
+/// A contribution that has passed every check. That of an RSA part still lacks its power, which is cheaper together
+/// with others.
+pub struct Pending(Stage);
+
+enum Stage {
+    Done(Given),
+    Part(PendingPart),
+}
+
 /// Signers that cannot sign together.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SignersError {
@@ -71,6 +80,25 @@ pub enum GiveError {
     /// This site's nonces are not among those that are signed with.
     #[error("the signers' commitments do not include the commitments to this node's nonces")]
     Commitments,
+}
+
+impl Pending {
+    /// Finishes the contributions together, and returns them in order.
+    #[must_use]
+    pub fn finish_all(all: Vec<Self>) -> Vec<Given> {
+        let (mut done, mut parts) = (Vec::with_capacity(all.len()), Vec::new());
+        for Self(stage) in all {
+            match stage {
+                Stage::Done(given) => done.push(Some(given)),
+                Stage::Part(part) => {
+                    done.push(None);
+                    parts.push(part);
+                }
+            }
+        }
+        let mut parts = PendingPart::compute_all(parts).into_iter().map(|part| Given::Part(part.encode()));
+        done.into_iter().map(|given| given.or_else(|| parts.next()).expect("each part was computed")).collect()
+    }
 }
 
 impl Contribution {
@@ -121,6 +149,15 @@ impl Contribution {
         }
     }
 
+    /// Returns the size of the key if an RSA part is asked for. Parts of one size are cheaper together.
+    #[must_use]
+    pub fn part_size(&self) -> Option<KeySize> {
+        match &self.signers {
+            Signers::Rsa { state, proves: false, .. } => Some(state.key().size()),
+            Signers::Rsa { .. } | Signers::Ed25519 { .. } => None,
+        }
+    }
+
     /// Returns the signers.
     #[must_use]
     pub fn sites(&self) -> SiteSet {
@@ -164,9 +201,24 @@ impl Contribution {
         nonces: Option<Nonces>,
         random: [u8; 32],
     ) -> Result<Given, GiveError> {
-        match (&self.signers, share, nonces) {
+        let pending = self.start(message, share, nonces, random)?;
+        Ok(Pending::finish_all(vec![pending]).remove(0))
+    }
+
+    /// As [`Self::give`], but leaves the power of an RSA part to [`Pending::finish_all`].
+    ///
+    /// # Errors
+    /// As [`Self::give`].
+    pub fn start(
+        self,
+        message: &[u8],
+        share: &KeyShare,
+        nonces: Option<Nonces>,
+        random: [u8; 32],
+    ) -> Result<Pending, GiveError> {
+        let stage = match (&self.signers, share, nonces) {
             (Signers::Ed25519 { commitments, .. }, KeyShare::Ed25519(share), Some(nonces)) => {
-                self.share(commitments, message, share, nonces)
+                self.share(commitments, message, share, nonces).map(Stage::Done)
             }
             (Signers::Rsa { state, sites, proves }, KeyShare::Rsa(shares), _) => {
                 self.part((state, *sites), message, shares, proves.then_some(random))
@@ -174,7 +226,8 @@ impl Contribution {
             (Signers::Ed25519 { .. } | Signers::Rsa { .. }, KeyShare::Ed25519(_) | KeyShare::Rsa(_), _) => {
                 Err(GiveError::WrongShare)
             }
-        }
+        };
+        stage.map(Pending)
     }
 
     fn share(
@@ -204,16 +257,16 @@ impl Contribution {
         message: &[u8],
         shares: &Shares,
         proves: Option<[u8; 32]>,
-    ) -> Result<Given, GiveError> {
+    ) -> Result<Stage, GiveError> {
         if shares.site() != self.site {
             return Err(GiveError::WrongShare);
         }
         let made = match proves {
             Some(random) => {
                 let mut rng = ChaCha20Rng::from_seed(random);
-                shares.proof(state, sites, message, &mut rng).map(|proof| Given::Proof(proof.encode()))
+                shares.proof(state, sites, message, &mut rng).map(|proof| Stage::Done(Given::Proof(proof.encode())))
             }
-            None => shares.part(state, sites, message).map(|part| Given::Part(part.encode())),
+            None => shares.pending_part(state, sites, message).map(Stage::Part),
         };
         made.map_err(|_| GiveError::WrongShare)
     }

@@ -44,7 +44,7 @@ mod stack;
 mod suite;
 
 pub use combination::{Begun, Combination, Combined, Verdict};
-pub use contribution::{Contribution, GiveError, Given, SignersError};
+pub use contribution::{Contribution, GiveError, Given, Pending, SignersError};
 pub use group_key::{GroupKey, GroupKeyError};
 pub use key_share::{KeyShare, KeyShareError};
 pub use rsa::SiteSet;

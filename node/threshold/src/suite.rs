@@ -44,6 +44,17 @@ impl Suite {
         matches!(self, Self::Ed25519)
     }
 
+    /// Returns how many of the `waiting` powers of this suite to compute together on one core: as many as this
+    /// processor has lanes for, or one where lanes do not pay.
+    ///
+    /// The result depends on the processor, so only a shell may ask for it.
+    #[must_use]
+    pub fn group_size(self, waiting: usize) -> usize {
+        // A group without lanes would only keep its work from other cores.
+        let has_lanes = matches!(self, Self::Rsa(KeySize::Rsa2048 | KeySize::Rsa3072));
+        if has_lanes && waiting >= warifu_modexp::lanes_pay_from() { waiting.min(warifu_modexp::lanes()) } else { 1 }
+    }
+
     /// The suite of a key by the public material that the state keeps: a serialized `PublicKeyPackage`, or an encoded
     /// [`crate::rsa::KeyState`]. The rest of it is not looked at.
     #[must_use]

@@ -10,12 +10,13 @@ use serde::de::DeserializeOwned;
 use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use warifu_coordinator_core::{Fleet, MonotonicMillis, Rules, StopRules};
+use warifu_coordinator_core::{Fleet, MonotonicMillis, Rules, Signing, StopRules};
 use warifu_protocol::health::StorageFault;
 use warifu_protocol::transport::Role;
 use warifu_protocol::versions::PROTOCOL_VERSION;
 use warifu_protocol::wire::{CrlView, OrderCall, OrderReply};
 use warifu_protocol::{ClusterId, ClusterRecord, CredentialId, Name, NodeId, Threshold};
+use warifu_threshold::Suite;
 
 use super::background;
 use super::batches::{self, Queued};
@@ -26,6 +27,7 @@ use super::log_version::keep_log_version;
 use super::missed_stops::keep_missed_stops;
 use super::probe::keep_status;
 use super::reach::{Contact, keep_probing};
+use super::rsa_cores::RsaCores;
 use super::rsa_keys::keep_rsa_keys;
 use super::rsa_turns::RsaTurns;
 use super::storage::keep_storage_faults;
@@ -66,6 +68,7 @@ pub(crate) struct Nodes {
     /// Wakes the upkeep tasks when pools may have run low.
     pub(crate) pools_used: Notify,
     pub(crate) rsa_turns: RsaTurns,
+    pub(crate) rsa_cores: Arc<RsaCores<Signing>>,
     pub(crate) dealing_reads: DealingReads,
     /// The active CRLs, once enough nodes have agreed on them.
     pub(super) crls: Mutex<Option<Vec<CrlView>>>,
@@ -108,6 +111,7 @@ impl Nodes {
         stop: &CancellationToken,
         tasks: &TaskTracker,
     ) -> Arc<Self> {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let nodes = Arc::new(Self {
             facts: ClusterFacts::new(&cluster, coordinator),
             clock: Clock::start(),
@@ -117,7 +121,8 @@ impl Nodes {
             is_leaving: AtomicBool::default(),
             metrics,
             pools_used: Notify::new(),
-            rsa_turns: RsaTurns::new(std::thread::available_parallelism().map_or(1, usize::from)),
+            rsa_turns: RsaTurns::new(cores),
+            rsa_cores: RsaCores::new(cores, Suite::group_size, Signing::work_ahead),
             dealing_reads: DealingReads::new(),
             crls: Mutex::default(),
             rsa_keys: Mutex::default(),

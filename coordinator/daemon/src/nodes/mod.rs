@@ -20,6 +20,7 @@ mod propose;
 mod reach;
 mod reads;
 mod roster;
+mod rsa_cores;
 mod rsa_keys;
 mod rsa_turns;
 mod stops;

@@ -1,9 +1,8 @@
-//! The line in which RSA signatures wait for the nodes and for this machine's cores.
+//! The line in which RSA signatures wait for the nodes.
 
 use std::time::Duration;
 
 use tokio::sync::{Mutex, Semaphore, SemaphorePermit};
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 use warifu_coordinator_core::limits::SHARED_SET_RSA_DOCUMENTS_MAX;
 
@@ -13,7 +12,6 @@ pub(crate) struct RsaTurns {
     /// Held by the first signature in the line.
     first: Mutex<()>,
     free: Semaphore,
-    cores: Semaphore,
     group_wait: Duration,
 }
 
@@ -22,7 +20,6 @@ impl RsaTurns {
         Self {
             first: Mutex::new(()),
             free: Semaphore::new((RSA_TURNS_PER_CORE * cores).clamp(*RSA_TURNS.start(), *RSA_TURNS.end())),
-            cores: Semaphore::new(cores),
             group_wait: RSA_GROUP_WAIT_MAX,
         }
     }
@@ -38,12 +35,6 @@ impl RsaTurns {
         self.free.acquire().await.expect("the semaphore is never closed")
     }
 
-    /// Does arithmetic on at most one thread for each core. More would starve the tasks that serve clients and nodes.
-    pub(crate) async fn compute<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> T {
-        let _core = self.cores.acquire().await.expect("the semaphore is never closed");
-        spawn_blocking(work).await.expect("the arithmetic does not panic")
-    }
-
     #[cfg(test)]
     pub(crate) fn keep_only(&self, turns: usize) {
         self.free.forget_permits(self.free.available_permits() - turns);
@@ -56,8 +47,18 @@ mod tests {
     use std::pin::pin;
 
     use futures::FutureExt as _;
+    use warifu_threshold::Suite;
 
     use super::*;
+
+    #[test]
+    fn turns_suffice_to_fill_the_lanes() {
+        for suite in Suite::RSA {
+            let lanes = suite.group_size(usize::MAX);
+            assert!(SHARED_SET_RSA_DOCUMENTS_MAX.is_multiple_of(lanes), "a full frame fills a node's lanes");
+            assert!(RSA_TURNS_PER_CORE >= 2 * lanes, "a full group waits while a core computes another");
+        }
+    }
 
     #[tokio::test]
     async fn queued_turns_are_granted_in_groups() {

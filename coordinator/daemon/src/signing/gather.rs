@@ -52,6 +52,7 @@ async fn run(
     let mut turn = if job.is_costly() { Some(rsa_turn(nodes).await?) } else { None };
     let turn_ends = Instant::now() + RSA_TURN_MAX;
     let (sender, mut answers) = mpsc::channel(ANSWERS_MAX);
+    let suite = job.suite();
     let mut signing = Signing::new(job, nodes.rules(), nodes.clock.now());
     loop {
         let now = nodes.clock.now();
@@ -101,11 +102,7 @@ async fn run(
         turn.take_if(|_| !signing.is_hopeful() || Instant::now() >= turn_ends);
         if signing.can_work_ahead() {
             // Milliseconds, in which answers wait.
-            let work = move || {
-                signing.work_ahead();
-                signing
-            };
-            signing = nodes.rsa_turns.compute(work).await;
+            signing = nodes.rsa_cores.compute(suite, signing).await;
         }
         let due = signing.poll_timeout().map_or_else(Instant::now, |at| nodes.clock.instant(at));
         let due = if turn.is_some() { due.min(turn_ends) } else { due };

@@ -2,19 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use super::group::Element;
+use super::group::{Element, Group};
 use super::proof::Proof;
 use super::sign::PartialSignature;
 use super::sites::{SignersError, SiteSet};
 use super::state::KeyState;
 
+/// x^delta, the factor of a message's signature that needs no secret. It serves every set of signers.
+#[derive(Clone)]
+pub struct PublicFactor {
+    state: KeyState,
+    x: Element,
+    power: Element,
+}
+
 /// The partial signatures that a coordinator has collected for one message.
 pub struct Gathering {
-    state: KeyState,
+    public: PublicFactor,
     signers: SiteSet,
-    x: Element,
-    /// x^delta, the factor of the signature that needs no secret.
-    public: Element,
     parts: BTreeMap<u8, PartialSignature>,
 }
 
@@ -55,27 +60,35 @@ pub enum Blame {
     Key,
 }
 
+impl PublicFactor {
+    /// Computes the factors of several messages together, and returns them in order. The keys may differ, also in size.
+    /// A factor takes longer than a signer's part, so send the requests to the signers first.
+    #[must_use]
+    pub fn compute_all(messages: &[(&KeyState, &[u8])]) -> Vec<Self> {
+        let bases =
+            Vec::from_iter(messages.iter().map(|&(state, message)| (state, state.key().encode_message(message))));
+        let powers = Vec::from_iter(bases.iter().map(|(state, x)| (state.key().group(), x, state.delta())));
+        let powers = Group::power_of_each_vartime(&powers);
+        bases.into_iter().zip(powers).map(|((state, x), power)| Self { state: state.clone(), x, power }).collect()
+    }
+
+    /// Starts to gather the parts of these signers.
+    ///
+    /// # Errors
+    /// `signers` are not exactly t members.
+    pub fn gathering(&self, signers: SiteSet) -> Result<Gathering, SignersError> {
+        self.state.members().check_signers(signers)?;
+        Ok(Gathering { public: self.clone(), signers, parts: BTreeMap::new() })
+    }
+}
+
 impl Gathering {
-    /// Computes x^delta. That takes longer than a signer's part, so send the requests to the signers first.
+    /// Computes the [`PublicFactor`] of one message, and starts to gather the parts of these signers.
     ///
     /// # Errors
     /// `signers` are not exactly t members.
     pub fn new(state: &KeyState, signers: SiteSet, message: &[u8]) -> Result<Self, SignersError> {
-        state.members().check_signers(signers)?;
-        let key = state.key();
-        let x = key.encode_message(message);
-        let public = key.group().power_vartime(&x, state.delta());
-        Ok(Self { state: state.clone(), signers, x, public, parts: BTreeMap::new() })
-    }
-
-    /// Starts again with other signers, and reuses x^delta. Parts depend on the set of signers, so none is kept.
-    ///
-    /// # Errors
-    /// `signers` are not exactly t members.
-    pub fn with_signers(&self, signers: SiteSet) -> Result<Self, SignersError> {
-        self.state.members().check_signers(signers)?;
-        let (x, public) = (self.x.clone(), self.public.clone());
-        Ok(Self { state: self.state.clone(), signers, x, public, parts: BTreeMap::new() })
+        PublicFactor::compute_all(&[(state, message)]).remove(0).gathering(signers)
     }
 
     /// Returns the signers.
@@ -101,7 +114,7 @@ impl Gathering {
         if self.parts.contains_key(&site) {
             return Err(PartError::Again(site));
         }
-        if !self.state.key().group().contains(&part.0) {
+        if !self.public.state.key().group().contains(&part.0) {
             return Err(PartError::OtherKey(site));
         }
         self.parts.insert(site, part);
@@ -117,9 +130,10 @@ impl Gathering {
         if !missing.is_empty() {
             return Err(CombineError::Missing(missing));
         }
-        let group = self.state.key().group();
-        let y = group.product(self.parts.values().map(|part| &part.0).chain([&self.public]));
-        group.root(&y, &self.x).ok_or(CombineError::WrongPart)
+        let PublicFactor { state, x, power } = &self.public;
+        let group = state.key().group();
+        let y = group.product(self.parts.values().map(|part| &part.0).chain([power]));
+        group.root(&y, x).ok_or(CombineError::WrongPart)
     }
 
     /// Identifies the signers that caused [`CombineError::WrongPart`].
@@ -130,7 +144,7 @@ impl Gathering {
     pub fn blame(&self, proofs: &BTreeMap<u8, Proof>, refused: SiteSet) -> Blame {
         let holds = |site: &u8| {
             let (proof, part) = (proofs.get(site)?, self.parts.get(site)?);
-            proof.check(&self.state, self.signers, *site, &self.x, part).ok()
+            proof.check(&self.public.state, self.signers, *site, &self.public.x, part).ok()
         };
         let refused = refused.and(self.signers);
         let asked = self.signers.without(refused);
@@ -140,6 +154,12 @@ impl Gathering {
             (true, false) => Blame::Refused(refused),
             (true, true) => Blame::Key,
         }
+    }
+}
+
+impl std::fmt::Debug for PublicFactor {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("PublicFactor")
     }
 }
 

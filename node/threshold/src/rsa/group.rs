@@ -85,6 +85,28 @@ impl Group {
         self.power_of_length(base, share, self.size.share_bytes())
     }
 
+    /// As [`Self::power`] for each item, in one computation. The items may be of different groups.
+    pub(super) fn power_of_each(items: &[(&Self, &Element, &Secret)]) -> Vec<Element> {
+        let exponents = Vec::from_iter(items.iter().map(|(group, _, share)| {
+            SecretExponent::new(share, group.size.share_bytes()).expect("the length of the exponent was checked")
+        }));
+        let powers = Vec::from_iter(items.iter().zip(&exponents).map(|((group, base, _), exponent)| {
+            warifu_modexp::Power { base: &base.0, exponent, modulus: group.modulus() }
+        }));
+        items.iter().zip(warifu_modexp::powers(&powers)).map(|((group, ..), power)| group.element(power)).collect()
+    }
+
+    /// As [`Self::power_vartime`] for each item, in one computation. The items may be of different groups.
+    pub(super) fn power_of_each_vartime(items: &[(&Self, &Element, &BoxedUint)]) -> Vec<Element> {
+        let powers = Vec::from_iter(items.iter().map(|&(group, base, exponent)| warifu_modexp::Power {
+            base: &base.0,
+            exponent,
+            modulus: group.modulus(),
+        }));
+        let powers = warifu_modexp::powers_vartime(&powers);
+        items.iter().zip(powers).map(|((group, ..), power)| group.element(power)).collect()
+    }
+
     /// As [`Self::power`], for exponents that the caller knows to fit into `length` bytes.
     pub(super) fn power_of_length(&self, base: &Element, exponent: &Secret, length: usize) -> Element {
         let exponent = SecretExponent::new(exponent, length).expect("the length of the exponent was checked");

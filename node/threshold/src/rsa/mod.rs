@@ -14,6 +14,7 @@
 //! | a member | [`Shares::from_packet`], [`Shares::encode`] to disk, [`Shares::read_back`]: only then is it [`Ready`] |
 //! | a signer | [`Shares::part`], and [`Shares::proof`] if the coordinator requests it |
 //! | coordinator | [`Gathering::new`], [`Gathering::take`], [`Gathering::signature`]; [`Gathering::blame`] if that fails |
+//! | either, with several messages | [`Shares::pending_part`] and [`PendingPart::compute_all`]; [`PublicFactor::compute_all`] |
 //! | a member that lost a share | [`Shares::check`] finds it; another node sends it with [`Shares::for_repair`], and [`Shares::repair`] accepts it |
 //! | all members | [`refresh`]: new shares of the same key, also for other members |
 //!
@@ -48,7 +49,7 @@ mod state;
 
 pub use deal::Dealt;
 pub use decode::DecodeError;
-pub use gathering::{Blame, CombineError, Gathering, PartError};
+pub use gathering::{Blame, CombineError, Gathering, PartError, PublicFactor};
 pub use order::{KeyOrder, KeyOrderError};
 pub use packet::Packet;
 pub use proof::{Proof, ProofError};
@@ -56,7 +57,7 @@ pub use public_key::{KeyId, PublicKey, PublicKeyError, SignatureInvalid};
 pub use repair::{RepairError, RepairShare};
 pub use secret_key::{SecretKey, SecretKeyError};
 pub use shares::{Ready, Shares, SharesError};
-pub use sign::{PartialSignature, SignError};
+pub use sign::{PartialSignature, PendingPart, SignError};
 pub use sites::{Members, MembersError, SHARES_MAX, SITE_MAX, SignersError, SiteSet, SiteSetError};
 pub use size::KeySize;
 pub use state::KeyState;

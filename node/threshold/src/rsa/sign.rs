@@ -13,7 +13,7 @@ use crypto_bigint::BoxedUint;
 use zeroize::Zeroizing;
 
 use super::decode::{DecodeError, Reader};
-use super::group::Element;
+use super::group::{Element, Group};
 use super::number::Secret;
 use super::public_key::PublicKey;
 use super::shares::{Shares, SharesError};
@@ -23,6 +23,16 @@ use super::state::{KeyState, TEST_LINE};
 /// One signer's part of a signature. It shows nothing that the signature does not show, and needs no secrecy.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PartialSignature(pub(super) Element);
+
+/// A partial signature that has passed every check, and lacks only its power.
+///
+/// # Security
+/// It holds a sum of shares, which is wiped when it is dropped.
+pub struct PendingPart {
+    key: PublicKey,
+    x: Element,
+    exponent: Secret,
+}
 
 /// The reason for which a node computes no part. It contains no secret, so the coordinator may see it.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -78,6 +88,16 @@ impl std::fmt::Debug for PartialSignature {
     }
 }
 
+impl PendingPart {
+    /// Computes the parts together, and returns them in order. They may be of different keys and sizes. The time does
+    /// not depend on the shares.
+    #[must_use]
+    pub fn compute_all(parts: Vec<Self>) -> Vec<PartialSignature> {
+        let powers = Vec::from_iter(parts.iter().map(|part| (part.key.group(), &part.x, &part.exponent)));
+        Group::power_of_each(&powers).into_iter().map(PartialSignature).collect()
+    }
+}
+
 impl Shares {
     /// Computes this node's part of the signature on `message`. The time does not depend on the shares.
     ///
@@ -87,9 +107,16 @@ impl Shares {
     /// This function hashes and pads the message itself, because a power of a chosen number could reveal the shares.
     /// The caller must have rendered `message` from fields that it checked, and never passes bytes that it received.
     pub fn part(&self, state: &KeyState, signers: SiteSet, message: &[u8]) -> Result<PartialSignature, SignError> {
+        let pending = self.pending_part(state, signers, message)?;
+        Ok(PendingPart::compute_all(vec![pending]).remove(0))
+    }
+
+    /// As [`Self::part`], with the same checks and the same duties of the caller, but leaves the power to
+    /// [`PendingPart::compute_all`].
+    pub fn pending_part(&self, state: &KeyState, signers: SiteSet, message: &[u8]) -> Result<PendingPart, SignError> {
         let exponent = self.exponent(state, signers, message)?;
-        let key = state.key();
-        Ok(PartialSignature(key.group().power(&key.encode_message(message), &exponent)))
+        let key = state.key().clone();
+        Ok(PendingPart { x: key.encode_message(message), key, exponent })
     }
 
     /// The sum of the shares that this site uses among these signers, after every check that a signature needs.

@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use crypto_bigint::BoxedUint;
 use warifu_threshold::rsa::{
-    Blame, CombineError, Gathering, KeySize, PartError, PartialSignature, Proof, SecretKey, SignError, SiteSet,
+    Blame, CombineError, Gathering, KeySize, PartError, PartialSignature, PendingPart, Proof, PublicFactor, SecretKey,
+    SignError, SiteSet,
 };
 
 use crate::cluster::{Cluster, key, members, random, set, signer_sets};
@@ -92,11 +93,41 @@ fn gathering_awaits_first_part_of_each_signer() {
     assert_eq!(gathering.signature(), Err(CombineError::Missing(set(&[1]))));
     gathering.take(1, parts[&1].clone()).unwrap();
     assert_eq!(gathering.signature(), cluster.sign(set(&[2, 3]), b"m"));
-    // Others in the place of a slow one: only they have to be asked anew.
-    let mut others = gathering.with_signers(set(&[1, 2])).unwrap();
-    assert_eq!(others.missing(), set(&[1, 2]));
-    cluster.parts(others.signers(), b"m").into_iter().for_each(|(site, part)| others.take(site, part).unwrap());
-    assert_eq!(others.signature(), gathering.signature());
+}
+
+#[test]
+fn public_factor_serves_every_set_of_signers() {
+    let cluster = Cluster::import(key(0), members(2, 3), 1);
+    let public = PublicFactor::compute_all(&[(&cluster.state, b"m")]).remove(0);
+    for signers in signer_sets(cluster.state.members()) {
+        let mut gathering = public.gathering(signers).unwrap();
+        assert_eq!(gathering.missing(), signers);
+        cluster.parts(signers, b"m").into_iter().for_each(|(site, part)| gathering.take(site, part).unwrap());
+        assert!(cluster.verifies(b"m", &gathering.signature().unwrap()));
+    }
+}
+
+#[test]
+fn powers_of_mixed_keys_and_sizes_are_the_same_together_as_alone() {
+    let longer = SecretKey::generate(KeySize::Rsa3072, &mut random(3));
+    let clusters = [key(0), &longer, key(1)].map(|key| Cluster::import(key, members(2, 3), 1));
+    let signers = set(&[1, 3]);
+    // Enough to fill eight lanes with the shorter keys and four with the longer one, and to leave some over.
+    let documents = Vec::from_iter(clusters.iter().cycle().zip((0..14_u8).map(|number| [number])));
+    let messages = Vec::from_iter(documents.iter().map(|(cluster, message)| (&cluster.state, &message[..])));
+    let factors = PublicFactor::compute_all(&messages);
+    let pending = documents
+        .iter()
+        .map(|(cluster, message)| cluster.shares[&1].pending_part(&cluster.state, signers, message).unwrap());
+    let parts = PendingPart::compute_all(pending.collect());
+    assert_eq!((factors.len(), parts.len()), (documents.len(), documents.len()));
+    for (((cluster, message), public), part) in documents.iter().zip(factors).zip(parts) {
+        let alone = cluster.parts(signers, message);
+        assert_eq!(part, alone[&1]);
+        let mut gathering = public.gathering(signers).unwrap();
+        alone.into_iter().for_each(|(site, part)| gathering.take(site, part).unwrap());
+        assert!(cluster.verifies(message, &gathering.signature().unwrap()));
+    }
 }
 
 struct Dispute {
