@@ -5,7 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use warifu_core::map_items::MapItems;
-use warifu_threshold::wiping_stack;
+use warifu_threshold::rsa::KeySize;
+use warifu_threshold::{Suite, wiping_stack};
 
 /// The stack on which signing leaves copies of an Ed25519 share: about twice what a release build uses for them.
 pub(crate) const SIGNING_STACK_BYTES: usize = 16 * 1024;
@@ -37,6 +38,30 @@ impl MapItems for AllCores {
         spread(rest, threads, &map, &mut mapped);
         mapped
     }
+
+    fn map_groups<T: Send, U: Send>(
+        &self,
+        size: KeySize,
+        items: Vec<T>,
+        map: impl Fn(Vec<T>) -> Vec<U> + Sync,
+    ) -> Vec<U> {
+        let groups = groups(items, |waiting| Suite::Rsa(size).group_size(waiting));
+        let (_counted, mut mapped) = (Counted::new(), Vec::with_capacity(groups.len()));
+        // Each group is worth a thread. Timing two first would leave none to spread: a batch has only a few.
+        let threads = threads_for(groups.len(), WORK_PER_THREAD_MIN, *CORES / BATCHES.load(Ordering::Relaxed));
+        spread(groups.into_iter(), threads, &map, &mut mapped);
+        mapped.into_iter().flatten().collect()
+    }
+}
+
+/// Cuts the items into groups. `group_size` says how many to take of those that are left.
+fn groups<T>(items: Vec<T>, group_size: impl Fn(usize) -> usize) -> Vec<Vec<T>> {
+    let (mut rest, mut groups) = (items.into_iter(), Vec::new());
+    while rest.len() > 0 {
+        let size = group_size(rest.len());
+        groups.push(rest.by_ref().take(size).collect());
+    }
+    groups
 }
 
 fn threads_for(items: usize, each: Duration, cores: usize) -> usize {
@@ -90,12 +115,27 @@ mod tests {
         for count in 0..40_usize {
             let (items, doubled) = (Vec::from_iter(0..count), Vec::from_iter((0..count).map(|n| n * 2)));
             assert_eq!(AllCores.map_items(items.clone(), |n| n * 2), doubled);
+            let double_all = |group: Vec<usize>| group.iter().map(|n| n * 2).collect();
+            assert_eq!(AllCores.map_groups(KeySize::Rsa3072, items.clone(), double_all), doubled);
             for threads in 1..6 {
                 let mut mapped = Vec::new();
                 spread(items.clone().into_iter(), threads, &|n| n * 2, &mut mapped);
                 assert_eq!(mapped, doubled, "{threads} threads");
             }
         }
+    }
+
+    #[test]
+    fn groups_fill_the_lanes_and_leave_the_rest_alone() {
+        let four_lanes_from_three = |waiting: usize| if waiting >= 3 { waiting.min(4) } else { 1 };
+        let sizes = |count| Vec::from_iter(groups(vec![(); count], four_lanes_from_three).iter().map(Vec::len));
+        assert_eq!([sizes(0), sizes(1), sizes(7), sizes(10)], [vec![], vec![1], vec![4, 3], vec![4, 4, 1, 1]]);
+
+        let here = Suite::Rsa(KeySize::Rsa3072).group_size(16);
+        assert_eq!(
+            AllCores.map_groups(KeySize::Rsa3072, vec![(); 16], |group| vec![group.len()]),
+            vec![here; 16 / here]
+        );
     }
 
     #[test]

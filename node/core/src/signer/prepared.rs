@@ -5,7 +5,8 @@ use std::fmt;
 use warifu_protocol::limits::{NONCE_LIFE_MILLIS, RSA_REQUEST_AGE_MILLIS_MAX};
 use warifu_protocol::wire::{NotYet, SignAnswer};
 use warifu_protocol::{AuditEvent, Blob, Name, NodeId, NonceId, Refusal};
-use warifu_threshold::{GiveError, Given, KeyShare};
+use warifu_threshold::rsa::KeySize;
+use warifu_threshold::{GiveError, Given, KeyShare, Pending};
 
 use super::check::{CheckError, CheckedKind, CheckedWork, RETRY_STORE_MILLIS, SpendKey};
 use super::nonces::{MonotonicMillis, UnusedNonces};
@@ -89,7 +90,7 @@ impl Prepared {
         self.work.spend_key()
     }
 
-    /// Returns the event that must be in the audit log, durably, before [`Self::sign`] is called.
+    /// Returns the event that must be in the audit log, durably, before [`Self::start`] is called.
     #[must_use]
     pub fn audit_event(&self, coordinator: &Name) -> AuditEvent {
         let work = &self.work;
@@ -113,20 +114,26 @@ impl Prepared {
         }
     }
 
-    /// Does the arithmetic of [`Self::sign`] that needs neither the share nor the nonces.
+    /// Returns the size of the key if the work is a partial RSA signature.
+    #[must_use]
+    pub fn part_size(&self) -> Option<KeySize> {
+        self.work.contribution.part_size()
+    }
+
+    /// Does the arithmetic of [`Self::start`] that needs neither the share nor the nonces.
     pub fn work_ahead(&mut self) {
         self.work.contribution.work_ahead(&self.work.message);
     }
 
-    /// Computes this node's signature share or proof, and consumes the nonce pair. `now` must come from the clock of
-    /// the nonce pools. Only a proof uses `random`.
+    /// Computes this node's signature share or proof, except for the power that [`finish_all`] adds, and consumes the
+    /// nonce pair. `now` must come from the clock of the nonce pools. Only a proof uses `random`.
     ///
     /// # Errors
     /// [`SignError::NonceExpired`] if the pair is older than [`NONCE_LIFE_MILLIS`], and [`SignError::Overdue`] if work
     /// without nonces is past its deadline. Both bound how long after a stop a share can appear.
     /// [`SignError::WrongShare`] if `share` is not this node's share of the credential's key. An Ed25519 share of the
     /// wrong epoch is detected only when the coordinator combines the shares.
-    pub fn sign(self, now: MonotonicMillis, share: &KeyShare, random: [u8; 32]) -> Result<SignAnswer, SignError> {
+    pub fn start(self, now: MonotonicMillis, share: &KeyShare, random: [u8; 32]) -> Result<Pending, SignError> {
         let Self { work, nonces, deadline } = self;
         if deadline.is_some_and(|deadline| now > deadline) {
             return Err(SignError::Overdue);
@@ -134,18 +141,23 @@ impl Prepared {
         if nonces.as_ref().is_some_and(|nonces| !nonces.is_alive(now)) {
             return Err(SignError::NonceExpired);
         }
-        let given = work.contribution.give(&work.message, share, nonces.map(UnusedNonces::into_nonces), random);
-        given
-            .map(|given| match given {
-                Given::Share { share, commitment } => SignAnswer::CommittedShare { share, commitment },
-                Given::Part(part) => SignAnswer::Part(Blob(part)),
-                Given::Proof(proof) => SignAnswer::Proof(Blob(proof)),
-            })
-            .map_err(|error| match error {
-                GiveError::WrongShare => SignError::WrongShare,
-                GiveError::Commitments => SignError::Commitments,
-            })
+        let pending = work.contribution.start(&work.message, share, nonces.map(UnusedNonces::into_nonces), random);
+        pending.map_err(|error| match error {
+            GiveError::WrongShare => SignError::WrongShare,
+            GiveError::Commitments => SignError::Commitments,
+        })
     }
+}
+
+/// Finishes what [`Prepared::start`] returned, all together, and returns the answers in order.
+#[must_use]
+pub fn finish_all(pending: Vec<Pending>) -> Vec<SignAnswer> {
+    let answer = |given| match given {
+        Given::Share { share, commitment } => SignAnswer::CommittedShare { share, commitment },
+        Given::Part(part) => SignAnswer::Part(Blob(part)),
+        Given::Proof(proof) => SignAnswer::Proof(Blob(proof)),
+    };
+    Pending::finish_all(pending).into_iter().map(answer).collect()
 }
 
 impl From<SignError> for SignAnswer {

@@ -4,10 +4,13 @@
 //! Everything but the waiting for the disk is here, without a clock of its own, so that the simulator runs the same
 //! steps in the same order.
 
+use std::collections::BTreeMap;
+
 use parking_lot::Mutex;
 use warifu_protocol::limits::SIGNATURE_BYTES_MAX;
 use warifu_protocol::wire::{NotYet, SignAnswer, SignItem, SignWork};
-use warifu_protocol::{AuditEntry, AuditEvent, CredentialId, Epoch, Name, NodeId, Refusal, UnixMillis};
+use warifu_protocol::{AuditEntry, AuditEvent, CredentialId, Epoch, Name, NodeId, Refusal, StopObject, UnixMillis};
+use warifu_threshold::Pending;
 
 use super::audit_write::{AuditWrite, SpendOutcome};
 use super::gate::Gate;
@@ -118,8 +121,8 @@ impl<M: MapItems> ShareIssuer<'_, M> {
         self.mapper.map_items(prepared.collect(), Prepared::work_ahead);
     }
 
-    /// Computes the shares. `outcomes` has the result of each audit write. It is `None` if the writes failed, and then
-    /// every item is refused.
+    /// Computes the shares, and partial RSA signatures of one size in groups. `outcomes` has the result of each audit
+    /// write. It is `None` if the writes failed, and then every item is refused.
     ///
     /// `random` supplies the randomness of RSA proofs. `share` returns this node's share for a key's handle, or the
     /// answer to send instead.
@@ -136,13 +139,28 @@ impl<M: MapItems> ShareIssuer<'_, M> {
         let Some(outcomes) = outcomes else {
             return steps.iter().map(|_| SignAnswer::Refused(Refusal::AuditUnavailable)).collect();
         };
-        self.mapper.map_items(steps, |(step, place)| match step {
-            Step::Answered(answer) => answer,
-            Step::Prepared(_) if !is_free(outcomes.get(place)) => SignAnswer::Refused(Refusal::SeqUsed),
-            // An alarm may have closed the gate while the batch waited for the disk.
-            Step::Prepared(_) if !self.gate.is_open() => unconfirmed(),
-            Step::Prepared(prepared) => self.sign(prepared, since, &boot_now, &random, &share),
-        })
+        let mut answers = Vec::with_capacity(steps.len());
+        let mut by_part_size = BTreeMap::<_, Vec<_>>::new();
+        for (position, (step, place)) in steps.into_iter().enumerate() {
+            match step {
+                Step::Answered(answer) => answers.push((position, answer)),
+                Step::Prepared(_) if !is_free(outcomes.get(place)) => {
+                    answers.push((position, SignAnswer::Refused(Refusal::SeqUsed)));
+                }
+                Step::Prepared(prepared) => {
+                    by_part_size.entry(prepared.part_size()).or_default().push((position, prepared));
+                }
+            }
+        }
+        let sign = |group| self.sign(group, since, &boot_now, &random, &share);
+        for (part_size, items) in by_part_size {
+            match part_size {
+                Some(size) => answers.extend(self.mapper.map_groups(size, items, sign)),
+                None => answers.extend(self.mapper.map_items(items, |item| sign(vec![item])).into_iter().flatten()),
+            }
+        }
+        answers.sort_unstable_by_key(|(position, _)| *position);
+        answers.into_iter().map(|(_, answer)| answer).collect()
     }
 
     fn take_nonce(&self, work: CheckedWork, coordinator: &Name, boot_now: MonotonicMillis) -> Step {
@@ -196,28 +214,45 @@ impl<M: MapItems> ShareIssuer<'_, M> {
         }
     }
 
+    /// Computes the shares of a group together. Each item comes with its position in the batch, and so does its answer.
     fn sign(
         &self,
-        prepared: Prepared,
+        group: Vec<(usize, Prepared)>,
         since: HoldMark,
         boot_now: &impl Fn() -> MonotonicMillis,
         random: &impl Fn() -> [u8; 32],
         share: &impl Fn(CredentialId, Epoch) -> Result<KeyShare, SignAnswer>,
-    ) -> SignAnswer {
-        let work = prepared.work();
-        let objects = work.objects();
-        let stopped = || self.holds.refuses(&objects, since).map(SignAnswer::Refused);
-        // A stop may have come while the batch waited for the disk. The share is then not even decrypted.
-        if let Some(refused) = stopped() {
-            return refused;
-        }
-        let made = match share(work.key(), work.epoch()) {
-            Ok(share) => prepared.sign(boot_now(), &share, random()).unwrap_or_else(SignAnswer::from),
-            Err(answer) => answer,
+    ) -> Vec<(usize, SignAnswer)> {
+        let stopped = |objects: &[StopObject]| self.holds.refuses(objects, since).map(SignAnswer::Refused);
+        let start = |prepared: Prepared, objects: &[StopObject]| -> Result<Pending, SignAnswer> {
+            // An alarm may have closed the gate while the batch waited for the disk.
+            if !self.gate.is_open() {
+                return Err(unconfirmed());
+            }
+            // A stop may have come in that time too. The share is then not even decrypted.
+            if let Some(refused) = stopped(objects) {
+                return Err(refused);
+            }
+            let share = share(prepared.work().key(), prepared.work().epoch())?;
+            Ok(prepared.start(boot_now(), &share, random())?)
         };
-        // A stop does not wait for this computation, so its receipt may have been sent meanwhile. The share may leave
-        // only if it was finished before the hold began.
-        stopped().unwrap_or(made)
+        let (mut answers, mut started, mut pending) = (Vec::new(), Vec::new(), Vec::new());
+        for (position, prepared) in group {
+            let objects = prepared.work().objects();
+            match start(prepared, &objects) {
+                Ok(share) => {
+                    started.push((position, objects));
+                    pending.push(share);
+                }
+                Err(answer) => answers.push((position, answer)),
+            }
+        }
+        for ((position, objects), made) in started.into_iter().zip(signer::finish_all(pending)) {
+            // A stop does not wait for this computation, so its receipt may have been sent meanwhile. The share may
+            // leave only if it was finished before the hold began.
+            answers.push((position, stopped(&objects).unwrap_or(made)));
+        }
+        answers
     }
 }
 

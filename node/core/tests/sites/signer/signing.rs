@@ -4,10 +4,11 @@ use frost_ed25519::SigningPackage;
 use frost_ed25519::keys::{IdentifierList, KeyPackage, generate_with_dealer};
 use frost_ed25519::round1::SigningCommitments;
 use frost_ed25519::round2::SignatureShare;
+use parking_lot::Mutex;
 use warifu_core::ceremony::OpenShare as _;
-use warifu_core::map_items::InTurn;
+use warifu_core::map_items::{InTurn, MapItems};
 use warifu_core::registry::CredentialKey;
-use warifu_core::signer::{KeyShare, Prepared, ShareRecord, SignError, UnusedNonces};
+use warifu_core::signer::{KeyShare, MonotonicMillis, Prepared, ShareRecord, SignError, UnusedNonces, finish_all};
 use warifu_core::site::{RateBound, ShareIssuer, SpendOutcome};
 use warifu_pki::CertificateKey;
 use warifu_protocol::canonical::sha256;
@@ -17,7 +18,7 @@ use warifu_protocol::{AuditEvent, Blob, CredentialId, Epoch, NonceId, Refusal, S
 use warifu_testkit::sites::{Site, Sites};
 use warifu_testkit::{NOW, name, node};
 use warifu_threshold::ed25519::{Commitments, identifier};
-use warifu_threshold::rsa::{Members, Shares, SiteSet};
+use warifu_threshold::rsa::{KeySize, Members, Shares, SiteSet};
 
 use super::steps::{CREDENTIAL, MONOTONIC, check_at, item, ready, request, session, share, signers};
 use crate::support::combine;
@@ -52,6 +53,20 @@ fn prepared(all: &Sites, item: &SignItem) -> Prepared {
     let work = check_at(all, 1, item).unwrap();
     let pair = take_pair(all, "coordinator-1", work.own_nonce().unwrap()).unwrap();
     work.take(pair).unwrap()
+}
+
+fn sign(prepared: Prepared, now: MonotonicMillis, share: &KeyShare) -> Result<SignAnswer, SignError> {
+    Ok(finish_all(vec![prepared.start(now, share, [0; 32])?]).remove(0))
+}
+
+/// Gives the credential an RSA key, and returns node 1's share.
+fn deal_rsa(all: &mut Sites) -> ShareRecord {
+    let members = Members::new(3, SiteSet::new(&[1, 2, 3, 4, 5]).unwrap()).unwrap();
+    let dealt = warifu_testkit::trial_key(0).deal(members, &mut all.rng);
+    let state = dealt.order.check(1).unwrap();
+    let key = CredentialKey { group_key: state.key().id().0, public_key_package: Blob(state.encode()) };
+    all.world.edit_credential(CREDENTIAL, |record| record.key = Some(key));
+    ShareRecord::of_rsa(CREDENTIAL, &Shares::from_packet(&state, 1, &dealt.packets[&1]).unwrap())
 }
 
 fn key_package(all: &Sites, number: u8) -> KeyPackage {
@@ -150,7 +165,7 @@ fn a_share_of_another_key_or_node_or_threshold_is_not_used() {
         KeyPackage::new(*own.identifier(), *own.signing_share(), *own.verifying_share(), *own.verifying_key(), 2);
     for wrong in [foreign, key_package(&all, 3), lower] {
         let work = prepared(&all, &item(&all, request(|_| {})));
-        assert_eq!(work.sign(MONOTONIC, &stored(&wrong), [0; 32]), Err(SignError::WrongShare));
+        assert_eq!(sign(work, MONOTONIC, &stored(&wrong)), Err(SignError::WrongShare));
     }
 }
 
@@ -158,7 +173,7 @@ fn a_share_of_another_key_or_node_or_threshold_is_not_used() {
 fn work_that_waited_until_its_nonces_died_gives_no_share() {
     for (waited, gives_share) in [(NONCE_LIFE_MILLIS, true), (NONCE_LIFE_MILLIS + 1, false)] {
         let (all, item) = ready();
-        let outcome = prepared(&all, &item).sign(MONOTONIC.plus(waited), &stored(&key_package(&all, 1)), [0; 32]);
+        let outcome = sign(prepared(&all, &item), MONOTONIC.plus(waited), &stored(&key_package(&all, 1)));
         assert_eq!(outcome.is_ok(), gives_share, "{outcome:?}");
     }
 }
@@ -166,12 +181,7 @@ fn work_that_waited_until_its_nonces_died_gives_no_share() {
 #[test]
 fn rsa_work_that_waited_until_its_date_would_be_refused_gives_no_part() {
     let (mut all, _) = ready();
-    let members = Members::new(3, SiteSet::new(&[1, 2, 3, 4, 5]).unwrap()).unwrap();
-    let dealt = warifu_testkit::trial_key(0).deal(members, &mut all.rng);
-    let state = dealt.order.check(1).unwrap();
-    let share = KeyShare::Rsa(Shares::from_packet(&state, 1, &dealt.packets[&1]).unwrap());
-    let key = CredentialKey { group_key: state.key().id().0, public_key_package: Blob(state.encode()) };
-    all.world.edit_credential(CREDENTIAL, |record| record.key = Some(key));
+    let share = deal_rsa(&mut all).open().unwrap();
     let [old, ahead] =
         [NOW.minus(15_000), NOW.plus(5_000)].map(|date| item(&all, request(|request| request.signing_time = date)));
     let proof = SignItem { work: SignWork::Proof(Box::new(old.work.clone())), ..old.clone() };
@@ -185,7 +195,7 @@ fn rsa_work_that_waited_until_its_date_would_be_refused_gives_no_part() {
     ] {
         let after = |waited| {
             let prepared = check_at(&all, 1, &item).unwrap().without_nonces(MONOTONIC).unwrap();
-            prepared.sign(MONOTONIC.plus(waited), &share, [0; 32])
+            sign(prepared, MONOTONIC.plus(waited), &share)
         };
         assert!(matches!(after(life), Ok(SignAnswer::Part(_) | SignAnswer::Proof(_))), "{item:?}");
         assert_eq!(after(life + 1), Err(SignError::Overdue), "{item:?}");
@@ -230,4 +240,72 @@ fn stop_withholds_share_in_progress() {
     must_share(beside_stop_of(StopObject::Credential(CredentialId::new([9; 16]))));
     let object = StopObject::Credential(CREDENTIAL);
     assert_eq!(beside_stop_of(object), SignAnswer::Refused(Refusal::Stopped { object }));
+}
+
+/// Works in turn, and records the size of each group.
+struct CountingGroups<'a>(&'a Mutex<Vec<usize>>);
+
+impl MapItems for CountingGroups<'_> {
+    fn map_items<T: Send, U: Send>(&self, items: Vec<T>, map: impl Fn(T) -> U + Sync) -> Vec<U> {
+        InTurn.map_items(items, map)
+    }
+
+    fn map_groups<T: Send, U: Send>(&self, _: KeySize, items: Vec<T>, map: impl Fn(Vec<T>) -> Vec<U> + Sync) -> Vec<U> {
+        self.0.lock().push(items.len());
+        map(items)
+    }
+}
+
+#[test]
+fn rsa_parts_of_a_batch_form_one_group_that_no_bad_item_spoils() {
+    let (mut all, _) = ready();
+    let record = deal_rsa(&mut all);
+    let mut items = Vec::from_iter((1..=9).map(|seq| item(&all, request(|request| request.seq = seq))));
+    let (proof, used_number, wrong_share, wrong_epoch) = (1, 3, 4, 8);
+    items[proof].work = SignWork::Proof(Box::new(items[proof].work.clone()));
+    items[wrong_epoch].epoch = Epoch(2);
+    let mut expected = Vec::from_iter(items.iter().map(|item| match check_at(&all, 1, item) {
+        Ok(work) => sign(work.without_nonces(MONOTONIC).unwrap(), MONOTONIC, &record.open().unwrap()).unwrap(),
+        Err(error) => error.into(),
+    }));
+    assert_eq!(expected.iter().filter(|answer| matches!(answer, SignAnswer::Part(_))).count(), 7);
+    expected[used_number] = SignAnswer::Refused(Refusal::SeqUsed);
+    expected[wrong_share] = SignError::WrongShare.into();
+
+    let (Site { gate, holds, pools, .. }, groups) = (&all.sites[&1], Mutex::default());
+    let (refusals, mapper) = (&RateBound::new(1), CountingGroups(&groups));
+    let issuer = ShareIssuer { node: node(1), gate, holds, pools, refusals, mapper };
+    let (batch, writes) = issuer.prepare(|| Ok(&all.world.store), &name("coordinator-1"), items, NOW, MONOTONIC);
+    let mut outcomes = vec![SpendOutcome::Recorded; writes.len()];
+    outcomes[used_number] = SpendOutcome::UsedForAnother;
+    // Shares are opened for the proof first, and then for the parts that may be signed, in order.
+    let order = Mutex::new([proof, 0, 2, wrong_share, 5, 6, 7].into_iter());
+    let unseal = |_, _| {
+        let is_wrong = order.lock().next().unwrap() == wrong_share;
+        Ok(if is_wrong { stored(&key_package(&all, 1)) } else { record.open().unwrap() })
+    };
+    assert_eq!(issuer.answer(batch, Some(outcomes), || MONOTONIC, || [0; 32], unseal), expected);
+    assert_eq!(*groups.lock(), [6]);
+}
+
+#[test]
+fn stop_withholds_parts_that_wait_for_the_rest_of_their_group() {
+    let (mut all, _) = ready();
+    let record = deal_rsa(&mut all);
+    let items = Vec::from_iter((1..=3).map(|seq| item(&all, request(|request| request.seq = seq))));
+    let Site { gate, holds, pools, .. } = &all.sites[&1];
+    let issuer = ShareIssuer { node: node(1), gate, holds, pools, refusals: &RateBound::new(1), mapper: InTurn };
+    let (batch, _) = issuer.prepare(|| Ok(&all.world.store), &name("coordinator-1"), items, NOW, MONOTONIC);
+    let (object, opened) = (StopObject::Credential(CREDENTIAL), Mutex::new(0));
+    let unseal = |_, _| {
+        let mut opened = opened.lock();
+        *opened += 1;
+        if *opened == 2 {
+            holds.note(object, MONOTONIC);
+        }
+        Ok(record.open().unwrap())
+    };
+    let answers = issuer.answer(batch, Some(vec![SpendOutcome::Recorded; 3]), || MONOTONIC, || [0; 32], unseal);
+    assert_eq!(answers, vec![SignAnswer::Refused(Refusal::Stopped { object }); 3]);
+    assert_eq!(*opened.lock(), 2, "no share is opened after the stop");
 }
