@@ -11,8 +11,8 @@ use rand_core::OsRng;
 use warifu_measure::{processors, thread_time};
 use warifu_protocol::PublicKey;
 use warifu_threshold::ed25519::NonceHedge;
-use warifu_threshold::rsa::{Gathering, KeySize, KeyState, Members, SecretKey, Shares, SiteSet};
-use warifu_threshold::{Combination, Combined, Contribution, Given, GroupKey, KeyShare};
+use warifu_threshold::rsa::{KeySize, KeyState, Members, PendingPart, PublicFactor, SecretKey, Shares, SiteSet};
+use warifu_threshold::{Combination, Combined, Contribution, Given, GroupKey, KeyShare, Suite};
 
 use super::Bench;
 use super::measuring::medians;
@@ -29,22 +29,33 @@ pub(super) type Arithmetic = Box<dyn Fn() -> anyhow::Result<()> + Sync>;
 /// Compares the processor time of a threshold signature with that of an unsplit key in AWS-LC, in the same round.
 pub(super) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
     ensure!(bench.round_trip.is_none(), "this scenario has no cluster, so it does not use --round-trip");
-    for (size, whole_size) in [(KeySize::Rsa2048, WholeKeySize::Rsa2048), (KeySize::Rsa3072, WholeKeySize::Rsa3072)] {
+    let sizes = [(KeySize::Rsa2048, WholeKeySize::Rsa2048, 5.3), (KeySize::Rsa3072, WholeKeySize::Rsa3072, 4.8)];
+    for (size, whole_size, in_lanes_max) in sizes {
         report.section(format!("RSA-{}", size.bits()));
         let (split, whole) = (SplitKey::new(bench, size)?, RsaKeyPair::generate(whole_size)?);
         let (random, mut signature) = (aws_lc_rs::rand::SystemRandom::new(), vec![0; whole.public_modulus_len()]);
+        let lanes = Suite::Rsa(size).group_size(usize::MAX);
         let round = async |_| {
             let (signed, unit) = timed(|| whole.sign(&RSA_PKCS1_SHA256, &random, MESSAGE, &mut signature));
             signed?;
-            let (steps, all) = timed(|| split.sign());
+            let (steps, all) = timed(|| split.sign(1));
             let (part, power) = steps?;
-            Ok([unit, part / unit, power / unit, all / unit])
+            let (steps, group) = timed(|| split.sign(lanes));
+            steps?;
+            Ok([unit, part / unit, power / unit, all / unit, group / lanes as f64 / unit])
         };
-        let [unit, part, power, all] = medians(WARM_UP, bench.sizes.samples, round).await?;
+        let [unit, part, power, all, in_lanes] = medians(WARM_UP, bench.sizes.samples, round).await?;
         report.note("a signature with an unsplit key", unit, "ms");
         report.note("a partial signature, relative to that", part, "times");
         report.note("the coordinator's power, relative to that", power, "times");
         report.aim("all arithmetic, relative to that", all, "times", AtMost(11.0));
+        report.note("lanes of this processor", lanes as f64, "lanes");
+        report.aim(
+            "a signature's arithmetic in full lanes, over one with a whole key",
+            in_lanes,
+            "times",
+            AtMost(in_lanes_max),
+        );
     }
     Ok(())
 }
@@ -69,7 +80,7 @@ pub(super) fn bound(sign: &Arithmetic, time: Duration) -> anyhow::Result<f64> {
 
 pub(super) fn of_rsa(bench: &Bench, size: KeySize) -> anyhow::Result<Arithmetic> {
     let key = SplitKey::new(bench, size)?;
-    Ok(Box::new(move || key.sign().map(drop)))
+    Ok(Box::new(move || key.sign(1).map(drop)))
 }
 
 /// For each signature: t pairs of nonces, t checks of a request, t shares, aggregation and one strict verification. In
@@ -126,16 +137,23 @@ impl SplitKey {
         Ok(Self { shares: shares.collect::<Result<_, _>>()?, state, signers })
     }
 
-    /// Signs and verifies. Returns the milliseconds of a site's part, and of the coordinator's power.
-    fn sign(&self) -> anyhow::Result<(f64, f64)> {
-        let (gathering, power) = timed(|| Gathering::new(&self.state, self.signers, MESSAGE));
-        let (mut gathering, mut parts) = (gathering?, 0.0);
+    /// Makes and verifies `count` signatures together. Returns the milliseconds of a site's parts, and of the
+    /// coordinator's powers.
+    fn sign(&self, count: usize) -> anyhow::Result<(f64, f64)> {
+        let (factors, power) = timed(|| PublicFactor::compute_all(&vec![(&self.state, MESSAGE); count]));
+        let gatherings = factors.iter().map(|factor| factor.gathering(self.signers));
+        let (mut gatherings, mut parts) = (gatherings.collect::<Result<Vec<_>, _>>()?, 0.0);
         for shares in &self.shares {
-            let (part, millis) = timed(|| shares.part(&self.state, self.signers, MESSAGE));
-            gathering.take(shares.site(), part?)?;
+            let pending = (0..count).map(|_| shares.pending_part(&self.state, self.signers, MESSAGE));
+            let (made, millis) = timed(|| pending.collect::<Result<_, _>>().map(PendingPart::compute_all));
+            for (gathering, part) in gatherings.iter_mut().zip(made?) {
+                gathering.take(shares.site(), part)?;
+            }
             parts += millis;
         }
-        gathering.signature()?;
+        for gathering in gatherings {
+            gathering.signature()?;
+        }
         Ok((parts / self.shares.len() as f64, power))
     }
 }
