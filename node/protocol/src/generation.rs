@@ -20,6 +20,9 @@ pub const ATTEMPTS_MAX: u8 = 8;
 /// Proofs in one request. So many of the largest fit a frame.
 pub const PROOFS_ASKED_MAX: usize = 100;
 
+/// The version of the log from which this program generates keys. Below it, a node may run 0.5.0, whose messages differ.
+pub const GENERATION_SINCE: u16 = 6;
+
 /// Ends the identifier of a single order. A random identifier has it once in 2^24.
 const SINGLE: [u8; 3] = *b"one";
 
@@ -138,6 +141,12 @@ impl GenerationFailure {
             Self::CheckFailed => "check-failed",
             Self::Overdue => "overdue",
         }
+    }
+
+    /// Returns true if a node's restart or absence explains it. Sound nodes cause these until [`GENERATION_SINCE`].
+    #[must_use]
+    pub const fn is_absence(self) -> bool {
+        matches!(self, Self::Interrupted | Self::Silence | Self::Overdue)
     }
 }
 

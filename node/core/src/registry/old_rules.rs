@@ -15,6 +15,7 @@ use warifu_protocol::{
     Retention, RetentionRule, StopCommand, UnixMillis, log_entry_version,
 };
 
+use super::ceremony::rsa;
 use super::context::ApplyAbort;
 use super::reader::{Registry, encode, key, read, table};
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
@@ -232,8 +233,12 @@ pub(super) fn recover<S: StateStore>(state: &mut Overlay<'_, S>, plan: &Recovery
 }
 
 fn raise<S: StateStore>(state: &mut Overlay<'_, S>, version: u16) -> Result<(), StateStoreError> {
-    if version > log_version(state)? {
+    let active = log_version(state)?;
+    if version > active {
         state.put(in_use_key(), encode(&version));
+    }
+    if active < SIXTH && version >= SIXTH {
+        rsa::generation::protocol_changed(state)?;
     }
     Ok(())
 }

@@ -16,6 +16,7 @@ mod enrolment;
 mod finished_plans;
 mod generation;
 mod generation_sites;
+mod generation_upgrade;
 mod handovers;
 mod histories;
 mod imports;

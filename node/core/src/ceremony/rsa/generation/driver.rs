@@ -6,7 +6,9 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rand_core::CryptoRngCore;
 use warifu_protocol::cluster::revisions;
-use warifu_protocol::generation::{GenerationFailure, GenerationStatus, GenerationStep, RoundMessage, RsaGeneration};
+use warifu_protocol::generation::{
+    GENERATION_SINCE, GenerationFailure, GenerationStatus, GenerationStep, RoundMessage, RsaGeneration, VoidAttempts,
+};
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::{CeremonyReply, CredentialState};
 use warifu_protocol::{ClusterRecord, Command, CredentialId, Epoch, Genesis, NodeId, ObjectVersion, UnixMillis};
@@ -24,7 +26,7 @@ use crate::identity::site_set;
 use crate::origin::OrderedKey;
 use crate::registry::{
     GenerationAttempt, GenerationReads as _, KeyReads as _, Registry as _, RsaRefreshReads as _, StateStore,
-    StateStoreError,
+    StateStoreError, log_version,
 };
 use crate::signer::ShareRecord;
 
@@ -126,7 +128,15 @@ impl<M: OneTimeKeys + Clone> RsaGenerations<M> {
     ) -> Result<(Vec<GenerationEffect>, GenerationStatus), StateStoreError> {
         let (mut driver, attempt) = (self.driver.lock(), state.generation()?.attempt);
         let mut status = GenerationStatus { away: inputs.away.clone(), ..state.generation_status(inputs.now)? };
-        let mut effects = Vec::from_iter(driver.follow(attempt.as_ref(), state)?);
+        let awaits_upgrade = log_version(state)? < GENERATION_SINCE;
+        // Older programs suspect the upgraded nodes, which must not be shown as faulty.
+        status.void.take_if(|void| awaits_upgrade && void.cause.is_absence());
+        let mut effects = Vec::from_iter(driver.follow(attempt.as_ref(), status.void.as_ref(), state)?);
+        if awaits_upgrade {
+            // An attempt that this node has not joined cannot count against the key. It aborts none either: one that
+            // it joined before its upgrade may still complete, or end uncounted when the log moves on.
+            return Ok((effects, status));
+        }
         if let Some(attempt) = &attempt {
             effects.extend(driver.take_part(attempt, inputs, state, disk, rng)?);
             status.batches = Some(driver.batches);
@@ -163,6 +173,7 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
     fn follow<S: StateStore>(
         &mut self,
         open: Option<&GenerationAttempt>,
+        void: Option<&VoidAttempts>,
         state: &S,
     ) -> Result<Option<GenerationEffect>, StateStoreError> {
         let open = open.map(|attempt| (attempt.credential, attempt.epoch));
@@ -173,7 +184,7 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
         let Some((credential, epoch)) = std::mem::replace(&mut self.seen, open) else { return Ok(None) };
         let record = state.key_record(credential)?;
         let was_not_withdrawn = record.as_ref().is_none_or(|record| record.state == CredentialState::Generating);
-        if let Some(void) = state.generation()?.void.filter(|_| was_not_withdrawn) {
+        if let Some(void) = void.filter(|_| was_not_withdrawn) {
             let (cause, reported_by, suspects) = (void.cause.as_str(), void.reported_by, site_set(&void.suspects));
             tracing::warn!(%credential, cause, %reported_by, %suspects, "an attempt to generate an RSA key is void");
         }

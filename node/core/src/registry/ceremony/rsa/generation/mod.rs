@@ -6,6 +6,6 @@ mod reads;
 mod waiting;
 
 pub(in crate::registry) use attempts::apply;
-pub(in crate::registry) use queue::{cluster_revised, enqueue, withdraw};
+pub(in crate::registry) use queue::{cluster_revised, enqueue, protocol_changed, withdraw};
 pub use reads::GenerationReads;
 pub(in crate::registry) use waiting::{redraft, redraft_expired};

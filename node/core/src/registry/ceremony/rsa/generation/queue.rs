@@ -11,7 +11,7 @@ use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::reader::{encode, key, placed, read, table};
 use crate::registry::records::{GenerationRecord, QueuedOrder};
 use crate::registry::refusals::{check_count, malformed, too_large};
-use crate::registry::store::{Overlay, StateStore};
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
 use crate::registry::{KeyReads as _, credentials, next_keys};
 
 /// The time after its pause for which a void attempt still counts against an order into an empty queue.
@@ -118,6 +118,17 @@ pub(in crate::registry) fn cluster_revised<S: StateStore>(
     }
     if is_new_roster || revised.policy != context.cluster.policy {
         waiting::redraft(state, revised, context.now)?;
+    }
+    Ok(())
+}
+
+/// Ends the pause after the attempts that upgraded nodes did not join, once all nodes are upgraded. An open attempt ends
+/// uncounted, because the programs that began it are gone. Counted attempts stay counted: they bound a liar's choice.
+pub(in crate::registry) fn protocol_changed<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), StateStoreError> {
+    let record = state.generation()?;
+    // A log that never had a queue must not get this record.
+    if record.attempt.is_some() || record.void.is_some() {
+        write(state, &GenerationRecord { attempt: None, void: None, ..record });
     }
     Ok(())
 }
