@@ -326,9 +326,19 @@ groups:
           summary: "Ordered RSA keys are waiting for node {{ $labels.peer }}. Existing keys keep signing."
           runbook: "deploy/runbooks/key-generation.md"
 
-      # A restart makes one attempt void.
+      - alert: WarifuKeyGenerationAwaitsUpgrade
+        expr: max(warifu_node_rsa_generation_awaiting_upgrade) > 0
+        for: 1h
+        labels: { severity: ticket }
+        annotations:
+          summary: "Ordered RSA keys wait until every node is upgraded. Existing keys keep signing."
+          runbook: "deploy/runbooks/key-generation.md"
+
+      # A restart makes one attempt void. Nodes of 0.5.0 also count the attempts that upgraded nodes do not join.
       - alert: WarifuKeyGenerationFailing
-        expr: max(warifu_node_rsa_generation_void_attempts and warifu_node_rsa_generation_queued > 0) >= 2
+        expr: >-
+          max(warifu_node_rsa_generation_void_attempts and warifu_node_rsa_generation_queued > 0) >= 2
+          unless on () max(max_over_time(warifu_node_rsa_generation_awaiting_upgrade[10m])) > 0
         for: 1m
         labels: { severity: ticket }
         annotations:

@@ -209,6 +209,25 @@ tests:
               runbook: "deploy/runbooks/node-alarm.md"
       - { eval_time: 38m, alertname: WarifuSnapshotForged }
 
+  - name: keys wait for the upgrade, during which an upgraded node restarts
+    interval: 1m
+    input_series:
+      - { series: 'warifu_node_rsa_generation_void_attempts{job="warifu-node",instance="s1:7500",site="1"}', values: "3x99" }
+      - { series: 'warifu_node_rsa_generation_queued{job="warifu-node",instance="s1:7500",site="1"}', values: "1x99" }
+      - { series: 'warifu_node_rsa_generation_awaiting_upgrade{job="warifu-node",instance="s2:7500",site="2"}', values: "1x69 0x4 1x24" }
+    alert_rule_test:
+      - { eval_time: 30m, alertname: WarifuKeyGenerationFailing }
+      - { eval_time: 74m, alertname: WarifuKeyGenerationFailing }
+      - { eval_time: 59m, alertname: WarifuKeyGenerationAwaitsUpgrade }
+      - { eval_time: 74m, alertname: WarifuKeyGenerationAwaitsUpgrade }
+      - eval_time: 65m
+        alertname: WarifuKeyGenerationAwaitsUpgrade
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: "Ordered RSA keys wait until every node is upgraded. Existing keys keep signing."
+              runbook: "deploy/runbooks/key-generation.md"
+
   - name: a key waits for a node, fails and is abandoned, and a proof is lost
     interval: 1m
     input_series:

@@ -145,6 +145,8 @@ pub struct NodeMetrics {
     rsa_generation_queued: IntGauge,
     /// Ordered RSA keys that wait for a new approval.
     pub rsa_generation_unapproved: IntGauge,
+    /// Queued RSA keys that wait until every node is upgraded.
+    pub rsa_generation_awaiting_upgrade: IntGauge,
     rsa_generation_keys: IntGauge,
     rsa_generation_void_attempts: IntGauge,
     rsa_generation_key_failures: IntGauge,
@@ -466,6 +468,10 @@ impl NodeMetrics {
             rsa_generation_unapproved: gauge(
                 "rsa_generation_unapproved",
                 "Ordered RSA keys that wait for a new approval after a change of the nodes",
+            ),
+            rsa_generation_awaiting_upgrade: gauge(
+                "rsa_generation_awaiting_upgrade",
+                "Queued RSA keys that wait until every node is upgraded",
             ),
             rsa_generation_keys: gauge(
                 "rsa_generation_keys",

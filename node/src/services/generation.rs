@@ -7,9 +7,9 @@ use rand_core::OsRng;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinSet;
 use warifu_core::ceremony::{GenerationEffect, GenerationInputs, RsaGenerations, SystemKeys};
-use warifu_core::registry::GenerationReads as _;
+use warifu_core::registry::{GenerationReads as _, log_version};
 use warifu_core::site::DELIVERY_MILLIS;
-use warifu_protocol::generation::{GenerationStatus, RoundMessage};
+use warifu_protocol::generation::{GENERATION_SINCE, GenerationStatus, RoundMessage};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{CeremonyCall, CeremonyReply, EntryVerdict, OrderReply};
 use warifu_protocol::{Command, Epoch, Genesis, NodeId};
@@ -151,6 +151,7 @@ impl GenerationService {
             self.generations.forget();
             metrics.set_generation(None);
             metrics.rsa_generation_unapproved.set(0);
+            metrics.rsa_generation_awaiting_upgrade.set(0);
             return Ok((Vec::new(), Ok(())));
         };
         let (kept, away, now) = (self.origins.keep_latest(&view), self.orders.peer_watch.away(), clock::now());
@@ -173,6 +174,8 @@ impl GenerationService {
                 self.pace.worked(clock::now(), started.elapsed());
             }
         }
+        let awaiting_upgrade = if log_version(&view)? < GENERATION_SINCE { status.queued } else { 0 };
+        metrics.rsa_generation_awaiting_upgrade.set(awaiting_upgrade.into());
         metrics.set_generation(Some(status));
         metrics.rsa_generation_unapproved.set(view.waiting_keys()?.count.into());
         Ok((effects, kept))
