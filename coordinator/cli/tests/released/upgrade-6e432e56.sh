@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The last release, RELEASED, runs the strict cluster that it stored, with a second coordinator. Its nodes are upgraded one
-# by one, and then its coordinators, while that release's agent and terminal log in and sign without a second try. It has
-# the needs of open-6e432e56.sh.
+# by one, and then its coordinators, while that release's agent and terminal log in and sign without a second try. A key
+# that is ordered meanwhile waits for the last node, and is then generated. It has the needs of open-6e432e56.sh.
 # shellcheck disable=SC2317 # `run` and `soon` call the functions that seem unreachable.
 # shellcheck source-path=SCRIPTDIR source=common-6e432e56.sh
 . "$(dirname "$0")/common-6e432e56.sh"
@@ -39,6 +39,16 @@ upgrades_node() {
     load_goes_on
 }
 
+# Today's command gets a state directory of its own, because the release's programs still use theirs.
+status_of_today() { warifu="$today" XDG_STATE_HOME="$scratch/state" desk status "$@"; }
+
+key_waits() {
+    soon "the queued key at node 1" prints '^warifu_node_rsa_generation_awaiting_upgrade 1$' call http://127.0.0.1:28111/metrics
+    soon "the notice that the key waits" prints 'queued keys wait for the upgrade' status_of_today
+    ! grep 'were void' printed || fail "the status blames a site"
+    soon "the key has lost an attempt" is '.generation | .queued == 1 and .failed_attempts == 0' status_of_today --json
+}
+
 # upgrades_coordinator NAME STARTER PORT
 upgrades_coordinator() {
     signal TERM "$1"
@@ -57,7 +67,12 @@ stage "upgrading the nodes"
 load agent at_agent
 load terminal at_terminal
 load_goes_on
-for node in "${sites[@]}"; do upgrades_node "$node"; done
+upgrades_node 1
+run "the enrolment among mixed programs" enrol
+for node in "${sites[@]:1}"; do
+    key_waits
+    upgrades_node "$node"
+done
 stage "upgrading the coordinators"
 upgrades_coordinator second start_second_coordinator 28123
 upgrades_coordinator coordinator start_coordinator 28121
@@ -72,6 +87,9 @@ run "logout at the agent" agent /v1/sessions/dr-1 -X DELETE --fail-with-body
 run "login at the agent" is .not_after agent /v1/sessions -d '{"holder":"dr-1"}'
 run "signing after it" sign_at agent dr-1 visit-after && verifies visit-after.xml
 soon "the evidence for a document of the upgrade" prove load-agent/visit-load-5.xml 0
+
+stage "generating the queued key"
+eventually "the proof of origin" is '.origin_proved and .credential.origin == "generated"' desk credential show dr-after --json
 
 signal TERM node-5
 run "a downgrade" prints 'uses log version 6' exits_with 1 timeout "$patience" "$released" __node --config "$(config_of 5)"
