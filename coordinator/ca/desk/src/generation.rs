@@ -10,7 +10,10 @@ use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeyState;
 
 use crate::directory::CredentialRef;
-use crate::facts::{FactsError, Provenance, Sites};
+use crate::facts::{Assessment, FactsError, Provenance, Sites};
+
+/// Begins the version of a program that cannot generate a key together with this one.
+const OLDER_PROGRAM: &str = "0.5.";
 
 messages! {
     /// A statement about the queue.
@@ -24,6 +27,12 @@ messages! {
         Refreshes =>
             "シェアの更新を優先しています（鍵 1 本につき最長 5 分）。",
             "due refreshes go first, for at most five minutes before each key";
+        Upgrade =>
+            "待機中の鍵は、全拠点のノードの更新を待っています。更新が終わると、生成は自動的に再開します。",
+            "queued keys wait for the upgrade, and are generated once every node has started the new program";
+        UpgradeSuspects { nodes: String } =>
+            "ノード {nodes} は、更新の完了を待っています。故障ではありません。",
+            "node(s) {nodes} wait for the upgrade, which is no fault of theirs";
         Away { nodes: String } =>
             "鍵の生成には全拠点が必要です。ノード {nodes} の復帰を待っています。",
             "key generation needs every site, and waits for node(s) {nodes}";
@@ -60,15 +69,12 @@ messages! {
 impl QueueNote {
     /// Describes the queue, the keys that wait for a new approval, and a roster that cannot generate.
     #[must_use]
-    pub fn of_cluster(
-        cluster: &StatusAnswer,
-        queue: Option<&GenerationStatus>,
-        waiting: Option<WaitingKeys>,
-    ) -> Vec<Self> {
+    pub fn of_cluster(cluster: &StatusAnswer, queue: Option<&GenerationStatus>, roster: &Assessment) -> Vec<Self> {
+        let awaits_upgrade = roster.is_generation_upgraded.map_or_else(|| are_programs_mixed(cluster), |is| !is);
         let nodes = Vec::from_iter(cluster.nodes.iter().map(|one| one.node));
         let mut notes = Vec::from_iter(Self::of_roster(cluster.threshold, &nodes));
-        notes.extend(queue.into_iter().flat_map(Self::all_of));
-        notes.extend(waiting.and_then(Self::of_waiting));
+        notes.extend(queue.into_iter().flat_map(|status| Self::all_of(status, awaits_upgrade)));
+        notes.extend(roster.waiting_keys.and_then(Self::of_waiting));
         notes
     }
 
@@ -87,12 +93,14 @@ impl QueueNote {
         (count > 0).then(|| keys.batch.map_or(Self::Stranded { count }, unapproved))
     }
 
-    fn all_of(status: &GenerationStatus) -> Vec<Self> {
+    fn all_of(status: &GenerationStatus, awaits_upgrade: bool) -> Vec<Self> {
         let mut notes = vec![Self::Counts { generated: status.generated as usize, queued: status.queued as usize }];
-        if status.queued > 0 {
+        if status.queued > 0 && awaits_upgrade {
+            notes.extend(Self::obstacles_in(status, true));
+        } else if status.queued > 0 {
             notes.extend(status.batches.map(|batches| Self::Running { batches: batches.max(1) as usize }));
             notes.extend(status.waits_for_refreshes.then_some(Self::Refreshes));
-            notes.extend(Self::obstacles(Some(status)));
+            notes.extend(Self::obstacles_in(status, false));
             let pause = status.void.as_ref().and_then(|void| void.paused_until.0.checked_sub(now().0));
             notes.extend(pause.map(|millis| Self::Paused { seconds: millis.div_ceil(1000) as usize }));
             notes.extend(
@@ -104,23 +112,49 @@ impl QueueNote {
     }
 
     /// Returns the reasons to doubt that the sites would generate a key now.
-    #[must_use]
-    pub fn obstacles(status: Option<&GenerationStatus>) -> Vec<Self> {
+    pub async fn obstacles(status: Option<&GenerationStatus>, sites: &Sites) -> Vec<Self> {
         let Some(status) = status else { return vec![Self::Unknown] };
+        let awaits_upgrade = match sites.is_generation_upgraded().await {
+            Some(is_upgraded) => !is_upgraded,
+            None => sites.client().status().await.is_ok_and(|cluster| are_programs_mixed(&cluster)),
+        };
+        Self::obstacles_in(status, awaits_upgrade)
+    }
+
+    fn obstacles_in(status: &GenerationStatus, awaits_upgrade: bool) -> Vec<Self> {
         let away = (!status.away.is_empty()).then(|| Self::Away { nodes: listed(&status.away) });
         let void = status.void.as_ref().filter(|void| status.queued > 0 || now() < void.paused_until).map(|void| {
             let nodes =
                 listed(if void.suspects.is_empty() { std::slice::from_ref(&void.reported_by) } else { &void.suspects });
-            Self::Void { count: void.count as usize, cause: void.cause.as_str(), nodes }
+            if awaits_upgrade && void.cause.is_absence() {
+                Self::UpgradeSuspects { nodes }
+            } else {
+                Self::Void { count: void.count as usize, cause: void.cause.as_str(), nodes }
+            }
         });
-        away.into_iter().chain(void).collect()
+        awaits_upgrade.then_some(Self::Upgrade).into_iter().chain(away).chain(void).collect()
     }
 
     /// Returns true if a person should look into it.
     #[must_use]
     pub const fn is_warning(&self) -> bool {
-        !matches!(self, Self::Counts { .. } | Self::Running { .. } | Self::Refreshes | Self::Paused { .. })
+        !matches!(
+            self,
+            Self::Counts { .. }
+                | Self::Running { .. }
+                | Self::Refreshes
+                | Self::UpgradeSuspects { .. }
+                | Self::Paused { .. }
+        )
     }
+}
+
+/// Returns true if some nodes are upgraded and others are not. The log's version cannot tell that early in an upgrade,
+/// because it takes t upgraded nodes and an upgraded coordinator to learn it.
+fn are_programs_mixed(cluster: &StatusAnswer) -> bool {
+    let statuses = cluster.nodes.iter().filter_map(|one| one.status.as_ref());
+    let are_older = Vec::from_iter(statuses.map(|status| status.version.starts_with(OLDER_PROGRAM)));
+    are_older.contains(&true) && are_older.contains(&false)
 }
 
 messages! {

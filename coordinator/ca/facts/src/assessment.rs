@@ -33,6 +33,8 @@ pub struct Assessment {
     pub recovery: RecoveryStatus,
     /// Absent if the nodes have not signed it.
     pub waiting_keys: Option<WaitingKeys>,
+    /// See [`Sites::is_generation_upgraded`].
+    pub is_generation_upgraded: Option<bool>,
 }
 
 impl Assessment {
@@ -81,9 +83,18 @@ impl Assessment {
 impl Sites {
     /// Verifies the roster and the backups of the cluster that a coordinator reports on.
     pub async fn assess(&self, reported: ClusterId) -> Assessment {
-        let (found, conversion, recovery, waiting_keys) =
-            tokio::join!(self.assess_roster(reported), self.stage(), self.recovery_status(), self.waiting_keys());
-        if found.refusal.is_some() { found } else { Assessment { conversion, recovery, waiting_keys, ..found } }
+        let (found, conversion, recovery, waiting_keys, is_generation_upgraded) = tokio::join!(
+            self.assess_roster(reported),
+            self.stage(),
+            self.recovery_status(),
+            self.waiting_keys(),
+            self.is_generation_upgraded(),
+        );
+        if found.refusal.is_some() {
+            found
+        } else {
+            Assessment { conversion, recovery, waiting_keys, is_generation_upgraded, ..found }
+        }
     }
 
     async fn stage(&self) -> Option<ConversionStage> {

@@ -17,6 +17,7 @@ pub mod directory;
 mod error;
 mod histories;
 mod keys;
+mod log_version;
 mod lookups;
 mod memory;
 mod origins;

@@ -80,7 +80,7 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
     let content = match health {
         Ok(Health { status, roster }) => {
             let crls = crls.map(|answer| CrlAge::of(&cluster, &answer.crls, page.now)).map_err(Failure::from);
-            let generation = QueueNote::of_cluster(&status, generation.ok().flatten().as_ref(), roster.waiting_keys);
+            let generation = QueueNote::of_cluster(&status, generation.ok().flatten().as_ref(), &roster);
             let keys = keys.as_ref().map(CountNote::all_of).unwrap_or_default();
             let overview = Overview { cluster, status, crls, generation, keys, signatures };
             html! { (roster_view(&page, &roster)) (recovery_view(&page, &roster.recovery)) (view(&page, &overview)) }

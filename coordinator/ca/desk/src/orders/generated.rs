@@ -86,12 +86,14 @@ async fn await_keys(
             return Err(OrderError::KeysAbandoned { holder: holder.clone(), count: abandoned.len() });
         }
         let status = sites.client().generation().await.ok().flatten();
-        let mut reasons = QueueNote::obstacles(status.as_ref());
+        let mut reasons = QueueNote::obstacles(status.as_ref(), sites).await;
         if status.as_ref().is_some_and(|status| status.queued == 0) {
             reasons.extend(sites.waiting_keys().await.and_then(QueueNote::of_waiting));
         }
-        let batches = status.as_ref().and_then(|status| status.batches);
-        let is_retrying = status.is_some_and(|status| status.batches.is_some() && status.away.is_empty());
+        // A leader that is not upgraded yet opens attempts that never begin.
+        let awaits_upgrade = matches!(reasons.first(), Some(QueueNote::Upgrade));
+        let batches = status.as_ref().and_then(|status| status.batches).filter(|_| !awaits_upgrade);
+        let is_retrying = batches.is_some() && status.is_some_and(|status| status.away.is_empty());
         let why = reasons.first().map(|reason| Text::new(reason.japanese(), format!("; {reason}")));
         if reasons.is_empty() {
             advanced = Instant::now();

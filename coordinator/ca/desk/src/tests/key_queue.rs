@@ -1,10 +1,10 @@
 //! What the desk asks of the queue of RSA keys, and believes about it.
 
-use warifu_api::paths;
+use warifu_api::{StatusAnswer, paths};
 use warifu_core::registry::inbox_page;
-use warifu_protocol::generation::WaitingKeys;
-use warifu_protocol::{Command, InboxPage, InboxQuery, InboxSelection, OrderCommand, Reference};
-use warifu_testkit::{MockTls, World, name, node, node_entry};
+use warifu_protocol::generation::{GenerationFailure, GenerationStatus, VoidAttempts, WaitingKeys};
+use warifu_protocol::{Command, InboxPage, InboxQuery, InboxSelection, OrderCommand, Reference, UnixMillis};
+use warifu_testkit::{MockTls, World, name, node, node_entry, node_status};
 use warifu_threshold::rsa::KeySize;
 
 use super::coordinator::{Coordinator, Lie, desk};
@@ -52,6 +52,70 @@ async fn an_order_without_a_poster_can_be_approved_only_if_the_sites_wrote_it() 
     assert!(!items[0].may_decline(&inbox.desk().cluster, officer));
     let note = inbox.sites().waiting_keys().await.and_then(QueueNote::of_waiting).expect("a note").to_string();
     assert!(note.contains(&format!("approve {}", Reference::of(items[0].batch))), "{note}");
+}
+
+/// Returns what an older leader reports of an attempt that is open, after three that were void.
+fn suspecting_node_2(cause: GenerationFailure) -> GenerationStatus {
+    let void =
+        VoidAttempts { count: 3, cause, reported_by: node(1), suspects: vec![node(2)], paused_until: UnixMillis(0) };
+    GenerationStatus { queued: 1, batches: Some(0), void: Some(void), ..GenerationStatus::default() }
+}
+
+/// Returns the notes of a wait, and those of the status without its counts.
+async fn notes(
+    world: &World,
+    tls: &MockTls,
+    coordinator: &Coordinator,
+    cause: GenerationFailure,
+) -> [Vec<QueueNote>; 2] {
+    let (desk, queue) = (desk(world, tls, &[coordinator]), suspecting_node_2(cause));
+    let sites = desk.sites().expect("a connection");
+    let (cluster, roster) = (sites.client().status().await.expect("a status"), sites.assess(world.cluster()).await);
+    [
+        QueueNote::obstacles(Some(&queue), sites).await,
+        QueueNote::of_cluster(&cluster, Some(&queue), &roster).split_off(1),
+    ]
+}
+
+#[tokio::test]
+async fn suspects_wait_for_the_upgrade_until_the_log_is_at_version_6() {
+    let (mut world, tls) = (World::strict_at_5(), MockTls::default());
+    let coordinator = Coordinator::of(&world, &tls);
+    for notes in notes(&world, &tls, &coordinator, GenerationFailure::Overdue).await {
+        assert!(
+            matches!(&notes[..], [QueueNote::Upgrade, QueueNote::UpgradeSuspects { nodes }] if nodes == "2"),
+            "{notes:?}"
+        );
+        assert!(!notes[1].is_warning());
+    }
+    for notes in notes(&world, &tls, &coordinator, GenerationFailure::Unordered).await {
+        assert!(matches!(notes[..], [QueueNote::Upgrade, QueueNote::Void { .. }]), "no upgrade explains it: {notes:?}");
+    }
+    world.upgrade();
+    for notes in notes(&world, &tls, &Coordinator::of(&world, &tls), GenerationFailure::Overdue).await {
+        assert!(
+            matches!(notes[..], [QueueNote::Void { .. }] | [QueueNote::Running { .. }, QueueNote::Void { .. }]),
+            "{notes:?}"
+        );
+    }
+}
+
+#[tokio::test]
+async fn mixed_programs_show_the_upgrade_while_the_version_of_the_log_is_unknown() {
+    let (world, tls) = (World::strict_at_5(), MockTls::default());
+    let coordinator = Coordinator::of(&world, &tls).lying(paths::FACTS, Lie::Unknown);
+    for (upgraded, is_waiting) in [(0, false), (1, true), (4, true), (5, false)] {
+        let versions = move |cluster: &mut StatusAnswer| {
+            for one in &mut cluster.nodes {
+                let version = if one.node.get() <= upgraded { "0.6.0" } else { "0.5.0" };
+                one.status.insert(node_status(one.node)).version = version.to_owned();
+            }
+        };
+        coordinator.lie(paths::STATUS, Lie::edits(versions));
+        for notes in notes(&world, &tls, &coordinator, GenerationFailure::Overdue).await {
+            assert_eq!(matches!(notes[0], QueueNote::Upgrade), is_waiting, "{upgraded} upgraded: {notes:?}");
+        }
+    }
 }
 
 #[test]

@@ -230,7 +230,8 @@ async fn follow_queue(
             "the sites generate the keys of applied orders one after the other: `warifu status` shows the queue",
         );
         if let Ok(status) = desk.sites()?.client().generation().await {
-            QueueNote::obstacles(status.as_ref()).iter().for_each(|note| console.warn(note.to_string()));
+            let obstacles = QueueNote::obstacles(status.as_ref(), desk.sites()?).await;
+            obstacles.iter().for_each(|note| console.warn(note.to_string()));
         }
     }
     Ok(())

@@ -64,7 +64,8 @@ pub(super) async fn order(args: &NextKeyArgs, console: Console) -> Result<(), Co
     } else if count(Status::Done) > 0 {
         console.print("the sites generate the keys one after the other: `warifu status` shows the queue");
         if let Ok(status) = desk.sites()?.client().generation().await {
-            QueueNote::obstacles(status.as_ref()).iter().for_each(|note| console.warn(note.to_string()));
+            let obstacles = QueueNote::obstacles(status.as_ref(), desk.sites()?).await;
+            obstacles.iter().for_each(|note| console.warn(note.to_string()));
         }
     } else {
         return Ok(());
