@@ -15,6 +15,7 @@ use warifu_protocol::wire::{CeremonyCall, CeremonyReply, EntryVerdict, OrderRepl
 use warifu_protocol::{Command, Epoch, Genesis, NodeId};
 
 use super::in_flight::InFlight;
+use super::long_messages::LongMessages;
 use super::order::OrderService;
 use super::origins::OriginProofs;
 use crate::base::bulk::pace::Pace;
@@ -32,8 +33,7 @@ const TICK: Duration = Duration::from_millis(250);
 const IDLE_TICK: Duration = Duration::from_secs(1);
 /// The pause after a failure of the disk, so that it does not fill the log.
 const FAILURE_REST: Duration = Duration::from_secs(5);
-/// Longer messages leave one at a time, so that they take no more of a slow link from Raft and signing than one
-/// connection can.
+/// Longer messages may have to wait for their turn among the [`LongMessages`].
 const SHORT_MESSAGE_BYTES: usize = 12_000;
 /// The time for a longer message. It may share a link of 1 Mbit/s with those of ten other senders.
 const LONG_DELIVERY_MILLIS: u64 = 20_000;
@@ -51,7 +51,7 @@ pub struct GenerationService {
     /// Rings when the next step should not wait for its tick.
     again: Notify,
     in_flight: InFlight,
-    long_message: tokio::sync::Mutex<()>,
+    long_messages: LongMessages,
 }
 
 impl GenerationService {
@@ -73,7 +73,7 @@ impl GenerationService {
             pace,
             again: Notify::new(),
             in_flight: InFlight::default(),
-            long_message: tokio::sync::Mutex::default(),
+            long_messages: LongMessages::default(),
         })
     }
 
@@ -194,12 +194,16 @@ impl GenerationService {
         let Some(_in_flight) = self.in_flight.begin(&(to, epoch, round)) else { return };
         let Ok(request) = postcard::to_vec(&CeremonyCall::Generation(message)) else { return };
         let (_turn, millis) = if request.len() > SHORT_MESSAGE_BYTES {
-            (Some(self.long_message.lock().await), LONG_DELIVERY_MILLIS)
+            let is_signing = !self.pace.is_idle(clock::now());
+            (self.long_messages.take_turn(to, is_signing).await, LONG_DELIVERY_MILLIS)
         } else {
             (None, DELIVERY_MILLIS)
         };
         self.context.metrics.rsa_generation_sent_bytes.inc_by(request.len() as u64);
-        match self.context.peers.call(to, Role::Ceremony, &request, Duration::from_millis(millis)).await {
+        let started = Instant::now();
+        let outcome = self.context.peers.call(to, Role::Ceremony, &request, Duration::from_millis(millis)).await;
+        self.long_messages.note(to, request.len(), outcome.is_ok().then(|| started.elapsed()));
+        match outcome {
             Ok(reply) if postcard::from_bytes(&reply) == Ok(CeremonyReply::Taken) => {
                 self.generations.acknowledged(to, epoch, round)
             }

@@ -14,6 +14,7 @@ pub(crate) mod health;
 pub(crate) mod in_flight;
 pub mod journal;
 pub mod journal_watch;
+pub(crate) mod long_messages;
 pub mod order;
 pub mod origins;
 pub(crate) mod outstanding;
