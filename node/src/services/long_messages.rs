@@ -46,7 +46,7 @@ impl LongMessages {
 /// Returns `None` if the delivery says nothing about the link.
 fn shows_fast_link(bytes: usize, took: Option<Duration>) -> Option<bool> {
     let Some(took) = took else { return Some(false) };
-    (bytes >= MEASURED_BYTES_MIN).then(|| bytes as f64 >= took.as_secs_f64() * FAST_BYTES_PER_SECOND)
+    (bytes >= MEASURED_BYTES_MIN).then_some(bytes as f64 >= took.as_secs_f64() * FAST_BYTES_PER_SECOND)
 }
 
 #[cfg(test)]

@@ -52,7 +52,8 @@ impl Suite {
     pub fn group_size(self, waiting: usize) -> usize {
         // A group without lanes would only keep its work from other cores.
         let has_lanes = matches!(self, Self::Rsa(KeySize::Rsa2048 | KeySize::Rsa3072));
-        if has_lanes && waiting >= warifu_modexp::lanes_pay_from() { waiting.min(warifu_modexp::lanes()) } else { 1 }
+        let kernel = warifu_modexp::Kernel::chosen();
+        if has_lanes && waiting >= kernel.lanes_pay_from() { waiting.min(kernel.lanes()) } else { 1 }
     }
 
     /// The suite of a key by the public material that the state keeps: a serialized `PublicKeyPackage`, or an encoded

@@ -7,7 +7,7 @@ use crypto_bigint::modular::{BoxedMontyForm, BoxedMontyParams};
 use crypto_bigint::{
     BoxedUint, ConcatenatingMul as _, CtAssign as _, CtEq as _, CtLt as _, MontyForm, MontyMultiplier as _, Odd, Word,
 };
-use warifu_modexp::SecretExponent;
+use warifu_modexp::{Kernel, Power, SecretExponent};
 use zeroize::Zeroizing;
 
 use super::number::{Secret, append, integer};
@@ -90,20 +90,22 @@ impl Group {
         let exponents = Vec::from_iter(items.iter().map(|(group, _, share)| {
             SecretExponent::new(share, group.size.share_bytes()).expect("the length of the exponent was checked")
         }));
-        let powers = Vec::from_iter(items.iter().zip(&exponents).map(|((group, base, _), exponent)| {
-            warifu_modexp::Power { base: &base.0, exponent, modulus: group.modulus() }
-        }));
-        items.iter().zip(warifu_modexp::powers(&powers)).map(|((group, ..), power)| group.element(power)).collect()
-    }
-
-    /// As [`Self::power_vartime`] for each item, in one computation. The items may be of different groups.
-    pub(super) fn power_of_each_vartime(items: &[(&Self, &Element, &BoxedUint)]) -> Vec<Element> {
-        let powers = Vec::from_iter(items.iter().map(|&(group, base, exponent)| warifu_modexp::Power {
+        let powers = Vec::from_iter(items.iter().zip(&exponents).map(|((group, base, _), exponent)| Power {
             base: &base.0,
             exponent,
             modulus: group.modulus(),
         }));
-        let powers = warifu_modexp::powers_vartime(&powers);
+        items.iter().zip(Kernel::chosen().powers(&powers)).map(|((group, ..), power)| group.element(power)).collect()
+    }
+
+    /// As [`Self::power_vartime`] for each item, in one computation. The items may be of different groups.
+    pub(super) fn power_of_each_vartime(items: &[(&Self, &Element, &BoxedUint)]) -> Vec<Element> {
+        let powers = Vec::from_iter(items.iter().map(|&(group, base, exponent)| Power {
+            base: &base.0,
+            exponent,
+            modulus: group.modulus(),
+        }));
+        let powers = Kernel::chosen().powers_vartime(&powers);
         items.iter().zip(powers).map(|((group, ..), power)| group.element(power)).collect()
     }
 
