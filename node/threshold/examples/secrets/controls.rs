@@ -5,6 +5,7 @@ use std::hint::black_box;
 use crypto_bigint::BoxedUint;
 use rand_core::RngCore as _;
 use sha2::{Digest as _, Sha256};
+use warifu_modexp::{Kernel, Power};
 
 use crate::Outcome;
 use crate::probe::Probe;
@@ -18,6 +19,7 @@ pub(crate) fn run(probe: &Probe) -> Outcome {
     planted_lookup(&secret);
     planted_copy(&secret);
     planted_growth(&secret);
+    planted_lanes(&secret)?;
     planted_power(&secret)
 }
 
@@ -39,6 +41,18 @@ fn planted_power(secret: &[u8]) -> Outcome {
     let modulus = BoxedUint::max(2048).into_odd().into_option().ok_or("the modulus is even")?;
     let base = BoxedUint::from_be_slice_truncated(&[3], 2048);
     black_box(warifu_modexp::power_vartime(&base, &BoxedUint::from_be_slice_truncated(secret, 256), &modulus));
+    Ok(())
+}
+
+/// Takes addresses from an exponent inside the kernel.
+#[inline(never)]
+fn planted_lanes(secret: &[u8]) -> Outcome {
+    let modulus = BoxedUint::max(2048).into_odd().into_option().ok_or("the modulus is even")?;
+    let base = BoxedUint::from_be_slice_truncated(&[3], 2048);
+    // The highest byte is public, so the length of the exponent causes no report.
+    let exponent = BoxedUint::from_be_slice_truncated(&[&[1], secret].concat(), 320);
+    let item = || Power { base: &base, exponent: &exponent, modulus: &modulus };
+    black_box(Kernel::chosen().powers_vartime(&[item(), item(), item()]));
     Ok(())
 }
 

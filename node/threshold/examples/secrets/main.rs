@@ -7,6 +7,7 @@
 //! holds one. `time.supp` and `wiping.supp` list the expected reports.
 
 mod controls;
+mod extremes;
 mod probe;
 mod protocols;
 
@@ -21,6 +22,7 @@ fn main() -> Outcome {
         Some("record") => protocols::run(&Probe::Recording),
         Some("protocols") => protocols::run(&Probe::open()?),
         Some("controls") => controls::run(&Probe::open()?),
+        Some("extremes") => extremes::run(),
         _ => Err("run this program through .ci/trials/secrets".into()),
     }
 }

@@ -8,7 +8,7 @@ use rand_core::CryptoRngCore;
 use warifu_threshold::rsa::generate::{Generation, Mail, Next, OneThread, OneTimeKey, Parameters};
 use warifu_threshold::rsa::refresh::{Attempt, Candidate, Dealing, Piece, SeedHashes, Seeds};
 use warifu_threshold::rsa::{
-    Gathering, KeySize, KeyState, Members, Packet, PartialSignature, Proof, RepairShare, Shares, SiteSet,
+    Gathering, KeySize, KeyState, Members, Packet, PartialSignature, PendingPart, Proof, RepairShare, Shares, SiteSet,
 };
 use zeroize::Zeroizing;
 
@@ -16,9 +16,9 @@ use crate::Outcome;
 use crate::probe::Probe;
 
 /// With this seed, the first batch has a pair of primes.
-const SEED: u64 = 2;
-/// The rounds that send a result of secrets: steps 3, 4, 6, 8, 11 and 12, two of step 9, and eight of step 10.
-const SECRET_ROUNDS: usize = 16;
+const SEED: u64 = 15;
+/// The rounds that send a result of secrets: steps 3, 4, 6, 7, 8, 11 and 12, two of step 9, and four of step 10.
+const SECRET_ROUNDS: usize = 13;
 const MESSAGE: &[u8] = b"a prescription";
 
 pub(crate) fn run(probe: &Probe) -> Outcome {
@@ -27,6 +27,7 @@ pub(crate) fn run(probe: &Probe) -> Outcome {
     let quorum = SiteSet::new(&[1, 3])?;
     let mut key = generate(probe, members, rng)?;
     key.repair(3)?;
+    key.sign_in_lanes(probe, quorum)?;
     key.sign_and_prove(probe, quorum, rng)?;
     key.refresh(probe, Attempt::new(2, members, quorum)?, rng)?.sign_and_prove(probe, quorum, rng)
 }
@@ -114,6 +115,19 @@ impl Key {
             Proof::decode(state.key(), &proof)?;
         }
         gathering.signature()?;
+        Ok(())
+    }
+
+    fn sign_in_lanes(&self, probe: &Probe, signers: SiteSet) -> Outcome {
+        // With the fourth, the parts fill the lanes of AVX2.
+        let sites = signers.iter().chain(signers.iter());
+        let mut pending = Vec::with_capacity(2 * signers.len());
+        for site in sites {
+            pending.push(self.shares[&site].pending_part(&self.state, signers, MESSAGE)?);
+        }
+        for part in PendingPart::compute_all(pending) {
+            probe.published(part.encode());
+        }
         Ok(())
     }
 
