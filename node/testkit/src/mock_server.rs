@@ -47,4 +47,10 @@ impl MockTls {
         tokio::spawn(server.serve(routes.into_make_service()));
         url
     }
+
+    /// As [`Self::serve`], for a server that completes each handshake and answers no request. One that is silent sooner
+    /// is left at the client's deadline for connecting.
+    pub fn serve_silently(&self) -> String {
+        self.serve(Router::new().fallback(std::future::pending::<()>))
+    }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use warifu_api::{ApiClient, ApiClientConfig, Problem, ProblemCode, SignBody, SignResult};
 use warifu_protocol::{Fault, SessionId, Sha256};
+use warifu_testkit::MockTls;
 
 use super::newer_coordinator::mock_coordinator;
 
@@ -49,9 +50,9 @@ async fn the_next_coordinator_is_asked_after_an_outage_but_not_after_a_refusal()
 
 #[tokio::test]
 async fn a_silent_coordinator_is_left_before_the_deadline() {
-    let silent = std::net::TcpListener::bind("127.0.0.1:0").expect("a port");
-    let sound = mock_coordinator(200, |_| {}).await;
-    let base = format!("https://{},{}", silent.local_addr().expect("an address"), sound.base);
+    let (silent, mut sound) = (MockTls::default(), mock_coordinator(200, |_| {}).await);
+    sound.ca_pem.extend(std::fs::read(&silent.certificate).expect("its certificate"));
+    let base = format!("{},{}", silent.serve_silently(), sound.base);
     let client = ApiClient::new(&ApiClientConfig { base, deadline: Duration::from_secs(3600), ..sound });
     let client = client.expect("a client").resending_after(Duration::from_millis(50));
     tokio::time::timeout(Duration::from_secs(30), client.status()).await.expect("no wait").expect("a status");

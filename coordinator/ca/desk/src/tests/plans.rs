@@ -1,7 +1,6 @@
 //! A desk carries finished recovery plans from the recovered cluster to the retired ones.
 
 use std::fs;
-use std::net::TcpListener;
 
 use parking_lot::Mutex;
 use warifu_api::{PlanShown, paths};
@@ -234,9 +233,8 @@ async fn many_stops_ask_the_other_coordinator_once() {
 async fn silent_coordinator_holds_up_no_stop() {
     static WARNINGS: Mutex<String> = Mutex::new(String::new());
     let machine = Machine::strict();
-    let (listener, working) = (TcpListener::bind("127.0.0.1:0").expect("a port"), machine.founded());
-    let mut silent = machine.founded();
-    silent.url = format!("https://{}", listener.local_addr().expect("an address"));
+    let (mut silent, working) = (machine.founded(), machine.founded());
+    silent.url = machine.tls.serve_silently();
     for both in [[&silent, &working], [&working, &silent]] {
         let sites = machine.service(&both, |text| WARNINGS.lock().push_str(text));
         let half_a_timeout = connection(&machine.tls, &[]).timeout / 2;
