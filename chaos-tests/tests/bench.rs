@@ -12,8 +12,9 @@ fn threshold_arithmetic_includes_every_part() {
     for section in ["RSA-2048", "RSA-3072"] {
         let rows = report["rows"].as_array().expect("rows").iter().filter(|row| row["section"] == section);
         let figures = Vec::from_iter(rows.filter_map(|row| row["value"].as_f64()));
-        let [_, part, power, all] = figures[..] else { panic!("{report:#}") };
+        let [_, part, power, all, lanes, in_lanes] = figures[..] else { panic!("{report:#}") };
         assert!(all >= 3.0 * part && all > power && all > 1.0, "{report:#}");
+        assert!(lanes >= 1.0 && in_lanes > 1.0, "{report:#}");
     }
 }
 
