@@ -60,13 +60,13 @@ async fn leader_censoring_stop_is_replaced() -> anyhow::Result<()> {
     cluster.set_node_environment(censor, vec![("WARIFU_MUTANT".into(), "censor-stops".into())]);
     let mut run = Running::start(cluster, directory).await?;
     let credential = run.certified("doctor", "Medical Doctor").await?;
-    run.cluster.order(OrderCommand::Suspend { credential }, None).await.context("the first stop")?;
+    let colleague = run.certified("colleague", "Medical Doctor").await?;
+    run.cluster.order(OrderCommand::Suspend { credential: colleague }, None).await.context("the first stop")?;
     // A stop is answered on its receipts, and the censor may be leading already.
     let (client, wait) = (run.cluster.client(LocalCluster::CLIENT_CA, CALL)?, Wait::at_most(LOGGED).every(POLL));
-    while client.credential(credential).await?.state != CredentialState::Suspended {
+    while client.credential(colleague).await?.state != CredentialState::Suspended {
         wait.pause().await.context("the first stop is not logged")?;
     }
-    run.cluster.order(OrderCommand::Resume { credential }, None).await?;
     elect(&mut run, censor).await?;
 
     let wait = Wait::at_most(LOGGED).every(POLL);
