@@ -135,7 +135,10 @@ fn verify_ecdsa(
 impl fmt::Display for PublicKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (name, bytes) = self.name_and_bytes();
-        write!(f, "{name}:{}", hex::encode(bytes))
+        // A login writes nine keys, and `hex::encode` would append each digit by itself.
+        let mut digits = vec![0; 2 * bytes.len()];
+        hex::encode_to_slice(bytes, &mut digits).map_err(|_| fmt::Error)?;
+        write!(f, "{name}:{}", str::from_utf8(&digits).map_err(|_| fmt::Error)?)
     }
 }
 
