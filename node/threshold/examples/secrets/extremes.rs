@@ -10,8 +10,8 @@ use crate::Outcome;
 
 const BITS: u32 = 2048;
 const EXPONENT_BYTES: usize = 147;
-/// The two exponents alternate, so the median ratio of so many pairs is steady on a busy machine too.
-const PAIRS: usize = 301;
+/// The two exponents alternate, so that both meet the same changes of the processor's speed.
+const PAIRS: usize = 300;
 const DIFFERENCE_MAX: f64 = 0.02;
 
 #[expect(clippy::print_stdout, reason = "the trial shows these figures")]
@@ -46,7 +46,8 @@ pub(crate) fn run() -> Outcome {
     Ok(())
 }
 
-/// Returns the time of the work with the second exponent, over that with the first.
+/// Returns the time of the work with the second exponent, over that with the first. Other programs only add time, so it
+/// compares the ends of the fastest tenths.
 #[expect(clippy::disallowed_methods, reason = "this program measures the library")]
 fn ratio<T>(work: impl Fn(usize) -> T) -> f64 {
     let time = |which| {
@@ -54,7 +55,7 @@ fn ratio<T>(work: impl Fn(usize) -> T) -> f64 {
         black_box(work(black_box(which)));
         started.elapsed()
     };
-    let mut ratios = Vec::from_iter((0..PAIRS).map(|_| time(1).div_duration_f64(time(0))));
-    ratios.sort_by(f64::total_cmp);
-    ratios[PAIRS / 2]
+    let (zeros, ones): (Vec<_>, Vec<_>) = (0..PAIRS).map(|_| (time(0), time(1))).unzip();
+    let [zeros, ones] = [zeros, ones].map(|mut times| *times.select_nth_unstable(PAIRS / 10).1);
+    ones.div_duration_f64(zeros)
 }
