@@ -107,3 +107,17 @@ pub(super) fn handle_in(place: &[u8]) -> Result<KeyHandle, StateStoreError> {
 fn damaged() -> StateStoreError {
     StateStoreError { reason: "a key's handle is damaged".to_owned() }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn indexed_handle_needs_its_exact_length() {
+        let handle = KeyHandle::new([7; KeyHandle::LEN]);
+        let place = key(table::KEY_ENDED, &[&9_u64.to_be_bytes(), handle.as_ref()]);
+        assert_eq!(indexed_handle(&place).expect("a whole place"), (9, handle));
+        assert!(indexed_handle(&place[..place.len() - 1]).is_err());
+        assert!(indexed_handle(&[&place[..], &[7]].concat()).is_err());
+    }
+}
