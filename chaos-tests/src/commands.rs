@@ -29,6 +29,17 @@ pub(crate) fn at_desk(cluster: &LocalCluster, line: &str) -> Command {
     with_desk(Command::new(cluster.program()), cluster, &warifu_line(cluster, line))
 }
 
+/// Prepares a Bash script at the desk. `$WARIFU` and `$WARIFU_NODE` begin the lines of these programs, and `$CLINIC_CERT`
+/// and `$CLINIC_KEY` are the clinic's files.
+pub(crate) fn shell(cluster: &LocalCluster, script: &str) -> Command {
+    let (mut command, program) = (Command::new("bash"), cluster.program().display());
+    let clinic = &cluster.identity(LocalCluster::CLIENT_CLINIC).files;
+    command.args(["-euc", script]).env("CLINIC_CERT", &clinic.certificate).env("CLINIC_KEY", &clinic.key);
+    command.env("WARIFU", format!("{program} {}", warifu_line(cluster, "")));
+    command.env("WARIFU_NODE", format!("{program} {NODE_COMMAND}"));
+    with_desk(command, cluster, "")
+}
+
 /// As [`at_desk`] for `warifu audit`, with a security officer's key.
 pub(crate) fn audit(cluster: &LocalCluster, line: &str) -> Command {
     let mut command = at_desk(cluster, &format!("audit {line} --officer"));

@@ -10,7 +10,7 @@
 use warifu_core::registry::{
     GenerationRecord, MemoryStore, Overlay, Registry as _, encode, key, repair_message_key, table,
 };
-use warifu_protocol::{Command, NodeId};
+use warifu_protocol::{Command, Epoch, NodeId};
 
 use super::fact::Fact;
 use super::world::World;
@@ -36,9 +36,10 @@ pub(super) fn branch<'a>(forks: &[Fork], node: NodeId, state: &'a MemoryStore) -
 }
 
 impl World {
-    /// Shows an honest node the open attempt as void, if the leader lies and only a corrupt node's entry is awaited.
-    pub(super) fn fork_generation(&mut self, record: &GenerationRecord) {
-        let Some(attempt) = record.attempt.as_ref().filter(|_| self.faults.leader_forges > 0) else { return };
+    /// Shows an honest node an open attempt as void, if the leader lies and only a corrupt node's entry is awaited.
+    pub(super) fn fork_generation(&mut self, record: &GenerationRecord, epoch: Epoch) {
+        let attempt = record.attempts.iter().find(|attempt| attempt.epoch == epoch);
+        let Some(attempt) = attempt.filter(|_| self.faults.leader_forges > 0) else { return };
         let (members, is_joining) = (self.log.cluster().node_ids(), !attempt.not_joined.is_empty());
         let unconfirmed = members.iter().copied().filter(|node| !attempt.confirmed.contains_key(node));
         let awaited = if is_joining { attempt.not_joined.clone() } else { unconfirmed.collect() };
@@ -49,7 +50,8 @@ impl World {
         // The deceived node erases its shares, so the others must be able to repair them.
         let mut honest = members.into_iter().filter(|node| !self.suspects.contains(node));
         let Some(deceived) = honest.find(|node| self.can_spare(*node)) else { return };
-        let shown = encode(&GenerationRecord { attempt: None, ..record.clone() });
+        let attempts = record.attempts.iter().filter(|other| other.epoch != epoch).cloned().collect();
+        let shown = encode(&GenerationRecord { attempts, ..record.clone() });
         self.log.forks.push(Fork { deceived, key: key(table::GENERATION, &[]), logged: encode(record), shown });
         self.generating.deceived.insert(deceived);
         self.counters.injected(

@@ -20,6 +20,7 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 use warifu_node::disk::config::NodeConfig;
+use warifu_protocol::genesis::FORMAT_STRICT;
 use warifu_testkit::proxy::{Faults, Mesh};
 
 pub(crate) use options::Options;
@@ -40,6 +41,7 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
     let bench = &Bench {
         sizes,
         round_trip: options.round_trip.or_else(|| generates.then_some(0)),
+        is_of_release_0_5: options.release_0_5,
         program: options.cluster.program()?,
         directory: options.cluster.common.working_directory(PROGRESS)?,
     };
@@ -57,6 +59,7 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
             Scenario::Capacity => nation::capacity(bench, report).await,
             Scenario::Outage => nation::outage(bench, report).await,
             Scenario::WorkList => nation::work_list::run(bench, report).await,
+            Scenario::Commands => nation::commands::run(bench, report).await,
             Scenario::Custody => custody::run(bench, report).await,
             Generation => generation::run(bench, report).await,
             GenerationUnderLoad => generation::under_load(bench, report).await,
@@ -75,6 +78,7 @@ struct Bench {
     /// The milliseconds that proxies add between the daemons. Without them there are no proxies.
     round_trip: Option<u32>,
     program: PathBuf,
+    is_of_release_0_5: bool,
     directory: TempDir,
 }
 
@@ -101,6 +105,10 @@ impl Bench {
         PROGRESS.tell("founding a cluster")?;
         let mut cluster = Fixture::found(&self.directory.path().join(name), &self.program, self.nodes()).await?;
         cluster.configure_nodes(configure)?;
+        if self.is_of_release_0_5 {
+            cluster.amend_genesis(|genesis| genesis.format = FORMAT_STRICT)?;
+            cluster.configure_nodes(|config| config.node.allow_unprotected_memory = false)?;
+        }
         let mut mesh = None;
         if let Some(millis) = self.round_trip {
             // A constant delay draws no random numbers, so any seed will do.

@@ -41,6 +41,9 @@ pub(crate) struct Options {
     /// Add this round trip between all daemons. Clients stay beside the coordinator.
     #[arg(long, value_name = "MS", value_parser = value_parser!(u32).range(0..=200))]
     pub(super) round_trip: Option<u32>,
+    /// Found the cluster in the format of release 0.5.0, to measure that release as --program.
+    #[arg(long = "release-0-5", requires = "program")]
+    pub(super) release_0_5: bool,
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
 }
@@ -65,6 +68,8 @@ pub(super) enum Scenario {
     Outage,
     /// The console's first page with such holders, against a tenth of them
     WorkList,
+    /// Commands, routes and pages with such holders, against 100
+    Commands,
     /// Generation of --size Ed25519 keys, import of --keys RSA keys, repair and refresh, all under load
     Custody,
     /// RSA keys that the nodes generate while nothing is signed
@@ -107,6 +112,7 @@ impl Scenario {
             Self::Capacity => Sizes { size: 100_000, keys: 256, ..three },
             Self::Outage => Sizes { size: 100_000, keys: 256, seconds: 600, rate: 110, ..three },
             Self::WorkList => Sizes { size: 100_000, keys: 2, samples: 101, ..three },
+            Self::Commands => Sizes { size: 100_000, keys: 2, samples: 3, ..three },
             Self::Custody => Sizes { size: 1_000, keys: 100, seconds: 20, rate: 50, ..five },
             Self::Generation => Sizes { keys: 20, bits: 2_048, ..five },
             Self::GenerationUnderLoad => Sizes { keys: 3, bits: 2_048, seconds: 60, rate: 10, ..five },

@@ -6,10 +6,14 @@ use warifu_protocol::CredentialId;
 use warifu_protocol::generation::{GenerationStatus, OriginProof};
 
 /// The queue of keys, as one node reports it.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct GenerationAnswer {
     /// Absent if no node is confirmed.
     pub status: Option<GenerationStatus>,
+    /// An estimate of the time until the queue is empty, at the pace of the latest keys. It is absent while the queue is
+    /// empty or held up, and until the cluster has generated four keys.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub seconds_left: Option<u64>,
 }
 
 /// A request for proofs of origin.

@@ -10,7 +10,7 @@ use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_coordinator::config::ClientRole;
 use warifu_desk::genesis::AnchorArgument;
-use warifu_protocol::{AnchorEntry, AnchorKind, GenesisDocument, KeyRules, Name, NodeId, OfficerRole, Policy};
+use warifu_protocol::{AnchorEntry, AnchorKind, GenesisDocument, KeyRules, Name, NodeId, OfficerRole, Policy, RsaBits};
 
 use crate::address::Address;
 use crate::error::SetupError;
@@ -30,6 +30,16 @@ pub enum Mode {
     Trial(Vec<AnchorEntry>),
 }
 
+/// The key rules that a set-up file names.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct GivenRules {
+    imports: Option<bool>,
+    dealers: Option<bool>,
+    ed25519: Option<bool>,
+    rsa_bits: Option<RsaBits>,
+}
+
 /// A set-up file. [`crate::run()`] checks it against the rules of a genesis, or against the genesis that exists.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -44,7 +54,7 @@ pub struct Setup {
     pub(crate) allow_no_key_generation: bool,
     /// May only be true, since every new cluster is strict.
     pub(crate) strict: Option<bool>,
-    pub(crate) key_rules: Option<KeyRules>,
+    pub(crate) key_rules: Option<GivenRules>,
     /// Has no effect. The stored files of legacy clusters have it.
     #[serde(default, rename = "replacements_need_consent")]
     _replacements_need_consent: bool,
@@ -148,8 +158,20 @@ impl Setup {
         self.liars.unwrap_or_else(|| u8::from(self.sites.len() >= 5))
     }
 
+    /// Returns the key rules of a new cluster.
     pub(crate) fn key_rules(&self) -> KeyRules {
-        self.key_rules.unwrap_or_default()
+        self.key_rules_or(RsaBits::AT_FOUNDING)
+    }
+
+    /// Returns the key rules, with this size if the file names none.
+    pub(crate) fn key_rules_or(&self, rsa_bits: RsaBits) -> KeyRules {
+        let (given, usual) = (self.key_rules.unwrap_or_default(), KeyRules::default());
+        KeyRules {
+            imports: given.imports.unwrap_or(usual.imports),
+            dealers: given.dealers.unwrap_or(usual.dealers),
+            ed25519: given.ed25519.unwrap_or(usual.ed25519),
+            rsa_bits: given.rsa_bits.unwrap_or(rsa_bits),
+        }
     }
 
     /// Returns the coordinators' base URLs.

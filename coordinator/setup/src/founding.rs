@@ -87,7 +87,12 @@ fn difference(found: &GenesisBody, setup: &Setup, entries: &Entries) -> Option<&
     let planned = Entries::placeholders(setup);
     let agreements = [
         ("strict", found.is_strict() || setup.strict.is_none()),
-        ("key_rules", found.key_rules.map_or_else(|| setup.key_rules.is_none(), |rules| rules == setup.key_rules())),
+        (
+            "key_rules",
+            found
+                .key_rules
+                .map_or_else(|| setup.key_rules.is_none(), |rules| rules == setup.key_rules_or(rules.rsa_bits)),
+        ),
         ("name", found.name == setup.name),
         ("sites", agree(&found.nodes, &planned.nodes, &entries.nodes, |node| (node.id, node.address.clone()))),
         ("threshold", found.threshold.0 == setup.threshold),

@@ -6,7 +6,7 @@
 use warifu_protocol::generation::OriginProof;
 use warifu_protocol::renewal::KeyHandle;
 use warifu_protocol::{
-    ClusterRecord, CredentialId, DepartureWarning, Epoch, Name, NodeId, Order, OrderBody, OrderCommand, Sha256,
+    ClusterRecord, CredentialId, DepartureWarning, Epoch, Name, NodeId, Order, OrderBody, OrderCommand, RsaBits, Sha256,
 };
 use warifu_threshold::rsa::generate::{Parameters, Unsupported};
 use warifu_threshold::rsa::{KeyOrder, KeySize, Members};
@@ -20,6 +20,15 @@ pub fn parameters(cluster: &ClusterRecord, bits: u16) -> Result<Parameters, Unsu
     let members =
         Members::new(threshold, sites).map_err(|_| Unsupported::Roster { threshold, sites: sites.len() as u8 })?;
     Parameters::new(members, size)
+}
+
+/// Returns the size of new and next RSA keys for which nobody chooses another.
+#[must_use]
+pub fn default_size(cluster: &ClusterRecord) -> KeySize {
+    match cluster.key_rules().rsa_bits {
+        RsaBits::Rsa2048 => KeySize::Rsa2048,
+        RsaBits::Rsa3072 => KeySize::Rsa3072,
+    }
 }
 
 /// Returns true if these nodes can generate RSA keys.

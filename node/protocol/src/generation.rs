@@ -17,6 +17,8 @@ pub const QUEUE_KEYS_MAX: u32 = 10_000;
 pub const SINGLE_KEYS_RESERVE: u32 = 1_000;
 /// Counted attempts for one key, after which its credential is deleted. Each lets liars choose among more keys.
 pub const ATTEMPTS_MAX: u8 = 8;
+/// Attempts that are open at once, so that a site computes for one key while it waits for the messages of the others.
+pub const OPEN_ATTEMPTS_MAX: usize = 4;
 /// Proofs in one request. So many of the largest fit a frame.
 pub const PROOFS_ASKED_MAX: usize = 100;
 
@@ -79,7 +81,7 @@ impl NodeStatement for RsaGeneration {
 /// The logged steps of an attempt. None holds a secret.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum GenerationStep {
-    /// Opens an attempt for the first key of the queue.
+    /// Opens an attempt for the next key of the queue.
     Start,
     /// The node has verified the order and recorded the epoch.
     Join,
@@ -159,7 +161,7 @@ pub struct RoundMessage {
     pub body: Blob,
 }
 
-/// The void attempts since the last key.
+/// The void attempts since the last key. Attempts that were open together count once.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct VoidAttempts {
@@ -192,9 +194,9 @@ pub struct GenerationStatus {
     pub queued: u32,
     /// Keys that the cluster has generated in its life.
     pub generated: u64,
-    /// The counted attempts for the first key that were void. Its credential is deleted after 8.
+    /// The highest number of void attempts that count against one key. Its credential is deleted after 8.
     pub failed_attempts: u8,
-    /// The batches of candidates that the open attempt has begun; absent if none is open.
+    /// The batches of candidates that the oldest open attempt has begun; absent if none is open.
     pub batches: Option<u32>,
     /// The nodes that do not respond or are not confirmed. No attempt starts without them.
     pub away: Vec<NodeId>,

@@ -104,6 +104,8 @@ pub enum GenesisError {
     },
     #[error("a genesis has `key_rules` unless its format is 1; draft the genesis again")]
     PartlyStrict,
+    #[error("only a genesis of format {FORMAT} can have `key_rules.rsa_bits`; draft the genesis again")]
+    SizeInOldFormat,
     #[error("only a strict cluster can pin the CAs of applicants; leave them out, or make the cluster strict")]
     ApplicantCaInLegacy,
     /// n or t out of range.
@@ -190,6 +192,9 @@ impl GenesisBody {
         }
         if self.is_strict() == (self.format == FORMAT_LEGACY) {
             return Err(GenesisError::PartlyStrict);
+        }
+        if self.format < FORMAT && self.key_rules.is_some_and(|rules| !rules.rsa_bits.is_omitted()) {
+            return Err(GenesisError::SizeInOldFormat);
         }
         Agreement {
             is_strict: self.is_strict(),

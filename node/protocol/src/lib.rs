@@ -30,6 +30,7 @@ pub mod ids;
 pub mod import;
 pub mod inbox;
 pub mod key_directory;
+mod key_rules;
 pub mod keys;
 pub mod language;
 pub mod limits;
@@ -84,6 +85,7 @@ pub use history::{CredentialChange, CredentialEvent};
 pub use ids::*;
 pub use import::*;
 pub use inbox::*;
+pub use key_rules::{KeyRule, KeyRules, RsaBits};
 pub use keys::{ParsePublicKeyError, PublicKey, SignatureInvalid};
 pub use named_holder::{NamedHolder, OrderDocument};
 pub use note::{Note, NoteError};
@@ -104,7 +106,7 @@ pub use session::{
     card_closing_message, closing_message,
 };
 pub use stop::*;
-pub use strict::{Conversion, KeyRule, KeyRules, Strictness, UnconsentedReplacement, Unconverted};
+pub use strict::{Conversion, Strictness, UnconsentedReplacement, Unconverted};
 pub use subject::*;
 pub use versions::{LOG_ENTRY_VERSION, LOG_ENTRY_VERSION_FIRST, LOG_ENTRY_VERSION_SERVED, log_entry_version};
 pub use witness::{CheckpointOffer, CosignedCheckpoint, LogFault, LogId, WitnessAnswer, WitnessedLog};

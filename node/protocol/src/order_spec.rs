@@ -238,8 +238,9 @@ impl OrderCommand {
             Self::MakeStrict(_) => {
                 spec(Kind::MadeStrict, 5, CommandClass::Roster, OrderObject::Existing(ObjectRef::Roster), Chained)
             }
-            Self::SetKeyRules { .. } => {
-                spec(Kind::KeyRulesSet, 5, CommandClass::Policy, OrderObject::Existing(ObjectRef::Policy), Chained)
+            Self::SetKeyRules { rules } => {
+                let since = if rules.rsa_bits.is_omitted() { 5 } else { 6 };
+                spec(Kind::KeyRulesSet, since, CommandClass::Policy, OrderObject::Existing(ObjectRef::Policy), Chained)
             }
             Self::UpdateCrls { .. } => spec(Kind::CrlSetAnnounced, 2, CommandClass::UpdateCrl, Unversioned, Superseded),
             Self::Retention(order) => spec(order.kind(), 3, order.class(), Unversioned, Applied),

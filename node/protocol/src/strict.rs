@@ -4,13 +4,11 @@
 //! replacement of a store needs the consent of t sites, and it begins with a narrower policy. Every new cluster is strict.
 //! A legacy cluster is a stored one that has not been converted yet.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    AnchorEntry, ApprovalRule, ClusterRecord, CommandClass, KeyMaking, Name, NodeId, OfficerRole, OrderCommand,
-    OrderId, Policy, Refusal, Sha256,
+    AnchorEntry, ApprovalRule, ClusterRecord, CommandClass, KeyRules, Name, NodeId, OfficerRole, OrderCommand, OrderId,
+    Policy, Refusal, Sha256,
 };
 
 /// What a strict cluster has beside the stored [`ClusterRecord`].
@@ -20,28 +18,6 @@ pub struct Strictness {
     /// The revision that the conversion led to; 0 for a strict genesis.
     pub since: u64,
     pub key_rules: KeyRules,
-}
-
-/// The ways in which a strict cluster may get a key. Generating an RSA key at the sites is always allowed.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[serde(default, deny_unknown_fields)]
-pub struct KeyRules {
-    /// True if existing keys may be imported.
-    pub imports: bool,
-    /// True if an officer's machine may generate new keys and deal them.
-    pub dealers: bool,
-    /// True if new keys may be Ed25519 keys.
-    pub ed25519: bool,
-}
-
-/// One field of [`KeyRules`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum KeyRule {
-    Imports,
-    Dealers,
-    Ed25519,
 }
 
 /// The order that makes a legacy cluster strict.
@@ -72,60 +48,6 @@ pub struct UnconsentedReplacement {
     pub address: String,
     /// The number of sites that did consent.
     pub consents: u8,
-}
-
-impl Default for KeyRules {
-    /// Allows only imports, because a CA must be able to move in.
-    fn default() -> Self {
-        Self { imports: true, dealers: false, ed25519: false }
-    }
-}
-
-impl KeyRules {
-    /// Allows every kind of key, as the log of a legacy cluster does.
-    pub const ALLOW_ALL: Self = Self { imports: true, dealers: true, ed25519: true };
-
-    #[must_use]
-    pub const fn allows(self, rule: KeyRule) -> bool {
-        match rule {
-            KeyRule::Imports => self.imports,
-            KeyRule::Dealers => self.dealers,
-            KeyRule::Ed25519 => self.ed25519,
-        }
-    }
-
-    /// Returns the rule that forbids an order, if there is one.
-    #[must_use]
-    pub fn forbidding(self, command: &OrderCommand) -> Option<KeyRule> {
-        KeyRule::ALL.into_iter().find(|rule| !self.allows(*rule) && rule.covers(command))
-    }
-}
-
-impl KeyRule {
-    pub const ALL: [Self; 3] = [Self::Imports, Self::Dealers, Self::Ed25519];
-
-    fn covers(self, command: &OrderCommand) -> bool {
-        match command {
-            OrderCommand::Enrol { .. } => self == Self::Ed25519,
-            OrderCommand::Import { .. } => self == Self::Imports,
-            OrderCommand::NewRsaKeys { .. } | OrderCommand::DealNewKeys { .. } => self == Self::Dealers,
-            OrderCommand::DealKeys { keys } => keys.iter().any(|key| match key.made {
-                KeyMaking::Imported => self == Self::Imports,
-                KeyMaking::Dealt => self == Self::Dealers,
-            }),
-            _ => false,
-        }
-    }
-}
-
-impl fmt::Display for KeyRule {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Imports => "imports",
-            Self::Dealers => "dealers",
-            Self::Ed25519 => "ed25519",
-        })
-    }
 }
 
 /// A revocation is permanent, so it takes a second person. A suspension stops signing as fast, and takes one.

@@ -259,13 +259,9 @@ impl NodeMetrics {
         *self.rsa_refresh.lock() = progress;
     }
 
-    /// Sets the status of the generation of RSA keys, and counts the batches since the last.
+    /// Sets the status of the generation of RSA keys.
     pub fn set_generation(&self, status: Option<GenerationStatus>) {
-        let batches =
-            |status: &Option<GenerationStatus>| status.as_ref().and_then(|status| status.batches).unwrap_or(0);
-        let mut known = self.generation.lock();
-        self.rsa_generation_batches.inc_by(batches(&status).saturating_sub(batches(&known)).into());
-        *known = status;
+        *self.generation.lock() = status;
     }
 
     /// Returns that status.
@@ -483,7 +479,7 @@ impl NodeMetrics {
             ),
             rsa_generation_key_failures: gauge(
                 "rsa_generation_key_failures",
-                "Counted void attempts for the first key of the queue, which is abandoned after 8",
+                "The most void attempts that count against one queued key, which is abandoned after 8",
             ),
             rsa_generation_abandoned: gauge(
                 "rsa_generation_abandoned",

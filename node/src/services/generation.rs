@@ -86,7 +86,7 @@ impl GenerationService {
         reply
     }
 
-    /// Wipes the seeds of the open attempt, which this node then aborts.
+    /// Wipes the seeds of the open attempts, which this node then aborts.
     pub async fn forget(self: Arc<Self>) {
         let service = Arc::clone(&self);
         self.thread.run(move || service.generations.forget()).await;
@@ -144,7 +144,7 @@ impl GenerationService {
         kept
     }
 
-    /// Returns the effects of one step, and the result of archiving the latest proof.
+    /// Returns the effects of one step, and the result of archiving the latest proofs.
     fn step(&self) -> anyhow::Result<(Vec<GenerationEffect>, anyhow::Result<()>)> {
         let NodeContext { gate, local, metrics, .. } = &self.context;
         let Some(view) = self.context.current_view().filter(|_| gate.is_open()) else {
@@ -158,9 +158,10 @@ impl GenerationService {
         let inputs = GenerationInputs {
             now,
             recorded_epoch: Epoch(local.mark(Mark::GenerationEpoch)?.try_into()?),
-            has_latest_proof: kept.is_ok(),
+            has_latest_proofs: kept.is_ok(),
             leads: self.orders.leads() && away.is_some(),
             away: away.unwrap_or_default(),
+            has_room: self.long_messages.leave_side_by_side(&self.context.peer_ids(), !self.pace.is_idle(now)),
             are_refreshes_due: metrics.refreshes_due.get() > 0,
             may_compute: self.pace.held(now).is_zero(),
             workers: Arc::new(if self.pace.is_idle(now) { self.cores } else { self.cores.beside_signing() }),
@@ -176,6 +177,7 @@ impl GenerationService {
         }
         let awaiting_upgrade = if log_version(&view)? < GENERATION_SINCE { status.queued } else { 0 };
         metrics.rsa_generation_awaiting_upgrade.set(awaiting_upgrade.into());
+        metrics.rsa_generation_batches.inc_by(self.generations.take_new_batches().into());
         metrics.set_generation(Some(status));
         metrics.rsa_generation_unapproved.set(view.waiting_keys()?.count.into());
         Ok((effects, kept))

@@ -27,6 +27,11 @@ impl LongMessages {
         if self.needs_turn(to, is_signing) { Some(self.turn.lock().await) } else { None }
     }
 
+    /// Returns true if no message to these peers needs a turn. Otherwise, further attempts would only wait for theirs.
+    pub(super) fn leave_side_by_side(&self, peers: &[NodeId], is_signing: bool) -> bool {
+        !peers.iter().any(|peer| self.needs_turn(*peer, is_signing))
+    }
+
     fn needs_turn(&self, to: NodeId, is_signing: bool) -> bool {
         is_signing || !self.fast_peers.lock().contains(&to)
     }
@@ -69,7 +74,11 @@ mod tests {
             messages.note(node(2), bytes, millis.map(Duration::from_millis));
             assert_eq!(messages.needs_turn(node(2), false), needs_turn, "{case}");
             assert!(messages.needs_turn(node(2), true), "{case}, beside signing");
-            assert!(messages.needs_turn(node(3), false), "{case}, but another peer's link is unknown");
+            assert_eq!(messages.leave_side_by_side(&[node(2)], false), !needs_turn, "{case}");
+            assert!(
+                !messages.leave_side_by_side(&[node(2), node(3)], false),
+                "{case}, but another peer's link is unknown"
+            );
         }
     }
 }

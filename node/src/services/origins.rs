@@ -1,4 +1,4 @@
-//! Keeping the proofs of origin. The state has the latest proof and the hash of each, so a node that lacks one takes it
+//! Keeping the proofs of origin. The state has the latest proofs and the hash of each, so a node that lacks one takes it
 //! from any other.
 
 use std::collections::BTreeMap;
@@ -29,7 +29,7 @@ type Lacking = BTreeMap<CredentialId, Sha256>;
 /// Writes proofs to the archive, checks them daily, and exchanges them with other nodes.
 pub struct OriginProofs {
     context: NodeContext,
-    /// The number of generated keys when the latest proof was last written. Whoever writes a proof holds this lock.
+    /// The number of generated keys when the latest proofs were last written. Whoever writes a proof holds this lock.
     kept: Mutex<u64>,
 }
 
@@ -40,13 +40,16 @@ impl OriginProofs {
         Self { context, kept: Mutex::new(0) }
     }
 
-    /// Writes the state's latest proof, unless that is done. Blocks.
+    /// Writes the state's latest proofs, unless that is done. Blocks.
     pub(crate) fn keep_latest(&self, view: &StateView) -> anyhow::Result<()> {
         let (generated, mut kept) = (view.generation()?.generated, self.kept.lock());
-        if *kept != generated
-            && let Some(proof) = view.latest_origin_proof()?
-        {
-            self.context.local.attached()?.archive().keep_origin_proof(&proof)?;
+        if *kept != generated {
+            let archive = self.context.local.attached()?.archive();
+            for proof in view.latest_origin_proofs()? {
+                if archive.origin_proof(proof.credential).as_ref() != Some(&proof) {
+                    archive.keep_origin_proof(&proof)?;
+                }
+            }
             *kept = generated;
         }
         Ok(())
@@ -149,10 +152,10 @@ fn genuine(mut proofs: Vec<OriginProof>, lacking: &Lacking) -> Vec<OriginProof> 
 /// Returns those proofs of the first [`PROOFS_ASKED_MAX`] credentials that this node has undamaged. Blocks.
 pub(crate) fn read_proofs(context: &NodeContext, credentials: &[CredentialId]) -> anyhow::Result<Vec<OriginProof>> {
     let (view, archive) = (context.state.view()?, context.local.attached()?.archive());
-    let (latest, mut proofs) = (view.latest_origin_proof()?, Vec::new());
+    let (latest, mut proofs) = (view.latest_origin_proofs()?, Vec::new());
     for credential in credentials.iter().take(PROOFS_ASKED_MAX) {
         let Some(digest) = view.origin_digest(*credential)? else { continue };
-        let logged = latest.as_ref().filter(|proof| proof.credential == *credential).cloned();
+        let logged = latest.iter().find(|proof| proof.credential == *credential).cloned();
         proofs.extend(logged.or_else(|| archive.origin_proof(*credential)).filter(|proof| proof.digest() == digest));
     }
     Ok(proofs)

@@ -38,6 +38,11 @@ impl World {
     /// A node's step in the latest attempt, or the start of the next.
     pub fn generation_step(&self, node: u8, step: GenerationStep) -> Command {
         let epoch = Epoch(self.store.dealing_epoch().unwrap().0 + u32::from(step == GenerationStep::Start));
+        self.generation_step_in(epoch, node, step)
+    }
+
+    /// A node's step in the attempt with this epoch.
+    pub fn generation_step_in(&self, epoch: Epoch, node: u8, step: GenerationStep) -> Command {
         Command::RsaGeneration(identity(self.cluster(), node).sign(RsaGeneration { epoch, step }))
     }
 
@@ -54,7 +59,7 @@ impl World {
         self.all_nodes_log(&GenerationStep::Join);
     }
 
-    /// A confirmation of a trial key in the open attempt.
+    /// A confirmation of a trial key in the latest attempt.
     pub fn confirmation_of(&self, key: usize) -> GenerationStep {
         trial_confirmation(&self.store, key)
     }
@@ -92,7 +97,8 @@ impl World {
         self.begin_generation();
         let dealt = deal(&self.store, key);
         self.all_nodes_log(&confirmation(&self.store, &dealt));
-        let proof = self.store.latest_origin_proof().unwrap().unwrap();
+        let proofs = self.store.latest_origin_proofs().unwrap();
+        let proof = proofs.into_iter().max_by_key(|proof| proof.epoch).unwrap();
         self.generated.push((proof.clone(), dealt.into()));
         proof
     }
@@ -111,7 +117,7 @@ impl Ca {
     }
 }
 
-/// Returns the step with which every node confirms a trial key in the open attempt.
+/// Returns the step with which every node confirms a trial key in the latest attempt.
 pub fn trial_confirmation(state: &impl StateStore, key: usize) -> GenerationStep {
     confirmation(state, &deal(state, key))
 }
@@ -123,5 +129,5 @@ fn deal(state: &impl StateStore, key: usize) -> Dealt {
 
 fn confirmation(state: &impl StateStore, dealt: &Dealt) -> GenerationStep {
     let key = Blob(dealt.order.encode());
-    GenerationStep::Confirm { context: state.generation().unwrap().attempt.unwrap().context, key }
+    GenerationStep::Confirm { context: state.generation().unwrap().attempts.last().unwrap().context, key }
 }

@@ -4,6 +4,7 @@ mod seeds;
 mod stand_in;
 mod trouble;
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_core::ceremony::GenerationEffect;
@@ -31,8 +32,8 @@ const NOTICED: u32 = 20;
 
 #[derive(Default)]
 pub(super) struct Generating {
-    /// Whether the log has an open attempt.
-    is_open: bool,
+    /// The number of attempts that the log has open.
+    open: usize,
     trouble: Trouble,
     seeds: Seeds,
     /// The keys of the stand-in, by the context of their attempt.
@@ -91,18 +92,22 @@ impl World {
     /// Looks at a command that has just taken effect, which may have opened or ended an attempt.
     pub(super) fn follow_generation(&mut self, command: &Command) {
         let record = self.truth().generation().expect("a map in memory does not fail");
-        let (is_step, is_open) = (matches!(command, Command::RsaGeneration(_)), record.attempt.is_some());
-        match (std::mem::replace(&mut self.generating.is_open, is_open), is_open) {
-            (false, true) => self.generating.trouble = Trouble::draw(&mut self.dice, self.faults.generation_struck),
-            (true, true) if is_step && self.plan.generates() => self.fork_generation(&record),
-            (true, false) => {
+        let step = if let Command::RsaGeneration(signed) = command { Some(signed.body.epoch) } else { None };
+        let open = record.attempts.len();
+        match open.cmp(&std::mem::replace(&mut self.generating.open, open)) {
+            Ordering::Greater => self.generating.trouble = Trouble::draw(&mut self.dice, self.faults.generation_struck),
+            Ordering::Equal => {
+                if let Some(epoch) = step.filter(|_| self.plan.generates()) {
+                    self.fork_generation(&record, epoch);
+                }
+            }
+            Ordering::Less => {
                 if std::mem::replace(&mut self.counters.rsa_generated, record.generated) == record.generated {
-                    let cause = record.void.filter(|_| is_step).map_or("order", |void| void.cause.as_str());
+                    let cause = record.void.filter(|_| step.is_some()).map_or("order", |void| void.cause.as_str());
                     *self.counters.rsa_generations_void.entry(cause).or_default() += 1;
                 }
                 self.tell_disks();
             }
-            _ => {}
         }
     }
 
@@ -126,7 +131,7 @@ impl World {
         if !sealed.is_empty()
             && let Some(members) = self.members(&self.sites[&place].disk.state.cluster.node_ids())
         {
-            self.secrets.extend(self.generating.seeds.sealed(place, members, sealed));
+            self.secrets.extend(self.generating.seeds.sealed(place, members, sealed, &effects));
         }
         for effect in &effects {
             match effect {
@@ -151,10 +156,9 @@ impl World {
 
     fn tell_joined(&mut self, place: Place, epoch: Epoch) {
         let disk = &self.sites[&place].disk;
-        let (Some(process), Ok(Some((credential, _)))) = (self.process(place), disk.state.registry.first_queued())
-        else {
-            return;
-        };
+        let attempts = disk.state.registry.generation().expect("a map in memory does not fail").attempts;
+        let credential = attempts.iter().find(|attempt| attempt.epoch == epoch).map(|attempt| attempt.credential);
+        let (Some(process), Some(credential)) = (self.process(place), credential) else { return };
         let kept = disk.local.shares.keys().filter(|(id, _)| *id == credential).map(|(_, epoch)| *epoch).collect();
         let (boot, recorded) = (process.gate.boot(), disk.local.generation_epoch);
         self.tell(Fact::GenerationJoined { site: place.node, boot, epoch, recorded, kept });
@@ -184,7 +188,7 @@ mod tests {
     #[test]
     fn a_key_returns_to_the_queue_after_a_site_is_replaced() {
         let mut world = started(3, 2);
-        run_until(&mut world, |world| world.generating.is_open);
+        run_until(&mut world, |world| world.generating.open > 0);
         world.replace_site(world.places()[0].node);
         run_until(&mut world, |world| world.truth().waiting_keys().is_ok_and(|keys| keys.count == 1));
         let credential = world.workload.holders[0].credential;
@@ -195,7 +199,7 @@ mod tests {
     #[test]
     fn a_key_is_withdrawn_if_too_few_sites_remain_to_generate_it() {
         let mut world = started(5, 3);
-        run_until(&mut world, |world| world.generating.is_open);
+        run_until(&mut world, |world| world.generating.open > 0);
         // No key is withdrawn by chance from here on.
         world.is_quiet = true;
         world.order_sites(world.log.cluster().nodes[..4].to_vec());
@@ -211,7 +215,7 @@ mod tests {
         assert_eq!(world.secrets.len(), 9, "each pair of nodes has two contributions and a seed");
         world.run_for(10);
         world.crash(world.places()[0]);
-        run_until(&mut world, |world| !world.generating.is_open);
+        run_until(&mut world, |world| world.generating.open == 0);
         assert_eq!(Vec::from_iter(world.counters.rsa_generations_void), [("interrupted", 1)]);
     }
 }

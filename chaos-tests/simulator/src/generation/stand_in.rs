@@ -49,7 +49,7 @@ impl World {
         let log = |epoch, step| {
             GenerationEffect::Propose(Command::RsaGeneration(site.identity.sign(RsaGeneration { epoch, step })))
         };
-        let Some(attempt) = record.attempt else {
+        let Some(attempt) = record.attempts.first() else {
             let epoch = Epoch(state.dealing_epoch().ok()?.0 + 1);
             return (self.log.leader == Some(place.node)).then(|| log(epoch, GenerationStep::Start));
         };

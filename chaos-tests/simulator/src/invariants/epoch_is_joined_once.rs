@@ -1,5 +1,5 @@
-//! An honest node takes part once in an attempt to generate an RSA key. It joins with the epoch on its disk, in one start
-//! only, and never has two messages for one round and recipient.
+//! An honest node takes part once in an attempt to generate an RSA key. It joins with that epoch or a later one on its
+//! disk, in one start only, and never has two messages for one round and recipient.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ impl Invariant for Promise {
     fn check(&mut self, fact: &Fact, ground: &Ground<'_>) -> Result<(), String> {
         match fact {
             Fact::GenerationJoined { site, boot, epoch, recorded, .. } if !ground.suspects.contains(site) => {
-                if recorded != epoch {
+                if recorded < epoch {
                     return Err(format!("node {site} joins epoch {}, and its disk has {}", epoch.0, recorded.0));
                 }
                 if self.joined.entry((*site, *epoch)).or_insert(*boot) != boot {

@@ -31,7 +31,8 @@ impl Invariant for Promise {
 }
 
 fn verify(id: CredentialId, record: &CredentialRecord, truth: &MemoryStore) -> anyhow::Result<()> {
-    let (proof, key) = truth.latest_origin_proof()?.zip(record.key.as_ref()).context("there is none")?;
+    let proof = truth.latest_origin_proofs()?.into_iter().find(|proof| proof.credential == id);
+    let (proof, key) = proof.zip(record.key.as_ref()).context("there is none")?;
     verify_origin(
         &[truth.cluster()?],
         &proof,
@@ -56,7 +57,7 @@ mod tests {
         );
         let mut world = generated();
         assert_eq!(check_states::<Promise>(&[&world.store]), Ok(()));
-        let mut proof = world.store.latest_origin_proof().expect("a state").expect("a proof");
+        let mut proof = world.store.latest_origin_proofs().expect("a state").remove(0);
         proof.signatures.pop();
         world.put(table::ORIGIN_LATEST, &[], encode(&proof));
         assert!(check_states::<Promise>(&[&world.store]).is_err_and(|what| what.contains("4 confirmations")));

@@ -39,8 +39,8 @@ impl Invariant for Promise {
             Fact::SharesDeleted { site, credential, epoch: Some(epoch), .. }
                 if !ground.suspects.contains(site) && !self.shown_void.contains(&(*site, *epoch)) =>
             {
-                let attempt = ground.truth.generation().ok().and_then(|record| record.attempt);
-                let is_generating = attempt.is_some_and(|open| (open.credential, open.epoch) == (*credential, *epoch));
+                let attempt = ground.truth.generation().ok().and_then(|record| record.attempt_at(*credential).cloned());
+                let is_generating = attempt.is_some_and(|open| open.epoch == *epoch);
                 let is_open =
                     ground.truth.rsa_refresh().is_ok_and(|open| open.is_some_and(|open| open.epoch == *epoch));
                 let mut keys = live_keys(ground).filter(|(id, _)| id == credential);

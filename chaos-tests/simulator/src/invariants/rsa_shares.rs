@@ -137,7 +137,7 @@ fn members(credential: CredentialId, epoch: Epoch, ground: &Ground<'_>) -> Optio
     if let Some(open) = ground.truth.rsa_refresh().ok()?.filter(|open| open.epoch == epoch) {
         return Some(open.attempt().ok()?.members());
     }
-    if ground.truth.generation().ok()?.attempt.is_some_and(|open| open.epoch == epoch) {
+    if ground.truth.generation().ok()?.attempts.iter().any(|open| open.epoch == epoch) {
         return Some(parameters(&ground.truth.cluster().ok()?, BITS).ok()?.members());
     }
     let record = ground.truth.key_record(credential).ok()??;

@@ -42,9 +42,10 @@ impl World {
             now,
             recorded_epoch: site.disk.local.generation_epoch,
             // There is no archive here. It would be on the same disk.
-            has_latest_proof: self.now >= site.full_until,
+            has_latest_proofs: self.now >= site.full_until,
             away,
             leads: self.log.leader == Some(place.node),
+            has_room: true,
             are_refreshes_due: is_rsa_due || process.ceremonies.missing_and_due().1 > 0,
             may_compute: !process.dice.permille(HELD),
             workers: Arc::new(OneThread),

@@ -48,8 +48,8 @@ pub(super) async fn measure(bench: &Bench, cluster: &LocalCluster, report: &mut 
 /// An operator's console, which ends when this is dropped.
 pub(super) struct Console {
     _process: Child,
-    address: SocketAddr,
-    cookie: String,
+    pub(super) address: SocketAddr,
+    pub(super) cookie: String,
 }
 
 impl Console {

@@ -3,6 +3,7 @@
 //! Importing so many keys takes hours, so the holders are copies of a few imported ones: see [`population`].
 
 mod clinics;
+pub(super) mod commands;
 mod desk;
 mod names;
 mod population;

@@ -112,7 +112,7 @@ impl Population {
     }
 
     /// The identifiers ascend, so that neighbours in a refresh have different keys.
-    fn id(&self, holder: u32) -> CredentialId {
+    pub(super) fn id(&self, holder: u32) -> CredentialId {
         CredentialId::new((u128::MAX / u128::from(self.holders + 1) * u128::from(holder + 1)).to_be_bytes())
     }
 

@@ -28,6 +28,10 @@ fn last(cluster: &LocalCluster) -> NodeId {
     founders(cluster).pop().expect("a cluster has nodes")
 }
 
+pub(super) fn share_check_time(holders: u32) -> Duration {
+    Duration::from_secs(holders.div_ceil(SHARES_CHECKED_PER_SECOND).into())
+}
+
 /// Starts the stopped nodes, and waits until they have counted and indexed their keys.
 pub(super) async fn start_all(cluster: &mut LocalCluster) -> anyhow::Result<()> {
     start_stopped(cluster).await?;
@@ -54,7 +58,7 @@ pub(super) async fn start(cluster: &mut LocalCluster, report: &mut Report) -> an
 /// Times the beginning of a refresh of all keys, which then goes on.
 pub(super) async fn refresh(bench: &Bench, cluster: &mut LocalCluster, report: &mut Report) -> anyhow::Result<()> {
     report.section("a refresh, once the nodes have checked their shares");
-    sleep(Duration::from_secs(bench.sizes.size.div_ceil(SHARES_CHECKED_PER_SECOND).into())).await;
+    sleep(share_check_time(bench.sizes.size)).await;
     approved(cluster, OfficerRole::SecurityOfficer, "credential refresh-all").await?;
     report.note("keys refreshed", pace(cluster, "warifu_node_shares_superseded_total", bench.period()).await?, "/s");
     Ok(())

@@ -222,7 +222,12 @@ impl ApiClient {
 
     /// Reads the queue of RSA keys, unverified. Returns `None` if no node reports it.
     pub async fn generation(&self) -> Result<Option<GenerationStatus>, ApiError> {
-        Ok(self.get::<GenerationAnswer>(paths::GENERATION).await?.status)
+        Ok(self.generation_queue().await?.status)
+    }
+
+    /// As [`Self::generation`], with the time that is left.
+    pub async fn generation_queue(&self) -> Result<GenerationAnswer, ApiError> {
+        self.get(paths::GENERATION).await
     }
 
     /// Fetches the proofs of origin of at most 100 credentials. The caller must verify them.

@@ -1,11 +1,12 @@
 //! What officers learn of RSA keys that the sites generate: their progress, and then their origin.
 
-use warifu_api::{CredentialView, StatusAnswer};
+use warifu_api::{CredentialView, GenerationAnswer, StatusAnswer};
 use warifu_client::clock::now;
 use warifu_core::origin::can_generate;
 use warifu_pages::{Explain as _, Text, messages};
 use warifu_protocol::generation::{GenerationStatus, WaitingKeys};
 use warifu_protocol::{NodeId, Origin, Reference, Sha256};
+use warifu_report::{duration, japan_time};
 use warifu_threshold::Suite;
 use warifu_threshold::rsa::KeyState;
 
@@ -14,6 +15,8 @@ use crate::facts::{Assessment, FactsError, Provenance, Sites};
 
 /// Begins the version of a program that cannot generate a key together with this one.
 const OLDER_PROGRAM: &str = "0.5.";
+/// Ten years. A longer estimate is a node's mistake, and would not be a date.
+const ESTIMATE_SECONDS_MAX: u64 = 10 * 365 * 24 * 60 * 60;
 
 messages! {
     /// A statement about the queue.
@@ -24,6 +27,9 @@ messages! {
         Running { batches: usize } =>
             "次の鍵を生成中です（候補の探索 {batches} 回目）。",
             "the next key is being generated: batch {batches} of candidates";
+        Estimate { left: Text, at: String } =>
+            "最近の生成の速さでは、あと約 {left}（{at}）で待機中の鍵がそろいます。署名が多い間は遅くなります。",
+            "at the pace of the latest keys, the queue is done in about {left}, at {at}; signing slows it down";
         Refreshes =>
             "シェアの更新を優先しています（鍵 1 本につき最長 5 分）。",
             "due refreshes go first, for at most five minutes before each key";
@@ -43,8 +49,8 @@ messages! {
             "次の試行は {seconds} 秒後です。",
             "the next attempt starts in {seconds} s";
         LastAttempts { failed: usize } =>
-            "先頭の鍵は {failed} 回失敗しました。8 回でその鍵を取り消します。",
-            "the first key of the queue has failed {failed} times, and is abandoned after 8";
+            "待機中の鍵の 1 本が {failed} 回失敗しました。8 回でその鍵を取り消します。",
+            "a key of the queue has failed {failed} times, and is abandoned after 8";
         Abandoned { count: usize } =>
             "{count} 本の鍵を生成せずに取り消しました。該当する加入者の登録、または次の鍵の指示をやり直してください。",
             "{count} ordered key(s) were recently abandoned: enrol their holders or order their next keys again, unless that is done";
@@ -69,11 +75,15 @@ messages! {
 impl QueueNote {
     /// Describes the queue, the keys that wait for a new approval, and a roster that cannot generate.
     #[must_use]
-    pub fn of_cluster(cluster: &StatusAnswer, queue: Option<&GenerationStatus>, roster: &Assessment) -> Vec<Self> {
+    pub fn of_cluster(cluster: &StatusAnswer, queue: &GenerationAnswer, roster: &Assessment) -> Vec<Self> {
         let awaits_upgrade = roster.is_generation_upgraded.map_or_else(|| are_programs_mixed(cluster), |is| !is);
         let nodes = Vec::from_iter(cluster.nodes.iter().map(|one| one.node));
         let mut notes = Vec::from_iter(Self::of_roster(cluster.threshold, &nodes));
-        notes.extend(queue.into_iter().flat_map(|status| Self::all_of(status, awaits_upgrade)));
+        notes.extend(queue.status.iter().flat_map(|status| Self::all_of(status, awaits_upgrade)));
+        notes.extend(queue.seconds_left.filter(|_| !awaits_upgrade).map(|seconds| {
+            let millis = seconds.min(ESTIMATE_SECONDS_MAX) * 1000;
+            Self::Estimate { left: duration(millis), at: japan_time(now().plus(millis)) }
+        }));
         notes.extend(roster.waiting_keys.and_then(Self::of_waiting));
         notes
     }
@@ -142,6 +152,7 @@ impl QueueNote {
             self,
             Self::Counts { .. }
                 | Self::Running { .. }
+                | Self::Estimate { .. }
                 | Self::Refreshes
                 | Self::UpgradeSuspects { .. }
                 | Self::Paused { .. }

@@ -73,3 +73,19 @@ impl<'a> Counter<'a> {
         self.progress.count(self.done, self.total);
     }
 }
+
+/// Collects the English warnings.
+#[cfg(test)]
+#[derive(Default)]
+pub(crate) struct Warnings(pub(crate) std::sync::Mutex<String>);
+
+#[cfg(test)]
+impl Progress for Warnings {
+    fn note(&self, _: &Text) {}
+
+    fn warn(&self, text: &Text) {
+        self.0.lock().expect("no panic").extend([text.en.as_str(), "\n"]);
+    }
+
+    fn activity(&self, _: Option<&Text>) {}
+}

@@ -7,11 +7,13 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde::Deserialize;
-use warifu_application::{KeyTerms, SignerKind};
+use warifu_application::{GivenTerms, KeyTerms, SignerKind};
 use warifu_client::connection::Connection;
 use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_daemon::LogSettings;
+use warifu_facts::applications::Rules;
+use warifu_protocol::{ClusterRecord, KeyRules};
 use warifu_protocol::{Name, Sha256, SpkiHash};
 use warifu_threshold::Suite;
 
@@ -43,8 +45,8 @@ pub struct Config {
     pub(crate) issuers: Vec<Issuer>,
     #[serde(default)]
     pub(crate) licences: LicenceSettings,
-    #[serde(default, deserialize_with = "KeyTerms::from_settings")]
-    pub(crate) keys: KeyTerms,
+    #[serde(default)]
+    pub(crate) keys: GivenTerms,
     pub(crate) ca: CaSettings,
     pub(crate) notices: Option<NoticeSettings>,
 }
@@ -163,8 +165,17 @@ impl Config {
         }
     }
 
-    pub(crate) fn suite(&self) -> Suite {
-        self.keys.suite.parse().expect("the suite was checked when the file was read")
+    /// Returns the rules by which applications go on in this cluster.
+    pub(crate) fn rules(&self, cluster: &ClusterRecord) -> Rules {
+        let terms = self.keys.under(cluster.key_rules());
+        let suite = terms.suite.parse().expect("the suite was checked when the file was read");
+        Rules::new(cluster, suite).with_next_keys(terms.next_keys)
+    }
+
+    /// Returns true if the sites generate RSA keys, which then have a proof of origin.
+    pub(crate) fn has_rsa_keys_from_sites(&self) -> bool {
+        let terms = self.keys.under(KeyRules::default());
+        terms.at_sites && matches!(terms.suite.parse(), Ok(Suite::Rsa(_)))
     }
 
     fn resolve_paths(&mut self, directory: PathBuf) {
@@ -189,12 +200,13 @@ impl Config {
         within("application_days", self.application_days, 1..=90)?;
         within("crl_hours", self.crl_hours, 1..=31 * 24)?;
         within("ca.workers", self.ca.workers, 1..=WORKERS_MAX)?;
-        self.keys.suite.parse::<Suite>().map_err(|error| format!("`keys.suite` is invalid: {error}"))?;
+        let terms = self.keys.under(KeyRules::default());
+        terms.suite.parse::<Suite>().map_err(|error| format!("`keys.suite` is invalid: {error}"))?;
         let keys: BTreeSet<SpkiHash> = self.clients.iter().map(|client| client.spki).collect();
         let lacks = |command: &Vec<String>, word: &str| !command.iter().any(|argument| argument.contains(word));
         let faults = [
             (self.clients.is_empty(), "it lists no client"),
-            (self.keys.is_contradictory(), KeyTerms::AT_SITES_RULE),
+            (terms.is_contradictory(), KeyTerms::AT_SITES_RULE),
             (keys.len() < self.clients.len(), "two clients have the same `spki`"),
             (self.issuers.is_empty(), "it lists no issuer"),
             (

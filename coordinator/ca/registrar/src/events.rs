@@ -155,8 +155,7 @@ impl Registrar {
         dossiers: &[Dossier],
         cluster: &ClusterRecord,
     ) -> Result<Vec<(Dossier, Need)>, Failure> {
-        let (rules, mut followed) =
-            (Rules::new(cluster, self.config.suite()).with_next_keys(self.config.keys.next_keys), Vec::new());
+        let (rules, mut followed) = (self.config.rules(cluster), Vec::new());
         let observations = observe(&self.sites, cluster, dossiers).await?;
         for (seen, observed) in dossiers.iter().zip(observations) {
             let (id, stage) = (seen.id(), seen.status.stage);

@@ -269,8 +269,8 @@ async fn decide(State(registrar): App, _: Desk, body: Body) -> Reply<Application
 /// Returns the suite and the dealer of new keys.
 #[utoipa::path(get, path = "/v1/key-terms", tag = "desk",
     responses((status = 200, description = "The request succeeded.", body = KeyTerms), Failure))]
-async fn key_terms(State(registrar): App, _: Desk) -> Json<KeyTerms> {
-    Json(registrar.config.keys.clone())
+async fn key_terms(State(registrar): App, _: Desk) -> Reply<KeyTerms> {
+    Ok(Json(registrar.config.keys.under(registrar.cluster().await?.key_rules())))
 }
 
 /// Lists the records of erased applications.

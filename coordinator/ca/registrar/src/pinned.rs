@@ -1,6 +1,6 @@
 //! What the cluster's roster allows the registrar, whatever its settings say.
 
-use warifu_application::{KeyTerms, Refusal, SignerAnchor};
+use warifu_application::{GivenTerms, Refusal, SignerAnchor};
 use warifu_pki::Certificate;
 use warifu_protocol::{ClusterRecord, UnixMillis};
 
@@ -16,14 +16,14 @@ pub(crate) struct Misfits {
 }
 
 impl Misfits {
-    pub(crate) fn of(keys: &KeyTerms, issuers: &Issuers, cluster: &ClusterRecord) -> Self {
+    pub(crate) fn of(keys: &GivenTerms, issuers: &Issuers, cluster: &ClusterRecord) -> Self {
         let mut misfits = Self::default();
         // Officers must still be able to read and refuse its applications.
         if let Err(unconverted) = cluster.check_converted() {
             misfits.warnings.push(unconverted.to_string());
             return misfits;
         }
-        misfits.fatal.extend(keys.forbidden_by(cluster.key_rules()).map(|rule| {
+        misfits.fatal.extend(keys.under(cluster.key_rules()).forbidden_by(cluster.key_rules()).map(|rule| {
             format!(
                 "the cluster's key rule `{rule}` forbids the registrar's keys; its operator must set an RSA suite and \
                  `at_sites = true` in [keys], and remove any `dealer` there"

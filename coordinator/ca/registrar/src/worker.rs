@@ -9,12 +9,11 @@ use tokio::task::block_in_place;
 use warifu_application::{Dossier, Stage};
 use warifu_client::clock::now;
 use warifu_client::error::{ErrorKind, chain};
-use warifu_facts::applications::{Event, Need, Rules};
+use warifu_facts::applications::{Event, Need};
 use warifu_facts::directory::HolderRow;
 use warifu_facts::{Fact, FactsError};
 use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::{ClusterRecord, Sha256};
-use warifu_threshold::Suite;
 
 use crate::authority::Exchange;
 use crate::error::Failure;
@@ -135,10 +134,9 @@ async fn certify(
     }
     let (outcome, was_asked) = match written {
         Ok(false) => return Ok(true),
-        Ok(true) => (
-            exchange.certificate(config, &dossier, &Rules::new(cluster, config.suite()).anchors).await,
-            config.ca.command.is_some(),
-        ),
+        Ok(true) => {
+            (exchange.certificate(config, &dossier, &config.rules(cluster).anchors).await, config.ca.command.is_some())
+        }
         Err(reason) => (Err(reason), false),
     };
     let (has_failed, after) =
@@ -167,7 +165,7 @@ async fn write_csr(
     }
     exchange.withdraw_csr();
     let config = &registrar.config;
-    let needs_proof = config.keys.at_sites && config.suite() != Suite::Ed25519 && row.certificate.is_none();
+    let needs_proof = config.has_rsa_keys_from_sites() && row.certificate.is_none();
     let csr = async {
         if let Some(keys) = next {
             let csr = registrar.sites.next_csr(keys).await;

@@ -36,5 +36,5 @@ pub use criteria::{Criterion, Finding, Outcome, Part, Status};
 pub use file::{Form, REPORT_BYTES_MAX, ReadError, is_newer_format, is_report};
 pub use party::Party;
 pub use report::{Report, SignedReport, Tally};
-pub use time::{Period, PeriodError, japan_time};
+pub use time::{Period, PeriodError, duration, japan_time};
 pub use verification::{Check, ReportVerdict, Verification, verify, verify_with_roster};

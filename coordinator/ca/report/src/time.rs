@@ -48,7 +48,8 @@ pub fn japan_time(at: UnixMillis) -> String {
 }
 
 /// Formats a duration in its largest unit, with one decimal where that is not zero.
-pub(crate) fn duration(millis: u64) -> Text {
+#[must_use]
+pub fn duration(millis: u64) -> Text {
     let (unit, japanese, english) = match millis {
         0..SECOND => (1, "ミリ秒", "ms"),
         SECOND..MINUTE => (SECOND, "秒", "s"),

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_client::cluster::read_toml;
 use warifu_client::files;
-use warifu_protocol::{KeyRule, KeyRules, OrderCommand, Policy};
+use warifu_protocol::{KeyRule, KeyRules, OrderCommand, Policy, RsaBits};
 
 use super::roster::{current_desk, order_change};
 use crate::args::{ConnectionArgs, OrderArgs, RosterPinArg};
@@ -36,12 +36,13 @@ pub(crate) enum PolicyCommand {
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
-    /// Show or change the ways in which a strict cluster takes keys
+    /// Show or change the ways in which a strict cluster takes keys, and their default size
     #[command(
         after_help = "The sites may always generate RSA keys. A change needs two security officers and the consent \
         of t sites, and does not affect existing keys.\n\n\
         Examples:\n  \
         warifu policy keys\n  \
+        warifu policy keys --rsa-bits 3072 --approve-with so-1.key --inbox\n  \
         warifu policy keys --forbid imports --approve-with so-1.key --inbox"
     )]
     Keys {
@@ -51,6 +52,9 @@ pub(crate) enum PolicyCommand {
         /// Forbid imports, dealers or ed25519 (repeatable)
         #[arg(long, value_name = "RULE", value_parser = key_rule, value_delimiter = ',')]
         forbid: Vec<KeyRule>,
+        /// Default size of new and next RSA keys: 2048 or 3072
+        #[arg(long, value_name = "BITS", value_parser = rsa_bits)]
+        rsa_bits: Option<RsaBits>,
         #[command(flatten)]
         order: Box<OrderArgs>,
     },
@@ -62,7 +66,22 @@ struct Shown<'a> {
     #[serde(flatten)]
     policy: &'a Policy,
     #[serde(skip_serializing_if = "Option::is_none")]
-    key_rules: Option<KeyRules>,
+    key_rules: Option<ShownRules>,
+}
+
+/// The key rules with their size, which their signed form may omit.
+#[derive(Serialize)]
+struct ShownRules {
+    imports: bool,
+    dealers: bool,
+    ed25519: bool,
+    rsa_bits: RsaBits,
+}
+
+impl From<KeyRules> for ShownRules {
+    fn from(KeyRules { imports, dealers, ed25519, rsa_bits }: KeyRules) -> Self {
+        Self { imports, dealers, ed25519, rsa_bits }
+    }
 }
 
 /// Runs a command on the policy.
@@ -84,10 +103,14 @@ pub(crate) async fn run(command: PolicyCommand, console: Console) -> Result<(), 
             // They are comments, because `set` reads this text and does not change them.
             let comments =
                 key_rules.map(|rules| format!("# {}\n\n", described(rules).join("\n# "))).unwrap_or_default();
-            console.data(&Shown { policy: &cluster.policy, key_rules }, || comments + &policy_text(&cluster.policy));
+            console.data(&Shown { policy: &cluster.policy, key_rules: key_rules.map(Into::into) }, || {
+                comments + &policy_text(&cluster.policy)
+            });
             Ok(())
         }
-        PolicyCommand::Keys { allow, forbid, order } => keys(&allow, &forbid, &order, console).await,
+        PolicyCommand::Keys { allow, forbid, rsa_bits, order } => {
+            keys(&allow, &forbid, rsa_bits, &order, console).await
+        }
         PolicyCommand::Set { file, order } => {
             let changes = read_toml::<toml::Table>(&file, "policy")?;
             let desk = current_desk(&order).await?;
@@ -123,7 +146,13 @@ fn changed(policy: &Policy, changes: toml::Table) -> Result<Policy, toml::de::Er
     settings.try_into()
 }
 
-async fn keys(allow: &[KeyRule], forbid: &[KeyRule], order: &OrderArgs, console: Console) -> Result<(), CommandError> {
+async fn keys(
+    allow: &[KeyRule],
+    forbid: &[KeyRule],
+    rsa_bits: Option<RsaBits>,
+    order: &OrderArgs,
+    console: Console,
+) -> Result<(), CommandError> {
     if let Some(rule) = allow.iter().find(|rule| forbid.contains(rule)) {
         return Err(CommandError::Usage(format!("pass `{rule}` to either --allow or --forbid, not to both")));
     }
@@ -138,19 +167,24 @@ async fn keys(allow: &[KeyRule], forbid: &[KeyRule], order: &OrderArgs, console:
         imports: allows(KeyRule::Imports),
         dealers: allows(KeyRule::Dealers),
         ed25519: allows(KeyRule::Ed25519),
+        rsa_bits: rsa_bits.unwrap_or(before.rsa_bits),
     };
     if rules != before {
         return order_change(console, order, &desk, OrderCommand::SetKeyRules { rules }).await;
     }
-    if !(allow.is_empty() && forbid.is_empty()) {
+    if !(allow.is_empty() && forbid.is_empty() && rsa_bits.is_none()) {
         console.print("the rules say so already, so no order was written");
     }
-    console.data(&rules, || described(rules).join("\n"));
+    console.data(&ShownRules::from(rules), || described(rules).join("\n"));
     Ok(())
 }
 
-fn described(rules: KeyRules) -> [String; KeyRule::ALL.len()] {
-    KeyRule::ALL.map(|rule| rules.describe(rule).en)
+fn described(rules: KeyRules) -> Vec<String> {
+    rules.described().into_iter().map(|rule| rule.en).collect()
+}
+
+fn rsa_bits(text: &str) -> Result<RsaBits, &'static str> {
+    RsaBits::try_from(text.parse().unwrap_or(0))
 }
 
 fn key_rule(text: &str) -> Result<KeyRule, &'static str> {

@@ -137,7 +137,10 @@ fn next_step(report: &Report, out: &Path) -> String {
             format!("Next: have the officers sign {genesis} in turn, and run this command again.")
         }
         Stage::Signed if report.missing_entries.is_empty() => {
-            "Every officer has signed. Next: send each person their directory again.".to_owned()
+            "Every officer has signed. Next: send each person their directory again.\n\
+             No key of Warifu's has been tried at the national service. Once the cluster runs, enrol one doctor and \
+             register one prescription before you enrol the others."
+                .to_owned()
         }
         Stage::Signed => format!(
             "Every officer has signed, but not everybody could connect to the coordinators. Next: put the \

@@ -16,7 +16,7 @@ use super::problem_response::{Reply, malformed};
 /// Returns the queue of RSA keys that the nodes generate, as the leader reports it.
 #[utoipa::path(get, path = "/v1/generation", tag = "status", responses((status = 200, body = GenerationAnswer)))]
 pub(super) async fn generation(State(app): State<Arc<App>>, _: Caller<Anyone>) -> Json<GenerationAnswer> {
-    Json(GenerationAnswer { status: app.nodes.generation().await })
+    Json(app.nodes.generation().await)
 }
 
 /// Returns the proofs that the nodes generated the RSA keys with these handles.

@@ -1,6 +1,7 @@
 //! Reads the queue of RSA keys, for the status.
 
-use warifu_protocol::generation::GenerationStatus;
+use warifu_api::GenerationAnswer;
+use warifu_protocol::NodeId;
 use warifu_protocol::wire::{OrderCall, OrderReply, Read, View};
 
 use super::Nodes;
@@ -11,13 +12,23 @@ const ASKED_MAX: usize = 2;
 
 impl Nodes {
     /// Asks the leader first, because the queue waits for the nodes that the leader does not reach.
-    pub(crate) async fn generation(&self) -> Option<GenerationStatus> {
+    pub(crate) async fn generation(&self) -> GenerationAnswer {
         for node in self.proposal_order().into_iter().take(ASKED_MAX) {
             let reply = self.ask(node, &OrderCall::Read(Read::Generation), READ_CALL_DEADLINE).await;
             if let Ok(OrderReply::View(Some(View::Generation(status)))) = reply {
-                return Some(status);
+                // Nobody knows when an absent node returns, or whether a fault is over.
+                let is_running = status.queued > 0 && status.away.is_empty() && status.void.is_none();
+                let seconds_left = if is_running { self.queue_seconds(node).await } else { None };
+                return GenerationAnswer { status: Some(status), seconds_left };
             }
         }
-        None
+        GenerationAnswer::default()
+    }
+
+    async fn queue_seconds(&self, node: NodeId) -> Option<u64> {
+        match self.ask_if_newest::<Option<View>>(node, OrderCall::Read(Read::QueueSeconds)).await?? {
+            View::QueueSeconds(seconds) => Some(seconds),
+            _ => None,
+        }
     }
 }

@@ -180,6 +180,7 @@ fn newness(view: Option<&View>) -> u64 {
             | View::RsaKeys(_)
             | View::Facts(_)
             | View::Generation(_)
+            | View::QueueSeconds(_)
             | View::KeyReceipt(_)
             | View::Backups(_)
             | View::RecoveryStatus(_),

@@ -29,8 +29,9 @@ pub use doubt::Doubt;
 pub use findings::{Findings, Hindrance, Hold, Leftover, Outlook, RenewedKey, UnusedCertificate};
 pub use licence::{Licence, LicenceError, RegistrationNumber};
 pub use messages::{
-    ApplicationStatus, CHECKS_MAX, Decision, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicenceFinding, LicencePage,
-    LicenceRow, ORIGINALS_MAX, OfficerVerdict, Originals, OriginalsQuery, SignedDecision, Stage, Submission,
+    ApplicationStatus, CHECKS_MAX, Decision, Erasure, ErasurePage, GivenTerms, HolderAnswer, KeyTerms, LicenceFinding,
+    LicencePage, LicenceRow, ORIGINALS_MAX, OfficerVerdict, Originals, OriginalsQuery, SignedDecision, Stage,
+    Submission,
 };
 pub use receipt::ReceiptNumber;
 pub use refusal::{Reason, Refusal};

@@ -202,21 +202,31 @@ pub struct KeyTerms {
 }
 
 /// Terms as a settings file or a registrar's answer has them.
-#[derive(Default, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-struct GivenTerms {
-    suite: Option<String>,
-    dealer: Option<Name>,
-    at_sites: Option<bool>,
-    next_keys: Option<bool>,
+pub struct GivenTerms {
+    pub suite: Option<String>,
+    pub dealer: Option<Name>,
+    pub at_sites: Option<bool>,
+    pub next_keys: Option<bool>,
+}
+
+impl GivenTerms {
+    /// Completes the terms of a settings file. The sites generate first and next keys of the cluster's size, unless the
+    /// file asks for something else.
+    #[must_use]
+    pub fn under(&self, rules: KeyRules) -> KeyTerms {
+        let suite = self.suite.clone().unwrap_or_else(|| format!("rsa-{}", rules.rsa_bits));
+        let at_sites = self.at_sites.unwrap_or_else(|| self.dealer.is_none() && can_be_generated(&suite));
+        let next_keys = self.next_keys.unwrap_or_else(|| at_sites && can_be_generated(&suite));
+        KeyTerms { suite, dealer: self.dealer.clone(), at_sites, next_keys }
+    }
 }
 
 impl From<GivenTerms> for KeyTerms {
-    /// The sites generate the keys, unless the terms ask for something that they cannot do.
-    fn from(GivenTerms { suite, dealer, at_sites, next_keys }: GivenTerms) -> Self {
-        let suite = suite.unwrap_or_else(|| "rsa-2048".to_owned());
-        let at_sites = at_sites.unwrap_or_else(|| dealer.is_none() && can_be_generated(&suite));
-        Self { suite, dealer, at_sites, next_keys: next_keys.unwrap_or(false) }
+    /// Unlike a file, an answer that omits `next_keys` does not ask for them.
+    fn from(answer: GivenTerms) -> Self {
+        Self { next_keys: answer.next_keys.unwrap_or(false), ..answer.under(KeyRules::default()) }
     }
 }
 
@@ -225,18 +235,6 @@ fn can_be_generated(suite: &str) -> bool {
 }
 
 impl KeyTerms {
-    /// Reads the terms of a settings file. Unlike an answer, a file that omits `next_keys` asks for them, wherever the
-    /// sites generate the keys.
-    pub fn from_settings<'de, D: serde::Deserializer<'de>>(settings: D) -> Result<Self, D::Error> {
-        GivenTerms::deserialize(settings).map(Self::with_defaults)
-    }
-
-    fn with_defaults(given: GivenTerms) -> Self {
-        let next_keys = given.next_keys;
-        let terms = Self::from(given);
-        Self { next_keys: next_keys.unwrap_or_else(|| terms.at_sites && can_be_generated(&terms.suite)), ..terms }
-    }
-
     /// Returns true if the terms ask the sites for keys that only a dealer makes, or name a dealer as well.
     #[must_use]
     pub fn is_contradictory(&self) -> bool {
@@ -255,12 +253,6 @@ impl KeyTerms {
             false => (!self.at_sites).then_some(KeyRule::Dealers),
         };
         needed.filter(|rule| !rules.allows(*rule))
-    }
-}
-
-impl Default for KeyTerms {
-    fn default() -> Self {
-        Self::with_defaults(GivenTerms::default())
     }
 }
 

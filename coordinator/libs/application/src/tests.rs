@@ -141,8 +141,9 @@ fn handover_approves_only_its_own_my_number_card() {
 #[test]
 fn the_sites_generate_the_keys_unless_the_terms_ask_for_something_else() {
     let read = |text: &str| serde_json::from_str::<crate::KeyTerms>(text).expect("terms");
-    let settings = |text| crate::KeyTerms::from_settings(&mut serde_json::Deserializer::from_str(text)).expect("terms");
-    assert_eq!(settings("{}"), crate::KeyTerms::default());
+    let rules = warifu_protocol::KeyRules { rsa_bits: warifu_protocol::RsaBits::Rsa3072, ..Default::default() };
+    let settings = |text| serde_json::from_str::<crate::GivenTerms>(text).expect("terms").under(rules);
+    assert_eq!([settings("{}").suite, settings(r#"{"suite":"rsa-2048"}"#).suite], ["rsa-3072", "rsa-2048"]);
     assert!(!settings(r#"{"next_keys":false}"#).next_keys);
     for (text, at_sites) in [
         ("{}", true),

@@ -86,3 +86,18 @@ fn strict_format_2_genesis_is_preserved() {
         assert_eq!([organiser.read("out/genesis.toml"), organiser.read("out/site-1/genesis.toml")], [&*genesis; 2]);
     }
 }
+
+#[test]
+fn file_without_a_key_size_founds_with_3072_bits_and_fits_a_stored_genesis() {
+    let organiser = Organiser::with_entries(&EXAMPLE.replace("rsa_bits = 3072", ""));
+    organiser.run().expect("the second run");
+    assert!(organiser.read("out/genesis.toml").contains("rsa_bits = 3072"));
+    organiser.amend(|genesis| genesis.format = FORMAT_STRICT);
+    assert!(organiser.refusal().contains("only a genesis of format 3"));
+
+    organiser.amend(|genesis| genesis.key_rules = Some(warifu_protocol::KeyRules::default()));
+    organiser.sign(&OFFICERS);
+    assert_eq!(organiser.run().expect("a run").stage, Stage::Signed);
+    organiser.write("setup.toml", EXAMPLE);
+    assert!(organiser.refusal().contains("in `key_rules`"));
+}

@@ -7,7 +7,9 @@ use warifu_protocol::wire::{CeremonyView, CrlDetails, CrlPlace, CrlView, Read, V
 use warifu_protocol::{CeremonyId, NodeId, OrderId};
 
 use super::rows::next_key_view;
-use crate::registry::{self, CrlRecord, Registry as _, StateStore, StateStoreError, crl_number, crls_in_use};
+use crate::registry::{
+    self, CrlRecord, GenerationReads as _, Registry as _, StateStore, StateStoreError, crl_number, crls_in_use,
+};
 
 /// Credentials in one page of a listing. A larger limit is lowered to it.
 const PAGE_MAX: u16 = 1000;
@@ -57,6 +59,10 @@ pub fn view(state: &impl StateStore, read: &Read) -> Result<Option<View>, StateS
         Read::NextKey(id) => next_key_view(state, *id)?.map(|view| View::Credential(Box::new(view))),
         Read::RosterConsents { after } => {
             Some(View::RosterConsents(registry::roster_consents(state, *after, ROSTER_CONSENTS_PER_REPLY_MAX)?))
+        }
+        Read::QueueSeconds => {
+            let record = state.generation()?;
+            record.pace.millis_for(record.queued).map(|millis| View::QueueSeconds(millis.div_ceil(1000)))
         }
         Read::Backups => Some(View::Backups(registry::backups(state)?)),
         Read::RecoveryStatus => Some(View::RecoveryStatus(registry::recovery_status(state, &state.cluster()?)?)),

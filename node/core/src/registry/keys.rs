@@ -153,15 +153,17 @@ pub mod table {
     pub const RSA_REFRESH_ALONE: u8 = 0x49;
     /// The orders of open generations, imports and dealings.
     pub const CEREMONY_ORDER: u8 = 0x4a;
-    /// The generation of RSA keys: its counters and the open attempt.
-    pub const GENERATION: u8 = 0x4b;
+    /// The generation of RSA keys: its counters and the open attempts.
+    pub const GENERATION: u8 = 0x8f;
+    /// The same below version 6, with one attempt at a time.
+    pub const GENERATION_SERIAL: u8 = 0x4b;
     /// Orders with RSA keys that are still to be generated, by log index.
     pub const GENERATION_QUEUE: u8 = 0x4c;
     /// These indices, by the identifier of the order.
     pub const GENERATION_PLACE: u8 = 0x4d;
     /// The places of the single orders in that queue.
     pub const GENERATION_SINGLE: u8 = 0x88;
-    /// The place of the order whose key has had an attempt, and so stays first.
+    /// Below version 6, the place of the order whose key has had an attempt, and so stays first.
     pub const GENERATION_BEGUN: u8 = 0x89;
     /// Orders that have left the queue to wait for a new approval, by their places.
     pub const GENERATION_WAITING: u8 = 0x8a;
@@ -169,7 +171,7 @@ pub mod table {
     pub const GENERATION_REDRAFTS: u8 = 0x8b;
     /// Hashes of the proofs of origin, by credential.
     pub const ORIGIN_DIGEST: u8 = 0x4e;
-    /// The latest proof of origin. The others are in the nodes' archives.
+    /// The latest proofs of origin, one for each attempt that may be open. The others are in the nodes' archives.
     pub const ORIGIN_LATEST: u8 = 0x4f;
     /// Facilities at which a credential's holder has logged in.
     pub const WORKPLACES: u8 = 0x50;

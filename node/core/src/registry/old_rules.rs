@@ -68,6 +68,8 @@ pub(super) enum Rule {
     RoutineEnds,
     /// A CRL's entry with the reason keyCompromise marks the certificate's key.
     CrlMarks,
+    /// Several attempts to generate RSA keys may be open, and each key has its own count of void ones.
+    ParallelAttempts,
 }
 
 impl Rule {
@@ -87,7 +89,7 @@ impl Rule {
             | Self::LastCrlNumbers
             | Self::PinnedCrlsFirst
             | Self::Past => 5,
-            Self::DefaultRefresh | Self::CrlMarks => SIXTH,
+            Self::DefaultRefresh | Self::CrlMarks | Self::ParallelAttempts => SIXTH,
             Self::ConsentAlways | Self::LostOrderCode | Self::RoutineEnds => {
                 // Strict clusters had these from their beginning.
                 if strictness(state)?.is_some() { STRICT } else { SIXTH }

@@ -383,7 +383,7 @@ pub(super) struct Steps<'a, S> {
 }
 
 impl<S: StateStore> Steps<'_, S> {
-    fn run<T>(
+    pub(super) fn run<T>(
         &mut self,
         step: impl FnOnce(&mut Overlay<'_, S>) -> Result<T, ApplyAbort>,
     ) -> Result<T, StateStoreError> {

@@ -7,12 +7,13 @@ use warifu_protocol::renewal::CredentialKeys;
 use warifu_protocol::wire::{CredentialState, Workplace};
 use warifu_protocol::{CertificateHash, CredentialChange, CredentialEvent, CredentialId, UnixMillis};
 
+use super::ceremony::rsa;
 use super::context::{ApplyAbort, Context};
 use super::records::Due;
 use super::recovery::Steps;
 use super::{
-    CredentialRecord, CrlRecord, GenerationRecord, Overlay, Registry as _, StateStore, StateStoreError, bindings,
-    decode, due, encode, handover, history, table,
+    CredentialRecord, CrlRecord, Overlay, Registry as _, StateStore, StateStoreError, bindings, decode, due, encode,
+    handover, history, table,
 };
 
 /// `context` has the true time.
@@ -36,10 +37,7 @@ pub(super) fn all<S: StateStore>(steps: &mut Steps<'_, S>, context: &Context<'_>
             former.listed_at.iter_mut().chain(&mut former.destroyed_at).for_each(back);
         }
     })?;
-    steps.edit(table::GENERATION, |record: &mut GenerationRecord| {
-        record.void.iter_mut().for_each(|void| back(&mut void.paused_until));
-        record.abandoned.iter_mut().for_each(|abandoned| back(&mut abandoned.at));
-    })?;
+    steps.run(|state| Ok(rsa::generation::set_back(state, now)?))?;
     steps.edit(table::WORKPLACES, |places: &mut Vec<Workplace>| {
         places.iter_mut().for_each(|place| back(&mut place.last_login));
     })?;

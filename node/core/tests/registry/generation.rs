@@ -88,7 +88,6 @@ fn key_is_activated_by_the_last_of_all_confirmations() {
     let started = world.apply(start.clone()).index;
     let confirm = world.confirmation_of(0);
     let Confirm { context, key } = confirm.clone() else { unreachable!() };
-    refuses(&mut world, "ceremony-step", 2, Start);
     refuses(&mut world, "ceremony-step", 1, confirm.clone());
     refuses(&mut world, "node-unknown", 9, abort());
     world.all_nodes_log(&Join);
@@ -113,7 +112,7 @@ fn key_is_activated_by_the_last_of_all_confirmations() {
     world.begin_generation();
     world.refuses("of the earlier attempt", "ceremony-step", late_abort);
     world.all_nodes_log(&world.confirmation_of(0));
-    assert_eq!((world.credential(id(2)).key, queue(&world).failed_attempts), (None, 1));
+    assert_eq!((world.credential(id(2)).key, queue(&world).failed_attempts()), (None, 1));
 }
 
 #[test]
@@ -137,7 +136,7 @@ fn late_member_costs_attempt_unlike_absent_one() {
     refuses(&mut world, "ceremony-not-overdue", 1, Overdue);
     world.now = world.now.plus(60_000);
     log(&mut world, 1, Overdue);
-    assert_eq!((queue(&world).failed_attempts, queue(&world).void.unwrap().suspects), (0, vec![node(5)]));
+    assert_eq!((queue(&world).failed_attempts(), queue(&world).void.unwrap().suspects), (0, vec![node(5)]));
     refuses(&mut world, "ceremony-step", 5, Join);
 
     world.now = world.now.plus(60_000);
@@ -146,7 +145,7 @@ fn late_member_costs_attempt_unlike_absent_one() {
     refuses(&mut world, "ceremony-not-overdue", 1, Overdue);
     world.now = world.now.plus(60_000);
     log(&mut world, 1, Overdue);
-    assert_eq!(queue(&world).failed_attempts, 1);
+    assert_eq!(queue(&world).failed_attempts(), 1);
 }
 
 #[test]
@@ -166,7 +165,7 @@ fn generation_gives_up_after_eight_attempts() {
     let abandoned = |now| world.store.generation_status(now).unwrap().abandoned.map(|keys| keys.count);
     assert_eq!([world.now, world.now.plus(DAY)].map(abandoned), [Some(1), None]);
     world.generate_as_if(holder(1), 0);
-    assert_eq!((queue(&world).void, queue(&world).failed_attempts), (None, 0));
+    assert_eq!((queue(&world).void, queue(&world).failed_attempts()), (None, 0));
 }
 
 #[test]
@@ -202,7 +201,7 @@ fn name_waits_as_long_as_its_key_is_queued() {
 fn assert_is_empty(world: &World) {
     let tables = [table::CREDENTIAL, table::HOLDER, table::HISTORY, table::GENERATION_QUEUE, table::GENERATION_PLACE];
     assert_eq!(
-        (tables.map(|table| world.records_in(table)), queue(world).queued, queue(world).attempt),
+        (tables.map(|table| world.records_in(table)), queue(world).queued, queue(world).attempts.pop()),
         ([0; 5], 0, None)
     );
 }
@@ -212,9 +211,9 @@ fn stop_takes_a_key_out_of_the_queue() {
     let mut world = queued(&[1, 2, 3]);
     world.begin_generation();
     world.must_order(OrderCommand::Destroy { credential: id(2) });
-    assert!(queue(&world).attempt.is_some());
+    assert!(queue(&world).attempts.len() == 1);
     world.must_order(OrderCommand::Revoke { credential: id(1) });
-    assert_eq!((queue(&world).attempt, queue(&world).queued), (None, 1));
+    assert_eq!((queue(&world).attempts.pop(), queue(&world).queued), (None, 1));
     world.begin_generation();
     world.all_nodes_log(&world.confirmation_of(0));
     let states = [1, 2, 3].map(|number| world.credential(id(number)).state);

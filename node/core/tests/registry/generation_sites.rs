@@ -44,7 +44,7 @@ fn key_is_generated_despite_losses_or_crashes() {
     let (mut all, mut sent) = (with_order(), 0);
     all.generate_until(|all| all.round >= Some(3));
     all.restart(2);
-    assert_eq!((void(&mut all), queue(&all.world).failed_attempts), ((GenerationFailure::Interrupted, vec![2]), 1));
+    assert_eq!((void(&mut all), queue(&all.world).failed_attempts()), ((GenerationFailure::Interrupted, vec![2]), 1));
     all.network = Box::new(move |_, _, message| {
         sent += 1;
         (sent % 7 != 0).then_some(message)
@@ -54,7 +54,7 @@ fn key_is_generated_despite_losses_or_crashes() {
     // The third site's shares do not reach its disk.
     all.site(3).is_disk_full = true;
     all.generate_until(|all| {
-        let attempt = queue(&all.world).attempt.unwrap();
+        let attempt = queue(&all.world).attempts.remove(0);
         for number in 1..=3 {
             let effects = all.restarted(number).generation_step(&all.world.store);
             let has_confirmed = attempt.confirmed.contains_key(&node(number));
@@ -77,7 +77,7 @@ fn key_is_generated_despite_losses_or_crashes() {
 
     // A forged state asks a site with an old mark to overwrite its shares.
     let (mut forged, mut record, mut site) = (all.world.store.clone(), queue(&all.world), all.restarted(2));
-    record.attempt.as_mut().unwrap().not_joined.push(node(2));
+    record.attempts[0].not_joined.push(node(2));
     all.world.put(table::GENERATION, &[], encode(&record));
     std::mem::swap(&mut forged, &mut all.world.store);
     site.inputs.recorded_epoch = Epoch(0);
@@ -95,7 +95,7 @@ fn key_is_generated_despite_losses_or_crashes() {
     }
     public.key().verify(b"never whole", &gathering.signature().unwrap()).unwrap();
     let (proof, cluster) =
-        (all.world.store.latest_origin_proof().unwrap().unwrap(), all.world.store.cluster().unwrap());
+        (all.world.store.latest_origin_proofs().unwrap().remove(0), all.world.store.cluster().unwrap());
     verify_origin(&[cluster], &proof, (id(1), None), Sha256::new(public.key().id().0)).unwrap();
 }
 
@@ -112,7 +112,7 @@ fn attempt_waits_for_absent_site_or_refresh() {
     all.site(1).inputs.away.push(node(2));
     all.generation_tick();
     all.site(1).inputs.away.clear();
-    assert_eq!(all.generate_until(|all| queue(&all.world).attempt.is_some()), 200);
+    assert_eq!(all.generate_until(|all| queue(&all.world).attempts.len() == 1), 200);
 }
 
 #[test]
@@ -120,11 +120,11 @@ fn site_joins_only_with_prerequisites_on_disk() {
     let mut all = with_order();
     all.site(3).is_disk_full = true;
     assert_eq!(
-        (void(&mut all), all.round, queue(&all.world).failed_attempts),
+        (void(&mut all), all.round, queue(&all.world).failed_attempts()),
         ((GenerationFailure::Overdue, vec![3]), None, 0)
     );
     let mut all = with_order();
-    all.site(2).inputs.has_latest_proof = false;
+    all.site(2).inputs.has_latest_proofs = false;
     assert_eq!((void(&mut all), all.round), ((GenerationFailure::Storage, vec![2]), None));
 }
 
@@ -169,7 +169,7 @@ fn sites_join_for_approvers_who_have_left_but_not_under_other_nodes() {
 fn snapshot_cannot_change_a_running_attempt() {
     let other_context = |world: &mut World| {
         let mut record = queue(world);
-        record.attempt.as_mut().unwrap().context = Sha256::new([1; 32]);
+        record.attempts[0].context = Sha256::new([1; 32]);
         world.put(table::GENERATION, &[], encode(&record));
     };
     let other_roster = |world: &mut World| {

@@ -48,7 +48,7 @@ fn upgraded_leader_starts_no_attempt_until_version_6() {
     tick(&mut all, 10);
     assert_eq!(queue(&all.world), GenerationRecord { queued: 1, ..GenerationRecord::default() });
     upgrade(&mut all.world, &[3]);
-    assert_eq!(all.generate_until(|all| queue(&all.world).attempt.is_some()), 1);
+    assert_eq!(all.generate_until(|all| queue(&all.world).attempts.len() == 1), 1);
 }
 
 #[test]
@@ -65,7 +65,7 @@ fn slow_upgrade_costs_no_key_and_leaves_no_pause() {
         all.world.must(all.world.generation_step(1, Overdue));
     }
     let record = queue(&all.world);
-    assert_eq!((record.queued, record.failed_attempts, all.site(3).inputs.recorded_epoch), (1, 0, Epoch(0)));
+    assert_eq!((record.queued, record.failed_attempts(), all.site(3).inputs.recorded_epoch), (1, 0, Epoch(0)));
     assert_eq!(record.void.unwrap().paused_until.distance(all.world.now), 60 * 60_000);
 
     upgrade(&mut all.world, &[1, 2]);
@@ -99,13 +99,14 @@ fn last_attempt_for_a_key_ends_uncounted_if_the_log_moves_on_first() {
         all.world.now = queue(&all.world).void.unwrap().paused_until;
     }
     all.world.begin_generation();
-    let epoch = queue(&all.world).attempt.unwrap().epoch;
+    let epoch = queue(&all.world).attempts.remove(0).epoch;
     upgrade(&mut all.world, &[1, 2]);
     tick(&mut all, OVERDUE_TICKS);
-    assert!(queue(&all.world).attempt.is_some(), "no upgraded site aborts");
+    assert!(queue(&all.world).attempts.len() == 1, "no upgraded site aborts");
 
     upgrade(&mut all.world, &[3]);
-    let expected = GenerationRecord { queued: 1, failed_attempts: ATTEMPTS_MAX - 1, ..GenerationRecord::default() };
+    let expected =
+        GenerationRecord { queued: 1, failures: [(id(1), ATTEMPTS_MAX - 1)].into(), ..GenerationRecord::default() };
     assert_eq!(queue(&all.world), expected);
     assert_eq!(all.sites[&2].generation_step(&all.world.store), [GenerationEffect::Erase(id(1), epoch)]);
 }

@@ -7,6 +7,7 @@ use warifu_core::registry::{
 };
 use warifu_protocol::cluster::revisions;
 use warifu_protocol::generation::{QUEUE_KEYS_MAX, SINGLE_KEYS_RESERVE, WaitingKeys};
+use warifu_protocol::genesis::{FORMAT, FORMAT_STRICT};
 use warifu_protocol::{
     ApprovalRule, Command, CommandClass, CredentialId, DepartureWarning, InboxSelection, InboxState, OfficerRole,
     Order, OrderBody, OrderCommand, OrderId, Sha256, batch_of,
@@ -34,7 +35,7 @@ fn single(world: &mut World, number: u64) -> Command {
     Command::Order(world.officers.approve(body.single(), &[]))
 }
 
-fn enqueue_single(world: &mut World, number: u64) {
+pub(crate) fn enqueue_single(world: &mut World, number: u64) {
     let command = single(world, number);
     world.must(command);
 }
@@ -116,11 +117,16 @@ fn single_orders_overtake_lists_but_not_running_attempt() {
 
 #[test]
 fn a_single_order_inherits_no_void_attempts() {
-    let mut world = queued(&[1, 2]);
-    world.begin_generation();
-    world.must(world.generation_step(3, abort()));
-    enqueue_single(&mut world, 3);
-    assert_eq!(drain(&mut world), [1, 3, 2].map(id));
+    // A log of version 5 has one count, so the failed key stays first.
+    for (format, sequence) in [(FORMAT_STRICT, [1, 3, 2]), (FORMAT, [3, 1, 2])] {
+        let mut world = World::founded_with(|body| body.format = format);
+        enqueue(&mut world, &[1, 2]);
+        world.begin_generation();
+        world.must(world.generation_step(3, abort()));
+        enqueue_single(&mut world, 3);
+        assert_eq!(queue(&world).failures, [(id(1), 1)].into());
+        assert_eq!(drain(&mut world), sequence.map(id));
+    }
 }
 
 #[test]
@@ -152,7 +158,7 @@ fn queue_survives_unrelated_roster_changes() {
         world.begin_generation();
         revise(&mut world, change);
         let record = queue(&world);
-        assert_eq!((record.attempt.is_some(), record.failed_attempts, record.queued), (keeps_attempt, 0, 3));
+        assert_eq!((record.attempts.len() == 1, record.failed_attempts(), record.queued), (keeps_attempt, 0, 3));
         if !keeps_attempt {
             world.begin_generation();
         }
@@ -168,7 +174,7 @@ fn queued_keys_await_one_approval_after_node_change() {
     world.begin_generation();
     enqueue_single(&mut world, 74);
     revise(&mut world, replacement(5, 1));
-    assert_eq!((first(&world), queue(&world).attempt, queue(&world).abandoned), (None, None, None));
+    assert_eq!((first(&world), queue(&world).attempts.pop(), queue(&world).abandoned), (None, None, None));
     let early = open_orders(&world);
     assert_eq!(Vec::from_iter(early.iter().flat_map(|order| order.body.generated_keys())), [72, 73, 74].map(id));
     world.refuses("no approval", "approvals-missing", Command::Order(early[0].clone()));

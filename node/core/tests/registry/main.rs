@@ -15,6 +15,7 @@ mod directory;
 mod enrolment;
 mod finished_plans;
 mod generation;
+mod generation_parallel;
 mod generation_sites;
 mod generation_upgrade;
 mod handovers;

@@ -176,7 +176,7 @@ fn order_needs_creation_plus_destruction_approvals() {
 #[test]
 fn key_rules_do_not_forbid_next_key() {
     let (mut world, physician) = ready();
-    world.must_order(OrderCommand::SetKeyRules { rules: KeyRules { imports: false, dealers: false, ed25519: false } });
+    world.must_order(OrderCommand::SetKeyRules { rules: KeyRules { imports: false, ..KeyRules::default() } });
     let proof = world.switch_as_if(physician.credential, NEXT, 0);
     let key = Sha256::new(world.group_key(physician.credential));
     let holder = physician.enrolment().holder;
@@ -296,7 +296,7 @@ fn revocation_or_destruction_covers_all_keys() {
         });
         assert_eq!(ended(&world), [THIRD, credential]);
         assert_eq!(world.store.ended_keys(0, 1).unwrap().len(), 2, "a page has all keys of its last entry");
-        assert_eq!((queue(&world).queued, queue(&world).attempt), (0, None));
+        assert_eq!((queue(&world).queued, queue(&world).attempts.pop()), (0, None));
         for handle in [credential, NEXT, THIRD] {
             assert!(!world.store.key_record(handle).unwrap().unwrap().needs_shares());
         }

@@ -31,7 +31,12 @@ fn openings() -> [(KeyRule, OrderCommand); 4] {
 }
 
 fn all_but(rule: KeyRule) -> KeyRules {
-    KeyRules { imports: rule != KeyRule::Imports, dealers: rule != KeyRule::Dealers, ed25519: rule != KeyRule::Ed25519 }
+    KeyRules {
+        imports: rule != KeyRule::Imports,
+        dealers: rule != KeyRule::Dealers,
+        ed25519: rule != KeyRule::Ed25519,
+        ..KeyRules::default()
+    }
 }
 
 /// Converts a cluster, with op-3 as the key that loads CRLs.
@@ -63,6 +68,15 @@ fn a_forbidden_order_is_not_posted() {
     let mut world = World::strict(KeyRules::default());
     let order = unapproved(world.order_body(new_keys(&[1], 2048, "op-1")));
     world.refuses("before any approval", "key-rule-forbids", post(&world, &order, "op-1"));
+}
+
+#[test]
+fn key_size_of_3072_bits_waits_for_version_6() {
+    let rules = KeyRules { rsa_bits: warifu_protocol::RsaBits::Rsa3072, ..KeyRules::default() };
+    World::strict_at_5().refuses_order("at version 5", "log-version-unused", OrderCommand::SetKeyRules { rules });
+    let mut world = World::strict(KeyRules::default());
+    world.must_order(OrderCommand::SetKeyRules { rules });
+    assert_eq!(world.store.cluster().unwrap().key_rules(), rules);
 }
 
 #[test]

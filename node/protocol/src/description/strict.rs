@@ -83,10 +83,21 @@ fn unfinished_keys() -> Text {
 }
 
 fn rule_facts(rules: KeyRules) -> Vec<Fact> {
-    KeyRule::ALL.into_iter().map(|rule| rules.describe(rule).into()).collect()
+    rules.described().into_iter().map(Fact::from).collect()
 }
 
 impl KeyRules {
+    /// Returns a sentence for each rule, always in the same order.
+    #[must_use]
+    pub fn described(self) -> Vec<Text> {
+        let bits = self.rsa_bits;
+        let size = text!(
+            "新しい RSA 鍵と次の鍵の既定の長さ：{bits} ビット",
+            "key rule rsa_bits: new and next RSA keys have {bits} bits by default"
+        );
+        KeyRule::ALL.into_iter().map(|rule| self.describe(rule)).chain([size]).collect()
+    }
+
     /// Says what one rule allows or forbids.
     #[must_use]
     pub fn describe(self, rule: KeyRule) -> Text {

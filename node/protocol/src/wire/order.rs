@@ -128,6 +128,8 @@ pub enum Read {
     NextKey(CredentialId),
     /// The node's receipt for a former or cancelled key.
     KeyReceipt(crate::renewal::KeyHandle),
+    /// The time that the queued RSA keys take at the pace of the latest. There is none until a few were generated.
+    QueueSeconds,
 }
 
 /// By what a credential is looked for.
@@ -341,4 +343,6 @@ pub enum View {
     Intermediates(Vec<crate::Blob>),
     /// The node's receipt for one key.
     KeyReceipt(Box<NodeSigned<crate::KeyDestructionReceipt>>),
+    /// The answer to [`Read::QueueSeconds`].
+    QueueSeconds(u64),
 }

@@ -94,7 +94,8 @@ impl Site {
             inputs: GenerationInputs {
                 now: world.now,
                 recorded_epoch: Epoch(0),
-                has_latest_proof: true,
+                has_latest_proofs: true,
+                has_room: true,
                 away: Vec::new(),
                 leads: identity.node().get() == 1,
                 are_refreshes_due: false,

@@ -9,6 +9,7 @@ use axum::routing::get;
 use maud::{Markup, html};
 use parking_lot::Mutex;
 use warifu_client::files::json_bytes;
+use warifu_core::origin::default_size;
 use warifu_desk::batch::{self, BatchRequest, CsrKey, EnrolmentPlan, Holders, Input, List, Status};
 use warifu_desk::directory::Search;
 use warifu_desk::orders::{OrderError, may_deal};
@@ -208,7 +209,9 @@ pub(super) fn form(page: &Page, kind: &Kind, cluster: &ClusterRecord) -> Markup 
 
 /// Renders the choices that [`start_enrolment`] reads, as far as the key rules allow them.
 pub(super) fn key_fields(page: &Page, cluster: &ClusterRecord) -> Markup {
-    let suites = [("rsa-2048", "RSA-2048"), ("rsa-3072", "RSA-3072"), ("rsa-4096", "RSA-4096")];
+    let mut suites = [("rsa-2048", "RSA-2048"), ("rsa-3072", "RSA-3072"), ("rsa-4096", "RSA-4096")];
+    // A browser selects the first.
+    suites.sort_by_key(|(suite, _)| suite.parse().ok() != Some(Suite::Rsa(default_size(cluster))));
     let suites = suites.into_iter().chain([(
         ED25519,
         page.t("Ed25519（電子処方箋管理サービスでは使えません）", "Ed25519 (the national service rejects it)"),

@@ -46,7 +46,10 @@ pub(super) fn counts(page: &Page, notes: &[CountNote]) -> Markup {
 
 /// Renders the choice that [`size`] reads.
 pub(super) fn size_field(page: &Page) -> Markup {
-    let same = (String::new(), page.t("現在の鍵と同じ", "As the present key"));
+    let same = (
+        String::new(),
+        page.t("既定の長さ（現在の鍵より短くはしません）", "Default size, but no smaller than the present key"),
+    );
     let sizes = SIZES.map(|(value, _)| value.to_owned()).into_iter().zip(["RSA-2048", "RSA-3072"]);
     select(page.t("次の鍵の長さ", "Size of the next key"), "size", &page.query, [same].into_iter().chain(sizes))
 }

@@ -72,7 +72,7 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
         health(&app),
         app.client.crls(),
         app.desk(),
-        app.client.generation(),
+        app.client.generation_queue(),
         counts_to_show(&app.client),
         audit::plot(&app, &page)
     );
@@ -80,7 +80,7 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
     let content = match health {
         Ok(Health { status, roster }) => {
             let crls = crls.map(|answer| CrlAge::of(&cluster, &answer.crls, page.now)).map_err(Failure::from);
-            let generation = QueueNote::of_cluster(&status, generation.ok().flatten().as_ref(), &roster);
+            let generation = QueueNote::of_cluster(&status, &generation.unwrap_or_default(), &roster);
             let keys = keys.as_ref().map(CountNote::all_of).unwrap_or_default();
             let overview = Overview { cluster, status, crls, generation, keys, signatures };
             html! { (roster_view(&page, &roster)) (recovery_view(&page, &roster.recovery)) (view(&page, &overview)) }

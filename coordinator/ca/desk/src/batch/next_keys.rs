@@ -1,6 +1,7 @@
 //! Ordering and cancelling next keys. Each holder has an order of her own, so that a refusal holds nobody else up.
 
 use warifu_client::clock::now;
+use warifu_core::origin::default_size;
 use warifu_pages::text;
 use warifu_protocol::directory::Search;
 use warifu_protocol::key_directory::{KeyFilter, KeysRow, NextKeyStage, OriginKind};
@@ -56,7 +57,8 @@ fn order_for(
     let is_alone = matches!(holders, Holders::Named(named) if named.len() == 1);
     let present = row.holder.suite.as_deref().unwrap_or("-");
     let own_size = if let Ok(Suite::Rsa(size)) = present.parse() { Some(size) } else { None };
-    let wanted = size.or(own_size).unwrap_or(KeySize::Rsa2048);
+    let usual = default_size(&draft.desk.cluster);
+    let wanted = size.or_else(|| own_size.filter(|own| own.bits() > usual.bits())).unwrap_or(usual);
     let bits = wanted.bits() as u16;
     let state = row.holder.state;
     if !RENEWABLE.contains(&state) {

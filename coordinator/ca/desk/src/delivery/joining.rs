@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use warifu_client::clock::now;
-use warifu_protocol::{Enrolment, Name, OrderBody, OrderCommand, OrderId, Reference, Sha256, UnixMillis};
+use warifu_protocol::{
+    CredentialId, Enrolment, Name, OrderBody, OrderCommand, OrderId, Reference, Sha256, StopKind, UnixMillis,
+};
 
 use crate::facts::Claim;
 use crate::inbox::{Inbox, InboxState, Item, Scope};
@@ -63,14 +65,29 @@ pub(crate) async fn join_waiting(
 
 /// Returns the enrolments that officers have posted and that are still open, each with its order, by holder.
 pub(crate) async fn waiting_enrolments(desk: &Desk) -> BTreeMap<Name, (Enrolment, Reference)> {
-    let listed = tokio::time::timeout(JOIN_PATIENCE, async { Inbox::of(desk)?.list(Scope::Open).await }).await;
     let mut waiting = BTreeMap::new();
-    for item in listed.into_iter().flatten().flatten().filter(|item| item.posted_by.is_some()) {
+    for item in open_items(desk).await.into_iter().filter(|item| item.posted_by.is_some()) {
         for one in item.command().and_then(OrderCommand::ordered_keys).unwrap_or_default() {
             waiting.insert(one.holder.clone(), (one.clone(), Reference::of(item.digest)));
         }
     }
     waiting
+}
+
+/// Returns the open orders that would revoke or destroy this credential.
+pub(super) async fn waiting_ends(desk: &Desk, credential: CredentialId) -> Vec<Reference> {
+    let ends = |command: &OrderCommand| {
+        command.credential() == Some(credential)
+            && matches!(command.stops(), Some((_, StopKind::Revoke | StopKind::Destroy)))
+    };
+    let open = open_items(desk).await.into_iter();
+    open.filter(|item| item.command().is_some_and(ends)).map(|item| Reference::of(item.digest)).collect()
+}
+
+/// Returns the open entries of the inbox, or none if it cannot be listed in time.
+async fn open_items(desk: &Desk) -> Vec<Item> {
+    let listed = tokio::time::timeout(JOIN_PATIENCE, async { Inbox::of(desk)?.list(Scope::Open).await }).await;
+    listed.into_iter().flatten().flatten().collect()
 }
 
 /// Returns the orders in the inbox that have the content of one of these and can still be applied, by their content.

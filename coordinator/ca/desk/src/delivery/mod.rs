@@ -12,6 +12,7 @@ use warifu_pages::text;
 use warifu_protocol::wire::CredentialState;
 use warifu_protocol::{CommandClass, OrderCommand, OrderId};
 
+use self::joining::waiting_ends;
 pub(crate) use self::joining::{IfUnlisted, REMAINING_MILLIS_MIN, join_waiting, waiting_enrolments};
 use crate::Progress;
 use crate::inbox::{Inbox, Item, Suspensions};
@@ -79,7 +80,7 @@ impl Desk {
             plan.orders.extend(part.orders);
             plan.attachment = part.attachment;
         }
-        Box::pin(self.check_resumptions(&plan.orders)).await?;
+        Box::pin(self.check_resumptions(&plan.orders, progress)).await?;
         let may_post = officers > 0 && if_incomplete.for_orders(&plan.orders) != IfIncomplete::Fail;
         let will_wait =
             |order: &OrderFile| self.approvals_needed(order) > officers || order.0.body.command.class().needs_consent();
@@ -90,15 +91,24 @@ impl Desk {
     }
 
     /// Refuses to resume a credential that is not suspended. The order names the version in which the sites show that, so
-    /// it could never be applied.
-    async fn check_resumptions(&self, orders: &[OrderFile]) -> Result<(), OrderError> {
+    /// it could never be applied. Warns if another officer has asked for the credential's end.
+    async fn check_resumptions(&self, orders: &[OrderFile], progress: &dyn Progress) -> Result<(), OrderError> {
         for OrderFile(order, _) in orders {
-            if let (OrderCommand::Resume { credential }, Ok(sites)) = (&order.body.command, self.sites())
-                && let Some(row) = sites.by_id_at_once(&[*credential]).await.get(credential)
+            let (OrderCommand::Resume { credential }, Ok(sites)) = (&order.body.command, self.sites()) else {
+                continue;
+            };
+            if let Some(row) = sites.by_id_at_once(&[*credential]).await.get(credential)
                 && row.version == order.body.object_version
                 && row.state != CredentialState::Suspended
             {
                 return Err(OrderError::NotSuspended { state: row.state });
+            }
+            for reference in waiting_ends(self, *credential).await {
+                progress.warn(&text!(
+                    "この加入者の永久停止または廃棄（{reference}）が、承認箱で承認を待っています。再開すると、再び署名できるようになります。",
+                    "the revocation or destruction {reference} of this credential waits in the inbox, and a resumption lets it \
+                     sign again meanwhile: read it first with `warifu officer inbox show {reference}`"
+                ));
             }
         }
         Ok(())

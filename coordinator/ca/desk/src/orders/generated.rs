@@ -61,7 +61,7 @@ async fn await_keys(
     let (mut done, mut abandoned, mut advanced) = (0, Vec::new(), Instant::now());
     let mut reported = Text::default();
     loop {
-        // The queue keeps the order, so only the first keys can have changed.
+        // The queue starts the keys in their order, so only the first can have changed.
         let next = &holders[done..total.min(done + QUESTIONS_MAX)];
         let credentials = Vec::from_iter(next.iter().map(|(credential, _)| *credential));
         let found = match ordered {

@@ -13,6 +13,7 @@ use super::results::{by, with_approvals};
 use crate::batch::{EnrolmentPlan, List};
 use crate::inbox::{Inbox, Scope};
 use crate::orders::{Attachment, HolderLookup, OrderError, Request};
+use crate::progress::Warnings;
 use crate::{Desk, IfIncomplete, NewKeys, OrderPlan, Silent, StopWait};
 
 async fn proposed(desk: &Desk, command: OrderCommand) -> OrderPlan {
@@ -86,6 +87,23 @@ async fn only_a_suspended_holder_gets_a_resumption() {
     }
     one.cluster().change(|world| world.must_order(OrderCommand::Suspend { credential: active.credential }));
     proposed(&desk, OrderCommand::Resume { credential: active.credential }).await;
+}
+
+#[tokio::test]
+async fn resumption_warns_of_a_revocation_that_waits() {
+    let (tls, (mut world, [leaving, other])) = (MockTls::default(), ready_now());
+    let keys = OfficerFiles::join(&mut world, &[("desk-1", OfficerRole::Operator)]).keys;
+    world.must_order(OrderCommand::Suspend { credential: other.credential });
+    let one = Coordinator::of(&world, &tls);
+    let desk = desk(&world, &tls, &[&one]);
+    let plan = proposed(&desk, OrderCommand::Revoke { credential: leaving.credential }).await;
+    let approvers = crate::Approvers { keys: vec![&keys[0]], if_incomplete: IfIncomplete::AskOthers };
+    desk.deliver(plan, approvers, StopWait::No, &Silent).await.expect("it is posted");
+    for (credential, is_warned) in [(leaving.credential, true), (other.credential, false)] {
+        let (requests, warnings) = (vec![Request::order(OrderCommand::Resume { credential })], Warnings::default());
+        desk.propose(requests, (1, IfIncomplete::AskOthers), &warnings).await.expect("a plan");
+        assert_eq!(warnings.0.lock().expect("no panic").contains("waits in the inbox"), is_warned);
+    }
 }
 
 #[tokio::test]

@@ -73,7 +73,12 @@ async fn notes(
     let (cluster, roster) = (sites.client().status().await.expect("a status"), sites.assess(world.cluster()).await);
     [
         QueueNote::obstacles(Some(&queue), sites).await,
-        QueueNote::of_cluster(&cluster, Some(&queue), &roster).split_off(1),
+        QueueNote::of_cluster(
+            &cluster,
+            &warifu_api::GenerationAnswer { status: Some(queue.clone()), seconds_left: None },
+            &roster,
+        )
+        .split_off(1),
     ]
 }
 

@@ -491,3 +491,14 @@ async fn a_list_of_people_without_identifiers_is_told_its_missing_column() {
     assert!(planned.is_err_and(|error| error.to_string().contains("(加入者ID) is missing")));
     assert_lines(&office.plan(revoke("dr-1,退職\n")).await, &[(Planned, "")]);
 }
+
+#[tokio::test]
+async fn next_key_has_the_size_of_the_key_rule_unless_the_officer_names_one() {
+    let mut office = Office::open();
+    office.desk.cluster.strict.as_mut().expect("a strict cluster").key_rules.rsa_bits =
+        warifu_protocol::RsaBits::Rsa3072;
+    for (size, expected) in [(None, "rsa-2048 → rsa-3072"), (Some(Rsa2048), "rsa-2048 → rsa-2048")] {
+        let lines = office.plan(next_keys(&[1], size)).await;
+        assert!(lines[0].action.en.ends_with(expected), "{lines:#?}");
+    }
+}

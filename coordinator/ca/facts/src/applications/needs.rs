@@ -4,6 +4,7 @@ use warifu_application::{
     Application, Dossier, Doubt, Hindrance, Hold, Issued, Leftover, Outlook, RenewedKey, Stage, Task,
 };
 use warifu_client::error::chain;
+use warifu_core::origin::default_size;
 use warifu_pages::{Text, text};
 use warifu_pki::{Certificate, TrustAnchor, check_signing_certificate, names_and_serial};
 use warifu_protocol::key_directory::KeysRow;
@@ -119,12 +120,18 @@ pub struct Rules {
     pub anchors: Vec<TrustAnchor>,
     suite: Suite,
     next_keys: bool,
+    default_size: KeySize,
 }
 
 impl Rules {
     #[must_use]
     pub fn new(cluster: &ClusterRecord, suite: Suite) -> Self {
-        Self { anchors: TrustAnchor::usable(&cluster.anchors), suite, next_keys: false }
+        Self {
+            anchors: TrustAnchor::usable(&cluster.anchors),
+            suite,
+            next_keys: false,
+            default_size: default_size(cluster),
+        }
     }
 
     /// Sets whether renewals get next keys.
@@ -133,13 +140,24 @@ impl Rules {
         Self { next_keys, ..self }
     }
 
+    /// Returns true if a new holder's key is of the suite. Officers may change the cluster's size while her application is
+    /// under way, so the former size fits too.
+    pub(super) fn fits(&self, row: &HolderRow) -> bool {
+        match row.suite.as_ref().and_then(|name| name.parse().ok()) {
+            Some(Suite::Rsa(KeySize::Rsa2048 | KeySize::Rsa3072)) if self.suite == Suite::Rsa(self.default_size) => {
+                true
+            }
+            suite => suite == Some(self.suite),
+        }
+    }
+
     /// Returns the size of the next key that the application asks for. A holder's key does not shrink to the usual size.
     /// A leaked key is replaced whatever the settings say.
     fn next_size(&self, dossier: &Dossier, row: &HolderRow, has_leaked: bool) -> Option<KeySize> {
         let usual = match self.suite {
             Suite::Rsa(KeySize::Rsa4096) => KeySize::Rsa3072,
             Suite::Rsa(usual) => usual,
-            Suite::Ed25519 => has_leaked.then_some(KeySize::Rsa2048)?,
+            Suite::Ed25519 => has_leaked.then_some(self.default_size)?,
         };
         let is_large = matches!(row.suite.as_deref(), Some("rsa-3072" | "rsa-4096"));
         let size = if is_large { KeySize::Rsa3072 } else { usual };
@@ -207,7 +225,7 @@ fn step(
         return Err(Obstacle::CardSuspended);
     }
     let bind = !has_card(row, application.binding.card);
-    if is_new && (install || bind) && row.suite.as_ref().and_then(|name| name.parse().ok()) != Some(rules.suite) {
+    if is_new && (install || bind) && !rules.fits(row) {
         return Err(Obstacle::OtherSuite { suite: rules.suite.to_string() });
     }
     let approval = application.handover.as_ref().filter(|_| bind);

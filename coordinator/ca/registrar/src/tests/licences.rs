@@ -126,12 +126,12 @@ async fn a_name_with_substitutes_goes_to_a_person_if_a_command_does_not_find_it(
 fn configuration_errors_name_the_setting() {
     let office = Office::new();
     let config = office.config(str::to_owned).unwrap();
-    assert_eq!((config.application_days, config.crl_hours, config.keys.suite.as_str()), (7, 72, "rsa-2048"));
+    assert_eq!((config.application_days, config.crl_hours, config.keys.suite.as_deref()), (7, 72, None));
     for (from, to, named) in [
         ("keep_years = 10", "keep_years = 0", "keep_years"),
         ("keep_years = 10", "", "keep_years"),
         ("keep_years = 10", "keep_years = 10\nkeep_days = 1", "keep_days"),
-        ("rsa-2048", "rsa-1024", "keys.suite"),
+        ("# suite = \"rsa-3072\"", "suite = \"rsa-1024\"", "keys.suite"),
         ("[licences]", "[licences]\ncommand = ['ask']", "not both"),
         ("[ca]", "[ca]\nworkers = 0", "`ca.workers` must be 1 to 32"),
         ("[ca]", "[ca]\ncommand = ['certify', '{csr}']", "{certificate}"),

@@ -1,6 +1,6 @@
 //! Settings and signers under the cluster's roster.
 
-use warifu_application::{KeyTerms, Reason};
+use warifu_application::{GivenTerms, Reason};
 use warifu_pki::Certificate;
 use warifu_protocol::{AnchorEntry, AnchorKind, ClusterRecord, KeyRules, Strictness};
 use warifu_testkit::NOW;
@@ -31,18 +31,18 @@ fn signer_needs_pinned_applicant_ca_with_policy() {
 #[test]
 fn settings_check_finds_forbidden_keys_or_unpinned_issuers() {
     let office = Office::new();
-    let misfits = |keys: &KeyTerms, cluster: &ClusterRecord| Misfits::of(keys, &office.issuers, cluster);
-    let legacy = misfits(&KeyTerms::default(), &ClusterRecord { strict: None, ..office.cluster.clone() });
+    let misfits = |keys: &GivenTerms, cluster: &ClusterRecord| Misfits::of(keys, &office.issuers, cluster);
+    let legacy = misfits(&GivenTerms::default(), &ClusterRecord { strict: None, ..office.cluster.clone() });
     assert!(legacy.fatal.is_empty() && legacy.warnings.concat().contains("make-strict"), "{legacy:?}");
 
-    let at_sites = KeyTerms { at_sites: true, ..KeyTerms::default() };
+    let at_sites = GivenTerms { at_sites: Some(true), ..GivenTerms::default() };
     let both = [JPKI.anchor(), AnchorEntry { kind: AnchorKind::ApplicantHpki, ..office.hpki.anchor() }];
     for (pinned, counts) in [(0, (2, 0)), (1, (0, 1)), (2, (0, 0))] {
         let found = misfits(&at_sites, &strict(&office, &both[..pinned]));
         assert_eq!((found.fatal.len(), found.warnings.len()), counts, "{found:?}");
     }
-    let dealt = KeyTerms { at_sites: false, ..KeyTerms::default() };
-    let ed25519 = KeyTerms { suite: "Ed25519".to_owned(), ..at_sites };
+    let dealt = GivenTerms { at_sites: Some(false), ..GivenTerms::default() };
+    let ed25519 = GivenTerms { suite: Some("Ed25519".to_owned()), ..at_sites };
     for (keys, rule) in [(dealt, "`dealers`"), (ed25519, "`ed25519`")] {
         let found = misfits(&keys, &strict(&office, &both));
         assert!(found.fatal.concat().contains(rule), "{found:?}");
@@ -52,6 +52,6 @@ fn settings_check_finds_forbidden_keys_or_unpinned_issuers() {
 #[test]
 fn the_sample_asks_for_next_keys_which_need_a_size_that_the_sites_generate() {
     let office = Office::new();
-    assert!(office.config(str::to_owned).unwrap().keys.next_keys);
+    assert!(office.config(str::to_owned).unwrap().keys.under(KeyRules::default()).next_keys);
     assert!(office.config(|sample| sample.replace("\"rsa-2048\"", "'ed25519'")).is_err());
 }

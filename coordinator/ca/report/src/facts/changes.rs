@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use warifu_pages::{Language, Text, glossary, text};
 use warifu_protocol::{
-    ClusterRecord, CommandClass, KeyRule, Name, NodeId, OfficerRole, OrderId, Policy, RosterChain, UnixMillis,
+    ClusterRecord, CommandClass, Name, NodeId, OfficerRole, OrderId, Policy, RosterChain, UnixMillis,
 };
 
 use super::roster::consenting_sites;
@@ -60,9 +60,8 @@ fn differences(old: &ClusterRecord, new: &ClusterRecord) -> Vec<Text> {
     if new.is_strict() && !old.is_strict() {
         found.push(text!("厳格クラスターへ移行", "Cluster made strict"));
     }
-    let changed =
-        KeyRule::ALL.into_iter().filter(|rule| old.key_rules().allows(*rule) != new.key_rules().allows(*rule));
-    found.extend(changed.map(|rule| new.key_rules().describe(rule)));
+    let former_rules = old.key_rules().described();
+    found.extend(new.key_rules().described().into_iter().filter(|rule| !former_rules.contains(rule)));
     for node in &old.nodes {
         let id = node.id;
         match new.node(id) {

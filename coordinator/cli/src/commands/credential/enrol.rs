@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use serde::Serialize;
 use warifu_client::error::chain;
 use warifu_client::keys::OfficerKeyFile;
+use warifu_core::origin::default_size;
 use warifu_desk::batch::{Dealing, EnrolmentPlan, Line, List, Status};
 use warifu_desk::credential::CredentialError;
 use warifu_desk::generation::QueueNote;
@@ -13,6 +14,7 @@ use warifu_desk::{Desk, IfIncomplete, NewKeys, Request};
 use warifu_protocol::{Enrolment, Name, SubjectFields};
 use warifu_sheet::COUNTRY;
 use warifu_threshold::Suite;
+use warifu_threshold::rsa::KeySize;
 
 use crate::args::{OrderArgs, approval_question, print_outcomes};
 use crate::console::{Console, table};
@@ -46,9 +48,9 @@ pub(crate) struct EnrolArgs {
     /// With --csv: accept values that look damaged by a spreadsheet
     #[arg(long, requires = "csv")]
     as_written: bool,
-    /// Key type: rsa-2048, rsa-3072, rsa-4096 or ed25519
-    #[arg(long, default_value = "rsa-2048")]
-    suite: Suite,
+    /// Key type: rsa-2048, rsa-3072, rsa-4096 or ed25519 [default: RSA of the size that `warifu policy keys` shows]
+    #[arg(long)]
+    suite: Option<Suite>,
     /// Have all sites generate each key together, so that it is never whole (rsa-2048 or rsa-3072). This is the
     /// default
     #[arg(long)]
@@ -83,11 +85,11 @@ struct PreviewLine<'a> {
 }
 
 impl EnrolArgs {
-    fn new_keys(&self) -> Result<NewKeys, CommandError> {
-        let keys = match (self.suite, self.order.approve_with.first()) {
+    fn new_keys(&self, default_size: KeySize) -> Result<NewKeys, CommandError> {
+        let keys = match (self.suite.unwrap_or(Suite::Rsa(default_size)), self.order.approve_with.first()) {
             (Suite::Ed25519, _) if self.at_sites || self.deal => {
                 let option = if self.deal { "--deal" } else { "--at-sites" };
-                return Err(CommandError::Usage(format!("{option} is for RSA keys: pass `--suite rsa-2048`")));
+                return Err(CommandError::Usage(format!("{option} is for RSA keys: leave out `--suite ed25519`")));
             }
             (Suite::Ed25519, _) => NewKeys::Ed25519,
             (Suite::Rsa(size), _) if !self.deal => return Ok(NewKeys::RsaAtSites(size)),
@@ -146,7 +148,7 @@ fn with_status(plan: &EnrolmentPlan, status: Status) -> impl Iterator<Item = (us
 }
 
 pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), CommandError> {
-    let (keys, order) = (args.new_keys()?, &args.order);
+    let order = &args.order;
     // A dry run works without a genesis. An order for the sites names the roster's version, so only one that is written
     // to a file may rest on the local roster.
     let desk = match order.desk() {
@@ -154,6 +156,7 @@ pub(super) async fn enrol(args: &EnrolArgs, console: Console) -> Result<(), Comm
         Ok(local) => Ok(local.current().await?),
         unread => unread,
     };
+    let keys = args.new_keys(desk.as_ref().map_or(KeySize::Rsa3072, |desk| default_size(&desk.cluster)))?;
     desk.iter().try_for_each(|desk| desk.check_new_keys(&keys))?;
     let plan = Box::pin(args.plan(desk.as_ref(), console)).await?;
     let skipped =
@@ -227,7 +230,7 @@ async fn follow_queue(
         ));
     } else if args.order.submits() {
         console.print(
-            "the sites generate the keys of applied orders one after the other: `warifu status` shows the queue",
+            "the sites generate the keys of applied orders: `warifu status` shows the queue, and when it will be done",
         );
         if let Ok(status) = desk.sites()?.client().generation().await {
             let obstacles = QueueNote::obstacles(status.as_ref(), desk.sites()?).await;

@@ -21,7 +21,8 @@ pub(crate) struct NextKeyArgs {
     /// One or more credential IDs or holder IDs
     #[arg(value_name = "CREDENTIAL", required_unless_present_any = SELECTIONS, conflicts_with_all = SELECTIONS)]
     credentials: Vec<CredentialRef>,
-    /// Type of the next keys: rsa-2048 or rsa-3072 [default: that of each present key; rsa-2048 after Ed25519]
+    /// Type of the next keys: rsa-2048 or rsa-3072 [default: the size that `warifu policy keys` shows, or the present
+    /// key's if that is larger]
     #[arg(long)]
     suite: Option<Suite>,
     /// Select the holders whose present key is of this type
@@ -62,7 +63,7 @@ pub(super) async fn order(args: &NextKeyArgs, console: Console) -> Result<(), Co
         let keys = await_ordered_keys(desk.sites()?, &lines, &console).await?;
         console.print(format!("the sites have generated {keys} next key(s), and the proofs of origin are verified"));
     } else if count(Status::Done) > 0 {
-        console.print("the sites generate the keys one after the other: `warifu status` shows the queue");
+        console.print("the sites generate the keys: `warifu status` shows the queue, and when it will be done");
         if let Ok(status) = desk.sites()?.client().generation().await {
             let obstacles = QueueNote::obstacles(status.as_ref(), desk.sites()?).await;
             obstacles.iter().for_each(|note| console.warn(note.to_string()));

@@ -60,7 +60,8 @@ pub(super) fn describe(document: &GenesisDocument) -> String {
     if let Some(rules) = body.key_rules {
         let row =
             |rule: KeyRule| [rule.to_string(), if rules.allows(rule) { "allowed" } else { "forbidden" }.to_owned()];
-        push(&mut text, &table(["rule on keys", "value"], KeyRule::ALL.map(row)));
+        let size = ["rsa_bits".to_owned(), rules.rsa_bits.to_string()];
+        push(&mut text, &table(["rule on keys", "value"], KeyRule::ALL.map(row).into_iter().chain([size])));
     }
     let rules = CommandClass::ALL.map(|class| [format!("{class:?}"), approvals(body, class)]);
     push(&mut text, &table(["command", "approvals"], rules));

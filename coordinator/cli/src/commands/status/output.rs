@@ -26,6 +26,9 @@ pub(super) struct Json<'a> {
     /// Absent until the sites are first asked for an RSA key.
     #[serde(skip_serializing_if = "Option::is_none")]
     generation: Option<&'a GenerationStatus>,
+    /// An estimate, which is absent while that queue is empty or held up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    generation_seconds_left: Option<u64>,
     /// Absent unless the sites show keys that wait for a new approval.
     #[serde(skip_serializing_if = "Option::is_none")]
     waiting_keys: Option<WaitingKeys>,
@@ -62,7 +65,8 @@ impl<'a> Json<'a> {
         Self {
             status,
             consent_rule: report.consent_rule.as_ref(),
-            generation: report.generation.as_ref(),
+            generation: report.generation.status.as_ref(),
+            generation_seconds_left: report.generation.seconds_left,
             waiting_keys: roster.waiting_keys.filter(|keys| keys.count > 0),
             strict: roster.is_strict,
             roster_refused: roster.refusal.as_deref(),

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use warifu_api::GenerationAnswer;
 use warifu_api::{ApiClient, ApiError, StatusAnswer};
 use warifu_client::connection::ConnectionError;
 use warifu_client::error::chain;
@@ -26,7 +27,7 @@ pub(super) struct Report {
     pub(super) roster: Assessment,
     pub(super) consent_rule: Option<ConsentRule>,
     /// Absent until the sites are first asked for an RSA key.
-    pub(super) generation: Option<GenerationStatus>,
+    pub(super) generation: GenerationAnswer,
     pub(super) keys: Option<KeyCounts>,
     /// The roles without a spare officer. It is empty if the officers cannot be read, as with a platform's certificate.
     pub(super) reserve_warnings: Vec<String>,
@@ -76,7 +77,7 @@ impl Report {
         let (roster, consent_rule, generation, keys, officers) = tokio::join!(
             Box::pin(assess),
             briefly(client.consent_rule()),
-            briefly(client.generation()),
+            briefly(client.generation_queue()),
             counts_to_show(client),
             briefly(client.officers()),
         );
@@ -87,7 +88,7 @@ impl Report {
             coordinators: Vec::new(),
             roster,
             consent_rule: consent_rule.flatten(),
-            generation: generation.flatten().filter(is_used),
+            generation: generation.filter(|queue| queue.status.as_ref().is_some_and(is_used)).unwrap_or_default(),
             keys,
             reserve_warnings: reserve_warnings.unwrap_or_default(),
         }

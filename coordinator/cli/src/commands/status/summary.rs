@@ -37,7 +37,7 @@ pub(super) fn lines(report: &Report, remarks_max: usize) -> Vec<Line> {
     lines.extend(status.rsa_keys.iter().flatten().map(|at| rsa_keys(*at, status.threshold)));
     lines.extend(status.refresh.iter().flat_map(refresh));
     lines.extend(report.keys.iter().flat_map(CountNote::all_of).map(|note| key_count(&note)));
-    lines.extend(QueueNote::of_cluster(status, report.generation.as_ref(), roster).iter().map(queue));
+    lines.extend(QueueNote::of_cluster(status, &report.generation, roster).iter().map(queue));
     lines
 }
 

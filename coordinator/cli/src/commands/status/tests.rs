@@ -19,7 +19,7 @@ fn report(status: &StatusAnswer) -> Report {
         coordinators: Vec::new(),
         roster: Assessment::default(),
         consent_rule: None,
-        generation: None,
+        generation: warifu_api::GenerationAnswer::default(),
         keys: None,
         reserve_warnings: Vec::new(),
     }

@@ -97,13 +97,22 @@ fn choose_keys(run: &Running) -> anyhow::Result<()> {
 
 async fn change_the_rules(run: &Running) -> anyhow::Result<()> {
     run.ends(2, "policy keys --allow imports --forbid imports")?;
-    run.json("policy keys --forbid imports --allow ed25519 --order-out rules.json")?;
+    run.ends(2, "policy keys --rsa-bits 4096")?.err_has("2048 or 3072")?;
+    run.json("policy keys --forbid imports --allow ed25519 --rsa-bits 3072 --order-out rules.json")?;
     run.submit_with_consents("rules.json", 0)?;
     until_all_applied(&run.cluster).await?;
-    ensure_eq!(run.json("policy show")?["key_rules"], json!({"imports": false, "dealers": false, "ed25519": true}));
+    ensure_eq!(
+        run.json("policy show")?["key_rules"],
+        json!({"imports": false, "dealers": false, "ed25519": true, "rsa_bits": 3072})
+    );
     toml::from_str::<toml::Table>(&run.ends(0, "policy show")?.out)?;
     run.ends(1, "credential import --rsa-key unread.pem")?.err_has("key rule `imports`")?;
     run.json(&format!("credential enrol {NEW_HOLDER} --suite ed25519"))?;
+    for (option, bits) in [("", 3072), ("--suite rsa-2048", 2048)] {
+        let written = run.json(&format!("credential enrol {NEW_HOLDER} {option}"))?;
+        let order = run.read_json(written["file"].as_str().context("a file")?)?;
+        ensure_eq!(order["body"]["order"]["generate-rsa-keys"]["bits"], bits);
+    }
 
     run.write("policy.toml", "")?;
     run.json("policy set policy.toml --order-out policy.json")?;

@@ -132,6 +132,7 @@ fn setup_file(
     }));
     let rules = options.key_rules.unwrap_or_default();
     lines.extend(KeyRule::ALL.map(|rule| format!("key_rules.{rule} = {}", rules.allows(rule))));
+    lines.push(format!("key_rules.rsa_bits = {}", rules.rsa_bits));
     lines.push(toml::to_string(&BTreeMap::from([("policy", &options.policy)])).expect("a policy is TOML in a genesis"));
     lines.join("\n")
 }

@@ -6,16 +6,64 @@ use serde::{Deserialize, Serialize};
 use warifu_protocol::generation::{AbandonedKeys, VoidAttempts, WaitingKeys};
 use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, Order, Sha256, UnixMillis};
 
-/// The counters of the queue, and the open attempt.
+/// The counters of the queue, and the open attempts.
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct GenerationRecord {
     pub queued: u32,
     pub generated: u64,
-    /// The counted attempts for the first key of the queue that were void.
-    pub failed_attempts: u8,
-    pub attempt: Option<GenerationAttempt>,
+    /// The counted attempts that were void, for each queued key that has had one.
+    pub failures: BTreeMap<CredentialId, u8>,
+    /// They are for different keys, in the order of their epochs.
+    pub attempts: Vec<GenerationAttempt>,
     pub void: Option<VoidAttempts>,
+    /// The cluster's latest epoch when the last pause began. Attempts up to it were open then, and share that pause.
+    pub paused_in: Option<Epoch>,
     pub abandoned: Option<AbandonedKeys>,
+    pub pace: GenerationPace,
+}
+
+impl GenerationRecord {
+    /// Returns the highest number of void attempts that count against one queued key.
+    #[must_use]
+    pub fn failed_attempts(&self) -> u8 {
+        self.failures.values().copied().max().unwrap_or(0)
+    }
+
+    /// Returns the open attempt at this key.
+    #[must_use]
+    pub fn attempt_at(&self, key: CredentialId) -> Option<&GenerationAttempt> {
+        self.attempts.iter().find(|attempt| attempt.credential == key)
+    }
+}
+
+/// The time that the latest keys took. Pauses and waits for absent nodes are no part of it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
+pub struct GenerationPace {
+    keys: u32,
+    millis: u64,
+    /// The time of the last key, or of the last start while no attempt was open.
+    pub counted_until: Option<UnixMillis>,
+}
+
+impl GenerationPace {
+    /// The work for a key is random, so fewer keys say too little.
+    const KEYS_MIN: u32 = 4;
+    /// At this number, the earlier keys lose half of their weight.
+    const KEYS_MAX: u32 = 256;
+
+    pub(in crate::registry) fn note_key(&mut self, now: UnixMillis) {
+        let Some(since) = self.counted_until.replace(now) else { return };
+        (self.keys, self.millis) = (self.keys + 1, self.millis.saturating_add(now.0.saturating_sub(since.0)));
+        if self.keys == Self::KEYS_MAX {
+            (self.keys, self.millis) = (self.keys / 2, self.millis / 2);
+        }
+    }
+
+    /// Returns the time for so many further keys, or `None` if too few have been generated.
+    #[must_use]
+    pub fn millis_for(self, keys: u32) -> Option<u64> {
+        (self.keys >= Self::KEYS_MIN).then(|| self.millis.saturating_mul(keys.into()) / u64::from(self.keys))
+    }
 }
 
 /// An order with keys that are still to be generated.
@@ -35,7 +83,7 @@ pub struct Redrafts {
     pub not_after: UnixMillis,
 }
 
-/// An attempt at the first key of the queue. Its members are the roster.
+/// An attempt at one key of the queue. Its members are the roster.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct GenerationAttempt {
     pub epoch: Epoch,

@@ -1,26 +1,8 @@
 //! The files beside a key file that is named alone.
 
-use std::sync::Mutex;
-
-use warifu_pages::Text;
-
 use super::*;
-use crate::Progress;
+use crate::progress::Warnings;
 use crate::rsa_keys::KeyStore;
-
-/// Collects the English warnings.
-#[derive(Default)]
-struct Warnings(Mutex<String>);
-
-impl Progress for Warnings {
-    fn note(&self, _: &Text) {}
-
-    fn warn(&self, text: &Text) {
-        self.0.lock().expect("no panic").extend([text.en.as_str(), "\n"]);
-    }
-
-    fn activity(&self, _: Option<&Text>) {}
-}
 
 impl Warnings {
     fn without_directory(self, desk: &Desk) -> String {

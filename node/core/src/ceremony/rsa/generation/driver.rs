@@ -1,29 +1,24 @@
 //! The driver of RSA key generation: it starts and joins attempts, repeats what was lost, and erases what is void.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rand_core::CryptoRngCore;
-use warifu_protocol::cluster::revisions;
 use warifu_protocol::generation::{
-    GENERATION_SINCE, GenerationFailure, GenerationStatus, GenerationStep, RoundMessage, RsaGeneration, VoidAttempts,
+    GENERATION_SINCE, GenerationStatus, GenerationStep, OPEN_ATTEMPTS_MAX, RoundMessage, VoidAttempts,
 };
 use warifu_protocol::limits::ENTRY_LAG_MILLIS;
 use warifu_protocol::wire::{CeremonyReply, CredentialState};
-use warifu_protocol::{ClusterRecord, Command, CredentialId, Epoch, Genesis, NodeId, ObjectVersion, UnixMillis};
+use warifu_protocol::{Command, CredentialId, Epoch, Genesis, NodeId, ObjectVersion, UnixMillis};
 use warifu_threshold::rsa::generate::Workers;
 
 use super::mailbox::Mailbox;
-use super::member::{Failure, Stage, Terms};
-use crate::ceremony::ed25519::generation::DEADLINE_GRACE_MILLIS;
-use crate::ceremony::retry::{PROPOSE_RETRY_MILLIS, is_due};
+use super::participant::{Participant, Participation, Proposed};
 use crate::ceremony::rsa::dealing::{OneTimeKeys, SystemKeys};
 use crate::ceremony::shares::OpenShare;
-use crate::ceremony::terms::report_contradiction;
-use crate::identity::NodeIdentity;
-use crate::identity::site_set;
-use crate::origin::OrderedKey;
+use crate::identity::{NodeIdentity, site_set};
 use crate::registry::{
     GenerationAttempt, GenerationReads as _, KeyReads as _, Registry as _, RsaRefreshReads as _, StateStore,
     StateStoreError, log_version,
@@ -39,12 +34,14 @@ pub struct GenerationInputs {
     pub now: UnixMillis,
     /// The epoch of the last [`GenerationEffect::RecordEpoch`] that is on disk; 0 before the first.
     pub recorded_epoch: Epoch,
-    /// True if this node's archive has the state's latest proof of origin, which the next key replaces.
-    pub has_latest_proof: bool,
+    /// True if this node's archive has the state's latest proofs of origin, which the next keys replace.
+    pub has_latest_proofs: bool,
     /// The nodes that are known not to respond, or not to be confirmed.
     pub away: Vec<NodeId>,
     /// True if this node is the one that starts attempts.
     pub leads: bool,
+    /// True if signing and the links leave room for more than one attempt.
+    pub has_room: bool,
     pub are_refreshes_due: bool,
     /// False while signing leaves no room for a round.
     pub may_compute: bool,
@@ -58,7 +55,7 @@ pub enum GenerationEffect {
     Propose(Command),
     /// Sends a message. [`RsaGenerations::acknowledged`] is called when it is taken.
     Send { to: NodeId, message: RoundMessage },
-    /// Records durably that this node joins the attempt with this epoch.
+    /// Records durably that this node joins the open attempts up to this epoch.
     RecordEpoch(Epoch),
     /// Seals these shares and makes them durable.
     Store(ShareRecord),
@@ -74,20 +71,17 @@ pub enum GenerationEffect {
 /// The seeds are in memory only, and are wiped when the shares are derived or the attempt ends.
 pub struct RsaGenerations<M: OneTimeKeys = SystemKeys> {
     driver: Mutex<Driver<M>>,
-    /// The mailbox of the attempt that this node has joined.
-    mailbox: Mutex<Option<Arc<Mutex<Mailbox>>>>,
+    /// The mailboxes of the attempts that this node has joined.
+    mailboxes: Mutex<Vec<Arc<Mutex<Mailbox>>>>,
 }
 
 struct Driver<M: OneTimeKeys> {
-    identity: NodeIdentity,
-    genesis: Arc<Genesis>,
-    maker: M,
-    /// The attempt that was open at the last step.
-    seen: Option<(CredentialId, Epoch)>,
-    member: Option<Result<(Terms, Stage<M>), Failure>>,
-    batches: u32,
-    /// The kind of step that was proposed last, and when.
-    proposed: Option<(&'static str, UnixMillis)>,
+    participant: Participant<M>,
+    /// The attempts that were open at the last step.
+    open: BTreeMap<Epoch, Participation<M>>,
+    /// The batches of candidates that were begun since the shell last asked.
+    new_batches: u32,
+    proposed_start: Proposed,
     /// The first time at which only refreshes kept the next attempt from starting.
     yielding_since: Option<UnixMillis>,
 }
@@ -95,27 +89,24 @@ struct Driver<M: OneTimeKeys> {
 impl<M: OneTimeKeys + Clone> RsaGenerations<M> {
     /// Starts with nothing under way.
     #[must_use]
-    pub const fn new(identity: NodeIdentity, genesis: Arc<Genesis>, maker: M) -> Self {
+    pub fn new(identity: NodeIdentity, genesis: Arc<Genesis>, maker: M) -> Self {
         let driver = Driver {
-            identity,
-            genesis,
-            maker,
-            seen: None,
-            member: None,
-            batches: 0,
-            proposed: None,
+            participant: Participant { identity, genesis, maker },
+            open: BTreeMap::new(),
+            new_batches: 0,
+            proposed_start: Proposed::default(),
             yielding_since: None,
         };
-        Self { driver: Mutex::new(driver), mailbox: Mutex::new(None) }
+        Self { driver: Mutex::new(driver), mailboxes: Mutex::new(Vec::new()) }
     }
 
-    /// Wipes all secrets, as a restart would. A node that cannot follow the log cannot tell when the attempt ends.
+    /// Wipes all secrets, as a restart would. A node that cannot follow the log cannot tell when an attempt ends.
     pub fn forget(&self) {
-        self.driver.lock().member = None;
-        *self.mailbox.lock() = None;
+        self.driver.lock().open.values_mut().for_each(|own_part| own_part.member = None);
+        self.mailboxes.lock().clear();
     }
 
-    /// Goes on by at most one round, which may compute for a second. Returns the effects and the status.
+    /// Goes on by at most one round of one attempt, which may compute for a second. Returns the effects and the status.
     ///
     /// # Errors
     /// Only when this node's store fails.
@@ -126,26 +117,34 @@ impl<M: OneTimeKeys + Clone> RsaGenerations<M> {
         disk: &impl OpenShare,
         rng: &mut impl CryptoRngCore,
     ) -> Result<(Vec<GenerationEffect>, GenerationStatus), StateStoreError> {
-        let (mut driver, attempt) = (self.driver.lock(), state.generation()?.attempt);
+        let (mut driver, mut record) = (self.driver.lock(), state.generation()?);
+        // Only a forged state has more.
+        record.attempts.truncate(OPEN_ATTEMPTS_MAX);
         let mut status = GenerationStatus { away: inputs.away.clone(), ..state.generation_status(inputs.now)? };
         let awaits_upgrade = log_version(state)? < GENERATION_SINCE;
         // Older programs suspect the upgraded nodes, which must not be shown as faulty.
         status.void.take_if(|void| awaits_upgrade && void.cause.is_absence());
-        let mut effects = Vec::from_iter(driver.follow(attempt.as_ref(), status.void.as_ref(), state)?);
+        let mut effects = driver.follow(&record.attempts, status.void.as_ref(), state)?;
         if awaits_upgrade {
             // An attempt that this node has not joined cannot count against the key. It aborts none either: one that
             // it joined before its upgrade may still complete, or end uncounted when the log moves on.
             return Ok((effects, status));
         }
-        if let Some(attempt) = &attempt {
-            effects.extend(driver.take_part(attempt, inputs, state, disk, rng)?);
-            status.batches = Some(driver.batches);
-        } else if driver.may_start(inputs, &mut status) && inputs.leads {
+        effects.extend(driver.take_part(&record.attempts, inputs, state, disk, rng)?);
+        status.batches = driver.open.values().next().map(|oldest| oldest.batches);
+        let has_next = (record.attempts.is_empty() || inputs.has_room) && state.next_to_generate(&record)?.is_some();
+        if driver.may_start(has_next, inputs, &mut status) && inputs.leads {
             let epoch = Epoch(state.dealing_epoch()?.0.saturating_add(1));
-            effects.extend(driver.propose(inputs.now, epoch, GenerationStep::Start));
+            let Driver { participant, proposed_start, .. } = &mut *driver;
+            effects.extend(participant.propose(proposed_start, inputs.now, epoch, GenerationStep::Start));
         }
-        *self.mailbox.lock() = driver.member.iter().flatten().next().map(|(terms, _)| Arc::clone(&terms.mailbox));
+        *self.mailboxes.lock() = driver.open.values().filter_map(Participation::mailbox).collect();
         Ok((effects, status))
+    }
+
+    /// Returns the number of batches of candidates that all attempts have begun since the last call.
+    pub fn take_new_batches(&self) -> u32 {
+        std::mem::take(&mut self.driver.lock().new_batches)
     }
 
     /// Takes a message. `from` is the peer that the channel authenticated, under this version of the roster.
@@ -164,40 +163,48 @@ impl<M: OneTimeKeys + Clone> RsaGenerations<M> {
     }
 
     fn mailbox_of(&self, epoch: Epoch) -> Option<Arc<Mutex<Mailbox>>> {
-        self.mailbox.lock().clone().filter(|mailbox| mailbox.lock().epoch == epoch)
+        self.mailboxes.lock().iter().find(|mailbox| mailbox.lock().epoch == epoch).cloned()
     }
 }
 
 impl<M: OneTimeKeys + Clone> Driver<M> {
-    /// Drops an attempt that the log has ended, and erases its shares if it was void.
+    /// Drops the attempts that the log has ended, and erases the shares of the void ones.
     fn follow<S: StateStore>(
         &mut self,
-        open: Option<&GenerationAttempt>,
+        attempts: &[GenerationAttempt],
         void: Option<&VoidAttempts>,
         state: &S,
-    ) -> Result<Option<GenerationEffect>, StateStoreError> {
-        let open = open.map(|attempt| (attempt.credential, attempt.epoch));
-        if open == self.seen {
-            return Ok(None);
+    ) -> Result<Vec<GenerationEffect>, StateStoreError> {
+        let has_ended = |epoch: &Epoch, own_part: &mut Participation<M>| {
+            !attempts.iter().any(|attempt| (attempt.epoch, attempt.credential) == (*epoch, own_part.credential))
+        };
+        let ended = Vec::from_iter(self.open.extract_if(.., has_ended).map(|(epoch, ended)| (ended.credential, epoch)));
+        for attempt in attempts {
+            self.open.entry(attempt.epoch).or_insert_with(|| {
+                self.yielding_since = None;
+                Participation::new(attempt.credential)
+            });
         }
-        (self.member, self.batches, self.proposed, self.yielding_since) = (None, 0, None, None);
-        let Some((credential, epoch)) = std::mem::replace(&mut self.seen, open) else { return Ok(None) };
-        let record = state.key_record(credential)?;
-        let was_not_withdrawn = record.as_ref().is_none_or(|record| record.state == CredentialState::Generating);
-        if let Some(void) = void.filter(|_| was_not_withdrawn) {
-            let (cause, reported_by, suspects) = (void.cause.as_str(), void.reported_by, site_set(&void.suspects));
-            tracing::warn!(%credential, cause, %reported_by, %suspects, "an attempt to generate an RSA key is void");
+        let mut effects = Vec::new();
+        for (credential, epoch) in ended {
+            let record = state.key_record(credential)?;
+            let was_not_withdrawn = record.as_ref().is_none_or(|record| record.state == CredentialState::Generating);
+            if let Some(void) = void.filter(|_| was_not_withdrawn) {
+                let (cause, reported_by, suspects) = (void.cause.as_str(), void.reported_by, site_set(&void.suspects));
+                tracing::warn!(%credential, cause, %reported_by, %suspects, "an attempt to generate an RSA key is void");
+            }
+            let is_over = record.map_or(Ok(true), |record| state.is_epoch_over(&record, epoch))?;
+            effects.extend(is_over.then_some(GenerationEffect::Erase(credential, epoch)));
         }
-        let is_over = record.map_or(Ok(true), |record| state.is_epoch_over(&record, epoch))?;
-        Ok(is_over.then_some(GenerationEffect::Erase(credential, epoch)))
+        Ok(effects)
     }
 
-    fn may_start(&mut self, inputs: &GenerationInputs, status: &mut GenerationStatus) -> bool {
+    fn may_start(&mut self, has_next: bool, inputs: &GenerationInputs, status: &mut GenerationStatus) -> bool {
         // The start is judged by its entry's time, which lags behind the leader's clock.
         let is_paused = status.void.as_ref().is_some_and(|void| inputs.now < void.paused_until.plus(ENTRY_LAG_MILLIS));
         // Every node must take part, so an attempt while one is away could only be void.
-        if status.queued == 0 || is_paused || !inputs.away.is_empty() {
-            self.yielding_since.take_if(|_| status.queued == 0);
+        if !has_next || is_paused || !inputs.away.is_empty() {
+            self.yielding_since.take_if(|_| !has_next);
             return false;
         }
         let since = *self.yielding_since.get_or_insert(inputs.now);
@@ -205,104 +212,36 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
         !status.waits_for_refreshes
     }
 
+    /// Goes on with every attempt, but computes for only one, whose messages can then travel while the next is computed.
     fn take_part<S: StateStore>(
         &mut self,
-        attempt: &GenerationAttempt,
+        attempts: &[GenerationAttempt],
         inputs: &GenerationInputs,
         state: &S,
         disk: &impl OpenShare,
         rng: &mut impl CryptoRngCore,
     ) -> Result<Vec<GenerationEffect>, StateStoreError> {
-        let (own, roster, mut effects) = (self.identity.node(), state.cluster()?.roster_version, Vec::new());
-        let member = match self.member.take() {
-            Some(member) => member,
-            None => self.join(attempt, inputs, state, disk)?.map(|terms| (terms, Stage::Joining)),
-        };
-        let member = member.and_then(|(terms, stage)| {
-            if terms.ordered.context != attempt.context || terms.mailbox.lock().roster != roster {
-                report_contradiction("the order or the roster of a key generation");
-                return Err(Failure(GenerationFailure::Unordered, vec![own]));
-            }
-            stage.advance(&terms, attempt, inputs, disk, &mut self.maker, rng).map(|stage| (terms, stage))
-        });
-        let step = match &member {
-            Ok((terms, stage)) => {
-                if let Stage::Running { generation, .. } = stage {
-                    self.batches = generation.batches();
+        // The oldest round goes first, because the other members wait only a minute for it.
+        let complete = self.open.iter().filter_map(|(epoch, own_part)| Some((own_part.complete_round()?, *epoch)));
+        let turn = complete.min().map(|(_, epoch)| epoch).filter(|_| inputs.may_compute);
+        let (mut effects, mut to_record) = (Vec::new(), None);
+        for (epoch, own_part) in &mut self.open {
+            let is_same =
+                |attempt: &&GenerationAttempt| (attempt.epoch, attempt.credential) == (*epoch, own_part.credential);
+            let Some(attempt) = attempts.iter().find(is_same) else { continue };
+            let (inputs, batches) =
+                (GenerationInputs { may_compute: turn == Some(*epoch), ..inputs.clone() }, own_part.batches);
+            for effect in self.participant.take_part((attempt, own_part), &inputs, state, disk, rng)? {
+                match effect {
+                    // One write covers the earlier epochs too. Two writes could reach the disk in the wrong order.
+                    GenerationEffect::RecordEpoch(_) => to_record = Some(effect),
+                    _ => effects.push(effect),
                 }
-                let mut due = terms.mailbox.lock().due(inputs.now);
-                // Each node begins with its successor, so that they do not all send to one node first.
-                due.sort_by_key(|(to, _)| *to < own);
-                effects.extend(due.into_iter().map(|(to, message)| GenerationEffect::Send { to, message }));
-                effects.extend(stage.write(terms, inputs));
-                stage.entry(terms, attempt, inputs)
             }
-            // Its shares are on disk, so it need not abort if it restarts after its confirmation.
-            Err(Failure(GenerationFailure::Interrupted, _)) if attempt.confirmed.contains_key(&own) => None,
-            Err(Failure(cause, suspects)) => Some(GenerationStep::Abort { cause: *cause, suspects: suspects.clone() }),
-        };
-        self.member = Some(member);
-        let is_overdue = inputs.now >= attempt.deadline.plus(DEADLINE_GRACE_MILLIS);
-        let step = step.or_else(|| is_overdue.then_some(GenerationStep::Overdue));
-        effects.extend(step.and_then(|step| self.propose(inputs.now, attempt.epoch, step)));
+            self.new_batches = self.new_batches.saturating_add(own_part.batches.saturating_sub(batches));
+        }
+        effects.extend(to_record);
         Ok(effects)
-    }
-
-    /// Decides whether to join. The state may be forged, so this node verifies the order itself.
-    fn join<S: StateStore>(
-        &self,
-        attempt: &GenerationAttempt,
-        inputs: &GenerationInputs,
-        state: &S,
-        disk: &impl OpenShare,
-    ) -> Result<Result<Terms, Failure>, StateStoreError> {
-        let (&GenerationAttempt { credential, epoch, .. }, own) = (attempt, self.identity.node());
-        let refused = |cause| Ok(Err(Failure(cause, vec![own])));
-        // The protocol allows one start for each epoch. The record on disk enforces that across a restart or a forked
-        // log.
-        if inputs.recorded_epoch >= epoch || !attempt.not_joined.contains(&own) {
-            return refused(GenerationFailure::Interrupted);
-        }
-        let cluster = state.cluster()?;
-        let ordered = self.ordered_key(attempt, &cluster, state)?;
-        // A forged state must not make this node overwrite shares that it has.
-        let Some(ordered) = ordered.filter(|_| disk.open_record(credential, epoch).is_none()) else {
-            report_contradiction("the officers' orders or this node's shares");
-            return refused(GenerationFailure::Unordered);
-        };
-        // The state keeps only the latest proof of origin, and this key's will replace it.
-        if !inputs.has_latest_proof {
-            return refused(GenerationFailure::Storage);
-        }
-        let others = cluster.node_ids().into_iter().filter(|node| *node != own).collect();
-        let mailbox = Arc::new(Mutex::new(Mailbox::new(epoch, cluster.roster_version, others)));
-        Ok(Ok(Terms { own, credential, epoch, ordered, mailbox }))
-    }
-
-    /// Verifies the first order under the revision for which it was approved, which must have the present nodes.
-    fn ordered_key<S: StateStore>(
-        &self,
-        attempt: &GenerationAttempt,
-        cluster: &ClusterRecord,
-        state: &S,
-    ) -> Result<Option<OrderedKey>, StateStoreError> {
-        let Some((_, order)) = state.first_queued()? else { return Ok(None) };
-        let approved =
-            |revision: &ClusterRecord| OrderedKey::approved(revision, &order, attempt.credential, attempt.epoch);
-        if let Some(ordered) = approved(cluster) {
-            return Ok(Some(ordered));
-        }
-        let earlier = revisions(&self.genesis, &state.roster_orders(0, usize::MAX)?).unwrap_or_default();
-        Ok(earlier.iter().filter(|revision| revision.has_nodes_of(cluster)).find_map(approved))
-    }
-
-    /// Proposes a step, unless the same was proposed a moment ago.
-    fn propose(&mut self, now: UnixMillis, epoch: Epoch, step: GenerationStep) -> Option<GenerationEffect> {
-        let last = self.proposed.filter(|(kind, _)| *kind == step.kind()).map(|(_, at)| at);
-        is_due(last, now, PROPOSE_RETRY_MILLIS).then(|| {
-            self.proposed = Some((step.kind(), now));
-            GenerationEffect::Propose(Command::RsaGeneration(self.identity.sign(RsaGeneration { epoch, step })))
-        })
     }
 }
 

@@ -7,5 +7,6 @@
 mod driver;
 mod mailbox;
 mod member;
+mod participant;
 
 pub use driver::{GenerationEffect, GenerationInputs, RsaGenerations};

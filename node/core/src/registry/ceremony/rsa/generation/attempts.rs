@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use warifu_protocol::generation::{
-    ATTEMPTS_MAX, GenerationFailure, GenerationStep, OriginProof, RsaGeneration, VoidAttempts,
+    ATTEMPTS_MAX, GenerationFailure, GenerationStep, OPEN_ATTEMPTS_MAX, OriginProof, RsaGeneration, VoidAttempts,
 };
 use warifu_protocol::renewal::GeneratedKey;
 use warifu_protocol::wire::{Applied, CredentialState};
@@ -15,10 +15,11 @@ use super::reads::{GenerationReads as _, damaged};
 use crate::origin::OrderedKey;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::nodes::check_signature;
+use crate::registry::old_rules::Rule;
 use crate::registry::reader::{Registry as _, encode, key, table};
 use crate::registry::records::{CredentialKey, EpochMade, GenerationAttempt, GenerationRecord};
 use crate::registry::refusals::malformed;
-use crate::registry::store::{Overlay, StateStore};
+use crate::registry::store::{Overlay, StateStore, StateStoreError};
 use crate::registry::{KeyReads as _, credentials, next_keys};
 
 /// The time for all members to join, and then the time for the key. After either, any node can make the attempt void.
@@ -43,54 +44,55 @@ pub(in crate::registry) fn apply<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     check_signature(context, signed)?;
     let (mut record, epoch) = (state.generation()?, signed.body.epoch);
-    match record.attempt.take() {
-        None if signed.body.step == GenerationStep::Start => {
-            record.attempt = Some(start(state, context, &record, epoch)?)
-        }
-        Some(mut attempt) if attempt.epoch == epoch => match advance(state, context, &mut attempt, signed)? {
-            Outcome::Open => record.attempt = Some(attempt),
+    match record.attempts.iter().position(|attempt| attempt.epoch == epoch) {
+        None if signed.body.step == GenerationStep::Start => start(state, context, &mut record, epoch)?,
+        None => return Err(Refusal::CeremonyStep.into()),
+        Some(place) => match advance(state, context, &mut record.attempts[place], signed)? {
+            Outcome::Open => {}
             Outcome::Void(cause, suspects) => {
-                let earlier = record.void.as_ref().map_or(0, |void| void.count);
-                let pause = PAUSE_MILLIS_MIN.saturating_mul(2u64.saturating_pow(earlier)).min(PAUSE_MILLIS_MAX);
-                let (count, paused_until) = (earlier.saturating_add(1), context.now.plus(pause));
-                record.void = Some(VoidAttempts { count, cause, reported_by: signed.node, suspects, paused_until });
-                // No secret is drawn until all have joined, so an attempt that ends earlier does not count against the
-                // key.
-                record.failed_attempts += u8::from(attempt.not_joined.is_empty());
-                // A Byzantine node can abort attempts to choose among keys, and the limit bounds that choice.
-                if record.failed_attempts >= ATTEMPTS_MAX {
-                    queue::remove(state, &mut record, attempt.credential)?;
-                    queue::abandon(state, &mut record, attempt.credential, context.now)?;
-                }
+                let attempt = record.attempts.remove(place);
+                let void =
+                    VoidAttempts { count: 1, cause, reported_by: signed.node, suspects, paused_until: context.now };
+                end_void(state, context, &mut record, &attempt, void)?;
             }
             Outcome::Confirmed(key, proof) => {
+                let attempt = record.attempts.remove(place);
                 queue::remove(state, &mut record, attempt.credential)?;
                 activate(state, context, attempt.started, &key, &proof)?;
-                (record.generated, record.void) = (record.generated + 1, None);
+                keep_proof(state, record.generated, &proof)?;
+                record.generated += 1;
+                record.pace.note_key(context.now);
+                // An attempt that was open beside the void one does not show that the fault is over.
+                if record.paused_in < Some(attempt.epoch) {
+                    record.void = None;
+                }
             }
         },
-        Some(_) | None => return Err(Refusal::CeremonyStep.into()),
     }
-    queue::write(state, &record);
+    queue::write(state, &record)?;
     Ok(Applied::Done)
 }
 
 fn start<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
-    record: &GenerationRecord,
+    record: &mut GenerationRecord,
     epoch: Epoch,
-) -> Result<GenerationAttempt, ApplyAbort> {
+) -> Result<(), ApplyAbort> {
+    let credential = state.next_to_generate(record)?.ok_or(Refusal::CeremonyStep)?;
     // Each attempt takes a new epoch, so no step or message of an earlier one counts in it.
-    if record.queued == 0 || epoch.0.checked_sub(1) != Some(state.dealing_epoch()?.0) {
+    if epoch.0.checked_sub(1) != Some(state.dealing_epoch()?.0) {
         return Err(Refusal::CeremonyStep.into());
     }
     if let Some(void) = record.void.as_ref().filter(|void| context.now < void.paused_until) {
         return Err(Refusal::CeremonyNotOverdue { deadline: void.paused_until }.into());
     }
-    let (credential, _, ordered) = first(state, context, epoch)?;
+    let (_, ordered) = ordered_key(state, context, credential, epoch)?;
     state.put(key(table::DEALING_EPOCH, &[]), encode(&epoch));
-    Ok(GenerationAttempt {
+    if record.attempts.is_empty() {
+        record.pace.counted_until = Some(context.now);
+    }
+    record.attempts.push(GenerationAttempt {
         epoch,
         credential,
         context: ordered.context,
@@ -99,7 +101,49 @@ fn start<S: StateStore>(
         not_joined: context.cluster.node_ids(),
         key: None,
         confirmed: BTreeMap::new(),
-    })
+    });
+    Ok(())
+}
+
+/// Counts a void attempt against its key, and begins a pause unless the attempt was open when the last one began.
+fn end_void<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    record: &mut GenerationRecord,
+    attempt: &GenerationAttempt,
+    void: VoidAttempts,
+) -> Result<(), ApplyAbort> {
+    let failed = record.failures.get(&attempt.credential).copied().unwrap_or(0);
+    match &mut record.void {
+        Some(first) if record.paused_in >= Some(attempt.epoch) => {
+            // A liar must not hide a failed check behind the abort of another attempt.
+            if first.cause.is_absence() && !void.cause.is_absence() {
+                *first = VoidAttempts { count: first.count, paused_until: first.paused_until, ..void };
+            }
+        }
+        earlier => {
+            let mut count = earlier.as_ref().map_or(0, |earlier| earlier.count);
+            // A single key may pass this one and end the count, which must not shorten this one's pauses.
+            if Rule::ParallelAttempts.holds(&*state)? {
+                count = count.max(failed.into());
+            }
+            let pause = PAUSE_MILLIS_MIN.saturating_mul(2u64.saturating_pow(count)).min(PAUSE_MILLIS_MAX);
+            *earlier =
+                Some(VoidAttempts { count: count.saturating_add(1), paused_until: context.now.plus(pause), ..void });
+            record.paused_in = Some(state.dealing_epoch()?);
+        }
+    }
+    // No secret is drawn until all have joined, so an attempt that ends earlier does not count against the key.
+    if !attempt.not_joined.is_empty() {
+        return Ok(());
+    }
+    record.failures.insert(attempt.credential, failed + 1);
+    // A Byzantine node can abort attempts to choose among keys, and the limit bounds that choice.
+    if failed + 1 >= ATTEMPTS_MAX {
+        queue::remove(state, record, attempt.credential)?;
+        queue::abandon(state, record, attempt.credential, context.now)?;
+    }
+    Ok(())
 }
 
 fn advance<S: StateStore>(
@@ -149,7 +193,8 @@ fn confirm<S: StateStore>(
     attempt: &mut GenerationAttempt,
     key: &Blob,
 ) -> Result<Outcome, ApplyAbort> {
-    let (credential, order, ordered) = first(state, context, attempt.epoch)?;
+    let credential = attempt.credential;
+    let (order, ordered) = ordered_key(state, context, credential, attempt.epoch)?;
     let decoded =
         ordered.decode(key.as_slice()).ok_or_else(|| malformed("the confirmation", "its key is not as ordered"))?;
     if attempt.key.get_or_insert_with(|| key.clone()) != key {
@@ -193,18 +238,32 @@ fn activate<S: StateStore>(
     }
     state.put(key(table::GROUP_KEY, &[&group_key]), encode(&owner));
     state.put(key(table::ORIGIN_DIGEST, &[id.as_ref()]), encode(&proof.digest()));
-    // No member has joined this attempt before its archive had the previous proof.
-    state.put(key(table::ORIGIN_LATEST, &[]), encode(proof));
     Ok(())
 }
 
-/// Returns the first key of a queue that is not empty.
-fn first<S: StateStore>(
+/// Puts a proof in the place of the oldest one in the state. Every member's archive has that: of the keys that came after
+/// it, at least one was started after it, and a member archives the state's proofs before it joins.
+fn keep_proof<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    earlier_keys: u64,
+    proof: &OriginProof,
+) -> Result<(), StateStoreError> {
+    let places = if Rule::ParallelAttempts.holds(&*state)? { OPEN_ATTEMPTS_MAX as u64 } else { 1 };
+    let place = match earlier_keys % places {
+        0 => vec![table::ORIGIN_LATEST],
+        place => vec![table::ORIGIN_LATEST, place as u8],
+    };
+    state.put(place, encode(proof));
+    Ok(())
+}
+
+fn ordered_key<S: StateStore>(
     state: &S,
     context: &Context<'_>,
+    credential: CredentialId,
     epoch: Epoch,
-) -> Result<(CredentialId, Order, OrderedKey), ApplyAbort> {
-    let (credential, order) = state.first_queued()?.ok_or_else(|| damaged("it is empty"))?;
+) -> Result<(Order, OrderedKey), ApplyAbort> {
+    let order = state.queued_order(credential)?.ok_or_else(|| damaged("a key has no order"))?;
     let ordered = OrderedKey::of(context.cluster, &order.body, credential, epoch);
-    Ok((credential, order, ordered.ok_or_else(|| damaged("an order does not have its key"))?))
+    Ok((order, ordered.ok_or_else(|| damaged("an order does not have its key"))?))
 }

@@ -5,10 +5,11 @@ use warifu_protocol::wire::Applied;
 use warifu_protocol::{ClusterRecord, CommandClass, CredentialId, Order, Origin, Refusal, UnixMillis};
 
 use super::reads::{GenerationReads as _, damaged, first_place, orders_in, place_key};
-use super::waiting;
+use super::{serial, waiting};
 use crate::origin::parameters;
 use crate::registry::context::{ApplyAbort, Context};
-use crate::registry::reader::{encode, key, placed, read, table};
+use crate::registry::old_rules::Rule;
+use crate::registry::reader::{encode, placed, read, table};
 use crate::registry::records::{GenerationRecord, QueuedOrder};
 use crate::registry::refusals::{check_count, malformed, too_large};
 use crate::registry::store::{Overlay, StateStore, StateStoreError};
@@ -48,9 +49,10 @@ pub(in crate::registry) fn enqueue<S: StateStore>(
             (context.index, keys)
         }
     };
-    // The open attempt and the count of void ones belong to the first key, so nothing may pass that.
-    let has_begun = record.attempt.is_some() || record.failed_attempts > 0;
-    if let Some(first) = first_place(&*state)?.filter(|_| is_lasting && has_begun) {
+    // In a serial log, the open attempt and the count of void ones belong to the first key, so nothing may pass that.
+    let has_begun = !record.attempts.is_empty() || !record.failures.is_empty();
+    let stays_first = is_lasting && has_begun && !Rule::ParallelAttempts.holds(&*state)?;
+    if let Some(first) = first_place(&*state)?.filter(|_| stays_first) {
         state.put(placed(table::GENERATION_BEGUN, first), Vec::new());
     }
     if is_single {
@@ -59,7 +61,7 @@ pub(in crate::registry) fn enqueue<S: StateStore>(
     record.void.take_if(|void| record.queued == 0 && context.now >= void.paused_until.plus(VOID_KEPT_MILLIS));
     record.queued += left.len() as u32;
     state.put(placed(table::GENERATION_QUEUE, place), encode(&QueuedOrder { order: order.clone(), left }));
-    write(state, &record);
+    write(state, &record)?;
     Ok(Applied::Done)
 }
 
@@ -88,7 +90,7 @@ pub(in crate::registry) fn withdraw<S: StateStore>(
 ) -> Result<(), ApplyAbort> {
     let mut record = state.generation()?;
     remove(state, &mut record, credential)?;
-    write(state, &record);
+    write(state, &record)?;
     Ok(())
 }
 
@@ -111,10 +113,10 @@ pub(in crate::registry) fn cluster_revised<S: StateStore>(
             }
             state.put(placed(table::GENERATION_WAITING, place), encode(&queued));
         }
-        write(state, &emptied(&record));
+        write(state, &emptied(record))?;
     } else if is_new_roster {
-        // Members take messages only under the roster with which they joined. The attempt starts again, uncounted.
-        write(state, &GenerationRecord { attempt: None, ..record });
+        // Members take messages only under the roster with which they joined. The attempts start again, uncounted.
+        write(state, &GenerationRecord { attempts: Vec::new(), ..record })?;
     }
     if is_new_roster || revised.policy != context.cluster.policy {
         waiting::redraft(state, revised, context.now)?;
@@ -125,12 +127,24 @@ pub(in crate::registry) fn cluster_revised<S: StateStore>(
 /// Ends the pause after the attempts that upgraded nodes did not join, once all nodes are upgraded. An open attempt ends
 /// uncounted, because the programs that began it are gone. Counted attempts stay counted: they bound a liar's choice.
 pub(in crate::registry) fn protocol_changed<S: StateStore>(state: &mut Overlay<'_, S>) -> Result<(), StateStoreError> {
-    let record = state.generation()?;
-    // A log that never had a queue must not get this record.
-    if record.attempt.is_some() || record.void.is_some() {
-        write(state, &GenerationRecord { attempt: None, void: None, ..record });
+    let Some(record) = serial::stored(&*state)? else { return Ok(()) };
+    if let Some(first) = first_place(&*state)? {
+        state.delete_existing(placed(table::GENERATION_BEGUN, first))?;
     }
-    Ok(())
+    state.delete(vec![table::GENERATION_SERIAL]);
+    write(state, &GenerationRecord { attempts: Vec::new(), void: None, ..record })
+}
+
+/// Moves the times that lie after `now` back to it.
+pub(in crate::registry) fn set_back<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    now: UnixMillis,
+) -> Result<(), StateStoreError> {
+    let before = state.generation()?;
+    let mut record = before.clone();
+    record.void.iter_mut().for_each(|void| void.paused_until = now.min(void.paused_until));
+    record.abandoned.iter_mut().for_each(|abandoned| abandoned.at = now.min(abandoned.at));
+    if record == before { Ok(()) } else { write(state, &record) }
 }
 
 /// Abandons all keys if their orders are not for the revised roster or approval rule, as stored logs did before the
@@ -151,7 +165,7 @@ fn abandon_outdated<S: StateStore>(
         state.delete(place_key(order.body.id));
         left.into_iter().try_for_each(|credential| abandon(state, &mut record, credential, context.now))?;
     }
-    write(state, &emptied(&record));
+    write(state, &emptied(record))?;
     Ok(())
 }
 
@@ -163,8 +177,9 @@ pub(super) fn remove<S: StateStore>(
 ) -> Result<(), ApplyAbort> {
     let ordered = place_key(credentials::existing_key(state, credential)?.enrolled_by);
     let place = read(state, &ordered)?.ok_or_else(|| damaged("an order has no place"))?;
+    record.attempts.retain(|attempt| attempt.credential != credential);
+    record.failures.remove(&credential);
     if state.first_queued()?.is_some_and(|(first, _)| first == credential) {
-        (record.attempt, record.failed_attempts) = (None, 0);
         state.delete_existing(placed(table::GENERATION_BEGUN, place))?;
     }
     let waits = state.get(&placed(table::GENERATION_WAITING, place))?.is_some();
@@ -201,10 +216,19 @@ pub(super) fn abandon<S: StateStore>(
     credentials::forget(state, credential)
 }
 
-pub(super) fn write<S: StateStore>(state: &mut Overlay<'_, S>, record: &GenerationRecord) {
-    state.put(key(table::GENERATION, &[]), encode(record));
+pub(super) fn write<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    record: &GenerationRecord,
+) -> Result<(), StateStoreError> {
+    if Rule::ParallelAttempts.holds(&*state)? {
+        state.put(vec![table::GENERATION], encode(record));
+    } else {
+        serial::write(state, record);
+    }
+    Ok(())
 }
 
-const fn emptied(record: &GenerationRecord) -> GenerationRecord {
-    GenerationRecord { queued: 0, failed_attempts: 0, attempt: None, void: None, ..*record }
+fn emptied(record: GenerationRecord) -> GenerationRecord {
+    let GenerationRecord { generated, abandoned, pace, .. } = record;
+    GenerationRecord { generated, abandoned, pace, ..GenerationRecord::default() }
 }

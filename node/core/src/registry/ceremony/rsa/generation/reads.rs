@@ -1,8 +1,10 @@
 //! Typed reads of the queue and of the proofs of origin.
 
-use warifu_protocol::generation::{AbandonedKeys, GenerationStatus, OriginProof, WaitingKeys};
+use warifu_protocol::generation::{AbandonedKeys, GenerationStatus, OPEN_ATTEMPTS_MAX, OriginProof, WaitingKeys};
 use warifu_protocol::{CredentialId, Order, OrderId, Sha256, UnixMillis};
 
+use super::serial;
+use crate::registry::key_reads::KeyReads as _;
 use crate::registry::old_rules::Rule;
 use crate::registry::reader::{decode, key, page, place_in, placed, read, table};
 use crate::registry::records::{GenerationRecord, QueuedOrder, Redrafts};
@@ -13,16 +15,51 @@ const ABANDONED_SHOWN_MILLIS: u64 = 24 * 60 * 60 * 1000;
 
 /// Typed reads of the generation of RSA keys. Each fails only if the store does.
 pub trait GenerationReads: StateStore {
-    /// Returns the counters and the open attempt.
+    /// Returns the counters and the open attempts.
     fn generation(&self) -> Result<GenerationRecord, StateStoreError> {
-        Ok(read(self, &key(table::GENERATION, &[]))?.unwrap_or_default())
+        match read(self, &[table::GENERATION])? {
+            Some(record) => Ok(record),
+            None => Ok(serial::stored(self)?.unwrap_or_default()),
+        }
+    }
+
+    /// Returns the key that the next attempt is for, or `None` if the open ones leave no room for one.
+    fn next_to_generate(&self, record: &GenerationRecord) -> Result<Option<CredentialId>, StateStoreError> {
+        if record.attempts.is_empty() {
+            return Ok(self.first_queued()?.map(|(key, _)| key));
+        }
+        // After a void attempt, one key must succeed alone, so that a lasting fault uses up the attempts of no other.
+        if record.attempts.len() >= OPEN_ATTEMPTS_MAX || record.void.is_some() || !Rule::ParallelAttempts.holds(self)? {
+            return Ok(None);
+        }
+        // Attempts share the processors, so no key of a list starts while somebody waits for a single key.
+        let mut places = first_places(self, table::GENERATION_SINGLE, OPEN_ATTEMPTS_MAX)?;
+        if places.is_empty() {
+            places = first_places(self, table::GENERATION_QUEUE, OPEN_ATTEMPTS_MAX)?;
+        }
+        for place in places {
+            if let Some(key) = queued_at(self, place)?.left.into_iter().find(|key| record.attempt_at(*key).is_none()) {
+                return Ok(Some(key));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the order by which this key is in the queue.
+    fn queued_order(&self, key: CredentialId) -> Result<Option<Order>, StateStoreError>
+    where
+        Self: Sized,
+    {
+        let Some(record) = self.key_record(key)? else { return Ok(None) };
+        let Some(place) = read(self, &place_key(record.enrolled_by))? else { return Ok(None) };
+        let queued: Option<QueuedOrder> = read(self, &placed(table::GENERATION_QUEUE, place))?;
+        Ok(queued.filter(|queued| queued.left.contains(&key)).map(|queued| queued.order))
     }
 
     /// Returns the first key of the queue, with its order.
     fn first_queued(&self) -> Result<Option<(CredentialId, Order)>, StateStoreError> {
         let Some(place) = first_place(self)? else { return Ok(None) };
-        let queued: Option<QueuedOrder> = read(self, &placed(table::GENERATION_QUEUE, place))?;
-        let QueuedOrder { order, left } = queued.ok_or_else(|| damaged("an order is missing"))?;
+        let QueuedOrder { order, left } = queued_at(self, place)?;
         Ok(left.first().map(|credential| (*credential, order)))
     }
 
@@ -58,16 +95,17 @@ pub trait GenerationReads: StateStore {
         Ok(GenerationStatus {
             queued: record.queued,
             generated: record.generated,
-            failed_attempts: record.failed_attempts,
+            failed_attempts: record.failed_attempts(),
             abandoned: record.recently_abandoned(now),
             void: record.void,
             ..GenerationStatus::default()
         })
     }
 
-    /// Returns the proof of the key that was generated last.
-    fn latest_origin_proof(&self) -> Result<Option<OriginProof>, StateStoreError> {
-        read(self, &key(table::ORIGIN_LATEST, &[]))
+    /// Returns the proofs of the keys that were generated last, in no particular order.
+    fn latest_origin_proofs(&self) -> Result<Vec<OriginProof>, StateStoreError> {
+        let found = self.scan(&[table::ORIGIN_LATEST], &[table::ORIGIN_LATEST + 1], OPEN_ATTEMPTS_MAX)?;
+        found.iter().map(|(_, proof)| decode(proof)).collect()
     }
 
     /// Returns the hash of a credential's proof of origin, if the nodes generated its RSA key.
@@ -93,14 +131,22 @@ impl GenerationRecord {
     }
 }
 
-/// A key that has had an attempt goes first, then the oldest single order, then the oldest order.
+/// The oldest single order goes first, then the oldest order. In a serial log, neither passes a key that has had an attempt.
 pub(super) fn first_place<S: StateStore + ?Sized>(state: &S) -> Result<Option<u64>, StateStoreError> {
     for index in [table::GENERATION_BEGUN, table::GENERATION_SINGLE, table::GENERATION_QUEUE] {
-        if let Some((entry, _)) = state.scan(&[index], &[index + 1], 1)?.pop() {
-            return place_in(&entry).map(Some);
+        if let Some(place) = first_places(state, index, 1)?.pop() {
+            return Ok(Some(place));
         }
     }
     Ok(None)
+}
+
+fn first_places<S: StateStore + ?Sized>(state: &S, index: u8, limit: usize) -> Result<Vec<u64>, StateStoreError> {
+    state.scan(&[index], &[index + 1], limit)?.iter().map(|(entry, _)| place_in(entry)).collect()
+}
+
+fn queued_at<S: StateStore + ?Sized>(state: &S, place: u64) -> Result<QueuedOrder, StateStoreError> {
+    read(state, &placed(table::GENERATION_QUEUE, place))?.ok_or_else(|| damaged("an order is missing"))
 }
 
 /// Lists the queued or the waiting orders with their places.

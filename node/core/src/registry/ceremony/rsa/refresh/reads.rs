@@ -75,14 +75,14 @@ pub trait RsaRefreshReads: StateStore {
         if record.key.is_none() && record.state != CredentialState::Generating {
             return Ok(true);
         }
-        let open = if record.key.is_none() && self.has_queued_keys(record.enrolled_by)? {
-            self.generation()?.attempt.map(|open| open.epoch)
+        let is_open = if record.key.is_none() && self.has_queued_keys(record.enrolled_by)? {
+            self.generation()?.attempts.iter().any(|open| open.epoch == epoch)
         } else if epoch > record.epoch && record.is_rsa() {
-            self.rsa_refresh()?.map(|open| open.epoch)
+            self.rsa_refresh()?.is_some_and(|open| open.epoch == epoch)
         } else {
             return Ok(record.is_over(epoch));
         };
-        Ok(open != Some(epoch) && epoch <= self.dealing_epoch()?)
+        Ok(!is_open && epoch <= self.dealing_epoch()?)
     }
 
     /// The public state of a key's current epoch.
