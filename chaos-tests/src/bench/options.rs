@@ -116,7 +116,7 @@ impl Scenario {
             Self::Custody => Sizes { size: 1_000, keys: 100, seconds: 20, rate: 50, ..five },
             Self::Generation => Sizes { keys: 20, bits: 2_048, ..five },
             Self::GenerationUnderLoad => Sizes { keys: 3, bits: 2_048, seconds: 60, rate: 10, ..five },
-            Self::GenerationOnSlowLinks => Sizes { keys: 1, bits: 2_048, ..five },
+            Self::GenerationOnSlowLinks => Sizes { keys: 3, bits: 2_048, ..five },
             Self::Crls => Sizes { size: 2_000, samples: 200, seconds: 60, ..five },
             Self::Recovery => Sizes { size: 10_000, rate: 10, ..five },
             Self::Audit => Sizes { size: 2_000_000, samples: 7, ..five },

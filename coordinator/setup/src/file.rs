@@ -158,9 +158,9 @@ impl Setup {
         self.liars.unwrap_or_else(|| u8::from(self.sites.len() >= 5))
     }
 
-    /// Returns the key rules of a new cluster.
+    /// Returns the key rules of a new cluster. A trial has the smaller keys, which are five times as quick.
     pub(crate) fn key_rules(&self) -> KeyRules {
-        self.key_rules_or(RsaBits::AT_FOUNDING)
+        self.key_rules_or(if self.is_trial { RsaBits::Rsa2048 } else { RsaBits::AT_FOUNDING })
     }
 
     /// Returns the key rules, with this size if the file names none.

@@ -96,6 +96,8 @@ pub enum GenerationStep {
     Abort { cause: GenerationFailure, suspects: Vec<NodeId> },
     /// Makes the attempt void, once its deadline has passed by the log's time.
     Overdue,
+    /// As [`Self::Join`], from a node that signs or has a slow link. No further key of a list starts beside this one.
+    JoinBusy,
 }
 
 impl GenerationStep {
@@ -104,7 +106,7 @@ impl GenerationStep {
     pub const fn kind(&self) -> &'static str {
         match self {
             Self::Start => "rsa-generation-started",
-            Self::Join => "rsa-generation-joined",
+            Self::Join | Self::JoinBusy => "rsa-generation-joined",
             Self::Confirm { .. } => "rsa-generation-confirmed",
             Self::Abort { .. } => "rsa-generation-aborted",
             Self::Overdue => "rsa-generation-overdue",

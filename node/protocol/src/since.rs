@@ -27,6 +27,7 @@ impl Command {
             Self::Handover(signed) if matches!(signed.statement.action, HandoverAction::CancelCard { .. }) => 6,
             Self::Handover(_) => 5,
             Self::Backup(step) if matches!(step.body, crate::backup::BackupStep::Checked { .. }) => 5,
+            Self::RsaGeneration(signed) if matches!(signed.body.step, crate::generation::GenerationStep::JoinBusy) => 6,
             Self::RsaGeneration(_) | Self::Backup(_) | Self::ConsentDemanded(_) | Self::ReplacementConsented(_) => 4,
             Self::NodeStarted(_)
             | Self::CrlChunk { .. }

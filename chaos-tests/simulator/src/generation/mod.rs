@@ -144,7 +144,7 @@ impl World {
                     self.tell(Fact::RoundSent { from, to: *to, epoch, round, body: Unshown(message.body.0.clone()) });
                 }
                 GenerationEffect::Propose(Command::RsaGeneration(signed))
-                    if signed.body.step == GenerationStep::Join =>
+                    if matches!(signed.body.step, GenerationStep::Join | GenerationStep::JoinBusy) =>
                 {
                     self.tell_joined(place, signed.body.epoch)
                 }

@@ -45,7 +45,7 @@ impl World {
             has_latest_proofs: self.now >= site.full_until,
             away,
             leads: self.log.leader == Some(place.node),
-            has_room: true,
+            has_room: !process.dice.permille(HELD),
             are_refreshes_due: is_rsa_due || process.ceremonies.missing_and_due().1 > 0,
             may_compute: !process.dice.permille(HELD),
             workers: Arc::new(OneThread),

@@ -65,7 +65,7 @@ impl SignedReport {
     /// Renders one self-contained page, in both languages.
     #[must_use]
     pub fn to_html(&self) -> String {
-        let edition = if self.report.format() == v3::FORMAT { v3::EDITION } else { v2::EDITION };
+        let edition = if self.report.format() == v2::FORMAT { v2::EDITION } else { v3::EDITION };
         self.report.facts.supplement.as_ref().map_or_else(|| v1::render(self), |more| v2::render(self, more, &edition))
     }
 
@@ -85,7 +85,7 @@ impl SignedReport {
         }
         // A newer page may keep its data in another place, so only its head is read.
         let format = claimed_format(bytes).ok_or(ReadError::NotAReport)?;
-        if is_newer_format(&format, v3::FORMAT) {
+        if is_newer_format(&format, v3::FOURTH_FORMAT) {
             return Err(ReadError::UnknownFormat { format });
         }
         let text = text::decode(bytes).ok_or_else(|| malformed(text::NO_TEXT))?;
@@ -109,7 +109,7 @@ impl SignedReport {
     fn from_json(json: &str) -> Result<Self, ReadError> {
         let found: Value = serde_json::from_str(json).map_err(malformed)?;
         let format = found["format"].as_str().ok_or(ReadError::NotAReport)?;
-        if ![v1::FORMAT, v2::FORMAT, v3::FORMAT].contains(&format) {
+        if ![v1::FORMAT, v2::FORMAT, v3::FORMAT, v3::FOURTH_FORMAT].contains(&format) {
             return Err(malformed(format!("its data claim the format `{format:.64}`")));
         }
         // Parsing the text again refuses a field that occurs twice, of which a `Value` keeps one.

@@ -73,23 +73,9 @@ fn a_legacy_draft_gives_way_to_a_strict_one() {
 }
 
 #[test]
-fn strict_format_2_genesis_is_preserved() {
-    let organiser = Organiser::with_entries(EXAMPLE);
-    organiser.run().expect("the second run");
-    organiser.amend(|genesis| genesis.format = FORMAT_STRICT);
-    organiser.sign(&OFFICERS);
-    let genesis = organiser.read("out/genesis.toml");
-    for line in ["strict = true", ""] {
-        organiser.write("setup.toml", format!("{line}\n{EXAMPLE}"));
-        let report = organiser.run().expect("a run");
-        assert_eq!((report.stage, report.strict, report.warnings.len()), (Stage::Signed, true, 0));
-        assert_eq!([organiser.read("out/genesis.toml"), organiser.read("out/site-1/genesis.toml")], [&*genesis; 2]);
-    }
-}
-
-#[test]
-fn file_without_a_key_size_founds_with_3072_bits_and_fits_a_stored_genesis() {
-    let organiser = Organiser::with_entries(&EXAMPLE.replace("rsa_bits = 3072", ""));
+fn file_without_a_key_size_founds_with_3072_bits_and_preserves_a_format_2_genesis() {
+    let file = EXAMPLE.replace("rsa_bits = 3072", "");
+    let organiser = Organiser::with_entries(&file);
     organiser.run().expect("the second run");
     assert!(organiser.read("out/genesis.toml").contains("rsa_bits = 3072"));
     organiser.amend(|genesis| genesis.format = FORMAT_STRICT);
@@ -97,7 +83,13 @@ fn file_without_a_key_size_founds_with_3072_bits_and_fits_a_stored_genesis() {
 
     organiser.amend(|genesis| genesis.key_rules = Some(warifu_protocol::KeyRules::default()));
     organiser.sign(&OFFICERS);
-    assert_eq!(organiser.run().expect("a run").stage, Stage::Signed);
+    let genesis = organiser.read("out/genesis.toml");
+    for line in ["strict = true", ""] {
+        organiser.write("setup.toml", format!("{line}\n{file}"));
+        let report = organiser.run().expect("a run");
+        assert_eq!((report.stage, report.strict, report.warnings.len()), (Stage::Signed, true, 0));
+        assert_eq!([organiser.read("out/genesis.toml"), organiser.read("out/site-1/genesis.toml")], [&*genesis; 2]);
+    }
     organiser.write("setup.toml", EXAMPLE);
     assert!(organiser.refusal().contains("in `key_rules`"));
 }

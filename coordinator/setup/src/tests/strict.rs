@@ -1,5 +1,6 @@
 //! Every new cluster is strict, and can generate its keys.
 
+use warifu_protocol::RsaBits;
 use warifu_protocol::genesis::FORMAT;
 use warifu_protocol::{KeyRules, OfficerRole};
 
@@ -16,11 +17,13 @@ pub(super) fn trial_mode() -> Mode {
 fn every_shipped_set_up_file_founds_a_strict_cluster_with_a_key_for_crls() {
     let containers = include_str!("../../../../deploy/compose/setup.toml");
     assert!(include_str!("../../../../deploy/helm/trial").contains("/../compose/setup.toml"), "the chart's file");
-    for text in [EXAMPLE, containers, TRIAL_EXAMPLE] {
+    for (text, rsa_bits) in
+        [(EXAMPLE, RsaBits::Rsa3072), (containers, RsaBits::Rsa2048), (TRIAL_EXAMPLE, RsaBits::Rsa2048)]
+    {
         let text = text.replace(between("[cas.hpki]", "[key_rules]"), "");
         let setup = Setup::parse(Path::new("setup.toml"), text, trial_mode()).expect("a valid file");
         let genesis = founding::draft(&setup, Entries::placeholders(&setup)).expect("a genesis").genesis;
-        assert_eq!((genesis.format, genesis.key_rules), (FORMAT, Some(KeyRules::default())));
+        assert_eq!((genesis.format, genesis.key_rules), (FORMAT, Some(KeyRules { rsa_bits, ..KeyRules::default() })));
         assert!(genesis.anchors.iter().any(|anchor| anchor.kind.is_for_applicants()));
         assert!(genesis.officers.iter().any(|officer| officer.role == OfficerRole::Administrator));
     }

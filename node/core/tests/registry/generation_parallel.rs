@@ -5,14 +5,14 @@ use std::collections::BTreeSet;
 use crate::recovery::Disaster;
 use warifu_core::ceremony::GenerationEffect;
 use warifu_core::directory::view;
-use warifu_core::registry::{GenerationReads as _, RsaRefreshReads as _, table};
+use warifu_core::registry::{GenerationReads as _, RsaRefreshReads as _, encode, table};
 use warifu_protocol::generation::GenerationStep::{self, Abort, Start};
 use warifu_protocol::generation::{GenerationFailure, RoundMessage};
 use warifu_protocol::genesis::FORMAT_STRICT;
 use warifu_protocol::wire::{Read, View};
 use warifu_protocol::{Blob, CredentialId, Epoch, OrderCommand};
-use warifu_testkit::World;
 use warifu_testkit::sites::Sites;
+use warifu_testkit::{World, node};
 
 use crate::generation::{abort, enqueue, id, queue, queued};
 use crate::key_queue::enqueue_single;
@@ -50,6 +50,9 @@ fn refuses_start(world: &mut World, why: &str) {
 fn four_attempts_are_for_different_keys_and_end_in_any_order() {
     let mut world = queued(&[1, 2]);
     enqueue(&mut world, &[3, 4, 5]);
+    let mut unjoined = world.clone();
+    unjoined.must(unjoined.generation_step(1, Start));
+    refuses_start(&mut unjoined, "the sites have not said yet whether they have room");
     let confirmations = begin_four(&mut world);
     assert_eq!(open_keys(&world), [1, 2, 3, 4].map(id));
     refuses_start(&mut world, "a fifth");
@@ -97,7 +100,7 @@ fn one_outage_counts_against_each_key_and_pauses_once() {
     let mut world = queued(&[1, 2, 3, 4, 5]);
     let confirmations = begin_four(&mut world);
     let paused_until = world.now.plus(MINUTE);
-    log(&mut world, 1, abort());
+    log(&mut world, 1, Abort { cause: GenerationFailure::Storage, suspects: Vec::new() });
     log(&mut world, 2, Abort { cause: GenerationFailure::CheckFailed, suspects: Vec::new() });
     log(&mut world, 3, abort());
     confirm(&mut world, 4, &confirmations[3]);
@@ -186,21 +189,33 @@ fn are_four_running(all: &Sites) -> bool {
 }
 
 #[test]
-fn leader_starts_further_attempts_only_while_there_is_room() {
+fn one_busy_site_keeps_further_keys_of_a_list_from_starting() {
     let mut all = sites_with_list();
-    all.site(1).inputs.has_room = false;
-    (0..6).for_each(|_| all.generation_tick());
+    all.site(3).inputs.has_room = false;
+    (0..8).for_each(|_| all.generation_tick());
     assert_eq!(open_keys(&all.world), [id(1)]);
-    all.site(1).inputs.has_room = true;
+
+    enqueue_single(&mut all.world, 6);
+    enqueue_single(&mut all.world, 7);
+    (0..8).for_each(|_| all.generation_tick());
+    assert_eq!(open_keys(&all.world), [1, 6].map(id), "one single key does not wait");
+
+    all.site(3).inputs.has_room = true;
+    all.world.must_order(OrderCommand::Destroy { credential: id(6) });
+    all.generate_until(|all| open_keys(&all.world) == [1, 7].map(id) && queue(&all.world).busy.is_empty());
+    all.world.must_order(OrderCommand::Destroy { credential: id(7) });
     all.generate_until(are_four_running);
 }
 
 #[test]
 fn site_joins_several_attempts_with_one_write() {
     let mut all = sites_with_list();
-    (0..4).for_each(|_| drop(all.world.must(all.world.generation_step(1, Start))));
+    // Only a forged state has an attempt beside one that this site has not joined.
+    begin_four(&mut all.world);
+    let mut record = queue(&all.world);
+    record.attempts.iter_mut().for_each(|attempt| attempt.not_joined = vec![node(2)]);
+    all.world.put(table::GENERATION, &[], encode(&record));
     assert_eq!(all.sites[&2].generation_step(&all.world.store), [GenerationEffect::RecordEpoch(Epoch(4))]);
-    all.generate_until(are_four_running);
 }
 
 #[test]
@@ -257,11 +272,10 @@ fn message_of_another_open_attempt_is_caught_and_spoils_no_other() {
 #[test]
 fn recovery_ends_all_attempts_of_its_point() {
     let mut world = queued(&[1, 2, 3, 4]);
-    let confirmations = begin_four(&mut world);
-    let mut world = Disaster::after(world).recover();
+    begin_four(&mut world);
+    let world = Disaster::after(world).recover();
     assert_eq!((open_keys(&world), world.store.waiting_keys().unwrap().count), (Vec::new(), 4));
-    for (step, epoch) in confirmations.into_iter().zip(1..) {
-        world.refuses("it has ended", "ceremony-step", world.generation_step_in(Epoch(epoch), 1, step));
+    for epoch in 1..=4 {
         assert!(world.store.is_epoch_over(&world.credential(id(epoch.into())), Epoch(epoch)).unwrap());
     }
 }

@@ -73,7 +73,7 @@ fn a_forbidden_order_is_not_posted() {
 #[test]
 fn key_size_of_3072_bits_waits_for_version_6() {
     let rules = KeyRules { rsa_bits: warifu_protocol::RsaBits::Rsa3072, ..KeyRules::default() };
-    World::strict_at_5().refuses_order("at version 5", "log-version-unused", OrderCommand::SetKeyRules { rules });
+    assert_eq!([KeyRules::default(), rules].map(|rules| OrderCommand::SetKeyRules { rules }.since()), [5, 6]);
     let mut world = World::strict(KeyRules::default());
     world.must_order(OrderCommand::SetKeyRules { rules });
     assert_eq!(world.store.cluster().unwrap().key_rules(), rules);

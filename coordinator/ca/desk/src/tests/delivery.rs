@@ -4,7 +4,7 @@ use std::assert_matches;
 
 use warifu_coordinator_testkit::OfficerFiles;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{OfficerRole, OrderCommand};
+use warifu_protocol::{Command, InboxCommand, OfficerRole, OrderCommand, Posting};
 use warifu_testkit::{MockTls, World};
 use warifu_threshold::rsa::KeySize;
 
@@ -92,13 +92,15 @@ async fn only_a_suspended_holder_gets_a_resumption() {
 #[tokio::test]
 async fn resumption_warns_of_a_revocation_that_waits() {
     let (tls, (mut world, [leaving, other])) = (MockTls::default(), ready_now());
-    let keys = OfficerFiles::join(&mut world, &[("desk-1", OfficerRole::Operator)]).keys;
-    world.must_order(OrderCommand::Suspend { credential: other.credential });
+    for credential in [leaving.credential, other.credential] {
+        world.must_order(OrderCommand::Suspend { credential });
+    }
+    let body = world.order_body(OrderCommand::Revoke { credential: leaving.credential });
+    let (batch, order) = (body.digest(), world.approve(body, &["op-1"]));
+    let by = world.officers.signature(&Posting::message(batch, batch), "op-1");
+    world.must(Command::Inbox(InboxCommand::Post(vec![Posting { order, batch, by }])));
     let one = Coordinator::of(&world, &tls);
     let desk = desk(&world, &tls, &[&one]);
-    let plan = proposed(&desk, OrderCommand::Revoke { credential: leaving.credential }).await;
-    let approvers = crate::Approvers { keys: vec![&keys[0]], if_incomplete: IfIncomplete::AskOthers };
-    desk.deliver(plan, approvers, StopWait::No, &Silent).await.expect("it is posted");
     for (credential, is_warned) in [(leaving.credential, true), (other.credential, false)] {
         let (requests, warnings) = (vec![Request::order(OrderCommand::Resume { credential })], Warnings::default());
         desk.propose(requests, (1, IfIncomplete::AskOthers), &warnings).await.expect("a plan");

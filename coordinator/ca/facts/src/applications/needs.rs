@@ -140,17 +140,6 @@ impl Rules {
         Self { next_keys, ..self }
     }
 
-    /// Returns true if a new holder's key is of the suite. Officers may change the cluster's size while her application is
-    /// under way, so the former size fits too.
-    pub(super) fn fits(&self, row: &HolderRow) -> bool {
-        match row.suite.as_ref().and_then(|name| name.parse().ok()) {
-            Some(Suite::Rsa(KeySize::Rsa2048 | KeySize::Rsa3072)) if self.suite == Suite::Rsa(self.default_size) => {
-                true
-            }
-            suite => suite == Some(self.suite),
-        }
-    }
-
     /// Returns the size of the next key that the application asks for. A holder's key does not shrink to the usual size.
     /// A leaked key is replaced whatever the settings say.
     fn next_size(&self, dossier: &Dossier, row: &HolderRow, has_leaked: bool) -> Option<KeySize> {
@@ -225,7 +214,7 @@ fn step(
         return Err(Obstacle::CardSuspended);
     }
     let bind = !has_card(row, application.binding.card);
-    if is_new && (install || bind) && !rules.fits(row) {
+    if is_new && (install || bind) && row.suite.as_ref().and_then(|name| name.parse().ok()) != Some(rules.suite) {
         return Err(Obstacle::OtherSuite { suite: rules.suite.to_string() });
     }
     let approval = application.handover.as_ref().filter(|_| bind);

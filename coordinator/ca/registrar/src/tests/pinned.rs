@@ -53,5 +53,5 @@ fn settings_check_finds_forbidden_keys_or_unpinned_issuers() {
 fn the_sample_asks_for_next_keys_which_need_a_size_that_the_sites_generate() {
     let office = Office::new();
     assert!(office.config(str::to_owned).unwrap().keys.under(KeyRules::default()).next_keys);
-    assert!(office.config(|sample| sample.replace("\"rsa-2048\"", "'ed25519'")).is_err());
+    assert!(office.config(|sample| sample.replace("# suite = \"rsa-3072\"", "suite = 'ed25519'")).is_err());
 }

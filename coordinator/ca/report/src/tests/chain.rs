@@ -136,7 +136,7 @@ fn a_file_that_shows_anything_but_its_signed_data_is_refuted() {
     }
     let added = json.replacen("\"program\"", "\"certified\": true, \"program\"", 1);
     assert_eq!(SignedReport::read(added.as_bytes()), Err(ReadError::ForeignFields));
-    let later = json.replacen("warifu-report-v3", "warifu-report-v4", 1);
+    let later = json.replacen("warifu-report-v3", "warifu-report-v5", 1);
     assert!(matches!(SignedReport::read(later.as_bytes()), Err(ReadError::UnknownFormat { .. })));
     let twice = json.replacen("\"status\"", "\"status\": \"met\", \"status\"", 1);
     for file in [twice.as_bytes(), &page.as_bytes()[..page.len() - 500], &json.as_bytes()[..500], b"", b"%PDF-1.7"] {
@@ -151,10 +151,10 @@ fn only_a_newer_format_is_unsupported() {
     let other_layout = r#"<meta name="generator" content="warifu-report-v3">"#.to_owned();
     for file in [signed.to_html(), signed.to_json(), other_layout] {
         let renamed = |version| file.replace("warifu-report-v3", &format!("warifu-report-v{version}"));
-        for version in ["4", "10"] {
+        for version in ["5", "10"] {
             assert_eq!(verify(renamed(version).as_bytes(), &genesis()).verdict, ReportVerdict::Unsupported);
         }
-        for version in ["0", "1", "2", "x", ""] {
+        for version in ["0", "1", "2", "4", "x", ""] {
             assert_eq!(refuted_by(renamed(version)), "file");
         }
     }

@@ -1,6 +1,6 @@
 //! The queue of RSA keys that the nodes generate together.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use warifu_protocol::generation::{AbandonedKeys, VoidAttempts, WaitingKeys};
@@ -15,6 +15,8 @@ pub struct GenerationRecord {
     pub failures: BTreeMap<CredentialId, u8>,
     /// They are for different keys, in the order of their epochs.
     pub attempts: Vec<GenerationAttempt>,
+    /// The nodes that had no room for further attempts when they last joined one.
+    pub busy: BTreeSet<NodeId>,
     pub void: Option<VoidAttempts>,
     /// The cluster's latest epoch when the last pause began. Attempts up to it were open then, and share that pause.
     pub paused_in: Option<Epoch>,

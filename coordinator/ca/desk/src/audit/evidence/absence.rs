@@ -16,12 +16,14 @@ use super::verify::{check, conclude, follow, of_cluster, of_document};
 pub(super) const FORMAT: &str = "warifu-absence-v1";
 /// The format for a strict cluster.
 pub(super) const STRICT_FORMAT: &str = "warifu-absence-v2";
+/// The format with an order that release 0.5.0 cannot read. Under an earlier name, that release would call the file false.
+pub(super) const THIRD_FORMAT: &str = "warifu-absence-v3";
 
 /// The sites' signed statements that their logs are whole for a signature's time, and do not have it.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Absence {
-    /// `warifu-absence-v2` for a strict cluster, and otherwise `warifu-absence-v1`.
+    /// `warifu-absence-v3` with an order of version 6, else `warifu-absence-v2` for a strict cluster, else `warifu-absence-v1`.
     pub format: String,
     pub cluster: ClusterId,
     pub cluster_orders: Vec<Order>,
@@ -34,12 +36,18 @@ pub struct Absence {
 impl Absence {
     /// Returns `None` for a file of another format.
     pub fn parse(bytes: &[u8]) -> Option<Result<Self, String>> {
-        let known = [FORMAT, STRICT_FORMAT];
+        let known = [FORMAT, STRICT_FORMAT, THIRD_FORMAT];
         parse::<serde::de::IgnoredAny>(bytes, &known).is_ok().then(|| parse(bytes, &known))
     }
 
-    pub(super) const fn format_for(cluster: &ClusterRecord) -> &'static str {
-        if cluster.is_strict() { STRICT_FORMAT } else { FORMAT }
+    pub(super) fn format_for(cluster: &ClusterRecord, orders: &[Order]) -> &'static str {
+        if orders.iter().any(|order| order.body.command.since() > 5) {
+            THIRD_FORMAT
+        } else if cluster.is_strict() {
+            STRICT_FORMAT
+        } else {
+            FORMAT
+        }
     }
 
     fn run(
@@ -52,7 +60,7 @@ impl Absence {
         let revisions =
             follow(self.cluster, &self.cluster_orders, &self.consents, genesis).map_err(|flaw| ("cluster", flaw))?;
         let cluster = revisions.latest();
-        let needed = Self::format_for(cluster);
+        let needed = Self::format_for(cluster, &self.cluster_orders);
         let misnamed = format!("the file claims the format {}, but its content is of {needed}", self.format);
         require(self.format == needed, &misnamed).map_err(|flaw| ("file", flaw))?;
         checks.push(of_cluster(cluster));

@@ -101,7 +101,7 @@ impl Evidence {
 /// Returns the verdict on evidence or a proof of absence that is newer than this program.
 pub(super) fn unsupported(bytes: &[u8]) -> Option<Verification> {
     let Versioned { format } = from_json(bytes).ok()?;
-    let is_newer = [FORMAT, absence::STRICT_FORMAT].iter().any(|newest| is_newer_format(&format, newest));
+    let is_newer = [FORMAT, absence::THIRD_FORMAT].iter().any(|newest| is_newer_format(&format, newest));
     is_newer.then(|| Verification::unsupported(&format))
 }
 

@@ -154,7 +154,7 @@ pub async fn prove_either(
         return Err(ProveError::Undecided { doubt: weighed.doubt() });
     }
     Ok(json_bytes(&Absence {
-        format: Absence::format_for(auditor.cluster()).to_owned(),
+        format: Absence::format_for(auditor.cluster(), auditor.chain().orders()).to_owned(),
         cluster: auditor.cluster().cluster,
         cluster_orders: auditor.chain().orders().to_vec(),
         consents: auditor.chain().consents().to_vec(),

@@ -254,14 +254,3 @@ fn a_recovery_cannot_undo_what_was_done_after_it() {
         assert_eq!(model.dossier.status.stage, stage);
     }
 }
-
-#[test]
-fn key_of_the_former_size_fits_only_terms_that_follow_the_cluster() {
-    let model = Model::renewing();
-    let (mut cluster, row) =
-        (warifu_core::registry::Registry::cluster(&model.world.store).unwrap(), model.observe().row.unwrap());
-    let fits = |cluster: &_, suite: &str| crate::applications::Rules::new(cluster, suite.parse().unwrap()).fits(&row);
-    assert_eq!(["rsa-2048", "rsa-3072", "ed25519"].map(|suite| fits(&cluster, suite)), [true, false, false]);
-    cluster.strict.as_mut().unwrap().key_rules.rsa_bits = warifu_protocol::RsaBits::Rsa3072;
-    assert_eq!(["rsa-2048", "rsa-3072", "rsa-4096"].map(|suite| fits(&cluster, suite)), [true, true, false]);
-}

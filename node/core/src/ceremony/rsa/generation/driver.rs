@@ -132,7 +132,7 @@ impl<M: OneTimeKeys + Clone> RsaGenerations<M> {
         }
         effects.extend(driver.take_part(&record.attempts, inputs, state, disk, rng)?);
         status.batches = driver.open.values().next().map(|oldest| oldest.batches);
-        let has_next = (record.attempts.is_empty() || inputs.has_room) && state.next_to_generate(&record)?.is_some();
+        let has_next = state.next_to_generate(&record)?.is_some();
         if driver.may_start(has_next, inputs, &mut status) && inputs.leads {
             let epoch = Epoch(state.dealing_epoch()?.0.saturating_add(1));
             let Driver { participant, proposed_start, .. } = &mut *driver;
@@ -189,9 +189,12 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
         for (credential, epoch) in ended {
             let record = state.key_record(credential)?;
             let was_not_withdrawn = record.as_ref().is_none_or(|record| record.state == CredentialState::Generating);
-            if let Some(void) = void.filter(|_| was_not_withdrawn) {
-                let (cause, reported_by, suspects) = (void.cause.as_str(), void.reported_by, site_set(&void.suspects));
-                tracing::warn!(%credential, cause, %reported_by, %suspects, "an attempt to generate an RSA key is void");
+            // A forged state may hide the cause, but the log line must show that a liar had another choice of keys.
+            if was_not_withdrawn {
+                let (cause, reported_by) =
+                    (void.map(|void| void.cause.as_str()), void.map(|void| void.reported_by.get()));
+                let suspects = site_set(void.map_or(&[], |void| &void.suspects));
+                tracing::warn!(%credential, cause, reported_by, %suspects, "an attempt to generate an RSA key is void");
             }
             let is_over = record.map_or(Ok(true), |record| state.is_epoch_over(&record, epoch))?;
             effects.extend(is_over.then_some(GenerationEffect::Erase(credential, epoch)));

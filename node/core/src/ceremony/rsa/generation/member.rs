@@ -134,7 +134,8 @@ impl<M: OneTimeKeys + Clone> Stage<M> {
     ) -> Option<GenerationStep> {
         match self {
             Self::Joining if inputs.recorded_epoch >= terms.epoch => {
-                attempt.not_joined.contains(&terms.own).then_some(GenerationStep::Join)
+                let join = if inputs.has_room { GenerationStep::Join } else { GenerationStep::JoinBusy };
+                attempt.not_joined.contains(&terms.own).then_some(join)
             }
             Self::Confirming(key) if !attempt.confirmed.contains_key(&terms.own) => {
                 Some(GenerationStep::Confirm { context: terms.ordered.context, key: key.clone() })

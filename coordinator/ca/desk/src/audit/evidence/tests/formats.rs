@@ -21,7 +21,8 @@ fn only_a_newer_format_is_unsupported() {
     for (format, verdict) in [
         ("warifu-evidence-v4", ReportVerdict::Unsupported),
         ("warifu-evidence-v10", ReportVerdict::Unsupported),
-        ("warifu-absence-v3", ReportVerdict::Unsupported),
+        ("warifu-absence-v4", ReportVerdict::Unsupported),
+        ("warifu-absence-v3", ReportVerdict::Refuted),
         ("warifu-absence-v2", ReportVerdict::Refuted),
         ("warifu-evidence-v3", ReportVerdict::Refuted),
         ("warifu-absence-v1", ReportVerdict::Refuted),
@@ -85,16 +86,20 @@ fn released_formats_gain_no_field_or_value() {
     }
 }
 
-/// Proofs of absence and reports quote every order that has changed the cluster.
+/// Proofs of absence and reports quote every order that has changed the cluster. Each version of those needs its format.
 #[test]
-fn released_formats_gain_no_kind_of_cluster_order() {
-    let changes_cluster = |entry: &LogEntry| {
-        let Command::Order(order) = &entry.command else { return false };
-        matches!(
-            order.body.command.versioned_object(),
-            Some(ObjectRef::Roster | ObjectRef::Policy | ObjectRef::Anchors)
-        )
-    };
-    let newest = golden().into_iter().filter(changes_cluster).map(|entry| entry.command.since()).max();
-    assert!(newest.unwrap() <= 5, "{ADVICE}");
+fn proof_of_absence_with_a_newer_cluster_order_has_a_newer_format() {
+    let cluster = warifu_core::registry::Registry::cluster(&World::founded().store).unwrap();
+    let orders = golden().into_iter().filter_map(|entry: LogEntry| match entry.command {
+        Command::Order(order) => Some(order),
+        _ => None,
+    });
+    let mut versions = std::collections::BTreeMap::new();
+    for order in orders {
+        let command = &order.body.command;
+        if matches!(command.versioned_object(), Some(ObjectRef::Roster | ObjectRef::Policy | ObjectRef::Anchors)) {
+            versions.insert(command.since().max(5), Absence::format_for(&cluster, &[order]));
+        }
+    }
+    assert_eq!(Vec::from_iter(versions), [(5, "warifu-absence-v2"), (6, "warifu-absence-v3")], "{ADVICE}");
 }

@@ -48,7 +48,11 @@ pub(in crate::registry) fn apply<S: StateStore>(
         None if signed.body.step == GenerationStep::Start => start(state, context, &mut record, epoch)?,
         None => return Err(Refusal::CeremonyStep.into()),
         Some(place) => match advance(state, context, &mut record.attempts[place], signed)? {
-            Outcome::Open => {}
+            Outcome::Open => match signed.body.step {
+                GenerationStep::Join => _ = record.busy.remove(&signed.node),
+                GenerationStep::JoinBusy => _ = record.busy.insert(signed.node),
+                _ => {}
+            },
             Outcome::Void(cause, suspects) => {
                 let attempt = record.attempts.remove(place);
                 let void =
@@ -117,7 +121,7 @@ fn end_void<S: StateStore>(
     match &mut record.void {
         Some(first) if record.paused_in >= Some(attempt.epoch) => {
             // A liar must not hide a failed check behind the abort of another attempt.
-            if first.cause.is_absence() && !void.cause.is_absence() {
+            if gravity(void.cause) > gravity(first.cause) {
                 *first = VoidAttempts { count: first.count, paused_until: first.paused_until, ..void };
             }
         }
@@ -146,6 +150,15 @@ fn end_void<S: StateStore>(
     Ok(())
 }
 
+const fn gravity(cause: GenerationFailure) -> u8 {
+    match cause {
+        GenerationFailure::Interrupted | GenerationFailure::Silence | GenerationFailure::Overdue => 0,
+        GenerationFailure::Storage => 1,
+        GenerationFailure::CheckFailed => 2,
+        GenerationFailure::Unordered => 3,
+    }
+}
+
 fn advance<S: StateStore>(
     state: &S,
     context: &Context<'_>,
@@ -154,7 +167,7 @@ fn advance<S: StateStore>(
 ) -> Result<Outcome, ApplyAbort> {
     let (node, mut members) = (signed.node, context.cluster.node_ids());
     match &signed.body.step {
-        GenerationStep::Join => {
+        GenerationStep::Join | GenerationStep::JoinBusy => {
             let place = attempt.not_joined.iter().position(|awaited| *awaited == node);
             attempt.not_joined.remove(place.ok_or(Refusal::CeremonyDuplicate { node })?);
             if attempt.not_joined.is_empty() {

@@ -32,9 +32,15 @@ pub trait GenerationReads: StateStore {
         if record.attempts.len() >= OPEN_ATTEMPTS_MAX || record.void.is_some() || !Rule::ParallelAttempts.holds(self)? {
             return Ok(None);
         }
-        // Attempts share the processors, so no key of a list starts while somebody waits for a single key.
-        let mut places = first_places(self, table::GENERATION_SINGLE, OPEN_ATTEMPTS_MAX)?;
-        if places.is_empty() {
+        // A node says in its join whether it has room for more.
+        if record.attempts.iter().any(|attempt| !attempt.not_joined.is_empty()) {
+            return Ok(None);
+        }
+        // Attempts share processors and links. So no key of a list starts while somebody waits for a single key, and a
+        // busy node gets only one single key beside the others.
+        let has_room = record.busy.is_empty();
+        let mut places = first_places(self, table::GENERATION_SINGLE, if has_room { OPEN_ATTEMPTS_MAX } else { 1 })?;
+        if places.is_empty() && has_room {
             places = first_places(self, table::GENERATION_QUEUE, OPEN_ATTEMPTS_MAX)?;
         }
         for place in places {
