@@ -29,7 +29,7 @@ messages! {
             "the next key is being generated: batch {batches} of candidates";
         Estimate { left: Text, at: String } =>
             "最近の生成の速さでは、あと約 {left}（{at}）で待機中の鍵がそろいます。署名が多い間は遅くなります。",
-            "at the pace of the latest keys, the queue is done in about {left}, at {at}; signing slows it down";
+            "at the pace of the latest keys, the queue is done in about {left}, at {at} JST; signing slows it down";
         Refreshes =>
             "シェアの更新を優先しています（鍵 1 本につき最長 5 分）。",
             "due refreshes go first, for at most five minutes before each key";
@@ -108,7 +108,7 @@ impl QueueNote {
         if status.queued > 0 && awaits_upgrade {
             notes.extend(Self::obstacles_in(status, true));
         } else if status.queued > 0 {
-            notes.extend(status.batches.map(|batches| Self::Running { batches: batches.max(1) as usize }));
+            notes.extend(status.batches.filter(|_| status.away.is_empty()).map(|batches| Self::Running { batches: batches.max(1) as usize }));
             notes.extend(status.waits_for_refreshes.then_some(Self::Refreshes));
             notes.extend(Self::obstacles_in(status, false));
             let pause = status.void.as_ref().and_then(|void| void.paused_until.0.checked_sub(now().0));

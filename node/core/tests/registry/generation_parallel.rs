@@ -176,6 +176,7 @@ fn estimate_counts_the_time_of_overlapping_attempts_once_and_no_idle_time() {
         confirm(&mut world, epoch, step);
     }
     assert_eq!(view(&world.store, &Read::QueueSeconds).unwrap(), Some(View::QueueSeconds(6 * 60)));
+    assert_eq!(queue(&world).pace.millis_for(6, 3072), Some(24 * MINUTE));
 }
 
 fn sites_with_list() -> Sites {

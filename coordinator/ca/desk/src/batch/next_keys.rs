@@ -61,7 +61,9 @@ fn order_for(
     let wanted = size.or_else(|| own_size.filter(|own| own.bits() > usual.bits())).unwrap_or(usual);
     let bits = wanted.bits() as u16;
     let state = row.holder.state;
-    if !RENEWABLE.contains(&state) {
+    if state == CredentialState::Generated {
+        line.refuse(&Reason::NotCertified);
+    } else if !RENEWABLE.contains(&state) {
         line.refuse(&Reason::State { state });
     } else if !is_as_searched(holders, row) {
         line.refuse(&Reason::NotAsSearched);

@@ -42,6 +42,9 @@ messages! {
         State { state: CredentialState } =>
             "加入者の状態は「{state}」です。",
             "the credential is {state}";
+        NotCertified =>
+            "この加入者の鍵には、まだ証明書がありません。次の鍵は、証明書を登録した後に指示できます。",
+            "her present key has no certificate yet: install one before you order a next key";
         NamesakesUnchecked { reason: Text } =>
             "氏名と番号が同じ加入者がいるかは、未確認です。{reason}",
             "duplicate names were not checked: {reason}";

@@ -42,6 +42,8 @@ impl GenerationRecord {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct GenerationPace {
     keys: u32,
+    /// The work for those keys, in RSA-2048 keys.
+    work: u64,
     millis: u64,
     /// The time of the last key, or of the last start while no attempt was open.
     pub counted_until: Option<UnixMillis>,
@@ -53,18 +55,26 @@ impl GenerationPace {
     /// At this number, the earlier keys lose half of their weight.
     const KEYS_MAX: u32 = 256;
 
-    pub(in crate::registry) fn note_key(&mut self, now: UnixMillis) {
+    pub(in crate::registry) fn note_key(&mut self, bits: u16, now: UnixMillis) {
         let Some(since) = self.counted_until.replace(now) else { return };
-        (self.keys, self.millis) = (self.keys + 1, self.millis.saturating_add(now.0.saturating_sub(since.0)));
+        self.keys += 1;
+        self.work += Self::work_for(bits);
+        self.millis = self.millis.saturating_add(now.0.saturating_sub(since.0));
         if self.keys == Self::KEYS_MAX {
-            (self.keys, self.millis) = (self.keys / 2, self.millis / 2);
+            (self.keys, self.work, self.millis) = (self.keys / 2, self.work / 2, self.millis / 2);
         }
     }
 
-    /// Returns the time for so many further keys, or `None` if too few have been generated.
+    /// Returns the time for so many further keys of this size, or `None` if too few have been generated.
     #[must_use]
-    pub fn millis_for(self, keys: u32) -> Option<u64> {
-        (self.keys >= Self::KEYS_MIN).then(|| self.millis.saturating_mul(keys.into()) / u64::from(self.keys))
+    pub fn millis_for(self, keys: u32, bits: u16) -> Option<u64> {
+        let work = u64::from(keys) * Self::work_for(bits);
+        self.millis.saturating_mul(work).checked_div(self.work).filter(|_| self.keys >= Self::KEYS_MIN)
+    }
+
+    /// The benchmarks give a factor of about four between the sizes.
+    const fn work_for(bits: u16) -> u64 {
+        if bits > 2048 { 4 } else { 1 }
     }
 }
 

@@ -65,7 +65,7 @@ pub(in crate::registry) fn apply<S: StateStore>(
                 activate(state, context, attempt.started, &key, &proof)?;
                 keep_proof(state, record.generated, &proof)?;
                 record.generated += 1;
-                record.pace.note_key(context.now);
+                record.pace.note_key(key.key().bits() as u16, context.now);
                 // An attempt that was open beside the void one does not show that the fault is over.
                 if record.paused_in < Some(attempt.epoch) {
                     record.void = None;
