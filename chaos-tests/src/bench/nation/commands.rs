@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, ensure};
 use rand::Rng as _;
 use tokio::time::{sleep, timeout};
+use warifu_client::clock::now;
 use warifu_document::sample;
 use warifu_measure::median;
 
@@ -72,7 +73,7 @@ impl Side {
     async fn start(bench: &Bench, holders: u32) -> anyhow::Result<Self> {
         let (mut fixture, population) = Population::found(bench, holders, |_, _| {}).await?;
         sites::start_all(&mut fixture.cluster).await?;
-        fs::write(fixture.cluster.directory().join("prescription.xml"), sample::new_prescription())?;
+        fs::write(fixture.cluster.directory().join("prescription.xml"), sample::new_prescription_on(now()))?;
         Ok(Self { console: Console::start(&fixture.cluster).await?, fixture, population })
     }
 

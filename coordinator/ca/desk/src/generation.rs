@@ -108,7 +108,12 @@ impl QueueNote {
         if status.queued > 0 && awaits_upgrade {
             notes.extend(Self::obstacles_in(status, true));
         } else if status.queued > 0 {
-            notes.extend(status.batches.filter(|_| status.away.is_empty()).map(|batches| Self::Running { batches: batches.max(1) as usize }));
+            notes.extend(
+                status
+                    .batches
+                    .filter(|_| status.away.is_empty())
+                    .map(|batches| Self::Running { batches: batches.max(1) as usize }),
+            );
             notes.extend(status.waits_for_refreshes.then_some(Self::Refreshes));
             notes.extend(Self::obstacles_in(status, false));
             let pause = status.void.as_ref().and_then(|void| void.paused_until.0.checked_sub(now().0));

@@ -35,6 +35,11 @@ impl CardEnds {
         self.0.iter().map(|(_, end)| *end).max().unwrap_or(ALREADY)
     }
 
+    /// Returns the earliest end, for which an unknown one counts as past.
+    pub(super) fn first(&self) -> UnixMillis {
+        self.0.iter().map(|(_, end)| if *end == NEVER { ALREADY } else { *end }).min().unwrap_or(NEVER)
+    }
+
     /// Returns the first end that no card of the same kind outlasts.
     fn first_unreplaced(&self) -> Option<UnixMillis> {
         let unreplaced = self.0.iter().filter(|one| !self.0.iter().any(|other| other.0 == one.0 && other.1 > one.1));

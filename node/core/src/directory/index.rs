@@ -91,6 +91,7 @@ pub(super) struct Entry {
     state: CredentialState,
     suite: Option<Suite>,
     cards_end: UnixMillis,
+    first_card_end: UnixMillis,
     /// Absent until there is a key.
     origin: Option<OriginKind>,
     next_key: NextKeyStage,
@@ -159,6 +160,17 @@ impl HolderIndex {
         let revoked =
             revoked.filter_map(move |(place, (during, slot))| during.contains(&now).then_some((*place, *slot)));
         timed.chain(revoked).skip_while(move |(place, _)| Some(*place) <= after)
+    }
+
+    /// Lists the credentials after one that have a card which is revoked, has no known end, or ends by this time.
+    pub(super) fn with_ending_card(
+        &self,
+        before: UnixMillis,
+        after: Option<CredentialId>,
+    ) -> impl Iterator<Item = CredentialId> {
+        let following = self.slots.range((after.map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded));
+        let entries = following.filter_map(|(_, slot)| self.entry(*slot));
+        entries.filter(move |entry| entry.first_card_end <= before).map(|entry| entry.credential)
     }
 
     /// Returns all credentials that have this holder's identifier.
@@ -384,6 +396,7 @@ impl Entry {
             state: record.state,
             suite: record.suite(),
             cards_end: cards.last(),
+            first_card_end: cards.first(),
             origin: record.key.as_ref().map(|_| OriginKind::from(&record.origin)),
             next_key: NextKeyStage::from(keys),
             has_former_key: !keys.former.is_empty(),
@@ -506,6 +519,7 @@ mod tests {
                 state: CredentialState::Active,
                 suite: Some(Suite::RSA[0]),
                 cards_end: NEVER,
+                first_card_end: NEVER,
                 origin: None,
                 next_key: NextKeyStage::Absent,
                 has_former_key: false,

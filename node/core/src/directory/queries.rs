@@ -21,6 +21,7 @@ pub const fn needs_index(query: &DirectoryQuery) -> bool {
             | DirectoryQuery::LookUp(_)
             | DirectoryQuery::Keys { .. }
             | DirectoryQuery::KeyCounts
+            | DirectoryQuery::EndingCards { .. }
     )
 }
 
@@ -34,7 +35,10 @@ pub fn answer(
         return Ok(None);
     }
     Ok(Some(match query {
-        DirectoryQuery::Search { .. } | DirectoryQuery::Keys { .. } | DirectoryQuery::KeyCounts
+        DirectoryQuery::Search { .. }
+        | DirectoryQuery::Keys { .. }
+        | DirectoryQuery::KeyCounts
+        | DirectoryQuery::EndingCards { .. }
             if !index.is_complete() =>
         {
             DirectoryAnswer::Indexing
@@ -83,10 +87,11 @@ pub fn answer(
         }
         DirectoryQuery::EndingCards { before, after } => {
             let policy = state.cluster()?.policy;
-            let (rows, next) = page(state, table::CREDENTIAL, after.as_ref(), |key| match key.last_chunk() {
-                Some(id) => rows::ending_cards(state, &policy, CredentialId::new(*id), *before),
-                None => Ok(None),
-            })?;
+            let after = after.as_ref().and_then(|after| after.as_slice().last_chunk()).map(|id| CredentialId::new(*id));
+            let found = Vec::from_iter(index.with_ending_card(*before, after).take(PAGE_ROWS_MAX.into()));
+            let next =
+                found.last().filter(|_| found.len() == usize::from(PAGE_ROWS_MAX)).map(|id| Blob::from(id.as_ref()));
+            let rows = existing(found.iter().map(|id| rows::ending_cards(state, &policy, *id, *before)))?;
             DirectoryAnswer::EndingCards { rows: rows.concat(), next }
         }
         DirectoryQuery::FacilitiesById(ids) => {

@@ -64,7 +64,8 @@ pub fn view(state: &impl StateStore, read: &Read) -> Result<Option<View>, StateS
             // The first order stands for all, because reading every order would cost too much.
             let bits = state.first_queued()?.and_then(|(_, order)| order.body.command.generated_bits());
             let record = state.generation()?;
-            bits.and_then(|bits| record.pace.millis_for(record.queued, bits)).map(|millis| View::QueueSeconds(millis.div_ceil(1000)))
+            bits.and_then(|bits| record.pace.millis_for(record.queued, bits))
+                .map(|millis| View::QueueSeconds(millis.div_ceil(1000)))
         }
         Read::Backups => Some(View::Backups(registry::backups(state)?)),
         Read::RecoveryStatus => Some(View::RecoveryStatus(registry::recovery_status(state, &state.cluster()?)?)),

@@ -53,21 +53,13 @@ impl Holders {
         source: Source,
         mut columns: [&Column; N],
     ) -> Result<(Vec<Selected<N>>, Option<String>), BatchError> {
-        let bare = |id| Selected {
-            line: Line { id, ..Line::of("") },
-            row: None,
-            is_by_holder: false,
-            values: std::array::from_fn(|_| String::new()),
-        };
+        let bare = Selected::named;
         let (mut selected, mut keys, mut reading, mut stated) = (Vec::new(), Vec::new(), None, Vec::new());
         match self {
             Self::Found(search, filter) => {
-                let page = find_all_filtered(sites.client(), search, filter, LINES_MAX).await?;
-                if page.next.is_some() {
-                    return Err(BatchError::TooLong { max: LINES_MAX });
-                }
-                selected.extend(page.holders.iter().map(|row| bare(row.credential.to_string())));
-                keys.extend(page.holders.iter().map(|row| Lookup::Credential(row.credential)).enumerate());
+                let found = found_credentials(sites, search, filter).await?;
+                selected.extend(found.iter().map(|credential| bare(credential.to_string())));
+                keys.extend(found.into_iter().map(Lookup::Credential).enumerate());
             }
             Self::Named(named) => {
                 selected.extend(named.iter().map(|one| bare(one.to_string())));
@@ -120,9 +112,21 @@ impl Holders {
 
     /// As [`Self::select`], with the keys that the sites sign for. A line without them is settled.
     pub(super) async fn select_keys(&self, sites: &Sites) -> Result<(Vec<LineWithKeys>, Option<String>), BatchError> {
-        let (selected, reading) = self.select(sites, Source::Facts, ONLY_HOLDER).await?;
-        let credentials = Vec::from_iter(selected.iter().filter_map(|one| Some(one.row.as_ref()?.credential)));
-        let mut rows = sites.keys(&credentials).await?;
+        let (selected, reading, mut rows) = if let Self::Found(search, filter) = self {
+            // A search gives the credentials, and the facts about their keys have the holders' rows too.
+            let credentials = found_credentials(sites, search, filter).await?;
+            let rows = sites.keys(&credentials).await?;
+            let mut selected = Vec::from_iter(credentials.iter().map(|credential| Selected {
+                row: rows.get(credential).map(|row| row.holder.clone()),
+                ..Selected::named(credential.to_string())
+            }));
+            settle(&mut selected);
+            (selected, None, rows)
+        } else {
+            let (selected, reading) = self.select(sites, Source::Facts, ONLY_HOLDER).await?;
+            let credentials = Vec::from_iter(selected.iter().filter_map(|one| Some(one.row.as_ref()?.credential)));
+            (selected, reading, sites.keys(&credentials).await?)
+        };
         let with_keys = |Selected { mut line, row, .. }: Selected<1>| {
             let keys = row.and_then(|row| rows.remove(&row.credential));
             if keys.is_none() && line.status == Status::Planned {
@@ -135,6 +139,19 @@ impl Holders {
 }
 
 type LineWithKeys = (Line, Option<Fact<KeysRow>>);
+
+/// Returns the matches of a search, on a coordinator's word.
+async fn found_credentials(
+    sites: &Sites,
+    search: &Search,
+    filter: &KeyFilter,
+) -> Result<Vec<CredentialId>, BatchError> {
+    let page = find_all_filtered(sites.client(), search, filter, LINES_MAX).await?;
+    if page.next.is_some() {
+        return Err(BatchError::TooLong { max: LINES_MAX });
+    }
+    Ok(page.holders.iter().map(|row| row.credential).collect())
+}
 
 /// Refuses the lines that may mean another holder than their identifier finds. `stated` has their further columns.
 async fn check_people<const N: usize>(
@@ -180,6 +197,11 @@ async fn check_people<const N: usize>(
 const ZEROS_MAX: usize = 5;
 
 impl<const N: usize> Selected<N> {
+    fn named(id: String) -> Self {
+        let values = std::array::from_fn(|_| String::new());
+        Self { line: Line { id, ..Line::of("") }, row: None, is_by_holder: false, values }
+    }
+
     fn refuse(&mut self, reason: &Reason) {
         self.line.refuse(reason);
         self.row = None;

@@ -93,3 +93,22 @@ async fn a_coordinator_can_withhold_what_is_due_but_cannot_deny_it() {
     one.lie(paths::FACTS, of_another_nonce());
     assert_eq!(due().await, None);
 }
+
+#[tokio::test]
+async fn long_list_loses_the_same_ended_cards_as_a_short_one() {
+    let (tls, (mut world, [her, him])) = (MockTls::default(), super::coordinator::ready_now());
+    world.must_open(her.credential, &her.card);
+    let number = world.fresh();
+    world.must_load_list(&world.card_ca.crl(number, world.now, &[her.card.serial]), number);
+    let coordinator = Coordinator::of(&world, &tls);
+    let desk = desk(&world, &tls, &[&coordinator]);
+    let client = desk.sites().expect("a connection").client();
+    let found =
+        crate::directory::find_all(client, &crate::directory::Search::default(), 9).await.expect("a page").holders;
+    for copies in [1, warifu_protocol::facts::QUESTIONS_MAX] {
+        let mut rows = Vec::from_iter(found.iter().cycle().take(2 * copies).cloned());
+        assert!(rows.iter().all(|row| row.cards.len() == 1));
+        crate::directory::drop_ended_cards(client, &mut rows).await;
+        assert!(rows.iter().all(|row| row.cards.is_empty() != (row.credential == him.credential)), "{copies}");
+    }
+}

@@ -1,6 +1,7 @@
 //! The queries, with their paging and retries.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use warifu_api::ApiClient;
@@ -13,7 +14,7 @@ use warifu_protocol::directory::{
 use warifu_protocol::facts::{Answer, FactQuery, QUESTIONS_MAX, Question};
 use warifu_protocol::key_directory::{KEY_ROWS_MAX, KeyCounts, KeyFilter, KeysPage};
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Blob, Challenge, Name, UnixMillis};
+use warifu_protocol::{Blob, Challenge, CredentialId, Name, UnixMillis};
 
 use super::error::DirectoryError;
 
@@ -247,6 +248,12 @@ pub async fn terminals(client: &ApiClient, facility: Option<&Name>) -> Result<Ve
 /// they stay as they are if it cannot say.
 pub async fn drop_ended_cards(client: &ApiClient, rows: &mut [HolderRow]) {
     let mut rows = Vec::from_iter(rows.iter_mut().filter(|row| !row.cards.is_empty()));
+    // One search tells which holders of a single card need no question.
+    if rows.len() > QUESTIONS_MAX
+        && let Some(without_card) = without_usable_card(client, rows.len()).await
+    {
+        rows.retain(|row| row.cards.len() > 1 || without_card.contains(&row.credential));
+    }
     for part in rows.chunks_mut(QUESTIONS_MAX) {
         let questions = part.iter().map(|row| Question::Cards(row.credential)).collect();
         let Ok(mut reply) = client.facts(&FactQuery { nonce: Challenge::new(rand::random()), questions }).await else {
@@ -259,6 +266,14 @@ pub async fn drop_ended_cards(client: &ApiClient, rows: &mut [HolderRow]) {
             }
         }
     }
+}
+
+/// Returns `None` if there are more than `limit` such credentials, or if the coordinator cannot say.
+async fn without_usable_card(client: &ApiClient, limit: usize) -> Option<BTreeSet<CredentialId>> {
+    use CredentialState::{Active, Certified, Destroyed, Generated, Generating, Revoked, Suspended};
+    let states = vec![Generating, Generated, Certified, Active, Suspended, Revoked, Destroyed];
+    let found = find_all(client, &Search { states, without_card: true, ..Search::default() }, limit).await.ok()?;
+    found.next.is_none().then(|| found.holders.iter().map(|row| row.credential).collect())
 }
 
 /// Lists the cards whose binding has not taken effect yet, the earliest first.

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 use warifu_api::retry::patiently;
 use warifu_api::{ApiClient, FactsAnswer};
@@ -203,11 +204,10 @@ impl Sites {
 
     /// Returns the answer that t nodes have signed for each question.
     pub(crate) async fn ask(&self, questions: &[Question]) -> Result<Vec<Answer>, FactsError> {
-        let mut all = Vec::with_capacity(questions.len());
-        for part in FactQuery::parts(questions) {
-            all.extend(self.ask_part(part).await?);
-        }
-        Ok(all)
+        // The nodes answer one part while this machine verifies the last. More parts would only wait at the nodes.
+        const PARTS_AT_ONCE: usize = 2;
+        let parts = Vec::from_iter(FactQuery::parts(questions).map(|part| self.ask_part(part)));
+        stream::iter(parts).buffered(PARTS_AT_ONCE).try_concat().await
     }
 
     async fn ask_part(&self, questions: &[Question]) -> Result<Vec<Answer>, FactsError> {

@@ -110,7 +110,8 @@ pub struct KeyCensus {
 
 impl KeyCensus {
     /// Counts one credential, unless the sites have not generated its key.
-    pub fn add(&mut self, view: &CredentialView, now: UnixMillis) {
+    /// `certificate` is the view's, if it can be read.
+    pub fn add(&mut self, view: &CredentialView, certificate: Option<&Certificate>, now: UnixMillis) {
         if view.origin == Origin::Generated && view.public_key_package.is_none() {
             return;
         }
@@ -119,28 +120,25 @@ impl KeyCensus {
         let suite = view.public_key_package.as_ref().and_then(|package| Suite::of(package.as_slice()));
         *self.groups.entry((origin, suite.map(|suite| suite.to_string()), view.state)).or_default() += 1;
 
-        let certificate = view.certificate.as_ref().map(|der| Certificate::parse(der.as_slice()));
-        keys.add_history(&view.origin, certificate.iter().flatten().next());
+        keys.add_history(&view.origin, certificate);
         if view.state == CredentialState::Destroyed {
             return;
         }
         let (number, mut is_repeated) =
             (view.subject.serial_number().trim_start_matches('0'), !self.holders.insert(view.holder.clone()));
-        for role in certificate.iter().flatten().flat_map(|one| BTreeSet::from_iter(one.hc_roles().unwrap_or_default()))
-        {
+        for role in certificate.iter().flat_map(|one| BTreeSet::from_iter(one.hc_roles().unwrap_or_default())) {
             is_repeated |= !self.licences.insert((role, number.to_owned()));
         }
         keys.repeated_holders += u64::from(is_repeated);
 
         keys.cards += view.authenticators.len() as u64;
         let is_revoked = view.state == CredentialState::Revoked;
-        match &certificate {
-            Some(Ok(certificate)) => {
+        match certificate {
+            Some(certificate) => {
                 keys.repeated_keys += u64::from(!self.public_keys.insert(certificate.spki_hash()));
                 keys.expired += u64::from(!is_revoked && certificate.not_after() < now);
             }
-            Some(Err(_)) => keys.unreadable_certificates += 1,
-            None => {}
+            None => keys.unreadable_certificates += u64::from(view.certificate.is_some()),
         }
         if is_revoked && view.destroy_at.is_some_and(|at| at >= now) {
             keys.destruction_scheduled += 1;

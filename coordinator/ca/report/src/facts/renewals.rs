@@ -111,7 +111,15 @@ impl HandoverStep {
 impl Renewals {
     /// Adds one credential, without receipts. Its owed revocations are for sites that do not list them: the caller must
     /// take out those that a CRL has, and date the others from the logs.
-    pub fn add(&mut self, view: &CredentialView, keys: &CredentialKeys, period: Period, now: UnixMillis) {
+    /// `certificate` is the view's, if it can be read.
+    pub fn add(
+        &mut self,
+        view: &CredentialView,
+        certificate: Option<&Certificate>,
+        keys: &CredentialKeys,
+        period: Period,
+        now: UnixMillis,
+    ) {
         let name = Some(view.subject.common_name().to_owned());
         let holder = Holder { credential: Some(view.credential), id: Some(view.holder.clone()), name };
         let parsed = |der: &Blob| Certificate::parse(der.as_slice()).ok();
@@ -126,12 +134,12 @@ impl Renewals {
                 owed.extend(parsed(&former.certificate).map(|certificate| (certificate, Some(former.switched_at))));
             }
         }
-        if let Some(certificate) = view.certificate.as_ref().and_then(parsed) {
+        if let Some(certificate) = certificate {
             if view.state < CredentialState::Revoked {
                 let is_late = |suite: Suite| runs_past_2030(&suite.to_string(), certificate.not_after());
                 self.past_2030 += u64::from(certificate.key().suite().is_some_and(is_late));
             } else if now <= certificate.not_after() {
-                owed.push((certificate, None));
+                owed.push((certificate.clone(), None));
             }
         }
         self.owed_revocations.extend(owed.iter().map(|(certificate, ended_at)| OwedRevocation {

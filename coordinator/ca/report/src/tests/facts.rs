@@ -26,7 +26,7 @@ fn census_finds_duplicate_or_undestroyed_keys() {
     let [first, second] = holders.map(|holder| world.credential(holder.credential).view(holder.credential, &stores));
     let census = |views: &[&_], now| {
         let mut census = KeyCensus::default();
-        views.iter().for_each(|view| census.add(view, now));
+        views.iter().for_each(|view| census.add(view, certificate_of(view).as_ref(), now));
         census.finish()
     };
     let keys = census(&[&first, &second], NOW);
@@ -216,4 +216,8 @@ fn a_file_has_room_for_a_year_of_twice_the_nation() {
     for (smaller, larger) in size(500, 10).into_iter().zip(size(510, 11)) {
         assert!(smaller + (larger - smaller) * 160_000 < crate::REPORT_BYTES_MAX, "{smaller}, {larger}");
     }
+}
+
+pub(super) fn certificate_of(view: &warifu_protocol::wire::CredentialView) -> Option<Certificate> {
+    Certificate::parse(view.certificate.as_ref()?.as_slice()).ok()
 }

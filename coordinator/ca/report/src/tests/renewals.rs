@@ -31,7 +31,7 @@ fn switched(origin: Origin, last_year: i32) -> (CredentialView, CredentialKeys) 
 
 fn counted((view, keys): &(CredentialView, CredentialKeys), period: Period, now: UnixMillis) -> Renewals {
     let mut renewals = Renewals::default();
-    renewals.add(view, keys, period, now);
+    renewals.add(view, super::facts::certificate_of(view).as_ref(), keys, period, now);
     renewals
 }
 
@@ -59,7 +59,7 @@ fn key_switch_keeps_import_visible_without_duplicate() {
     assert_eq!(outcome(&renewals, "K2", "Every imported key"), Some(Outcome::ToAttest));
     assert_eq!(outcome(&renewals, "K6", "in the period: 1."), Some(Outcome::Note));
     let mut census = KeyCensus::default();
-    census.add(&credential.0, NOW);
+    census.add(&credential.0, super::facts::certificate_of(&credential.0).as_ref(), NOW);
     census.add_former(&credential.1.former[0]);
     let keys = census.finish();
     assert_eq!((keys.live(), keys.repeated_holders, keys.without_dual_control), (1, 0, 1));

@@ -36,26 +36,29 @@ pub(super) struct Registered {
     installed: BTreeMap<CredentialId, (CertificateHash, Serial)>,
     /// The listed ones of former keys, with the times of their switches.
     former: BTreeMap<CertificateHash, (Serial, UnixMillis)>,
+    /// Each issuer's name as text, which costs as much to write as a certificate does to parse.
+    issuers: BTreeMap<Vec<u8>, String>,
 }
 
 impl Registered {
-    /// Adds a credential's certificates, and returns the hash of the one in use.
-    pub(super) fn add(&mut self, view: &CredentialView, keys: &CredentialKeys) -> Option<CertificateHash> {
+    /// Adds a credential's certificates.
+    pub(super) fn add(&mut self, view: &CredentialView, in_use: Option<&Certificate>, keys: &CredentialKeys) {
         for former in keys.former.iter().filter(|former| former.listed_at.is_some()) {
             if let Ok(certificate) = Certificate::parse(former.certificate.as_slice()) {
                 self.former.insert(certificate.hash(), (serial_of(&certificate), former.switched_at));
             }
         }
-        let certificate = Certificate::parse(view.certificate.as_ref()?.as_slice()).ok()?;
-        self.installed.insert(view.credential, (certificate.hash(), serial_of(&certificate)));
-        Some(certificate.hash())
+        let Some(certificate) = in_use else { return };
+        let issuer = certificate.issuer();
+        let name = self.issuers.entry(issuer.der().to_vec()).or_insert_with(|| issuer.to_string());
+        self.installed.insert(view.credential, (certificate.hash(), (name.clone(), *certificate.serial())));
     }
 }
 
 /// Returns the dates of revocation in the active CRLs of holders' CAs, and takes what those revoke out of `owed`.
 pub(super) async fn dates(
     reader: &Reader<'_>,
-    Registered { installed, former }: &Registered,
+    Registered { installed, former, .. }: &Registered,
     crls: &[CrlDetails],
     owed: &mut Vec<OwedRevocation>,
 ) -> Result<BTreeMap<Serial, Revoked>, AuditError> {
@@ -81,7 +84,7 @@ pub(super) async fn dates(
 pub(super) async fn read(
     reader: &Reader<'_>,
     histories: Vec<&KeyHistory>,
-    Registered { installed, former }: &Registered,
+    Registered { installed, former, .. }: &Registered,
     dates: &BTreeMap<Serial, Revoked>,
 ) -> Result<Vec<Listing>, AuditError> {
     let (mut listings, mut compromised) = (Vec::new(), BTreeSet::new());

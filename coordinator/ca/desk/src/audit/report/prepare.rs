@@ -2,6 +2,7 @@
 
 use warifu_client::clock::now;
 use warifu_pages::{Text, text};
+use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
 use warifu_protocol::audit_query::BUCKET_MILLIS_MIN;
 use warifu_protocol::description::legacy_notice;
@@ -46,20 +47,24 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
     let replacements_need_consent = state::replacements_need_consent(auditor).await;
     let backups = state::backups(auditor).await;
     let recovery_status = state::recovery_status(auditor).await;
-    let histories = state::histories(auditor).await;
-    let history_of = |credential| histories.as_ref()?.get(&credential);
-    let (mut refreshed, mut listed_keys) = (0, 0);
     let mut registered = listings::Registered::default();
     let mut renewals = Renewals::default();
-    let visit = |view: &CredentialView, keys: &CredentialKeys| {
-        renewals.add(view, keys, period, prepared_at);
-        let certificate = registered.add(view, keys);
-        let Some(history) = history_of(view.credential) else { return };
-        refreshed += u64::from(history.is_refreshed && view.state != CredentialState::Destroyed);
-        let is_listed = history.listed.iter().any(|(hash, _)| Some(*hash) == certificate);
-        listed_keys += u64::from(is_listed && view.state == CredentialState::Suspended);
+    let mut states = Vec::new();
+    let visit = |view: &CredentialView, certificate: Option<&Certificate>, keys: &CredentialKeys| {
+        renewals.add(view, certificate, keys, period, prepared_at);
+        registered.add(view, certificate, keys);
+        states.push((view.credential, view.state, certificate.map(Certificate::hash)));
     };
-    let keys = state::keys(auditor, visit, &step, progress).await?.map(|keys| Keys { refreshed, ..keys });
+    let (histories, keys) = futures::join!(state::histories(auditor), state::keys(auditor, visit, &step, progress));
+    let history_of = |credential| histories.as_ref()?.get(&credential);
+    let (mut refreshed, mut listed_keys) = (0, 0);
+    for (credential, state, certificate) in states {
+        let Some(history) = history_of(credential) else { continue };
+        refreshed += u64::from(history.is_refreshed && state != CredentialState::Destroyed);
+        let is_listed = history.listed.iter().any(|(hash, _)| Some(*hash) == certificate);
+        listed_keys += u64::from(is_listed && state == CredentialState::Suspended);
+    }
+    let keys = keys?.map(|keys| Keys { refreshed, ..keys });
     if keys.is_some()
         && let Some(owed) = renewals::owed_revocations(&reader, prepared_at).await
     {

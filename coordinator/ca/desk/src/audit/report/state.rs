@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use warifu_client::clock::now;
 use warifu_core::audit::open_cosigned;
 use warifu_pages::text;
+use warifu_pki::Certificate;
 use warifu_protocol::audit_query::{AuditCall, AuditReply, KeyHistory, SiteFacts};
 use warifu_protocol::backup::Backups;
 use warifu_protocol::generation::PROOFS_ASKED_MAX;
@@ -130,37 +131,44 @@ pub(super) async fn histories(auditor: &Auditor) -> Option<BTreeMap<CredentialId
     }
 }
 
-/// Counts the keys, and shows each to `visit`.
+/// Counts the keys, and shows each to `visit` with its certificate.
 pub(super) async fn keys(
     auditor: &Auditor,
-    mut visit: impl FnMut(&CredentialView, &CredentialKeys),
+    mut visit: impl FnMut(&CredentialView, Option<&Certificate>, &CredentialKeys),
     step: &Activity<'_>,
     progress: &dyn Progress,
 ) -> Result<Option<Keys>, AuditError> {
-    let (mut census, mut after, mut count) = (KeyCensus::default(), None, 0);
+    let read = async |after| auditor.agreed(&AuditCall::Keys { after }).await;
+    let (mut census, mut reply, mut count) = (KeyCensus::default(), read(None).await?, 0);
     let (mut generated_rsa, mut proved_origins) = (0, 0);
     loop {
         step.update(&text!("鍵を読み込んでいます（{count} 本）", "reading keys: {count}"));
-        let Some(AuditReply::Keys(page)) = auditor.agreed(&AuditCall::Keys { after }).await? else {
+        let Some(AuditReply::Keys(page)) = reply else {
             warn_of_disagreement(auditor, progress);
             return Ok(None);
         };
         let Some((last, _)) = page.last() else {
             return Ok(Some(Keys { generated_rsa, proved_origins, ..census.finish() }));
         };
-        (after, count) = (Some(last.credential), count + page.len());
-        let mut generated = Vec::new();
-        for (view, keys) in &page {
-            census.add(view, now());
-            keys.former.iter().for_each(|former| census.add_former(former));
-            visit(view, keys);
-            generated.extend(generated_keys(view, keys));
-        }
-        generated_rsa += generated.len() as u64;
-        for part in generated.chunks(PROOFS_ASKED_MAX) {
-            let asked = BTreeMap::from_iter(part.iter().copied());
-            proved_origins += auditor.origin_proofs(asked).await.len() as u64;
-        }
+        count += page.len();
+        let look_at_page = async {
+            // The next call must have left before this task is busy with the page.
+            tokio::task::yield_now().await;
+            let mut generated = Vec::new();
+            for (view, keys) in &page {
+                let certificate = view.certificate.as_ref().and_then(|der| Certificate::parse(der.as_slice()).ok());
+                census.add(view, certificate.as_ref(), now());
+                keys.former.iter().for_each(|former| census.add_former(former));
+                visit(view, certificate.as_ref(), keys);
+                generated.extend(generated_keys(view, keys));
+            }
+            generated_rsa += generated.len() as u64;
+            for part in generated.chunks(PROOFS_ASKED_MAX) {
+                let asked = BTreeMap::from_iter(part.iter().copied());
+                proved_origins += auditor.origin_proofs(asked).await.len() as u64;
+            }
+        };
+        reply = futures::join!(read(Some(last.credential)), look_at_page).0?;
     }
 }
 
