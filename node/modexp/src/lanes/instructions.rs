@@ -13,6 +13,8 @@ pub(crate) trait Instructions: Copy + Sync {
     const LIMB_BITS: u32;
     /// The fewest powers for which one group is faster than AWS-LC's single ones.
     const PAYS_FROM: usize;
+    /// True if [`Self::add_low`] keeps all of a product, and also multiplies twice a difference of limbs, with its sign.
+    const TAKES_DIFFERENCES: bool;
 
     /// Does the work with these instructions enabled. It must be inlined, or each of them becomes a call.
     fn enable<T>(self, work: impl FnOnce() -> T) -> T;
@@ -22,6 +24,8 @@ pub(crate) trait Instructions: Copy + Sync {
     fn lane(self, vector: Self::Vector, lane: usize) -> u64;
 
     fn add(self, left: Self::Vector, right: Self::Vector) -> Self::Vector;
+
+    fn subtract(self, left: Self::Vector, right: Self::Vector) -> Self::Vector;
 
     /// Returns the lowest [`Self::LIMB_BITS`].
     fn limb(self, sum: Self::Vector) -> Self::Vector;
@@ -37,6 +41,12 @@ pub(crate) trait Instructions: Copy + Sync {
 
     /// Returns `equal` in the lanes in which `digits` is `wanted`, and `other` in the rest.
     fn select(self, digits: Self::Vector, wanted: u64, equal: Self::Vector, other: Self::Vector) -> Self::Vector;
+
+    /// Keeps the compiler from moving work across this value. With few registers, its own order would push sums into memory.
+    #[inline(always)]
+    fn in_order(self, value: Self::Vector) -> Self::Vector {
+        value
+    }
 
     #[inline(always)]
     fn splat(self, value: u64) -> Self::Vector {
@@ -61,6 +71,7 @@ impl Instructions for EmulatedIfma {
     const LANES: usize = 8;
     const LIMB_BITS: u32 = 52;
     const PAYS_FROM: usize = 2;
+    const TAKES_DIFFERENCES: bool = false;
 
     fn enable<T>(self, work: impl FnOnce() -> T) -> T {
         work()
@@ -76,6 +87,10 @@ impl Instructions for EmulatedIfma {
 
     fn add(self, left: [u64; 8], right: [u64; 8]) -> [u64; 8] {
         self.vector(|lane| left[lane].wrapping_add(right[lane]))
+    }
+
+    fn subtract(self, left: [u64; 8], right: [u64; 8]) -> [u64; 8] {
+        self.vector(|lane| left[lane].wrapping_sub(right[lane]))
     }
 
     fn limb(self, sum: [u64; 8]) -> [u64; 8] {

@@ -5,6 +5,7 @@
 
 mod instructions;
 mod montgomery;
+mod tiles;
 #[cfg(target_arch = "x86_64")]
 #[expect(unsafe_code, reason = "uses instructions that only some processors have")]
 mod x86;

@@ -3,30 +3,16 @@
 //! R is 2 to the number of bits in a [`Number`], and at least 64 N. A product of two numbers below 8 N is therefore below
 //! 2 N, and nothing is subtracted until a result leaves its lane.
 
+use std::ops::Range;
+
 use crypto_bigint::{BoxedUint, CtAssign as _, CtEq as _, Odd, Resize as _};
 use zeroize::Zeroizing;
 
 use super::instructions::Instructions;
+use super::tiles::{Columns, Sums, TILE, Tile, clear_columns};
 
-/// The limbs that are multiplied at a time. Their sums of products fill AVX2's 16 registers.
-const TILE: usize = 5;
 /// The bits by which R exceeds the width of the moduli.
 const SPARE_BITS: u32 = 6;
-
-/// Writes out a loop over the limbs of a tile. The compiler would keep the loop and its sums in memory, at three times the cost.
-macro_rules! for_each_limb {
-    ($limb:ident, $body:block) => {
-        for_each_limb!($limb, $body, 0 1 2 3 4)
-    };
-    ($limb:ident, $body:block, $($place:literal)*) => {
-        $({
-            let $limb: usize = $place;
-            $body
-        })*
-    };
-}
-
-type Tile<I> = [<I as Instructions>::Vector; TILE];
 
 /// One number in each lane, the lowest limb first.
 pub(super) type Number<I> = Zeroizing<Box<[Tile<I>]>>;
@@ -40,6 +26,8 @@ pub(super) struct Ring<'a, I: Instructions> {
     inverse: I::Vector,
     /// The multiple of N that the last reduction added.
     quotient: Number<I>,
+    /// For each place, the sum of the [diagonal products](super::tiles) up to it in the last reduction.
+    diagonals: Zeroizing<Box<[Columns<I>]>>,
 }
 
 impl<'a, I: Instructions> Ring<'a, I> {
@@ -48,7 +36,8 @@ impl<'a, I: Instructions> Ring<'a, I> {
         let tiles = (moduli[0].bits_precision() + SPARE_BITS).div_ceil(TILE as u32 * I::LIMB_BITS) as usize;
         let limbs = split(cpu, &Vec::from_iter(moduli.iter().map(|modulus| modulus.to_le_bytes())), 0, tiles);
         let inverse = cpu.limb(cpu.vector(|lane| inverse(cpu.lane(limbs[0][0], lane)).wrapping_neg()));
-        Self { cpu, moduli, inverse, quotient: limbs.clone(), limbs }
+        let diagonals = Zeroizing::new(vec![[cpu.splat(0); _]; tiles].into_boxed_slice());
+        Self { cpu, moduli, inverse, quotient: limbs.clone(), limbs, diagonals }
     }
 
     fn bits(&self) -> u32 {
@@ -96,10 +85,13 @@ impl<'a, I: Instructions> Ring<'a, I> {
     fn divide_sum(&mut self, number: &mut [Tile<I>], addend: &[Tile<I>]) {
         self.reduce(
             number,
+            |_, _, _| {},
             #[inline(always)]
-            |sums, number, place| {
-                sums.add_limbs(number.get(place));
-                sums.add_limbs(addend.get(place));
+            |sums, number, places| {
+                if places.start == 0 {
+                    sums.add_limbs(number.get(places.end - 1));
+                    sums.add_limbs(addend.get(places.end - 1));
+                }
             },
         );
     }
@@ -109,26 +101,20 @@ impl<'a, I: Instructions> Ring<'a, I> {
         self.reduce(
             number,
             #[inline(always)]
-            |sums, number, place| sums.add_products(number, factor, place, place + 1),
+            |sums, number, place| sums.add_product(&number[place], &factor[place]),
+            #[inline(always)]
+            |sums, number, places| sums.add_crosswise(&number[places.clone()], &factor[places]),
         );
     }
 
-    /// Replaces `number` by its square, divided by R. Each product of two different limbs is computed once.
+    /// Replaces `number` by its square, divided by R.
     pub(super) fn square(&mut self, number: &mut [Tile<I>]) {
         self.reduce(
             number,
             #[inline(always)]
-            |sums, number, place| {
-                sums.add_products(number, number, place, place.div_ceil(2));
-                if place.is_multiple_of(2) {
-                    let middle = &number[place / 2];
-                    sums.add_some_products(middle, middle, |left, right| left < right);
-                    sums.double();
-                    sums.add_some_products(middle, middle, |left, right| left == right);
-                } else {
-                    sums.double();
-                }
-            },
+            |sums, number, place| sums.add_square(&number[place]),
+            #[inline(always)]
+            |sums, number, places| sums.begin_crosswise_square(&number[places]),
         );
     }
 
@@ -167,120 +153,63 @@ impl<'a, I: Instructions> Ring<'a, I> {
         );
     }
 
-    /// Replaces `number` by a number of twice its length, divided by R. `add_tile` gives the tiles of that, the lowest first.
+    /// Replaces `number` by a number of twice its length, divided by R.
     ///
-    /// A tile of `number` is overwritten only when no later tile of a product has it as a factor.
+    /// `add_tile` gives the tiles of that, the lowest first. It gets the places whose crosswise products make up the tile.
+    /// `add_diagonal` gives the diagonal product of one place. A tile of `number` is overwritten only after its last use.
     #[inline(always)]
-    fn reduce(&mut self, number: &mut [Tile<I>], add_tile: impl Fn(&mut Sums<I>, &[Tile<I>], usize)) {
-        let Self { cpu, limbs: ref modulus, inverse, ref mut quotient, .. } = *self;
-        let tiles = modulus.len();
-        let (modulus, quotient, number) = (&modulus[..], &mut quotient[..tiles], &mut number[..tiles]);
+    fn reduce(
+        &mut self,
+        number: &mut [Tile<I>],
+        add_diagonal: impl Fn(&mut Sums<I>, &[Tile<I>], usize),
+        add_tile: impl Fn(&mut Sums<I>, &[Tile<I>], Range<usize>),
+    ) {
+        let Self { cpu, limbs: ref modulus, inverse, ref mut quotient, ref mut diagonals, .. } = *self;
+        let (modulus, quotient, diagonals) = (&modulus[..], &mut quotient[..], &mut diagonals[..]);
         cpu.enable(
             #[inline(always)]
             || {
-                let mut carried = [cpu.splat(0); TILE];
-                for place in 0..2 * tiles {
-                    let mut sums = Sums::new(cpu);
-                    add_tile(&mut sums, number, place);
-                    sums.add_products(quotient, modulus, place, place);
+                let tiles = modulus.len();
+                let (number, quotient, diagonals) =
+                    (&mut number[..tiles], &mut quotient[..tiles], &mut diagonals[..tiles]);
+                let (mut carried, mut diagonal) = ([cpu.splat(0); TILE], Sums::new(cpu));
+                for place in 0..tiles {
+                    if I::TAKES_DIFFERENCES {
+                        add_diagonal(&mut diagonal, number, place);
+                    }
+                    let mut sums = diagonal.clone();
+                    add_tile(&mut sums, number, 0..place + 1);
+                    // The quotient's tile at this place is still to be found, so the first one has no partner.
+                    if place > 0 {
+                        sums.add_product(&quotient[0], &modulus[place]);
+                        sums.add_crosswise(&quotient[1..place], &modulus[1..place]);
+                    }
                     let mut columns = sums.columns(&carried);
-                    if place < tiles {
-                        clear_columns(cpu, &mut columns, &mut quotient[place], &modulus[0], inverse);
-                    } else {
-                        for (column, limb) in number[place - tiles].iter_mut().enumerate() {
-                            *limb = cpu.limb(columns[column]);
-                            columns[column + 1] = cpu.add(columns[column + 1], cpu.carry(columns[column]));
+                    clear_columns(cpu, &mut columns, &mut quotient[place], &modulus[0], inverse);
+                    carried.copy_from_slice(&columns[TILE..]);
+                    if I::TAKES_DIFFERENCES {
+                        if place > 0 {
+                            diagonal.add_product(&quotient[place], &modulus[place]);
                         }
+                        diagonals[place] = diagonal.low;
+                    }
+                }
+                for place in 0..tiles {
+                    let mut sums = diagonal.clone();
+                    if I::TAKES_DIFFERENCES {
+                        sums.subtract(&diagonals[place]);
+                    }
+                    add_tile(&mut sums, number, place + 1..tiles);
+                    sums.add_crosswise(&quotient[place + 1..], &modulus[place + 1..]);
+                    let mut columns = sums.columns(&carried);
+                    for (column, limb) in number[place].iter_mut().enumerate() {
+                        *limb = cpu.limb(columns[column]);
+                        columns[column + 1] = cpu.add(columns[column + 1], cpu.carry(columns[column]));
                     }
                     carried.copy_from_slice(&columns[TILE..]);
                 }
             },
         );
-    }
-}
-
-/// Finds the next tile of the quotient, whose product with N clears the lower half of the columns.
-#[inline(always)]
-fn clear_columns<I: Instructions>(
-    cpu: I,
-    columns: &mut [I::Vector; 2 * TILE],
-    quotient: &mut Tile<I>,
-    modulus: &Tile<I>,
-    inverse: I::Vector,
-) {
-    for_each_limb!(column, {
-        let digit = cpu.limb(cpu.add_low(cpu.splat(0), columns[column], inverse));
-        quotient[column] = digit;
-        for_each_limb!(limb, {
-            columns[column + limb] = cpu.add_low(columns[column + limb], digit, modulus[limb]);
-            columns[column + limb + 1] = cpu.add_high(columns[column + limb + 1], digit, modulus[limb]);
-        });
-        columns[column + 1] = cpu.add(columns[column + 1], cpu.carry(columns[column]));
-    });
-}
-
-/// The sums of products in the columns of one tile and the next. The two parts of the products are kept apart, so that
-/// fewer instructions wait for each other.
-struct Sums<I: Instructions> {
-    cpu: I,
-    low: [I::Vector; 2 * TILE],
-    high: [I::Vector; 2 * TILE],
-}
-
-impl<I: Instructions> Sums<I> {
-    #[inline(always)]
-    fn new(cpu: I) -> Self {
-        Self { cpu, low: [cpu.splat(0); _], high: [cpu.splat(0); _] }
-    }
-
-    #[inline(always)]
-    fn add_limbs(&mut self, tile: Option<&Tile<I>>) {
-        let Some(tile) = tile else { return };
-        for (sum, limb) in self.low.iter_mut().zip(tile) {
-            *sum = self.cpu.add(*sum, *limb);
-        }
-    }
-
-    /// Adds the products of the tiles whose places add up to `place`, of those left ones that are below `end`.
-    #[inline(always)]
-    fn add_products(&mut self, left: &[Tile<I>], right: &[Tile<I>], place: usize, end: usize) {
-        let (first, end) = ((place + 1).saturating_sub(right.len()), end.min(left.len()));
-        if first < end {
-            for (left, right) in left[first..end].iter().zip(right[place + 1 - end..=place - first].iter().rev()) {
-                self.add_some_products(left, right, |_, _| true);
-            }
-        }
-    }
-
-    #[inline(always)]
-    fn add_some_products(&mut self, left: &Tile<I>, right: &Tile<I>, is_wanted: impl Fn(usize, usize) -> bool) {
-        let Self { cpu, low, high } = self;
-        for_each_limb!(row, {
-            for_each_limb!(column, {
-                if is_wanted(row, column) {
-                    low[row + column] = cpu.add_low(low[row + column], left[row], right[column]);
-                    high[row + column + 1] = cpu.add_high(high[row + column + 1], left[row], right[column]);
-                }
-            });
-        });
-    }
-
-    #[inline(always)]
-    fn double(&mut self) {
-        for column in 0..2 * TILE {
-            self.low[column] = self.cpu.add(self.low[column], self.low[column]);
-            self.high[column] = self.cpu.add(self.high[column], self.high[column]);
-        }
-    }
-
-    /// Adds up both parts, and what the tile before has carried into this one.
-    #[inline(always)]
-    fn columns(mut self, carried: &Tile<I>) -> [I::Vector; 2 * TILE] {
-        for (low, high) in self.low.iter_mut().zip(&self.high) {
-            *low = self.cpu.add(*low, *high);
-        }
-        self.add_limbs(Some(carried));
-        self.low
     }
 }
 

@@ -9,7 +9,7 @@ use std::mem::transmute;
 
 use super::instructions::Instructions;
 
-/// Four lanes. The instruction multiplies 32 bits, but with 28 the 220 products of a column of RSA-3072 fit a lane.
+/// Four lanes. The instruction multiplies 32 bits with their sign, but with 28 the 220 products of a column of RSA-3072 fit a lane.
 #[derive(Clone, Copy)]
 pub(crate) struct Avx2(());
 
@@ -25,11 +25,14 @@ impl Instructions for Avx2 {
     const LANES: usize = 4;
     const LIMB_BITS: u32 = 28;
     const PAYS_FROM: usize = 3;
+    const TAKES_DIFFERENCES: bool = true;
 
     #[inline(always)]
     fn enable<T>(self, work: impl FnOnce() -> T) -> T {
         #[target_feature(enable = "avx2")]
         fn with_avx2<T>(work: impl FnOnce() -> T) -> T {
+            // This aligns the stack, so that no saved register straddles two cache lines.
+            std::hint::black_box(_mm256_setzero_si256());
             work()
         }
         // SAFETY: The processor has AVX2.
@@ -55,6 +58,12 @@ impl Instructions for Avx2 {
     }
 
     #[inline(always)]
+    fn subtract(self, left: __m256i, right: __m256i) -> __m256i {
+        // SAFETY: The processor has AVX2.
+        unsafe { _mm256_sub_epi64(left, right) }
+    }
+
+    #[inline(always)]
     fn limb(self, sum: __m256i) -> __m256i {
         let mask = self.splat((1 << Self::LIMB_BITS) - 1);
         // SAFETY: The processor has AVX2.
@@ -70,7 +79,7 @@ impl Instructions for Avx2 {
     #[inline(always)]
     fn add_low(self, sum: __m256i, left: __m256i, right: __m256i) -> __m256i {
         // SAFETY: The processor has AVX2.
-        self.add(sum, unsafe { _mm256_mul_epu32(left, right) })
+        self.add(sum, unsafe { _mm256_mul_epi32(left, right) })
     }
 
     /// The whole product stays in its column.
@@ -86,6 +95,20 @@ impl Instructions for Avx2 {
         // SAFETY: The processor has AVX2.
         unsafe { _mm256_blendv_epi8(other, equal, mask) }
     }
+
+    #[inline(always)]
+    fn in_order(self, value: __m256i) -> __m256i {
+        // SAFETY: The processor has AVX2.
+        unsafe { computed_here(value) }
+    }
+}
+
+#[inline]
+#[target_feature(enable = "avx2")]
+fn computed_here(mut value: __m256i) -> __m256i {
+    // SAFETY: The assembly is only a comment. It does not say `nomem`, so that no load moves across it.
+    unsafe { asm!("/* {0} */", inout(ymm_reg) value, options(nostack, preserves_flags)) };
+    value
 }
 
 /// Eight lanes, with AVX-512's multiplication of 52 bits.
@@ -104,6 +127,7 @@ impl Instructions for Ifma {
     const LANES: usize = 8;
     const LIMB_BITS: u32 = 52;
     const PAYS_FROM: usize = 2;
+    const TAKES_DIFFERENCES: bool = false;
 
     #[inline(always)]
     fn enable<T>(self, work: impl FnOnce() -> T) -> T {
@@ -131,6 +155,12 @@ impl Instructions for Ifma {
     fn add(self, left: __m512i, right: __m512i) -> __m512i {
         // SAFETY: The processor has AVX-512.
         unsafe { _mm512_add_epi64(left, right) }
+    }
+
+    #[inline(always)]
+    fn subtract(self, left: __m512i, right: __m512i) -> __m512i {
+        // SAFETY: The processor has AVX-512.
+        unsafe { _mm512_sub_epi64(left, right) }
     }
 
     #[inline(always)]
