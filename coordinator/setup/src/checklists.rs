@@ -54,6 +54,9 @@ pub(crate) fn of_organiser(setup: &Setup) -> String {
         "Repeat your `warifu setup` command. It verifies the signatures and completes the directories.".to_owned(),
         "Send each person their directory again, and give `prometheus` to whoever monitors the cluster.".to_owned(),
         "Back up this directory and the set-up file. A new machine needs the genesis and its configuration.".to_owned(),
+        "Once the cluster runs, have one doctor enrolled and one prescription registered before the others. No key of \
+         Warifu's has been tried at the national service."
+            .to_owned(),
     ];
     render(setup, "the organiser", steps.map(by_hand))
 }

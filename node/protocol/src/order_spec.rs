@@ -263,6 +263,13 @@ impl OrderCommand {
         self.spec().since
     }
 
+    /// Returns true if release 0.5.0 cannot read this order. Evidence that quotes one needs a newer format, or that
+    /// release would call it false.
+    #[must_use]
+    pub fn is_newer_than_0_5(&self) -> bool {
+        self.since() > 5
+    }
+
     /// The row of the approval table.
     #[must_use]
     pub fn class(&self) -> CommandClass {

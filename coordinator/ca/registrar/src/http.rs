@@ -29,7 +29,7 @@ use warifu_application::{
 use warifu_facts::applications::{Match, Obstacle};
 use warifu_pages::Explain as _;
 use warifu_protocol::transport::spki_hash;
-use warifu_protocol::{Blob, Fault, Name, Sha256};
+use warifu_protocol::{Blob, Fault, KeyRules, Name, Sha256};
 
 use crate::config::Role;
 use crate::error::Failure;
@@ -270,7 +270,10 @@ async fn decide(State(registrar): App, _: Desk, body: Body) -> Reply<Application
 #[utoipa::path(get, path = "/v1/key-terms", tag = "desk",
     responses((status = 200, description = "The request succeeded.", body = KeyTerms), Failure))]
 async fn key_terms(State(registrar): App, _: Desk) -> Reply<KeyTerms> {
-    Ok(Json(registrar.config.keys.under(registrar.cluster().await?.key_rules())))
+    let keys = &registrar.config.keys;
+    // The rules give only the suite. Settings that name one are served also while the sites are away.
+    let rules = if keys.suite.is_some() { KeyRules::default() } else { registrar.cluster().await?.key_rules() };
+    Ok(Json(keys.under(rules)))
 }
 
 /// Lists the records of erased applications.

@@ -43,7 +43,9 @@ impl fmt::Display for Tally {
 impl Report {
     pub(crate) fn format(&self) -> &'static str {
         match &self.facts.supplement {
-            Some(_) if self.roster_orders.iter().any(|order| order.body.command.since() > 5) => v3::FOURTH_FORMAT,
+            Some(_) if self.roster_orders.iter().any(|order| order.body.command.is_newer_than_0_5()) => {
+                v3::FOURTH_FORMAT
+            }
             Some(more) if more.strict.is_some() || more.renewals.is_some() => v3::FORMAT,
             Some(_) => v2::FORMAT,
             None => v1::FORMAT,

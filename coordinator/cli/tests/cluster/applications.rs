@@ -304,10 +304,12 @@ async fn registrar_runs_as_reloadable_service_with_health_check() -> anyhow::Res
 #[tokio::test(flavor = "multi_thread")]
 async fn outage_addresses_are_hidden_from_clinics() -> anyhow::Result<()> {
     let mut office = Office::open(1).await?;
+    office.change_setting(DEALT, &format!("{DEALT}\nsuite = 'rsa-2048'")).await?;
     office.card("a", NAME, 1)?;
     office.json(&apply("a", 1, "--out a.p7s"))?;
     let submission = Submission::attached(fs::read(office.path("a.p7s"))?);
     office.run.cluster.kill_coordinator(0);
+    office.desk.key_terms().await.context("settings that name a suite need no sites")?;
 
     for (name, gets_addresses) in [(LocalCluster::CLIENT_CLINIC, false), (LocalCluster::CLIENT_CA, true)] {
         let client = office.files.connection(&office.run.cluster, name).client()?;

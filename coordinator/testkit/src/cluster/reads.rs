@@ -48,7 +48,7 @@ fn view(world: &World, read: &Read) -> Result<Option<View>, StateStoreError> {
     let state = &world.store;
     Ok(match read {
         Read::Directory(query) => directory::answer(state, &index_of(state), query)?.map(View::Directory),
-        Read::Generation => Some(View::Generation(state.generation_status(now())?)),
+        Read::Generation => Some(View::Generation(state.generation()?.status(now()))),
         Read::OriginProofs(keys) => {
             let proofs = world.generated.iter().map(|(proof, _)| proof.clone());
             Some(View::OriginProofs(proofs.filter(|proof| keys.contains(&proof.credential)).collect()))

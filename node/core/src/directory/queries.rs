@@ -35,14 +35,12 @@ pub fn answer(
         return Ok(None);
     }
     Ok(Some(match query {
-        DirectoryQuery::Search { .. }
-        | DirectoryQuery::Keys { .. }
-        | DirectoryQuery::KeyCounts
-        | DirectoryQuery::EndingCards { .. }
-            if !index.is_complete() =>
-        {
-            DirectoryAnswer::Indexing
+        DirectoryQuery::LookUp(keys) => {
+            let found = keys.iter().map(|key| look_up(state, index, key)).collect::<Result<Option<_>, _>>()?;
+            found.map_or(DirectoryAnswer::Indexing, DirectoryAnswer::Found)
         }
+        // Only some keys of a lookup need the index.
+        _ if needs_index(query) && !index.is_complete() => DirectoryAnswer::Indexing,
         DirectoryQuery::Search { search, after, limit } => {
             let matches = index.search(search, state.time()?);
             let (holders, next) = search_page(index, &matches, after.as_ref(), *limit, |id| rows::holder(state, id))?;
@@ -54,10 +52,6 @@ pub fn answer(
             DirectoryAnswer::Keys(KeysPage { rows, total: matches.count() as u64, next })
         }
         DirectoryQuery::KeyCounts => DirectoryAnswer::KeyCounts(index.key_counts(state.time()?)),
-        DirectoryQuery::LookUp(keys) => {
-            let found = keys.iter().map(|key| look_up(state, index, key)).collect::<Result<Option<_>, _>>()?;
-            found.map_or(DirectoryAnswer::Indexing, DirectoryAnswer::Found)
-        }
         DirectoryQuery::Sessions { facility, at, after } => {
             let (rows, next) = page(state, table::OPEN_SESSION, after.as_ref(), |key| match key.last_chunk() {
                 Some(id) => rows::session(state, SessionId::new(*id), facility.as_ref(), *at),

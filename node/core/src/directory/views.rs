@@ -60,13 +60,7 @@ pub fn view(state: &impl StateStore, read: &Read) -> Result<Option<View>, StateS
         Read::RosterConsents { after } => {
             Some(View::RosterConsents(registry::roster_consents(state, *after, ROSTER_CONSENTS_PER_REPLY_MAX)?))
         }
-        Read::QueueSeconds => {
-            // The first order stands for all, because reading every order would cost too much.
-            let bits = state.first_queued()?.and_then(|(_, order)| order.body.command.generated_bits());
-            let record = state.generation()?;
-            bits.and_then(|bits| record.pace.millis_for(record.queued, bits))
-                .map(|millis| View::QueueSeconds(millis.div_ceil(1000)))
-        }
+        Read::QueueSeconds => state.generation()?.millis_left().map(|millis| View::QueueSeconds(millis.div_ceil(1000))),
         Read::Backups => Some(View::Backups(registry::backups(state)?)),
         Read::RecoveryStatus => Some(View::RecoveryStatus(registry::recovery_status(state, &state.cluster()?)?)),
         Read::ConsentRule => Some(View::ConsentRule(registry::consent_rule(state)?)),

@@ -162,7 +162,7 @@ fn generation_gives_up_after_eight_attempts() {
     }
     assert_eq!(pauses, [1, 2, 4, 8, 16, 32, 60, 60]);
     assert_is_empty(&world);
-    let abandoned = |now| world.store.generation_status(now).unwrap().abandoned.map(|keys| keys.count);
+    let abandoned = |now| world.store.generation().unwrap().status(now).abandoned.map(|keys| keys.count);
     assert_eq!([world.now, world.now.plus(DAY)].map(abandoned), [Some(1), None]);
     world.generate_as_if(holder(1), 0);
     assert_eq!((queue(&world).void, queue(&world).failed_attempts()), (None, 0));

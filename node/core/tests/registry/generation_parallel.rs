@@ -10,11 +10,11 @@ use warifu_protocol::generation::GenerationStep::{self, Abort, Start};
 use warifu_protocol::generation::{GenerationFailure, RoundMessage};
 use warifu_protocol::genesis::FORMAT_STRICT;
 use warifu_protocol::wire::{Read, View};
-use warifu_protocol::{Blob, CredentialId, Epoch, OrderCommand};
+use warifu_protocol::{Blob, Command, CredentialId, Epoch, OrderCommand};
 use warifu_testkit::sites::Sites;
 use warifu_testkit::{World, node};
 
-use crate::generation::{abort, enqueue, id, queue, queued};
+use crate::generation::{abort, enqueue, holder, id, queue, queued};
 use crate::key_queue::enqueue_single;
 use crate::roster::{replacement, revise};
 use crate::support::{Steps as _, two_of_three};
@@ -176,7 +176,14 @@ fn estimate_counts_the_time_of_overlapping_attempts_once_and_no_idle_time() {
         confirm(&mut world, epoch, step);
     }
     assert_eq!(view(&world.store, &Read::QueueSeconds).unwrap(), Some(View::QueueSeconds(6 * 60)));
-    assert_eq!(queue(&world).pace.millis_for(6, 3072), Some(24 * MINUTE));
+
+    let longer = world.generation_order(vec![holder(11), holder(12)], 3072);
+    world.must(Command::Order(longer));
+    assert_eq!(queue(&world).millis_left(), Some((6 + 2 * 4) * MINUTE), "a longer key takes four times as long");
+    for (withdrawn, minutes) in [(11, 6 + 4), (5, 5 + 4)] {
+        world.must_order(OrderCommand::Destroy { credential: id(withdrawn) });
+        assert_eq!(queue(&world).millis_left(), Some(minutes * MINUTE));
+    }
 }
 
 fn sites_with_list() -> Sites {

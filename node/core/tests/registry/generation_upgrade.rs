@@ -7,11 +7,11 @@ use warifu_protocol::generation::GenerationStep::{Abort, Join, Overdue, Start};
 use warifu_protocol::generation::{ATTEMPTS_MAX, GenerationFailure};
 use warifu_protocol::genesis::FORMAT_STRICT;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{Epoch, LOG_ENTRY_VERSION};
+use warifu_protocol::{Command, Epoch, LOG_ENTRY_VERSION};
 use warifu_testkit::World;
 use warifu_testkit::sites::Sites;
 
-use crate::generation::{abort, enqueue, id, queue};
+use crate::generation::{abort, enqueue, holder, id, queue};
 use crate::support::{Steps as _, two_of_three};
 use crate::versions::started;
 
@@ -109,6 +109,15 @@ fn last_attempt_for_a_key_ends_uncounted_if_the_log_moves_on_first() {
         GenerationRecord { queued: 1, failures: [(id(1), ATTEMPTS_MAX - 1)].into(), ..GenerationRecord::default() };
     assert_eq!(queue(&all.world), expected);
     assert_eq!(all.sites[&2].generation_step(&all.world.store), [GenerationEffect::Erase(id(1), epoch)]);
+}
+
+#[test]
+fn move_to_version_6_counts_the_queued_keys_by_their_size() {
+    let mut world = with_order();
+    let longer = world.generation_order(vec![holder(2), holder(3)], 3072);
+    world.must(Command::Order(longer));
+    upgrade(&mut world, &[1, 2, 3]);
+    assert_eq!((queue(&world).queued, queue(&world).queued_3072), (3, 2));
 }
 
 #[test]

@@ -10,6 +10,8 @@ use warifu_protocol::{Blob, CredentialId, Epoch, NodeId, Order, Sha256, UnixMill
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 pub struct GenerationRecord {
     pub queued: u32,
+    /// Those of the queued keys that have 3072 bits.
+    pub queued_3072: u32,
     pub generated: u64,
     /// The counted attempts that were void, for each queued key that has had one.
     pub failures: BTreeMap<CredentialId, u8>,
@@ -29,6 +31,14 @@ impl GenerationRecord {
     #[must_use]
     pub fn failed_attempts(&self) -> u8 {
         self.failures.values().copied().max().unwrap_or(0)
+    }
+
+    /// Returns the time that the queued keys will take, or `None` if there are none or too few have been generated.
+    #[must_use]
+    pub fn millis_left(&self) -> Option<u64> {
+        let shorter = u64::from(self.queued.saturating_sub(self.queued_3072));
+        let work = shorter + u64::from(self.queued_3072) * GenerationPace::work_for(3072);
+        self.pace.millis_for(work).filter(|_| self.queued > 0)
     }
 
     /// Returns the open attempt at this key.
@@ -65,10 +75,7 @@ impl GenerationPace {
         }
     }
 
-    /// Returns the time for so many further keys of this size, or `None` if too few have been generated.
-    #[must_use]
-    pub fn millis_for(self, keys: u32, bits: u16) -> Option<u64> {
-        let work = u64::from(keys) * Self::work_for(bits);
+    fn millis_for(self, work: u64) -> Option<u64> {
         self.millis.saturating_mul(work).checked_div(self.work).filter(|_| self.keys >= Self::KEYS_MIN)
     }
 
@@ -85,6 +92,12 @@ pub struct QueuedOrder {
     pub order: Order,
     /// At least one, in the order's sequence.
     pub left: Vec<CredentialId>,
+}
+
+impl QueuedOrder {
+    pub(in crate::registry) fn is_for_3072_bits(&self) -> bool {
+        self.order.body.command.generated_bits() == Some(3072)
+    }
 }
 
 /// The summary of the orders that wait for a new approval. It exists only while there are any.

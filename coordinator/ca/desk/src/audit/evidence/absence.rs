@@ -41,7 +41,7 @@ impl Absence {
     }
 
     pub(super) fn format_for(cluster: &ClusterRecord, orders: &[Order]) -> &'static str {
-        if orders.iter().any(|order| order.body.command.since() > 5) {
+        if orders.iter().any(|order| order.body.command.is_newer_than_0_5()) {
             THIRD_FORMAT
         } else if cluster.is_strict() {
             STRICT_FORMAT

@@ -120,7 +120,7 @@ impl<M: OneTimeKeys + Clone> RsaGenerations<M> {
         let (mut driver, mut record) = (self.driver.lock(), state.generation()?);
         // Only a forged state has more.
         record.attempts.truncate(OPEN_ATTEMPTS_MAX);
-        let mut status = GenerationStatus { away: inputs.away.clone(), ..state.generation_status(inputs.now)? };
+        let mut status = GenerationStatus { away: inputs.away.clone(), ..record.status(inputs.now) };
         let awaits_upgrade = log_version(state)? < GENERATION_SINCE;
         // Older programs suspect the upgraded nodes, which must not be shown as faulty.
         status.void.take_if(|void| awaits_upgrade && void.cause.is_absence());

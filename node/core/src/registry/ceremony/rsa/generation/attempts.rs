@@ -55,9 +55,7 @@ pub(in crate::registry) fn apply<S: StateStore>(
             },
             Outcome::Void(cause, suspects) => {
                 let attempt = record.attempts.remove(place);
-                let void =
-                    VoidAttempts { count: 1, cause, reported_by: signed.node, suspects, paused_until: context.now };
-                end_void(state, context, &mut record, &attempt, void)?;
+                end_void(state, context, &mut record, &attempt, signed.node, cause, suspects)?;
             }
             Outcome::Confirmed(key, proof) => {
                 let attempt = record.attempts.remove(place);
@@ -115,14 +113,16 @@ fn end_void<S: StateStore>(
     context: &Context<'_>,
     record: &mut GenerationRecord,
     attempt: &GenerationAttempt,
-    void: VoidAttempts,
+    reported_by: NodeId,
+    cause: GenerationFailure,
+    suspects: Vec<NodeId>,
 ) -> Result<(), ApplyAbort> {
     let failed = record.failures.get(&attempt.credential).copied().unwrap_or(0);
     match &mut record.void {
         Some(first) if record.paused_in >= Some(attempt.epoch) => {
             // A liar must not hide a failed check behind the abort of another attempt.
-            if gravity(void.cause) > gravity(first.cause) {
-                *first = VoidAttempts { count: first.count, paused_until: first.paused_until, ..void };
+            if gravity(cause) > gravity(first.cause) {
+                *first = VoidAttempts { cause, reported_by, suspects, ..*first };
             }
         }
         earlier => {
@@ -132,8 +132,9 @@ fn end_void<S: StateStore>(
                 count = count.max(failed.into());
             }
             let pause = PAUSE_MILLIS_MIN.saturating_mul(2u64.saturating_pow(count)).min(PAUSE_MILLIS_MAX);
+            let paused_until = context.now.plus(pause);
             *earlier =
-                Some(VoidAttempts { count: count.saturating_add(1), paused_until: context.now.plus(pause), ..void });
+                Some(VoidAttempts { count: count.saturating_add(1), cause, reported_by, suspects, paused_until });
             record.paused_in = Some(state.dealing_epoch()?);
         }
     }

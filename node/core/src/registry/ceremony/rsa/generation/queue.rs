@@ -59,10 +59,18 @@ pub(in crate::registry) fn enqueue<S: StateStore>(
         state.put(placed(table::GENERATION_SINGLE, place), Vec::new());
     }
     record.void.take_if(|void| record.queued == 0 && context.now >= void.paused_until.plus(VOID_KEPT_MILLIS));
-    record.queued += left.len() as u32;
-    state.put(placed(table::GENERATION_QUEUE, place), encode(&QueuedOrder { order: order.clone(), left }));
+    let queued = QueuedOrder { order: order.clone(), left };
+    count_in(&mut record, &queued);
+    state.put(placed(table::GENERATION_QUEUE, place), encode(&queued));
     write(state, &record)?;
     Ok(Applied::Done)
+}
+
+fn count_in(record: &mut GenerationRecord, queued: &QueuedOrder) {
+    record.queued += queued.left.len() as u32;
+    if queued.is_for_3072_bits() {
+        record.queued_3072 += queued.left.len() as u32;
+    }
 }
 
 /// Creates the records of a new order's keys, and gives it a place.
@@ -132,7 +140,10 @@ pub(in crate::registry) fn protocol_changed<S: StateStore>(state: &mut Overlay<'
         state.delete_existing(placed(table::GENERATION_BEGUN, first))?;
     }
     state.delete(vec![table::GENERATION_SERIAL]);
-    write(state, &GenerationRecord { attempts: Vec::new(), void: None, ..record })
+    // The serial record does not count the keys by their size.
+    let mut record = GenerationRecord { queued: 0, attempts: Vec::new(), void: None, ..record };
+    orders_in(&*state, table::GENERATION_QUEUE)?.iter().for_each(|(_, queued)| count_in(&mut record, queued));
+    write(state, &record)
 }
 
 /// Moves the times that lie after `now` back to it.
@@ -197,6 +208,7 @@ pub(super) fn remove<S: StateStore>(
         waiting::note_withdrawn(state, &queued)?;
     } else {
         record.queued = record.queued.saturating_sub(1);
+        record.queued_3072 = record.queued_3072.saturating_sub(queued.is_for_3072_bits().into());
     }
     Ok(())
 }

@@ -57,8 +57,7 @@ pub trait GenerationReads: StateStore {
         Self: Sized,
     {
         let Some(record) = self.key_record(key)? else { return Ok(None) };
-        let Some(place) = read(self, &place_key(record.enrolled_by))? else { return Ok(None) };
-        let queued: Option<QueuedOrder> = read(self, &placed(table::GENERATION_QUEUE, place))?;
+        let queued = order_in(self, table::GENERATION_QUEUE, record.enrolled_by)?;
         Ok(queued.filter(|queued| queued.left.contains(&key)).map(|queued| queued.order))
     }
 
@@ -89,23 +88,9 @@ pub trait GenerationReads: StateStore {
 
     /// Returns the length of [such keys](Self::has_queued_keys).
     fn queued_bits(&self, order: OrderId) -> Result<Option<u16>, StateStoreError> {
-        let Some(place) = read(self, &place_key(order))? else { return Ok(None) };
-        let queued: Option<QueuedOrder> = read(self, &placed(table::GENERATION_QUEUE, place))?;
-        let waiting = read(self, &placed(table::GENERATION_WAITING, place))?;
+        let queued = order_in(self, table::GENERATION_QUEUE, order)?;
+        let waiting = order_in(self, table::GENERATION_WAITING, order)?;
         Ok(queued.or(waiting).and_then(|one| one.order.body.command.generated_bits()))
-    }
-
-    /// Returns the part of the status that the state knows.
-    fn generation_status(&self, now: UnixMillis) -> Result<GenerationStatus, StateStoreError> {
-        let record = self.generation()?;
-        Ok(GenerationStatus {
-            queued: record.queued,
-            generated: record.generated,
-            failed_attempts: record.failed_attempts(),
-            abandoned: record.recently_abandoned(now),
-            void: record.void,
-            ..GenerationStatus::default()
-        })
     }
 
     /// Returns the proofs of the keys that were generated last, in no particular order.
@@ -132,6 +117,19 @@ pub trait GenerationReads: StateStore {
 impl<S: StateStore + ?Sized> GenerationReads for S {}
 
 impl GenerationRecord {
+    /// Returns the part of the status that the state knows.
+    #[must_use]
+    pub fn status(&self, now: UnixMillis) -> GenerationStatus {
+        GenerationStatus {
+            queued: self.queued,
+            generated: self.generated,
+            failed_attempts: self.failed_attempts(),
+            abandoned: self.recently_abandoned(now),
+            void: self.void.clone(),
+            ..GenerationStatus::default()
+        }
+    }
+
     pub(super) fn recently_abandoned(&self, now: UnixMillis) -> Option<AbandonedKeys> {
         self.abandoned.filter(|keys| now < keys.at.plus(ABANDONED_SHOWN_MILLIS))
     }
@@ -153,6 +151,15 @@ fn first_places<S: StateStore + ?Sized>(state: &S, index: u8, limit: usize) -> R
 
 fn queued_at<S: StateStore + ?Sized>(state: &S, place: u64) -> Result<QueuedOrder, StateStoreError> {
     read(state, &placed(table::GENERATION_QUEUE, place))?.ok_or_else(|| damaged("an order is missing"))
+}
+
+/// Returns the queued or the waiting order with the keys that `order` first asked for.
+fn order_in<S: StateStore + ?Sized>(
+    state: &S,
+    table: u8,
+    order: OrderId,
+) -> Result<Option<QueuedOrder>, StateStoreError> {
+    read(state, &place_key(order))?.map_or(Ok(None), |place| read(state, &placed(table, place)))
 }
 
 /// Lists the queued or the waiting orders with their places.
