@@ -49,20 +49,33 @@ pub(crate) struct OrderedKeys {
     pub(crate) enrolments: Vec<Enrolment>,
     /// The void attempts that were seen since.
     pub(crate) void_attempts: u32,
+    generated_before: u64,
     seen: GenerationStatus,
 }
 
 impl OrderedKeys {
-    /// Orders keys for new holders, and waits until the nodes search for the first.
-    pub(crate) async fn begin(cluster: &LocalCluster, count: u32, size: KeySize) -> anyhow::Result<Self> {
+    /// Orders keys for new holders.
+    pub(crate) async fn order(cluster: &LocalCluster, count: u32, size: KeySize) -> anyhow::Result<Self> {
         let enrolment = |_| Ok(numbered_holder("joint", rand::random::<u32>().into())?.enrolment());
         let enrolments = (0..count).map(enrolment).collect::<anyhow::Result<Vec<_>>>()?;
         let desk = cluster.desk(CALL_DEADLINE).refreshed().await?;
         let seen = desk.sites()?.client().generation().await?.context("no node reports on key generation")?;
         cluster.officers.carry_out(&desk, Request::Enrol(enrolments.clone(), NewKeys::RsaAtSites(size))).await?;
-        let (before, mut keys) = (seen.generated, Self { desk, enrolments, void_attempts: 0, seen });
+        Ok(Self { desk, enrolments, void_attempts: 0, generated_before: seen.generated, seen })
+    }
+
+    /// As [`Self::order`], and waits until the nodes search for the first key.
+    pub(crate) async fn begin(cluster: &LocalCluster, count: u32, size: KeySize) -> anyhow::Result<Self> {
+        let mut keys = Self::order(cluster, count, size).await?;
+        let before = keys.generated_before;
         keys.until(|status| status.batches > Some(0) || status.generated > before).await?;
         Ok(keys)
+    }
+
+    /// Waits until a node has generated the keys.
+    pub(crate) async fn until_generated(&mut self) -> anyhow::Result<()> {
+        let all = self.generated_before + self.enrolments.len() as u64;
+        self.until(|status| status.generated >= all).await
     }
 
     /// Waits until the queue is empty, and verifies the proofs of origin.

@@ -75,7 +75,7 @@ async fn generate(bench: &Bench, cluster: &mut LocalCluster, how: &str, report: 
 
 /// The processor seconds, batches and sent bytes of all nodes together. The bytes include repetitions, but not QUIC's
 /// overhead.
-async fn totals(cluster: &LocalCluster) -> anyhow::Result<[f64; 3]> {
+pub(super) async fn totals(cluster: &LocalCluster) -> anyhow::Result<[f64; 3]> {
     let (mut batches, mut bytes) = (0.0, 0.0);
     for node in cluster.running() {
         let read = async |name| metric(cluster, node, name).await.with_context(|| format!("node {node} lacks {name}"));

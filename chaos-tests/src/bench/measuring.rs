@@ -36,6 +36,14 @@ pub(super) async fn medians<const N: usize>(
     Ok(std::array::from_fn(|place| median(&Vec::from_iter(counted.iter().map(|figures| figures[place])))))
 }
 
+/// Returns the height at `x` of the straight line that fits these points best, or their mean if all have one x.
+pub(super) fn fitted_at(x: f64, points: &[(f64, f64)]) -> f64 {
+    let mean = |value: &dyn Fn(&(f64, f64)) -> f64| points.iter().map(value).sum::<f64>() / points.len() as f64;
+    let (mean_x, mean_y) = (mean(&|(x, _)| *x), mean(&|(_, y)| *y));
+    let (variance, covariance) = (mean(&|(x, _)| (x - mean_x).powi(2)), mean(&|(x, y)| (x - mean_x) * (y - mean_y)));
+    if variance > 0.0 { mean_y + (x - mean_x) * covariance / variance } else { mean_y }
+}
+
 /// Returns the most memory that a running node has had.
 pub(super) fn peak_megabytes(cluster: &LocalCluster) -> anyhow::Result<f64> {
     Ok(nodes::memory(cluster)?.iter().map(|memory| memory.peak_bytes).max().unwrap_or_default() as f64 / 1e6)
@@ -66,5 +74,11 @@ mod tests {
     async fn medians_leave_out_the_warm_up() {
         let round = async |number: u32| Ok([f64::from(number), -f64::from(number * number)]);
         assert_eq!(medians(2, 3, round).await.expect("no round fails"), [3.0, -9.0]);
+    }
+
+    #[test]
+    fn fitted_line_takes_out_the_luck_of_the_samples() {
+        assert_eq!(fitted_at(8.0, &[(1.0, 12.0), (1.0, 14.0), (3.0, 18.0), (3.0, 20.0)]), 34.0);
+        assert_eq!(fitted_at(8.0, &[(2.0, 1.0), (2.0, 3.0)]), 2.0);
     }
 }

@@ -4,6 +4,7 @@ mod agent;
 mod arithmetic;
 mod audit;
 mod audit_history;
+mod beside_release;
 mod copies;
 mod crls;
 mod custody;
@@ -15,13 +16,13 @@ mod options;
 mod recovery;
 mod signing;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tempfile::TempDir;
 use warifu_node::disk::config::NodeConfig;
-use warifu_protocol::genesis::FORMAT_STRICT;
 use warifu_testkit::proxy::{Faults, Mesh};
+use warifu_trial::cluster::LocalCluster;
 
 pub(crate) use options::Options;
 use options::{Scenario, Sizes};
@@ -34,14 +35,13 @@ use crate::torment::{lay, set_faults};
 const PROGRESS: Progress = Progress("bench");
 
 pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
-    use Scenario::{Generation, GenerationOnSlowLinks, GenerationUnderLoad};
+    use Scenario::{Generation, GenerationBesideRelease, GenerationOnSlowLinks, GenerationUnderLoad};
     let (sizes, command) = options.sizes()?;
     // The recorded figures of generation are from behind proxies, which its slow links need too.
     let generates = matches!(options.scenario, Generation | GenerationUnderLoad | GenerationOnSlowLinks);
     let bench = &Bench {
         sizes,
         round_trip: options.round_trip.or_else(|| generates.then_some(0)),
-        is_of_release_0_5: options.release_0_5,
         program: options.cluster.program()?,
         directory: options.cluster.common.working_directory(PROGRESS)?,
     };
@@ -64,6 +64,8 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
             Generation => generation::run(bench, report).await,
             GenerationUnderLoad => generation::under_load(bench, report).await,
             GenerationOnSlowLinks => generation::on_slow_links(bench, report).await,
+            Scenario::SigningBesideRelease => beside_release::signing(bench, options.release()?, report).await,
+            GenerationBesideRelease => beside_release::generation(bench, options.release()?, report).await,
             Scenario::Crls => crls::run(bench, report).await,
             Scenario::Recovery => recovery::run(bench, report).await,
             Scenario::Audit => audit::run(bench, report).await,
@@ -78,7 +80,6 @@ struct Bench {
     /// The milliseconds that proxies add between the daemons. Without them there are no proxies.
     round_trip: Option<u32>,
     program: PathBuf,
-    is_of_release_0_5: bool,
     directory: TempDir,
 }
 
@@ -102,22 +103,27 @@ impl Bench {
 
     /// As [`Self::start`], with a change to the nodes' configurations first.
     async fn start_with(&self, name: &str, configure: impl Fn(&mut NodeConfig)) -> anyhow::Result<Fixture> {
-        PROGRESS.tell("founding a cluster")?;
-        let mut cluster = Fixture::found(&self.directory.path().join(name), &self.program, self.nodes()).await?;
+        let cluster = self.found(name, &self.program).await?;
         cluster.configure_nodes(configure)?;
-        if self.is_of_release_0_5 {
-            cluster.amend_genesis(|genesis| genesis.format = FORMAT_STRICT)?;
-            cluster.configure_nodes(|config| config.node.allow_unprotected_memory = false)?;
-        }
-        let mut mesh = None;
-        if let Some(millis) = self.round_trip {
-            // A constant delay draws no random numbers, so any seed will do.
-            add_round_trip(mesh.insert(lay(&mut cluster, 1, None, 0).await?), millis);
-        }
-        let mut fixture = Fixture::open(cluster).await?;
-        fixture.mesh = mesh;
-        Ok(fixture)
+        open(cluster, self.round_trip).await
     }
+
+    async fn found(&self, name: &str, program: &Path) -> anyhow::Result<LocalCluster> {
+        PROGRESS.tell("founding a cluster")?;
+        Fixture::found(&self.directory.path().join(name), program, self.nodes()).await
+    }
+}
+
+/// Starts a founded cluster, behind proxies if they are to add a round trip.
+async fn open(mut cluster: LocalCluster, round_trip: Option<u32>) -> anyhow::Result<Fixture> {
+    let mut mesh = None;
+    if let Some(millis) = round_trip {
+        // A constant delay draws no random numbers, so any seed will do.
+        add_round_trip(mesh.insert(lay(&mut cluster, 1, None, 0).await?), millis);
+    }
+    let mut fixture = Fixture::open(cluster).await?;
+    fixture.mesh = mesh;
+    Ok(fixture)
 }
 
 fn add_round_trip(mesh: &Mesh, millis: u32) {

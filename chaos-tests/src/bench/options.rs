@@ -1,6 +1,8 @@
 //! The command line of `bench`: the scenarios, and the options that they share.
 
-use anyhow::ensure;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, ensure};
 use clap::{Parser, ValueEnum, value_parser};
 use warifu_threshold::rsa::KeySize;
 
@@ -32,7 +34,7 @@ pub(crate) struct Options {
     /// Documents or logins per second, sent on schedule without waiting for earlier ones.
     #[arg(long, value_parser = value_parser!(u32).range(1..=500))]
     rate: Option<u32>,
-    /// Length of the keys that the nodes generate: 2048 or 3072.
+    /// Length of the RSA keys: 2048 or 3072.
     #[arg(long, value_parser = value_parser!(u32).range(1..))]
     bits: Option<u32>,
     /// Number of nodes, of which a majority signs.
@@ -41,9 +43,9 @@ pub(crate) struct Options {
     /// Add this round trip between all daemons. Clients stay beside the coordinator.
     #[arg(long, value_name = "MS", value_parser = value_parser!(u32).range(0..=200))]
     pub(super) round_trip: Option<u32>,
-    /// Found the cluster in the format of release 0.5.0, to measure that release as --program.
-    #[arg(long = "release-0-5", requires = "program")]
-    pub(super) release_0_5: bool,
+    /// The `warifu` binary of release 0.5.0, for the scenarios that compare with it.
+    #[arg(long, value_name = "PROGRAM")]
+    release: Option<PathBuf>,
     #[command(flatten)]
     pub(crate) cluster: ClusterOptions,
 }
@@ -78,6 +80,10 @@ pub(super) enum Scenario {
     GenerationUnderLoad,
     /// The same with round trips of 40 ms, and at 1 Mbit/s
     GenerationOnSlowLinks,
+    /// Latency and throughput with RSA, against --release
+    SigningBesideRelease,
+    /// The cost of a key that the nodes generate, against --release
+    GenerationBesideRelease,
     /// A cluster with --size CRLs of 500 entries, against one with two
     Crls,
     /// A backup and a recovery with --size RSA keys, against a tenth of them
@@ -117,6 +123,8 @@ impl Scenario {
             Self::Generation => Sizes { keys: 20, bits: 2_048, ..five },
             Self::GenerationUnderLoad => Sizes { keys: 3, bits: 2_048, seconds: 60, rate: 10, ..five },
             Self::GenerationOnSlowLinks => Sizes { keys: 3, bits: 2_048, ..five },
+            Self::SigningBesideRelease => Sizes { samples: 500, seconds: 4, bits: 2_048, ..five },
+            Self::GenerationBesideRelease => Sizes { samples: 8, keys: 4, bits: 2_048, ..five },
             Self::Crls => Sizes { size: 2_000, samples: 200, seconds: 60, ..five },
             Self::Recovery => Sizes { size: 10_000, rate: 10, ..five },
             Self::Audit => Sizes { size: 2_000_000, samples: 7, ..five },
@@ -145,7 +153,13 @@ impl Options {
             }
         }
         command.extend(self.round_trip.map(|millis| format!(" --round-trip {millis}")));
+        let compares = matches!(self.scenario, Scenario::SigningBesideRelease | Scenario::GenerationBesideRelease);
+        ensure!(compares || self.release.is_none(), "the scenario `{scenario}` does not use --release");
         Ok((sizes, command))
+    }
+
+    pub(super) fn release(&self) -> anyhow::Result<&Path> {
+        self.release.as_deref().context("give the `warifu` binary of release 0.5.0 as --release")
     }
 }
 
@@ -154,7 +168,7 @@ impl Sizes {
         match self.bits {
             2_048 => Ok(KeySize::Rsa2048),
             3_072 => Ok(KeySize::Rsa3072),
-            _ => anyhow::bail!("the nodes generate keys of 2048 or 3072 bits"),
+            _ => anyhow::bail!("--bits must be 2048 or 3072"),
         }
     }
 }

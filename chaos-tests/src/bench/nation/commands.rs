@@ -2,21 +2,26 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use rand::Rng as _;
+use tokio::process::Command;
 use tokio::time::{sleep, timeout};
+use warifu_agent::AgentConfig;
 use warifu_client::clock::now;
 use warifu_document::sample;
 use warifu_measure::median;
+use warifu_threshold::rsa::KeySize;
+use warifu_trial::cluster::{TrialRegistrar, free_addresses};
 
 use super::desk::Console;
 use super::population::Population;
 use super::sites;
 use crate::bench::Bench;
 use crate::commands::shell;
-use crate::fixture::Fixture;
+use crate::fixture::{Fixture, physician};
 use crate::report::Report;
 
 const SMALL: u32 = 100;
@@ -28,6 +33,7 @@ struct Side {
     console: Console,
     fixture: Fixture,
     population: Population,
+    registrar: TrialRegistrar,
 }
 
 pub(in crate::bench) async fn run(bench: &Bench, report: &mut Report) -> anyhow::Result<()> {
@@ -37,9 +43,18 @@ pub(in crate::bench) async fn run(bench: &Bench, report: &mut Report) -> anyhow:
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("timed-commands.txt");
     let text = fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))?;
     let (functions, lines) = text.split_once("\n---\n").context("the file lacks its line `---`")?;
+    // They end when this is dropped.
+    let mut daemons = Vec::new();
     for line in lines.lines().filter(|line| !line.is_empty()) {
         if let Some(title) = line.strip_prefix("## ") {
             report.section(format!("{title}, in ms with {SMALL} and {} holders", bench.sizes.size));
+            continue;
+        }
+        if let Some(daemon) = line.strip_prefix("& ") {
+            for side in &sides {
+                let mut command = side.command(&format!("exec $WARIFU {daemon} 2>> daemons.log"), 0);
+                daemons.push(command.stdout(Stdio::null()).spawn()?);
+            }
             continue;
         }
         // One line's failure must not cost the others their figures.
@@ -73,16 +88,30 @@ impl Side {
     async fn start(bench: &Bench, holders: u32) -> anyhow::Result<Self> {
         let (mut fixture, population) = Population::found(bench, holders, |_, _| {}).await?;
         sites::start_all(&mut fixture.cluster).await?;
-        fs::write(fixture.cluster.directory().join("prescription.xml"), sample::new_prescription_on(now()))?;
-        Ok(Self { console: Console::start(&fixture.cluster).await?, fixture, population })
+        let (cluster, directory) = (&fixture.cluster, fixture.cluster.directory());
+        fs::write(directory.join("prescription.xml"), sample::new_prescription_on(now()))?;
+        fs::write(directory.join("prescription.csv"), sample::prescription_data())?;
+        let doctor = physician(cluster, "at-agent", Some(KeySize::Rsa2048)).await?;
+        let agent = cluster.agent_config(directory, &doctor.terminal_file, vec![doctor.at_agent("dr-1", None)]);
+        let agent = AgentConfig { listen: free_addresses(1)?[0], ..agent };
+        fs::write(directory.join("agent.toml"), toml::to_string(&agent)?)?;
+        // The lines write this program and the licence register.
+        let registrar = TrialRegistrar::create(cluster, &directory.join("warifu"), "")?;
+        Ok(Self { console: Console::start(cluster).await?, fixture, population, registrar })
     }
 
-    async fn time(&self, script: &str, sample: u32) -> anyhow::Result<f64> {
+    fn command(&self, script: &str, sample: u32) -> Command {
         let holder = rand::thread_rng().gen_range(0..self.population.holders);
         let mut command = shell(&self.fixture.cluster, script);
         command.env("N", sample.to_string()).env("HOLDER", format!("dr-{holder:06}"));
         command.env("CREDENTIAL", self.population.id(holder).to_string());
+        command.env("HOLDERS", self.population.holders.to_string()).env("REGISTRAR", &self.registrar.url);
         command.env("CONSOLE", self.console.address.to_string()).env("COOKIE", &self.console.cookie);
+        command
+    }
+
+    async fn time(&self, script: &str, sample: u32) -> anyhow::Result<f64> {
+        let mut command = self.command(script, sample);
         let begun = Instant::now();
         let output = timeout(LINE_DEADLINE, command.output()).await.context("it did not end")??;
         let millis = 1e3 * begun.elapsed().as_secs_f64();

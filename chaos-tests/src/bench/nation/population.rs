@@ -193,7 +193,7 @@ impl Population {
         let (config, clinic) = (fs::read_to_string(&path)?, format!("\"{}\"", LocalCluster::CLINIC));
         ensure!(config.contains(&clinic), "{} does not list the clinic", path.display());
         let codes = Vec::from_iter(self.all_facilities().map(|(code, _)| format!("'{code}'")));
-        let mut config = config.replace(&clinic, &codes.join(","));
+        let mut config = config.replace(&clinic, &format!("{clinic},{}", codes.join(",")));
         config.extend(codes.iter().zip(1..).map(|(code, number)| {
             format!("\n[[clients]]\nname = {code}\nrole = 'platform'\nspki = '{number:064}'\nfacilities = [{code}]\n")
         }));
