@@ -66,7 +66,8 @@ pub(super) async fn generation(bench: &Bench, program: &Path, report: &mut Repor
     let release = start_release(bench, program, Some(NEAR)).await?;
     let near = open(bench.found("near", &bench.program).await?, Some(NEAR)).await?;
     let far = open(bench.found("far", &bench.program).await?, Some(FAR)).await?;
-    // The release generates one key at a time, so a list would only make its turn longer.
+    // The release generates one key at a time. Its key takes about as long as the list, so the wait for the start of an
+    // order weighs alike on both.
     let turns = [(&release, 1), (&near, bench.sizes.keys), (&near, 1), (&far, 1)];
     let mut samples = turns.map(|_| Vec::new());
     for round in 1..=bench.sizes.samples {
@@ -129,7 +130,8 @@ impl Cost {
         Ok(Self { batches: batches / f64::from(bench.nodes()), seconds: seconds / f64::from(keys), processor_seconds })
     }
 
-    /// Unlike the whole time, this hardly depends on the machine's present speed.
+    /// Unlike the whole time, this hardly depends on the machine's present speed. It misses a wait during which other
+    /// sites keep the processors busy.
     fn idle_seconds(&self) -> f64 {
         self.seconds - self.processor_seconds / processors() as f64
     }

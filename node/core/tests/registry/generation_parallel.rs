@@ -227,6 +227,18 @@ fn site_joins_several_attempts_with_one_write() {
 }
 
 #[test]
+fn site_joins_no_second_attempt_for_one_key() {
+    let mut all = sites_with_list();
+    begin_four(&mut all.world);
+    let mut record = queue(&all.world);
+    record.attempts.truncate(2);
+    record.attempts.iter_mut().for_each(|attempt| attempt.not_joined = vec![node(2)]);
+    record.attempts[1].credential = id(1);
+    all.world.put(table::GENERATION, &[], encode(&record));
+    assert_eq!(all.sites[&2].generation_step(&all.world.store), [GenerationEffect::RecordEpoch(Epoch(1))]);
+}
+
+#[test]
 fn step_computes_for_one_attempt_and_each_gets_its_turn() {
     let mut all = sites_with_list();
     all.site(1).inputs.may_compute = false;

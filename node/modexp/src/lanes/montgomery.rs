@@ -179,7 +179,8 @@ impl<'a, I: Instructions> Ring<'a, I> {
                     }
                     let mut sums = diagonal.clone();
                     add_tile(&mut sums, number, 0..place + 1);
-                    // The quotient's tile at this place is still to be found, so the first one has no partner.
+                    // A pair with place 0 would need the quotient's tile at this place, which is not known yet. So the
+                    // quotient's first tile is multiplied alone, and has no diagonal product.
                     if place > 0 {
                         sums.add_product(&quotient[0], &modulus[place]);
                         sums.add_crosswise(&quotient[1..place], &modulus[1..place]);

@@ -66,7 +66,8 @@ impl<I: Instructions> Sums<I> {
         self.add_some_products(|row| left[row], *right, |_, _| true);
     }
 
-    /// Adds the crosswise products of two ranges of one length.
+    /// Adds the crosswise products of two ranges of one length. With differences, it leaves out the diagonal ones, and so
+    /// has nothing to add for a middle tile.
     #[inline(always)]
     pub(super) fn add_crosswise(&mut self, mut left: &[Tile<I>], right: &[Tile<I>]) {
         let (cpu, mut right) = (self.cpu, &right[..left.len()]);
@@ -87,8 +88,8 @@ impl<I: Instructions> Sums<I> {
         }
     }
 
-    /// Adds the crosswise products of a range with itself, to sums that have at most diagonal products yet. Each product
-    /// of two different limbs is computed once.
+    /// As [`Self::add_crosswise`] for a range with itself, but each product of two different limbs is computed once. The
+    /// sums must be empty, except for the diagonal products that differences need.
     #[inline(always)]
     pub(super) fn begin_crosswise_square(&mut self, mut tiles: &[Tile<I>]) {
         while let [a_i, inner @ .., a_j] = tiles {

@@ -9,7 +9,7 @@ use std::mem::transmute;
 
 use super::instructions::Instructions;
 
-/// Four lanes. The instruction multiplies 32 bits with their sign, but with 28 the 220 products of a column of RSA-3072 fit a lane.
+/// Four lanes. The instruction multiplies 32 bits. With 28, the 220 products of a column of RSA-3072 fit an unsigned lane.
 #[derive(Clone, Copy)]
 pub(crate) struct Avx2(());
 

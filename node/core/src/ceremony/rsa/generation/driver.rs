@@ -1,6 +1,6 @@
 //! The driver of RSA key generation: it starts and joins attempts, repeats what was lost, and erases what is void.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -118,8 +118,10 @@ impl<M: OneTimeKeys + Clone> RsaGenerations<M> {
         rng: &mut impl CryptoRngCore,
     ) -> Result<(Vec<GenerationEffect>, GenerationStatus), StateStoreError> {
         let (mut driver, mut record) = (self.driver.lock(), state.generation()?);
-        // Only a forged state has more.
+        // Only a forged state has more attempts, or two for one key, between which a liar could then choose.
+        let mut keys = BTreeSet::new();
         record.attempts.truncate(OPEN_ATTEMPTS_MAX);
+        record.attempts.retain(|attempt| keys.insert(attempt.credential));
         let mut status = GenerationStatus { away: inputs.away.clone(), ..record.status(inputs.now) };
         let awaits_upgrade = log_version(state)? < GENERATION_SINCE;
         // Older programs suspect the upgraded nodes, which must not be shown as faulty.
@@ -189,12 +191,14 @@ impl<M: OneTimeKeys + Clone> Driver<M> {
         for (credential, epoch) in ended {
             let record = state.key_record(credential)?;
             let was_not_withdrawn = record.as_ref().is_none_or(|record| record.state == CredentialState::Generating);
-            // A forged state may hide the cause, but the log line must show that a liar had another choice of keys.
+            // A forged state may hide the cause or claim a key, but the log must show each choice that a liar had.
             if was_not_withdrawn {
                 let (cause, reported_by) =
                     (void.map(|void| void.cause.as_str()), void.map(|void| void.reported_by.get()));
                 let suspects = site_set(void.map_or(&[], |void| &void.suspects));
                 tracing::warn!(%credential, cause, reported_by, %suspects, "an attempt to generate an RSA key is void");
+            } else {
+                tracing::info!(%credential, epoch = epoch.0, "an attempt to generate an RSA key has ended");
             }
             let is_over = record.map_or(Ok(true), |record| state.is_epoch_over(&record, epoch))?;
             effects.extend(is_over.then_some(GenerationEffect::Erase(credential, epoch)));
