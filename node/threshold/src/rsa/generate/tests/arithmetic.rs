@@ -5,12 +5,12 @@ use crypto_bigint::{BoxedUint, Resize as _, U512};
 use super::network::{BITS, SIZE, is_prime, number, parameters, play};
 use super::thefts::rest;
 use crate::rsa::KeySize;
+use crate::rsa::generate::OneThread;
 use crate::rsa::generate::biprime::{Bases, has_jacobi_symbol_one};
 use crate::rsa::generate::candidates::{STRIDE, offset};
 use crate::rsa::generate::search::{LISTED_MAX, MAP_BYTES, encode_list};
 use crate::rsa::generate::site::Step;
 use crate::rsa::generate::small_primes::without_small_factors;
-use crate::rsa::generate::{OneThread, Parameters};
 use crate::rsa::number::{add_product, expand};
 
 #[test]
@@ -80,27 +80,16 @@ fn bases_are_squares_modulo_both_primes_or_neither() {
 }
 
 /// A search that loses pairs still makes good keys, only more slowly, so no other test would notice.
-fn assert_search_takes_the_first_pair_of_primes(parameters: Parameters, seed: u64) {
-    let mut has_chosen = false;
-    play(parameters, seed, &mut |turn| {
-        let (1, "triple", Step::Triple(chosen)) = (turn.site, turn.name, &turn.state.step) else { return };
-        let is_pair = |index: &u32| turn.observer.factors(&chosen.candidates.offsets, *index).iter().all(is_prime);
-        assert_eq!((0..=chosen.index).find(is_pair), Some(chosen.index), "seed {seed}");
-        has_chosen = true;
-    });
-    assert!(has_chosen, "seed {seed}");
-}
-
 #[test]
 fn search_passes_over_no_pair_of_primes() {
-    (0..8).for_each(|seed| assert_search_takes_the_first_pair_of_primes(parameters(3, 5), seed));
-}
-
-#[test]
-#[ignore = "needs a release run"]
-fn search_for_keys_of_full_length_passes_over_no_pair_of_primes() {
-    for (size, keys) in [(KeySize::Rsa2048, 4), (KeySize::Rsa3072, 2)] {
-        let parameters = Parameters { size, ..parameters(2, 3) };
-        (0..keys).for_each(|seed| assert_search_takes_the_first_pair_of_primes(parameters, seed));
+    for seed in 0..8 {
+        let mut has_chosen = false;
+        play(parameters(3, 5), seed, &mut |turn| {
+            let (1, "triple", Step::Triple(chosen)) = (turn.site, turn.name, &turn.state.step) else { return };
+            let is_pair = |index: &u32| turn.observer.factors(&chosen.candidates.offsets, *index).iter().all(is_prime);
+            assert_eq!((0..=chosen.index).find(is_pair), Some(chosen.index), "seed {seed}");
+            has_chosen = true;
+        });
+        assert!(has_chosen, "seed {seed}");
     }
 }

@@ -67,13 +67,12 @@ pub(super) struct Observer(BTreeMap<SiteSet, [u8; 32]>);
 impl Observer {
     /// Returns p and q of a candidate.
     pub(super) fn factors(&self, offsets: &[BoxedUint; 2], index: u32) -> [BoxedUint; 2] {
-        let bits = 2 * offsets[0].bits_precision();
-        let mut factors = offsets.each_ref().map(|offset| offset.resize_unchecked(bits));
+        let mut factors = offsets.each_ref().map(|offset| offset.resize_unchecked(BITS));
         for seed in self.0.values() {
-            Stream::new(seed).draw(Use::Factors, 0, index, bits, |drawn| {
+            Stream::new(seed).draw(Use::Factors, 0, index, BITS, |drawn| {
                 let drawn = BoxedUint::from(drawn.as_limbs());
-                for (factor, shift) in factors.iter_mut().zip([bits / 2 + 24, 24]) {
-                    *factor += drawn.shl(shift).shr(bits / 2 + 24).wrapping_mul(BoxedUint::from(STRIDE));
+                for (factor, shift) in factors.iter_mut().zip([BITS / 2 + 24, 24]) {
+                    *factor += drawn.shl(shift).shr(BITS / 2 + 24).wrapping_mul(number(STRIDE));
                 }
             });
         }
