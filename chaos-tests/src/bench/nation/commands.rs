@@ -91,7 +91,8 @@ impl Side {
         let (cluster, directory) = (&fixture.cluster, fixture.cluster.directory());
         fs::write(directory.join("prescription.xml"), sample::new_prescription_on(now()))?;
         fs::write(directory.join("prescription.csv"), sample::prescription_data())?;
-        let doctor = physician(cluster, "at-agent", Some(KeySize::Rsa2048)).await?;
+        // With 2048 bits, she would be one holder too many for the list of next keys.
+        let doctor = physician(cluster, "at-agent", Some(KeySize::Rsa3072)).await?;
         let agent = cluster.agent_config(directory, &doctor.terminal_file, vec![doctor.at_agent("dr-1", None)]);
         let agent = AgentConfig { listen: free_addresses(1)?[0], ..agent };
         fs::write(directory.join("agent.toml"), toml::to_string(&agent)?)?;
