@@ -73,7 +73,10 @@ async fn generation_waits_for_absent_site_then_proves_keys() -> anyhow::Result<(
     damage(&proof_file(&run, 1, &doctor.credential.to_string()))?;
     evidence_has_the_origin(&run)?;
 
-    // The first proof is in the archives alone.
+    // The state keeps four proofs, so the first of five is in the archives alone.
+    run.write("more.csv", "holder,common_name,serial_number\ndr-3,Ishi,3\ndr-4,Ishi,4\ndr-5,Ishi,5\n")?;
+    by_both(&run, 0, "credential enrol --csv more.csv")?;
+    generated(&run, 5).await?;
     let first: String = serde_json::from_value(run.shown("dr-1")?["credential"].take())?;
     let files = [1, 2, 3].map(|site| proof_file(&run, site, &first));
     let proof = fs::read(&files[0])?;
@@ -81,7 +84,7 @@ async fn generation_waits_for_absent_site_then_proves_keys() -> anyhow::Result<(
     run.ends(3, "credential csr dr-1")?.err_has("proof of origin")?;
     run.ends(0, "credential show dr-1")?.out_has("NOT VERIFIED")?;
     run.audit(0, "report --from yesterday --to now --out report.html --json")?;
-    ensure_contains!(run.read("report.html")?, "Of 2 RSA keys that are recorded as generated, 1 have");
+    ensure_contains!(run.read("report.html")?, "Of 5 RSA keys that are recorded as generated, 4 have");
     fs::write(&files[1], &proof)?;
     run.cluster.stop_node(node(3));
     run.cluster.start_node(node(3))?;
