@@ -79,7 +79,7 @@ fn bases_are_squares_modulo_both_primes_or_neither() {
     }
 }
 
-/// A search that loses pairs still makes good keys, only more slowly, so no other test would notice.
+/// A search that loses pairs still makes good keys, only more slowly, so the keys themselves would not show it.
 #[test]
 fn search_passes_over_no_pair_of_primes() {
     for seed in 0..8 {
