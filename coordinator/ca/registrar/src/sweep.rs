@@ -45,19 +45,26 @@ pub(crate) async fn compare_page(
     let signed = registrar.sites.by_id(&Vec::from_iter(found.holders.iter().map(|row| row.credential))).await?;
     found.holders = signed.into_values().map(Fact::into_inner).collect();
     found.holders.retain(is_chosen);
+    let latest_applications = registrar.store(|store| {
+        let latest = |row: &HolderRow| Ok(store.done_for(row.credential)?.into_iter().next());
+        found.holders.iter().map(latest).collect::<Result<Vec<_>, Failure>>()
+    })?;
     let mut rows = Vec::new();
-    for part in found.holders.chunks(CHECKS_MAX) {
-        for (holder, found) in
-            part.iter().zip(join_all(part.iter().map(|row| compare(registrar, register.as_deref(), row))).await)
-        {
+    for part in Vec::from_iter(found.holders.iter().zip(&latest_applications)).chunks(CHECKS_MAX) {
+        let compared = part.iter().map(|(row, done)| compare(registrar, register.as_deref(), row, done.as_ref()));
+        for (&(holder, _), found) in part.iter().zip(join_all(compared).await) {
             rows.extend(found?.map(|(finding, line)| LicenceRow { holder: holder.clone(), finding, line }));
         }
     }
     Ok((rows, found.holders.len(), found.next))
 }
 
-async fn compare(registrar: &Registrar, register: Option<&Register>, row: &HolderRow) -> Result<Found, Failure> {
-    let done = registrar.store(|store| store.done_for(row.credential))?.into_iter().next();
+async fn compare(
+    registrar: &Registrar,
+    register: Option<&Register>,
+    row: &HolderRow,
+    done: Option<&Dossier>,
+) -> Result<Found, Failure> {
     let Some(register) = register else {
         let Some(done) = done else { return Ok(Some((LicenceFinding::Unchecked, None))) };
         return Ok(match registrar.licences.ask(&done.application, done.birth_date()).await.verdict {
@@ -67,9 +74,9 @@ async fn compare(registrar: &Registrar, register: Option<&Register>, row: &Holde
             LicenceVerdict::Unclear => Some((LicenceFinding::Unchecked, None)),
         });
     };
-    let own = Licence::of_holder(&done.as_ref().map_or_else(|| row.holder.clone(), |done| done.application.holder()));
+    let own = Licence::of_holder(&done.map_or_else(|| row.holder.clone(), |done| done.application.holder()));
     if let Some((licence, number)) = own {
-        return Ok(judge(register.get(licence, &number).as_slice(), row, done.as_ref()));
+        return Ok(judge(register.get(licence, &number).as_slice(), row, done));
     }
     let (number, mut entries) = (row.subject.serial_number().parse().ok(), Vec::new());
     for entry in Licence::ALL.map(|licence| register.get(licence, number.as_ref()?)).into_iter().flatten() {

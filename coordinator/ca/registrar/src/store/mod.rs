@@ -354,8 +354,8 @@ fn select(
     condition: &str,
     values: impl Params,
 ) -> Result<DossierPage, Failure> {
-    let mut statement = database
-        .prepare(&format!("SELECT position, id, dossier, original, credential FROM applications WHERE {condition}"))?;
+    let query = format!("SELECT position, id, dossier, original, credential FROM applications WHERE {condition}");
+    let mut statement = database.prepare_cached(&query)?;
     let (mut rows, mut page) = (statement.query(values)?, DossierPage::default());
     while let Some(row) = rows.next()? {
         let bytes = |column| row.get_ref(column).ok().and_then(|value| value.as_bytes().ok()).unwrap_or_default();
