@@ -1,19 +1,17 @@
 //! This build beside release 0.5.0. Their clusters take turns, so that a busy machine slows both alike.
 
 use std::path::Path;
-use std::time::Instant;
 
 use anyhow::ensure;
 use warifu_measure::processors;
 use warifu_protocol::genesis::FORMAT_STRICT;
 use warifu_threshold::rsa::KeySize;
 
-use super::generation::totals;
+use super::generation::Cost;
 use super::measuring::{fitted_at, medians};
 use super::signing::{WARM_UP, saturate};
 use super::{Bench, PROGRESS, open};
 use crate::fixture::Fixture;
-use crate::key_queue::OrderedKeys;
 use crate::load::{Callers, request};
 use crate::report::Goal::{AtLeast, AtMost};
 use crate::report::Report;
@@ -69,33 +67,43 @@ pub(super) async fn generation(bench: &Bench, program: &Path, report: &mut Repor
     // The release generates one key at a time. Its key takes about as long as the list, so the wait for the start of an
     // order weighs alike on both.
     let turns = [(&release, 1), (&near, bench.sizes.keys), (&near, 1), (&far, 1)];
+    // On a new cluster, long messages take turns until the links have proved fast.
+    for fixture in [&near, &far] {
+        Cost::of_a_key(bench, &fixture.cluster, 1).await?;
+    }
     let mut samples = turns.map(|_| Vec::new());
     for round in 1..=bench.sizes.samples {
         PROGRESS.tell(&format!("round {round} of {}", bench.sizes.samples))?;
         for ((fixture, keys), samples) in turns.iter().zip(&mut samples) {
-            samples.push(Cost::of_a_key(bench, fixture, *keys, size).await?);
+            let cost = Cost::of_a_key(bench, &fixture.cluster, *keys).await?;
+            ensure!(cost.void_attempts == 0, "an attempt was void");
+            samples.push(cost);
         }
     }
 
     let batches = mean_batches(size, bench.nodes());
-    let fitted = |samples: &[Cost], figure: fn(&Cost) -> f64| {
+    let fitted = |samples: &[Cost], figure: &dyn Fn(&Cost) -> f64| {
         fitted_at(batches, &Vec::from_iter(samples.iter().map(|cost| (cost.batches, figure(cost)))))
     };
     let [then, listed, single, single_far] = &samples;
     report.section(format!("an RSA-{} key of {batches:.1} batches", size.bits()));
     let (time_max, trips_max) = if size == KeySize::Rsa2048 { (0.27, 45.0) } else { (0.24, 75.0) };
-    let [time_then, time_now] = [then, listed].map(|samples| fitted(samples, |cost| cost.processor_seconds));
-    report.note("a site's processor time at the release", time_then / f64::from(bench.nodes()), "s");
+    let [time_then, time_now] = [then, listed].map(|samples| fitted(samples, &|cost| cost.processor_seconds));
+    report.note("a site's processor time at the release", time_then, "s");
     report.aim("a site's processor time, relative to that", time_now / time_then, "times", AtMost(time_max));
-    let [seconds_then, seconds_now] = [then, listed].map(|samples| fitted(samples, |cost| cost.seconds));
+    let [seconds_then, seconds_now] = [then, listed].map(|samples| fitted(samples, &|cost| cost.seconds));
     report.note("keys an hour at the release", 3_600.0 / seconds_then, "");
     report.aim("keys an hour from a list, relative to that", seconds_then / seconds_now, "times", AtLeast(4.0));
-    let waited = fitted(single_far, Cost::idle_seconds) - fitted(single, Cost::idle_seconds);
+    // Unlike the whole time, the idle time hardly depends on the machine's present speed. It misses a wait during which
+    // other sites keep the processors busy.
+    let idle_seconds =
+        |cost: &Cost| cost.seconds - cost.processor_seconds * f64::from(bench.nodes()) / processors() as f64;
+    let waited = fitted(single_far, &idle_seconds) - fitted(single, &idle_seconds);
     report.aim("round trips that one key waits for", 1e3 * waited / f64::from(FAR - NEAR), "", AtMost(trips_max));
 
-    report.section("the samples: batches, seconds and all sites' processor seconds for a key");
+    report.section("the samples: batches, seconds and a site's processor seconds for a key");
     for (name, samples) in ["the release", "a list", "one key", "one key, far"].iter().zip(&samples) {
-        let text = |cost: &Cost| format!("{:.1} {:.1} {:.1}", cost.batches, cost.seconds, cost.processor_seconds);
+        let text = |cost: &Cost| format!("{:.1} {:.1} {:.2}", cost.batches, cost.seconds, cost.processor_seconds);
         report.remark(format!("{name}: {}", Vec::from_iter(samples.iter().map(text)).join("; ")));
     }
     Ok(())
@@ -107,34 +115,6 @@ fn mean_batches(size: KeySize, nodes: u8) -> f64 {
     let gain: f64 = [2.0, 3.0, 5.0, 7.0, 11.0, 13.0].iter().map(|prime| prime / (prime - 1.0)).product();
     let is_prime = gain / (f64::from(size.bits() / 2) * std::f64::consts::LN_2);
     1.0 / (1.0 - (1.0 - is_prime.powi(2)).powi(512 * i32::from(nodes)))
-}
-
-/// What one key of an order took on average.
-struct Cost {
-    batches: f64,
-    seconds: f64,
-    /// Those of all sites together.
-    processor_seconds: f64,
-}
-
-impl Cost {
-    async fn of_a_key(bench: &Bench, fixture: &Fixture, keys: u32, size: KeySize) -> anyhow::Result<Self> {
-        let before = totals(&fixture.cluster).await?;
-        let (mut ordered, started) = (OrderedKeys::order(&fixture.cluster, keys, size).await?, Instant::now());
-        ordered.until_generated().await?;
-        let (seconds, after) = (started.elapsed().as_secs_f64(), totals(&fixture.cluster).await?);
-        ordered.finish().await?;
-        ensure!(ordered.void_attempts == 0, "an attempt was void");
-        let [processor_seconds, batches, _] =
-            std::array::from_fn(|place| (after[place] - before[place]) / f64::from(keys));
-        Ok(Self { batches: batches / f64::from(bench.nodes()), seconds: seconds / f64::from(keys), processor_seconds })
-    }
-
-    /// Unlike the whole time, this hardly depends on the machine's present speed. It misses a wait during which other
-    /// sites keep the processors busy.
-    fn idle_seconds(&self) -> f64 {
-        self.seconds - self.processor_seconds / processors() as f64
-    }
 }
 
 #[cfg(test)]

@@ -55,27 +55,47 @@ pub(super) async fn on_slow_links(bench: &Bench, report: &mut Report) -> anyhow:
 
 /// Orders keys in one list and waits for them. No attempt may be void.
 async fn generate(bench: &Bench, cluster: &mut LocalCluster, how: &str, report: &mut Report) -> anyhow::Result<()> {
-    let (keys, size) = (bench.sizes.keys, bench.sizes.key_size()?);
+    let size = bench.sizes.key_size()?;
     report.section(format!("RSA-{} keys {how}", size.bits()));
-    let (before, started) = (totals(cluster).await?, Instant::now());
-    let mut ordered = OrderedKeys::begin(cluster, keys, size).await?;
-    ordered.finish().await?;
-    let (seconds, after) = ((started.elapsed() / keys).as_secs_f64(), totals(cluster).await?);
-    let [processor, batches, bytes] =
-        std::array::from_fn(|place| (after[place] - before[place]) / f64::from(keys * bench.sizes.nodes));
-    report.require("void attempts", ordered.void_attempts.into(), "", AtMost(0.0));
+    let Cost { seconds, processor_seconds, batches, sent_bytes, void_attempts } =
+        Cost::of_a_key(bench, cluster, bench.sizes.keys).await?;
+    report.require("void attempts", void_attempts.into(), "", AtMost(0.0));
     report.note("a key", seconds, "s");
     report.note("keys an hour", 3_600.0 / seconds, "");
     report.note("batches of candidates for a key", batches, "");
-    report.note("a site's processor time for a key", processor, "s");
-    report.note("a site's processor time for a batch", processor / batches, "s");
-    report.aim("a site sends for a key", bytes / 1e6, "MB", AtMost(8.0));
+    report.note("a site's processor time for a key", processor_seconds, "s");
+    report.note("a site's processor time for a batch", processor_seconds / batches, "s");
+    report.aim("a site sends for a key", sent_bytes / 1e6, "MB", AtMost(8.0));
     Ok(cluster.check_processes()?)
 }
 
-/// The processor seconds, batches and sent bytes of all nodes together. The bytes include repetitions, but not QUIC's
-/// overhead.
-pub(super) async fn totals(cluster: &LocalCluster) -> anyhow::Result<[f64; 3]> {
+/// What one key of an order cost one site on average.
+pub(super) struct Cost {
+    pub(super) seconds: f64,
+    pub(super) processor_seconds: f64,
+    pub(super) batches: f64,
+    /// These include repetitions, but not QUIC's overhead.
+    sent_bytes: f64,
+    /// Those of the whole order.
+    pub(super) void_attempts: u32,
+}
+
+impl Cost {
+    pub(super) async fn of_a_key(bench: &Bench, cluster: &LocalCluster, keys: u32) -> anyhow::Result<Self> {
+        let before = totals(cluster).await?;
+        let (mut ordered, started) =
+            (OrderedKeys::order(cluster, keys, bench.sizes.key_size()?).await?, Instant::now());
+        ordered.until_generated().await?;
+        let (seconds, after) = ((started.elapsed() / keys).as_secs_f64(), totals(cluster).await?);
+        ordered.finish().await?;
+        let [processor_seconds, batches, sent_bytes] =
+            std::array::from_fn(|place| (after[place] - before[place]) / f64::from(keys * bench.sizes.nodes));
+        Ok(Self { seconds, processor_seconds, batches, sent_bytes, void_attempts: ordered.void_attempts })
+    }
+}
+
+/// The processor seconds, batches and sent bytes of all nodes together.
+async fn totals(cluster: &LocalCluster) -> anyhow::Result<[f64; 3]> {
     let (mut batches, mut bytes) = (0.0, 0.0);
     for node in cluster.running() {
         let read = async |name| metric(cluster, node, name).await.with_context(|| format!("node {node} lacks {name}"));
