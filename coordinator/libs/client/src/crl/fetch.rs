@@ -131,7 +131,7 @@ fn is_fetched(address: &str) -> bool {
 
 fn about_ldap(address: &str) -> &'static str {
     if address.to_ascii_lowercase().starts_with("ldap") {
-        ": LDAP is not supported; use the http:// URL that the CA's certificates also name"
+        ": LDAP is not supported; use the CA's http:// URL if it has one, or save the CRL to a file with an LDAP client"
     } else {
         ""
     }
