@@ -55,6 +55,7 @@ install_test_tools() {
     install_missing softhsm2-util=softhsm2 javac=openjdk-17-jdk-headless openssl=openssl \
         promtool=prometheus curl=curl jq=jq /usr/share/java/gson.jar=libgoogle-gson-java \
         xz=xz-utils systemd-analyze=systemd ip=iproute2 setpriv=util-linux python3=python3 node=nodejs \
+        swtpm=swtpm '/usr/lib/*/libtpm2_pkcs11.so.1=libtpm2-pkcs11-1' '/usr/lib/*/libtss2-tcti-swtpm.so.0=libtss2-tcti-swtpm0' \
         '/usr/lib/*/faketime/libfaketime.so.1=libfaketime'
     install_cargo_tool cargo-nextest 0.9.132 0.9.143
 }

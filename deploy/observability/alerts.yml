@@ -408,6 +408,14 @@ groups:
           summary: "A recovery would need backups that are, or may be, on the sites' data disks ({{ $labels.state }})."
           runbook: "deploy/runbooks/restore.md"
 
+      - alert: WarifuRecoveryNeedsMachines
+        expr: avg(warifu_node_recoverable{state="same-machines"} unless on (job, instance) warifu:node_cut_off) > 0.5
+        for: 3h
+        labels: { severity: ticket }
+        annotations:
+          summary: "Too many of the sites' backups open only with the TPMs of their machines. Losing those would lose keys."
+          runbook: "deploy/runbooks/restore.md"
+
       - alert: WarifuStorageUnsafe
         expr: warifu_node_storage_fault == 1
         for: 15m

@@ -1,9 +1,12 @@
 //! Bodies for CRL sets and for the scopes of active CRLs.
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
+use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
 use warifu_protocol::wire::{CrlDetails, RevocationQuery, RevocationView};
-use warifu_protocol::{Sha256, UnixMillis};
+use warifu_protocol::{Sha256, SpkiHash, UnixMillis};
 
 use crate::Problem;
 
@@ -46,6 +49,8 @@ pub struct CrlDetailsAnswer {
 pub struct ActiveCrl {
     /// The CA's subject.
     pub issuer: String,
+    /// SHA-256 of the CA's public key. The generations of a CA may share their subject.
+    pub issuer_key: SpkiHash,
     /// The names of its distribution point; empty if it covers all certificates of its CA.
     pub points: Vec<String>,
     /// CRLNumber, decimal.
@@ -83,9 +88,18 @@ pub struct RevocationsAnswer {
     pub results: Vec<RevocationView>,
 }
 
+impl ActiveCrl {
+    /// Returns the CRLs whose `end` has passed. It leaves out those that ended long ago while their key has a fresh one.
+    pub fn stale(crls: &[Self], end: impl Fn(&Self) -> UnixMillis, now: UnixMillis) -> Vec<&Self> {
+        let renewing = BTreeSet::from_iter(crls.iter().filter(|crl| end(crl) >= now).map(|crl| crl.issuer_key));
+        let is_given_up = |crl: &Self| end(crl).plus(CRL_ABANDONED_MILLIS) < now && renewing.contains(&crl.issuer_key);
+        crls.iter().filter(|crl| end(crl) < now && !is_given_up(crl)).collect()
+    }
+}
+
 impl From<CrlDetails> for ActiveCrl {
-    fn from(CrlDetails { view, hash, points, .. }: CrlDetails) -> Self {
+    fn from(CrlDetails { place: (issuer_key, _), view, hash, points }: CrlDetails) -> Self {
         let (this_update, next_update, revoked) = (view.this_update, view.next_update, view.revoked);
-        Self { issuer: view.issuer, points, number: view.number, hash, this_update, next_update, revoked }
+        Self { issuer: view.issuer, issuer_key, points, number: view.number, hash, this_update, next_update, revoked }
     }
 }

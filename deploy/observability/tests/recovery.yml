@@ -72,6 +72,22 @@ tests:
               summary: "Site 1 lacks the complete backup point, so its backups do not count for a recovery."
               runbook: "deploy/runbooks/restore.md"
 
+  - name: a recovery needs a TPM until another site has backed up
+    interval: 1h
+    input_series:
+      - { series: 'warifu_node_recoverable{site="1",state="same-machines"}', values: "1x3 0x4" }
+      - { series: 'warifu_node_recoverable{site="1",state="yes"}', values: "0x3 1x4" }
+    alert_rule_test:
+      - { eval_time: 2h, alertname: WarifuRecoveryNeedsMachines }
+      - eval_time: 3h
+        alertname: WarifuRecoveryNeedsMachines
+        exp_alerts:
+          - exp_labels: { severity: ticket }
+            exp_annotations:
+              summary: "Too many of the sites' backups open only with the TPMs of their machines. Losing those would lose keys."
+              runbook: "deploy/runbooks/restore.md"
+      - { eval_time: 8h, alertname: WarifuRecoveryNeedsMachines }
+
   - name: backups are on the data disks until the sites move them, and one node disagrees
     interval: 1h
     input_series:

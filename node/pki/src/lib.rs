@@ -11,6 +11,7 @@ pub mod certificate;
 pub mod certificate_key;
 pub mod crl;
 mod crl_body;
+mod crl_issuers;
 pub mod crl_number;
 pub mod crl_scope;
 pub mod csr;
@@ -34,6 +35,7 @@ pub use card::{CardSignatureError, ecdsa_p384_raw_from_der, verify_card_signatur
 pub use certificate::{Certificate, CertificateError};
 pub use certificate_key::{CertificateKey, CertificateKeyError, SignatureAlgorithm, SignatureError};
 pub use crl::{Crl, CrlError, RevocationEffect, RevocationReason, RevokedEntry};
+pub use crl_issuers::CrlIssuers;
 pub use crl_number::CrlNumber;
 pub use crl_scope::{CrlScope, ListedAt};
 pub use csr::{CsrError, CsrParts, assemble_csr, render_csr, verify_csr};

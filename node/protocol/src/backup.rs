@@ -11,6 +11,9 @@ use crate::{ClusterRecord, NodeId, NodeStatement, UnixMillis};
 /// Byzantine node cannot supersede every point.
 pub const POINT_PATIENCE_MILLIS: u64 = 3_600_000;
 
+/// The version of the log from which a site can report [`Placement::NeedsMachine`].
+pub const NEEDS_MACHINE_SINCE: u16 = 6;
+
 /// A node's statement about its backups.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum BackupStep {
@@ -66,6 +69,8 @@ pub enum Placement {
     Apart,
     /// The site's setting is logged as it is written, because a conversion changes its default.
     DataDisk { is_allowed: Option<bool> },
+    /// As [`Self::Apart`], but only the TPM of the site's machine can open the point.
+    NeedsMachine,
 }
 
 /// The reason why a site does not count for a recovery.

@@ -8,8 +8,8 @@ use crate::{ClusterRecord, NodeId, UnixMillis};
 /// The age from which a point is shown with a warning. `WarifuRecoveryImpossible` has the same limit.
 const POINT_AGE_MILLIS_MAX: u64 = 2 * 86_400_000;
 
-/// Whether the cluster could be recovered, from the worst answer to the best.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default, Serialize, Deserialize)]
+/// Whether the cluster could be recovered.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(rename_all = "kebab-case")]
 pub enum Recoverable {
@@ -26,15 +26,18 @@ pub enum Recoverable {
     Unchecked,
     /// Enough sites have the point apart from their stores.
     Yes,
+    /// Only while machines survive, because their TPMs hold the KEKs.
+    SameMachines,
 }
 
 impl Recoverable {
-    /// The answers that a node can give, with their names in JSON and metrics.
-    pub const LABELS: [(Self, &'static str); 5] = [
+    /// The answers that a node can give, from the worst to the best, with their names in JSON and metrics.
+    pub const LABELS: [(Self, &'static str); 6] = [
         (Self::No, "no"),
         (Self::OnDataDisk, "on-data-disk"),
         (Self::Trial, "trial"),
         (Self::Unchecked, "unchecked"),
+        (Self::SameMachines, "same-machines"),
         (Self::Yes, "yes"),
     ];
 }
@@ -100,7 +103,7 @@ impl RecoveryStatus {
             status.lacking.push(LackingSite { node, reason });
         }
         // A recovery can take the best sites, so the worst of those decides.
-        grades.sort_unstable();
+        grades.sort_by_key(|grade| Recoverable::LABELS.iter().position(|(state, _)| state == grade));
         if let (Some(point), Some(grade)) = (&backups.complete, grades.iter().rev().nth(needed.saturating_sub(1))) {
             status.state = *grade;
             status.recoverable_from = Some(point.at);
@@ -135,6 +138,7 @@ impl SiteCheck {
         }
         match self.placement {
             Placement::Apart => Ok(Recoverable::Yes),
+            Placement::NeedsMachine => Ok(Recoverable::SameMachines),
             Placement::DataDisk { is_allowed: Some(true) } => Ok(Recoverable::Trial),
             Placement::DataDisk { is_allowed: None } if !is_strict => Ok(Recoverable::OnDataDisk),
             Placement::DataDisk { .. } => Err(BackupFault::OnDataDisk),

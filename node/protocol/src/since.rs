@@ -4,9 +4,10 @@
 //! state. The matches name every kind, so that whoever adds one must date it. A stored type does not grow: what is new
 //! gets records and tables of its own.
 
+use crate::backup::{BackupStep, NEEDS_MACHINE_SINCE, Placement};
 use crate::handover::HandoverAction;
 use crate::versions::LOG_ENTRY_VERSION_FIRST;
-use crate::{Command, InboxCommand, StopCommand};
+use crate::{Command, InboxCommand, NodeSigned, StopCommand};
 
 impl Command {
     /// The version of log entries since which there is such a command.
@@ -26,7 +27,9 @@ impl Command {
             Self::RsaRefresh(_) | Self::Inbox(_) => 3,
             Self::Handover(signed) if matches!(signed.statement.action, HandoverAction::CancelCard { .. }) => 6,
             Self::Handover(_) => 5,
-            Self::Backup(step) if matches!(step.body, crate::backup::BackupStep::Checked { .. }) => 5,
+            Self::Backup(NodeSigned { body: BackupStep::Checked { check, .. }, .. }) => {
+                if check.placement == Placement::NeedsMachine { NEEDS_MACHINE_SINCE } else { 5 }
+            }
             Self::RsaGeneration(signed) if matches!(signed.body.step, crate::generation::GenerationStep::JoinBusy) => 6,
             Self::RsaGeneration(_) | Self::Backup(_) | Self::ConsentDemanded(_) | Self::ReplacementConsented(_) => 4,
             Self::NodeStarted(_)

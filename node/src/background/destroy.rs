@@ -171,7 +171,8 @@ impl DestroyService {
         let NodeContext { identity, local, state, .. } = &self.context;
         let store = local.meta().store;
         let destroyed = Vec::from_iter(rotated.destroyed.iter().map(|generation| generation.0));
-        let proves_destruction = rotated.proves_destruction;
+        // Release 0.5.0 recorded a proof for every token.
+        let proves_destruction = rotated.proves_destruction && local.kek().is_ok_and(|kek| kek.proves_destruction());
         let Some(key) = key else {
             let receipt = DestructionReceipt { credential, store, destroyed, proves_destruction, at };
             return Ok(Gone::Credential(identity.sign(receipt)));

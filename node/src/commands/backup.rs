@@ -21,7 +21,7 @@ use crate::base::blocking;
 use crate::base::durable;
 use crate::daemon::admin::{self, AdminReply, AdminRequest, ArchiveRequest};
 use crate::daemon::start_files;
-use crate::disk::config::{KekSource, NodeConfig};
+use crate::disk::config::{KekProviderName, NodeConfig};
 use crate::disk::kek::FileKek;
 use crate::disk::local::{BackupError, BackupSummary};
 use crate::disk::placement::{BackupDevices, Storage};
@@ -202,10 +202,16 @@ impl SiteBackup {
                 )
             }),
         });
-        if !matches!(config.kek_source(), Ok(KekSource::File(_))) {
-            self.notes
-                .push("a token's KEK cannot be saved: this site recovers only with the token or its backup".to_owned());
-        }
+        let unsaved = match config.kek.provider {
+            KekProviderName::File => return,
+            KekProviderName::Pkcs11 => {
+                "a token's KEK cannot be saved: this site recovers only with the token or its backup"
+            }
+            KekProviderName::Tpm => {
+                "a TPM's KEK cannot be saved: this site recovers only on this machine, with the present store of tpm2-pkcs11"
+            }
+        };
+        self.notes.push(unsaved.to_owned());
     }
 }
 

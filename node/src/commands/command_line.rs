@@ -88,8 +88,8 @@ enum NodeCommand {
     /// Check the configuration and the files that it names, without starting.
     ///
     /// The result is printed as JSON. The exit code is 1 if the node could not work with them, has no journal, or has
-    /// its KEK or backups on the wrong device. This command changes nothing and does not open the stores, so the node may
-    /// be running.
+    /// its KEK or backups on the wrong device. This command does not open the stores, so the node may be running. It logs
+    /// in to a token, and tries the node's key there, or else a new key that it destroys again.
     Check {
         /// The node's configuration file.
         #[arg(long)]

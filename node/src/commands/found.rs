@@ -25,7 +25,7 @@ pub struct Founded {
     pub store: StoreId,
 }
 
-/// Creates the local store, and a file KEK if there is none. The first start creates the other stores. Blocks.
+/// Creates the local store, and a KEK if there is none. The first start creates the other stores. Blocks.
 ///
 /// # Errors
 /// Fails before it creates a store if the node has run before, could not start with these files, or has unsafe storage.
@@ -53,7 +53,12 @@ pub fn found(config: &NodeConfig, backups: &BackupPlaces) -> anyhow::Result<Foun
     durable::create_directory(data)?;
     close_to_others(data)?;
     let database = Database::open(&config.local_store(), DatabaseOptions::default()).context("the local store")?;
-    let local = LocalStore::open_on(database, kek, node, cluster).context("the local store")?;
+    let local = LocalStore::open_on(database, kek, node, cluster).or_else(|error| {
+        // The store is empty, and would keep the node from being founded with a KEK that works.
+        durable::remove(&config.local_store().with_added_extension("acknowledged"))?;
+        durable::remove(&config.local_store())?;
+        Err(error).context("the local store")
+    })?;
     leave_markers(config, cluster);
     Ok(Founded { node, cluster, store: local.meta().store })
 }

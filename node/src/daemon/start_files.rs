@@ -4,7 +4,7 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use serde::Serialize;
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
 use warifu_protocol::{
@@ -15,9 +15,8 @@ use super::run_markers;
 use super::store_pin;
 use crate::background::backup::site_check::last_backup_devices;
 use crate::base::vm_clone;
-use crate::disk::config::{KekSource, NodeConfig};
-use crate::disk::kek;
-use crate::disk::kek::{FileKek, KekError, KekProvider as _};
+use crate::disk::config::{KekSource, NodeConfig, Pkcs11Settings};
+use crate::disk::kek::{FileKek, KekError, KekProvider as _, Pkcs11Kek, TokenTrial};
 use crate::disk::keys::NodeKeys;
 use crate::disk::placement::{BackupPlaces, Storage};
 use crate::disk::proof_file::ProofFile;
@@ -70,8 +69,8 @@ pub struct Checked {
     pub notes: Vec<String>,
 }
 
-/// Reads every file that the configuration names, except the stores. It changes nothing, and does not log in to a
-/// token, which counts wrong PINs.
+/// Reads every file that the configuration names, except the stores. It changes nothing, except that it may try
+/// a new key in a token.
 ///
 /// # Errors
 /// Fails if the node could not be founded, could not start, could not open its shares, or has unsafe storage.
@@ -101,8 +100,7 @@ pub fn check(config: &NodeConfig, backups: &BackupPlaces) -> anyhow::Result<Chec
         },
         KekSource::Pkcs11(settings) | KekSource::Moving(_, settings) => {
             settings.check_files().context("the key-encryption key")?;
-            kek::Pkcs11Kek::new(settings.clone(), cluster, node).check_mechanisms()?;
-            notes.push(format!("the token `{}` and its PIN were not tried", settings.token));
+            notes.push(try_token(config, settings, cluster, has_store)?);
         }
     }
     if let Some(path) = &config.node.vm_generation_id_file {
@@ -118,6 +116,36 @@ pub fn check(config: &NodeConfig, backups: &BackupPlaces) -> anyhow::Result<Chec
         storage.check_new(backups)?;
     }
     Ok(Checked { node, cluster, notes })
+}
+
+/// Tries a real key of the token, and returns a note that says what was tried.
+fn try_token(
+    config: &NodeConfig,
+    settings: Pkcs11Settings,
+    cluster: ClusterId,
+    has_store: bool,
+) -> anyhow::Result<String> {
+    let token = settings.token.clone();
+    if let Err(reason) = refuse_root(config) {
+        return Ok(format!("the token `{token}` and its PIN were not tried: {reason}"));
+    }
+    match Pkcs11Kek::new(settings, cluster, config.node.id).try_key() {
+        Ok(TokenTrial::Own(_)) if !has_store => bail!("the token has a KEK of this node, so {}", run_markers::LOST),
+        Ok(TokenTrial::Own(generation)) => {
+            Ok(format!("KEK generation {generation} in the token `{token}` works; it was not compared with the store"))
+        }
+        Ok(TokenTrial::New(_)) if has_store && config.kek.move_from.is_none() => bail!(
+            "the token `{token}` has no KEK of this node: attach the node's own token, or name its key files in `kek.move_from`"
+        ),
+        Ok(TokenTrial::New(method)) => {
+            Ok(format!("the token `{token}` has generated, used and destroyed a key for {method}"))
+        }
+        // The node starts without its token, and a reload must not wait for it.
+        Err(error @ (KekError::TokenAbsent { .. } | KekError::LastPinAttempt { .. })) if has_store => {
+            Ok(error.to_string())
+        }
+        Err(error) => Err(error).context("the key-encryption key"),
+    }
 }
 
 /// Returns a note if the settings have one that no longer does anything.

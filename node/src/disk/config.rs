@@ -148,7 +148,8 @@ impl ArchiveSection {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct KekSection {
-    /// `file` or `pkcs11`. Default `file`. A store that has shares changes to `pkcs11` only with `move_from`.
+    /// `file`, `pkcs11` or `tpm`, which has the settings of `pkcs11`. Default `file`. A store that has shares changes from
+    /// `file` only with `move_from`.
     pub provider: KekProviderName,
     /// `file`: the directory of the key files. Default: `kek` in the keys directory.
     pub directory: Option<PathBuf>,
@@ -161,6 +162,9 @@ pub struct KekSection {
     /// `pkcs11`: the directory of the file KEK that the store had before. The next rotation moves it into the token.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub move_from: Option<PathBuf>,
+    /// `pkcs11`: the administrator's statement that the token stores its keys only inside itself, and has no backup.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stores_keys_inside: bool,
     /// Days after which a new generation is made, everything is sealed again and the old generations are destroyed,
     /// backups sealed under them with them. The node also rotates as often as the cluster refreshes shares, and by
     /// default (0) only then.
@@ -176,6 +180,8 @@ pub enum KekProviderName {
     File,
     /// Keys in a PKCS#11 token, made there and never outside of it.
     Pkcs11,
+    /// Keys that only this machine's TPM can use, through tpm2-pkcs11.
+    Tpm,
 }
 
 /// A KEK as it is to be reached.
@@ -366,10 +372,12 @@ impl NodeConfig {
     /// [`ConfigError::Field`] if a field of the provider is missing, or one of another provider is given.
     pub fn kek_source(&self) -> Result<KekSource, ConfigError> {
         let kek = &self.kek;
-        let missing = |field| ConfigError::Field { field, reason: "is required by provider `pkcs11`".into() };
+        let missing =
+            |field| ConfigError::Field { field, reason: "is required by the providers `pkcs11` and `tpm`".into() };
         let foreign = |field, value: bool| {
             if value { Err(ConfigError::Field { field, reason: "belongs to another provider".into() }) } else { Ok(()) }
         };
+        foreign("kek.stores_keys_inside", kek.stores_keys_inside && kek.provider != KekProviderName::Pkcs11)?;
         match kek.provider {
             KekProviderName::File => {
                 foreign("kek.module", kek.module.is_some())?;
@@ -378,12 +386,17 @@ impl NodeConfig {
                 foreign("kek.move_from", kek.move_from.is_some())?;
                 Ok(KekSource::File(self.kek_directory()))
             }
-            KekProviderName::Pkcs11 => {
+            KekProviderName::Pkcs11 | KekProviderName::Tpm => {
                 foreign("kek.directory", kek.directory.is_some())?;
                 let token = Pkcs11Settings {
                     module: kek.module.clone().ok_or_else(|| missing("kek.module"))?,
                     token: kek.token.clone().filter(|token| !token.is_empty()).ok_or_else(|| missing("kek.token"))?,
                     pin_file: kek.pin_file.clone().ok_or_else(|| missing("kek.pin_file"))?,
+                    storage: match kek.provider {
+                        KekProviderName::Tpm => KeyStorage::Tpm,
+                        _ if kek.stores_keys_inside => KeyStorage::Inside,
+                        _ => KeyStorage::Unstated,
+                    },
                 };
                 Ok(match kek.move_from.clone() {
                     Some(directory) => KekSource::Moving(directory, token),
@@ -471,6 +484,19 @@ pub struct Pkcs11Settings {
     pub token: String,
     /// File with the user's PIN, readable by the node's user only.
     pub pin_file: PathBuf,
+    /// Where the token stores its keys.
+    pub storage: KeyStorage,
+}
+
+/// Where a token stores its keys, as the site's administrator states it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyStorage {
+    /// A copy of a destroyed key may exist.
+    Unstated,
+    /// Only inside the token, so a destroyed key is gone.
+    Inside,
+    /// In files that only this machine's TPM can open.
+    Tpm,
 }
 
 #[cfg(test)]

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use warifu_core::registry::{
-    CrlRecord, CrlTally, Registry as _, StateStoreError, crl_tally, crls_in_use, crls_missing,
-};
-use warifu_pki::Certificate;
-use warifu_protocol::{AnchorKind, ClusterRecord, Policy, UnixMillis};
+use warifu_core::registry::{CrlRecord, CrlTally, Registry as _, StateStoreError, crl_tally, crls_in_use};
+use warifu_pki::CrlIssuers;
+use warifu_protocol::wire::CrlPlace;
+use warifu_protocol::{AnchorEntry, ClusterRecord, Policy, UnixMillis};
 
+use crate::base::clock;
 use crate::replicated::state::StateView;
 
 /// The active CRLs of each CA, as they were looked at last.
@@ -22,9 +22,9 @@ pub struct KnownCrls(Mutex<Option<(Version, Arc<CrlSummary>)>>);
 pub struct CrlSummary {
     /// The active CRLs by CA.
     pub active: Vec<CrlsOfCa>,
-    /// The subjects of the pinned CAs that have none.
+    /// The names of the pinned CAs that have none.
     pub missing: BTreeSet<String>,
-    /// The subjects of the pinned signing CAs, and of the pinned CAs of cards. A signature needs one of each.
+    /// The names of the pinned signing CAs, and of the pinned CAs of cards. A signature needs one of each.
     pinned: [BTreeSet<String>; 2],
 }
 
@@ -36,6 +36,25 @@ pub(super) struct CrlRefusals {
 }
 
 impl CrlSummary {
+    fn of(anchors: &[AnchorEntry], crls: &[(CrlPlace, CrlRecord)], now: UnixMillis) -> Self {
+        let issuers = CrlIssuers::new(
+            anchors,
+            crls.iter().map(|((key, _), crl)| (*key, crl.issuer.as_str(), crl.next_update)),
+            now,
+        );
+        let mut times = BTreeMap::<_, Vec<_>>::new();
+        for ((key, _), crl) in crls {
+            times.entry(*key).or_default().push((crl.this_update, crl.next_update));
+        }
+        times.retain(|key, _| !issuers.superseded.contains(key));
+        let name = |key: &_| issuers.name(*key).to_owned();
+        Self {
+            missing: issuers.pinned.iter().flatten().filter(|key| !times.contains_key(*key)).map(name).collect(),
+            pinned: issuers.pinned.each_ref().map(|keys| keys.iter().map(name).collect()),
+            active: times.into_iter().map(|(key, times)| CrlsOfCa { issuer: name(&key), times }).collect(),
+        }
+    }
+
     pub(super) fn refusals(&self, cluster: &ClusterRecord, now: UnixMillis) -> CrlRefusals {
         let policy = &cluster.policy;
         let is_fresh = |of_ca: &&CrlsOfCa| {
@@ -60,15 +79,6 @@ impl CrlSummary {
     }
 }
 
-fn pinned_subjects(cluster: &ClusterRecord) -> [BTreeSet<String>; 2] {
-    [true, false].map(|is_signing| {
-        let anchors = cluster.node_anchors().filter(|anchor| (anchor.kind == AnchorKind::HpkiSigning) == is_signing);
-        // Every pinned certificate was parsed when it was pinned.
-        let certificates = anchors.filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok());
-        certificates.map(|certificate| certificate.subject().to_string()).collect()
-    })
-}
-
 /// It changes with the CRLs, and with the pinned CAs.
 type Version = (CrlTally, u64);
 
@@ -83,10 +93,10 @@ pub struct Freshness {
     pub until: UnixMillis,
 }
 
-/// The active CRLs of one CA.
+/// The active CRLs of one key of a CA.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CrlsOfCa {
-    /// The CA's subject.
+    /// The key's [name](CrlIssuers::name).
     pub issuer: String,
     /// thisUpdate and nextUpdate of each.
     times: Vec<(UnixMillis, UnixMillis)>,
@@ -104,10 +114,8 @@ impl KnownCrls {
         {
             return Ok(Arc::clone(known));
         }
-        let all = crls_in_use(state, None, usize::MAX)?;
-        let active = CrlsOfCa::group(all.into_iter().map(|(_, crl)| crl));
         let known =
-            Arc::new(CrlSummary { active, missing: crls_missing(state)?, pinned: pinned_subjects(&state.cluster()?) });
+            Arc::new(CrlSummary::of(&state.cluster()?.anchors, &crls_in_use(state, None, usize::MAX)?, clock::now()));
         // The summary is cached only with a tally, which shows when it is outdated.
         *self.0.lock() = tally.map(|tally| (tally, Arc::clone(&known)));
         Ok(known)
@@ -115,14 +123,6 @@ impl KnownCrls {
 }
 
 impl CrlsOfCa {
-    fn group(crls: impl IntoIterator<Item = CrlRecord>) -> Vec<Self> {
-        let mut by_issuer = BTreeMap::<String, Vec<_>>::new();
-        for crl in crls {
-            by_issuer.entry(crl.issuer).or_default().push((crl.this_update, crl.next_update));
-        }
-        by_issuer.into_iter().map(|(issuer, times)| Self { issuer, times }).collect()
-    }
-
     /// Returns the freshness of these CRLs at an instant.
     #[must_use]
     pub fn look(&self, policy: &Policy, now: UnixMillis) -> Freshness {
@@ -147,7 +147,56 @@ impl CrlsOfCa {
 
 #[cfg(test)]
 mod tests {
+    use warifu_pki::Crl;
+    use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
+    use warifu_protocol::{AnchorKind, ClusterId};
+    use warifu_testkit::{Ca, NOW, cluster_record, set_validity};
+
     use super::*;
+
+    #[test]
+    fn each_generation_of_a_ca_needs_its_own_crl() {
+        let doctors = Ca::named(AnchorKind::HpkiSigning, "Doctors");
+        let [old, new] = [(); 2].map(|()| Ca::named(AnchorKind::JpkiUserAuthentication, "Cards"));
+        let applicants = Ca::named(AnchorKind::ApplicantJpki, "Applicants");
+        let expired = Ca::with(AnchorKind::JpkiUserAuthentication, "Cards", |params| {
+            params.distinguished_name = old.params.distinguished_name.clone();
+            set_validity(params, UnixMillis(0), NOW.minus(1_000));
+        });
+        // An intermediate CA has changed its key too.
+        let [retired, intermediate] = [1, 2].map(|serial| doctors.under(serial, "Intermediate", |_| {}));
+        let anchors = [&doctors, &expired, &old, &new, &applicants].map(Ca::anchor).to_vec();
+        let cluster = ClusterRecord { anchors, ..cluster_record(ClusterId::new([1; 32])) };
+        let active = |ca: &Ca, at| {
+            let crl = Crl::parse(&ca.crl(1, at, &[])).expect("a CRL");
+            let record = CrlRecord {
+                issuer: crl.issuer().to_string(),
+                hash: crl.hash(),
+                number: 1,
+                scope: crl.scope().clone(),
+                vouched_by: None,
+                this_update: crl.this_update(),
+                next_update: crl.next_update(),
+                revoked: 0,
+            };
+            ((ca.spki(), crl.series()), record)
+        };
+        let long_ago = NOW.minus(2 * CRL_ABANDONED_MILLIS);
+        for (of_old, trouble) in
+            [(None, Some("there is no CRL")), (Some(long_ago), Some("is stale")), (Some(NOW), None)]
+        {
+            let mut crls = vec![active(&doctors, NOW), active(&expired, long_ago), active(&new, NOW)];
+            crls.extend([active(&retired, long_ago), active(&intermediate, NOW)]);
+            crls.extend(of_old.map(|at| active(&old, at)));
+            let CrlRefusals { to_all, to_some } = CrlSummary::of(&cluster.anchors, &crls, NOW).refusals(&cluster, NOW);
+            assert_eq!((to_all.len(), to_some.len()), (0, usize::from(trouble.is_some())), "{to_all:?} {to_some:?}");
+            let name = format!("CN=Cards (key {:.8}, valid from ", old.spki().to_string());
+            assert!(
+                trouble.is_none_or(|words| to_some[0].contains(words) && to_some[0].contains(&name)),
+                "{to_some:?}"
+            );
+        }
+    }
 
     #[test]
     fn one_line_says_how_many_lists_of_a_ca_are_stale() {
@@ -165,7 +214,7 @@ mod tests {
             "{}",
             text(&[past, future, past])
         );
-        let given_up = past - warifu_protocol::limits::CRL_ABANDONED_MILLIS;
+        let given_up = past - CRL_ABANDONED_MILLIS;
         let fresh = Freshness { count: 1, stale: 0, until: UnixMillis(future) };
         assert_eq!(crls(&[future, given_up]).look(&policy, now), fresh, "a municipality that is no more");
         assert_eq!(crls(&[past, given_up]).look(&policy, now).stale, 2, "a CA that renews nothing");

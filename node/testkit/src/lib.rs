@@ -9,7 +9,7 @@
 //! | sites that sign and run ceremonies on its log | [`sites::Sites`] |
 //! | those sites behind a coordinator | `warifu_coordinator_testkit` |
 //! | a finished recovery plan | [`Recovery`] |
-//! | a token over PKCS#11 | [`with_softhsm`] |
+//! | a token over PKCS#11 | [`with_softhsm`], [`Emulation`] |
 //! | an HTTPS server with scripted answers | [`MockTls`] |
 //! | to send or answer an HTTP request | [`http`] |
 //! | a UDP link that is slow, lossy or cut | [`proxy`] |
@@ -39,6 +39,7 @@ pub mod disk;
 mod generation;
 mod handover;
 pub mod http;
+mod kek_tokens;
 mod kept;
 mod metrics;
 mod mock_server;
@@ -65,6 +66,7 @@ pub use ca::{
 };
 pub use card::{Card, statement};
 pub use generation::trial_confirmation;
+pub use kek_tokens::Emulation;
 pub use kept::{TEST_DIRECTORY, cluster_directory, test_directory};
 pub use metrics::{metric_value, must_list_metrics};
 pub use mock_server::MockTls;

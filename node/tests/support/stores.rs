@@ -13,7 +13,7 @@ use rand_core::OsRng;
 use redb::backends::InMemoryBackend;
 use redb::{ReadableTable as _, TableDefinition};
 use warifu_core::signer::ShareRecord;
-use warifu_node::disk::config::Pkcs11Settings;
+use warifu_node::disk::config::{KeyStorage, Pkcs11Settings};
 use warifu_node::disk::kek::{FileKek, KekProvider, Pkcs11Kek};
 use warifu_node::disk::local::{BackupSummary, LocalStore, LocalStoreError};
 use warifu_node::disk::store::{Database, DatabaseOptions};
@@ -88,9 +88,14 @@ pub(crate) fn must_write_pin(path: &Path, pin: &str) {
 
 /// Returns the settings for the token `warifu`, whose PIN it writes into the directory.
 pub(crate) fn token_settings(hsm: &SoftHsm, directory: &Path) -> Pkcs11Settings {
+    module_settings(&hsm.module, directory)
+}
+
+/// As [`token_settings`], for any module.
+pub(crate) fn module_settings(module: &Path, directory: &Path) -> Pkcs11Settings {
     let pin_file = directory.join("pin");
     must_write_pin(&pin_file, USER_PIN);
-    Pkcs11Settings { module: hsm.module.clone(), token: "warifu".to_owned(), pin_file }
+    Pkcs11Settings { module: module.to_owned(), token: "warifu".to_owned(), pin_file, storage: KeyStorage::Unstated }
 }
 
 /// Does to a closed store's share at this place what a bad disk would. `None` loses the share.

@@ -1,8 +1,10 @@
 //! `warifu anchors`: changing the pinned CAs.
 
+use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_desk::genesis::AnchorArgument;
 use warifu_desk::{new_ca, roster};
+use warifu_pki::Certificate;
 use warifu_protocol::{AnchorKind, Sha256};
 
 use super::roster::{current_desk, order_change};
@@ -13,6 +15,8 @@ use crate::error::CommandError;
 #[derive(clap::Subcommand, Debug)]
 pub(crate) enum AnchorsCommand {
     /// Add or remove pinned CAs
+    ///
+    /// At most one CA may stand between a pinned CA and a card or a holder. In a deeper hierarchy, pin a lower CA.
     #[command(after_help = "Example:\n  \
         warifu anchors update --add hpki-signing:1.2.392.100495.1.5.1.1.3.1:new-ca.pem \\\n    \
         --genesis genesis.toml --order-out anchors.json")]
@@ -37,6 +41,12 @@ pub(crate) async fn run(command: AnchorsCommand, console: Console) -> Result<(),
         .map(AnchorArgument::read)
         .collect::<Result<Vec<_>, _>>()
         .map_err(|error| CommandError::Usage(chain(&error)))?;
+    for ca in add.iter().filter_map(|anchor| Certificate::parse(anchor.certificate.as_slice()).ok()) {
+        if ca.not_after() < now() {
+            let (subject, at) = (ca.subject().to_string(), ca.not_after());
+            console.warn(format!("the CA {subject:?} expired at {at}, so nothing that it has issued will be accepted"));
+        }
+    }
     let desk = current_desk(&order).await?;
     if add.iter().any(|anchor| anchor.kind == AnchorKind::HpkiSigning) {
         new_ca::before_pinning(&desk.trust.roster).iter().for_each(|text| console.warn(&text.en));

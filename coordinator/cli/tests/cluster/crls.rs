@@ -8,10 +8,12 @@ use anyhow::{Context as _, ensure};
 use parking_lot::Mutex;
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
+use warifu_client::files::read_authority;
 use warifu_pki::Certificate;
 use warifu_protocol::limits::DAY_MILLIS;
+use warifu_protocol::{AnchorKind, UnixMillis};
 use warifu_testkit::http::{self, Message};
-use warifu_testkit::{Wait, until};
+use warifu_testkit::{Ca, Wait, until};
 use warifu_trial::pki::{Revoked, list_times};
 
 use crate::support::command::Guarded;
@@ -124,4 +126,25 @@ async fn root_crl_is_loaded_before_intermediates() -> anyhow::Result<()> {
         ensure!(ended.err.contains("its CA's certificate is revoked") == (code == 1), "{}", ended.err);
     }
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn second_generation_of_a_ca_is_named_and_needs_its_own_crl() -> anyhow::Result<()> {
+    let run = crate::cluster::running().await?;
+    run.ends(0, "trial-ca new --kind jpki --dir next")?;
+    let pin = "anchors update --add jpki-user-authentication:1.2.392.200149.8.5.1.3.30";
+    let expired = Ca::at(AnchorKind::JpkiUserAuthentication, "Old cards", UnixMillis(1_000_000_000_000));
+    run.write("old.der", expired.der.as_slice())?;
+    let drafted = run.ends(0, &format!("{pin}:old.der --order-out old.json"))?;
+    drafted.says("expired at 20")?;
+    drafted.says("CN=Old cards,C=JP\", valid from 2001")?;
+
+    run.change("next", &format!("{pin}:next/ca.crt"))?;
+    let key = format!("(key {:.8}", read_authority(&run.path("next/ca.crt"))?.spki_hash().to_string());
+    let is_named = || anyhow::Ok(run.output("status --json")?.out.contains(&key));
+    until("the status names the new key", async || is_named()).await?;
+    run.ends(0, "trial-ca crl --kind jpki --dir next --number 1 --out next.crl")?;
+    run.ends(0, "crl update next.crl +4")?;
+    run.ends(0, "crl list")?.out_has(&key)?;
+    until("the new key has its CRL", async || Ok(!is_named()?)).await
 }

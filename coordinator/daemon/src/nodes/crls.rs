@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use tokio::time::{Instant, timeout};
-use warifu_protocol::wire::Read;
+use warifu_protocol::limits::CRLS_PER_REPLY_MAX;
+use warifu_protocol::wire::{CrlDetails, Read};
 
 use super::Nodes;
 use crate::limits::{CRLS_EVERY, CRLS_EVERY_STALE, CRLS_LOOKED_AT_EVERY};
@@ -21,7 +22,7 @@ pub(super) async fn keep_crls(nodes: Arc<Nodes>) {
             let pause = || if nodes.readiness(&Local::default()).lacks_crls { CRLS_EVERY_STALE } else { CRLS_EVERY };
             before != applied && (is_brought || at.elapsed() >= pause())
         });
-        if is_due && let Ok(Some(crls)) = nodes.read(Read::Crls).await {
+        if is_due && let Some(crls) = nodes.read_crls().await {
             *nodes.crls.lock() = Some(crls);
             last = Some((applied, Instant::now()));
             is_brought = false;
@@ -31,6 +32,18 @@ pub(super) async fn keep_crls(nodes: Arc<Nodes>) {
 }
 
 impl Nodes {
+    async fn read_crls(&self) -> Option<Vec<CrlDetails>> {
+        let mut all = Vec::<CrlDetails>::new();
+        loop {
+            let page: Vec<CrlDetails> = self.read(Read::CrlsAfter(all.last().map(|crl| crl.place))).await.ok()??;
+            let is_last = page.len() < CRLS_PER_REPLY_MAX;
+            all.extend(page);
+            if is_last {
+                return Some(all);
+            }
+        }
+    }
+
     /// Returns the highest log index that any node reports as applied.
     fn applied(&self) -> u64 {
         self.probes.lock().values().filter_map(Probe::status).map(|status| status.applied).max().unwrap_or(0)

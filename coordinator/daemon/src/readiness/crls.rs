@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_pki::Certificate;
-use warifu_protocol::wire::CrlView;
-use warifu_protocol::{AnchorKind, ClusterRecord, UnixMillis};
+use warifu_pki::CrlIssuers;
+use warifu_protocol::wire::CrlDetails;
+use warifu_protocol::{ClusterRecord, SpkiHash, UnixMillis};
 
 /// CAs that one text names; the rest is counted.
 pub(super) const NAMED_MAX: usize = 4;
@@ -15,44 +15,32 @@ pub(super) struct Refused {
     pub(super) to_some: Vec<String>,
 }
 
-/// The purpose of a pinned CA's certificates. Each signature depends on one CA of each purpose.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Use {
-    Signing,
-    Cards,
-}
-
-pub(super) fn refused(cluster: &ClusterRecord, crls: &[CrlView], now: UnixMillis) -> Refused {
-    let mut times = BTreeMap::<&str, Vec<(UnixMillis, UnixMillis)>>::new();
-    for crl in crls {
-        times.entry(&crl.issuer).or_default().push((crl.this_update, crl.next_update));
+pub(super) fn refused(cluster: &ClusterRecord, crls: &[CrlDetails], now: UnixMillis) -> Refused {
+    let issuers = CrlIssuers::new(
+        &cluster.anchors,
+        crls.iter().map(|crl| (crl.place.0, crl.view.issuer.as_str(), crl.view.next_update)),
+        now,
+    );
+    let mut times = BTreeMap::<SpkiHash, Vec<(UnixMillis, UnixMillis)>>::new();
+    for CrlDetails { place: (key, _), view, .. } in crls {
+        times.entry(*key).or_default().push((view.this_update, view.next_update));
     }
-    let lists: BTreeMap<&str, Vec<UnixMillis>> =
-        times.into_iter().map(|(issuer, times)| (issuer, cluster.policy.crls_fresh_until(times, now))).collect();
-    let mut pinned = BTreeMap::<Use, BTreeSet<String>>::new();
-    for anchor in &cluster.anchors {
-        let purpose = match anchor.kind {
-            AnchorKind::HpkiSigning => Use::Signing,
-            AnchorKind::HpkiAuthentication | AnchorKind::JpkiUserAuthentication => Use::Cards,
-            AnchorKind::ApplicantJpki | AnchorKind::ApplicantHpki => continue,
-        };
-        // Every node has parsed it before it was pinned.
-        if let Ok(certificate) = Certificate::parse(anchor.certificate.as_slice()) {
-            pinned.entry(purpose).or_default().insert(certificate.subject().to_string());
-        }
-    }
+    times.retain(|key, _| !issuers.superseded.contains(key));
+    let lists: BTreeMap<SpkiHash, Vec<UnixMillis>> =
+        times.into_iter().map(|(key, times)| (key, cluster.policy.crls_fresh_until(times, now))).collect();
 
-    let why_stale = |issuer: &str| why_stale(issuer, lists.get(issuer), now);
+    let why_stale = |key: &SpkiHash| why_stale(issuers.name(*key), lists.get(key), now);
     let (mut to_all, mut to_some) = (BTreeSet::new(), BTreeSet::new());
-    for issuers in pinned.values() {
-        let stale: Vec<String> = issuers.iter().filter_map(|issuer| why_stale(issuer)).collect();
-        let refused = if stale.len() == issuers.len() { &mut to_all } else { &mut to_some };
+    for keys in &issuers.pinned {
+        let stale: Vec<String> = keys.iter().filter_map(why_stale).collect();
+        let refused = if stale.len() == keys.len() { &mut to_all } else { &mut to_some };
         refused.extend(stale);
     }
     // A CA below a pinned one certifies a part of the holders or of the cards.
-    let is_pinned = |issuer: &str| pinned.values().any(|issuers| issuers.contains(issuer));
-    to_some.extend(lists.keys().filter(|issuer| !is_pinned(issuer)).filter_map(|issuer| why_stale(issuer)));
-    for (issuer, until) in &lists {
+    let is_pinned = |key: &SpkiHash| issuers.pinned.iter().any(|keys| keys.contains(key));
+    to_some.extend(lists.keys().filter(|key| !is_pinned(key)).filter_map(why_stale));
+    for (key, until) in &lists {
+        let issuer = issuers.name(*key);
         let stale = until.iter().filter(|until| **until < now).count();
         if (1..until.len()).contains(&stale) {
             to_some.insert(format!(

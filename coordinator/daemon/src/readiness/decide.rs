@@ -6,7 +6,7 @@ use warifu_api::SuiteReport;
 use warifu_coordinator_core::readiness::{Findings, Signers, lag, log_reserve};
 use warifu_https::Validity;
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::wire::CrlView;
+use warifu_protocol::wire::CrlDetails;
 use warifu_protocol::{CredentialId, NodeId, UnixMillis};
 
 use super::{certificates, crls, suites};
@@ -17,7 +17,7 @@ pub(crate) struct Inputs<'a> {
     /// Why this coordinator reaches too few nodes, if it does.
     pub(crate) cut_off: Option<&'a str>,
     /// The active CRLs, if enough nodes have agreed on them.
-    pub(crate) crls: Option<&'a [CrlView]>,
+    pub(crate) crls: Option<&'a [CrlDetails]>,
     /// Keys whose shares recently made up no signature.
     pub(crate) faulty_keys: &'a [CredentialId],
     pub(crate) local: &'a Local,

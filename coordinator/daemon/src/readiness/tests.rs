@@ -1,13 +1,16 @@
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use warifu_coordinator_core::NodeView;
 use warifu_coordinator_core::readiness::{Findings, Report};
 use warifu_https::Validity;
+use warifu_protocol::canonical::sha256;
 use warifu_protocol::health::{Cause, KeyAlgorithm, KeyGroup, LAG_MILLIS_MAX, NodeHealth, Reason};
 use warifu_protocol::limits::DAY_MILLIS;
-use warifu_protocol::wire::{CrlView, NodeStatus};
-use warifu_protocol::{AnchorKind, ClusterId, ClusterRecord, CredentialId, NodeId, Policy, UnixMillis};
+use warifu_protocol::wire::{CrlDetails, CrlView, NodeStatus};
+use warifu_protocol::{
+    AnchorEntry, AnchorKind, ClusterId, ClusterRecord, CredentialId, NodeId, Policy, Sha256, SpkiHash, UnixMillis,
+};
 use warifu_testkit::{Ca, HOUR, NOW, cluster_record, node, node_status, set_validity};
 
 use super::crls::NAMED_MAX;
@@ -15,12 +18,21 @@ use super::*;
 
 const ALL: &[u8] = &[1, 2, 3, 4, 5];
 
-fn cluster() -> ClusterRecord {
-    let anchors = vec![
-        Ca::named(AnchorKind::HpkiSigning, "Doctors").anchor(),
-        Ca::named(AnchorKind::HpkiAuthentication, "Old cards").anchor(),
-        Ca::named(AnchorKind::JpkiUserAuthentication, "Cards").anchor(),
+/// The pinned CAs, with their names and keys.
+static CAS: LazyLock<[(&str, SpkiHash, AnchorEntry); 3]> = LazyLock::new(|| {
+    let kinds = [
+        (AnchorKind::HpkiSigning, "Doctors"),
+        (AnchorKind::HpkiAuthentication, "Old cards"),
+        (AnchorKind::JpkiUserAuthentication, "Cards"),
     ];
+    kinds.map(|(kind, name)| {
+        let ca = Ca::named(kind, name);
+        (name, ca.spki(), ca.anchor())
+    })
+});
+
+fn cluster() -> ClusterRecord {
+    let anchors = CAS.iter().map(|(_, _, anchor)| anchor.clone()).collect();
     ClusterRecord { anchors, ..cluster_record(ClusterId::new([1; 32])) }
 }
 
@@ -28,14 +40,12 @@ fn status(number: u8) -> NodeStatus {
     NodeStatus { leader: Some(node(2)), ..node_status(node(number)) }
 }
 
-fn crl(issuer: &str, next_update: UnixMillis) -> CrlView {
-    CrlView {
-        issuer: format!("CN={issuer}"),
-        number: "1".to_owned(),
-        this_update: NOW.minus(HOUR),
-        next_update,
-        revoked: 0,
-    }
+fn crl(issuer: &str, next_update: UnixMillis) -> CrlDetails {
+    let pinned = CAS.iter().find(|(name, ..)| *name == issuer);
+    let key = pinned.map_or_else(|| SpkiHash::new(sha256(issuer.as_bytes())), |(_, key, _)| *key);
+    let (issuer, hash) = (format!("CN={issuer}"), Sha256::new([0; 32]));
+    let view = CrlView { issuer, number: "1".to_owned(), this_update: NOW.minus(HOUR), next_update, revoked: 0 };
+    CrlDetails { place: (key, hash), view, hash, points: Vec::new() }
 }
 
 /// Five nodes, three of which sign and one of which may lie.
@@ -44,7 +54,7 @@ struct Scenario {
     /// A node without a report does not respond.
     reports: BTreeMap<NodeId, Report>,
     views: BTreeMap<NodeId, NodeView>,
-    crls: Vec<CrlView>,
+    crls: Vec<CrlDetails>,
     faulty_keys: Vec<CredentialId>,
     terminal_offset: i64,
     local: Local,
@@ -366,7 +376,13 @@ fn an_expired_ca_of_cards_stops_its_logins_unless_its_renewal_is_pinned() {
     let judged = |cas: &[(&str, i64)]| {
         let found = readiness(|it| {
             it.cluster.anchors.truncate(1);
-            it.cluster.anchors.extend(cas.iter().map(|(name, to)| ca(None, name, -99, *to).anchor()));
+            for (name, to) in cas {
+                let (pinned, mut list) = (ca(None, name, -99, *to), crl(name, NOW.plus(HOUR)));
+                list.place.0 = pinned.spki();
+                // A CA stops publishing for an expired key that it has replaced.
+                it.crls.extend((*to > 0 || !cas.contains(&(name, 99))).then_some(list));
+                it.cluster.anchors.push(pinned.anchor());
+            }
         });
         (counts(&found), found.warnings.len())
     };
@@ -382,7 +398,9 @@ fn applicant_ca_neither_needs_crl_nor_replaces_card_ca() {
     assert_eq!(counts(&readiness(|it| it.cluster.anchors.push(applicants.clone()))), (0, 0, 0));
     let found = readiness(|it| {
         it.cluster.anchors.truncate(1);
-        it.cluster.anchors.extend([ca(None, "Cards", -99, -1).anchor(), applicants.clone()]);
+        let expired = ca(None, "Cards", -99, -1);
+        it.cluster.anchors.extend([expired.anchor(), applicants.clone()]);
+        it.crls[2].place.0 = expired.spki();
     });
     assert_eq!(counts(&found), (0, 1, 0));
 }
@@ -398,16 +416,31 @@ fn stale_or_missing_crl_of_only_ca_stops_everybody() {
     ];
     for (issuer, next_update, reasons) in table {
         let found = readiness(|Scenario { crls, .. }| {
-            crls.retain(|crl| crl.issuer != format!("CN={issuer}"));
+            crls.retain(|crl| crl.view.issuer != format!("CN={issuer}"));
             crls.extend(next_update.map(|at| crl(issuer, at)));
         });
         assert_eq!(counts(&found), reasons, "{issuer} until {next_update:?}: {found:?}");
         let texts = [found.no_signature, found.refused_to_some].concat();
         assert!(texts.iter().all(|text| text.contains(&format!("CN={issuer}"))), "{texts:?}");
     }
-    let by_age =
-        readiness(|Scenario { crls, .. }| crls[0].this_update = NOW.minus(Policy::default().crl_age_millis_max + 1));
+    let by_age = readiness(|Scenario { crls, .. }| {
+        crls[0].view.this_update = NOW.minus(Policy::default().crl_age_millis_max + 1)
+    });
     assert!(by_age.no_signature[0].contains("CN=Doctors has been stale since"), "{by_age:?}");
+}
+
+#[test]
+fn fresh_crl_of_one_generation_does_not_cover_another() {
+    let older = Ca::named(AnchorKind::JpkiUserAuthentication, "Cards");
+    for next_update in [None, Some(NOW.minus(35 * DAY_MILLIS))] {
+        let found = readiness(|it| {
+            it.cluster.anchors.push(older.anchor());
+            let of_older = |crl: CrlDetails| CrlDetails { place: (older.spki(), crl.place.1), ..crl };
+            it.crls.extend(next_update.map(|at| of_older(crl("Cards", at))));
+        });
+        assert_eq!(counts(&found), (0, 0, 1), "{found:?}");
+        assert!(found.refused_to_some[0].contains(&format!("(key {:.8}, ", older.spki().to_string())), "{found:?}");
+    }
 }
 
 #[test]
@@ -428,7 +461,7 @@ fn many_stale_crls_are_summarized() {
 fn a_list_is_fresh_while_as_many_nodes_as_sign_say_so_by_their_clocks() {
     let signs = |fast| {
         let found = readiness(|it| {
-            it.crls[0].next_update = NOW.plus(1_000);
+            it.crls[0].view.next_update = NOW.plus(1_000);
             it.set_clocks(fast, 5);
         });
         found.no_signature.is_empty()

@@ -19,7 +19,7 @@ pub fn order(body: &OrderBody) -> Vec<String> {
 /// Describes the order's changes to the current cluster, with their [`consequences`].
 #[must_use]
 pub fn change(cluster: &ClusterRecord, body: &OrderBody) -> Vec<String> {
-    let mut lines = Description::of(&body.command, cluster).changes(Language::English);
+    let mut lines = Description::of(&body.command, &InCluster(cluster)).changes(Language::English);
     lines.extend(consequences(cluster, body, Language::English));
     lines
 }
@@ -32,6 +32,19 @@ pub fn consequences(cluster: &ClusterRecord, body: &OrderBody, language: Languag
             node_change(cluster, &revised, rsa_misfit(cluster, &revised), language)
         }
         Ok(_) | Err(_) => Vec::new(),
+    }
+}
+
+/// The source that has the current cluster, and reads certificates.
+struct InCluster<'a>(&'a ClusterRecord);
+
+impl Sources for InCluster<'_> {
+    fn cluster(&self) -> Option<&ClusterRecord> {
+        Some(self.0)
+    }
+
+    fn certificate(&self, der: &Blob) -> Option<Result<CertificateFacts, String>> {
+        Certificates.certificate(der)
     }
 }
 

@@ -12,7 +12,8 @@ use super::index::HolderIndex;
 use super::{queries, rows};
 use crate::registry::{
     GenerationReads as _, Registry as _, SerialOwner, StateStore, StateStoreError, crl_number, crls_after,
-    expects_backups, inbox_progress, recoverable_point, recovery_status, replacement_consents, revocation_view,
+    expects_backups, inbox_progress, needs_machines, recoverable_point, recovery_status, replacement_consents,
+    revocation_view,
 };
 
 /// Answers questions, or returns `None` if one needs the index and that is not complete. The index must have all changes
@@ -52,7 +53,9 @@ pub fn answer_all(
                 let point = recoverable_point(state, &cluster, cluster.is_strict())?;
                 let made =
                     state.credential(*id)?.filter(|record| record.key.is_some()).map(|record| record.epoch_made.index);
-                let is_in = point.zip(made).is_some_and(|(point, made)| made < point);
+                // On this answer, an importer destroys the key's only other copy.
+                let is_in =
+                    point.zip(made).is_some_and(|(point, made)| made < point) && !needs_machines(state, &cluster)?;
                 Answer::BackedUp(expects_backups(state)?.then_some(is_in))
             }
             // The node knows its journal, and corrects this.

@@ -1,7 +1,7 @@
 //! The record of backup points. A cluster has none until a site opens the first.
 
 use warifu_protocol::backup::{
-    BackupFault, BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS, SiteCheck, SiteChecks,
+    BackupFault, BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS, Placement, SiteCheck, SiteChecks,
 };
 use warifu_protocol::facts::ConversionStage;
 use warifu_protocol::recovery_status::RecoveryStatus;
@@ -39,6 +39,13 @@ pub(crate) fn recoverable_point<S: StateStore>(
     let record = backups(state)?;
     let status = RecoveryStatus::under_rules(&record, &site_checks(state)?, cluster, is_strict);
     Ok(status.recoverable_from.and(record.complete).map(|point| point.index))
+}
+
+/// Returns true if too few sites count for a recovery once those with a KEK in a TPM have lost their machines.
+pub(crate) fn needs_machines<S: StateStore>(state: &S, cluster: &ClusterRecord) -> Result<bool, StateStoreError> {
+    let (mut counted, checks) = (recovery_status(state, cluster)?.counted, site_checks(state)?);
+    counted.retain(|node| checks.get(node).is_none_or(|(_, check)| check.placement != Placement::NeedsMachine));
+    Ok(counted.len() < cluster.backup_quorum())
 }
 
 /// Returns true if the sites mean to be recoverable: one keeps a journal, or a point has been complete.

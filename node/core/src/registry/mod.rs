@@ -48,7 +48,7 @@ mod workplaces;
 
 pub use apply::{ApplyError, EntryOutcome, TriedEntry, apply, apply_verified, found, try_entry};
 pub use backups::{backups, conversion_stage, is_backed_up, recovery_status, site_checks};
-pub(crate) use backups::{expects_backups, makes_points, recoverable_point};
+pub(crate) use backups::{expects_backups, makes_points, needs_machines, recoverable_point};
 pub(crate) use card_validity::{card_end, card_status, searches_all_crls};
 pub use ceremony::ed25519::accusations::round2_hash;
 pub(crate) use ceremony::ed25519::refresh::keeps_old_epoch;
@@ -57,7 +57,7 @@ pub(crate) use ceremony::orders::is_ordered;
 pub use ceremony::refreshes_due::{RefreshCause, RefreshRules, due_refreshes_open};
 pub use ceremony::rsa::generation::GenerationReads;
 pub use ceremony::rsa::refresh::{RsaRefreshBatch, RsaRefreshReads};
-pub use crl::issuers::{CRL_ISSUER_UNKNOWN, crls_missing};
+pub use crl::issuers::CRL_ISSUER_UNKNOWN;
 pub use crl::lookup::{CrlTally, crl_number, crl_tally, crl_to_rely_on, crls_after, crls_in_use, session_card_listed};
 pub use crl::revocations::revocation_views;
 pub(crate) use crl::revocations::{crl_listing, revocation_view};

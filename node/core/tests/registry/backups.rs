@@ -37,6 +37,7 @@ fn status(world: &World) -> RecoveryStatus {
 }
 
 pub(crate) const APART: SiteCheck = SiteCheck { fault: None, placement: Placement::Apart, needs_token: false };
+const IN_TPM: SiteCheck = SiteCheck { fault: None, placement: Placement::NeedsMachine, needs_token: true };
 
 const fn on_data_disk(is_allowed: Option<bool>) -> SiteCheck {
     SiteCheck { placement: Placement::DataDisk { is_allowed }, ..APART }
@@ -99,6 +100,7 @@ fn backup_on_data_disk_degrades_readiness() {
         (Some(on_data_disk(None)), Recoverable::OnDataDisk, Recoverable::No),
         (Some(on_data_disk(Some(true))), Recoverable::Trial, Recoverable::Trial),
         (Some(on_data_disk(Some(false))), Recoverable::No, Recoverable::No),
+        (Some(IN_TPM), Recoverable::SameMachines, Recoverable::SameMachines),
         (None, Recoverable::Unchecked, Recoverable::No),
     ] {
         let mut world = with_point(World::unconverted());

@@ -2,7 +2,7 @@
 
 use der::asn1::ObjectIdentifier;
 use rcgen::RevocationReason;
-use warifu_core::registry::{Registry, crls_missing, revocation_views, signer_revocations, table};
+use warifu_core::registry::{Registry, revocation_views, signer_revocations, table};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::limits::{
     CRL_BYTES_MAX, CRL_CHUNK_BYTES, CRL_UPLOAD_IDLE_MILLIS, CRL_UPLOAD_MILLIS_MAX, CRL_UPLOADS_MAX,
@@ -267,20 +267,6 @@ fn every_list_that_covers_a_certificate_is_asked() {
         world.now = world.now.plus(2 * DAY);
         world.refuses_login("on a list that is stale", "card-revoked", physician.credential, &card);
     }
-}
-
-#[test]
-fn a_pinned_ca_without_a_list_is_named_until_its_first_list_is_active() {
-    let mut world = World::founded();
-    let missing = |world: &World| crls_missing(&world.store).unwrap().into_iter().collect::<Vec<_>>();
-    let named = missing(&world);
-    assert_eq!(named.len(), 3, "{named:?}");
-    assert!(named.iter().any(|issuer| issuer.contains("Trial JPKI CA")), "{named:?}");
-    world.must_load_card_list(1, &[]);
-    let left = missing(&world);
-    assert!(left.len() == 2 && !left.iter().any(|issuer| issuer.contains("JPKI")), "{left:?}");
-    world.renew_lists(2);
-    assert_eq!(missing(&world), Vec::<String>::new());
 }
 
 #[test]

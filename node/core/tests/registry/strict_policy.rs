@@ -1,7 +1,7 @@
 //! The policy of a strict cluster: rules on keys, administrators, applicants' CAs and revocations.
 
 use warifu_core::officer_reserve::shortages_after;
-use warifu_core::registry::{Registry as _, check_stop, crls_in_use, crls_missing};
+use warifu_core::registry::{Registry as _, check_stop, crls_in_use};
 use warifu_core::signer::MonotonicMillis;
 use warifu_core::site::ReceiptIssuer;
 use warifu_core::site::gate::{Confirmed, Gate};
@@ -192,7 +192,6 @@ fn applicant_ca_is_not_trusted_by_nodes() {
     let hpki = Ca::new(AnchorKind::ApplicantHpki, "HPKI applicants");
     let applicant_cas = vec![jpki.anchor(), hpki.anchor()];
     world.must_order(OrderCommand::MakeStrict(Conversion { applicant_cas, ..world.conversion() }));
-    assert!(crls_missing(&world.store).unwrap().is_empty());
     for ca in [&jpki, &hpki] {
         let outcome = world.load_list(&ca.crl(1, world.now, &[]), 1).outcome;
         assert!(matches!(outcome, Err(Refusal::CrlRefused { .. })), "{outcome:?}");

@@ -1,8 +1,8 @@
 //! The roster, the policy and the pinned CAs. Keys stand in full, because officers compare them.
 
 use super::fact::{Fact, lines};
-use super::sources::Sources;
-use super::{Change, terms};
+use super::sources::{CertificateFacts, Sources};
+use super::{Change, japan_time, terms};
 use crate::canonical::sha256;
 use crate::language::{Language, Text, text};
 use crate::{
@@ -84,11 +84,11 @@ fn officer(OfficerEntry { id, role, key }: &OfficerEntry) -> Fact {
     text!("{title} {id}：公開鍵 {key}", "officer {id}, {role}: key {key}").into()
 }
 
-pub(super) fn anchors(anchors: &[AnchorEntry]) -> Vec<Fact> {
-    anchors.iter().map(anchor).collect()
+pub(super) fn anchors(anchors: &[AnchorEntry], sources: &dyn Sources) -> Vec<Fact> {
+    anchors.iter().map(|entry| anchor(entry, sources)).collect()
 }
 
-fn anchor(AnchorEntry { kind, certificate, policies }: &AnchorEntry) -> Fact {
+fn anchor(AnchorEntry { kind, certificate, policies }: &AnchorEntry, sources: &dyn Sources) -> Fact {
     let Text { ja, en } = match kind {
         AnchorKind::HpkiSigning => text!("HPKI 署名用", "HPKI signing"),
         AnchorKind::HpkiAuthentication => text!("HPKI 認証用", "HPKI authentication"),
@@ -98,10 +98,16 @@ fn anchor(AnchorEntry { kind, certificate, policies }: &AnchorEntry) -> Fact {
     };
     let hash = Sha256::new(sha256(certificate.as_slice()));
     let policies = policies.join(" ");
-    Fact::from(text!(
+    let mut words = text!(
         "{ja}の認証局：SHA-256 {hash}、ポリシー {policies}",
         "{en} CA, SHA-256 of the certificate {hash}, policies {policies}",
-    ))
+    );
+    // The generations of a CA may share their name, so the dates stand beside it.
+    if let Some(Ok(CertificateFacts { subject, not_before, not_after, .. })) = sources.certificate(certificate) {
+        words.ja += &format!("、名前 {subject:?}、有効期間 {} ～ {}", japan_time(not_before), japan_time(not_after));
+        words.en += &format!(", subject {subject:?}, valid from {not_before} to {not_after}");
+    }
+    words.into()
 }
 
 pub(super) fn minority_threshold(allowed: bool) -> Vec<Fact> {

@@ -336,14 +336,14 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
         }
         OrderCommand::UpdateAnchors { anchors } => {
             let count = anchors.len();
-            let new = cluster::anchors(anchors);
+            let new = cluster::anchors(anchors, sources);
             Description::new(text!(
                 "信頼する認証局を、この {count} 件に置き換えます。誰を加入者と認めるかは、これらの認証局が決めます。",
                 "UPDATE THE PINNED CAs; these {count} replace all current ones:",
             ))
             .english_only("anyone who has the key of one of these CAs decides who is accepted as a holder")
             .fact(cluster::english_listing(&new))
-            .change(sources, |old| Change::new(cluster::anchors(&old.anchors), new))
+            .change(sources, |old| Change::new(cluster::anchors(&old.anchors, sources), new))
             .caution(cluster_caution())
         }
         OrderCommand::UpdateRoster { nodes, coordinators, officers } => {

@@ -57,6 +57,10 @@ impl RecoveryStatus {
                 "{at}（日本時間）のバックアップは、保存先が未確認です。全拠点の更新後、次のバックアップで確認されます。",
                 "The backups of {at} JST MAY BE on the data disk: the next backup checks that, once all sites are upgraded."
             ),
+            Recoverable::SameMachines => text!(
+                "{at}（日本時間）のバックアップを開くには、拠点のサーバーの TPM が必要です。サーバーを失った場合の復旧は保証されません。",
+                "The backups of {at} JST open only with the TPMs of the sites' machines. A RECOVERY FROM LOST MACHINES IS NOT ASSURED."
+            ),
             Recoverable::Yes => text!(
                 "{at}（日本時間）のバックアップから、クラスターを復旧できます。",
                 "The cluster can be recovered from the backups of {at} JST."

@@ -51,7 +51,7 @@ pub(super) fn conversion(conversion: &Conversion, sources: &dyn Sources) -> Desc
             "no operator becomes an administrator, so an unattended operator's key keeps all its powers",
         )
     }))
-    .facts(cluster::anchors(applicant_cas))
+    .facts(cluster::anchors(applicant_cas, sources))
     .facts(applicant_cas.is_empty().then(|| {
         text!(
             "申請者の認証局の指定がありません。登録するまで、申請は承認できません。",

@@ -15,7 +15,9 @@ use serde::{Deserialize, Serialize};
 use warifu_core::recovery::{JournalEntry, PointSummary};
 use warifu_core::registry;
 use warifu_metrics::whole;
-use warifu_protocol::backup::{BackupFault, BackupPoint, BackupStep, Backups, POINT_PATIENCE_MILLIS};
+use warifu_protocol::backup::{
+    BackupFault, BackupPoint, BackupStep, Backups, NEEDS_MACHINE_SINCE, POINT_PATIENCE_MILLIS, Placement,
+};
 use warifu_protocol::recovery_status::{Recoverable, RecoveryStatus};
 use warifu_protocol::{Command, NodeId, StoreId, UnixMillis};
 
@@ -338,7 +340,12 @@ impl BackupService {
             }
             let status = self.on_disk(Self::review).await?.status;
             let needed = Needed { point: status.points_kept[0], oldest_generation: status.generation_kept };
-            let check = self.checker.look(needed, journal).await;
+            let mut check = self.checker.look(needed, journal).await;
+            let version = self.on_disk(|this| Ok(registry::log_version(&this.context.state.view()?)?)).await?;
+            // The log could not take this result yet, and the site would go on counting by its earlier one.
+            if check.placement == Placement::NeedsMachine && version < NEEDS_MACHINE_SINCE {
+                (check.fault, check.placement) = (Some(BackupFault::KeysUnusable), Placement::Apart);
+            }
             let report = BackupStep::Checked { after: after.unwrap_or(0), check };
             let is_repeated =
                 last_report.as_ref().is_some_and(|(last, at)| *last == report && at.elapsed() < REPEAT_REPORT_AFTER);

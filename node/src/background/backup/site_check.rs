@@ -179,7 +179,7 @@ impl SiteChecker {
         let check = SiteCheck {
             fault: found.err(),
             placement: found.unwrap_or_default(),
-            needs_token: self.config.kek.provider == KekProviderName::Pkcs11,
+            needs_token: self.config.kek.provider != KekProviderName::File,
         };
         *self.found.lock() = Some(check);
         check
@@ -202,6 +202,7 @@ impl SiteChecker {
         let has_journal_there = node.journal.iter().any(|journal| Storage::of(&self.config).is_on_data_disk(journal));
         Ok(match (last.is_on_data_disk, has_journal_there) {
             (Some(true), _) | (_, true) => Placement::DataDisk { is_allowed: node.allow_backups_on_data_disk },
+            (Some(false), false) if self.config.kek.provider == KekProviderName::Tpm => Placement::NeedsMachine,
             (Some(false), false) => Placement::Apart,
             (None, false) => Placement::Unchecked,
         })

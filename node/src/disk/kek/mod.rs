@@ -10,10 +10,12 @@ mod pkcs11_kek;
 mod provider;
 mod sealer;
 mod softhsm;
+mod token_key;
 mod token_nonce;
 
 pub use file_kek::FileKek;
 pub(crate) use moving::MovingKek;
-pub use pkcs11_kek::Pkcs11Kek;
+pub use pkcs11_kek::{Pkcs11Kek, TokenTrial};
 pub use provider::{KekError, KekGeneration, KekProvider, RECORD_KEY_LEN, WrappedKey};
 pub use sealer::{FreshKey, RecordSealer, SealError};
+pub use token_key::TokenMethod;

@@ -9,10 +9,6 @@ use std::time::{Duration, SystemTime};
 
 use cryptoki::context::{CInitializeArgs, CInitializeFlags, Pkcs11};
 use cryptoki::error::{Error, RvError};
-use cryptoki::mechanism::Mechanism;
-use cryptoki::mechanism::MechanismType;
-use cryptoki::mechanism::aead::GcmParams;
-use cryptoki::object::{Attribute, AttributeType, KeyType, ObjectClass, ObjectHandle};
 use cryptoki::session::{Session, UserType};
 use cryptoki::slot::Slot;
 use cryptoki::types::AuthPin;
@@ -21,13 +17,16 @@ use warifu_protocol::secret_file::exposed_mode;
 use warifu_protocol::{ClusterId, NodeId, text};
 use zeroize::Zeroizing;
 
-use super::file_kek::random;
 use super::provider::{KekError, KekGeneration, KekProvider, RECORD_KEY_LEN, WrappedKey};
-use super::{softhsm, token_nonce};
-use crate::disk::config::Pkcs11Settings;
+use super::softhsm;
+use super::token_key::{TokenKey, TokenMethod, failed};
+use crate::disk::config::{KeyStorage, Pkcs11Settings};
 
-/// Bits of a GCM tag.
-const TAG_BITS: u64 = 128;
+/// The first word of every label.
+const LABEL: &str = "warifu-kek";
+/// The manufacturers that tpm2-pkcs11 and SoftHSM name. Both modules keep their keys in files.
+const TPM_MODULE: &str = "tpm2-software.github.io";
+const SOFTHSM_MODULE: &str = "SoftHSM";
 /// Longest PIN file: PINs are short, and a wrong path must not be read whole.
 const PIN_BYTES_MAX: u64 = 256;
 /// Time for other calls of this process to end. One that hangs is not joined by more threads for ever.
@@ -47,9 +46,30 @@ impl Pkcs11Settings {
         Pkcs11::new(&self.module)
             .map_err(|source| KekError::Module { path: self.module.clone(), source: Box::new(source) })
     }
+
+    /// Fails if the settings claim more than a module of this manufacturer gives.
+    fn check_storage(&self, manufacturer: &str) -> Result<(), KekError> {
+        let remedy = match (manufacturer, self.storage) {
+            (TPM_MODULE, KeyStorage::Unstated | KeyStorage::Inside) => {
+                "ties its keys to a TPM: set `kek.provider` to `tpm`"
+            }
+            (SOFTHSM_MODULE, KeyStorage::Inside) => "keeps its keys in files: remove `kek.stores_keys_inside`",
+            _ => return Ok(()),
+        };
+        Err(KekError::Misdescribed { path: self.module.clone(), remedy })
+    }
 }
 
-/// KEK generations as AES-256 keys in a token, one object each: made there, sensitive, not extractable.
+/// What [`Pkcs11Kek::try_key`] has tried.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum TokenTrial {
+    /// The node's newest key.
+    Own(KekGeneration),
+    /// A key that it has generated and destroyed, because the node has none.
+    New(TokenMethod),
+}
+
+/// KEK generations as keys in a token: generated there, sensitive, and not extractable.
 ///
 /// Nothing is touched before the first call, and each call opens and closes a session of its own: a token that is away,
 /// and back later, is found. A PIN that the token has refused is not tried again until its file changes, so that
@@ -58,7 +78,7 @@ impl Pkcs11Settings {
 /// # Security
 /// The module is native code inside this process and sees record keys and the PIN. A key that the token did not make
 /// itself, or that was extractable at any time, is refused: [`KekProvider::proves_destruction`] rests on it, and on the
-/// token keeping no backup of its keys.
+/// administrator's statement that the token stores its keys only inside itself.
 pub struct Pkcs11Kek {
     settings: Pkcs11Settings,
     cluster: ClusterId,
@@ -84,24 +104,42 @@ impl Pkcs11Kek {
         }
     }
 
-    /// Fails if the token is there and says that it lacks a mechanism. It needs no PIN.
-    pub fn check_mechanisms(&self) -> Result<(), KekError> {
-        let listed = || {
-            let module = self.module().ok()?;
-            module.get_mechanism_list(self.find_token(&module).ok()?).ok()
-        };
-        match listed() {
-            Some(all) if !all.contains(&MechanismType::AES_GCM) || !all.contains(&MechanismType::AES_KEY_GEN) => {
-                Err(KekError::Mechanisms { token: self.settings.token.clone() })
+    /// Wraps and unwraps a random key with a real key of the token. It does not spend the PIN's last attempt.
+    pub fn try_key(&self) -> Result<TokenTrial, KekError> {
+        let method = self.with_token(|module, slot| {
+            if module.get_token_info(slot).map_err(failed("reading the token's state"))?.user_pin_final_try() {
+                return Err(KekError::LastPinAttempt { token: self.settings.token.clone() });
             }
-            _ => Ok(()),
+            self.method(module, slot)
+        })?;
+        let trial_id = [&self.key_id()[..], b"trial"].concat();
+        let discard_trials =
+            |session: &Session| TokenKey::find(session, &trial_id)?.into_iter().try_for_each(TokenKey::destroy);
+        let tried = self.with_session(|session| {
+            // An interrupted trial may have left its key.
+            discard_trials(session)?;
+            match self.keys(session)?.pop_last() {
+                Some((generation, key)) => key.try_out().map(|()| TokenTrial::Own(generation)),
+                None => TokenKey::generate(session, method, &trial_id, &format!("{LABEL} trial"))
+                    .map(|_| TokenTrial::New(method)),
+            }
+        })?;
+        // This needs a new login, because tpm2-pkcs11 does not unload a key that is destroyed while it is in use.
+        if tried == TokenTrial::New(method) {
+            self.with_session(discard_trials)?;
         }
+        Ok(tried)
     }
 
-    fn with_session<T>(&self, work: impl FnOnce(&Session) -> Result<T, KekError>) -> Result<T, KekError> {
+    fn method(&self, module: &Pkcs11, slot: Slot) -> Result<TokenMethod, KekError> {
+        let method = TokenMethod::of_token(module, slot).map_err(failed("listing the token's mechanisms"))?;
+        method.ok_or_else(|| KekError::Mechanisms { token: self.settings.token.clone() })
+    }
+
+    fn with_token<T>(&self, work: impl FnOnce(&Pkcs11, Slot) -> Result<T, KekError>) -> Result<T, KekError> {
         let _turn =
             TURN.try_lock_for(TURN_MAX).ok_or_else(|| KekError::TokenBusy { token: self.settings.token.clone() })?;
-        let outcome = self.in_session(work);
+        let outcome = self.module().and_then(|module| work(&module, self.find_token(&module)?));
         if matches!(outcome, Err(KekError::TokenAbsent { .. } | KekError::Token { .. }))
             && let Some(module) = self.module.lock().take()
         {
@@ -115,20 +153,20 @@ impl Pkcs11Kek {
         })
     }
 
-    fn in_session<T>(&self, work: impl FnOnce(&Session) -> Result<T, KekError>) -> Result<T, KekError> {
-        let module = self.module()?;
-        let slot = self.find_token(&module)?;
-        let session = match module.open_rw_session(slot) {
-            // Its keys can be used all the same.
-            Err(Error::Pkcs11(RvError::TokenWriteProtected, _)) => module.open_ro_session(slot),
-            session => session,
-        };
-        let session = session.map_err(token("opening a session with the token"))?;
-        self.log_in(&session)?;
-        let outcome = work(&session);
-        // The session's end logs out as well; whether this does changes nothing.
-        let _ = session.logout();
-        outcome
+    fn with_session<T>(&self, work: impl FnOnce(&Session) -> Result<T, KekError>) -> Result<T, KekError> {
+        self.with_token(|module, slot| {
+            let session = match module.open_rw_session(slot) {
+                // Its keys can be used all the same.
+                Err(Error::Pkcs11(RvError::TokenWriteProtected, _)) => module.open_ro_session(slot),
+                session => session,
+            };
+            let session = session.map_err(failed("opening a session with the token"))?;
+            self.log_in(&session)?;
+            let outcome = work(&session);
+            // The session's end logs out as well; whether this does changes nothing.
+            let _ = session.logout();
+            outcome
+        })
     }
 
     fn module(&self) -> Result<Pkcs11, KekError> {
@@ -139,14 +177,16 @@ impl Pkcs11Kek {
         let module = self.settings.load_module()?;
         match module.initialize(CInitializeArgs::new(CInitializeFlags::OS_LOCKING_OK)) {
             Ok(()) | Err(Error::Pkcs11(RvError::CryptokiAlreadyInitialized, _)) => {}
-            Err(source) => return Err(token("starting the PKCS#11 module")(source)),
+            Err(source) => return Err(failed("starting the PKCS#11 module")(source)),
         }
+        let library = module.get_library_info().map_err(failed("reading the module's description"))?;
+        self.settings.check_storage(library.manufacturer_id())?;
         *held = Some(module.clone());
         Ok(module)
     }
 
     fn find_token(&self, module: &Pkcs11) -> Result<Slot, KekError> {
-        let slots = module.get_slots_with_token().map_err(token("looking for the token"))?;
+        let slots = module.get_slots_with_token().map_err(failed("looking for the token"))?;
         let found = slots.into_iter().find_map(|slot| {
             let info = module.get_token_info(slot).ok().filter(|info| info.label() == self.settings.token)?;
             Some((slot, info.write_protected()))
@@ -171,7 +211,7 @@ impl Pkcs11Kek {
                 *self.refused_pin.lock() = Some(written);
                 Err(KekError::PinRefused { path: self.settings.pin_file.clone() })
             }
-            Err(source) => Err(token("logging in to the token")(source)),
+            Err(source) => Err(failed("logging in to the token")(source)),
         }
     }
 
@@ -187,41 +227,21 @@ impl Pkcs11Kek {
     }
 
     /// This node's keys on the token. Several of one generation cannot be told apart, so none of them is used.
-    fn keys(&self, session: &Session) -> Result<BTreeMap<KekGeneration, ObjectHandle>, KekError> {
-        let template =
-            [Attribute::Class(ObjectClass::SECRET_KEY), Attribute::Token(true), Attribute::Id(self.key_id())];
+    fn keys<'a>(&self, session: &'a Session) -> Result<BTreeMap<KekGeneration, TokenKey<'a>>, KekError> {
         let mut found = BTreeMap::new();
-        for handle in session.find_objects(&template).map_err(token("looking for keys"))? {
-            let attributes =
-                session.get_attributes(handle, &[AttributeType::Label]).map_err(token("reading a key's label"))?;
-            let Some(Attribute::Label(label)) = attributes.first() else { continue };
-            let number = std::str::from_utf8(label).ok().and_then(|label| label.rsplit(' ').next()?.parse().ok());
-            let Some(generation) = number.map(KekGeneration) else { continue };
-            if found.insert(generation, handle).is_some() {
-                return Err(KekError::Unfit { generation, reason: "the token has two keys of this generation" });
+        for key in TokenKey::find(session, &self.key_id())? {
+            let number = std::str::from_utf8(&key.label).ok().and_then(|label| label.rsplit(' ').next()?.parse().ok());
+            if let Some(twin) = number.and_then(|number| found.insert(KekGeneration(number), key)) {
+                return Err(twin.unfit("the token has two keys of this generation".to_owned()));
             }
         }
         Ok(found)
     }
 
-    /// A key that the token made itself and never gave out.
-    fn key(&self, session: &Session, generation: KekGeneration) -> Result<ObjectHandle, KekError> {
-        let handle = *self.keys(session)?.get(&generation).ok_or(KekError::UnknownGeneration { generation })?;
-        let asked = [AttributeType::Local, AttributeType::AlwaysSensitive, AttributeType::NeverExtractable];
-        let attributes = session.get_attributes(handle, &asked).map_err(token("reading a key's attributes"))?;
-        let fit = [Attribute::Local(true), Attribute::AlwaysSensitive(true), Attribute::NeverExtractable(true)]
-            .iter()
-            .all(|a| attributes.contains(a));
-        if fit {
-            Ok(handle)
-        } else {
-            Err(KekError::Unfit { generation, reason: "it was not generated in the token, or has been extractable" })
-        }
+    fn key<'a>(&self, session: &'a Session, generation: KekGeneration) -> Result<TokenKey<'a>, KekError> {
+        self.keys(session)?.remove(&generation).ok_or(KekError::UnknownGeneration { generation })
     }
 }
-
-/// First word of every label.
-const LABEL: &str = "warifu-kek";
 
 impl KekProvider for Pkcs11Kek {
     fn generations(&self) -> Result<BTreeSet<KekGeneration>, KekError> {
@@ -229,27 +249,11 @@ impl KekProvider for Pkcs11Kek {
     }
 
     fn create(&self, above: KekGeneration) -> Result<KekGeneration, KekError> {
+        let method = self.with_token(|module, slot| self.method(module, slot))?;
         self.with_session(|session| {
             let newest = self.keys(session)?.last_key_value().map_or(above, |(newest, _)| above.max(*newest));
             let generation = KekGeneration(newest.0.checked_add(1).ok_or(KekError::Library)?);
-            let template = [
-                Attribute::Class(ObjectClass::SECRET_KEY),
-                Attribute::KeyType(KeyType::AES),
-                Attribute::ValueLen((RECORD_KEY_LEN as u64).into()),
-                Attribute::Token(true),
-                Attribute::Private(true),
-                Attribute::Sensitive(true),
-                Attribute::Extractable(false),
-                Attribute::Modifiable(false),
-                Attribute::Encrypt(true),
-                Attribute::Decrypt(true),
-                Attribute::Wrap(false),
-                Attribute::Unwrap(false),
-                Attribute::Id(self.key_id()),
-                Attribute::Label(self.label(generation).into_bytes()),
-            ];
-            session.generate_key(&Mechanism::AesKeyGen, &template).map_err(token("generating a key"))?;
-            self.key(session, generation)?;
+            TokenKey::generate(session, method, &self.key_id(), &self.label(generation))?;
             Ok(generation)
         })
     }
@@ -260,14 +264,7 @@ impl KekProvider for Pkcs11Kek {
         key: &[u8; RECORD_KEY_LEN],
         context: &[u8],
     ) -> Result<WrappedKey, KekError> {
-        self.with_session(|session| {
-            let handle = self.key(session, generation)?;
-            let encrypt = |nonce: &mut [u8]| {
-                let params = GcmParams::new(nonce, context, TAG_BITS.into())?;
-                session.encrypt(&Mechanism::AesGcm(params), handle, key)
-            };
-            token_nonce::wrap(*random()?, encrypt).map_err(token("wrapping with AES-GCM"))
-        })
+        self.with_session(|session| self.key(session, generation)?.wrap(key, context))
     }
 
     fn unwrap(
@@ -276,24 +273,8 @@ impl KekProvider for Pkcs11Kek {
         wrapped: &WrappedKey,
         context: &[u8],
     ) -> Result<Zeroizing<[u8; RECORD_KEY_LEN]>, KekError> {
-        let (nonce, ciphertext) = token_nonce::split(wrapped).ok_or(KekError::Unwrap { generation })?;
-        self.with_session(|session| {
-            let handle = self.key(session, generation)?;
-            let mut nonce = nonce.to_vec();
-            let params = GcmParams::new(&mut nonce, context, TAG_BITS.into()).map_err(token("preparing AES-GCM"))?;
-            let plain = match session.decrypt(&Mechanism::AesGcm(params), handle, ciphertext) {
-                Ok(plain) => Zeroizing::new(plain),
-                // Tokens say one of these for a tag that is wrong.
-                Err(Error::Pkcs11(
-                    RvError::GeneralError | RvError::EncryptedDataInvalid | RvError::EncryptedDataLenRange,
-                    _,
-                )) => {
-                    return Err(KekError::Unwrap { generation });
-                }
-                Err(source) => return Err(token("unwrapping with AES-GCM")(source)),
-            };
-            Ok(Zeroizing::new(plain.as_slice().try_into().map_err(|_| KekError::Unwrap { generation })?))
-        })
+        let unwrapped = self.with_session(|session| self.key(session, generation)?.unwrap(wrapped, context))?;
+        unwrapped.ok_or(KekError::Unwrap { generation })
     }
 
     /// Asks nothing of the token: it may be a machine that counts its calls.
@@ -311,24 +292,20 @@ impl KekProvider for Pkcs11Kek {
     }
 
     fn proves_destruction(&self) -> bool {
-        true
+        self.settings.storage == KeyStorage::Inside
     }
 
     fn destroy(&self, generation: KekGeneration) -> Result<(), KekError> {
         self.with_session(|session| {
-            let keys = self.keys(session)?;
-            let handle = *keys.get(&generation).ok_or(KekError::UnknownGeneration { generation })?;
+            let mut keys = self.keys(session)?;
             if keys.last_key_value().is_some_and(|(newest, _)| *newest == generation) {
                 return Err(KekError::Current { generation });
             }
-            session.destroy_object(handle).map_err(token("destroying a key"))?;
-            if self.keys(session)?.contains_key(&generation) {
-                return Err(KekError::Unfit {
-                    generation,
-                    reason: "the key is still in the token after it was destroyed",
-                });
+            keys.remove(&generation).ok_or(KekError::UnknownGeneration { generation })?.destroy()?;
+            match self.keys(session)?.get(&generation) {
+                Some(key) => Err(key.unfit("it is still in the token after it was destroyed".to_owned())),
+                None => Ok(()),
             }
-            Ok(())
         })
     }
 }
@@ -337,10 +314,6 @@ impl fmt::Debug for Pkcs11Kek {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Pkcs11Kek").field("settings", &self.settings).field("node", &self.node).finish_non_exhaustive()
     }
-}
-
-fn token(doing: &'static str) -> impl FnOnce(Error) -> KekError {
-    move |source| KekError::Token { doing, source: Box::new(source) }
 }
 
 /// The PIN, and when its file was written.

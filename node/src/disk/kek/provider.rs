@@ -131,8 +131,18 @@ pub enum KekError {
         source: Box<cryptoki::error::Error>,
     },
     /// The token cannot generate or use a KEK.
-    #[error("the token `{token}` lacks CKM_AES_KEY_GEN or CKM_AES_GCM: enable both, or use another token")]
+    #[error(
+        "the token `{token}` has neither AES-GCM, nor AES key wrap with padding, nor RSA signatures: enable the mechanisms that runbooks/kek.md names, or use another token"
+    )]
     Mechanisms { token: String },
+    /// The settings claim more than the module gives.
+    #[error("the PKCS#11 module {} {remedy}", path.display())]
+    Misdescribed { path: PathBuf, remedy: &'static str },
+    /// A trial would risk locking the token.
+    #[error(
+        "one more wrong PIN would lock the token `{token}`, so it was not tried: compare the PIN file with your records"
+    )]
+    LastPinAttempt { token: String },
     /// No token of that label.
     #[error("token `{token}` was not found: attach it, or correct kek.token")]
     TokenAbsent {
@@ -165,8 +175,8 @@ pub enum KekError {
         source: Box<cryptoki::error::Error>,
     },
     /// A key in the token must not be used.
-    #[error("KEK generation {generation} is unusable: {reason}")]
-    Unfit { generation: KekGeneration, reason: &'static str },
+    #[error("the token's key `{label}` cannot be a KEK: {reason}")]
+    Unfit { label: String, reason: String },
     /// The cryptographic library or its random generator failed.
     #[error("the cryptographic library failed")]
     Library,

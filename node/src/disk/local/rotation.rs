@@ -108,7 +108,7 @@ impl LocalStore {
     async fn switch(&self, unlocked: &Unlocked) -> Result<(), LocalStoreError> {
         let above = self.generations_seen(unlocked).await?;
         let context = context(self.cluster, self.node);
-        let fresh = vault::ask(&unlocked.kek, move |kek| {
+        let fresh = vault::ask_within(vault::NEW_GENERATION_DEADLINE, &unlocked.kek, move |kek| {
             let generation = kek.create(above)?;
             FreshKey::make(kek, generation, &context)
         })

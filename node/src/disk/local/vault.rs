@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use redb::{ReadableTable as _, TableDefinition};
 use warifu_protocol::{ClusterId, NodeId};
 
@@ -29,6 +29,8 @@ const MADE_AT_RUNNING: TableDefinition<'static, u32, u64> = TableDefinition::new
 /// Time for one call of the KEK. A token on the network that takes longer is as good as away; what it does later is
 /// found at the next look.
 pub const KEK_DEADLINE: Duration = Duration::from_secs(30);
+/// The same for a new generation. A TPM or a small HSM may search for minutes for the primes of an RSA key.
+pub(super) const NEW_GENERATION_DEADLINE: Duration = Duration::from_secs(600);
 
 /// The status of the store's KEK.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -59,6 +61,8 @@ pub(super) struct Unlocked {
 #[derive(Default)]
 pub(super) struct Vault {
     unlocked: RwLock<Option<Unlocked>>,
+    /// Held during an unlocking. One that is late goes on, and a second would make another first record key.
+    unlocking: Mutex<()>,
     /// Writers share this lock from sealing until the record is queued for the disk, and the switch to a new generation
     /// takes it exclusively. No record of an old generation is therefore stored after the switch.
     pub(super) switching: Arc<tokio::sync::RwLock<()>>,
@@ -79,11 +83,19 @@ pub(super) async fn ask<T: Send + 'static>(
     kek: &Arc<dyn KekProvider>,
     question: impl FnOnce(&dyn KekProvider) -> Result<T, KekError> + Send + 'static,
 ) -> Result<T, LocalStoreError> {
+    ask_within(KEK_DEADLINE, kek, question).await
+}
+
+pub(super) async fn ask_within<T: Send + 'static>(
+    deadline: Duration,
+    kek: &Arc<dyn KekProvider>,
+    question: impl FnOnce(&dyn KekProvider) -> Result<T, KekError> + Send + 'static,
+) -> Result<T, LocalStoreError> {
     let kek = Arc::clone(kek);
     let answer = blocking::run(move || question(&*kek));
-    match tokio::time::timeout(KEK_DEADLINE, answer).await {
+    match tokio::time::timeout(deadline, answer).await {
         Ok(Ok(answer)) => Ok(answer?),
-        Ok(Err(_)) | Err(_) => Err(LocalStoreError::KekSilent { seconds: KEK_DEADLINE.as_secs() }),
+        Ok(Err(_)) | Err(_) => Err(LocalStoreError::KekSilent { seconds: deadline.as_secs() }),
     }
 }
 
@@ -132,6 +144,11 @@ impl LocalStore {
     /// When the KEK does not give back a record key of this store: it is another's, or the generation is destroyed. The
     /// store stays as it was.
     pub fn unlock(&self, kek: Arc<dyn KekProvider>) -> Result<(), LocalStoreError> {
+        let _only =
+            self.vault.unlocking.try_lock().ok_or(LocalStoreError::KekSilent { seconds: KEK_DEADLINE.as_secs() })?;
+        if self.is_unlocked() {
+            return Ok(());
+        }
         let context = context(self.cluster, self.node);
         let mut stored = wrapped_keys(&self.database)?;
         if stored.is_empty() {
@@ -237,4 +254,28 @@ pub(super) fn retired(database: &Database) -> Result<BTreeMap<KekGeneration, boo
         }
         Ok(retired)
     })?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::disk::kek::FileKek;
+    use crate::disk::store::DatabaseOptions;
+
+    #[test]
+    fn no_record_key_is_made_while_an_earlier_unlocking_goes_on() -> anyhow::Result<()> {
+        let directory = tempfile::tempdir()?;
+        let database = Database::open(&directory.path().join("local.redb"), DatabaseOptions::default())?;
+        let store = LocalStore::open_locked(database, warifu_testkit::node(1), ClusterId::new([1; 32]))?;
+        let kek: Arc<dyn KekProvider> = Arc::new(FileKek::init(&directory.path().join("kek"))?);
+        let earlier = store.vault.unlocking.lock();
+        assert!(matches!(store.unlock(Arc::clone(&kek)), Err(LocalStoreError::KekSilent { .. })));
+        assert!(wrapped_keys(&store.database)?.is_empty());
+        drop(earlier);
+        store.unlock(Arc::clone(&kek))?;
+        let sealer = store.vault.unlocked()?.sealer;
+        store.unlock(kek)?;
+        assert!(Arc::ptr_eq(&sealer, &store.vault.unlocked()?.sealer), "a rotation may be using it");
+        Ok(())
+    }
 }

@@ -70,7 +70,7 @@ fn no_status_view(page: &Page, failure: &Failure) -> Markup {
 async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
     let (health, crls, desk, generation, keys, signatures) = tokio::join!(
         health(&app),
-        app.client.crls(),
+        app.client.crl_details(),
         app.desk(),
         app.client.generation_queue(),
         counts_to_show(&app.client),
@@ -79,7 +79,7 @@ async fn overview(State(app): State<Arc<App>>, page: Page) -> Reply {
     let cluster = desk.unwrap_or_else(|_| app.known_desk()).cluster;
     let content = match health {
         Ok(Health { status, roster }) => {
-            let crls = crls.map(|answer| CrlAge::of(&cluster, &answer.crls, page.now)).map_err(Failure::from);
+            let crls = crls.map(|crls| CrlAge::of(&cluster, &crls, page.now)).map_err(Failure::from);
             let generation = QueueNote::of_cluster(&status, &generation.unwrap_or_default(), &roster);
             let keys = keys.as_ref().map(CountNote::all_of).unwrap_or_default();
             let overview = Overview { cluster, status, crls, generation, keys, signatures };

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use warifu_api::{NodeReport, StatusAnswer};
+use warifu_api::{ActiveCrl, NodeReport, StatusAnswer};
 use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_pages::Text;
+use warifu_pki::CrlIssuers;
 use warifu_protocol::health::LAG_MILLIS_MAX;
-use warifu_protocol::wire::CrlView;
 use warifu_protocol::{ClusterRecord, UnixMillis};
 
 use super::runbooks::TRIAGE;
@@ -21,7 +21,7 @@ pub(super) struct Problem {
     pub(super) runbook: &'static str,
 }
 
-/// The CRLs of one CA.
+/// The CRLs of one key of a CA.
 pub(super) struct CrlAge {
     pub(super) issuer: String,
     pub(super) lists: usize,
@@ -32,18 +32,26 @@ pub(super) struct CrlAge {
 
 impl CrlAge {
     /// Groups the CRLs by CA, the one that goes stale first at the top.
-    pub(super) fn of(cluster: &ClusterRecord, crls: &[CrlView], now: UnixMillis) -> Vec<Self> {
-        let mut crls: Vec<&CrlView> = crls.iter().collect();
-        crls.sort_by_key(|crl| &crl.issuer);
-        let age = |lists: &[&CrlView]| {
+    pub(super) fn of(cluster: &ClusterRecord, crls: &[ActiveCrl], now: UnixMillis) -> Vec<Self> {
+        let issuers = CrlIssuers::new(
+            &cluster.anchors,
+            crls.iter().map(|crl| (crl.issuer_key, crl.issuer.as_str(), crl.next_update)),
+            now,
+        );
+        let mut crls: Vec<&ActiveCrl> =
+            crls.iter().filter(|crl| !issuers.superseded.contains(&crl.issuer_key)).collect();
+        crls.sort_by_key(|crl| (&crl.issuer, crl.issuer_key));
+        let age = |lists: &[&ActiveCrl]| {
             let ends = cluster.policy.crls_fresh_until(lists.iter().map(|crl| (crl.this_update, crl.next_update)), now);
             let fresh_until = ends.iter().copied().min()?;
             let first = lists
                 .iter()
                 .find(|crl| cluster.policy.crl_fresh_until(crl.this_update, crl.next_update) == fresh_until)?;
-            Some(Self { issuer: first.issuer.clone(), lists: ends.len(), issued: first.this_update, fresh_until })
+            let issuer = issuers.name(first.issuer_key).to_owned();
+            Some(Self { issuer, lists: ends.len(), issued: first.this_update, fresh_until })
         };
-        let mut ages: Vec<Self> = crls.chunk_by(|one, other| one.issuer == other.issuer).filter_map(age).collect();
+        let mut ages: Vec<Self> =
+            crls.chunk_by(|one, other| one.issuer_key == other.issuer_key).filter_map(age).collect();
         ages.sort_by_key(|age| age.fresh_until);
         ages
     }

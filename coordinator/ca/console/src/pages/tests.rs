@@ -12,7 +12,9 @@ use std::path::PathBuf;
 use axum::body::to_bytes;
 use maud::{Markup, html};
 use pulldown_cmark::{Event, Parser, Tag};
-use warifu_api::{AuthenticatorView, CredentialEvent, CredentialView, NodeReport, StatusAnswer, SuiteReport};
+use warifu_api::{
+    ActiveCrl, AuthenticatorView, CredentialEvent, CredentialView, NodeReport, StatusAnswer, SuiteReport,
+};
 use warifu_application::{
     Application, ApplicationSigner, ApplicationStatus, Dossier, Doubt, Findings, Identity, Licence, LicenceAnswer,
     LicenceSource, LicenceVerdict, SignerKind, Stage, Task,
@@ -32,7 +34,7 @@ use warifu_protocol::health::RefreshProgress;
 use warifu_protocol::limits::HOUR_MILLIS;
 use warifu_protocol::recovery_status::{LackingSite, Recoverable, RecoveryStatus};
 use warifu_protocol::renewal::{GeneratedKey, NextKey};
-use warifu_protocol::wire::{CredentialState, CrlView, NodeStatus};
+use warifu_protocol::wire::{CredentialState, NodeStatus};
 use warifu_protocol::{
     ApprovalRule, AuthenticatorKind, Binding, Blob, Checkpoint, ClusterRecord, CredentialChange, Epoch, InboxState,
     LogId, NodeId, ObjectVersion, OfficerRole, OrderCommand, Origin, SubjectFields, UnixMillis,
@@ -134,7 +136,11 @@ fn overview_of(cluster: &ClusterRecord, rows: usize) -> Overview {
     };
     let crl = |number: usize| {
         let this_update = UnixMillis(NOW.0 - 73 * HOUR_MILLIS + number.min(14) as u64 * 5 * HOUR_MILLIS);
-        CrlView {
+        let hash = warifu_protocol::canonical::sha256(&number.to_be_bytes());
+        ActiveCrl {
+            issuer_key: warifu_protocol::SpkiHash::new(hash),
+            points: Vec::new(),
+            hash: warifu_protocol::Sha256::new(hash),
             issuer: format!("CN={}", label(number)),
             number: "1".to_owned(),
             this_update,
@@ -468,6 +474,7 @@ fn overview_is_green_only_for_a_fresh_point_apart_from_the_data_disks() {
         (Recoverable::Yes, Some(NOW.minus(3 * 86_400_000)), "warning", "2 日以上前", "TWO DAYS OLD"),
         (Recoverable::OnDataDisk, Some(NOW), "warning", "データ用ディスク上", "on the data disk"),
         (Recoverable::Trial, Some(NOW), "warning", "試用向け", "FOR TRIALS"),
+        (Recoverable::SameMachines, Some(NOW), "warning", "TPM が必要", "LOST MACHINES"),
         (Recoverable::No, None, "bad", "拠点 3：ジャーナル", "Site 3: the journal"),
         (Recoverable::Unknown, None, "warning", "確認できていません", "UNKNOWN"),
     ] {

@@ -5,13 +5,12 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
-use warifu_api::{ApiClient, ApiError};
+use warifu_api::{ActiveCrl, ApiClient, ApiError};
 use warifu_client::clock::now;
 use warifu_client::crl::{FetchError, Web, fetch_crls, host_of};
 use warifu_client::trust::{FetchedCrl, Loaded, describe};
-use warifu_pki::{Crl, Profile};
-use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
-use warifu_protocol::{Policy, UnixMillis};
+use warifu_pki::{Crl, CrlIssuers, Profile};
+use warifu_protocol::{ClusterRecord, UnixMillis};
 
 use crate::facts::{Claim, Sites};
 use crate::orders::crl_name;
@@ -96,13 +95,24 @@ impl Hosts {
     }
 }
 
-/// Names the cluster's stale CRLs, by distribution point or else by issuer.
-pub async fn stale_crls(client: &ApiClient, policy: &Policy) -> Result<Vec<String>, ApiError> {
+/// Names the cluster's stale CRLs by their issuer and distribution point.
+pub async fn stale_crls(client: &ApiClient, cluster: &ClusterRecord) -> Result<Vec<String>, ApiError> {
     let all = client.crl_details().await?;
-    let recently = now().minus(CRL_ABANDONED_MILLIS)..now();
-    let stale =
-        all.into_iter().filter(|crl| recently.contains(&policy.crl_fresh_until(crl.this_update, crl.next_update)));
-    Ok(stale.map(|crl| if crl.points.is_empty() { crl.issuer } else { crl.points.join(", ") }).collect())
+    let issuers = CrlIssuers::new(
+        &cluster.anchors,
+        all.iter().map(|crl| (crl.issuer_key, crl.issuer.as_str(), crl.next_update)),
+        now(),
+    );
+    let name = |crl: &ActiveCrl| match crl.points.join(", ") {
+        points if points.is_empty() => issuers.name(crl.issuer_key).to_owned(),
+        points => format!("{points} of {}", issuers.name(crl.issuer_key)),
+    };
+    let end = |crl: &ActiveCrl| cluster.policy.crl_fresh_until(crl.this_update, crl.next_update);
+    Ok(ActiveCrl::stale(&all, end, now())
+        .into_iter()
+        .filter(|crl| !issuers.superseded.contains(&crl.issuer_key))
+        .map(name)
+        .collect())
 }
 
 /// The identity of a CRL: its issuer, distribution points, number and date.

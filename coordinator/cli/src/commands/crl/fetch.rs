@@ -102,7 +102,7 @@ pub(super) async fn fetch(args: &SourceArgs, order: &OrderArgs, console: Console
         }
     }
     if order.submits()
-        && let Ok(stale) = stale_crls(sites.client(), &upload.desk.cluster.policy).await
+        && let Ok(stale) = stale_crls(sites.client(), &upload.desk.cluster).await
         && !stale.is_empty()
     {
         let (count, named) = (stale.len(), stale[..stale.len().min(SEPARATE_ORDERS_MAX)].join("; "));

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use warifu_api::ActiveCrl;
 use warifu_client::clock::now;
+use warifu_pki::CrlIssuers;
 use warifu_protocol::UnixMillis;
-use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
 
 use crate::args::ConnectionArgs;
 use crate::console::{Console, table};
@@ -25,18 +25,16 @@ pub(crate) struct ListArgs {
 }
 
 #[derive(Serialize)]
-struct Shown {
-    crls: Vec<ActiveCrl>,
+struct Shown<'a> {
+    crls: Vec<&'a ActiveCrl>,
 }
 
 pub(super) async fn list(args: &ListArgs, console: Console) -> Result<(), CommandError> {
     let client = args.connection.client()?;
     if args.all || args.stale {
-        let mut crls = client.crl_details().await?;
-        let now = now();
-        crls.retain(|crl| args.all || is_stale(crl, now));
-        let shown = Shown { crls };
-        console.data(&shown, || each(&shown.crls));
+        let crls = client.crl_details().await?;
+        let shown = Shown { crls: if args.all { crls.iter().collect() } else { stale(&crls, now()) } };
+        console.data(&shown, || each(&issuers(&crls), &shown.crls));
         return Ok(());
     }
     if console.is_json() {
@@ -48,21 +46,25 @@ pub(super) async fn list(args: &ListArgs, console: Console) -> Result<(), Comman
     Ok(())
 }
 
-/// Returns true if a CRL is past its nextUpdate, unless its CA abandoned it long ago.
-fn is_stale(crl: &ActiveCrl, now: UnixMillis) -> bool {
-    crl.next_update < now && crl.next_update.plus(CRL_ABANDONED_MILLIS) >= now
+fn stale(crls: &[ActiveCrl], now: UnixMillis) -> Vec<&ActiveCrl> {
+    ActiveCrl::stale(crls, |crl| crl.next_update, now)
+}
+
+fn issuers(crls: &[ActiveCrl]) -> CrlIssuers {
+    CrlIssuers::new(&[], crls.iter().map(|crl| (crl.issuer_key, crl.issuer.as_str(), crl.next_update)), now())
 }
 
 /// A row for each CRL of CAs that have few, and one for each CA that has many.
 fn by_ca(crls: &[ActiveCrl], now: UnixMillis) -> String {
+    let (issuers, all_stale) = (issuers(crls), stale(crls, now));
     let mut by_issuer = BTreeMap::<&str, Vec<&ActiveCrl>>::new();
     for crl in crls {
-        by_issuer.entry(&crl.issuer).or_default().push(crl);
+        by_issuer.entry(issuers.name(crl.issuer_key)).or_default().push(crl);
     }
     let (mut rows, mut notes) = (Vec::new(), Vec::new());
     for (issuer, crls) in by_issuer {
         if crls.len() <= FEW_MAX {
-            rows.extend(crls.into_iter().map(row));
+            rows.extend(crls.into_iter().map(|crl| row(&issuers, crl)));
             continue;
         }
         let range = |of: fn(&ActiveCrl) -> UnixMillis| {
@@ -77,8 +79,8 @@ fn by_ca(crls: &[ActiveCrl], now: UnixMillis) -> String {
             range(|crl| crl.next_update),
             revoked.to_string(),
         ]);
-        let stale: Vec<String> =
-            crls.iter().filter(|crl| is_stale(crl, now)).map(|crl| crl.points.join(", ")).collect();
+        let stale = all_stale.iter().filter(|crl| crl.issuer_key == crls[0].issuer_key);
+        let stale = Vec::from_iter(stale.map(|crl| crl.points.join(", ")));
         if !stale.is_empty() {
             let named = stale.iter().take(FEW_MAX).cloned().collect::<Vec<_>>().join("; ");
             notes.push(format!("{} CRL(s) of {issuer} are stale (`--stale` shows all): {named}", stale.len()));
@@ -88,17 +90,17 @@ fn by_ca(crls: &[ActiveCrl], now: UnixMillis) -> String {
     [vec![shown], notes].concat().join("\n")
 }
 
-fn each(crls: &[ActiveCrl]) -> String {
+fn each(issuers: &CrlIssuers, crls: &[&ActiveCrl]) -> String {
     let rows = crls.iter().map(|crl| {
-        let [issuer, number, this_update, next_update, revoked] = row(crl);
+        let [issuer, number, this_update, next_update, revoked] = row(issuers, crl);
         [issuer, crl.points.join(", "), number, this_update, next_update, revoked]
     });
     table(["issuer", "distribution point", "number", "this update", "next update", "revoked"], rows)
 }
 
-fn row(crl: &ActiveCrl) -> [String; 5] {
+fn row(issuers: &CrlIssuers, crl: &ActiveCrl) -> [String; 5] {
     [
-        crl.issuer.clone(),
+        issuers.name(crl.issuer_key).to_owned(),
         crl.number.clone(),
         crl.this_update.to_string(),
         crl.next_update.to_string(),
@@ -111,7 +113,8 @@ const FEW_MAX: usize = 8;
 
 #[cfg(test)]
 mod tests {
-    use warifu_protocol::Sha256;
+    use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
+    use warifu_protocol::{Sha256, SpkiHash};
 
     use super::*;
 
@@ -119,6 +122,7 @@ mod tests {
     fn ca_with_many_crls_has_one_row_naming_stale_ones() {
         let crl = |issuer: &str, number: u64, next_update: u64| ActiveCrl {
             issuer: issuer.to_owned(),
+            issuer_key: SpkiHash::new([issuer.len() as u8; 32]),
             points: vec![format!("http://ca.example/{number}")],
             number: number.to_string(),
             hash: Sha256::new([1; 32]),
@@ -132,6 +136,14 @@ mod tests {
         let text = by_ca(&crls, UnixMillis(5_000));
         assert!(text.lines().count() < 10, "{text}");
         for part in ["1741 CRLs", "8705", "77", "1 CRL(s) of CN=Cards are stale", "http://ca.example/4711"] {
+            assert!(text.contains(part), "{part}: {text}");
+        }
+
+        // The CA has a second key, whose CRL alone is still renewed.
+        let later = UnixMillis(9_000 + 2 * CRL_ABANDONED_MILLIS);
+        crls.push(ActiveCrl { issuer_key: SpkiHash::new([0xab; 32]), ..crl("CN=Cards", 1, later.0) });
+        let text = by_ca(&crls, later);
+        for part in ["1741 CRL(s) of CN=Cards (key 08080808) are stale", "CN=Cards (key abababab)"] {
             assert!(text.contains(part), "{part}: {text}");
         }
     }

@@ -4,15 +4,16 @@ use std::fs;
 
 use anyhow::{Context as _, ensure};
 use serde_json::json;
-use warifu_testkit::{ensure_contains, ensure_eq, eventually, node};
-use warifu_trial::cluster::LocalCluster;
+use warifu_testkit::{ensure_contains, ensure_eq, eventually};
 
+use super::sites::found_with_vaults;
 use crate::cluster::Running;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_light_follows_the_checks_of_the_sites() -> anyhow::Result<()> {
     let other_device = tempfile::tempdir_in("/dev/shm")?;
-    let run = start(other_device.path()).await?;
+    let (cluster, directory) = found_with_vaults(other_device.path())?;
+    let run = Running::start(cluster, directory).await?;
     crate::cluster::rsa_keys::deposit(&run, &run.path("deposit"), "dr-1")?;
     let import = || run.ends(0, "credential import --rsa-key deposit --json +2 +3");
     import()?.says("not backed up yet")?;
@@ -50,22 +51,4 @@ async fn shows(run: &Running, state: &str, site: u8, reason: &str) -> anyhow::Re
         Ok(())
     })
     .await
-}
-
-/// Starts a cluster without the setting for trials. Each `vault-N` leads into this directory.
-async fn start(vaults: &std::path::Path) -> anyhow::Result<Running> {
-    let (directory, options) = Running::options(3, 2)?;
-    let cluster = LocalCluster::found(&options)?;
-    for site in 1..=3 {
-        let vault = format!("vault-{site}");
-        for part in ["backup", "keys", "journal"] {
-            fs::create_dir_all(vaults.join(&vault).join(part))?;
-        }
-        std::os::unix::fs::symlink(vaults.join(&vault), directory.path().join(&vault))?;
-        cluster.configure_node(node(site), |config| {
-            config.node.journal = Some(vaults.join(vault).join("journal"));
-            config.node.allow_backups_on_data_disk = None;
-        })?;
-    }
-    Running::start(cluster, directory).await
 }

@@ -14,6 +14,7 @@ mod routine;
 pub(super) mod sites;
 mod stalled_disks;
 mod switch;
+mod tokens;
 
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;

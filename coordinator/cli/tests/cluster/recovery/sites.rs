@@ -38,6 +38,24 @@ async fn start_with_journals(cluster: LocalCluster, directory: tempfile::TempDir
     Running::start(cluster, directory).await
 }
 
+/// Founds a cluster without the setting for trials. Each `vault-N` leads into this directory.
+pub(super) fn found_with_vaults(vaults: &std::path::Path) -> anyhow::Result<(LocalCluster, tempfile::TempDir)> {
+    let (directory, options) = Running::options(3, 2)?;
+    let cluster = LocalCluster::found(&options)?;
+    for site in 1..=3 {
+        let vault = format!("vault-{site}");
+        for part in ["backup", "keys", "journal"] {
+            fs::create_dir_all(vaults.join(&vault).join(part))?;
+        }
+        std::os::unix::fs::symlink(vaults.join(&vault), directory.path().join(&vault))?;
+        cluster.configure_node(node(site), |config| {
+            config.node.journal = Some(vaults.join(vault).join("journal"));
+            config.node.allow_backups_on_data_disk = None;
+        })?;
+    }
+    Ok((cluster, directory))
+}
+
 impl Running {
     pub(super) fn at(&self, site: u8, code: i32, line: &str) -> anyhow::Result<Ended> {
         self.ends(code, &format!("{NODE_COMMAND} {line} --config cluster/node-{site}/config.toml"))

@@ -1,17 +1,13 @@
 //! The CAs whose CRLs are accepted: pinned CAs, and CAs that a pinned CA issued and whose certificate comes with the
 //! order.
 
-use std::collections::BTreeSet;
-
 use warifu_pki::{Certificate, Crl, ListedAt, TrustAnchor, verify_authority};
 use warifu_protocol::{AnchorKind, Blob, Refusal, Sha256, SpkiHash};
 
-use super::lookup::has_crl;
 use crate::registry::cards;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::old_rules::Rule;
-use crate::registry::reader::Registry;
-use crate::registry::store::{StateStore, StateStoreError};
+use crate::registry::store::StateStore;
 use warifu_protocol::printable::error_chain;
 
 /// The reason for refusing the CRL of an unknown CA. Clients look for this text, because it has no code of its own.
@@ -110,22 +106,6 @@ impl Issuers {
         let rejected = self.rejected.iter().find(|(certificate, _)| crl.names_issuer(certificate));
         Err(rejected.map_or_else(|| refused(&reason), |(_, refusal)| refusal.clone()))
     }
-}
-
-/// The subjects of pinned CAs of which there is no active list: nothing that rests on their certificates is accepted.
-///
-/// # Errors
-/// When the store fails.
-pub fn crls_missing<S: StateStore>(state: &S) -> Result<BTreeSet<String>, StateStoreError> {
-    let mut missing = BTreeSet::new();
-    for entry in state.cluster()?.node_anchors() {
-        // Every pinned certificate was parsed when it was pinned.
-        let Ok(anchor) = TrustAnchor::from_entry(entry) else { continue };
-        if !has_crl(state, anchor.certificate.spki_hash())? {
-            missing.insert(anchor.certificate.subject().to_string());
-        }
-    }
-    Ok(missing)
 }
 
 pub(in crate::registry) fn refused(reason: &str) -> Refusal {

@@ -176,14 +176,6 @@ fn session_card_key(session: SessionId) -> Vec<u8> {
     key(table::SESSION_CARD_LISTED, &[session.as_ref()])
 }
 
-/// Whether a CA has any active CRL.
-pub(in crate::registry) fn has_crl<S: StateStore + ?Sized>(
-    state: &S,
-    issuer: SpkiHash,
-) -> Result<bool, StateStoreError> {
-    Ok(!scan_prefix(state, &key(table::CRL, &[issuer.as_ref()]), 1)?.is_empty())
-}
-
 pub(in crate::registry) fn list_key(issuer: SpkiHash, series: Sha256) -> Vec<u8> {
     key(table::CRL, &[issuer.as_ref(), series.as_ref()])
 }
