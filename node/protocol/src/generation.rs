@@ -209,6 +209,14 @@ pub struct GenerationStatus {
     pub abandoned: Option<AbandonedKeys>,
 }
 
+impl GenerationStatus {
+    /// Returns true if keys are queued, and neither an absent node nor a void attempt holds them up.
+    #[must_use]
+    pub const fn is_running(&self) -> bool {
+        self.queued > 0 && self.away.is_empty() && self.void.is_none()
+    }
+}
+
 /// The evidence that all nodes generated a credential's key together, on the officers' order.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

@@ -140,10 +140,6 @@ fn try_token(
         Ok(TokenTrial::New(method)) => {
             Ok(format!("the token `{token}` has generated, used and destroyed a key for {method}"))
         }
-        // The node starts without its token, and a reload must not wait for it.
-        Err(error @ (KekError::TokenAbsent { .. } | KekError::LastPinAttempt { .. })) if has_store => {
-            Ok(error.to_string())
-        }
         Err(error) => Err(error).context("the key-encryption key"),
     }
 }

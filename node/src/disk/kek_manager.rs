@@ -12,7 +12,7 @@ use warifu_core::site::gate::Gate;
 use warifu_protocol::printable::error_chain;
 use warifu_protocol::{ClusterId, NodeId};
 
-use super::config::KekSource;
+use super::config::{KekSource, KeyStorage};
 use super::kek::MovingKek;
 use super::kek::{FileKek, KekError, KekGeneration, KekProvider, Pkcs11Kek};
 use super::local::{KEK_DEADLINE, KekStatus, LocalStore, LocalStoreError, Shredded};
@@ -63,7 +63,7 @@ impl Report {
 /// The KEK's status for the administrator.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CustodyStatus {
-    /// `file` or `pkcs11`.
+    /// `file`, `pkcs11` or `tpm`.
     pub provider: String,
     /// How the store stands with it.
     pub kek: KekStatus,
@@ -195,8 +195,9 @@ impl KekManager {
             let report = self.report.lock();
             (report.waiting, report.last.clone())
         };
-        let provider = match self.source {
+        let provider = match &self.source {
             KekSource::File(_) => "file",
+            KekSource::Pkcs11(token) | KekSource::Moving(_, token) if token.storage == KeyStorage::Tpm => "tpm",
             KekSource::Pkcs11(_) | KekSource::Moving(..) => "pkcs11",
         };
         Ok(CustodyStatus {

@@ -30,6 +30,9 @@ messages! {
         Estimate { left: Text, at: String } =>
             "最近の生成の速さでは、あと約 {left}（{at}）で待機中の鍵がそろいます。署名が多い間は遅くなります。",
             "at the pace of the latest keys, the queue is done in about {left}, at {at} JST; signing slows it down";
+        NoEstimate =>
+            "完了の見込みはまだありません。見込みには、生成済みの鍵が 4 本必要です。",
+            "there is no estimate of the queue's end yet; it needs the times of four generated keys";
         Refreshes =>
             "シェアの更新を優先しています（鍵 1 本につき最長 5 分）。",
             "due refreshes go first, for at most five minutes before each key";
@@ -84,6 +87,8 @@ impl QueueNote {
             let millis = seconds.min(ESTIMATE_SECONDS_MAX) * 1000;
             Self::Estimate { left: duration(millis), at: japan_time(now().plus(millis)) }
         }));
+        let is_running = queue.status.as_ref().is_some_and(GenerationStatus::is_running) && !awaits_upgrade;
+        notes.extend((is_running && queue.seconds_left.is_none()).then_some(Self::NoEstimate));
         notes.extend(roster.waiting_keys.and_then(Self::of_waiting));
         notes
     }
@@ -158,6 +163,7 @@ impl QueueNote {
             Self::Counts { .. }
                 | Self::Running { .. }
                 | Self::Estimate { .. }
+                | Self::NoEstimate
                 | Self::Refreshes
                 | Self::UpgradeSuspects { .. }
                 | Self::Paused { .. }

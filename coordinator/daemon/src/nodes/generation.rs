@@ -17,8 +17,7 @@ impl Nodes {
             let reply = self.ask(node, &OrderCall::Read(Read::Generation), READ_CALL_DEADLINE).await;
             if let Ok(OrderReply::View(Some(View::Generation(status)))) = reply {
                 // Nobody knows when an absent node returns, or whether a fault is over.
-                let is_running = status.queued > 0 && status.away.is_empty() && status.void.is_none();
-                let seconds_left = if is_running { self.queue_seconds(node).await } else { None };
+                let seconds_left = if status.is_running() { self.queue_seconds(node).await } else { None };
                 return GenerationAnswer { status: Some(status), seconds_left };
             }
         }

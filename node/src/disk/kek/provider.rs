@@ -166,13 +166,15 @@ pub enum KekError {
     /// The token refused the PIN.
     #[error("the token refused the PIN in {}; to avoid locking the token, the node does not retry until the file changes", path.display())]
     PinRefused { path: PathBuf },
-    /// The token or its module failed.
-    #[error("{doing} failed")]
+    /// The token or its module failed. The library's own words for its code would call a TPM that is away unrecoverable.
+    #[error(
+        "{doing} failed with {code:?}: check that the token or TPM is there, and that the node's user may reach it"
+    )]
     Token {
         /// The operation that failed.
         doing: &'static str,
         /// What the module said.
-        source: Box<cryptoki::error::Error>,
+        code: Box<cryptoki::error::Error>,
     },
     /// A key in the token must not be used.
     #[error("the token's key `{label}` cannot be a KEK: {reason}")]

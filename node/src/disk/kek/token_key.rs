@@ -262,5 +262,5 @@ impl<'a> TokenKey<'a> {
 }
 
 pub(super) fn failed(doing: &'static str) -> impl FnOnce(Error) -> KekError {
-    move |source| KekError::Token { doing, source: Box::new(source) }
+    move |code| KekError::Token { doing, code: Box::new(code) }
 }

@@ -106,6 +106,22 @@ async fn suspects_wait_for_the_upgrade_until_the_log_is_at_version_6() {
 }
 
 #[tokio::test]
+async fn running_queue_has_an_estimate_or_says_why_not() {
+    let (world, tls) = (World::founded(), MockTls::default());
+    let coordinator = Coordinator::of(&world, &tls);
+    let desk = desk(&world, &tls, &[&coordinator]);
+    let sites = desk.sites().expect("a connection");
+    let (cluster, roster) = (sites.client().status().await.expect("a status"), sites.assess(world.cluster()).await);
+    let notes = |queued, seconds_left| {
+        let status = Some(GenerationStatus { queued, ..GenerationStatus::default() });
+        QueueNote::of_cluster(&cluster, &warifu_api::GenerationAnswer { status, seconds_left }, &roster).split_off(1)
+    };
+    assert!(matches!(&notes(9, None)[..], [note @ QueueNote::NoEstimate] if !note.is_warning()));
+    assert!(matches!(notes(9, Some(60))[..], [QueueNote::Estimate { .. }]));
+    assert!(notes(0, None).is_empty());
+}
+
+#[tokio::test]
 async fn mixed_programs_show_the_upgrade_while_the_version_of_the_log_is_unknown() {
     let (world, tls) = (World::strict_at_5(), MockTls::default());
     let coordinator = Coordinator::of(&world, &tls).lying(paths::FACTS, Lie::Unknown);
