@@ -2,6 +2,8 @@
 //!
 //! A node keeps a log of about its registry's size. A holder takes about as much room as her daily login, so that is a day
 //! of log. Snapshots come twice in that span, which leaves half of it for sending one.
+//!
+//! That counts entries. Large ones, such as a day's CRLs, have a bound in bytes too.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +11,7 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{LogIdOptionExt as _, Raft};
 
+use super::log_store::RaftLog;
 use super::snapshot::SnapshotDirectory;
 use super::state::ReplicatedState;
 use super::state_machine::StateMachine;
@@ -22,6 +25,9 @@ const STEP: u64 = 4096;
 pub const MARKS_KEPT: u64 = 1 << 21;
 /// The longest span. Other nodes must still have the mark of a snapshot when it has arrived.
 const SPAN_MAX: u64 = MARKS_KEPT / 2;
+/// The bytes of large entries that the log keeps, unless the snapshot has more. It is above a day of JPKI's CRLs, so that
+/// a node on a slow link can follow their upload.
+const LARGE_BYTES_KEPT: u64 = 64 * 1024 * 1024;
 /// The shortest interval between two decisions.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -36,22 +42,25 @@ impl Compaction {
     pub(super) async fn run<S: ReplicatedState>(
         self,
         raft: Raft<TypeConfig, StateMachine<S>>,
+        log: RaftLog,
         snapshots: Arc<SnapshotDirectory>,
     ) {
-        let (mut metrics, mut sized, mut span) = (raft.data_metrics(), 0, 0);
+        let (mut metrics, mut sized, mut snapshot_bytes) = (raft.data_metrics(), 0, 0);
         loop {
             let [applied, snapshot, purged] = {
                 let now = metrics.borrow_watched();
                 [now.last_applied, now.snapshot, now.purged].map(|last| last.next_index())
             };
             if sized != snapshot {
-                (sized, span) = (snapshot, span_of(snapshots.current_bytes()));
+                (sized, snapshot_bytes) = (snapshot, snapshots.current_bytes());
             }
+            let (span, large_bytes) = (span_of(snapshot_bytes), snapshot_bytes.max(LARGE_BYTES_KEPT));
             // Raft ignores the request while it makes a snapshot. Both fail only once it has stopped.
-            if self.is_snapshot_due(applied, snapshot, span) {
+            if self.is_snapshot_due(applied, snapshot, span) || log.first_within(applied, large_bytes / 2) > snapshot {
                 let _ = raft.trigger().snapshot().await;
             }
-            let first = self.first_kept(applied, snapshot, span);
+            let first =
+                self.first_kept(applied, snapshot, span).max(log.first_within(applied, large_bytes).min(snapshot));
             if first > purged {
                 let _ = raft.trigger().purge_log(first - 1).await;
             }

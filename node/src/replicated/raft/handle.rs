@@ -164,7 +164,7 @@ impl<S: ReplicatedState, I: InspectEntries> RaftHandle<S, I> {
         background.spawn(slow_leader::hand_over_when_slow(raft.clone(), slow_appends, abstention.clone()));
         background.spawn(abstention::abstain_when_replaced(raft.clone(), abstention.clone()));
         let compaction = Compaction { snapshot_every: config.snapshot_every, entries_kept: config.entries_kept };
-        background.spawn(compaction.run(raft.clone(), Arc::clone(&snapshots)));
+        background.spawn(compaction.run(raft.clone(), log.clone(), Arc::clone(&snapshots)));
         background.spawn(renewal::renew_when_refused(raft.clone(), renewal));
         let handle = Self {
             inner: Arc::new(Inner {

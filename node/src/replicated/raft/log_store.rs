@@ -42,6 +42,8 @@ const FORMAT_VERSION: u8 = 1;
 /// that are not yet on disk are held however many there are.
 const TAIL_ENTRIES_MAX: usize = 1024;
 const TAIL_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// An entry of this size is large: a piece of CRLs, or a step of a ceremony with many keys. A login is much smaller.
+const LARGE_BYTES_MIN: usize = 16 * 1024;
 
 /// Durable log store. Clones share the log.
 #[derive(Clone, Debug)]
@@ -60,6 +62,8 @@ struct Cache {
     /// The newest entries, without gaps, ending with `last`.
     tail: BTreeMap<u64, Entry>,
     tail_bytes: usize,
+    /// The sizes of the large entries that came since the start. Earlier ones are purged along with these.
+    large: BTreeMap<u64, u64>,
     /// One after the last entry that is on disk.
     flushed_end: u64,
     /// Counts truncations, so that a late report of an append that was truncated is not taken for one of what replaced
@@ -117,6 +121,16 @@ impl RaftLog {
     /// The store underneath, for its health.
     pub(super) const fn database(&self) -> &Database {
         &self.database
+    }
+
+    /// Returns the lowest index from which the large entries before `end` have at most `bytes_max` in sum.
+    pub(super) fn first_within(&self, end: u64, bytes_max: u64) -> u64 {
+        let (cache, mut sum) = (self.cache.lock(), 0);
+        let too_much = cache.large.range(..end).rev().find(|(_, bytes)| {
+            sum += **bytes;
+            sum > bytes_max
+        });
+        too_much.map_or(0, |(index, _)| index + 1)
     }
 
     /// Entries of `[start, end)` up to the last, in order, at least one if there is any, ending before the first that
@@ -196,6 +210,9 @@ impl Cache {
     fn push(&mut self, entry: Entry) {
         self.last = Some(entry.log_id());
         self.tail_bytes += weight(&entry);
+        if weight(&entry) >= LARGE_BYTES_MIN {
+            self.large.insert(entry.log_id.index, weight(&entry) as u64);
+        }
         self.tail.insert(entry.log_id.index, entry);
     }
 
@@ -211,12 +228,13 @@ impl Cache {
 
     fn keep_tail(&mut self, keep: impl Fn(u64) -> bool) {
         self.tail.retain(|&index, _| keep(index));
+        self.large.retain(|&index, _| keep(index));
         self.tail_bytes = self.tail.values().map(weight).sum();
     }
 }
 
 /// Memory that an entry takes, near enough.
-fn weight(entry: &Entry) -> usize {
+pub(super) fn weight(entry: &Entry) -> usize {
     /// An entry without payload.
     const BASE: usize = 64;
     match &entry.payload {

@@ -9,6 +9,7 @@ use openraft::entry::RaftEntry;
 use openraft::storage::{EntryResponder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 
+use super::log_store::weight;
 use super::snapshot::{SnapshotDirectory, SnapshotFile};
 use super::state::{
     AppliedEntry, AppliedPayload, AppliedState, LogPosition, ReplicatedState, StateError, StateSnapshot,
@@ -19,6 +20,8 @@ use crate::base::blocking;
 
 /// Entries that are applied in one transaction. More would keep the first proposer waiting for the last.
 const ENTRIES_PER_APPLY_MAX: usize = 256;
+/// A transaction ends with the entry that passes this size. Its changes and records are in memory several times.
+const BYTES_PER_APPLY_MAX: usize = 1024 * 1024;
 
 /// The adapter.
 #[derive(Debug)]
@@ -81,14 +84,13 @@ impl<S: ReplicatedState> RaftStateMachine<TypeConfig> for StateMachine<S> {
         Strm: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
         loop {
-            let (mut batch, mut responders) = (Vec::new(), Vec::new());
-            while batch.len() < ENTRIES_PER_APPLY_MAX
-                && let Some((entry, responder)) = entries.try_next().await?
-            {
+            let (mut batch, mut responders, mut bytes, mut is_full) = (Vec::new(), Vec::new(), 0, false);
+            while !is_full && let Some((entry, responder)) = entries.try_next().await? {
+                bytes += weight(&entry);
                 batch.push(applied_entry(entry));
                 responders.push(responder);
+                is_full = batch.len() == ENTRIES_PER_APPLY_MAX || bytes >= BYTES_PER_APPLY_MAX;
             }
-            let complete = batch.len() < ENTRIES_PER_APPLY_MAX;
             if !batch.is_empty() {
                 for (response, responder) in self.apply_batch(batch).await?.into_iter().zip(responders) {
                     if let Some(responder) = responder {
@@ -96,7 +98,7 @@ impl<S: ReplicatedState> RaftStateMachine<TypeConfig> for StateMachine<S> {
                     }
                 }
             }
-            if complete {
+            if !is_full {
                 return Ok(());
             }
         }

@@ -89,6 +89,20 @@ async fn a_batch_for_replication_is_bounded_in_bytes_but_never_empty() {
     assert!(streamed.iter().map(|entry| entry.log_id.index).eq(1..19), "applying gets all pieces");
 }
 
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_large_entries_that_are_in_the_log_count_towards_its_bound_in_bytes() {
+    use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+    let dir = TempDir::new().unwrap();
+    let mut log = open_log(&dir).await;
+    let size = |index: u64| if index.is_multiple_of(10) { 60_000 } else { 3_000 };
+    log.blocking_append((0..100).map(|index| normal(1, index, size(index)))).await.unwrap();
+    assert_eq!([100, 90, 25].map(|end| log.first_within(end, 200_000)), [61, 51, 0]);
+    log.truncate_after(Some(id(1, 79))).await.unwrap();
+    assert_eq!(log.first_within(100, 200_000), 41);
+    log.purge(id(1, 40)).await.unwrap();
+    assert_eq!(log.first_within(100, 200_000), 0);
+}
+
 fn id(term: u64, index: u64) -> LogId {
     LogId::new(LeaderId { term, node_id: 1 }, index)
 }
