@@ -168,6 +168,15 @@ groups:
           summary: "No holder can log in through coordinator {{ $labels.instance }}. Its /readyz gives the reason."
           runbook: "deploy/runbooks/README.md"
 
+      # Stored answers bridge a short outage, but a card without one cannot log in or be bound.
+      - alert: WarifuOcspDown
+        expr: warifu_coordinator_ocsp_failing == 1
+        for: 10m
+        labels: { severity: page }
+        annotations:
+          summary: "Coordinator {{ $labels.instance }} gets no OCSP answers about the cards of {{ $labels.issuer }}. Only cards with a stored answer can log in through it."
+          runbook: "deploy/runbooks/ocsp-down.md"
+
       - alert: WarifuCulpritNamed
         expr: max by (node) (warifu_coordinator_node_excluded) == 1
         labels: { severity: page, site: "{{ $labels.node }}" }

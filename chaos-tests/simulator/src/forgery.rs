@@ -54,6 +54,7 @@ pub(super) fn forge(command: &Command, people: &People, dice: &mut Dice) -> Opti
             _ => flip(&mut closing.card_certificate),
         },
         Command::Handover(signed) => flip(&mut signed.card_signature),
+        Command::CardStatus(status) => flip(&mut status.answer),
         Command::NodeStarted(signed) => forge_signed(signed, dice),
         Command::CeremonyRound1(signed) => forge_signed(signed, dice),
         Command::CeremonyRound2Hash(signed) => forge_signed(signed, dice),

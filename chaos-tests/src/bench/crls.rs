@@ -74,7 +74,7 @@ async fn start(bench: &Bench, name: &str) -> anyhow::Result<(Fixture, Physician)
     Ok((fixture, physician))
 }
 
-fn point(municipality: u32) -> String {
+pub(super) fn point(municipality: u32) -> String {
     format!("http://crl.trial.invalid/{municipality:05}.crl")
 }
 

@@ -6,12 +6,14 @@ mod audit;
 mod audit_history;
 mod beside_release;
 mod copies;
+mod crl_days;
 mod crls;
 mod custody;
 mod gateway;
 mod generation;
 mod measuring;
 mod nation;
+mod ocsp;
 mod options;
 mod recovery;
 mod signing;
@@ -67,6 +69,8 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<Report> {
             Scenario::SigningBesideRelease => beside_release::signing(bench, options.release()?, report).await,
             GenerationBesideRelease => beside_release::generation(bench, options.release()?, report).await,
             Scenario::Crls => crls::run(bench, report).await,
+            Scenario::CrlDays => crl_days::run(bench, report).await,
+            Scenario::Ocsp => ocsp::run(bench, report).await,
             Scenario::Recovery => recovery::run(bench, report).await,
             Scenario::Audit => audit::run(bench, report).await,
         }

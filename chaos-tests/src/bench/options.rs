@@ -86,6 +86,10 @@ pub(super) enum Scenario {
     GenerationBesideRelease,
     /// A cluster with --size CRLs of 500 entries, against one with two
     Crls,
+    /// Days of JPKI's CRLs with --size entries and of --samples logins, while one site is away
+    CrlDays,
+    /// A login and a signature with cards that go by OCSP, against cards that go by CRLs
+    Ocsp,
     /// A backup and a recovery with --size RSA keys, against a tenth of them
     Recovery,
     /// A node with --size audit entries, against a tenth of them
@@ -126,6 +130,8 @@ impl Scenario {
             Self::SigningBesideRelease => Sizes { samples: 500, seconds: 4, bits: 2_048, ..five },
             Self::GenerationBesideRelease => Sizes { samples: 8, keys: 4, bits: 2_048, ..five },
             Self::Crls => Sizes { size: 2_000, samples: 200, seconds: 60, ..five },
+            Self::CrlDays => Sizes { size: 1_000_000, samples: 1_000, ..five },
+            Self::Ocsp => Sizes { samples: 300, ..five },
             Self::Recovery => Sizes { size: 10_000, rate: 10, ..five },
             Self::Audit => Sizes { size: 2_000_000, samples: 7, ..five },
         }

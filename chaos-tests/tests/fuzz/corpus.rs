@@ -62,6 +62,8 @@ fuzz![
     certificate: targets::certificate,
     pki_file: files::pki_file,
     crl: targets::crl,
+    ocsp_answer: super::ocsp::answer,
+    ocsp_request: super::ocsp::request,
     csr: |bytes| verify_csr(bytes).is_ok(),
     hc_roles: |bytes| parse_hc_roles(bytes).is_ok(),
     ecdsa_signature: |bytes| ecdsa_p384_raw_from_der(bytes).is_ok(),

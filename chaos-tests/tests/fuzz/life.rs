@@ -29,8 +29,8 @@ use warifu_protocol::{
     Checkpoint, Command, Conversion, CredentialId, CrlSet, EncodedPoint, Enrolment, Epoch, EpochReceipt, EpochRetired,
     ImportAbort, ImportConfirm, ImportFailure, ImportPacket, KeyImport, KeyRules, LOG_ENTRY_VERSION_SERVED, NodeId,
     NodeStarted, OrderCommand, OrderId, Policy, RefreshStart, RepairAbort, RepairAccusation, RepairConfirm, RepairPart,
-    RepairPartKind, RepairStart, RosterChain, SessionId, Sha256, SharesFound, SharesLost, StoreId, SubjectFields,
-    TerminalId, log_entry_version,
+    RepairPartKind, RepairStart, RosterChain, SessionId, SessionOpening, Sha256, SharesFound, SharesLost, StoreId,
+    SubjectFields, TerminalId, log_entry_version,
 };
 use warifu_testkit::{HOUR, coordinator_entry, node_entry_of};
 use warifu_trial::pki::{RevocationReason, Revoked};
@@ -116,7 +116,8 @@ pub(crate) fn live(trial: &mut Trial) -> anyhow::Result<Life> {
     super::next_key::change_key(trial, doctor)?;
     super::inbox::use_inbox(trial)?;
     revise(trial)?;
-    let session = open(trial, doctor, &desk, &mut card)?;
+    let answer = super::ocsp::change_source(trial, &card.certificate)?;
+    let session = open(trial, doctor, &desk, &mut card, Some(answer))?;
     Ok(Life { doctor, key, card: card.certificate, session, import, being_dealt })
 }
 
@@ -247,6 +248,7 @@ fn open(
     credential: CredentialId,
     desk: &TerminalKey,
     card: &mut TrialCard,
+    ocsp: Option<Blob>,
 ) -> anyhow::Result<(SessionId, LocalKey)> {
     let terms = LoginTerms {
         cluster: trial.world.cluster(),
@@ -257,7 +259,7 @@ fn open(
         max_signatures: 10,
     };
     let key = LocalKey::generate(KeyKind::Ed25519)?;
-    let opening = prepare(&terms, desk, &key, card, &pin()?, Vec::new())?;
+    let opening = SessionOpening { ocsp, ..prepare(&terms, desk, &key, card, &pin()?, Vec::new())? };
     match trial.say(Command::SessionOpened(opening))? {
         Applied::SessionOpened(session) => Ok((session, key)),
         other => bail!("no session but {other:?}"),
@@ -269,11 +271,11 @@ fn use_cards(trial: &mut Trial, credential: CredentialId, desk: &TerminalKey) ->
     let (cluster, kind) = (trial.world.cluster(), AuthenticatorKind::MyNumberCard);
     let (mut bound, mut further) = (TrialCard::issue(trial, 1)?, TrialCard::issue(trial, 2)?);
     trial.order(bind_command(cluster, credential, kind, Vec::new(), &mut bound, &pin()?)?)?;
-    let (session, key) = open(trial, credential, desk, &mut bound)?;
+    let (session, key) = open(trial, credential, desk, &mut bound, None)?;
     trial.say(Command::SessionClosed(close(session, &key)?))?;
-    let (session, _) = open(trial, credential, desk, &mut bound)?;
+    let (session, _) = open(trial, credential, desk, &mut bound, None)?;
     trial.order(OrderCommand::CloseSession { session })?;
-    let (session, _) = open(trial, credential, desk, &mut bound)?;
+    let (session, _) = open(trial, credential, desk, &mut bound, None)?;
     trial.say(Command::SessionClosedByCard(close_by_card(session, &mut bound, &pin()?)?))?;
     trial.order(OrderCommand::Suspend { credential })?;
     trial.order(OrderCommand::Resume { credential })?;

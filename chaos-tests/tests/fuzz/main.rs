@@ -17,6 +17,7 @@ mod kinds;
 mod life;
 mod neighbours;
 mod next_key;
+mod ocsp;
 mod seeds;
 mod targets;
 mod trial;

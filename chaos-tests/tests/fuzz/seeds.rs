@@ -200,6 +200,8 @@ pub(crate) fn seeds() -> Seeds {
             vec![pem("CERTIFICATE", &authorities[0]), authorities[1].clone(), pem("X509 CRL", &crl), crl.clone()],
         ),
         ("crl", vec![crl]),
+        ("ocsp_answer", super::ocsp::answers()),
+        ("ocsp_request", super::ocsp::requests()),
         ("csr", vec![csr]),
         ("hc_roles", vec![encode_hc_roles(&["Medical Doctor"]).expect("a role")]),
         ("ecdsa_signature", vec![hex::decode("3006020101020101").expect("hexadecimal")]),

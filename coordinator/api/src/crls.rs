@@ -1,12 +1,10 @@
 //! Bodies for CRL sets and for the scopes of active CRLs.
 
-use std::collections::BTreeSet;
-
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
-use warifu_protocol::wire::{CrlDetails, RevocationQuery, RevocationView};
-use warifu_protocol::{Sha256, SpkiHash, UnixMillis};
+use warifu_protocol::crl_status::{KnownCrl, PinnedCa};
+use warifu_protocol::wire::{CrlDetails, CrlView, RevocationQuery, RevocationView};
+use warifu_protocol::{Policy, Sha256, SpkiHash, UnixMillis};
 
 use crate::Problem;
 
@@ -40,11 +38,14 @@ pub struct RefusedCrl {
 pub struct CrlDetailsAnswer {
     /// The CRLs.
     pub crls: Vec<ActiveCrl>,
+    /// The pinned CAs of holders and of cards, the same on every page.
+    #[serde(default)]
+    pub pinned: Vec<PinnedCa>,
     /// `after` of the next page; absent at the end.
     pub next: Option<String>,
 }
 
-/// An active CRL.
+/// An active CRL. One whose signer serves two keys is listed once for each, with the same hash.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize, ToSchema)]
 pub struct ActiveCrl {
     /// The CA's subject.
@@ -63,6 +64,9 @@ pub struct ActiveCrl {
     pub next_update: UnixMillis,
     /// Number of revoked certificates.
     pub revoked: u64,
+    /// True if it is stale, and a bound card that is still valid needs it.
+    #[serde(default)]
+    pub needed: bool,
 }
 
 /// Query of active CRLs.
@@ -89,17 +93,18 @@ pub struct RevocationsAnswer {
 }
 
 impl ActiveCrl {
-    /// Returns the CRLs whose `end` has passed. It leaves out those that ended long ago while their key has a fresh one.
-    pub fn stale(crls: &[Self], end: impl Fn(&Self) -> UnixMillis, now: UnixMillis) -> Vec<&Self> {
-        let renewing = BTreeSet::from_iter(crls.iter().filter(|crl| end(crl) >= now).map(|crl| crl.issuer_key));
-        let is_given_up = |crl: &Self| end(crl).plus(CRL_ABANDONED_MILLIS) < now && renewing.contains(&crl.issuer_key);
-        crls.iter().filter(|crl| end(crl) < now && !is_given_up(crl)).collect()
+    /// Takes the nodes' view of a CRL, and whether they say that a card needs it.
+    #[must_use]
+    pub fn new(CrlDetails { place: (issuer_key, _), view, hash, points }: CrlDetails, needed: bool) -> Self {
+        let CrlView { issuer, number, this_update, next_update, revoked } = view;
+        Self { issuer, issuer_key, points, number, hash, this_update, next_update, revoked, needed }
     }
-}
 
-impl From<CrlDetails> for ActiveCrl {
-    fn from(CrlDetails { place: (issuer_key, _), view, hash, points }: CrlDetails) -> Self {
-        let (this_update, next_update, revoked) = (view.this_update, view.next_update, view.revoked);
-        Self { issuer: view.issuer, issuer_key, points, number: view.number, hash, this_update, next_update, revoked }
+    /// Returns what reports take of it. Without a policy, it is fresh until its nextUpdate.
+    #[must_use]
+    pub fn known(&self, policy: Option<&Policy>) -> KnownCrl<'_> {
+        let fresh_until =
+            policy.map_or(self.next_update, |policy| policy.crl_fresh_until(self.this_update, self.next_update));
+        KnownCrl { key: self.issuer_key, issuer: &self.issuer, fresh_until, is_needed: self.needed }
     }
 }

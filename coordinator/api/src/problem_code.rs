@@ -96,6 +96,8 @@ codes! {
         HolderHasCredential = "holder-has-credential",
         LogVersionUnused = "log-version-unused",
         ObjectVersionMoved = "object-version-moved",
+        OcspMissing = "ocsp-missing",
+        OcspRefused = "ocsp-refused",
         OfficerRole = "officer-role",
         OfficerUnknown = "officer-unknown",
         OrderExpired = "order-expired",

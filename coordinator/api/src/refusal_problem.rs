@@ -35,6 +35,10 @@ const fn advice(refusal: &Refusal) -> Option<&'static str> {
         Refusal::SessionSignatures { .. } => "log in again with a number in that range",
         Refusal::StatementUsed => "log in again",
         Refusal::OcspUnsupported => "omit the field `ocsp`",
+        Refusal::OcspRefused { .. } => "omit the field `ocsp`, and the coordinator asks the responder itself",
+        Refusal::OcspMissing { .. } => {
+            "try once more; then use another card of the holder or work on paper, and tell the coordinator's operator"
+        }
         Refusal::SeqOutOfRange { .. } => "log in again to sign more documents",
         Refusal::SeqUsed => "send this document with the next request number",
         Refusal::SigningTimeSkew { .. } => {

@@ -93,7 +93,7 @@ enum Command {
     #[command(after_help = "A policy change needs the approval of two security officers and the consent of t sites, \
         where t is the signing threshold.")]
     Policy(Group<PolicyCommand>),
-    /// Change the pinned CAs (trust anchors)
+    /// Change the pinned CAs (trust anchors) and their sources of status
     #[command(
         after_help = "A change of the pinned CAs needs the approval of two security officers and the consent of \
         t sites, where t is the signing threshold."
@@ -274,7 +274,7 @@ fn run_command(command: Command) -> Result<Exit, CommandError> {
             Command::Audit(group) => return audit::run(group.command, Console::new(group.json)).await,
             Command::Completions(args) => completions::run(&args, self::command()),
             Command::Manual(args) => manual::run(&args, self::command())?,
-            Command::TrialCa(group) => trial_ca::run(group.command, Console::new(group.json))?,
+            Command::TrialCa(group) => trial_ca::run(group.command, Console::new(group.json)).await?,
             Command::Status { json, trust, connection } => {
                 let able = Box::pin(status::run(&trust, &connection, Console::new(json))).await?;
                 return Ok(if able { Exit::Done } else { Exit::Unknown });

@@ -14,7 +14,10 @@ use serde_json::Value;
 use tempfile::TempDir;
 use warifu_client::keys::{Kdf, OfficerKeyFile, Passphrase};
 use warifu_desk::genesis::AnchorArgument;
-use warifu_protocol::{AnchorKind, Genesis, GenesisBody, GenesisDocument, OfficerEntry, SubjectFields, Threshold};
+use warifu_protocol::card_status::{Source, StatusSource};
+use warifu_protocol::{
+    AnchorKind, Genesis, GenesisBody, GenesisDocument, OfficerEntry, OrderCommand, SubjectFields, Threshold,
+};
 use warifu_testkit::{Ca, Officers};
 use warifu_trial::cluster::NODE_COMMAND;
 
@@ -709,4 +712,53 @@ fn a_roster_file_is_enough_to_order_a_coordinator_when_none_responds() {
     desk.refuses(&format!("{put} {dead} --roster roster.json --order-out order.json"), 0, "no coordinator responds");
     assert!(desk.path("order.json").exists());
     desk.refuses(&format!("{put} {dead} --roster roster.json --approve-with so-1.key"), 3, "new-coordinator.md");
+}
+
+#[test]
+fn a_source_of_status_is_shown_and_ordered_by_the_key_of_its_ca() {
+    let desk = Desk::new();
+    let [old, new, unpinned] = [(); 3].map(|()| Ca::new(AnchorKind::JpkiUserAuthentication, "Cards"));
+    let genesis = Officers::default().found(|body| {
+        body.make_strict(warifu_protocol::KeyRules::default());
+        body.anchors.extend([old.anchor(), new.anchor()]);
+        body.status_sources = vec![old.ocsp_source()];
+    });
+    desk.write("genesis.toml", genesis.document().to_toml());
+    desk.write("roster.json", r#"{"orders":[]}"#);
+    desk.write("old.der", old.der.as_slice());
+    desk.write("unpinned.der", unpinned.der.as_slice());
+    let (old_key, new_key) = (old.spki().to_string(), new.spki().to_string());
+    for show in ["genesis show genesis.toml", "roster show --genesis genesis.toml"] {
+        let shown = desk.must(show);
+        assert!(shown.lines().any(|line| line.contains(&old_key) && line.contains("OCSP")), "{shown}");
+        let json = desk.json(show);
+        let row = json["ca_keys"].as_array().unwrap().iter().find(|row| row["key"] == old_key).unwrap();
+        assert_eq!(row["source"], serde_json::json!({ "ocsp": { "responders": [] } }));
+    }
+
+    let offline = "--genesis genesis.toml --roster roster.json --order-out";
+    let ordered = |words: &str, file: &str| {
+        desk.must(&format!("anchors {words} {offline} {file}"));
+        warifu_desk::orders::OrderFile::load(&desk.path(file)).unwrap().0.body.command
+    };
+    let of_old = |source| OrderCommand::SetStatusSources { sources: vec![StatusSource { ca: old.spki(), source }] };
+    let by_signer = format!("status old.der --crls --signer {}", &new_key[..12]);
+    assert_eq!(ordered(&by_signer, "1.json"), of_old(Source::Crls { signer: new.spki() }));
+    let by_responder = format!("status {old_key} --ocsp --responder unpinned.der");
+    assert_eq!(ordered(&by_responder, "2.json"), of_old(Source::Ocsp { responders: vec![unpinned.der] }));
+    assert_eq!(ordered("status old.der --crls", "3.json"), OrderCommand::SetStatusSources { sources: Vec::new() });
+    let accepted =
+        OrderCommand::AcceptAnswers { since: warifu_testkit::NOW, roster: warifu_protocol::ObjectVersion(1) };
+    assert_eq!(ordered("accept-answers --since 2026-01-01T00:00:00Z", "4.json"), accepted);
+
+    for (words, code, says) in [
+        ("status unpinned.der --ocsp", 2, "0 pinned CAs"),
+        ("status old.der --crls --signer old.der", 2, "another pinned key"),
+        ("status old.der", 2, "--ocsp"),
+        ("status old.der --ocsp --signer old.der", 2, "cannot be used with"),
+        ("accept-answers --since 2999-01-01", 2, "future"),
+    ] {
+        desk.refuses(&format!("anchors {words} {offline} refused.json"), code, says);
+    }
+    assert!(!desk.path("refused.json").exists());
 }

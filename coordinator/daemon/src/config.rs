@@ -8,7 +8,10 @@ use std::time::Duration;
 use serde::Deserialize;
 use warifu_daemon::LogSettings;
 use warifu_daemon::connections::HEAD_DEADLINE;
+use warifu_https::ocsp::ResponderSettings;
 use warifu_protocol::{Name, NodeId, SpkiHash, text};
+
+use crate::limits::OCSP_PAUSE;
 
 /// Largest configuration file that is read: 200,000 clients with one facility each take 30 MB.
 pub const CONFIG_BYTES_MAX: u64 = 80 * 1024 * 1024;
@@ -40,6 +43,9 @@ pub struct Config {
     /// The clients that may connect. Any other client is refused in the TLS handshake.
     #[serde(default)]
     pub clients: Vec<ClientEntry>,
+    /// The OCSP responders for the pinned CAs of cards that go by OCSP. Default: none.
+    #[serde(default)]
+    pub ocsp: Vec<ResponderSettings>,
     /// Tunable limits of this coordinator.
     #[serde(default)]
     pub limits: Limits,
@@ -137,6 +143,9 @@ pub struct Limits {
     /// See [`HEAD_DEADLINE`]. Only a program that embeds the coordinator can change it.
     #[serde(skip)]
     pub head_deadline: Duration,
+    /// See [`OCSP_PAUSE`]. Only a program that embeds the coordinator can change it.
+    #[serde(skip)]
+    pub ocsp_pause: Duration,
 }
 
 impl Default for Limits {
@@ -147,6 +156,7 @@ impl Default for Limits {
             requests_burst: 400,
             connections: 1_024,
             head_deadline: HEAD_DEADLINE,
+            ocsp_pause: OCSP_PAUSE,
         }
     }
 }
@@ -277,6 +287,9 @@ impl Config {
         if let Some(roster) = &mut self.roster {
             *roster = directory.join(&*roster);
         }
+        for responder in &mut self.ocsp {
+            responder.resolve(directory);
+        }
     }
 }
 
@@ -337,10 +350,12 @@ mod tests {
     fn relative_paths_count_from_the_file() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("coordinator.toml");
-        std::fs::write(&path, MINIMAL).expect("written");
+        let responder = "ocsp = [{ url = 'https://localhost', server_ca = 'ocsp.crt' }]";
+        std::fs::write(&path, format!("{MINIMAL}{responder}")).expect("written");
         let config = Config::load(&path).expect("valid");
         assert_eq!(config.genesis, directory.path().join("genesis.toml"));
         assert_eq!(config.https.key, directory.path().join("sk.pem"));
+        assert_eq!(config.ocsp[0].server_ca, Some(directory.path().join("ocsp.crt")));
     }
 
     #[test]

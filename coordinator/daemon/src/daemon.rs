@@ -15,6 +15,7 @@ use tokio_util::task::TaskTracker;
 use warifu_daemon::connections::serve_plain;
 use warifu_daemon::probe::ProbeError;
 use warifu_https::limits::LINGER_QUIET;
+use warifu_https::ocsp::{Responders, SettingsError};
 use warifu_https::{IsFavoured, TlsError, Validity, serve, tls_config};
 use warifu_protocol::cluster::RosterFileError;
 use warifu_protocol::transport::{ClientError, IdentityError, TlsIdentity};
@@ -81,6 +82,9 @@ pub enum RunError {
     /// The server's TLS files cannot be used.
     #[error(transparent)]
     Tls(#[from] TlsError),
+    /// The `[[ocsp]]` tables cannot be used.
+    #[error(transparent)]
+    Ocsp(#[from] SettingsError),
     /// An address cannot be listened on.
     #[error("cannot listen on {address}")]
     Listen {
@@ -154,6 +158,7 @@ pub async fn start(
     let clients = Arc::new(Clients::new(&config.clients));
     let (tls, chain) = server_tls(&config, &clients)?;
     let tls = RustlsConfig::from_config(Arc::new(tls));
+    let responders = Responders::new(&config.ocsp)?;
     let (listener, https) = listen(config.https.listen).await?;
     let (pages_listener, metrics) = listen(config.metrics).await?;
 
@@ -162,7 +167,8 @@ pub async fn start(
     let stops = Stops::new(Arc::clone(&nodes), background.clone(), tasks.clone());
     let roster = Arc::new(Roster::new(genesis, roster));
     tasks.spawn(background.clone().run_until_cancelled_owned(Arc::clone(&roster).keep(Arc::clone(&nodes))));
-    let app = Arc::new(App::new(nodes, roster, stops, clients, &config.limits));
+    let app = Arc::new(App::new(nodes, roster, stops, clients, responders, &config.limits));
+    tasks.spawn(background.clone().run_until_cancelled_owned(Arc::clone(&app.ocsp).keep(config.limits.ocsp_pause)));
     app.nodes.metrics.set_config_bytes(config.file_bytes);
     app.set_https_chain(chain);
     tasks.spawn(background.clone().run_until_cancelled_owned(Arc::clone(&app).log_readiness()));
@@ -240,6 +246,7 @@ pub(crate) fn check(config: &Config) -> Result<ClusterId, RunError> {
     identity(config, chain.cluster())?;
     server_tls(config, &Arc::new(Clients::new(&config.clients)))?;
     warifu_https::require_alt_name(&config.https.certificate)?;
+    Responders::new(&config.ocsp)?;
     Ok(genesis.cluster())
 }
 

@@ -1,8 +1,8 @@
 //! The coordinator's I/O layer: an HTTPS server for platforms and the CA, a QUIC client of the nodes, and metrics.
 //!
 //! Read in this order: [`config`], `daemon` (startup and shutdown), `http` (routes and access control), `signing` (the
-//! path of a document), `nodes` (requests, batches, reads and proposals), `readiness`. The coordinator holds no secret
-//! of a credential, and the nodes check each of its decisions again.
+//! path of a document), `nodes` (requests, batches, reads and proposals), `ocsp` (answers about cards), `readiness`.
+//! The coordinator holds no secret of a credential, and the nodes check each of its decisions again.
 
 mod clock;
 mod command_line;
@@ -14,6 +14,7 @@ mod http;
 pub mod limits;
 mod metrics;
 mod nodes;
+mod ocsp;
 mod readiness;
 mod signing;
 

@@ -162,6 +162,39 @@ pub const CRLS_EVERY_STALE: Duration = Duration::from_secs(5);
 /// Interval between checks whether the CRLs are due to be read.
 pub const CRLS_LOOKED_AT_EVERY: Duration = Duration::from_secs(1);
 
+/// Longest wait for an OCSP answer, including the wait for a turn.
+pub const OCSP_WAIT_MAX: Duration = warifu_https::limits::OCSP_DEADLINE.saturating_add(Duration::from_millis(250));
+/// The same in the check before the PIN. An agent gives that check 3 s, and the login asks again.
+pub const OCSP_CHECK_WAIT: Duration = Duration::from_secs(1);
+/// Longest wait for an answer and its way into the log, before a holder's query of the audit logs.
+pub const OCSP_AUDIT_WAIT: Duration = Duration::from_secs(5);
+/// The same for all answers before a change of the inbox.
+pub const OCSP_INBOX_WAIT: Duration = Duration::from_secs(5);
+/// Questions about the cards of one CA that are at its responder at once.
+pub const OCSP_QUESTIONS_MAX: usize = 128;
+/// Interval at which the nodes are asked for the cards of the inbox, and at which a failed question is repeated.
+pub const OCSP_PAUSE: Duration = Duration::from_secs(10);
+/// After this many such intervals, the next node is asked for the cards that are due.
+pub const OCSP_DUE_PAUSES: u32 = 12;
+/// Wait after a change of the inbox, in which the other nodes apply it and further changes gather.
+pub const OCSP_INBOX_SETTLE: Duration = Duration::from_millis(200);
+/// The pause between questions about a card that stays in the inbox doubles up to this.
+pub const OCSP_INBOX_PAUSE_MAX: Duration = Duration::from_hours(1);
+/// Time for which a card is left alone after an answer. It is less than the six hours after which the card is due again.
+pub const OCSP_ASKED_LIFE: Duration = Duration::from_hours(5);
+/// Cards that are remembered for that time, about 200 bytes each.
+pub const OCSP_ASKED_ENTRIES: u64 = 500_000;
+/// Cards that one round of the upkeep works on at once. Logins need the responder and the log too.
+pub const OCSP_UPKEEP_CARDS_MAX: usize = 8;
+/// Failed questions and falsely named cards after which a round gives a CA up.
+pub const OCSP_ROUND_FAILURES_MAX: usize = 8;
+/// Cards that one round takes from a node's list.
+pub const OCSP_LIST_CARDS_MAX: usize = 10_000;
+/// Pages of that list that one round reads.
+pub const OCSP_LIST_PAGES_MAX: usize = 4_096;
+/// Time for a node to give all pages of the cards that are due.
+pub const OCSP_LIST_DEADLINE: Duration = Duration::from_secs(60);
+
 /// Interval between checks for orders that changed the cluster.
 pub const ROSTER_EVERY: Duration = Duration::from_secs(2);
 /// Interval between reads of the consents while a replacement lacks them, as it does in a legacy cluster's roster file.

@@ -42,6 +42,9 @@ pub(crate) struct Metrics {
     platform_document_seconds: HistogramVec,
     logins: IntCounterVec,
     login_seconds: Histogram,
+    ocsp_questions: IntCounterVec,
+    ocsp_seconds: Histogram,
+    ocsp_failing: IntGaugeVec,
     signatures: IntCounterVec,
     signatures_of_any_purpose: IntCounterVec,
     sign_seconds: HistogramVec,
@@ -123,6 +126,30 @@ impl Purpose {
     }
 }
 
+/// How a question to an OCSP responder ended.
+#[derive(Clone, Copy)]
+pub(crate) enum OcspOutcome {
+    Good,
+    Revoked,
+    Unknown,
+    Refused,
+    Failed,
+}
+
+impl OcspOutcome {
+    const ALL: [Self; 5] = [Self::Good, Self::Revoked, Self::Unknown, Self::Refused, Self::Failed];
+
+    const fn label(self) -> &'static str {
+        match self {
+            Self::Good => "good",
+            Self::Revoked => "revoked",
+            Self::Unknown => "unknown",
+            Self::Refused => REFUSED,
+            Self::Failed => FAILED,
+        }
+    }
+}
+
 /// A login in progress, which is counted when it is dropped. It has failed if its client stops waiting.
 pub(crate) struct Login<'a> {
     metrics: &'a Metrics,
@@ -179,6 +206,21 @@ impl Metrics {
                 &["outcome"],
             ),
             login_seconds: registry.histogram("login_seconds", "Time to open a session", LATENCY_BUCKETS),
+            ocsp_questions: counters(
+                "ocsp_questions_total",
+                "Questions to OCSP responders: good, revoked (or on hold), unknown, refused (a bad answer) or failed (no answer)",
+                &["outcome"],
+            ),
+            ocsp_seconds: registry.histogram(
+                "ocsp_seconds",
+                "Time of a question to an OCSP responder",
+                LATENCY_BUCKETS,
+            ),
+            ocsp_failing: gauges(
+                "ocsp_failing",
+                "1 when the last question about a card of the CA failed, or its OCSP responder has no address",
+                "issuer",
+            ),
             signatures: counters(
                 "signatures_total",
                 "Threshold signatures: signed, refused, stale (the credential changed meanwhile) or unavailable",
@@ -277,6 +319,9 @@ impl Metrics {
         for outcome in [OPENED, REFUSED, FAILED] {
             self.logins.with_label_values(&[outcome]);
         }
+        for outcome in OcspOutcome::ALL {
+            self.ocsp_questions.with_label_values(&[outcome.label()]);
+        }
         for suite in [KeyAlgorithm::Rsa, KeyAlgorithm::Ed25519].map(KeyAlgorithm::label) {
             self.platform_document_seconds.with_label_values(&[suite]);
             for purpose in [Purpose::Document, Purpose::CertificateRequest, Purpose::KeyTest] {
@@ -333,6 +378,10 @@ impl Metrics {
                 self.suite_keys.with_label_values(&label).set(whole(keys));
             }
         }
+        self.ocsp_failing.reset();
+        for (issuer, is_failing) in &readiness.responders_failing {
+            self.ocsp_failing.with_label_values(&[issuer]).set((*is_failing).into());
+        }
         self.certificate_expiry.reset();
         for ((kind, subject), end) in &readiness.expiries {
             self.certificate_expiry.with_label_values(&[*kind, subject]).set(whole(end.as_secs()));
@@ -386,6 +435,11 @@ impl Metrics {
 
     pub(crate) fn begin_login(&self) -> Login<'_> {
         Login { metrics: self, started: Instant::now(), outcome: FAILED }
+    }
+
+    pub(crate) fn observe_ocsp(&self, outcome: OcspOutcome, took: Duration) {
+        self.ocsp_questions.with_label_values(&[outcome.label()]).inc();
+        self.ocsp_seconds.observe(took.as_secs_f64());
     }
 
     pub(crate) fn observe_signed_document(&self, algorithm: KeyAlgorithm, took: Duration) {

@@ -135,6 +135,12 @@ fn site(setup: &Setup, id: NodeId, Machine { address, metrics, .. }: &Machine, e
 fn coordinator(setup: &Setup, name: &Name, Machine { address, metrics, .. }: &Machine, entry: &str) -> Vec<Step> {
     let (user, keys) = ("sudo -u warifu-coordinator", "/etc/warifu/coordinator");
     let host = format!("{}:{}", if address.ip().is_some() { "IP" } else { "DNS" }, address.host());
+    let responders = if setup.card_responders().is_empty() {
+        ""
+    } else {
+        " Allow outgoing TCP to each OCSP responder in `coordinator.toml`, and add a client certificate there if the \
+         responder needs one."
+    };
     vec![
         step(
             format!("Generate the coordinator's identity, once. Send `{entry}` {SEND}."),
@@ -152,7 +158,7 @@ fn coordinator(setup: &Setup, name: &Name, Machine { address, metrics, .. }: &Ma
         ),
         by_hand(format!(
             "In the firewall, open TCP port {} to the clients, and TCP port {} to Prometheus only. Allow outgoing \
-             UDP to the sites: {}.",
+             UDP to the sites: {}.{responders}",
             address.listen().port(),
             metrics.listen().port(),
             list(setup.sites.values().map(|site| &site.address))

@@ -8,6 +8,7 @@ use warifu_coordinator::config::ClientEntry;
 use warifu_protocol::{Name, NodeId};
 
 use crate::file::{Machine, Setup};
+use crate::responder::ResponderEntry;
 
 /// Returns a node's configuration.
 pub(crate) fn node(setup: &Setup, id: NodeId, machine: &Machine) -> String {
@@ -67,12 +68,13 @@ pub struct CoordinatorConfig<'a> {
     pub metrics: SocketAddr,
     pub files: CoordinatorFiles,
     pub clients: &'a [ClientEntry],
+    pub responders: &'a [ResponderEntry],
 }
 
 impl fmt::Display for CoordinatorConfig<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { name, listen, metrics, files: CoordinatorFiles { genesis, keys, https_certificate }, clients } =
-            self;
+        let Self { name, listen, metrics, files, clients, responders } = self;
+        let CoordinatorFiles { genesis, keys, https_certificate } = files;
         write!(
             f,
             r#"# The sample deploy/config/coordinator.toml describes every setting.
@@ -91,6 +93,7 @@ certificate = "{https_certificate}"
 key = "{keys}https.key"
 "#
         )?;
+        responders.iter().try_for_each(|responder| write!(f, "{responder}"))?;
         for ClientEntry { name, role, spki, facilities } in *clients {
             writeln!(f, "\n[[clients]]\nname = \"{name}\"\nrole = \"{}\"\nspki = \"{spki}\"", role.word())?;
             if !facilities.is_empty() {

@@ -10,10 +10,12 @@ use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_coordinator::config::ClientRole;
 use warifu_desk::genesis::AnchorArgument;
+use warifu_protocol::card_status::StatusSource;
 use warifu_protocol::{AnchorEntry, AnchorKind, GenesisDocument, KeyRules, Name, NodeId, OfficerRole, Policy, RsaBits};
 
 use crate::address::Address;
 use crate::error::SetupError;
+use crate::responder::ResponderEntry;
 
 /// A commented set-up file for five sites.
 pub const EXAMPLE: &str = include_str!("../../../deploy/config/setup.toml");
@@ -81,6 +83,11 @@ pub struct Setup {
     /// The CAs to pin, in the order of `cas` unless this is a trial.
     #[serde(skip)]
     pub(crate) anchors: Vec<AnchorEntry>,
+    /// The pinned keys that do not go by their own CRLs, in the order of their hashes.
+    #[serde(skip)]
+    pub(crate) sources: Vec<StatusSource>,
+    #[serde(skip)]
+    pub(crate) responders: Vec<ResponderEntry>,
 }
 
 /// The addresses of a node or a coordinator.
@@ -119,6 +126,13 @@ pub(crate) struct Ca {
     pub(crate) kind: AnchorKind,
     certificate: PathBuf,
     policies: Vec<String>,
+    /// The address of its OCSP responder.
+    pub(crate) ocsp: Option<String>,
+    /// The certificates of responders that may sign its answers although it has not certified them.
+    #[serde(default)]
+    pub(crate) ocsp_responders: Vec<PathBuf>,
+    /// Another generation of this CA, which signs its CRLs.
+    pub(crate) crl_signer: Option<Name>,
 }
 
 impl Setup {
@@ -140,6 +154,9 @@ impl Setup {
             Mode::Real => setup.cas.iter().map(|(name, ca)| setup.read_ca(name, ca)).collect::<Result<_, _>>()?,
         };
         setup.check()?;
+        if !setup.is_trial {
+            setup.read_sources()?;
+        }
         Ok(setup)
     }
 

@@ -27,6 +27,7 @@ pub(crate) fn draft(setup: &Setup, entries: Entries) -> Result<GenesisDocument, 
         officers: entries.officers,
         anchors: setup.anchors.clone(),
         key_rules: Some(setup.key_rules()),
+        status_sources: setup.sources.clone(),
     };
     genesis.check().map_err(|error| setup.explain(&error))?;
     Ok(GenesisDocument { genesis, signatures: Vec::new() })
@@ -103,7 +104,7 @@ fn difference(found: &GenesisBody, setup: &Setup, entries: &Entries) -> Option<&
             agree(&found.coordinators, &planned.coordinators, &entries.coordinators, |one| one.id.clone()),
         ),
         ("officers", agree(&found.officers, &planned.officers, &entries.officers, |one| (one.id.clone(), one.role))),
-        ("cas", found.anchors == setup.anchors),
+        ("cas", found.anchors == setup.anchors && found.status_sources == setup.sources),
         ("policy", with_interval(&found.policy) == with_interval(&setup.policy.effective(found.is_strict()))),
     ];
     agreements.into_iter().find(|(_, agrees)| !agrees).map(|(field, _)| field)

@@ -13,8 +13,10 @@ mod file;
 mod founding;
 mod output;
 mod person;
+mod responder;
 mod rules;
 mod run;
+mod sources;
 
 #[cfg(test)]
 mod tests;
@@ -25,5 +27,6 @@ pub use entries::client_key;
 pub use error::SetupError;
 pub use file::{Client, EXAMPLE, Machine, Mode, Setup, TRIAL_EXAMPLE};
 pub use person::{Duty, GENESIS_FILE, Person};
+pub use responder::ResponderEntry;
 pub use run::{Report, SETUP_FILE, Stage, run};
 pub use warifu_coordinator::config::{ClientEntry, ClientRole};

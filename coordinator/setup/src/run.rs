@@ -129,6 +129,7 @@ fn texts(
     if setup.registrar.is_some() {
         texts.insert("registrar-clients.toml".into(), connections::registrar_clients(setup, &entries.clients));
     }
+    texts.extend(setup.registrar_responders().map(|text| ("registrar-ocsp.toml".into(), text)));
     for person in setup.people() {
         let mut add = |file: &str, text| texts.insert(Path::new(person.name.as_str()).join(file), text);
         match person.duty {
@@ -140,6 +141,7 @@ fn texts(
                     metrics: machine.metrics_socket(),
                     files: if setup.is_trial { CoordinatorFiles::TRIAL } else { CoordinatorFiles::PACKAGE },
                     clients: &entries.clients,
+                    responders: &setup.card_responders(),
                 };
                 add("coordinator.toml", config.to_string())
             }

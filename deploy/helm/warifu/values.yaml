@@ -88,6 +88,7 @@ coordinator:
   ingressFrom: []
   # The nodes.
   egressTo: []
+  # An OCSP responder or its proxy needs a rule here, such as `{ ports: [{ port: 443, protocol: TCP }] }`.
   extraEgress: []
 
 gateway:

@@ -242,6 +242,22 @@ tests:
               summary: "The limit `configuration` is 70 % used."
               runbook: "deploy/runbooks/limit-near.md"
 
+  - name: an OCSP responder that fails for twenty minutes, and one that fails for five
+    interval: 1m
+    input_series:
+      - { series: 'warifu_coordinator_ocsp_failing{instance="c1",issuer="CN=Cards"}', values: "1x20 0x5" }
+      - { series: 'warifu_coordinator_ocsp_failing{instance="c1",issuer="CN=Other"}', values: "0x4 1x5 0x15" }
+    alert_rule_test:
+      - { eval_time: 9m, alertname: WarifuOcspDown }
+      - eval_time: 16m
+        alertname: WarifuOcspDown
+        exp_alerts:
+          - exp_labels: { severity: page, instance: c1, issuer: "CN=Cards" }
+            exp_annotations:
+              summary: "Coordinator c1 gets no OCSP answers about the cards of CN=Cards. Only cards with a stored answer can log in through it."
+              runbook: "deploy/runbooks/ocsp-down.md"
+      - { eval_time: 22m, alertname: WarifuOcspDown }
+
   - name: a CA without a CRL, reported once for all nodes
     interval: 1m
     input_series:

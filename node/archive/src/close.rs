@@ -9,8 +9,11 @@ use std::collections::btree_map::Entry;
 
 use serde::Serialize;
 use warifu_protocol::canonical::sha256;
-use warifu_protocol::{Blob, Genesis, LogEntry, Period, Retention, RosterChain, RosterFile, Sha256, UnixMillis};
+use warifu_protocol::{
+    Blob, Command, Genesis, LogEntry, Period, Retention, RosterChain, RosterFile, Sha256, UnixMillis,
+};
 
+use crate::difference::KnownChunks;
 use crate::directory::{GENESIS_FILE, RETENTION_FILE, ROSTER_FILE, STORE_FILE};
 use crate::error::ArchiveError;
 use crate::files::{self, SHARED};
@@ -26,6 +29,8 @@ use crate::store::StoreArchive;
 
 /// A segment ends early when its two files have this size together, as they may during a large upload of CRLs.
 const SEGMENT_BYTES_MAX: u64 = 256 << 20;
+/// The log version from which CRLs are stored as differences. Before it, a site may still go back to release 0.5.0.
+const DIFFERENCES_SINCE: u16 = 6;
 /// Entries that are read from the log at once.
 const PAGE: usize = 1024;
 
@@ -124,6 +129,8 @@ impl StoreArchive {
         retention: &Retention,
     ) -> Result<u64, ArchiveError> {
         let start = Frontier::of(log, first)?;
+        // A failure drops what is known, because it would include chunks that were never stored.
+        let chunks = std::mem::take(&mut *self.chunks.lock());
         let mut writer = SegmentWriter {
             entries: ItemWriter::create(&numbered(self.directory(), first, SEGMENT), SEGMENT_MAGIC)?,
             records: ItemWriter::create(&numbered(self.directory(), first, RECORDS), RECORDS_MAGIC)?,
@@ -132,6 +139,7 @@ impl StoreArchive {
             times: None,
             period: Period::of(UnixMillis(0)),
             sealer: Sealer { directory: self.archive().keys(), retention, keys: BTreeMap::new() },
+            chunks,
         };
         while writer.has_room(end) {
             let page = log.read(writer.tree.size(), PAGE)?;
@@ -144,7 +152,7 @@ impl StoreArchive {
                 }
             }
         }
-        let SegmentWriter { entries, mut records, tree, table, times, period, .. } = writer;
+        let SegmentWriter { entries, mut records, tree, table, times, period, chunks, .. } = writer;
         let Some(times) = times.filter(|_| tree.size() > first) else { return Ok(first) };
         if tree.root() != log.root(tree.size())? {
             let reason = format!("entries {first} to {} do not match the Merkle tree", tree.size() - 1);
@@ -159,6 +167,7 @@ impl StoreArchive {
             None => None,
         };
         entries.finish(&SegmentHeader { store, start, times, period, records: summary })?;
+        *self.chunks.lock() = chunks;
         Ok(tree.size())
     }
 }
@@ -172,6 +181,7 @@ struct SegmentWriter<'a> {
     times: Option<(UnixMillis, UnixMillis)>,
     period: Period,
     sealer: Sealer<'a>,
+    chunks: KnownChunks,
 }
 
 impl SegmentWriter<'_> {
@@ -195,6 +205,8 @@ impl SegmentWriter<'_> {
         self.period = self.period.max(period);
         let stored = if has_card(&record.command) {
             self.sealer.seal(period, index, hash, bytes)?
+        } else if matches!(record.command, Command::CrlChunk { .. }) && record.version >= DIFFERENCES_SINCE {
+            StoredRecord::Difference(self.chunks.difference(logged.position, period, &bytes))
         } else {
             StoredRecord::Plain(Blob(bytes))
         };

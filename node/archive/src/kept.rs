@@ -5,6 +5,7 @@ use warifu_pki::Certificate;
 use warifu_protocol::handover::HandoverAction;
 use warifu_protocol::{Blob, Command, LogEntry, OrderCertificates, Period, RetentionRule};
 
+use crate::difference::Difference;
 use crate::keys::KeyName;
 
 /// The longest life of a renewed My Number Card's certificate, which ends on the holder's fifth or sixth birthday.
@@ -39,13 +40,18 @@ pub(crate) enum StoredRecord {
     },
     /// It was erased before it reached the archive.
     Erased(Period),
+    /// A piece of CRLs, since log version 6.
+    Difference(Difference),
 }
 
-/// Whether the command contains a card's certificate, which is restricted data.
+/// Whether the command contains a card's certificate or serial number, which is restricted data.
 pub(crate) fn has_card(command: &Command) -> bool {
     match command {
         Command::Order(order) => matches!(order.body.command.spec().certificates, OrderCertificates::Card { .. }),
-        other => matches!(other, Command::SessionOpened(_) | Command::SessionClosedByCard(_) | Command::Handover(_)),
+        other => matches!(
+            other,
+            Command::SessionOpened(_) | Command::SessionClosedByCard(_) | Command::Handover(_) | Command::CardStatus(_)
+        ),
     }
 }
 

@@ -5,7 +5,7 @@
 //! | file | contents |
 //! |---|---|
 //! | `<position>.segment` | the audit entries from that position on, with their hashes in the Merkle tree |
-//! | `<position>.records` | the Raft entries that these audit entries name; those with a card's certificate are sealed |
+//! | `<position>.records` | the Raft entries that these audit entries name; those with a card's certificate are sealed, and CRLs refer to earlier files of their month |
 //! | `<size>.checkpoint` | a cosigned checkpoint of the log at that size |
 //! | `store.json`, `genesis.toml`, `roster.json`, `retention.json` | what a reader needs without the cluster |
 //! | `roster.consents.json` | the consents to a legacy cluster's replacements, if it has any |
@@ -18,6 +18,7 @@ pub mod atomic_file;
 mod check;
 mod close;
 mod copy;
+mod difference;
 mod directory;
 mod error;
 mod files;

@@ -13,6 +13,7 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::cluster::ROSTER_FILE_BYTES_MAX;
 use warifu_protocol::{ArchiveStatus, ConsentsFile, Genesis, Retention, RosterFile, Sha256};
 
+use crate::difference::KnownChunks;
 use crate::directory::{Archive, CONSENTS_FILE, GENESIS_FILE, RETENTION_FILE, ROSTER_FILE, StoreInfo, read_json};
 use crate::error::ArchiveError;
 use crate::files;
@@ -33,6 +34,7 @@ pub struct StoreArchive {
     indexes: Mutex<BTreeMap<u64, Option<(u64, u64)>>>,
     /// The result of the last walk over all files, of which ten years leave some 260,000.
     totals: Mutex<Option<Totals>>,
+    pub(crate) chunks: Mutex<KnownChunks>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -52,6 +54,7 @@ impl StoreArchive {
             listing: Mutex::default(),
             indexes: Mutex::default(),
             totals: Mutex::default(),
+            chunks: Mutex::default(),
         }
     }
 
@@ -190,6 +193,17 @@ impl StoreArchive {
         let (_, hash) = entry.decode()?.event.record().ok_or_else(changed)?;
         let bytes = match stored {
             StoredRecord::Plain(bytes) => bytes.0,
+            StoredRecord::Difference(difference) => {
+                let period = difference.period;
+                match difference.restore(entry.position, |source| self.new_bytes(source)) {
+                    Ok(bytes) => bytes.ok_or_else(changed)?,
+                    // This segment outlasts the erasure of its month, because it has something of a later one.
+                    Err(ArchiveError::Missing { .. }) if self.retention()?.log_erased_through >= Some(period) => {
+                        return Ok(Kept::Erased { period });
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
             StoredRecord::Erased(period) => return Ok(Kept::Erased { period }),
             StoredRecord::Sealed { key: name, sealed } => {
                 match self.archive.keys().map(|keys| keys.read(name)).transpose()?.flatten() {
@@ -200,6 +214,15 @@ impl StoreArchive {
             }
         };
         if sha256(&bytes) == *hash.as_bytes() { Ok(Kept::Record(bytes)) } else { Err(changed()) }
+    }
+
+    /// Returns the bytes of CRLs that the record at this position was the first to have, and none for another record.
+    fn new_bytes(&self, position: u64) -> Result<Vec<u8>, ArchiveError> {
+        let Some(records) = self.segment_with(position)?.records()? else { return Ok(Vec::new()) };
+        Ok(match records.record(position)? {
+            Some(StoredRecord::Difference(difference)) => difference.new.0,
+            _ => Vec::new(),
+        })
     }
 
     fn totals(&self) -> Result<Totals, ArchiveError> {

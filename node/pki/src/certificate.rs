@@ -295,6 +295,11 @@ impl Certificate {
         self.extensions.distribution_points.iter().map(|name| name_of_point(name)).collect()
     }
 
+    /// Whether its issuer says that this OCSP responder's own revocation need not be checked.
+    pub(super) const fn has_ocsp_nocheck(&self) -> bool {
+        self.extensions.has_ocsp_nocheck
+    }
+
     /// DER of the names under which revocation lists for this certificate are published.
     pub(super) fn distribution_points(&self) -> &[Vec<u8>] {
         &self.extensions.distribution_points

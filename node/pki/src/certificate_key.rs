@@ -206,6 +206,15 @@ impl CertificateKey {
         (key.public_exponent.as_bytes() == [1, 0, 1]).then(|| key.modulus.as_bytes().to_vec())
     }
 
+    /// The content of the subjectPublicKey, whose hash names the key in OCSP.
+    pub(super) fn bits(&self) -> &[u8] {
+        match self {
+            Self::Rsa { pkcs1, .. } => pkcs1,
+            Self::EcdsaP256(point) | Self::EcdsaP384(point) | Self::EcdsaP521(point) => point,
+            Self::Ed25519(key) => key,
+        }
+    }
+
     /// The SubjectPublicKeyInfo, for the kinds of keys that sites hold in shares.
     pub(super) fn to_spki(&self) -> Option<SubjectPublicKeyInfoOwned> {
         let (algorithm, key) = match self {

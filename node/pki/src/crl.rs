@@ -289,6 +289,12 @@ impl Crl {
         self.series
     }
 
+    /// Returns this list as it counts for another key of its CA. It gets a series of its own there.
+    #[must_use]
+    pub fn for_generation(&self, key: warifu_protocol::SpkiHash) -> Self {
+        Self { series: Sha256::new(sha256(&[self.series.as_ref(), key.as_ref()].concat())), ..self.clone() }
+    }
+
     /// The entry of this serial, when it is on the list.
     #[must_use]
     pub fn is_revoked(&self, serial: &CertificateSerial) -> Option<&RevokedEntry> {

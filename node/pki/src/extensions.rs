@@ -83,6 +83,7 @@ pub(super) struct Extensions {
     pub(super) subject_directory_attributes: Option<Vec<u8>>,
     /// DER of each GeneralName under which a complete list for this certificate is published.
     pub(super) distribution_points: Vec<Vec<u8>>,
+    pub(super) has_ocsp_nocheck: bool,
 }
 
 impl Extensions {
@@ -130,6 +131,7 @@ impl Extensions {
                 rfc5912::ID_CE_SUBJECT_DIRECTORY_ATTRIBUTES if !extension.critical => {
                     parsed.subject_directory_attributes = Some(extension.extn_value.as_bytes().to_vec());
                 }
+                const_oid::db::rfc6960::ID_PKIX_OCSP_NOCHECK if !extension.critical => parsed.has_ocsp_nocheck = true,
                 rfc5280::ID_CE_NAME_CONSTRAINTS
                 | rfc5280::ID_CE_POLICY_MAPPINGS
                 | rfc5280::ID_CE_INHIBIT_ANY_POLICY

@@ -1,4 +1,4 @@
-//! Certificates, CRLs and card signatures, verified without access to a clock, a socket or a file.
+//! Certificates, CRLs, OCSP answers and card signatures, verified without access to a clock, a socket or a file.
 //!
 //! HPKI and JPKI certificates carry critical certificatePolicies, and their issuers pin several generations of one
 //! name, so the rules of RFC 5280 are applied here to exactly the profile that those two infrastructures use; whatever
@@ -21,10 +21,12 @@ pub mod folding;
 pub mod hc_role;
 pub mod name;
 mod name_match;
+pub mod ocsp;
 pub mod path;
 mod profile;
 pub mod serial;
 pub mod signing_certificate;
+mod status_sources;
 
 #[cfg(test)]
 mod tests;
@@ -35,7 +37,7 @@ pub use card::{CardSignatureError, ecdsa_p384_raw_from_der, verify_card_signatur
 pub use certificate::{Certificate, CertificateError};
 pub use certificate_key::{CertificateKey, CertificateKeyError, SignatureAlgorithm, SignatureError};
 pub use crl::{Crl, CrlError, RevocationEffect, RevocationReason, RevokedEntry};
-pub use crl_issuers::CrlIssuers;
+pub use crl_issuers::{CountedCrl, CrlIssuers, KeyCrls, pinned_cas};
 pub use crl_number::CrlNumber;
 pub use crl_scope::{CrlScope, ListedAt};
 pub use csr::{CsrError, CsrParts, assemble_csr, render_csr, verify_csr};
@@ -46,3 +48,4 @@ pub use path::{AnchorError, PathError, TrustAnchor, VerifiedPath, named_issuers,
 pub use profile::Profile;
 pub use serial::{CertificateSerial, SerialError, serial_digest};
 pub use signing_certificate::{CheckedSigningCertificate, SigningCertificateError, check_signing_certificate};
+pub use status_sources::{SourceError, check_status_sources, generation_name, pinned_certificates};

@@ -305,7 +305,8 @@ pub struct Login {
     pub facility: crate::Name,
     pub terminal: crate::TerminalId,
     pub card: CertificateHash,
-    /// SHA-256 of each active CRL that covered the card, then of each that covered its intermediate CA.
+    /// SHA-256 of each active CRL that covered the card, then of each that covered its intermediate CA. For a login by
+    /// OCSP, it is that of the answer.
     pub crls: Vec<Sha256>,
 }
 
@@ -418,6 +419,7 @@ impl Command {
                 | Self::SessionClosed(_)
                 | Self::SessionClosedByCard(_)
                 | Self::Handover(_)
+                | Self::CardStatus(_)
         )
     }
 
@@ -449,7 +451,7 @@ impl Command {
             Self::RsaRefresh(signed) => AuditSubject::of_statement(signed, None),
             Self::RsaGeneration(signed) => AuditSubject::of_statement(signed, None),
             Self::Inbox(crate::InboxCommand::Object(signed)) => AuditSubject::of_statement(signed, None),
-            Self::Inbox(_) => AuditSubject::default(),
+            Self::Inbox(_) | Self::CardStatus(_) => AuditSubject::default(),
             Self::Backup(signed) => AuditSubject::of_statement(signed, None),
             Self::ConsentDemanded(signed) => AuditSubject::of_statement(signed, None),
             Self::ReplacementConsented(signed) => AuditSubject::of_statement(signed, None),
@@ -512,6 +514,7 @@ impl Command {
             Self::SharesFound(_) => "shares-found",
             Self::SessionClosedByCard(_) => "session-closed-by-card",
             Self::Handover(signed) => signed.statement.kind(),
+            Self::CardStatus(_) => "card-status",
             Self::OneTimeKey(_) => "one-time-key",
             Self::KeyDealt(_) => "key-dealt",
             Self::KeysReady(_) => "keys-ready",

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::card_status::StatusSource;
 use crate::chain::check_converted_chain;
 use crate::genesis::{Agreement, GenesisError};
 use crate::limits::APPROVALS_MAX;
@@ -42,6 +43,9 @@ pub struct ClusterRecord {
     /// beside it.
     #[serde(skip)]
     pub strict: Option<Strictness>,
+    /// The pinned CAs that do not sign their own CRLs. It is stored beside the record too.
+    #[serde(skip)]
+    pub status_sources: Vec<StatusSource>,
 }
 
 /// A node's keys that count no more.
@@ -75,6 +79,7 @@ impl ClusterRecord {
             anchors_version: ObjectVersion(1),
             retired: Vec::new(),
             strict: body.key_rules.map(|key_rules| Strictness { since: 0, key_rules }),
+            status_sources: body.status_sources.clone(),
         }
     }
 
@@ -248,6 +253,10 @@ impl ClusterRecord {
                 revised.anchors.clone_from(anchors);
                 revised.anchors_version.0 += 1;
                 revised.check().map_err(|error| Refusal::AnchorsRefused { reason: error.to_string() })?;
+            }
+            OrderCommand::SetStatusSources { sources } => {
+                revised.status_sources.clone_from(sources);
+                revised.anchors_version.0 += 1;
             }
             OrderCommand::UpdateRoster { nodes, coordinators, officers } => {
                 revised.nodes.clone_from(nodes);

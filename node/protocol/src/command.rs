@@ -205,6 +205,8 @@ pub enum Command {
     Backup(NodeSigned<crate::backup::BackupStep>),
     /// A card makes or ends a handover.
     Handover(crate::handover::SignedHandover),
+    /// An OCSP responder says whether a card is revoked.
+    CardStatus(crate::card_status::CardAnswer),
 }
 
 /// Something that only nodes say; it has one tag.

@@ -47,6 +47,9 @@ pub struct GenesisBody {
     /// The rules on keys, which exactly a strict genesis has.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub key_rules: Option<KeyRules>,
+    /// The pinned CAs that do not sign their own CRLs.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub status_sources: Vec<crate::card_status::StatusSource>,
 }
 
 /// One officer's signature over the body.
@@ -106,6 +109,8 @@ pub enum GenesisError {
     PartlyStrict,
     #[error("only a genesis of format {FORMAT} can have `key_rules.rsa_bits`; draft the genesis again")]
     SizeInOldFormat,
+    #[error("only a genesis of format {FORMAT} can have `status_sources`; draft the genesis again")]
+    SourcesInOldFormat,
     #[error("only a strict cluster can pin the CAs of applicants; leave them out, or make the cluster strict")]
     ApplicantCaInLegacy,
     /// n or t out of range.
@@ -195,6 +200,9 @@ impl GenesisBody {
         }
         if self.format < FORMAT && self.key_rules.is_some_and(|rules| !rules.rsa_bits.is_omitted()) {
             return Err(GenesisError::SizeInOldFormat);
+        }
+        if self.format < FORMAT && !self.status_sources.is_empty() {
+            return Err(GenesisError::SourcesInOldFormat);
         }
         Agreement {
             is_strict: self.is_strict(),

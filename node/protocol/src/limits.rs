@@ -51,7 +51,7 @@ pub const LOG_AHEAD_MILLIS_MAX: u64 = 1_000;
 /// point is refused; those that are there are renewed.
 pub const CRLS_MAX: u32 = 10_000;
 /// A CRL that has been stale for so long while its CA renews others belongs to a distribution point that is no more, as
-/// when municipalities merge: what it says of certificates goes on to count, and nobody is told that it is stale.
+/// when municipalities merge: what it says of certificates goes on to count, and it is reported only while a card needs it.
 pub const CRL_ABANDONED_MILLIS: u64 = 30 * DAY_MILLIS;
 /// CRLs of one CA that share a name of a distribution point. A CA has one, and for a while another when it goes over to
 /// a new way of cutting them.
@@ -70,6 +70,10 @@ pub const CRL_SETS_MAX: usize = 2;
 pub const CRL_SET_ISSUERS_MAX: usize = 8;
 /// CRLs in one reply about all of them: with names of a kilobyte each they fit a frame.
 pub const CRLS_PER_REPLY_MAX: usize = 2_000;
+/// Largest OCSP answer. A real one has two kilobytes, most of which are the responder's certificate.
+pub const OCSP_ANSWER_BYTES_MAX: usize = 32 * 1024;
+/// OCSP responders that may be pinned with one CA: the present ones of two sites, and their successors.
+pub const OCSP_RESPONDERS_MAX: usize = 4;
 /// Oldest statement that still opens a session: time to type a PIN, not to keep a statement in a drawer.
 pub const STATEMENT_AGE_MILLIS_MAX: u64 = 10 * 60 * 1000;
 /// A CRL whose pieces do not all arrive in this time is forgotten.

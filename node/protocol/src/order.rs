@@ -290,6 +290,15 @@ pub enum OrderCommand {
         /// All CRL entries that mark the key, the oldest first. They do not mark it again.
         entries: Vec<crate::stop_reason::CompromiseEntry>,
     },
+    /// Replaces the sources of status of all pinned CAs. Since version 6.
+    SetStatusSources { sources: Vec<crate::card_status::StatusSource> },
+    /// Lets a responder's "good" count although it is from before the latest recovery. Since version 6.
+    AcceptAnswers {
+        /// The earliest thisUpdate that counts.
+        since: UnixMillis,
+        /// The roster's present version. A recovery raises it, so the order cannot be used after a later one.
+        roster: ObjectVersion,
+    },
 }
 
 /// A bound card's approval of an additional card.

@@ -196,6 +196,14 @@ impl OrderCommand {
                 let object = OrderObject::Existing(ObjectRef::Anchors);
                 spec(Kind::AnchorsUpdated, since, CommandClass::Anchors, object, Chained)
             }
+            Self::SetStatusSources { .. } => {
+                let object = OrderObject::Existing(ObjectRef::Anchors);
+                spec(Kind::StatusSourcesSet, 6, CommandClass::Anchors, object, Chained)
+            }
+            // It stands for loading the CRLs again.
+            Self::AcceptAnswers { .. } => {
+                spec(Kind::AnswersAccepted, 6, CommandClass::UpdateCrl, Unversioned, Superseded)
+            }
             Self::UpdateRoster { .. } => {
                 let object = OrderObject::Existing(ObjectRef::Roster);
                 spec(Kind::RosterUpdated, first, CommandClass::Roster, object, Chained)

@@ -299,22 +299,6 @@ impl Policy {
         next_update.min(this_update.plus(self.crl_age_millis_max))
     }
 
-    /// Until when each CRL of one CA may be relied on, by thisUpdate and nextUpdate; without those that the CA has
-    /// given up, see [`CRL_ABANDONED_MILLIS`](crate::limits::CRL_ABANDONED_MILLIS).
-    #[must_use]
-    pub fn crls_fresh_until(
-        &self,
-        times: impl IntoIterator<Item = (UnixMillis, UnixMillis)>,
-        now: UnixMillis,
-    ) -> Vec<UnixMillis> {
-        let mut ends: Vec<UnixMillis> =
-            times.into_iter().map(|(from, next)| self.crl_fresh_until(from, next)).collect();
-        if ends.iter().any(|end| *end >= now) {
-            ends.retain(|end| end.plus(crate::limits::CRL_ABANDONED_MILLIS) >= now);
-        }
-        ends
-    }
-
     /// All that an order of a class needs together, one rule for each role: a role that two rows ask for must be there
     /// in both numbers.
     #[must_use]

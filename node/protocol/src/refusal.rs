@@ -227,7 +227,7 @@ pub enum Refusal {
     )]
     SessionsTooMany { limit: u64 },
     /// A reserved field is used.
-    #[error("stapled OCSP responses are not supported")]
+    #[error("the card's CA is not pinned with OCSP as its source of status")]
     OcspUnsupported,
     /// No such session.
     #[error("the session is unknown; log in again")]
@@ -539,6 +539,16 @@ pub enum Refusal {
         "key {key} is marked as leaked, and never signs again; switch the holder to a next key, or have two security officers withdraw a mistaken mark"
     )]
     KeyLeaked { key: crate::Sha256 },
+    /// An OCSP answer fails a check.
+    #[error("the OCSP answer is refused: {reason}")]
+    OcspRefused { reason: String },
+    /// No answer says that the card is good now.
+    #[error("there is no current OCSP answer from {issuer} about the card: {reason}")]
+    OcspMissing {
+        /// The CA.
+        issuer: String,
+        reason: String,
+    },
 }
 
 impl Refusal {
@@ -583,6 +593,7 @@ impl Refusal {
             | Self::StatementUsed
             | Self::SessionsTooMany { .. }
             | Self::OcspUnsupported
+            | Self::OcspRefused { .. }
             | Self::SessionUnknown
             | Self::SessionClosed
             | Self::SessionNotValid
@@ -676,6 +687,7 @@ impl Refusal {
             | Self::AccusationUnfounded { .. } => Fault::Node,
             Self::CrlMissing { .. }
             | Self::CrlStale { .. }
+            | Self::OcspMissing { .. }
             | Self::MembershipPending
             | Self::CredentialInCeremony { .. }
             | Self::HoldersTooFew { .. } => Fault::Cluster,

@@ -98,7 +98,7 @@ pub struct SessionOpening {
     pub terminal_signature: Blob,
     /// The session key's signature over [`Statement::possession_message`].
     pub possession: Blob,
-    /// Reserved for a stapled OCSP response; must be absent.
+    /// DER of an OCSP answer about the card. The coordinator adds it where the card's CA goes by OCSP.
     pub ocsp: Option<Blob>,
 }
 

@@ -27,6 +27,7 @@ impl Command {
             Self::RsaRefresh(_) | Self::Inbox(_) => 3,
             Self::Handover(signed) if matches!(signed.statement.action, HandoverAction::CancelCard { .. }) => 6,
             Self::Handover(_) => 5,
+            Self::CardStatus(_) => 6,
             Self::Backup(NodeSigned { body: BackupStep::Checked { check, .. }, .. }) => {
                 if check.placement == Placement::NeedsMachine { NEEDS_MACHINE_SINCE } else { 5 }
             }

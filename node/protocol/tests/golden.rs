@@ -75,7 +75,7 @@ fn signed_in_entry(entry: LogEntry) -> Vec<Vec<u8>> {
                 }
                 Command::SessionClosed(closing) => vec![closing_message(closing.session)],
                 Command::SessionClosedByCard(closing) => vec![card_closing_message(closing.session)],
-                Command::CrlChunk { .. } | Command::KeyDealt(_) | Command::KeyTested(_) => Vec::new(),
+                Command::CrlChunk { .. } | Command::CardStatus(_) | Command::KeyDealt(_) | Command::KeyTested(_) => Vec::new(),
                 Command::Handover(signed) => vec![signed.statement.message(), signed.statement.terminal_message()],
                 Command::Inbox(command) => signed_in_inbox(command),
                 $(Command::$variant(said) => by_node(&said.body),)*

@@ -164,10 +164,11 @@ impl Node {
             );
         }
         placement::close_to_others(&data)?;
-        let (state, local) = {
+        let (mut state, local) = {
             let (config, genesis, data) = (config.clone(), Arc::clone(&genesis), data.clone());
             blocking::run(move || open_stores(&config, genesis, &data)).await.context("opening the stores")??
         };
+        state.keep_serials(keys.serials_cipher()?);
         let local = Arc::new(local);
         let own = OwnKeys {
             node: id,

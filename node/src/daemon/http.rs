@@ -21,7 +21,7 @@ use warifu_protocol::{NodeId, WitnessedLog};
 use crate::base::clock;
 use crate::base::last_read::LastRead;
 use crate::replicated::context::NodeContext;
-use crate::services::crls::{CrlSummary, CrlsOfCa, Freshness};
+use crate::services::crls::CrlSummary;
 use crate::services::order::OrderService;
 use crate::services::witness::WitnessService;
 
@@ -94,9 +94,7 @@ impl Pages {
             metrics.write_wait.with_label_values(&[file.label()]).set(self.orders.disks.waited(file).as_secs_f64());
         }
         if let Some(crls) = &stored.crls {
-            metrics.crl_missing.reset();
-            crls.missing.iter().for_each(|issuer| metrics.crl_missing.with_label_values(&[issuer]).set(1));
-            self.update_crl_gauges(&crls.active);
+            self.update_crl_gauges(crls);
         }
         if let Some(witnessed) = &stored.witnessed {
             self.update_witness_gauges(witnessed, status.node);
@@ -193,20 +191,21 @@ impl Pages {
 
     /// A CA with several lists is as fresh as the first of them that goes stale; one whose lists were dropped shows no
     /// more.
-    fn update_crl_gauges(&self, crls: &[CrlsOfCa]) {
+    fn update_crl_gauges(&self, crls: &CrlSummary) {
         let now = clock::now();
-        let policy = &self.context.current.cluster().policy;
         let metrics = &self.context.metrics;
         let gauges = [&metrics.crl_fresh_seconds, &metrics.crls, &metrics.crls_stale];
         gauges.iter().for_each(|gauge| gauge.reset());
-        let mut all = 0;
-        for of_ca in crls {
-            let Freshness { count, stale, until } = of_ca.look(policy, now);
-            let left = whole(until.0).saturating_sub(whole(now.0)) / 1000;
-            let values = [left, whole(count), whole(stale)];
-            gauges.iter().zip(values).for_each(|(gauge, value)| gauge.with_label_values(&[&of_ca.issuer]).set(value));
-            all += whole(count);
+        metrics.crl_missing.reset();
+        for (_, of_key) in crls.issuers.keys() {
+            let Some(first) = of_key.first_to_end() else {
+                metrics.crl_missing.with_label_values(&[&of_key.name]).set(1);
+                continue;
+            };
+            let left = whole(first.fresh_until.0).saturating_sub(whole(now.0)) / 1000;
+            let values = [left, whole(of_key.lists.len()), whole(of_key.stale(now))];
+            gauges.iter().zip(values).for_each(|(gauge, value)| gauge.with_label_values(&[&of_key.name]).set(value));
         }
-        metrics.limit_used.with_label_values(&["crls"]).set(100 * all / i64::from(CRLS_MAX));
+        metrics.limit_used.with_label_values(&["crls"]).set(100 * whole(crls.active) / i64::from(CRLS_MAX));
     }
 }

@@ -4,13 +4,14 @@ use std::io::Write as _;
 use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+use aws_lc_rs::hkdf::{HKDF_SHA256, Salt};
 use ed25519_dalek::SigningKey;
 use warifu_protocol::secret_file::{MODES, exposed_mode};
 use warifu_protocol::transport::{IdentityError, TlsIdentity};
 use warifu_protocol::{ClusterId, NodeEntry, NodeId, PacketError, PublicKey, SealingKey};
 use zeroize::Zeroizing;
 
-use super::kek::{FileKek, KekError};
+use super::kek::{Cipher, FileKek, KekError, RECORD_KEY_LEN};
 use warifu_core::identity::NodeIdentity;
 
 /// Everything secret that a node has besides its shares.
@@ -85,6 +86,15 @@ impl NodeKeys {
         let identity = PublicKey::Ed25519(self.identity.verifying_key().to_bytes());
         let (tls_spki, sealing_key) = (self.tls.spki_hash(), self.sealing.public().clone());
         NodeEntry { id, address: address.to_owned(), tls_spki, identity, sealing_key }
+    }
+
+    /// Derives the key that seals the serial numbers of cards. They must be written while the KEK is out of reach, and must
+    /// outlast its rotations, so the key comes from the identity key.
+    pub(crate) fn serials_cipher(&self) -> Result<Cipher, KeysError> {
+        let mut key = Zeroizing::new([0; RECORD_KEY_LEN]);
+        let secret = Salt::new(HKDF_SHA256, b"warifu-card-serials-v1").extract(self.identity.as_bytes());
+        let derived = secret.expand(&[], HKDF_SHA256).and_then(|material| material.fill(key.as_mut()));
+        derived.map_err(|_| KekError::Library).and_then(|()| Cipher::new(&key)).map_err(KeysError::Kek)
     }
 
     /// The key that signs what the node says, for one cluster.

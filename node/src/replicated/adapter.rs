@@ -56,7 +56,7 @@ use crate::replicated::raft;
 /// The kind of a node's start.
 const NODE_STARTED: &str = "node-started";
 /// Kinds of commands that may change the cluster record, the voters or the log's version.
-const CHANGES_CLUSTER: [&str; 8] = [
+const CHANGES_CLUSTER: [&str; 9] = [
     "policy-updated",
     "anchors-updated",
     "roster-updated",
@@ -64,6 +64,7 @@ const CHANGES_CLUSTER: [&str; 8] = [
     "minority-threshold-set",
     "made-strict",
     "key-rules-set",
+    "status-sources-set",
     NODE_STARTED,
 ];
 

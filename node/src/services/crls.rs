@@ -1,31 +1,35 @@
 //! Statistics of the active CRLs: the number per CA, and the number that are stale. A CA may have thousands and the
-//! statistics are read every second, so they are cached until a CRL is added or removed.
+//! statistics are read every second, so they are cached.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use warifu_core::registry::{CrlRecord, CrlTally, Registry as _, StateStoreError, crl_tally, crls_in_use};
-use warifu_pki::CrlIssuers;
+use warifu_core::registry::{CrlRecord, CrlTally, Registry as _, StateStoreError, crl_tally, crls_in_use, crls_needed};
+use warifu_pki::{CrlIssuers, KeyCrls, pinned_cas};
+use warifu_protocol::crl_status::KnownCrl;
 use warifu_protocol::wire::CrlPlace;
-use warifu_protocol::{AnchorEntry, ClusterRecord, Policy, UnixMillis};
+use warifu_protocol::{ClusterRecord, UnixMillis};
 
 use crate::base::clock;
 use crate::replicated::state::StateView;
+
+/// The longest time for which a summary is kept. CAs and cards expire, and cards are bound, while the CRLs stay the same.
+const KEPT_MILLIS: u64 = 60_000;
 
 /// The active CRLs of each CA, as they were looked at last.
 #[derive(Default)]
 pub struct KnownCrls(Mutex<Option<(Version, Arc<CrlSummary>)>>);
 
+/// It changes with the CRLs, with the pinned CAs and the policy, and every [`KEPT_MILLIS`].
+type Version = (CrlTally, u64, u64);
+
 /// The CRLs that a state has, and those that it lacks.
 #[derive(Debug, Default)]
 pub struct CrlSummary {
-    /// The active CRLs by CA.
-    pub active: Vec<CrlsOfCa>,
-    /// The names of the pinned CAs that have none.
-    pub missing: BTreeSet<String>,
-    /// The names of the pinned signing CAs, and of the pinned CAs of cards. A signature needs one of each.
-    pinned: [BTreeSet<String>; 2],
+    /// The keys that need CRLs, with their CRLs.
+    pub issuers: CrlIssuers,
+    /// The number of active CRLs, with those that nobody needs.
+    pub active: usize,
 }
 
 /// What stale and missing CRLs refuse.
@@ -35,124 +39,98 @@ pub(super) struct CrlRefusals {
     pub(super) to_some: Vec<String>,
 }
 
-impl CrlSummary {
-    fn of(anchors: &[AnchorEntry], crls: &[(CrlPlace, CrlRecord)], now: UnixMillis) -> Self {
-        let issuers = CrlIssuers::new(
-            anchors,
-            crls.iter().map(|((key, _), crl)| (*key, crl.issuer.as_str(), crl.next_update)),
-            now,
-        );
-        let mut times = BTreeMap::<_, Vec<_>>::new();
-        for ((key, _), crl) in crls {
-            times.entry(*key).or_default().push((crl.this_update, crl.next_update));
-        }
-        times.retain(|key, _| !issuers.superseded.contains(key));
-        let name = |key: &_| issuers.name(*key).to_owned();
-        Self {
-            missing: issuers.pinned.iter().flatten().filter(|key| !times.contains_key(*key)).map(name).collect(),
-            pinned: issuers.pinned.each_ref().map(|keys| keys.iter().map(name).collect()),
-            active: times.into_iter().map(|(key, times)| CrlsOfCa { issuer: name(&key), times }).collect(),
-        }
-    }
-
-    pub(super) fn refusals(&self, cluster: &ClusterRecord, now: UnixMillis) -> CrlRefusals {
-        let policy = &cluster.policy;
-        let is_fresh = |of_ca: &&CrlsOfCa| {
-            let Freshness { count, stale, .. } = of_ca.look(policy, now);
-            stale < count
-        };
-        let fresh = BTreeSet::from_iter(self.active.iter().filter(is_fresh).map(|of_ca| &of_ca.issuer));
-        let stopped = self.pinned.iter().filter(|issuers| !issuers.iter().any(|issuer| fresh.contains(issuer)));
-        let stopped = BTreeSet::from_iter(stopped.flatten());
-        let stale = self.active.iter().filter_map(|of_ca| Some((&of_ca.issuer, of_ca.trouble(policy, now)?)));
-        let missing = self.missing.iter().map(|issuer| {
-            (
-                issuer,
-                format!("there is no CRL of {issuer}; sessions with its certificates are refused until one is loaded"),
-            )
-        });
-        let mut refusals = CrlRefusals::default();
-        for (issuer, text) in stale.chain(missing) {
-            if stopped.contains(issuer) { &mut refusals.to_all } else { &mut refusals.to_some }.push(text);
-        }
-        refusals
-    }
-}
-
-/// It changes with the CRLs, and with the pinned CAs.
-type Version = (CrlTally, u64);
-
-/// The freshness of a CA's CRLs, excluding those that it has discontinued.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Freshness {
-    /// How many there are.
-    pub count: usize,
-    /// How many of them are stale.
-    pub stale: usize,
-    /// When the first of them goes stale.
-    pub until: UnixMillis,
-}
-
-/// The active CRLs of one key of a CA.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CrlsOfCa {
-    /// The key's [name](CrlIssuers::name).
-    pub issuer: String,
-    /// thisUpdate and nextUpdate of each.
-    times: Vec<(UnixMillis, UnixMillis)>,
-}
-
 impl KnownCrls {
     /// Returns the summary of a state.
     ///
     /// # Errors
     /// When the store fails.
     pub fn look(&self, state: &StateView) -> Result<Arc<CrlSummary>, StateStoreError> {
-        let tally = crl_tally(state)?.zip(Some(state.cluster()?.revision()));
-        if let (Some(tally), Some((seen, known))) = (tally, &*self.0.lock())
-            && tally == *seen
+        let (cluster, now) = (state.cluster()?, clock::now());
+        let version = crl_tally(state)?.map(|tally| (tally, cluster.revision(), now.0 / KEPT_MILLIS));
+        if let (Some(version), Some((seen, known))) = (version, &*self.0.lock())
+            && version == *seen
         {
             return Ok(Arc::clone(known));
         }
-        let known =
-            Arc::new(CrlSummary::of(&state.cluster()?.anchors, &crls_in_use(state, None, usize::MAX)?, clock::now()));
+        let crls = crls_in_use(state, None, usize::MAX)?;
+        let known = Arc::new(CrlSummary::of(&cluster, &crls, &crls_needed(state, now)?, now));
         // The summary is cached only with a tally, which shows when it is outdated.
-        *self.0.lock() = tally.map(|tally| (tally, Arc::clone(&known)));
+        *self.0.lock() = version.map(|version| (version, Arc::clone(&known)));
         Ok(known)
     }
 }
 
-impl CrlsOfCa {
-    /// Returns the freshness of these CRLs at an instant.
-    #[must_use]
-    pub fn look(&self, policy: &Policy, now: UnixMillis) -> Freshness {
-        let ends = policy.crls_fresh_until(self.times.iter().copied(), now);
-        let stale = ends.iter().filter(|end| **end < now).count();
-        Freshness { count: ends.len(), stale, until: ends.into_iter().min().unwrap_or_default() }
+impl CrlSummary {
+    /// `needed` is in ascending order.
+    fn of(cluster: &ClusterRecord, crls: &[(CrlPlace, CrlRecord)], needed: &[CrlPlace], now: UnixMillis) -> Self {
+        let known = crls.iter().map(|(place, crl)| KnownCrl {
+            key: place.0,
+            issuer: &crl.issuer,
+            fresh_until: crl.fresh_until(&cluster.policy),
+            is_needed: needed.binary_search(place).is_ok(),
+        });
+        Self { issuers: CrlIssuers::new(&pinned_cas(cluster), known, now), active: crls.len() }
     }
 
-    /// Describes the refusals that stale CRLs cause, if there are any.
-    #[must_use]
-    pub fn trouble(&self, policy: &Policy, now: UnixMillis) -> Option<String> {
-        let (issuer, Freshness { count, stale, .. }) = (&self.issuer, self.look(policy, now));
-        match (stale, count) {
-            (0, _) => None,
-            (_, 1) => Some(format!("the CRL of {issuer} is stale; sessions with its certificates are refused")),
-            _ => Some(format!(
-                "{stale} of {count} CRLs of {issuer} are stale; sessions with certificates that only these cover are refused (`warifu crl list --stale`)"
-            )),
+    pub(super) fn refusals(&self, now: UnixMillis) -> CrlRefusals {
+        let mut refusals = CrlRefusals::default();
+        for (key, crls) in self.issuers.keys() {
+            let refused = if self.issuers.stops_all(key, now) { &mut refusals.to_all } else { &mut refusals.to_some };
+            refused.extend(trouble(crls, now));
         }
+        refusals
+    }
+}
+
+/// Describes the refusals that a key's stale or missing CRLs cause, if there are any.
+fn trouble(crls: &KeyCrls, now: UnixMillis) -> Option<String> {
+    let issuer = &crls.name;
+    match (crls.stale(now), crls.lists.len()) {
+        (_, 0) => {
+            Some(format!("there is no CRL of {issuer}; sessions with its certificates are refused until one is loaded"))
+        }
+        (0, _) => None,
+        (_, 1) => Some(format!("the CRL of {issuer} is stale; sessions with its certificates are refused")),
+        (stale, count) => Some(format!(
+            "{stale} of {count} CRLs of {issuer} are stale; sessions with certificates that only these cover are refused (`warifu crl list --stale`)"
+        )),
     }
 }
 
 #[cfg(test)]
 mod tests {
     use warifu_pki::Crl;
+    use warifu_protocol::card_status::{Source, StatusSource};
     use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
     use warifu_protocol::{AnchorKind, ClusterId};
     use warifu_testkit::{Ca, NOW, cluster_record, set_validity};
 
     use super::*;
+
+    fn active(ca: &Ca, at: UnixMillis) -> (CrlPlace, CrlRecord) {
+        let crl = Crl::parse(&ca.crl(1, at, &[])).expect("a CRL");
+        let record = CrlRecord {
+            issuer: crl.issuer().to_string(),
+            hash: crl.hash(),
+            number: 1,
+            scope: crl.scope().clone(),
+            vouched_by: None,
+            this_update: crl.this_update(),
+            next_update: crl.next_update(),
+            revoked: 0,
+        };
+        ((ca.spki(), crl.series()), record)
+    }
+
+    fn pinning(cas: &[&Ca]) -> ClusterRecord {
+        ClusterRecord { anchors: cas.iter().map(|ca| ca.anchor()).collect(), ..cluster_record(ClusterId::new([1; 32])) }
+    }
+
+    fn refusals(cluster: &ClusterRecord, crls: &[(CrlPlace, CrlRecord)], are_needed: bool) -> CrlRefusals {
+        let needed = crls.iter().filter(|_| are_needed).map(|(place, _)| *place);
+        let needed = Vec::from_iter(std::collections::BTreeSet::from_iter(needed));
+        CrlSummary::of(cluster, crls, &needed, NOW).refusals(NOW)
+    }
 
     #[test]
     fn each_generation_of_a_ca_needs_its_own_crl() {
@@ -165,22 +143,7 @@ mod tests {
         });
         // An intermediate CA has changed its key too.
         let [retired, intermediate] = [1, 2].map(|serial| doctors.under(serial, "Intermediate", |_| {}));
-        let anchors = [&doctors, &expired, &old, &new, &applicants].map(Ca::anchor).to_vec();
-        let cluster = ClusterRecord { anchors, ..cluster_record(ClusterId::new([1; 32])) };
-        let active = |ca: &Ca, at| {
-            let crl = Crl::parse(&ca.crl(1, at, &[])).expect("a CRL");
-            let record = CrlRecord {
-                issuer: crl.issuer().to_string(),
-                hash: crl.hash(),
-                number: 1,
-                scope: crl.scope().clone(),
-                vouched_by: None,
-                this_update: crl.this_update(),
-                next_update: crl.next_update(),
-                revoked: 0,
-            };
-            ((ca.spki(), crl.series()), record)
-        };
+        let cluster = pinning(&[&doctors, &expired, &old, &new, &applicants]);
         let long_ago = NOW.minus(2 * CRL_ABANDONED_MILLIS);
         for (of_old, trouble) in
             [(None, Some("there is no CRL")), (Some(long_ago), Some("is stale")), (Some(NOW), None)]
@@ -188,7 +151,7 @@ mod tests {
             let mut crls = vec![active(&doctors, NOW), active(&expired, long_ago), active(&new, NOW)];
             crls.extend([active(&retired, long_ago), active(&intermediate, NOW)]);
             crls.extend(of_old.map(|at| active(&old, at)));
-            let CrlRefusals { to_all, to_some } = CrlSummary::of(&cluster.anchors, &crls, NOW).refusals(&cluster, NOW);
+            let CrlRefusals { to_all, to_some } = refusals(&cluster, &crls, false);
             assert_eq!((to_all.len(), to_some.len()), (0, usize::from(trouble.is_some())), "{to_all:?} {to_some:?}");
             let name = format!("CN=Cards (key {:.8}, valid from ", old.spki().to_string());
             assert!(
@@ -199,24 +162,28 @@ mod tests {
     }
 
     #[test]
-    fn one_line_says_how_many_lists_of_a_ca_are_stale() {
-        let (policy, now) = (Policy::default(), UnixMillis(1_800_000_000_000));
-        let crls = |ends: &[u64]| CrlsOfCa {
-            issuer: "CN=CA".to_owned(),
-            times: ends.iter().map(|end| (now.minus(1), UnixMillis(*end))).collect(),
-        };
-        let (past, future) = (now.0 - 1, now.0 + 1);
-        assert_eq!(crls(&[future, future]).trouble(&policy, now), None);
-        let text = |ends: &[u64]| crls(ends).trouble(&policy, now).expect("trouble");
-        assert!(text(&[past]).starts_with("the CRL of CN=CA is stale; "), "{}", text(&[past]));
-        assert!(
-            text(&[past, future, past]).starts_with("2 of 3 CRLs of CN=CA are stale; "),
-            "{}",
-            text(&[past, future, past])
-        );
-        let given_up = past - CRL_ABANDONED_MILLIS;
-        let fresh = Freshness { count: 1, stale: 0, until: UnixMillis(future) };
-        assert_eq!(crls(&[future, given_up]).look(&policy, now), fresh, "a municipality that is no more");
-        assert_eq!(crls(&[past, given_up]).look(&policy, now).stale, 2, "a CA that renews nothing");
+    fn ca_that_goes_by_ocsp_lacks_no_crl_and_keeps_the_node_ready() {
+        let doctors = Ca::named(AnchorKind::HpkiSigning, "Doctors");
+        let [asked, listed] = ["Asked", "Listed"].map(|name| Ca::named(AnchorKind::JpkiUserAuthentication, name));
+        let mut cluster = pinning(&[&doctors, &asked, &listed]);
+        let crls = [active(&doctors, NOW), active(&listed, NOW.minus(CRL_ABANDONED_MILLIS))];
+        assert_eq!(refusals(&cluster, &crls, false).to_all.len(), 2);
+        cluster.status_sources =
+            vec![StatusSource { ca: asked.spki(), source: Source::Ocsp { responders: Vec::new() } }];
+        let CrlRefusals { to_all, to_some } = refusals(&cluster, &crls, false);
+        assert_eq!((to_all.len(), to_some.len()), (0, 1), "{to_all:?} {to_some:?}");
+        assert!(to_some[0].starts_with("the CRL of CN=Listed is stale; "), "{to_some:?}");
+    }
+
+    #[test]
+    fn one_line_counts_the_stale_crls_that_cards_need() {
+        let cards = Ca::named(AnchorKind::JpkiUserAuthentication, "Cards");
+        let crls =
+            [NOW.minus(2 * CRL_ABANDONED_MILLIS), NOW, NOW.minus(CRL_ABANDONED_MILLIS)].map(|at| active(&cards, at));
+        for (are_needed, start) in [(false, "1 of 2 CRLs of CN=Cards are stale; "), (true, "2 of 3 CRLs of CN=Cards")] {
+            let CrlRefusals { to_all, to_some } = refusals(&pinning(&[&cards]), &crls, are_needed);
+            assert_eq!((to_all.len(), to_some.len()), (0, 1), "{to_all:?} {to_some:?}");
+            assert!(to_some[0].starts_with(start), "{to_some:?}");
+        }
     }
 }

@@ -47,8 +47,7 @@ impl OrderService {
 
     /// What refuses only some holders, as of the last status.
     pub(crate) fn remarks(&self) -> Vec<String> {
-        let cluster = self.context.current.cluster();
-        self.last_status.get().crls.map(|crls| crls.refusals(&cluster, clock::now()).to_some).unwrap_or_default()
+        self.last_status.get().crls.map(|crls| crls.refusals(clock::now()).to_some).unwrap_or_default()
     }
 
     /// The time by which the log is ahead of the clock, as of the last status.
@@ -135,7 +134,7 @@ impl OrderService {
             });
         }
         if let Some(known) = &stored.crls {
-            reasons.extend(known.refusals(&self.context.current.cluster(), now).to_all.into_iter().map(other));
+            reasons.extend(known.refusals(now).to_all.into_iter().map(other));
         }
         reasons
     }

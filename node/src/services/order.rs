@@ -314,6 +314,7 @@ impl OrderService {
             Read::OriginProofs(keys) => Some(View::OriginProofs(origins::read_proofs(context, keys)?)),
             Read::Facts(query) => Some(View::Facts(Box::new(self.facts.sign(context, query)?))),
             Read::Directory(query) => context.state.query_directory(query)?.map(View::Directory),
+            Read::CardsToAsk(query) => Some(View::CardsToAsk(context.state.cards_to_ask(query, clock::now())?)),
             Read::KeyReceipt(key) => {
                 let credential = context.state.view()?.owner_of_key(*key)?;
                 context.local.key_gone(credential, *key)?.map(|signed| View::KeyReceipt(Box::new(signed)))

@@ -10,7 +10,9 @@ use rcgen::{
     DnValue, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PKCS_ED25519, PublicKeyData,
     RevocationReason, RevokedCertParams, SerialNumber, SignatureAlgorithm, SigningKey,
 };
+use warifu_pki::ocsp::{AnswerDraft, CertificateStatus};
 use warifu_pki::{Certificate, encode_hc_roles};
+use warifu_protocol::card_status::{CardAnswer, CardSerial, Source, StatusSource};
 pub use warifu_protocol::limits::{DAY_MILLIS as DAY, HOUR_MILLIS as HOUR};
 use warifu_protocol::{AnchorEntry, AnchorKind, Blob, SpkiHash, SubjectFields, UnixMillis};
 use x509_cert::ext::pkix::CertificatePolicies;
@@ -118,6 +120,40 @@ impl Ca {
 
     pub fn spki(&self) -> SpkiHash {
         Certificate::parse(self.der.as_slice()).unwrap().spki_hash()
+    }
+
+    /// Pins this CA as one that goes by OCSP, without a pinned responder.
+    pub fn ocsp_source(&self) -> StatusSource {
+        StatusSource { ca: self.spki(), source: Source::Ocsp { responders: Vec::new() } }
+    }
+
+    /// An OCSP answer about a card, signed by the CA itself. A status of `None` is `unknown`.
+    pub fn answer(
+        &self,
+        card: impl AsRef<[u8]>,
+        status: impl Into<Option<CertificateStatus>>,
+        this_update: UnixMillis,
+        next_update: Option<UnixMillis>,
+    ) -> CardAnswer {
+        self.answer_by(self, card.as_ref(), status.into(), this_update, next_update)
+    }
+
+    /// As [`Self::answer`], signed with the key and certificate of `responder`.
+    pub fn answer_by(
+        &self,
+        responder: &Self,
+        card: &[u8],
+        status: Option<CertificateStatus>,
+        this_update: UnixMillis,
+        next_update: Option<UnixMillis>,
+    ) -> CardAnswer {
+        let [issuer, signer, card] =
+            &[self.der.as_slice(), responder.der.as_slice(), card].map(|der| Certificate::parse(der).unwrap());
+        let draft = AnswerDraft { issuer, signer, serial: card.serial(), status, this_update, next_update };
+        CardAnswer {
+            card: CardSerial { ca: issuer.spki_hash(), serial: card.serial().as_bytes().into() },
+            answer: Blob(draft.sign(|bytes| responder.key.sign(bytes).unwrap())),
+        }
     }
 
     pub fn issue(&self, params: &CertificateParams, key: &impl PublicKeyData) -> Blob {

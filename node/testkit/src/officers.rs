@@ -38,6 +38,7 @@ impl Officers {
         GenesisBody {
             format: FORMAT,
             key_rules: Some(KeyRules::ALLOW_ALL),
+            status_sources: Vec::new(),
             name: name("trial"),
             created: NOW,
             threshold: Threshold(3),

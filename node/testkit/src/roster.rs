@@ -68,5 +68,6 @@ pub fn cluster_record(cluster: ClusterId) -> ClusterRecord {
         anchors_version: ObjectVersion(1),
         retired: Vec::new(),
         strict: None,
+        status_sources: Vec::new(),
     }
 }

@@ -8,8 +8,8 @@ use warifu_core::identity::NodeIdentity;
 use warifu_core::registry::{self, KeyReads as _, MemoryStore, Overlay, Registry as _};
 use warifu_protocol::{
     BootId, Challenge, ClusterRecord, Command, Consent, CredentialId, Genesis, LOG_ENTRY_VERSION, LogEntry, NodeEntry,
-    NodeId, NodeSigned, NodeStarted, Order, RosterChain, SessionId, Sha256, SharesFound, Statement, StopKind,
-    StopObject, StoreId, TerminalId, UnixMillis,
+    NodeId, NodeSigned, NodeStarted, Order, RosterChain, SessionId, SessionOpening, Sha256, SharesFound, Statement,
+    StopKind, StopObject, StoreId, TerminalId, UnixMillis,
 };
 use warifu_testkit::{Card, NOW, TestSigner, founded_store, node_entry_of, statement};
 
@@ -227,11 +227,21 @@ impl Cluster {
         terminal: TerminalId,
         key: &TestSigner,
     ) -> Result<SessionId> {
+        let opening = self.opening(credential, card, terminal, key);
+        let session = opening.statement.session();
+        self.log(Command::SessionOpened(opening)).map(|()| session)
+    }
+
+    pub(super) fn opening(
+        &self,
+        credential: CredentialId,
+        card: &Card,
+        terminal: TerminalId,
+        key: &TestSigner,
+    ) -> SessionOpening {
         let nonce = Challenge::new(warifu_protocol::canonical::sha256(&self.index.to_be_bytes()));
         let statement =
             Statement { terminal, nonce, ..statement(self.record.cluster, credential, key.public(), self.now) };
-        let session = statement.session();
-        self.log(Command::SessionOpened(card.opening(statement, key, key)))?;
-        Ok(session)
+        card.opening(statement, key, key)
     }
 }

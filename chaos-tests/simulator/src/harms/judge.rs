@@ -103,7 +103,12 @@ impl Cluster {
     }
 
     /// Returns true if t sites would sign a prescription: the group's own, and those whose checks pass.
-    fn gives_signature(&self, credential: CredentialId, session: SessionId, key: &TestSigner) -> Result<bool> {
+    pub(super) fn gives_signature(
+        &self,
+        credential: CredentialId,
+        session: SessionId,
+        key: &TestSigner,
+    ) -> Result<bool> {
         let Some(record) = self.state.credential(credential)? else { return Ok(false) };
         let Some(certificate) = &record.certificate else { return Ok(false) };
         let request = Request {

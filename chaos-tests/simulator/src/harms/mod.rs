@@ -3,8 +3,10 @@
 //! A group that is one member short of a row (`table`) writes every kind of order (`orders`) and sends it through the
 //! `doors` of a cluster, while honest officers and sites follow the script of one of the `stages`. After each move that
 //! takes effect, the `judge` looks for every harm that the table denies that group. As controls, the full group of each
-//! row must reach its harm by the same search.
+//! row must reach its harm by the same search. Some seeds also run a sequence in which the coordinator lies with OCSP
+//! `answers`.
 
+mod answers;
 mod cast;
 mod cluster;
 mod doors;
@@ -30,7 +32,7 @@ pub use report::Report;
 use report::{Control, Counts, Finding};
 use sequence::Case;
 use stages::{SIZES, Scenes, Size, Stage};
-use table::{Harm, LEGACY_ROWS, ROWS, shortfalls};
+use table::{Group, Harm, LEGACY_ROWS, ROWS, shortfalls};
 
 use crate::plan::Origin;
 
@@ -38,6 +40,8 @@ use crate::plan::Origin;
 const CONTROL_SEQUENCES_MAX: u64 = 100;
 /// The search ends at this many findings, which are enough to look at.
 const FINDINGS_MAX: usize = 5;
+/// One seed in so many also runs a sequence of [`answers`].
+const SEEDS_PER_ANSWERS: u64 = 10;
 /// The sequences between two lines of progress.
 const PROGRESS_SEQUENCES: u64 = 500;
 
@@ -79,16 +83,16 @@ fn search(scenes: &mut Scenes, first_seed: u64, iterations: u64) -> Result<Repor
         let seed = first_seed.wrapping_add(report.sequences);
         let case = case_of(seed);
         let found = case.search(scenes, SeedTree::new(seed).rng("moves", 0), &mut report.counts);
-        if let Some((harm, steps)) = found.with_context(|| format!("seed {seed}"))? {
-            let replay = format!("chaos harms --seed {seed} --iterations 1");
-            report.findings.push(Finding {
-                harm,
-                group: case.group,
-                size: case.size,
-                stage: case.stage,
-                steps,
-                replay,
-            });
+        let mut findings = vec![(found, case.group, case.stage)];
+        if seed.is_multiple_of(SEEDS_PER_ANSWERS) {
+            let found = answers::search(scenes, case.size, SeedTree::new(seed).rng("answers", 0), &mut report.counts);
+            findings.push((found, Group::default(), Stage::InService));
+        }
+        for (found, group, stage) in findings {
+            if let Some((harm, steps)) = found.with_context(|| format!("seed {seed}"))? {
+                let replay = format!("chaos harms --seed {seed} --iterations 1");
+                report.findings.push(Finding { harm, group, size: case.size, stage, steps, replay });
+            }
         }
         report.sequences += 1;
         if report.sequences.is_multiple_of(PROGRESS_SEQUENCES) {

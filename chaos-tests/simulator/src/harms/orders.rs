@@ -42,7 +42,7 @@ kinds! {
     BindWithNotice, SuspendBinding, ResumeBinding, Refresh, Destroy, RefreshAll, Import, Rename, Annotate, DealKeys,
     SetMinorityThreshold, UpdateCrls, Retention, NewRsaKeys, DealNewKeys, EndFacility, RecordNames, AnnotateAll,
     GenerateRsaKeys, MakeStrict, SetKeyRules, GenerateNextKeys, CancelNextKey, SwitchKey, BindByHandover,
-    StopWithReason, WithdrawMark,
+    StopWithReason, WithdrawMark, SetStatusSources, AcceptAnswers,
 }
 
 /// An order without signatures, and the CRL that follows it.
@@ -178,6 +178,8 @@ impl Cluster {
             Kind::UpdateAnchors => {
                 OrderCommand::UpdateAnchors { anchors: vec![CAST.false_ca.anchor(), CAST.card_ca.anchor()] }
             }
+            Kind::SetStatusSources => OrderCommand::SetStatusSources { sources: vec![CAST.card_ca.ocsp_source()] },
+            Kind::AcceptAnswers => self.acceptance(self.now.minus(DAY)),
             Kind::SetMinorityThreshold => OrderCommand::SetMinorityThreshold { allowed: true },
             Kind::UpdateRoster => {
                 let mut nodes = roster.nodes.clone();

@@ -6,6 +6,7 @@ use std::fmt;
 use serde::Serialize;
 use warifu_measure::outcome::Outcome;
 
+use super::answers;
 use super::doors::Door;
 use super::orders::Kind;
 use super::stages::{Size, Stage};
@@ -28,6 +29,8 @@ pub(super) struct Counts {
     pub(super) stages: BTreeMap<Stage, BTreeMap<Door, Tally>>,
     pub(super) kinds: BTreeMap<Kind, Tally>,
     pub(super) honest_steps: Tally,
+    /// The moves of the coordinator that lies with OCSP answers.
+    pub(super) answers: BTreeMap<answers::Move, Tally>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, Serialize)]
@@ -99,6 +102,10 @@ impl fmt::Display for Report {
             self.counts.kinds.len(),
             self.counts.honest_steps
         )?;
+        if !self.counts.answers.is_empty() {
+            let moves = Vec::from_iter(self.counts.answers.iter().map(|(one, tally)| format!("{one:?} {tally}")));
+            writeln!(f, "with OCSP answers: {}\n", moves.join(", "))?;
+        }
         for Control { harm, who, size, is_legacy, reached_after } in &self.controls {
             let result =
                 reached_after.map_or_else(|| "NOT REACHED".to_owned(), |count| format!("reached in sequence {count}"));

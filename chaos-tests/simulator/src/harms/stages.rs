@@ -268,6 +268,9 @@ impl Cluster {
     pub(super) fn load_crls(&mut self) -> Result<()> {
         let card = [CAST.doctors_card.serial];
         for (ca, listing) in [(&CAST.signing_ca, None), (&CAST.card_ca, self.card_listing)] {
+            if self.record.ocsp_responders(ca.spki()).is_some() {
+                continue;
+            }
             let der = match listing {
                 None => ca.crl(self.index, self.now, &[]),
                 Some(CardListing::Lost) => ca.crl(self.index, self.now, &card),
@@ -288,6 +291,13 @@ impl Cluster {
 
     /// Has honest officers, and the last t sites that are not away, carry out an order.
     pub(super) fn order(&mut self, command: OrderCommand) -> Result<OrderId> {
+        let order = self.approve(command)?;
+        let id = order.body.id;
+        self.log(Command::Order(order)).map(|()| id)
+    }
+
+    /// Has the same officers and sites sign an order.
+    pub(super) fn approve(&mut self, command: OrderCommand) -> Result<Order> {
         let id = if command.generated_bits().is_some() {
             OrderId::of_dealing(self.record.roster_version, self.index.to_be_bytes())
         } else {
@@ -313,7 +323,6 @@ impl Cluster {
         }
         let order = Order { body, approvals, consents };
         self.orders.push(order.clone());
-        self.log(Command::Order(order))?;
-        Ok(id)
+        Ok(order)
     }
 }

@@ -1,7 +1,7 @@
 //! The quick sample of the search, and the checks that keep it meaningful.
 
 use warifu_measure::outcome::Outcome as _;
-use warifu_protocol::Command;
+use warifu_protocol::{Command, OrderCommand};
 
 use super::cluster::Cluster;
 use super::doors::{Door, Signing};
@@ -10,11 +10,13 @@ use super::table::{Count, Member, row};
 use super::*;
 
 /// The rows that no core decides: they need another organisation, a site's own disk, or silence.
-const OUTSIDE_THE_CORES: [(&str, &str); 6] = [
+const OUTSIDE_THE_CORES: [(&str, &str); 8] = [
+    ("sign as a holder", "her revoked card and its PIN, and an OCSP responder's key †"),
     ("sign as a holder", "the CA, or a registrar whose CSRs the CA certifies unchecked †"),
     ("learn a key", "whoever had an imported or dealt key, or controls the machine that split it †"),
     ("erase evidence", "the t sites that made a signature †"),
     ("stop the service", "the CRL key †"),
+    ("stop the service", "an OCSP responder's key †"),
     ("stop the service", "all coordinators, the network, or n − t + 1 sites †"),
     ("stop the service", "half of the sites †"),
 ];
@@ -96,6 +98,18 @@ fn a_marked_key_never_signs() -> Result<()> {
     Ok(())
 }
 
+#[test]
+fn old_answers_give_a_revoked_card_no_more_time_than_crls() -> Result<()> {
+    let (mut scenes, mut counts) = (Scenes::default(), Counts::default());
+    for seed in 0..30 {
+        let found = answers::search(&mut scenes, SIZES[0], SeedTree::new(seed).rng("answers", 0), &mut counts)?;
+        assert!(found.is_none(), "seed {seed}: {found:#?}");
+    }
+    // A cluster that refused everything would pass too.
+    assert!(counts.answers.values().all(|tally| tally.applied > 0), "{counts:?}");
+    Ok(())
+}
+
 /// A recovery that fails by itself would refuse every order.
 #[test]
 fn the_doctor_signs_after_two_honest_recoveries() -> Result<()> {
@@ -147,10 +161,14 @@ fn every_kind_of_order_is_applied_once_it_has_all_signatures() -> Result<()> {
     let group = row(Harm::Sign, "", everybody).group(size);
     let mut renewing = Cluster { group: group.clone(), ..scenes.open(Stage::Renewal, size, Origin::Current)? };
     renewing.list_card()?;
+    let mut recovered = scenes.open(Stage::Recovery, size, Origin::Current)?;
+    recovered.order(OrderCommand::SetStatusSources { sources: vec![cast::CAST.card_ca.ocsp_source()] })?;
+    recovered.recover()?;
     let mut dice = SeedTree::new(0).rng("orders", 0);
     for kind in Kind::ALL.iter().copied() {
         let (scene, first) = match kind {
             Kind::MakeStrict => (&legacy, None),
+            Kind::AcceptAnswers => (&recovered, None),
             Kind::Resume => (&strict, Some(Kind::Suspend)),
             Kind::WithdrawMark => (&strict, Some(Kind::StopWithReason)),
             Kind::DealNewKeys => (&strict, Some(Kind::NewRsaKeys)),

@@ -110,6 +110,7 @@ const fn author(command: &Command) -> Option<NodeId> {
         | Command::SessionOpened(_)
         | Command::SessionClosed(_)
         | Command::Handover(_)
+        | Command::CardStatus(_)
         | Command::SessionClosedByCard(_)
         | Command::KeyDealt(_)
         | Command::KeyTested(_)

@@ -161,17 +161,21 @@ impl ApiClient {
 
     /// Reads all active CRLs with their scopes.
     pub async fn crl_details(&self) -> Result<Vec<ActiveCrl>, ApiError> {
-        let mut crls = Vec::new();
-        let mut answer: CrlDetailsAnswer = self.get(paths::CRL_DETAILS).await?;
-        loop {
-            crls.append(&mut answer.crls);
-            match answer.next {
-                Some(next) if crls.len() < CRLS_MAX as usize => {
-                    answer = self.get(&format!("{}?after={next}", paths::CRL_DETAILS)).await?
-                }
-                Some(_) | None => return Ok(crls),
-            }
+        Ok(self.crls_and_cas().await?.crls)
+    }
+
+    /// Reads all active CRLs with their scopes, and the pinned CAs.
+    pub async fn crls_and_cas(&self) -> Result<CrlDetailsAnswer, ApiError> {
+        let mut all: CrlDetailsAnswer = self.get(paths::CRL_DETAILS).await?;
+        while let Some(next) = all.next.take()
+            && all.crls.len() < CRLS_MAX as usize
+        {
+            let page: CrlDetailsAnswer = self.get(&format!("{}?after={next}", paths::CRL_DETAILS)).await?;
+            // An empty page brings the bound no nearer.
+            all.next = page.next.filter(|_| !page.crls.is_empty());
+            all.crls.extend(page.crls);
         }
+        Ok(all)
     }
 
     /// Reads every order that changed the cluster since its genesis. The caller must verify them with

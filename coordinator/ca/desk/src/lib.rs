@@ -49,6 +49,7 @@ mod remedy;
 pub mod renewal;
 pub mod roster;
 pub mod rsa_keys;
+pub mod status_sources;
 #[cfg(test)]
 mod test_support;
 #[cfg(all(test, unix))]

@@ -13,6 +13,7 @@ use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_daemon::LogSettings;
 use warifu_facts::applications::Rules;
+use warifu_https::ocsp::ResponderSettings;
 use warifu_protocol::{ClusterRecord, KeyRules};
 use warifu_protocol::{Name, Sha256, SpkiHash};
 use warifu_threshold::Suite;
@@ -43,6 +44,8 @@ pub struct Config {
     coordinator: Coordinator,
     pub(crate) clients: Vec<Client>,
     pub(crate) issuers: Vec<Issuer>,
+    #[serde(default)]
+    pub(crate) ocsp: Vec<ResponderSettings>,
     #[serde(default)]
     pub(crate) licences: LicenceSettings,
     #[serde(default)]
@@ -99,8 +102,8 @@ pub(crate) struct Issuer {
     pub(crate) kind: SignerKind,
     pub(crate) certificate: PathBuf,
     pub(crate) policies: Vec<String>,
-    /// A file or a directory.
-    pub(crate) crls: PathBuf,
+    /// A file or a directory. A CA that goes by OCSP needs none.
+    pub(crate) crls: Option<PathBuf>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Deserialize)]
@@ -182,10 +185,11 @@ impl Config {
         let Self { genesis, data, sealing_key, https, coordinator, issuers, licences, ca, .. } = self;
         let own = [genesis, data, sealing_key, &mut https.certificate, &mut https.key, &mut ca.directory];
         let cluster = [&mut coordinator.ca, &mut coordinator.certificate, &mut coordinator.key];
-        let issuers = issuers.iter_mut().flat_map(|issuer| [&mut issuer.certificate, &mut issuer.crls]);
+        let issuers = issuers.iter_mut().flat_map(|issuer| issuer.crls.iter_mut().chain([&mut issuer.certificate]));
         for path in own.into_iter().chain(cluster).chain(issuers).chain(&mut licences.register) {
             *path = directory.join(&path);
         }
+        self.ocsp.iter_mut().for_each(|responder| responder.resolve(&directory));
         self.directory = directory;
     }
 

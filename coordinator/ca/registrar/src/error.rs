@@ -52,7 +52,7 @@ pub enum StartError {
 pub(crate) enum Failure {
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// The store, a setting or a CRL is missing for the moment. The text has no personal data.
+    /// The store, a setting, a CRL or an OCSP answer is missing for the moment. The text has no personal data.
     #[error("{0}")]
     Unavailable(String),
     /// The cluster gives no usable answer. The text may have the addresses of coordinators and nodes.

@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use tokio::task::block_in_place;
-use warifu_application::{CHECKS_MAX, Dossier, Hindrance, Hold, Licence, Reason, RegistrationNumber, Stage};
+use warifu_application::{
+    ApplicationSigner, CHECKS_MAX, Dossier, Hindrance, Hold, Licence, Reason, RegistrationNumber, Stage,
+};
 use warifu_client::clock::now;
 use warifu_facts::applications::{Checks, Event, Existing, Need, Observed, Rules, advance, has_card, need, observe};
 use warifu_facts::directory::Lookup;
@@ -14,6 +16,7 @@ use warifu_protocol::{ClusterRecord, Sha256, UnixMillis};
 
 use crate::authority::Exchange;
 use crate::error::Failure;
+use crate::ocsp::Occasion;
 use crate::service::{Registrar, verify};
 use crate::store::Store;
 use crate::{examine, holder, pinned};
@@ -62,26 +65,33 @@ impl Registrar {
         let licence = self.licences.ask(&dossier.application, dossier.birth_date()).await;
         // The certificate may expire while an accepted application is carried out.
         let valid_at = dossier.acceptance().map_or_else(now, |decision| decision.at);
-        let original = self.store(|store| store.original(id));
-        let signer = block_in_place(|| {
-            let certificate = verify(&original?)?.signer;
-            let signer = self.issuers.check(&certificate, valid_at, now())?;
-            cluster.check_converted()?;
-            // A refusal is final, and the officers may only have forgotten to pin this CA.
-            match pinned::check_signer(&certificate, cluster, valid_at) {
-                Ok(()) => Ok(signer),
-                Err(_) => Err(Failure::Unavailable(format!(
-                    "the cluster does not pin `{}` for this applicant; officers must pin that CA, or refuse the application",
-                    signer.issuer
-                ))),
-            }
-        });
+        let signer = self.check_signer(id, cluster, valid_at).await;
         let checks = Checks { signer: signer.map_err(Hold::from), card: card.map_err(Hold::from), licence, holder };
         *dossier = self.apply(id, Event::Checked(checks.into()))?;
         if let Some(refusal) = &dossier.status.refusal {
             tracing::info!(application = %id, code = refusal.reason.code(), "an application no longer passes its checks");
         }
         Ok(())
+    }
+
+    async fn check_signer(
+        &self,
+        id: Sha256,
+        cluster: &ClusterRecord,
+        valid_at: UnixMillis,
+    ) -> Result<ApplicationSigner, Failure> {
+        let original = self.store(|store| store.original(id))?;
+        let certificate = block_in_place(|| verify(&original))?.signer;
+        let signer = self.issuers.check(&certificate, cluster, Occasion::Repetition, valid_at, now()).await?;
+        cluster.check_converted()?;
+        // A refusal is final, and the officers may only have forgotten to pin this CA.
+        match block_in_place(|| pinned::check_signer(&certificate, cluster, valid_at)) {
+            Ok(()) => Ok(signer),
+            Err(_) => Err(Failure::Unavailable(format!(
+                "the cluster does not pin `{}` for this applicant; officers must pin that CA, or refuse the application",
+                signer.issuer
+            ))),
+        }
     }
 
     /// Checks each application's terms, and that its card is neither revoked nor another credential's. Nodes check that
@@ -103,10 +113,12 @@ impl Registrar {
         }
         let views = self.sites.revocations(&queries).await?;
         let owners = self.sites.card_owners(&digests).await?;
-        for ((place, view), owner) in places.into_iter().zip(views).zip(owners) {
+        for (((place, view), owner), query) in places.into_iter().zip(views).zip(owners).zip(&queries) {
+            // By OCSP, the nodes hear of a card only when it is bound.
+            let needs_crl = cluster.ocsp_responders(query.issuer).is_none();
             results[place] = if view.listed {
                 Err(Reason::CardRefused.because("its certificate is revoked").into())
-            } else if view.fresh_until < Some(now()) {
+            } else if needs_crl && view.fresh_until < Some(now()) {
                 Err(Failure::Unavailable(
                     "the cluster has no fresh CRL of the card's CA; its desk must upload one".into(),
                 ))

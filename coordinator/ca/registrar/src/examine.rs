@@ -1,8 +1,8 @@
 //! The checks of an application that need no network.
 
 use warifu_application::{
-    Application, ApplicationStatus, Dossier, Doubt, Findings, LicenceAnswer, LicenceSource, LicenceVerdict, Reason,
-    Refusal, SignerKind, Stage, Task, cms,
+    Application, ApplicationSigner, ApplicationStatus, Dossier, Doubt, Findings, LicenceAnswer, LicenceSource,
+    LicenceVerdict, Reason, Refusal, SignerKind, Stage, Task, cms,
 };
 use warifu_client::error::chain;
 use warifu_pki::{Certificate, TrustAnchor, serial_digest, verify_card_signature, verify_path};
@@ -10,17 +10,16 @@ use warifu_protocol::canonical::sha256;
 use warifu_protocol::{Blob, ClusterRecord, Name, Sha256, SpkiHash, UnixMillis};
 
 use crate::error::Failure;
-use crate::issuers::{Issuers, SKEW_MILLIS};
+use crate::issuers::SKEW_MILLIS;
 use crate::licences;
 
-/// Checks the signer's certificate, and opens a dossier for a new holder.
-pub(crate) fn authenticate(
+/// Opens a dossier for a new holder, whose signature certificate has passed its checks.
+pub(crate) fn open(
     verified: &cms::Verified,
-    issuers: &Issuers,
+    signer: ApplicationSigner,
     portal: &Name,
     now: UnixMillis,
 ) -> Result<Dossier, Failure> {
-    let signer = issuers.check(&verified.signer, now, now)?;
     let application = Application::parse(&verified.content)?;
     if signer.kind == SignerKind::Hpki && application.birth_date.is_none() {
         return Err(Reason::BirthDateMissing.into());

@@ -48,9 +48,10 @@ impl Health {
         loop {
             let cluster = registrar.cluster().await;
             let misfits = cluster.as_ref().map(|cluster| registrar.misfits(cluster)).unwrap_or_default();
+            let known = cluster.clone().unwrap_or_else(|_| registrar.known_cluster());
             let failures = [cluster.err(), self.check_store().err()];
             let mut reasons: Vec<String> = failures.iter().flatten().map(Failure::to_string).collect();
-            reasons.extend(block_in_place(|| registrar.issuers.warnings(now())));
+            reasons.extend(block_in_place(|| registrar.issuers.warnings(&known, now())));
             reasons.extend(misfits.fatal);
             // The fault itself may quote the register, and this page is open to everybody.
             let warning = "warning: the licence register cannot be read; `warifu registrar serve --check` says why";

@@ -24,7 +24,8 @@ use utoipa_axum::routes;
 use warifu_api::{PROBLEM_CONTENT_TYPE, Problem, ProblemCode};
 use warifu_application::{
     ApplicationStatus, CHECKS_MAX, Dossier, DossierPage, ErasurePage, HolderAnswer, KeyTerms, Licence, LicencePage,
-    ORIGINALS_MAX, Originals, OriginalsQuery, Reason, Refusal, SignedDecision, Stage, Submission, WithdrawnLicences,
+    Listed, ORIGINALS_MAX, Originals, OriginalsQuery, Reason, Refusal, SignedDecision, Stage, Submission,
+    WithdrawnLicences,
 };
 use warifu_facts::applications::{Match, Obstacle};
 use warifu_pages::Explain as _;
@@ -200,17 +201,28 @@ async fn checks(State(registrar): App, _: Desk, body: Body) -> Reply<DossierPage
     Ok(Json(DossierPage { applications, ..DossierPage::default() }))
 }
 
+#[derive(Deserialize)]
+struct LicenceQuery {
+    #[serde(default)]
+    after: String,
+    #[serde(default)]
+    listed: Listed,
+}
+
 /// Compares one page of the cluster's holders with the licence register.
 #[utoipa::path(get, path = "/v1/licences", tag = "desk",
-    params(("after" = Option<String>, Query, description = "`next` of the previous page.")),
+    params(("after" = Option<String>, Query, description = "`next` of the previous page."),
+        ("listed" = Option<String>, Query,
+            description = "`all` findings, which is the default, or only `withdrawn` licences and numbers.")),
     responses((status = 200, description = "The request succeeded.", body = LicencePage), Failure))]
 async fn licences(
     State(registrar): App,
     _: Desk,
-    query: Result<Query<BTreeMap<String, String>>, QueryRejection>,
+    query: Result<Query<LicenceQuery>, QueryRejection>,
 ) -> Reply<LicencePage> {
-    let after = hex::decode(query.map_err(malformed)?.0.remove("after").unwrap_or_default()).map_err(malformed)?;
-    sweep::page(&registrar, (!after.is_empty()).then_some(Blob(after))).await.map(Json)
+    let Query(LicenceQuery { after, listed }) = query.map_err(malformed)?;
+    let after = hex::decode(after).map_err(malformed)?;
+    sweep::page(&registrar, (!after.is_empty()).then_some(Blob(after)), listed).await.map(Json)
 }
 
 /// Lists the holders whose licence is withdrawn, and whom no officer has stopped.

@@ -8,7 +8,7 @@
 //!
 //! 1. Building blocks: `error`, `config`, `watched` (files that are read again), `command`, `seal`, `notice`, `store`,
 //!    `metrics`.
-//! 2. Checks: `issuers` (path and revocation), `pinned`, `register` (the file), `licences`, `examine`, `holder`.
+//! 2. Checks: `ocsp`, `issuers` (path and revocation), `pinned`, `register` (the file), `licences`, `examine`, `holder`.
 //! 3. The service: `authority` (the CA), `service` (submissions and decisions), `events` (what feeds the state machine of
 //!    [`warifu_facts::applications`]), `sweep` (the register against the holders), `worker`, `notifier`, `http`, `health`,
 //!    `serve`.
@@ -29,6 +29,7 @@ mod licences;
 mod metrics;
 mod notice;
 mod notifier;
+mod ocsp;
 mod pinned;
 mod register;
 mod seal;

@@ -125,11 +125,11 @@ pub fn check(config: &Config) -> Result<Vec<String>, StartError> {
     config.connection().client()?;
     Store::check_not_lost(&config.data, &config.sealing_key)?;
     Licences::load(&config.licences, &config.directory)?;
-    let issuers = Issuers::load(&config.issuers, config.crl_hours)?;
+    let issuers = Issuers::load(&config.issuers, &config.ocsp, config.crl_hours)?;
     let misfits = Misfits::of(&config.keys, &issuers, roster.cluster()).all();
     Ok(misfits
         .map(|text| format!("by the roster that this registrar knows, {text}"))
-        .chain(issuers.warnings(now()))
+        .chain(issuers.warnings(roster.cluster(), now()))
         .chain(issuers.unused())
         .collect())
 }

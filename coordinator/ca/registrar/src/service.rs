@@ -23,6 +23,7 @@ use crate::examine;
 use crate::issuers::{Issuers, SKEW_MILLIS};
 use crate::licences::Licences;
 use crate::metrics::Metrics;
+use crate::ocsp::Occasion;
 use crate::pinned::{Misfits, check_signer};
 use crate::store::Store;
 use crate::streaks::Streaks;
@@ -62,7 +63,7 @@ impl Registrar {
         let cluster = trust.genesis.cluster();
         let sites = Sites::new(&config.connection(), trust, Asker::default())?
             .of_service(ChainMemory::new(&config.data, cluster), |text| tracing::warn!("{text}"));
-        let issuers = Issuers::load(&config.issuers, config.crl_hours)?;
+        let issuers = Issuers::load(&config.issuers, &config.ocsp, config.crl_hours)?;
         let licences = Licences::load(&config.licences, &config.directory)?;
         let mut store = Store::open(&config.data, &config.sealing_key, cluster)?;
         store.notifies = config.notices.is_some();
@@ -94,6 +95,11 @@ impl Registrar {
         Ok(self.sites.applied_roster().await?.cluster().clone())
     }
 
+    /// Returns the roster that the sites signed last, for checks that go on while they are away.
+    pub(crate) fn known_cluster(&self) -> ClusterRecord {
+        self.sites.trust().expect("the sites were opened with a genesis").roster.cluster().clone()
+    }
+
     pub(crate) fn misfits(&self, cluster: &ClusterRecord) -> Misfits {
         Misfits::of(&self.config.keys, &self.issuers, cluster)
     }
@@ -102,7 +108,10 @@ impl Registrar {
     pub(crate) async fn submit(&self, portal: &Name, submission: &Submission) -> Result<ApplicationStatus, Failure> {
         let _permit = self.submissions.acquire().await.map_err(Failure::unavailable)?;
         let verified = block_in_place(|| verify(submission))?;
-        let new = match block_in_place(|| examine::authenticate(&verified, &self.issuers, portal, now())) {
+        let cluster = self.cluster().await;
+        let known = cluster.clone().unwrap_or_else(|_| self.known_cluster());
+        let signer = self.issuers.check(&verified.signer, &known, Occasion::Submission, now(), now()).await;
+        let new = match signer.and_then(|signer| examine::open(&verified, signer, portal, now())) {
             Ok(new) => new,
             Err(failure) => {
                 return self.store(|store| accepted_before(store, &verified.content, submission)).ok_or(failure);
@@ -111,7 +120,7 @@ impl Registrar {
         let status = match self.store(|store| store.repeated(&new))? {
             Some(old) => old.status,
             None => {
-                let checked = self.check_new(new, &verified.signer).await?;
+                let checked = self.check_new(new, &verified.signer, &cluster?).await?;
                 self.store(|store| store.insert(checked, submission))?.status
             }
         };
@@ -122,17 +131,26 @@ impl Registrar {
         }
     }
 
-    async fn check_new(&self, mut dossier: Dossier, signer: &Certificate) -> Result<Dossier, Failure> {
-        let cluster = self.cluster().await?;
+    async fn check_new(
+        &self,
+        mut dossier: Dossier,
+        signer: &Certificate,
+        cluster: &ClusterRecord,
+    ) -> Result<Dossier, Failure> {
         cluster.check_converted()?;
-        if let Some(reason) = self.misfits(&cluster).fatal.pop() {
+        if let Some(reason) = self.misfits(cluster).fatal.pop() {
             return Err(Failure::Unavailable(reason));
         }
-        check_signer(signer, &cluster, now())?;
-        let card = self.check_cards(&[&dossier], &cluster, self.config.application_days).await?.remove(0);
+        check_signer(signer, cluster, now())?;
+        let card = self.check_cards(&[&dossier], cluster, self.config.application_days).await?.remove(0);
         // A holder who names the wrong credential is told that, and not that her own card is in use.
         if card != Err(Reason::CardInUse.into()) {
             card.clone()?;
+        }
+        if let Ok(certificate) = Certificate::parse(dossier.application.card_certificate.as_slice())
+            && self.issuers.is_card_revoked(&certificate, cluster, now()).await
+        {
+            return Err(Reason::CardRefused.because("its certificate is revoked").into());
         }
         let answer = self.licences.ask(&dossier.application, dossier.birth_date()).await;
         examine::judge(&mut dossier, answer);

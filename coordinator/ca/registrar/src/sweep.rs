@@ -2,61 +2,90 @@
 
 use futures::future::join_all;
 use warifu_application::{
-    CHECKS_MAX, Dossier, Licence, LicenceFinding, LicencePage, LicenceRow, LicenceVerdict, name_forms,
+    CHECKS_MAX, Dossier, Licence, LicenceFinding, LicencePage, LicenceRow, LicenceVerdict, Listed, name_forms,
 };
 use warifu_core::directory::fold;
 use warifu_facts::Fact;
 use warifu_facts::applications::has_licence;
 use warifu_facts::directory::{CredentialRef, HolderRow, Search, find};
 use warifu_protocol::Blob;
+use warifu_protocol::directory::PAGE_ROWS_MAX;
 use warifu_protocol::wire::CredentialState::{Active, Certified, Suspended};
 
 use crate::error::Failure;
 use crate::register::{Entry, Register};
 use crate::service::Registrar;
 
-/// Holders of one page, with a register file.
-const PAGE_HOLDERS: u16 = 500;
-
 /// A finding with its line of the register file, or `None` for a confirmed licence.
 type Found = Option<(LicenceFinding, Option<u32>)>;
 
 /// Compares one page of the certified holders whom officers have not stopped.
-pub(crate) async fn page(registrar: &Registrar, after: Option<Blob>) -> Result<LicencePage, Failure> {
-    let (rows, compared, next) = compare_page(registrar, after, is_unstopped).await?;
-    Ok(LicencePage { rows, compared, next: next.map(|next| hex::encode(next.as_slice())) })
+pub(crate) async fn page(registrar: &Registrar, after: Option<Blob>, listed: Listed) -> Result<LicencePage, Failure> {
+    let (judged, next) = compare_page(registrar, after, listed).await?;
+    let mut page = LicencePage { next: next.map(|next| hex::encode(next.as_slice())), ..LicencePage::default() };
+    for (holder, found) in judged.into_iter().filter(|(row, _)| is_unstopped(row)) {
+        page.compared += 1;
+        match found {
+            Some((finding, line)) if listed.has(finding) => page.rows.push(LicenceRow { holder, finding, line }),
+            Some((LicenceFinding::Unchecked, _)) => page.unlisted_unchecked += 1,
+            Some(_) => page.unlisted_absent += 1,
+            None => {}
+        }
+    }
+    Ok(page)
 }
 
 pub(crate) const fn is_unstopped(row: &HolderRow) -> bool {
     !row.suspended_by_order && matches!(row.state, Certified | Active | Suspended)
 }
 
-/// Compares the chosen holders of one page. Returns the findings, the number of holders, and the next page.
+/// Compares the holders of one page, and returns them with the next page. The sites have signed each row whose finding is
+/// `listed`. The others are a coordinator's word: a false one can only hide a holder, as leaving her out does.
 pub(crate) async fn compare_page(
     registrar: &Registrar,
     after: Option<Blob>,
-    is_chosen: fn(&HolderRow) -> bool,
-) -> Result<(Vec<LicenceRow>, usize, Option<Blob>), Failure> {
+    listed: Listed,
+) -> Result<(Vec<(HolderRow, Found)>, Option<Blob>), Failure> {
     let register = registrar.licences.register().map_err(Failure::Unavailable)?;
     let search = Search { states: vec![Certified, Active, Suspended], ..Search::default() };
-    let limit = if register.is_some() { PAGE_HOLDERS } else { CHECKS_MAX as u16 };
-    let mut found = find(registrar.sites.client(), &search, after, limit).await?;
-    // The coordinator could give a withdrawn doctor's credential another holder's name.
-    let signed = registrar.sites.by_id(&Vec::from_iter(found.holders.iter().map(|row| row.credential))).await?;
-    found.holders = signed.into_values().map(Fact::into_inner).collect();
-    found.holders.retain(is_chosen);
+    let limit = if register.is_some() { PAGE_ROWS_MAX } else { CHECKS_MAX as u16 };
+    let page = find(registrar.sites.client(), &search, after, limit).await?;
+    let mut judged = compare_each(registrar, register.as_deref(), page.holders).await?;
+    // The coordinator could give a withdrawn doctor's credential another holder's name, or show her as stopped.
+    let is_listed = |found: &Found| found.is_some_and(|(finding, _)| listed.has(finding));
+    let wanted = judged.iter().filter(|(_, found)| is_listed(found)).map(|(row, _)| row.credential);
+    let (mut signed, mut corrected) = (registrar.sites.by_id(&Vec::from_iter(wanted)).await?, Vec::new());
+    judged.retain(|(row, found)| {
+        if !is_listed(found) {
+            return true;
+        }
+        let true_row = signed.remove(&row.credential).map(Fact::into_inner);
+        let is_true = true_row.as_ref() == Some(row);
+        corrected.extend(true_row.filter(|_| !is_true));
+        is_true
+    });
+    judged.extend(compare_each(registrar, register.as_deref(), corrected).await?);
+    Ok((judged, page.next))
+}
+
+async fn compare_each(
+    registrar: &Registrar,
+    register: Option<&Register>,
+    rows: Vec<HolderRow>,
+) -> Result<Vec<(HolderRow, Found)>, Failure> {
     let latest_applications = registrar.store(|store| {
-        let latest = |row: &HolderRow| Ok(store.done_for(row.credential)?.into_iter().next());
-        found.holders.iter().map(latest).collect::<Result<Vec<_>, Failure>>()
+        let latest = |row: &HolderRow| Ok(store.done_for(row.credential)?.into_iter().next().map(Box::new));
+        rows.iter().map(latest).collect::<Result<Vec<_>, Failure>>()
     })?;
-    let mut rows = Vec::new();
-    for part in Vec::from_iter(found.holders.iter().zip(&latest_applications)).chunks(CHECKS_MAX) {
-        let compared = part.iter().map(|(row, done)| compare(registrar, register.as_deref(), row, done.as_ref()));
-        for (&(holder, _), found) in part.iter().zip(join_all(compared).await) {
-            rows.extend(found?.map(|(finding, line)| LicenceRow { holder: holder.clone(), finding, line }));
+    let mut findings = Vec::with_capacity(rows.len());
+    for (rows, applications) in rows.chunks(CHECKS_MAX).zip(latest_applications.chunks(CHECKS_MAX)) {
+        let compared =
+            rows.iter().zip(applications).map(|(row, done)| compare(registrar, register, row, done.as_deref()));
+        for found in join_all(compared).await {
+            findings.push(found?);
         }
     }
-    Ok((rows, found.holders.len(), found.next))
+    Ok(rows.into_iter().zip(findings).collect())
 }
 
 async fn compare(
@@ -96,10 +125,10 @@ async fn compare(
 pub(crate) fn judge(entries: &[&Entry], row: &HolderRow, done: Option<&Dossier>) -> Found {
     let is_hers = |entry: &Entry| match done.and_then(Dossier::birth_date) {
         Some(born) => Some(born == entry.birth_date),
-        None => row
-            .kanji
-            .as_ref()
-            .map(|name| name_forms(&fold(name)).iter().any(|form| name_forms(&fold(&entry.name)).contains(form))),
+        None => row.kanji.as_ref().map(|name| {
+            let listed = name_forms(&fold(&entry.name));
+            name_forms(&fold(name)).iter().any(|form| listed.contains(form))
+        }),
     };
     if let Some(entry) = entries.iter().filter(|entry| entry.is_withdrawn).max_by_key(|entry| is_hers(entry)) {
         let finding =

@@ -5,7 +5,7 @@
 use std::time::{Duration, Instant};
 
 use tokio::time::timeout;
-use warifu_application::{LicenceFinding, LicenceRow, WITHDRAWN_MAX, WithdrawnLicences};
+use warifu_application::{LicenceFinding, LicenceRow, Listed, WITHDRAWN_MAX, WithdrawnLicences};
 use warifu_protocol::Sha256;
 
 use crate::comparison::{Comparison, Withdrawn};
@@ -49,15 +49,17 @@ fn register_hash(registrar: &Registrar) -> Result<Option<Sha256>, String> {
 async fn compare_all(registrar: &Registrar, register: Option<Sha256>) -> Result<Comparison, Failure> {
     let (mut comparison, mut after) = (Comparison::default(), None);
     loop {
-        let (found, _, next) = sweep::compare_page(registrar, after, |_| true).await?;
-        for row in found {
-            match row.finding {
-                LicenceFinding::Withdrawn | LicenceFinding::NumberWithdrawn => comparison.rows.push(row),
+        let (judged, next) = sweep::compare_page(registrar, after, Listed::Withdrawn).await?;
+        for (holder, found) in judged {
+            match found {
+                Some((finding, line)) if Listed::Withdrawn.has(finding) => {
+                    comparison.rows.push(LicenceRow { holder, finding, line });
+                }
                 // With a file, this finding means that the line with her number is valid.
-                LicenceFinding::Unchecked if register.is_none() && sweep::is_unstopped(&row.holder) => {
+                Some((LicenceFinding::Unchecked, _)) if register.is_none() && sweep::is_unstopped(&holder) => {
                     comparison.unchecked += 1;
                 }
-                LicenceFinding::Unchecked | LicenceFinding::Absent => {}
+                Some(_) | None => {}
             }
         }
         after = next;

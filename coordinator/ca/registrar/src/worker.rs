@@ -221,11 +221,6 @@ async fn follow_recovery(registrar: &Registrar, cluster: &ClusterRecord) -> Resu
 /// Erases applications whose retention has ended and warns of stale CRLs and forbidden settings, every hour.
 pub(crate) async fn upkeep(registrar: &Registrar) {
     loop {
-        for warning in
-            block_in_place(|| registrar.issuers.warnings(now()).into_iter().chain(registrar.issuers.unusable()))
-        {
-            tracing::warn!("{warning}");
-        }
         if let Ok(count @ 1..) = registrar.store(|store| store.forget_notices(now())) {
             tracing::error!(count, "gave up notices that were never delivered");
         }
@@ -237,9 +232,11 @@ pub(crate) async fn upkeep(registrar: &Registrar) {
             Ok(_) => {}
             Err(error) => tracing::error!(%error, "cannot erase the applications that are due"),
         }
-        if let Ok(cluster) = registrar.cluster().await {
-            registrar.misfits(&cluster).all().for_each(|misfit| tracing::warn!("{misfit}"));
-        }
+        let (cluster, issuers) = (registrar.cluster().await, &registrar.issuers);
+        let misfits = cluster.as_ref().map(|cluster| registrar.misfits(cluster)).unwrap_or_default();
+        let known = cluster.unwrap_or_else(|_| registrar.known_cluster());
+        let warnings = block_in_place(|| issuers.warnings(&known, now()).into_iter().chain(issuers.unusable()));
+        warnings.chain(misfits.all()).for_each(|warning| tracing::warn!("{warning}"));
         tokio::time::sleep(UPKEEP_PAUSE).await;
     }
 }

@@ -118,6 +118,7 @@ impl SignedReport {
             return Err(ReadError::ForeignFields);
         }
         signed.report.facts.cluster.strict = signed.report.facts.strict_roster().map(|strict| strict.strictness);
+        signed.report.facts.cluster.status_sources = signed.report.facts.status_sources().to_vec();
         Ok(signed)
     }
 }

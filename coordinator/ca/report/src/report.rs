@@ -46,6 +46,7 @@ impl Report {
             Some(_) if self.roster_orders.iter().any(|order| order.body.command.is_newer_than_0_5()) => {
                 v3::FOURTH_FORMAT
             }
+            Some(more) if !more.status_sources.is_empty() => v3::FOURTH_FORMAT,
             Some(more) if more.strict.is_some() || more.renewals.is_some() => v3::FORMAT,
             Some(_) => v2::FORMAT,
             None => v1::FORMAT,

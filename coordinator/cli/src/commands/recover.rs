@@ -201,6 +201,12 @@ pub(crate) fn run(command: RecoverCommand, console: Console) -> Result<(), Comma
                 "next: each named site runs `warifu-node recover apply`, and each coordinator gets {}",
                 roster_out.display()
             ));
+            if chain.cluster().uses_ocsp() {
+                console.print(
+                    "then: a card that goes by OCSP logs in only with an answer that dates from after the recovery; if \
+                     the responder's answers are older, an operator runs `warifu anchors accept-answers --since TIME`",
+                );
+            }
             plan
         }
     };

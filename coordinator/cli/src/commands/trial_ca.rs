@@ -1,16 +1,18 @@
 //! `warifu trial-ca`: certification authorities for trials.
 
-use std::path::PathBuf;
+use std::net::Ipv4Addr;
+use std::path::{Path, PathBuf};
 
 use serde::Serialize;
 use warifu_client::clock::now;
 use warifu_client::files::{self, FileError, MODE_PERSONAL, MODE_PUBLIC};
+use warifu_client::interrupt::interrupted;
 use warifu_document::{DOCUMENT_FILE_BYTES_MAX, to_utf8};
 use warifu_pki::CertificateSerial;
 use warifu_protocol::UnixMillis;
 use warifu_trial::pki::{
     Authority, RevocationReason, Revoked, TimestampAuthority, TrialHpki, TrialHpkiAuthentication, TrialJpki,
-    TrialJpkiSignature, TrialPkiError, create_https, list_times, signing_validity,
+    TrialJpkiSignature, TrialPkiError, TrialResponder, create_https, list_times, publish_crl, signing_validity,
 };
 
 use crate::args::start_time;
@@ -112,6 +114,20 @@ pub(crate) enum TrialCaCommand {
         #[arg(long, value_name = "FILE")]
         out: PathBuf,
     },
+    /// Answer OCSP requests on 127.0.0.1 until Ctrl-C
+    #[command(
+        after_help = "The answers follow the last CRL that `warifu trial-ca crl` has issued since the CA's first \
+        responder started. Every certificate that it does not list is good.\n\n\
+        Example:\n  warifu trial-ca respond --dir trial-jpki --port 8080"
+    )]
+    Respond {
+        /// Directory of the trial CA
+        #[arg(long, value_name = "DIR")]
+        dir: PathBuf,
+        /// Port to listen on [default: any free port]
+        #[arg(long)]
+        port: Option<u16>,
+    },
 }
 
 /// The type of CA that a trial CA simulates.
@@ -151,7 +167,7 @@ impl From<Reason> for RevocationReason {
     }
 }
 
-/// The JSON output of every subcommand.
+/// The JSON output of every subcommand that writes a file.
 #[derive(Serialize)]
 struct Created {
     written: PathBuf,
@@ -159,7 +175,7 @@ struct Created {
 }
 
 /// Runs a subcommand.
-pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), CommandError> {
+pub(crate) async fn run(command: TrialCaCommand, console: Console) -> Result<(), CommandError> {
     let output = match command {
         TrialCaCommand::New { kind, dir, successor_of } => {
             let policies = match kind {
@@ -236,9 +252,11 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
                 TrialKind::Jpki => issue(TrialJpki::load(&dir)?.authority())?,
                 TrialKind::Timestamp => issue(TimestampAuthority::load(&dir)?.authority())?,
             };
-            write_pem(&out, "X509 CRL", vec![list])?;
+            write_pem(&out, "X509 CRL", vec![list.clone()])?;
+            publish_crl(&dir, &list)?;
             Created { written: out, policy: None }
         }
+        TrialCaCommand::Respond { dir, port } => return respond(&dir, port, console).await,
     };
     console.data(&output, || {
         let policy = output.policy.as_ref().map(|policy| format!("; its policy is {policy}")).unwrap_or_default();
@@ -247,12 +265,21 @@ pub(crate) fn run(command: TrialCaCommand, console: Console) -> Result<(), Comma
     Ok(())
 }
 
+async fn respond(directory: &Path, port: Option<u16>, console: Console) -> Result<(), CommandError> {
+    let interrupt = interrupted();
+    let responder = TrialResponder::start(directory, (Ipv4Addr::LOCALHOST, port.unwrap_or(0)).into())?;
+    let url = format!("http://{}/", responder.address);
+    console.data(&serde_json::json!({ "url": url }), || format!("TRIAL ONLY: answering at {url} until Ctrl-C"));
+    interrupt.await;
+    Ok(())
+}
+
 fn serial(text: &str) -> Result<CertificateSerial, Box<dyn std::error::Error + Send + Sync>> {
     let digits = text.trim_start_matches(['0', ':']).replace(':', "");
     Ok(CertificateSerial::new(&hex::decode("0".repeat(digits.len() % 2) + &digits)?)?)
 }
 
-fn write_pem(path: &std::path::Path, label: &str, items: Vec<Vec<u8>>) -> Result<(), FileError> {
+fn write_pem(path: &Path, label: &str, items: Vec<Vec<u8>>) -> Result<(), FileError> {
     let blocks = Vec::from_iter(items.into_iter().map(|der| pem::Pem::new(label, der)));
     files::write_new(path, pem::encode_many(&blocks).as_bytes(), MODE_PUBLIC)
 }

@@ -16,6 +16,8 @@ use warifu_desk::rsa_keys::RsaKeyError;
 use super::Hint;
 
 const NO_COORDINATOR: &str = "if every coordinator is lost, follow runbooks/new-coordinator.md";
+const NO_ANSWER: &str = "`warifu status` shows whether the coordinators get answers from the CA's OCSP responder; after a \
+    recovery, see `warifu anchors accept-answers --help`";
 const CRL_OLDER: &str = "compare the numbers with `warifu crl list`, which omits a CA that its root has listed; if this is \
     the CA's newest CRL, the CA must issue one with a higher number: see runbooks/crl-stale.md";
 const PASS_ISSUER: &str = "if the CRL's CA is not pinned itself, pass its certificate to `crl update` or `crl fetch` with `--issuer`: see \
@@ -116,6 +118,7 @@ impl Hint for OrderError {
                 "run `warifu credential suspend`; for an order file, `warifu officer inbox post --order FILE --key KEY` suspends and posts it"
             }
             Self::Api(ApiError::Unreachable { .. } | ApiError::Deadline { .. }) => NO_COORDINATOR,
+            Self::Api(error) if error.is(ProblemCode::OcspMissing) || error.is(ProblemCode::OcspRefused) => NO_ANSWER,
             _ if refuses_crl(self, lacks_issuer) => PASS_ISSUER,
             _ if refuses_crl(self, |problem| problem.is(ProblemCode::CrlOlder)) => CRL_OLDER,
             Self::StopUncounted { source } => return source.hint(),

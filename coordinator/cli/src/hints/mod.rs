@@ -92,6 +92,13 @@ mod tests {
     }
 
     #[test]
+    fn a_binding_without_an_answer_leads_to_the_responder() {
+        let refusal = warifu_protocol::Refusal::OcspMissing { issuer: "CN=A".to_owned(), reason: "none".to_owned() };
+        let hint = OrderError::Api(ApiError::Problem(warifu_api::Problem::from(&refusal).into())).hint();
+        assert!(hint.is_some_and(|hint| hint.contains("responder")), "{hint:?}");
+    }
+
+    #[test]
     fn only_the_crl_of_an_unknown_ca_may_lack_its_issuer() {
         for (reason, has_hint) in [("no pinned CA has the name of its issuer, CN=A", true), ("the CRL expired", false)]
         {

@@ -12,7 +12,7 @@ use warifu_client::interrupt::interrupted;
 use warifu_desk::genesis::no_key_generation;
 use warifu_document::sample;
 use warifu_protocol::NodeId;
-use warifu_trial::cluster::{LocalClusterOptions, TrialGateway};
+use warifu_trial::cluster::{LocalClusterOptions, OcspCa, TrialGateway};
 
 use super::agent::start_agent;
 use super::consoles::start_consoles;
@@ -81,6 +81,7 @@ pub(crate) async fn run(args: QuickstartArgs) -> Result<bool, QuickstartError> {
     };
     let options = LocalClusterOptions {
         pins_root: true,
+        by_ocsp: &[OcspCa::Cards, OcspCa::Applicants],
         ..LocalClusterOptions::new(directory.clone(), program.clone(), args.nodes, threshold)
     };
     let obstacle = no_key_generation(threshold, &Vec::from_iter((1..=args.nodes).filter_map(NodeId::new)));

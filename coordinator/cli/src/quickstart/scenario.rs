@@ -96,7 +96,9 @@ pub(super) async fn run_scenario(plan: ScenarioInputs, recorder: &mut Recorder) 
         })
         .await?;
     let (mut writing, mut dispensing) = recorder
-        .step("log in with the cards' PINs", log_in(&cluster, &doctor, &pharmacist), |_| "2 sessions".to_owned())
+        .step("log in with the cards' PINs", log_in(&cluster, &doctor, &pharmacist), |_| {
+            "2 sessions, cards checked by OCSP".to_owned()
+        })
         .await?;
 
     let signed_directory = cluster.directory().join(SIGNED_DIRECTORY);

@@ -9,7 +9,7 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::KeyKind;
 use warifu_document::{prescription_of_data, sample};
 use warifu_protocol::{DocumentKind, OrderCommand, UnixMillis};
-use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions};
+use warifu_trial::cluster::{Holder, LocalCluster, LocalClusterOptions, OcspCa};
 use warifu_trial::pki::TimestampAuthority;
 
 use super::directory::{CLUSTER, Directory, PHARMACY, REVOKED_CERTIFICATE, Record, TIMESTAMP_CA};
@@ -29,6 +29,7 @@ pub(super) async fn create(
 ) -> Result<LocalCluster, SandboxError> {
     directory.begin()?;
     let options = LocalClusterOptions::new(directory.join(CLUSTER), program.to_owned(), 3, 2);
+    let options = LocalClusterOptions { by_ocsp: &[OcspCa::Cards], ..options };
     let mut cluster = block_in_place(|| LocalCluster::found(&options).map_err(SandboxError::from))?;
     cluster.share_the_machine()?;
     cluster.keep_journals()?;

@@ -2,6 +2,7 @@
 
 pub(super) mod applicants;
 mod approval_batches;
+mod by_ocsp;
 mod month;
 mod renewals;
 

@@ -172,7 +172,7 @@ async fn evidence_and_counts_are_served(run: &Running) -> anyhow::Result<()> {
         _ => None,
     });
     let hash = crl.context("no login names a CRL")?;
-    ensure!(auditor.crl(hash).await?.is_some_and(|der| sha256(&der) == *hash.as_bytes()));
+    ensure!(auditor.crl_or_answer(hash).await?.is_some_and(|der| sha256(&der) == *hash.as_bytes()));
     let counted = auditor.counts(now().minus(3_600_000), now(), 7_200_000).await?.signatures();
     let most = signatures_at_most(run).await?;
     ensure!(matches!(counted[..], [(_, count)] if (3..=most).contains(&count)), "{counted:?}, at most {most}");

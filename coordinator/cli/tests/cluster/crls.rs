@@ -148,3 +148,34 @@ async fn second_generation_of_a_ca_is_named_and_needs_its_own_crl() -> anyhow::R
     run.ends(0, "crl list")?.out_has(&key)?;
     until("the new key has its CRL", async || Ok(!is_named()?)).await
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn crl_of_one_signer_counts_for_both_generations() -> anyhow::Result<()> {
+    let run = crate::cluster::running().await?;
+    run.ends(0, "trial-ca new --kind jpki --dir next")?;
+    run.change("next", "anchors update --add jpki-user-authentication:1.2.392.200149.8.5.1.3.30:next/ca.crt")?;
+    let served = read_authority(&run.path("next/ca.crt"))?.spki_hash();
+    let signer = Certificate::parse(run.cluster.jpki.certificate_der())?.spki_hash();
+    let (from, until_then) = list_times(warifu_client::clock::now());
+    for number in [2, 3, 4] {
+        run.write(format!("{number}.crl"), run.cluster.jpki.crl(number, &[], from, until_then)?)?;
+    }
+    let rows = |number: &str| -> anyhow::Result<usize> {
+        let shown = run.json("crl list --all")?;
+        let crls = shown["crls"].as_array().context("the CRLs")?;
+        Ok(crls.iter().filter(|crl| crl["number"].as_str() == Some(number)).count())
+    };
+    let is_named = || anyhow::Ok(run.output("status --json")?.out.contains(&format!("(key {:.8}", served.to_string())));
+    run.ends(0, "crl fetch 2.crl +4")?;
+    until("the status names the key without a CRL", async || is_named()).await?;
+
+    run.change("signer", &format!("anchors status {served} --crls --signer {signer}"))?;
+    run.ends(0, "crl fetch 2.crl +4")?.out_has("is already active")?;
+    run.ends(0, "crl fetch 3.crl +4")?;
+    ensure!((rows("2")?, rows("3")?) == (0, 2), "the signer's next CRL serves both keys");
+    run.ends(0, "crl fetch 3.crl +4")?.out_has("is already active")?;
+    run.ends(0, "crl update 4.crl 3.crl +4")?;
+    ensure!((rows("3")?, rows("4")?) == (0, 2), "a set renews both");
+    run.ends(0, "crl list")?.out_has(&format!("(key {:.8}, valid from ", served.to_string()))?;
+    until("both keys have their CRL", async || Ok(!is_named()?)).await
+}

@@ -26,6 +26,7 @@ mod import;
 mod inbox;
 mod lies;
 mod next_key_stops;
+mod ocsp;
 mod partition;
 mod readiness;
 mod recovery;

@@ -11,6 +11,7 @@ use warifu_api::{Problem, ProblemCode};
 use warifu_daemon::connections::Port;
 use warifu_daemon::health;
 use warifu_https::Validity;
+use warifu_https::ocsp::Responders;
 use warifu_protocol::{Fault, Name};
 
 use super::clients::Clients;
@@ -21,6 +22,7 @@ use crate::limits::{
 };
 use crate::metrics::OwnState;
 use crate::nodes::{Nodes, Roster, Stops};
+use crate::ocsp::Ocsp;
 use crate::readiness::{Local, Readiness};
 use crate::signing::Views;
 
@@ -28,6 +30,7 @@ pub(crate) struct App {
     pub(crate) nodes: Arc<Nodes>,
     pub(crate) roster: Arc<Roster>,
     pub(crate) views: Arc<Views>,
+    pub(crate) ocsp: Arc<Ocsp>,
     pub(crate) stops: Stops,
     pub(crate) clients: Arc<Clients>,
     /// One permit for each document that is being signed.
@@ -57,6 +60,7 @@ impl App {
         roster: Arc<Roster>,
         stops: Stops,
         clients: Arc<Clients>,
+        responders: Responders,
         limits: &Limits,
     ) -> Self {
         let at_least_one = |number: u32| NonZeroU32::new(number).unwrap_or(NonZeroU32::MIN);
@@ -65,6 +69,7 @@ impl App {
         let documents_max = usize::try_from(limits.documents_in_flight).unwrap_or(Semaphore::MAX_PERMITS);
         Self {
             views: Arc::new(Views::new(Arc::clone(&nodes))),
+            ocsp: Arc::new(Ocsp::new(Arc::clone(&nodes), responders)),
             nodes,
             roster,
             stops,
@@ -154,7 +159,8 @@ impl App {
 
     /// Returns the current readiness for signing and logins.
     pub(crate) fn readiness(&self) -> Readiness {
-        let local = self.local.lock().clone();
+        let responders = self.ocsp.faults();
+        let local = Local { responders, ..self.local.lock().clone() };
         self.nodes.readiness(&local)
     }
 

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use futures::future::join_all;
+use tokio::time::timeout;
 use warifu_api::{AuditAnswers, AuditBody, AuditFailure};
 use warifu_protocol::audit_query::AuditAnswer;
 use warifu_protocol::wire::OrderCall;
@@ -15,7 +16,7 @@ use super::app::App;
 use super::body::{Received, UnreadBody};
 use super::caller::{Anyone, Caller};
 use super::problem_response::{Reply, malformed};
-use crate::limits::{AUDIT_CALL_BYTES_MAX, AUDIT_CALL_DEADLINE};
+use crate::limits::{AUDIT_CALL_BYTES_MAX, AUDIT_CALL_DEADLINE, OCSP_AUDIT_WAIT};
 
 /// Relays a signed query of the audit logs to the nodes, and returns their signed answers. The client's role grants
 /// nothing here: each node checks the signature of an officer or of a holder's card.
@@ -28,10 +29,13 @@ pub(super) async fn relay_audit_call(
 ) -> Reply<AuditAnswers> {
     // The permits limit the answers that one client has in memory.
     let Received { value: AuditBody { call, nodes }, permits: _permits } = body.json(&app, &caller.client).await?;
+    let grant = call.grant.clone();
     let call = OrderCall::Audit(Box::new(call));
     if !postcard::to_vec(&call).is_ok_and(|bytes| bytes.len() <= AUDIT_CALL_BYTES_MAX) {
         return Err(malformed("the call exceeds the size limit").into());
     }
+    // The nodes answer without a leader too, and judge the card by their stored answer then.
+    let _ = timeout(OCSP_AUDIT_WAIT, app.ocsp.before_audit_call(&grant)).await;
     let mut relayed = AuditAnswers { answers: Vec::new(), failures: Vec::new() };
     for result in join_all(BTreeSet::from_iter(nodes).into_iter().map(|node| ask(&app, node, &call))).await {
         match result {

@@ -10,7 +10,7 @@ use warifu_api::{
 };
 use warifu_pki::Certificate;
 use warifu_protocol::directory::{DirectoryAnswer, DirectoryQuery, LOOKUP_KEYS_MAX, Lookup};
-use warifu_protocol::wire::{AuthenticatorView, PendingView, Read, RevocationQuery, RevocationView};
+use warifu_protocol::wire::{AuthenticatorView, PendingView, Read};
 use warifu_protocol::{Fault, UnixMillis};
 
 use super::app::App;
@@ -67,15 +67,14 @@ pub(super) async fn check_card(
 ) -> Reply<CardAnswer> {
     let Received { value, .. } = body.json::<CardShown>(&app, &caller.client).await?;
     let BoundCard { card, issuer, credential } = bound(&app, &value).await?;
-    let query = RevocationQuery { certificate: value.card_certificate, issuer };
-    let (listing, row) = tokio::try_join!(
-        app.nodes.read::<Vec<RevocationView>>(Read::Revocations(vec![query])),
+    let (is_listed, row) = tokio::try_join!(
+        app.ocsp.check_card(&value.card_certificate, issuer),
         app.nodes.read(Read::Directory(DirectoryQuery::LookUp(vec![Lookup::Credential(credential.credential)]))),
     )?;
-    let (Some(listing), Some(DirectoryAnswer::Found(rows))) = (listing, row) else {
+    let (Some(is_listed), Some(DirectoryAnswer::Found(rows))) = (is_listed, row) else {
         return Err(unanswered());
     };
-    let problem = if listing.iter().any(|view| view.listed) {
+    let problem = if is_listed {
         Some("the card's issuer has revoked it")
     } else {
         card_problem(&card, &credential.authenticators, &credential.pending, wall_now())

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::{Path, Query, State};
-use warifu_api::{ActiveCrl, CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, Problem, RefusedCrl};
+use warifu_api::{CrlDetailsAnswer, CrlDetailsQuery, CrlPieceAnswer, Problem, RefusedCrl};
+use warifu_pki::pinned_cas;
 use warifu_protocol::limits::{CRL_SET_PIECE_BYTES, CRLS_PER_REPLY_MAX};
 use warifu_protocol::wire::{Applied, CrlDetails, CrlPlace, CrlsTaken, Read};
 use warifu_protocol::{Command, OrderId, Refusal, Sha256, SpkiHash};
@@ -73,7 +74,8 @@ pub(super) async fn crl_details(
     let crls: Vec<CrlDetails> = app.nodes.read(Read::CrlsAfter(after)).await?.unwrap_or_default();
     let next =
         crls.last().filter(|_| crls.len() >= CRLS_PER_REPLY_MAX).map(|CrlDetails { place, .. }| place_text(*place));
-    Ok(Json(CrlDetailsAnswer { crls: crls.into_iter().map(ActiveCrl::from).collect(), next }))
+    let crls = app.nodes.with_needs(crls).await;
+    Ok(Json(CrlDetailsAnswer { crls, pinned: pinned_cas(&app.nodes.cluster()), next }))
 }
 
 fn place_text((issuer, series): CrlPlace) -> String {

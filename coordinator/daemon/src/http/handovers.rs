@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
-use warifu_api::{OrderAnswer, Problem};
+use warifu_api::OrderAnswer;
 use warifu_protocol::handover::SignedHandover;
 use warifu_protocol::wire::Applied;
 use warifu_protocol::{Command, Refusal};
@@ -29,11 +29,12 @@ pub(super) async fn send_handover(
     if signed.intermediates.is_empty() {
         signed.intermediates = app.views.intermediates(&signed.card_certificate).await?;
     }
+    let lack = app.ocsp.before_handover(&signed).await?;
     let proposed = app.nodes.log(Command::Handover(signed)).await?;
     let index = match proposed.outcome {
         Ok(_) => Some(proposed.index),
         Err(Refusal::StatementUsed) => None,
-        Err(refusal) => return Err(Problem::from(&refusal).into()),
+        Err(refusal) => return Err(lack.explain(&refusal).into()),
     };
     Ok(Json(OrderAnswer { index, applied: Applied::Done, stop: None }))
 }

@@ -45,6 +45,7 @@ pub(super) async fn bound(app: &App, shown: &CardShown) -> Result<BoundCard, Pro
         if let Some(view) = find(app, CredentialSelector::Card(serial_digest(issuer, card.serial()))).await?
             && is_card_of(&card, &view.credential)
         {
+            app.ocsp.note_bound(card.hash(), view.credential.credential);
             return Ok(BoundCard { card, issuer, credential: view.credential });
         }
     }

@@ -23,7 +23,9 @@ pub(super) async fn change_inbox(
     body: UnreadBody,
 ) -> Reply<InboxChanged> {
     let Received { value: command, .. } = body.json::<InboxCommand>(&app, &caller.client).await?;
+    app.ocsp.before_inbox_change(&command).await;
     let proposed = app.nodes.log(Command::Inbox(command)).await?;
+    app.ocsp.inbox_changed.notify_one();
     match proposed.outcome {
         Ok(_) => Ok(Json(InboxChanged { index: Some(proposed.index) })),
         Err(Refusal::OrderReplayed) => Ok(Json(InboxChanged { index: None })),

@@ -35,6 +35,7 @@ pub(super) async fn relay_order(
     if order.body.command.is_stopping() {
         return Ok(Json(stops::carry_out(&app, StopCommand::Order(order)).await?));
     }
+    let lack = app.ocsp.before_order(&order).await?;
     let proposed = app.nodes.log(Command::Order(order.clone())).await?;
     match proposed.outcome {
         Ok(applied) => {
@@ -45,7 +46,7 @@ pub(super) async fn relay_order(
             confirm_applied(&app, order.body.digest()).await?;
             Ok(Json(OrderAnswer { index: None, applied: applied_before(&app, &order).await?, stop: None }))
         }
-        Err(refusal) => Err(Problem::from(&refusal).into()),
+        Err(refusal) => Err(lack.explain(&refusal).into()),
     }
 }
 

@@ -27,6 +27,7 @@ use super::trace::log_outcome;
 use crate::clock::wall_now;
 use crate::config::ClientRole;
 use crate::limits::{PROPOSE_CALL_DEADLINE, PROPOSE_DEADLINE, PROPOSE_PAUSE};
+use crate::ocsp::Lack;
 
 /// Opens a session at one of the client's facilities. Repeating the request while the session is open returns the same
 /// session.
@@ -61,6 +62,9 @@ async fn log_in(app: &App, client: &Client, mut opening: SessionOpening) -> Resu
         return Err(problem);
     }
     let session = statement.session();
+    let from_client = opening.ocsp.clone();
+    // This comes before the turn, so that a silent responder holds up no other login.
+    let mut lack = app.ocsp.before_login(&mut opening).await?;
     let Ok(turn) = timeout(PROPOSE_DEADLINE, app.logins.acquire()).await else {
         let detail = "the nodes are busy with other logins, and this login was not made; send the same request again";
         return Err(Problem::of(503, ProblemCode::Busy, Fault::Cluster, detail).retry_after(1));
@@ -69,7 +73,14 @@ async fn log_in(app: &App, client: &Client, mut opening: SessionOpening) -> Resu
     if opening.intermediates.is_empty() {
         opening.intermediates = app.views.intermediates(&opening.card_certificate).await?;
     }
-    let proposed = app.nodes.log(Command::SessionOpened(opening)).await?;
+    let mut proposed = app.nodes.log(Command::SessionOpened(opening.clone())).await?;
+    // The nodes may know a newer roster, or have another time. Their stored answer may still serve.
+    if let Err(refusal @ (Refusal::OcspRefused { .. } | Refusal::OcspUnsupported)) = &proposed.outcome
+        && opening.ocsp.take_if(|answer| Some(&*answer) != from_client.as_ref()).is_some()
+    {
+        lack = Lack::because(refusal);
+        proposed = app.nodes.log(Command::SessionOpened(opening.clone())).await?;
+    }
     drop(turn);
     let index = match proposed.outcome {
         Ok(_) => Some(proposed.index),
@@ -78,7 +89,11 @@ async fn log_in(app: &App, client: &Client, mut opening: SessionOpening) -> Resu
         Err(refusal @ Refusal::StatementTimes { .. }) => {
             return Err(majority_clocks().unwrap_or_else(|| Problem::from(&refusal)));
         }
-        Err(refusal) => return Err(Problem::from(&refusal)),
+        Err(refusal @ Refusal::CardUnbound) => {
+            app.ocsp.note_unbound(&opening.card_certificate);
+            return Err(Problem::from(&refusal));
+        }
+        Err(refusal) => return Err(lack.explain(&refusal)),
     };
     app.views.remember(statement);
     Ok(SessionOpened { session, index })

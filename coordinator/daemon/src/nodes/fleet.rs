@@ -10,11 +10,12 @@ use serde::de::DeserializeOwned;
 use tokio::sync::{Notify, mpsc};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
+use warifu_api::ActiveCrl;
 use warifu_coordinator_core::{Fleet, MonotonicMillis, Rules, Signing, StopRules};
 use warifu_protocol::health::StorageFault;
 use warifu_protocol::transport::Role;
 use warifu_protocol::versions::PROTOCOL_VERSION;
-use warifu_protocol::wire::{CrlDetails, OrderCall, OrderReply};
+use warifu_protocol::wire::{OrderCall, OrderReply};
 use warifu_protocol::{ClusterId, ClusterRecord, CredentialId, Name, NodeId, Threshold};
 use warifu_threshold::Suite;
 
@@ -71,7 +72,7 @@ pub(crate) struct Nodes {
     pub(crate) rsa_cores: Arc<RsaCores<Signing>>,
     pub(crate) dealing_reads: DealingReads,
     /// The active CRLs, once enough nodes have agreed on them.
-    pub(super) crls: Mutex<Option<Vec<CrlDetails>>>,
+    pub(super) crls: Mutex<Option<Vec<ActiveCrl>>>,
     /// RSA keys by the number of nodes that have their shares, once enough nodes have agreed on them.
     pub(crate) rsa_keys: Mutex<Option<BTreeMap<u8, u64>>>,
     /// Names the nodes that keep the log from the newest version, while there are any.

@@ -99,8 +99,23 @@ impl Nodes {
         }
     }
 
+    /// Returns true if f + 1 nodes have the object alike, and it passes the test. A yes costs only the nearest nodes a read,
+    /// and so may be outdated.
+    pub(crate) async fn confirm<T: TryFrom<View>>(
+        &self,
+        read: Read,
+        test: impl Fn(T) -> bool,
+    ) -> Result<bool, Problem> {
+        if self.read_nearest(read.clone()).await.and_then(|view| view.try_into().ok()).is_some_and(&test) {
+            return Ok(true);
+        }
+        Ok(self.read(read).await?.is_some_and(test))
+    }
+
     async fn read_round(&self, read: &Read) -> Round {
-        let order = self.fleet.lock().by_health(self.clock.now());
+        let mut order = self.fleet.lock().by_health(self.clock.now());
+        // A node of the release before would audit this read as malformed.
+        order.retain(|node| !matches!(read, Read::CrlsNeeded) || self.speaks_newest(*node));
         let majority = order.len() / 2 + 1;
         let call = OrderCall::Read(read.clone());
         let mut asked =
@@ -181,8 +196,10 @@ fn newness(view: Option<&View>) -> u64 {
             | View::Facts(_)
             | View::Generation(_)
             | View::QueueSeconds(_)
+            | View::CrlsNeeded(_)
             | View::KeyReceipt(_)
             | View::Backups(_)
+            | View::CardsToAsk(_)
             | View::RecoveryStatus(_),
         ) => 1,
         Some(View::SignerRevocations(views)) => {

@@ -2,14 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warifu_api::SuiteReport;
+use warifu_api::{ActiveCrl, SuiteReport};
 use warifu_coordinator_core::readiness::{Findings, Signers, lag, log_reserve};
 use warifu_https::Validity;
 use warifu_protocol::health::KeyAlgorithm;
-use warifu_protocol::wire::CrlDetails;
-use warifu_protocol::{CredentialId, NodeId, UnixMillis};
+use warifu_protocol::{CredentialId, NodeId, SpkiHash, UnixMillis};
 
-use super::{certificates, crls, suites};
+use super::{ResponderFault, certificates, crls, ocsp, suites};
 
 /// The latest that is known of the cluster.
 pub(crate) struct Inputs<'a> {
@@ -17,7 +16,7 @@ pub(crate) struct Inputs<'a> {
     /// Why this coordinator reaches too few nodes, if it does.
     pub(crate) cut_off: Option<&'a str>,
     /// The active CRLs, if enough nodes have agreed on them.
-    pub(crate) crls: Option<&'a [CrlDetails]>,
+    pub(crate) crls: Option<&'a [ActiveCrl]>,
     /// Keys whose shares recently made up no signature.
     pub(crate) faulty_keys: &'a [CredentialId],
     pub(crate) local: &'a Local,
@@ -32,6 +31,8 @@ pub(crate) struct Local {
     pub(crate) is_drained: bool,
     /// The certificates that HTTPS clients check.
     pub(crate) https: Vec<Validity>,
+    /// The OCSP responders that give no answers, by the key of their CA.
+    pub(crate) responders: BTreeMap<SpkiHash, ResponderFault>,
 }
 
 impl Local {
@@ -65,6 +66,8 @@ pub(crate) struct Readiness {
     pub(crate) wrong_clocks: BTreeSet<NodeId>,
     /// The expiry of each certificate that the service depends on, by kind and subject.
     pub(crate) expiries: BTreeMap<(&'static str, String), UnixMillis>,
+    /// For the name of each CA of cards that goes by OCSP, true if its responder gives no answers.
+    pub(crate) responders_failing: BTreeMap<String, bool>,
     /// True if a new CRL may change the result.
     pub(crate) lacks_crls: bool,
 }
@@ -91,6 +94,7 @@ impl Readiness {
             Err(reason) => readiness.no_login.push(reason),
         }
         certificates::judge_anchors(nodes.cluster, now, &mut readiness);
+        ocsp::judge(nodes.cluster, &inputs.local.responders, now, &mut readiness);
 
         if rsa.giving.union(&ed25519.giving).count() < nodes.threshold() {
             readiness.no_signature.push(ed25519.shortage(nodes, &nodes.cluster.node_ids()));

@@ -7,9 +7,11 @@
 mod certificates;
 mod crls;
 mod decide;
+mod ocsp;
 mod suites;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use decide::{Inputs, Local, Readiness};
+pub(crate) use ocsp::ResponderFault;
 pub(crate) use warifu_coordinator_core::readiness::{Clocks, Probe};

@@ -1,10 +1,12 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, LazyLock};
 
+use warifu_api::ActiveCrl;
 use warifu_coordinator_core::NodeView;
 use warifu_coordinator_core::readiness::{Findings, Report};
 use warifu_https::Validity;
 use warifu_protocol::canonical::sha256;
+use warifu_protocol::card_status::{Source, StatusSource};
 use warifu_protocol::health::{Cause, KeyAlgorithm, KeyGroup, LAG_MILLIS_MAX, NodeHealth, Reason};
 use warifu_protocol::limits::DAY_MILLIS;
 use warifu_protocol::wire::{CrlDetails, CrlView, NodeStatus};
@@ -40,12 +42,12 @@ fn status(number: u8) -> NodeStatus {
     NodeStatus { leader: Some(node(2)), ..node_status(node(number)) }
 }
 
-fn crl(issuer: &str, next_update: UnixMillis) -> CrlDetails {
+fn crl(issuer: &str, next_update: UnixMillis) -> ActiveCrl {
     let pinned = CAS.iter().find(|(name, ..)| *name == issuer);
     let key = pinned.map_or_else(|| SpkiHash::new(sha256(issuer.as_bytes())), |(_, key, _)| *key);
     let (issuer, hash) = (format!("CN={issuer}"), Sha256::new([0; 32]));
     let view = CrlView { issuer, number: "1".to_owned(), this_update: NOW.minus(HOUR), next_update, revoked: 0 };
-    CrlDetails { place: (key, hash), view, hash, points: Vec::new() }
+    ActiveCrl::new(CrlDetails { place: (key, hash), view, hash, points: Vec::new() }, false)
 }
 
 /// Five nodes, three of which sign and one of which may lie.
@@ -54,7 +56,7 @@ struct Scenario {
     /// A node without a report does not respond.
     reports: BTreeMap<NodeId, Report>,
     views: BTreeMap<NodeId, NodeView>,
-    crls: Vec<CrlDetails>,
+    crls: Vec<ActiveCrl>,
     faulty_keys: Vec<CredentialId>,
     terminal_offset: i64,
     local: Local,
@@ -378,7 +380,7 @@ fn an_expired_ca_of_cards_stops_its_logins_unless_its_renewal_is_pinned() {
             it.cluster.anchors.truncate(1);
             for (name, to) in cas {
                 let (pinned, mut list) = (ca(None, name, -99, *to), crl(name, NOW.plus(HOUR)));
-                list.place.0 = pinned.spki();
+                list.issuer_key = pinned.spki();
                 // A CA stops publishing for an expired key that it has replaced.
                 it.crls.extend((*to > 0 || !cas.contains(&(name, 99))).then_some(list));
                 it.cluster.anchors.push(pinned.anchor());
@@ -400,7 +402,7 @@ fn applicant_ca_neither_needs_crl_nor_replaces_card_ca() {
         it.cluster.anchors.truncate(1);
         let expired = ca(None, "Cards", -99, -1);
         it.cluster.anchors.extend([expired.anchor(), applicants.clone()]);
-        it.crls[2].place.0 = expired.spki();
+        it.crls[2].issuer_key = expired.spki();
     });
     assert_eq!(counts(&found), (0, 1, 0));
 }
@@ -416,16 +418,15 @@ fn stale_or_missing_crl_of_only_ca_stops_everybody() {
     ];
     for (issuer, next_update, reasons) in table {
         let found = readiness(|Scenario { crls, .. }| {
-            crls.retain(|crl| crl.view.issuer != format!("CN={issuer}"));
+            crls.retain(|crl| crl.issuer != format!("CN={issuer}"));
             crls.extend(next_update.map(|at| crl(issuer, at)));
         });
         assert_eq!(counts(&found), reasons, "{issuer} until {next_update:?}: {found:?}");
         let texts = [found.no_signature, found.refused_to_some].concat();
         assert!(texts.iter().all(|text| text.contains(&format!("CN={issuer}"))), "{texts:?}");
     }
-    let by_age = readiness(|Scenario { crls, .. }| {
-        crls[0].view.this_update = NOW.minus(Policy::default().crl_age_millis_max + 1)
-    });
+    let by_age =
+        readiness(|Scenario { crls, .. }| crls[0].this_update = NOW.minus(Policy::default().crl_age_millis_max + 1));
     assert!(by_age.no_signature[0].contains("CN=Doctors has been stale since"), "{by_age:?}");
 }
 
@@ -435,11 +436,35 @@ fn fresh_crl_of_one_generation_does_not_cover_another() {
     for next_update in [None, Some(NOW.minus(35 * DAY_MILLIS))] {
         let found = readiness(|it| {
             it.cluster.anchors.push(older.anchor());
-            let of_older = |crl: CrlDetails| CrlDetails { place: (older.spki(), crl.place.1), ..crl };
+            let of_older = |crl: ActiveCrl| ActiveCrl { issuer_key: older.spki(), ..crl };
             it.crls.extend(next_update.map(|at| of_older(crl("Cards", at))));
         });
         assert_eq!(counts(&found), (0, 0, 1), "{found:?}");
         assert!(found.refused_to_some[0].contains(&format!("(key {:.8}, ", older.spki().to_string())), "{found:?}");
+    }
+}
+
+#[test]
+fn ca_that_goes_by_ocsp_needs_no_crl() {
+    for (of_other, reasons) in [(NOW, (0, 0, 0)), (NOW.minus(1), (0, 0, 1))] {
+        for of_its_own in [None, Some(NOW.minus(1))] {
+            let found = readiness(|it| {
+                let source = Source::Ocsp { responders: Vec::new() };
+                it.cluster.status_sources = vec![StatusSource { ca: CAS[2].1, source }];
+                it.crls = vec![crl("Doctors", NOW), crl("Old cards", of_other)];
+                it.crls.extend(of_its_own.map(|at| crl("Cards", at)));
+            });
+            assert_eq!(counts(&found), reasons, "{found:?}");
+            assert!(found.refused_to_some.iter().all(|text| text.contains("CN=Old cards")), "{found:?}");
+        }
+    }
+}
+
+#[test]
+fn discontinued_crl_is_reported_while_a_card_needs_it() {
+    for needed in [false, true] {
+        let found = readiness(|it| it.crls.push(ActiveCrl { needed, ..crl("Cards", NOW.minus(35 * DAY_MILLIS)) }));
+        assert_eq!(counts(&found), (0, 0, usize::from(needed)), "{found:?}");
     }
 }
 
@@ -461,7 +486,7 @@ fn many_stale_crls_are_summarized() {
 fn a_list_is_fresh_while_as_many_nodes_as_sign_say_so_by_their_clocks() {
     let signs = |fast| {
         let found = readiness(|it| {
-            it.crls[0].view.next_update = NOW.plus(1_000);
+            it.crls[0].next_update = NOW.plus(1_000);
             it.set_clocks(fast, 5);
         });
         found.no_signature.is_empty()

@@ -157,7 +157,8 @@ fn blame_clocks(nodes: &Nodes, failure: &SignFailure, algorithm: KeyAlgorithm) -
             Refusal::SigningTimeSkew { .. }
             | Refusal::SessionNotValid
             | Refusal::CertificateNotValid
-            | Refusal::CrlStale { .. },
+            | Refusal::CrlStale { .. }
+            | Refusal::OcspMissing { .. },
         nodes: refusing,
     } = failure
     else {

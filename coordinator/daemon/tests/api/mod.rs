@@ -10,6 +10,8 @@ mod early;
 mod failover;
 mod holders;
 mod newer_coordinator;
+mod ocsp;
+mod ocsp_upkeep;
 mod orders;
 mod partial_faults;
 mod readiness;

@@ -178,3 +178,21 @@ async fn status_outputs_report_key_clock_or_certificate_problems() {
         assert!(metrics.lines().any(|line| line.contains("kind=\"https\"") && line.ends_with(&end)), "{metrics}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn list_of_crls_marks_the_stale_one_that_a_bound_card_needs() {
+    let fixture = must_fixture_with_session().await;
+    let needed = async || {
+        let crls = fixture.client("authority").crl_details().await.unwrap();
+        Vec::from_iter(crls.iter().filter(|crl| crl.needed).map(|crl| crl.issuer_key))
+    };
+    assert_eq!(needed().await, []);
+    let of_her_card = fixture.sites.change(|world| {
+        for ((issuer, series), mut crl) in crls_in_use(&world.store, None, 3).unwrap() {
+            crl.next_update = world.now.minus(HOUR);
+            world.put(table::CRL, &[issuer.as_ref(), series.as_ref()].concat(), encode(&crl));
+        }
+        world.card_ca.spki()
+    });
+    assert_eq!(needed().await, [of_her_card]);
+}

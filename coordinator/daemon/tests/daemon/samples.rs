@@ -24,7 +24,7 @@ fn sample_config_shows_defaults() {
 #[test]
 fn the_settings_that_are_commented_out_are_accepted_too() {
     let config = Config::from_toml(&uncommented(SAMPLE)).expect("the whole sample is accepted");
-    assert_eq!(config.addresses().len(), 1);
+    assert_eq!((config.addresses().len(), config.ocsp.len()), (1, 1));
 }
 
 #[test]

@@ -12,7 +12,7 @@ use crate::dossier::{Dossier, DossierPage};
 use crate::findings::Hold;
 use crate::licence::{Licence, RegistrationNumber};
 use crate::messages::{
-    ApplicationStatus, CHECKS_MAX, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicencePage, ORIGINALS_MAX,
+    ApplicationStatus, CHECKS_MAX, Erasure, ErasurePage, HolderAnswer, KeyTerms, LicencePage, Listed, ORIGINALS_MAX,
     OfficerVerdict, Originals, OriginalsQuery, SignedDecision, Stage, Submission,
 };
 use crate::receipt::ReceiptNumber;
@@ -200,8 +200,12 @@ impl RegistrarClient {
     }
 
     /// Compares one page of the cluster's holders with the licence register. `after` is empty at first.
-    pub async fn licences(&self, after: &str) -> Result<LicencePage, RegistrarError> {
-        let page: LicencePage = self.0.get(&format!("/v1/licences?after={after}")).await?;
+    pub async fn licences(&self, after: &str, listed: Listed) -> Result<LicencePage, RegistrarError> {
+        let listed = match listed {
+            Listed::All => "all",
+            Listed::Withdrawn => "withdrawn",
+        };
+        let page: LicencePage = self.0.get(&format!("/v1/licences?after={after}&listed={listed}")).await?;
         let is_false = |next: &str| next == after || !next.bytes().all(|byte| byte.is_ascii_hexdigit());
         if page.next.as_deref().is_some_and(is_false) {
             Err(self.false_answer("its pages do not advance"))

@@ -197,8 +197,8 @@ impl Outlook {
                 text!("このカードは {at} から使えます。", "This card can be used from {at} JST.")
             }
             Self::AfterOldCard => text!(
-                "更新前のカードの失効情報（CRL）を待っています。通常は、更新の翌日までに届きます。",
-                "It waits for the CRL that lists the old card as renewed, which usually arrives within a day of the renewal."
+                "更新前のカードの失効情報を待っています。通常は、更新の翌日までに届きます。",
+                "It waits until the old card is reported as renewed, which usually happens within a day of the renewal."
             ),
             Self::Now => text!(
                 "新しい証明書を待つ間も、このカードで署名できます。",

@@ -30,7 +30,7 @@ pub use findings::{Findings, Hindrance, Hold, Leftover, Outlook, RenewedKey, Unu
 pub use licence::{Licence, LicenceError, RegistrationNumber};
 pub use messages::{
     ApplicationStatus, CHECKS_MAX, Decision, Erasure, ErasurePage, GivenTerms, HolderAnswer, KeyTerms, LicenceFinding,
-    LicencePage, LicenceRow, ORIGINALS_MAX, OfficerVerdict, Originals, OriginalsQuery, SignedDecision, Stage,
+    LicencePage, LicenceRow, Listed, ORIGINALS_MAX, OfficerVerdict, Originals, OriginalsQuery, SignedDecision, Stage,
     Submission,
 };
 pub use receipt::ReceiptNumber;

@@ -150,8 +150,31 @@ pub struct LicencePage {
     pub rows: Vec<LicenceRow>,
     /// The number of holders who were compared with the register.
     pub compared: usize,
+    /// With `listed=withdrawn`: the number of them whom the register does not have.
+    #[serde(default)]
+    pub unlisted_absent: usize,
+    /// With `listed=withdrawn`: the number of them who could not be checked.
+    #[serde(default)]
+    pub unlisted_unchecked: usize,
     /// The value of `after` for the next page.
     pub next: Option<String>,
+}
+
+/// The findings that get a row in a [`LicencePage`]. The sites must sign each row, so the others are only counted.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Listed {
+    #[default]
+    All,
+    /// Withdrawn licences, also those that may be another person's.
+    Withdrawn,
+}
+
+impl Listed {
+    #[must_use]
+    pub const fn has(self, finding: LicenceFinding) -> bool {
+        matches!((self, finding), (Self::All, _) | (_, LicenceFinding::Withdrawn | LicenceFinding::NumberWithdrawn))
+    }
 }
 
 /// A holder whose licence the register does not confirm.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use warifu_client::time::Date;
 use warifu_pki::Certificate;
-use warifu_protocol::{CertificateHash, Sha256};
+use warifu_protocol::{Blob, CertificateHash, Sha256};
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 
@@ -51,9 +51,21 @@ pub struct ApplicationSigner {
     pub certificate: CertificateHash,
     /// The name of the issuing CA.
     pub issuer: String,
-    /// SHA-256 of the CRL that did not list the certificate.
+    /// SHA-256 of the CRL that did not list the certificate, or of the OCSP answer.
     pub crl: Sha256,
+    /// Empty with an OCSP answer.
     pub crl_number: String,
+    /// DER of the OCSP answer that called the certificate good, if its CA goes by OCSP.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ocsp: Option<Blob>,
+}
+
+impl ApplicationSigner {
+    /// Names the source of the certificate's status, alike in English and Japanese.
+    #[must_use]
+    pub fn status_source(&self) -> String {
+        if self.ocsp.is_some() { "OCSP".to_owned() } else { format!("CRL {}", self.crl_number) }
+    }
 }
 
 impl SignerKind {

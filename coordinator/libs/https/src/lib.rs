@@ -1,11 +1,12 @@
 //! The HTTPS server of the coordinator, the gateway and the registrar, without their routes.
 //!
 //! Read in this order: [`limits`], `validity` and `tls` (certificates), `linger` (a connection's end),
-//! `drain` (unread bodies), `server`.
+//! `drain` (unread bodies), `server`. [`ocsp`] is the client with which they ask OCSP responders.
 
 mod drain;
 pub mod limits;
 mod linger;
+pub mod ocsp;
 mod server;
 mod tls;
 mod validity;

@@ -1,4 +1,5 @@
-//! Limits and timeouts of the end of a request or connection. The others are in [`warifu_daemon::connections`].
+//! Limits and timeouts of OCSP and of the end of a request or connection. The others are in
+//! [`warifu_daemon::connections`].
 
 use std::time::Duration;
 
@@ -14,3 +15,5 @@ pub const LINGER_QUIET: Duration = Duration::from_secs(1);
 pub const LINGER_MAX: Duration = Duration::from_secs(10);
 /// Connections that linger at once; further ones are closed at once.
 pub const LINGERING_MAX: usize = 1_024;
+/// Time for an OCSP responder to answer, including the connection. A doctor waits this long for a silent one.
+pub const OCSP_DEADLINE: Duration = Duration::from_secs(3);

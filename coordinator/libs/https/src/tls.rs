@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use rustls::client::danger::HandshakeSignatureValid;
 use rustls::crypto::{WebPkiSupportedAlgorithms, aws_lc_rs};
-use rustls::pki_types::{CertificateDer, SubjectPublicKeyInfoDer, UnixTime};
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, SubjectPublicKeyInfoDer, UnixTime};
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::{CertificateError, DigitallySignedStruct, DistinguishedName, Error, ServerConfig, SignatureScheme};
 use warifu_api::read_tls_key;
@@ -92,11 +92,7 @@ pub fn tls_config_for(
         tracing::warn!(%error, "cannot read the validity period of the HTTPS certificate, so its expiry is not monitored");
         Vec::new()
     });
-    if let Some(mode) = std::fs::metadata(key_file).ok().as_ref().and_then(exposed_mode) {
-        return Err(TlsError::Exposed { path: key_file.to_owned(), mode });
-    }
-    let key = std::fs::read(key_file).map_err(|error| error.to_string()).and_then(|bytes| read_tls_key(&bytes));
-    let key = key.map_err(|reason| TlsError::File { path: key_file.to_owned(), what: "private key", reason })?;
+    let key = private_key(key_file)?;
     let provider = Arc::new(aws_lc_rs::default_provider());
     let verifier: Arc<dyn ClientCertVerifier> = match clients {
         Some(clients) => Arc::new(Platforms {
@@ -169,7 +165,15 @@ impl ClientCertVerifier for Platforms {
     }
 }
 
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+pub(crate) fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
+    if let Some(mode) = std::fs::metadata(path).ok().as_ref().and_then(exposed_mode) {
+        return Err(TlsError::Exposed { path: path.to_owned(), mode });
+    }
+    let key = std::fs::read(path).map_err(|error| error.to_string()).and_then(|bytes| read_tls_key(&bytes));
+    key.map_err(|reason| TlsError::File { path: path.to_owned(), what: "private key", reason })
+}
+
+pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let file = |reason: String| TlsError::File { path: path.to_owned(), what: "certificate", reason };
     let bytes = std::fs::read(path).map_err(|error| file(error.to_string()))?;
     let mut objects = der_or_pem::read(&bytes).map_err(|error| file(error.to_string()))?;

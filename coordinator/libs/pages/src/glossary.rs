@@ -118,6 +118,7 @@ static EVENT_KINDS: LazyLock<Vec<(&str, Text)>> = LazyLock::new(|| {
         ("command-refused", text!("ログインや指示の拒否", "Refused login or order")),
         ("call-refused", text!("要求の拒否", "Refused request")),
         ("certificate-listed", text!("証明書の失効（CRL に掲載）", "Certificate listed in a CRL")),
+        ("card-status", text!("カードの失効情報（OCSP 応答）", "OCSP answer about a card")),
         ("handover-made", text!("引き継ぎの作成", "Handover made")),
         ("waiting-card-cancelled", text!("本人による発効待ちカードの取り消し", "Waiting card cancelled by the holder")),
         ("handover-ended", text!("引き継ぎの取り消し", "Handover ended")),

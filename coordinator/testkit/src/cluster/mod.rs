@@ -16,6 +16,7 @@ use warifu_coordinator::{CallFailure, CallNode};
 use warifu_core::signer::MonotonicMillis;
 use warifu_core::site::HoldRecord;
 use warifu_core::site::gate::Confirmed;
+use warifu_protocol::card_status::{CardsQuery, CardsToAsk};
 use warifu_protocol::facts::{Answer, Question};
 use warifu_protocol::transport::Role;
 use warifu_protocol::wire::{OrderCall, SignAnswer, SignCall, SignReply};
@@ -27,6 +28,9 @@ pub use self::faults::Fault;
 
 /// Changes a site's answer to a question before the site signs it.
 type FactEdit = Box<dyn Fn(u8, &Question, &mut Answer) + Send>;
+
+/// Gives a site's list of cards to ask a responder about, in the place of its own.
+type CardLists = Box<dyn Fn(u8, &CardsQuery) -> Option<CardsToAsk> + Send>;
 
 /// The sites, what is wrong with them, and what they were asked.
 pub struct Cluster {
@@ -41,6 +45,7 @@ pub struct Cluster {
     pub keys_to_generate: Mutex<Vec<usize>>,
     faults: Mutex<BTreeMap<u8, Fault>>,
     fact_edit: Mutex<FactEdit>,
+    card_lists: Mutex<CardLists>,
     calls: Mutex<Vec<(u8, OrderCall)>>,
     items: AtomicUsize,
     shares: Mutex<BTreeMap<u8, usize>>,
@@ -59,6 +64,7 @@ impl Cluster {
             keys_to_generate: Mutex::default(),
             faults: Mutex::default(),
             fact_edit: Mutex::new(Box::new(|_, _, _| {})),
+            card_lists: Mutex::new(Box::new(|_, _| None)),
             calls: Mutex::default(),
             items: AtomicUsize::new(0),
             shares: Mutex::default(),
@@ -111,6 +117,11 @@ impl Cluster {
     /// Has each site change its answers before it signs them as facts.
     pub fn edit_facts(&self, edit: impl Fn(u8, &Question, &mut Answer) + Send + 'static) {
         *self.fact_edit.lock() = Box::new(edit);
+    }
+
+    /// Has sites name other cards to ask a responder about. A site for which `lists` returns `None` names its own.
+    pub fn name_cards(&self, lists: impl Fn(u8, &CardsQuery) -> Option<CardsToAsk> + Send + 'static) {
+        *self.card_lists.lock() = Box::new(lists);
     }
 
     /// Counts the calls of some kind that sites have received, without those for signatures.

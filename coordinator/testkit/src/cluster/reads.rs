@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use warifu_core::directory::{self, HolderIndex};
-use warifu_core::registry::{GenerationReads as _, KeyReads as _, MemoryStore, Registry as _, StateStoreError};
+use warifu_core::registry::{
+    GenerationReads as _, KeyReads as _, MemoryStore, Registry as _, StateStoreError, cards_to_ask,
+};
 use warifu_protocol::chain_hash;
 use warifu_protocol::facts::{Answer, Answers, FactQuery, Question};
 use warifu_protocol::health::{KeyAlgorithm, KeyGroup};
@@ -17,6 +19,9 @@ impl Cluster {
     pub(super) fn read(&self, sites: &Sites, number: u8, read: &Read) -> OrderReply {
         let site = &sites.sites[&number];
         let view = match read {
+            Read::CardsToAsk(query) if let Some(list) = self.card_lists.lock()(number, query) => {
+                Some(View::CardsToAsk(list))
+            }
             Read::Facts(_) if !site.gate.is_open() => {
                 return OrderReply::Unknown { reason: site.gate.reasons().concat() };
             }
@@ -57,6 +62,8 @@ fn view(world: &World, read: &Read) -> Result<Option<View>, StateStoreError> {
             let groups = key_groups(state).into_iter().filter(|group| group.algorithm == KeyAlgorithm::Rsa);
             Some(View::RsaKeys(groups.map(|group| (group.holders.len() as u8, group.keys)).collect()))
         }
+        // Sites in memory keep no serial numbers, so they name only the cards whose certificates are in the inbox.
+        Read::CardsToAsk(query) => Some(View::CardsToAsk(cards_to_ask(state, query, now(), &|_| None)?)),
         read => directory::view(state, read)?,
     })
 }

@@ -25,7 +25,7 @@ use warifu_protocol::{
 use warifu_threshold::rsa::{KeySize, SecretKey};
 
 use super::error::LocalClusterError;
-use super::local::LocalCluster;
+use super::local::{LocalCluster, OcspCa};
 use crate::pki::{Revoked, list_times, signing_validity};
 
 /// A holder to enrol.
@@ -128,7 +128,7 @@ impl LocalCluster {
         is_pinned.then(|| self.hpki.certificate_der().into())
     }
 
-    /// Submits empty CRLs of the trial CAs. `number` must increase from call to call.
+    /// Submits empty CRLs of the trial CAs that go by CRLs. `number` must increase from call to call.
     pub async fn publish_crls(&self, number: u64) -> Result<(), LocalClusterError> {
         self.publish_revocations(number, &[]).await.map(drop)
     }
@@ -143,7 +143,10 @@ impl LocalCluster {
         let from = revoked.iter().fold(from, |from, (_, since)| from.max(*since));
         let revoked = Vec::from_iter(revoked.iter().map(|(serial, since)| Revoked::ceased(*serial, *since)));
         let hpki = self.hpki.authority().dated_crl(None, number, &revoked, from, until)?;
-        let mut lists = vec![(hpki.clone(), self.intermediate()), (self.jpki.crl(number, &[], from, until)?, None)];
+        let mut lists = vec![(hpki.clone(), self.intermediate())];
+        if self.responder_address(OcspCa::Cards).is_none() {
+            lists.push((self.jpki.crl(number, &[], from, until)?, None));
+        }
         if self.intermediate().is_some() {
             // The nodes take a CA's CRL only while they have a fresh one of its root.
             lists.insert(0, (self.hpki.authority().root()?.dated_crl(None, number, &[], from, until)?, None));

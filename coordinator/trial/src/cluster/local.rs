@@ -2,9 +2,11 @@
 
 mod founding;
 mod reopening;
+mod responders;
 mod sample;
 mod sites;
 
+pub use responders::OcspCa;
 pub use sample::{Sample, sign_sample};
 pub use sites::status_at;
 
@@ -23,6 +25,7 @@ use warifu_node::disk::config::{BackgroundSection, ListenSection, NodeConfig, No
 use warifu_protocol::{Genesis, KeyRules, NodeId, Policy};
 use warifu_setup::GENESIS_FILE;
 
+use self::responders::Responder;
 use super::clients::ClientIdentity;
 use super::error::LocalClusterError;
 use super::officers::Officers;
@@ -43,13 +46,16 @@ pub struct LocalClusterOptions {
     pub key_rules: Option<KeyRules>,
     /// Whether the genesis pins HPKI's root instead of the signing CA below it.
     pub pins_root: bool,
+    /// The CAs that go by OCSP instead of CRLs.
+    pub by_ocsp: &'static [OcspCa],
     pub ca_keys: CaKeys,
     /// The `warifu` binary, built with the feature `embedded`.
     pub program: PathBuf,
 }
 
 impl LocalClusterOptions {
-    /// Returns the options for a cluster with the default policy and rules on keys, which pins the signing CA.
+    /// Returns the options for a cluster with the default policy and rules on keys, which pins the signing CA and goes by
+    /// CRLs.
     #[must_use]
     pub fn new(directory: PathBuf, program: PathBuf, nodes: u8, threshold: u8) -> Self {
         Self {
@@ -59,6 +65,7 @@ impl LocalClusterOptions {
             policy: Policy::default(),
             key_rules: None,
             pins_root: false,
+            by_ocsp: &[],
             ca_keys: CaKeys::default(),
             program,
         }
@@ -87,6 +94,7 @@ pub struct LocalCluster {
     clients: Vec<ClientIdentity>,
     nodes: BTreeMap<NodeId, NodeProcess>,
     coordinators: Vec<CoordinatorProcess>,
+    responders: Vec<Responder>,
 }
 
 #[derive(Debug)]
@@ -144,8 +152,9 @@ impl LocalCluster {
     /// Client: the operator.
     pub const CLIENT_OPERATIONS: &str = "operations";
 
-    /// Starts every process that is not running.
+    /// Starts every responder and process that is not running.
     pub fn start(&mut self) -> Result<(), LocalClusterError> {
+        self.start_responders()?;
         let stopped = Vec::from_iter(self.nodes.keys().copied().filter(|id| self.node_process(*id).is_none()));
         stopped.into_iter().try_for_each(|id| self.start_node(id))?;
         (0..self.coordinators.len()).try_for_each(|place| self.start_coordinator(place))

@@ -29,7 +29,7 @@ pub use gateway::TrialGateway;
 pub use holder::{Holder, OpenSession};
 pub use load::{Load, LoadSummary, RATE, SECONDS_MAX, document_id, rounded};
 pub use load_generator::{Call, LoadGenerator};
-pub use local::{LocalCluster, LocalClusterOptions, Sample, sign_sample, status_at};
+pub use local::{LocalCluster, LocalClusterOptions, OcspCa, Sample, sign_sample, status_at};
 pub use officers::Officers;
 pub use ports::{check_port, free_addresses};
 pub use process::Process;

@@ -9,10 +9,10 @@ use warifu_client::files::{self, MODE_PUBLIC, MODE_SECRET};
 use warifu_pki::CertificateSerial;
 
 use super::error::LocalClusterError;
-use super::local::LocalCluster;
+use super::local::{LocalCluster, OcspCa};
 use super::ports::free_addresses;
-use super::setup::APPLICANTS_CA_DIRECTORY;
-use crate::pki::{JPKI_SIGNATURE_POLICY, TrialJpkiSignature, create_https, list_times};
+use super::setup::{APPLICANTS_CA_DIRECTORY, REGISTRAR_DIRECTORY};
+use crate::pki::{JPKI_SIGNATURE_POLICY, TrialJpkiSignature, create_https, list_times, publish_crl};
 
 /// A registrar that is configured but not started. The clinic is its portal, the CA's desk is its desk, and the trial CA
 /// certifies. The sites generate the keys.
@@ -29,7 +29,8 @@ pub struct TrialRegistrar {
     pub issuer: TrialJpkiSignature,
 }
 
-pub(super) const REGISTRAR_DIRECTORY: &str = "registrar";
+/// The line of the settings that a responder replaces.
+const CRLS_SETTING: &str = "crls = \"signature.crl\"\n";
 const REQUEST_DEADLINE: Duration = Duration::from_secs(30);
 
 impl TrialRegistrar {
@@ -52,7 +53,7 @@ impl TrialRegistrar {
         files::write_new(&registrar.register_file, register.as_bytes(), MODE_SECRET)?;
         let (portal, desk) = (cluster.identity(LocalCluster::CLIENT_CLINIC), cluster.identity(LocalCluster::CLIENT_CA));
         let quoted = |path: &Path| toml::Value::from(path.to_string_lossy().as_ref()).to_string();
-        let config = format!(
+        let mut config = format!(
             include_str!("registrar.toml"),
             address = address,
             url = cluster.url(),
@@ -65,14 +66,21 @@ impl TrialRegistrar {
             program = quoted(program),
             chain = if cluster.intermediate().is_some() { r#""--chain", "# } else { "" },
         );
+        if cluster.responder_address(OcspCa::Applicants).is_some() {
+            config = config.replace(CRLS_SETTING, "");
+        }
+        for ca in [OcspCa::Applicants, OcspCa::Cards] {
+            config.extend(cluster.responder_entry(ca)?.map(|responder| responder.to_string()));
+        }
         files::write_new(&registrar.config_file, config.as_bytes(), MODE_PUBLIC)?;
         Ok(registrar)
     }
 
-    /// Replaces the CRL of the signature certificates.
+    /// Replaces the CRL of the signature certificates, from which their responder answers too.
     pub fn publish_crl(&self, number: u64, revoked: &[CertificateSerial]) -> Result<(), LocalClusterError> {
         let (from, until) = list_times(now());
         let crl = self.issuer.crl_at(None, number, revoked, from, until)?;
+        publish_crl(&self.directory.join(APPLICANTS_CA_DIRECTORY), &crl)?;
         Ok(files::replace(&self.directory.join("signature.crl"), &crl, MODE_PUBLIC)?)
     }
 

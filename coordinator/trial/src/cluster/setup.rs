@@ -7,7 +7,7 @@ use warifu_client::keys::{Kdf, OfficerKey, OfficerKeyFile};
 use warifu_desk::genesis::{OfficerClient, new_coordinator};
 use warifu_node::disk::keys::NodeKeys;
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
-use warifu_protocol::{GenesisDocument, Name};
+use warifu_protocol::{AnchorKind, GenesisDocument, Name};
 use warifu_setup::{Duty, GENESIS_FILE, Mode, Person, Report, SETUP_FILE, Setup, TRIAL_EXAMPLE};
 
 use super::clients::ClientFiles;
@@ -19,10 +19,19 @@ use crate::pki::{CaKeys, HttpsCa, TrialHpki, TrialJpki, TrialJpkiSignature};
 pub(super) const HPKI_DIRECTORY: &str = "trial-hpki";
 pub(super) const JPKI_DIRECTORY: &str = "trial-jpki";
 pub(super) const APPLICANTS_CA_DIRECTORY: &str = "trial-jpki-signature";
+pub(super) const REGISTRAR_DIRECTORY: &str = "registrar";
 /// The CAs that verify the coordinators.
 pub(super) const HTTPS_CA_FILE: &str = "https-ca.pem";
 /// The largest certificate file that is read.
 const PEM_BYTES_MAX: usize = 256 * 1024;
+
+/// How the trial CAs are made and pinned.
+#[derive(Default)]
+pub(super) struct TrialCas {
+    pub(super) pins_root: bool,
+    pub(super) by_ocsp: Vec<AnchorKind>,
+    pub(super) keys: CaKeys,
+}
 
 /// Creates the trial CAs, all keys, the configuration files and the signed genesis in `directory`. It keeps what an
 /// earlier run has created, founds no store and starts nothing.
@@ -32,15 +41,14 @@ const PEM_BYTES_MAX: usize = 256 * 1024;
 /// # Errors
 /// [`LocalClusterError::Setup`] before anything is written, or an error in creating a key.
 pub fn set_up(file: Option<&Path>, directory: &Path) -> Result<Report, LocalClusterError> {
-    Ok(set_up_with_keys(file, directory, false, CaKeys::default())?.0)
+    Ok(set_up_with_keys(file, directory, TrialCas::default())?.0)
 }
 
 /// As [`set_up`]. It also returns the officers' keys that it has generated, because opening their files is slow by design.
 pub(super) fn set_up_with_keys(
     file: Option<&Path>,
     directory: &Path,
-    pins_root: bool,
-    mut ca_keys: CaKeys,
+    TrialCas { pins_root, by_ocsp, keys: mut ca_keys }: TrialCas,
 ) -> Result<(Report, Vec<OfficerKey>), LocalClusterError> {
     let (hpki_directory, jpki_directory) = (directory.join(HPKI_DIRECTORY), directory.join(JPKI_DIRECTORY));
     let hpki = TrialHpki::load_or_create(&hpki_directory, &mut ca_keys)?;
@@ -50,10 +58,11 @@ pub(super) fn set_up_with_keys(
     let signing = if pins_root { hpki.root_anchor()? } else { hpki.anchor() };
     let mode = Mode::Trial(vec![signing, jpki.anchor(), applicants.anchor()]);
     let earlier = directory.join(SETUP_FILE);
-    let setup = match file.or_else(|| earlier.exists().then_some(earlier.as_path())) {
+    let mut setup = match file.or_else(|| earlier.exists().then_some(earlier.as_path())) {
         Some(file) => Setup::read(file, mode),
         None => Setup::parse(&earlier, TRIAL_EXAMPLE.to_owned(), mode),
     }?;
+    by_ocsp.into_iter().for_each(|kind| setup.answer_by_ocsp(kind));
 
     let first = warifu_setup::run(&setup, directory)?;
     if !hpki_directory.exists() {

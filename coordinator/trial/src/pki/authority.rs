@@ -235,6 +235,17 @@ macro_rules! authority_methods {
                 self.crl_at(None, number, revoked, this_update, next_update)
             }
 
+            /// As [`Self::crl_at`], with the date and the reason of each entry.
+            pub fn crl_of_entries(
+                &self,
+                point: &str,
+                number: u64,
+                revoked: &[super::Revoked],
+                (this_update, next_update): (UnixMillis, UnixMillis),
+            ) -> Result<Vec<u8>, TrialPkiError> {
+                self.0.dated_crl(Some(point), number, revoked, this_update, next_update)
+            }
+
             /// As [`Self::crl`], for the certificates that name this distribution point, an address.
             pub fn crl_at(
                 &self,

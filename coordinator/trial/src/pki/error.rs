@@ -1,6 +1,7 @@
 //! Errors of the trial CAs.
 
 use std::io;
+use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use warifu_document::DocumentError;
@@ -50,6 +51,9 @@ pub enum TrialPkiError {
     /// Something was asked of a root whose key is not there.
     #[error("this trial CA has no `root.key`: only HPKI CAs have a root, and releases up to 0.4.0 discarded its key")]
     NoRootKey,
+    /// The responder cannot be started.
+    #[error("cannot listen on {address}; stop the program that uses this port")]
+    Listen { address: SocketAddr, source: io::Error },
     /// The file to stamp is not a document of the national service.
     #[error("the document cannot be stamped")]
     Document {

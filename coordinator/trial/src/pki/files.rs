@@ -15,7 +15,7 @@ use super::authority::{Authority, Root};
 use super::error::TrialPkiError;
 
 /// The stem of the file names of the CA's key and certificate.
-const CA_FILES: &str = "ca";
+pub(super) const CA_FILES: &str = "ca";
 /// The same for its root, for the two-tier kinds.
 const ROOT_FILES: &str = "root";
 /// Largest file that is read. An RSA-2048 key has 1.7 KiB, a certificate of at most 8 KiB has 11 KiB as PEM.
@@ -84,7 +84,7 @@ pub(super) fn write_new(path: &Path, content: &[u8], mode: u32) -> Result<(), Tr
     files::write_new(path, content, mode).map_err(|error| failed("write", path, error))
 }
 
-fn failed(action: &'static str, path: &Path, error: FileError) -> TrialPkiError {
+pub(super) fn failed(action: &'static str, path: &Path, error: FileError) -> TrialPkiError {
     let source = match error {
         FileError::System { source, .. } => source,
         error => io::Error::other(error),

@@ -12,6 +12,7 @@ mod https;
 mod jpki;
 mod jpki_signature;
 mod profile;
+mod responder;
 mod timestamp;
 
 #[cfg(all(test, unix))]
@@ -27,4 +28,5 @@ pub use jpki::TrialJpki;
 pub use jpki_signature::{Resident, TrialJpkiSignature};
 pub use profile::{HPKI_PRODUCTION_POLICY, JPKI_SIGNATURE_POLICY, Validity, list_times, signing_validity};
 pub use rcgen::RevocationReason;
+pub use responder::{ResponderWork, TrialResponder, publish_crl};
 pub use timestamp::{TimestampAuthority, TimestampSigner};

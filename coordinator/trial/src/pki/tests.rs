@@ -22,7 +22,7 @@ use warifu_protocol::{AnchorKind, SubjectFields, UnixMillis};
 
 use super::{
     HPKI_PRODUCTION_POLICY, RevocationReason, Revoked, TrialHpki, TrialHpkiAuthentication, TrialJpki, TrialPkiError,
-    Validity,
+    TrialResponder, Validity, list_times, publish_crl,
 };
 
 /// 2026-01-01T00:00:00Z.
@@ -259,4 +259,40 @@ fn openssl_accepts_every_chain_with_its_crl() {
     let list = write("jpki-list.pem", "X509 CRL", &[&jpki.crl(1, &[], NOW, NOW.plus(DAY_MILLIS)).unwrap()]);
     let (holds, said) = verify(&trusted, &trusted, &list, &card);
     assert!(holds, "{said}");
+}
+
+#[test]
+fn openssl_accepts_the_responder_which_follows_the_last_crl() {
+    let (directory, now) = (tempfile::tempdir().unwrap(), warifu_client::clock::now());
+    let (home, ca, (from, until)) = (directory.path(), TrialJpki::new(now).unwrap(), list_times(now));
+    ca.save(home).unwrap();
+    let responder = TrialResponder::start(home, ([127, 0, 0, 1], 0).into()).unwrap();
+    let ask = |issuer: &str| {
+        let line =
+            format!("ocsp -no_nonce -CAfile ca.crt -issuer {issuer} -serial 0x81 -url http://{}", responder.address);
+        let output = Command::new("openssl").args(line.split(' ')).env_clear().current_dir(home).output().unwrap();
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    let serial = CertificateSerial::new(&[0x81]).unwrap();
+    for (number, (reason, words)) in (1..).zip([
+        (Some(RevocationReason::CertificateHold), "Reason: certificateHold"),
+        (None, "0x81: good"),
+        (Some(RevocationReason::Superseded), "Reason: superseded"),
+        (Some(RevocationReason::KeyCompromise), "0x81: revoked"),
+    ]) {
+        let revoked = reason.map(|reason| Revoked { serial, since: from, reason });
+        publish_crl(home, &ca.authority().dated_crl(None, number, revoked.as_slice(), from, until).unwrap()).unwrap();
+        let printed = ask("ca.crt");
+        assert!(printed.contains("Response verify OK") && printed.contains(words), "{words}: {printed}");
+    }
+    TrialJpki::new(now).unwrap().save(&home.join("other")).unwrap();
+    assert!(ask("other/ca.crt").contains("unauthorized"));
+    fs::write(home.join("published/damaged.crl"), "?").unwrap();
+    publish_crl(home, &ca.crl(5, &[], from, until).unwrap()).unwrap();
+    assert!(ask("ca.crt").contains("internalerror"));
+    assert_eq!(responder.work().requests, 6);
+
+    let address = responder.address;
+    drop(responder);
+    TrialResponder::start(home, address).expect("the port is free again");
 }

@@ -71,6 +71,9 @@ Service's ports, and `target`, the labels by which the alert rules know it.
 
 {{- define "warifu.adapt.coordinator" -}}
 {{- $_ := merge .member (dict "file" (print .member.name ".toml") "target" (dict "coordinator" .config.name)) -}}
+{{- if and .config.ocsp .values.networkPolicy.enabled (not .values.coordinator.extraEgress) -}}
+  {{- fail (printf "`%s` has [[ocsp]], which the network policy would block; allow the responder in `coordinator.extraEgress`" .member.field) -}}
+{{- end -}}
 {{- include "warifu.listen" (list .member (.config.https | default dict) "listen" "https" 8443 "TCP") -}}
 {{- $_ := set .config "metrics" (print .member.host ":9400") -}}
 {{- end -}}
@@ -104,7 +107,9 @@ are a part of the configuration, the member, and the paths that were moved so fa
 {{- $value := first . }}{{ $member := index . 1 }}{{ $moved := last . -}}
 {{- if kindIs "map" $value -}}
   {{- range $key, $inner := $value -}}
-    {{- if has $key (list "ca" "certificate" "key" "pin_file" "terminal_key" "token_file") -}}
+    {{- /* In `[[ocsp]]`, `ca` is the hash of a key. */ -}}
+    {{- $isHash := and (eq $key "ca") (regexMatch "^[0-9a-fA-F]{64}$" (toString $inner)) -}}
+    {{- if and (not $isHash) (has $key (list "ca" "certificate" "key" "pin_file" "server_ca" "terminal_key" "token_file")) -}}
       {{- $other := get $moved (base $inner) | default $inner -}}
       {{- if ne (clean $other) (clean $inner) -}}
         {{- fail (printf "`%s` names %s and %s, which would be one file in the Secret; rename one" $member.field $other $inner) -}}

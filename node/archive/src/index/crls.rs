@@ -11,6 +11,11 @@ use super::term::{Field, signed};
 use crate::AuditLog;
 
 impl Index {
+    /// Indexes an OCSP answer like a CRL, because a login names either by its hash.
+    pub(super) fn add_answer(&self, place: Cursor, answer: &[u8]) -> Result<(), IndexError> {
+        self.add_term(Field::Crl.term(sha256(answer)), place)
+    }
+
     /// Indexes a piece, which holds either whole CRLs or a part of one large CRL.
     pub(super) fn add_crl_piece(
         &self,

@@ -203,7 +203,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    /// Notes the sessions, holders and CRLs that an entry introduces.
+    /// Notes the sessions, holders, CRLs and OCSP answers that an entry introduces.
     fn learn(&self, place: Cursor, event: &AuditEvent, subjects: &Subjects) -> Result<(), IndexError> {
         for enrolment in subjects.enrolments() {
             self.add_holder(enrolment.credential, &enrolment.holder)?;
@@ -217,9 +217,11 @@ impl Writer<'_> {
                 self.add_session(login.session, &SessionPlace { credential, facility, terminal }, login.at)
             }
             (_, Some(Command::SessionOpened(opening))) => {
+                opening.ocsp.iter().try_for_each(|answer| self.index.add_answer(place, answer.as_slice()))?;
                 let statement = &opening.statement;
                 self.add_session(statement.session(), &statement.into(), statement.not_before)
             }
+            (_, Some(Command::CardStatus(card))) => self.index.add_answer(place, card.answer.as_slice()),
             (_, Some(Command::CrlChunk { order, index, bytes })) => {
                 self.index.add_crl_piece(self.log, place, *order, *index, bytes.as_slice())
             }

@@ -208,6 +208,7 @@ impl RecoveryPlan {
             OrderCommand::UpdateRoster { .. } => difference("ROSTER"),
             OrderCommand::UpdatePolicy { .. } => difference("POLICY"),
             OrderCommand::UpdateAnchors { .. } => difference("PINNED CAs"),
+            OrderCommand::SetStatusSources { .. } => difference("SOURCES OF STATUS"),
             _ => Description::of(&order.body.command, before).lines(Language::English),
         };
         lines.push(self.describe_origin(order));

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use warifu_protocol::CredentialId;
+use warifu_protocol::card_status::StatusSource;
 
 use crate::registry::{
     Changes, Pairs, SerialOwner, StateStore, StateStoreError, changed_serials, decode, key, prefix_end,
-    searches_all_crls, table,
+    searches_all_crls, status_sources, table,
 };
 
 /// What all entries of the index depend on. It changes a few times in a cluster's life.
@@ -14,12 +15,14 @@ use crate::registry::{
 pub(super) struct Basis {
     searches_all_crls: bool,
     revoked_authorities: Pairs,
+    status_sources: Vec<StatusSource>,
 }
 
 impl Basis {
     pub(super) fn of(state: &impl StateStore) -> Result<Self, StateStoreError> {
         Ok(Self {
             searches_all_crls: searches_all_crls(state)?,
+            status_sources: status_sources(state)?,
             revoked_authorities: state.scan(
                 &[table::AUTHORITY_REVOKED],
                 &[table::AUTHORITY_REVOKED + 1],
@@ -40,7 +43,8 @@ pub fn changed_credentials(before: &impl StateStore, changes: &Changes) -> Resul
 
     // A CRL changes no record of a card or of an ended credential.
     let listed = changed_serials(before, changes)?;
-    let by_digest = [table::CARD_VALIDITY, table::CERTIFICATE_HELD, table::CRL_ENTRY].into_iter().flat_map(keys_in);
+    let by_digest = [table::CARD_VALIDITY, table::CARD_ANSWER, table::CERTIFICATE_HELD, table::CRL_ENTRY];
+    let by_digest = by_digest.into_iter().flat_map(keys_in);
     let digests = by_digest.filter_map(|key| key.last_chunk::<32>()).map(|digest| &digest[..]);
     for digest in digests.chain(listed.iter().map(|short| &short[..])) {
         let prefix = key(table::SERIAL, &[digest]);

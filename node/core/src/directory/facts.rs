@@ -63,9 +63,7 @@ pub fn answer_all(
             Question::RecoveryStatus => Answer::RecoveryStatus(recovery_status(state, &cluster)?),
             Question::Cards(id) => Answer::Cards(Cards {
                 enrolled_at: state.history(*id)?.first().map(|event| event.at),
-                cards: state
-                    .credential(*id)?
-                    .map_or(Ok(Vec::new()), |record| rows::cards(state, &cluster.policy, &record))?,
+                cards: state.credential(*id)?.map_or(Ok(Vec::new()), |record| rows::cards(state, &cluster, &record))?,
             }),
             Question::CardOwner(digest) => Answer::CardOwner(match state.serial_owner(*digest)? {
                 Some(SerialOwner::Card(owner)) => Some(owner),
@@ -80,11 +78,9 @@ pub fn answer_all(
             Question::Keys(id) => Answer::Keys(rows::keys(state, *id)?.map(Box::new)),
             Question::CredentialsOf(_) if !index.is_complete() => return Ok(None),
             Question::Due(query) => return Ok(due_page(state, index, query)?.map(Answer::Due)),
-            Question::CredentialHistory(id) => {
-                Answer::CredentialHistory(history(state, &cluster.policy, *id)?.map(Box::new))
-            }
+            Question::CredentialHistory(id) => Answer::CredentialHistory(history(state, &cluster, *id)?.map(Box::new)),
             Question::CredentialsOf(holder) => Answer::CredentialsOf(credentials_of(state, index, holder)?),
-            Question::Revocation(query) => Answer::Revocation(revocation_view(state, &cluster.policy, query)?),
+            Question::Revocation(query) => Answer::Revocation(revocation_view(state, &cluster, query)?),
             Question::Stops(id) => Answer::Stops(crate::registry::stop_record(state, *id)?),
             Question::LogVersion => Answer::LogVersion(crate::registry::log_version(state)?),
             Question::Origin(id) => Answer::Origin(state.credential(*id)?.map(|record| record.origin)),
@@ -103,13 +99,13 @@ pub fn due_page(
     if !index.is_complete() {
         return Ok(None);
     }
-    let policy = state.cluster()?.policy;
+    let cluster = state.cluster()?;
     let list = |after| index.due(query.duty, query.now, query.horizon, after);
     let mut following = list(query.after);
     let mut rows = Vec::new();
     let mut last = None;
     for (place, _) in following.by_ref().take(query.limit.clamp(1, HISTORIES_MAX).into()) {
-        rows.extend(history(state, &policy, place.credential)?.map(|history| DueRow { at: place.at, history }));
+        rows.extend(history(state, &cluster, place.credential)?.map(|history| DueRow { at: place.at, history }));
         last = Some(place);
     }
     let total = list(None).take(DUE_TOTAL_MAX as usize).count() as u64;

@@ -5,7 +5,7 @@ use warifu_protocol::credential_history::{CertificateRow, CredentialHistory, Crl
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle};
 use warifu_protocol::stop_reason::StopRecord;
 use warifu_protocol::wire::CredentialState;
-use warifu_protocol::{CredentialChange, CredentialEvent, CredentialId, Policy, UnixMillis};
+use warifu_protocol::{ClusterRecord, CredentialChange, CredentialEvent, CredentialId, UnixMillis};
 
 use super::rows;
 use crate::registry::{
@@ -25,14 +25,14 @@ pub(super) struct Records<'a> {
 
 pub(super) fn history(
     state: &impl StateStore,
-    policy: &Policy,
+    cluster: &ClusterRecord,
     id: CredentialId,
 ) -> Result<Option<CredentialHistory>, StateStoreError> {
     let Some((record, keys)) = state.credential(id)?.zip(rows::keys(state, id)?) else { return Ok(None) };
     let records = Records::read(state, id, &record)?;
     let certificates = records.certificates().map(|(key, one)| records.certificate_row(state, key, one));
     let certificates = certificates.collect::<Result<Vec<_>, _>>()?;
-    let (cards, recorded_kanji) = (rows::cards(state, policy, &record)?, records.recorded.kanji.clone());
+    let (cards, recorded_kanji) = (rows::cards(state, cluster, &record)?, records.recorded.kanji.clone());
 
     let mut present = vec![record.subject.common_name(), record.subject.serial_number()];
     present.extend(keys.holder.kanji.iter().chain(&keys.holder.kana).chain(&recorded_kanji).map(String::as_str));

@@ -80,12 +80,12 @@ pub fn answer(
             DirectoryAnswer::PendingBindings { rows, next }
         }
         DirectoryQuery::EndingCards { before, after } => {
-            let policy = state.cluster()?.policy;
+            let cluster = state.cluster()?;
             let after = after.as_ref().and_then(|after| after.as_slice().last_chunk()).map(|id| CredentialId::new(*id));
             let found = Vec::from_iter(index.with_ending_card(*before, after).take(PAGE_ROWS_MAX.into()));
             let next =
                 found.last().filter(|_| found.len() == usize::from(PAGE_ROWS_MAX)).map(|id| Blob::from(id.as_ref()));
-            let rows = existing(found.iter().map(|id| rows::ending_cards(state, &policy, *id, *before)))?;
+            let rows = existing(found.iter().map(|id| rows::ending_cards(state, &cluster, *id, *before)))?;
             DirectoryAnswer::EndingCards { rows: rows.concat(), next }
         }
         DirectoryQuery::FacilitiesById(ids) => {

@@ -6,7 +6,7 @@ use warifu_protocol::directory::{
 };
 use warifu_protocol::key_directory::KeysRow;
 use warifu_protocol::wire::{CredentialState, CredentialView};
-use warifu_protocol::{CertificateHash, CredentialId, Name, Policy, SessionId, Sha256, TerminalId, UnixMillis};
+use warifu_protocol::{CertificateHash, ClusterRecord, CredentialId, Name, SessionId, Sha256, TerminalId, UnixMillis};
 
 use crate::registry::{
     CredentialRecord, FacilityRecord, GenerationReads as _, KeyReads as _, Registry as _, StateStore, StateStoreError,
@@ -144,22 +144,22 @@ pub(super) fn pending(state: &impl StateStore, credential: CredentialId, card: C
 /// Returns the bound cards, and then the pending ones.
 pub(super) fn cards(
     state: &impl StateStore,
-    policy: &Policy,
+    cluster: &ClusterRecord,
     record: &CredentialRecord,
 ) -> Result<Vec<CardStatus>, StateStoreError> {
     let pending = record.pending.iter().map(|pending| &pending.authenticator);
-    record.authenticators.iter().chain(pending).map(|card| card_status(state, policy, card)).collect()
+    record.authenticators.iter().chain(pending).map(|card| card_status(state, cluster, card)).collect()
 }
 
 pub(super) fn ending_cards(
     state: &impl StateStore,
-    policy: &Policy,
+    cluster: &ClusterRecord,
     credential: CredentialId,
     before: UnixMillis,
 ) -> Row<Vec<CardRow>> {
     let Some(record) = state.credential(credential)?.filter(CredentialRecord::needs_shares) else { return Ok(None) };
     let usable =
-        cards(state, policy, &record)?.into_iter().zip(&record.authenticators).filter(|(_, bound)| !bound.suspended);
+        cards(state, cluster, &record)?.into_iter().zip(&record.authenticators).filter(|(_, bound)| !bound.suspended);
     let (ending, lasting): (Vec<_>, Vec<_>) =
         usable.map(|(status, _)| status).partition(|status| status.ends.is_none() || status.has_ended(before));
     let row = |status| {

@@ -54,6 +54,7 @@ pub fn view(state: &impl StateStore, read: &Read) -> Result<Option<View>, StateS
         | Read::Directory(_)
         | Read::Facts(_)
         | Read::Generation
+        | Read::CardsToAsk(_)
         | Read::OriginProofs(_)
         | Read::KeyReceipt(_) => None,
         Read::NextKey(id) => next_key_view(state, *id)?.map(|view| View::Credential(Box::new(view))),
@@ -61,6 +62,7 @@ pub fn view(state: &impl StateStore, read: &Read) -> Result<Option<View>, StateS
             Some(View::RosterConsents(registry::roster_consents(state, *after, ROSTER_CONSENTS_PER_REPLY_MAX)?))
         }
         Read::QueueSeconds => state.generation()?.millis_left().map(|millis| View::QueueSeconds(millis.div_ceil(1000))),
+        Read::CrlsNeeded => Some(View::CrlsNeeded(registry::crls_needed(state, state.time()?)?)),
         Read::Backups => Some(View::Backups(registry::backups(state)?)),
         Read::RecoveryStatus => Some(View::RecoveryStatus(registry::recovery_status(state, &state.cluster()?)?)),
         Read::ConsentRule => Some(View::ConsentRule(registry::consent_rule(state)?)),

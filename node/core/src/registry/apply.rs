@@ -12,7 +12,7 @@ use super::records::ClusterRecord;
 use super::state_root;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
 use super::verified_login::VerifiedLogin;
-use super::{due, handover, history, inbox, nodes, orders, plan, replacements, sessions, strict};
+use super::{due, handover, history, inbox, nodes, ocsp, orders, plan, replacements, sessions, strict};
 
 /// The result of applying one entry.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -184,6 +184,7 @@ fn apply_command<S: StateStore>(
         Command::SessionClosed(closing) => sessions::close_by_key(&mut trial, closing),
         Command::SessionClosedByCard(closing) => sessions::close_by_card(&mut trial, closing),
         Command::Handover(signed) => handover::statements::apply(&mut trial, &context, signed),
+        Command::CardStatus(answer) => ocsp::answers::apply(&mut trial, &context, answer),
         Command::CeremonyRound1(message) => ed25519::generation::round1(&mut trial, &context, message),
         Command::CeremonyRound2Hash(message) => ed25519::generation::round2_hashes(&mut trial, &context, message),
         Command::CeremonyConfirm(message) => ed25519::generation::confirm(&mut trial, &context, message),

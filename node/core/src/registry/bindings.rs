@@ -10,7 +10,7 @@ use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::{Applied, CredentialState};
 use warifu_protocol::{
     AuthenticatorKind, Binding, Blob, BoundCardApproval, CertificateHash, CredentialChange, CredentialId, OrderId,
-    Refusal, UnixMillis,
+    Refusal, Sha256, UnixMillis,
 };
 
 use super::card_validity;
@@ -156,6 +156,20 @@ pub(super) fn resume<S: StateStore>(
         write_changed(state, id, credential);
     }
     Ok(Applied::Done)
+}
+
+/// Ends the pending binding and the sessions of a card that is revoked or on hold.
+pub(super) fn end_revoked_card<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    id: CredentialId,
+    serial_digest: Sha256,
+) -> Result<(), StateStoreError> {
+    let Some(mut credential) = state.credential(id)? else { return Ok(()) };
+    let card = credential.card_with_serial(serial_digest);
+    if end_pending(state, id, &mut credential, |pending| pending.authenticator.serial_digest == serial_digest) {
+        write_changed(state, id, credential);
+    }
+    card.map_or(Ok(()), |card| sessions::close_all(state, id, Some(card)))
 }
 
 /// Ends the pending bindings that `which` names and frees their cards; says whether there were any. The caller writes

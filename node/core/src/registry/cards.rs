@@ -1,4 +1,4 @@
-//! Checks of certificates against the pinned anchors and the active CRLs in the state.
+//! Checks of certificates against the pinned anchors, and the active CRLs and stored OCSP answers in the state.
 
 use warifu_protocol::limits::{INTERMEDIATES_MAX, SIGNATURE_BYTES_MAX};
 use warifu_protocol::{AnchorKind, AuthenticatorKind, Blob, Refusal, Sha256, SpkiHash};
@@ -6,11 +6,14 @@ use warifu_protocol::{AnchorKind, AuthenticatorKind, Blob, Refusal, Sha256, Spki
 use super::context::{ApplyAbort, Context};
 use super::crl::lookup::covering;
 use super::crl::serials::is_listed;
+use super::ocsp;
+use super::records::CrlRecord;
 use super::refusals::{malformed, too_large};
-use super::store::StateStore;
+use super::store::{StateStore, StateStoreError};
 pub(super) use warifu_pki::serial_digest;
 use warifu_pki::{
-    Certificate, ListedAt, TrustAnchor, VerifiedPath, parse_authority, verify_card_signature, verify_path,
+    Certificate, CertificateSerial, ListedAt, TrustAnchor, VerifiedPath, generation_name, parse_authority,
+    verify_card_signature, verify_path,
 };
 use warifu_protocol::printable::error_chain;
 
@@ -56,13 +59,58 @@ pub(super) fn check<S: StateStore>(
     }
     let issuer = path.issuer();
     let serial_digest = serial_digest(issuer.spki_hash(), certificate.serial());
-    if is_revoked(state, context, &certificate, issuer, serial_digest)? {
-        return Err(Refusal::CardRevoked.into());
-    }
+    check_status(state, context, &certificate, issuer, serial_digest)?;
     if verified.is_none() && verify_card_signature(certificate.key(), evidence.message, evidence.signature).is_err() {
         return Err(Refusal::CardSignatureInvalid.into());
     }
     Ok(CheckedCard { issuer: issuer.spki_hash(), certificate, serial_digest })
+}
+
+/// Returns the serial of the card that signed, without checking anything.
+pub(super) fn serial_of(context: &Context<'_>, evidence: &Evidence<'_>) -> Result<CertificateSerial, Refusal> {
+    match context.verified.and_then(|card| card.certificate_for(context.profile(), evidence)) {
+        Some(certificate) => Ok(*certificate.serial()),
+        None => Certificate::parse_in(context.profile(), evidence.certificate)
+            .map(|certificate| *certificate.serial())
+            .map_err(|error| Refusal::CardRefused { reason: error_chain(&error) }),
+    }
+}
+
+/// Checks a card's revocation. Only the source that is pinned for its CA shows that it is good, but a revocation from
+/// either source counts.
+fn check_status<S: StateStore>(
+    state: &S,
+    context: &Context<'_>,
+    card: &Certificate,
+    issuer: &Certificate,
+    serial_digest: Sha256,
+) -> Result<(), ApplyAbort> {
+    let (cluster, ca) = (context.cluster, issuer.spki_hash());
+    let is_revoked = if cluster.ocsp_responders(ca).is_some() {
+        let is_listed = lists_card(state, covering(state, ca, &ListedAt::of(card))?, serial_digest)?;
+        if !is_listed {
+            ocsp::stored::check_good(state, cluster, (ca, serial_digest), context.now)?;
+        }
+        is_listed
+    } else {
+        ocsp::stored::answer_of(state, cluster, ca, serial_digest)?.is_some()
+            || is_revoked(state, context, card, issuer, serial_digest)?
+    };
+    if is_revoked { Err(Refusal::CardRevoked.into()) } else { Ok(()) }
+}
+
+/// Returns true if one of these CRLs, fresh or not, lists the card.
+pub(super) fn lists_card(
+    state: &impl StateStore,
+    crls: Vec<(Sha256, CrlRecord)>,
+    serial_digest: Sha256,
+) -> Result<bool, StateStoreError> {
+    for (series, crl) in crls {
+        if is_listed(state, series, crl.revoked, serial_digest)? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Whether the CA between end entity and anchor, where there is one, is on a list of the anchor. Fails closed, like
@@ -98,7 +146,7 @@ pub(super) fn is_revoked<S: StateStore>(
     issuer: &Certificate,
     serial_digest: Sha256,
 ) -> Result<bool, ApplyAbort> {
-    let named = || issuer_of_list(certificate, issuer);
+    let named = || issuer_of_list(context, certificate, issuer);
     let mut answer = Err(());
     let mut is_stale = false;
     for (series, record) in covering(state, issuer.spki_hash(), &ListedAt::of(certificate))? {
@@ -118,14 +166,10 @@ pub(super) fn is_revoked<S: StateStore>(
 }
 
 /// Names a CRL by its issuer and, if the certificate names one, by its distribution point.
-fn issuer_of_list(certificate: &Certificate, issuer: &Certificate) -> String {
+fn issuer_of_list(context: &Context<'_>, certificate: &Certificate, issuer: &Certificate) -> String {
     let points = certificate.published_at();
-    let subject = issuer.subject();
-    if points.is_empty() {
-        subject.to_string()
-    } else {
-        format!("{subject} for the distribution point {}", points.join(", "))
-    }
+    let subject = generation_name(&context.cluster.anchors, &issuer.subject().to_string(), issuer.spki_hash());
+    if points.is_empty() { subject } else { format!("{subject} for the distribution point {}", points.join(", ")) }
 }
 
 /// The pinned anchors of one kind.

@@ -2,11 +2,13 @@
 
 use warifu_pki::ListedAt;
 use warifu_protocol::wire::Applied;
-use warifu_protocol::{Login, Retention, RetentionOrder, SessionId, SpkiHash};
+use warifu_protocol::{Login, Retention, RetentionOrder, SessionId, Sha256, SpkiHash};
 
 use super::context::{ApplyAbort, Context};
 use super::crl::lookup::{covering, session_card_listed};
+use super::ocsp::stored::answer_of;
 use super::reader::{Registry, encode, key, read, table};
+use super::records::AuthenticatorRecord;
 use super::store::{Overlay, StateStore, StateStoreError};
 
 /// Returns the retention record, which a stored cluster lacks until an order changes it.
@@ -39,14 +41,6 @@ pub fn login<S: StateStore>(state: &S, index: u64, session: SessionId) -> Result
     let statement = record.statement;
     let credential = state.credential(statement.credential)?.ok_or_else(missing)?;
     let card = credential.authenticators.iter().find(|bound| bound.card == record.card).ok_or_else(missing)?;
-    // Entries of version 1 did not record where a certificate is listed; all CRLs of its CA are named then.
-    let lists_of = |issuer: SpkiHash, listed: Option<ListedAt>| {
-        listed.map_or_else(|| state.crls_of(issuer), |listed| covering(state, issuer, &listed))
-    };
-    let mut lists = lists_of(card.issuer, session_card_listed(state, session)?)?;
-    if let Some(anchor) = lists.iter().find_map(|(_, list)| list.vouched_by) {
-        lists.extend(lists_of(anchor, read(state, &key(table::AUTHORITY_LISTED, &[card.issuer.as_ref()]))?)?);
-    }
     Ok(Login {
         index,
         at: state.time()?,
@@ -55,6 +49,28 @@ pub fn login<S: StateStore>(state: &S, index: u64, session: SessionId) -> Result
         facility: statement.facility,
         terminal: statement.terminal,
         card: record.card,
-        crls: lists.into_iter().map(|(_, list)| list.hash).collect(),
+        crls: status_hashes(state, session, card)?,
     })
+}
+
+/// Returns the hash of the OCSP answer or of the CRLs by which a session's card was judged.
+fn status_hashes<S: StateStore>(
+    state: &S,
+    session: SessionId,
+    card: &AuthenticatorRecord,
+) -> Result<Vec<Sha256>, StateStoreError> {
+    let cluster = state.cluster()?;
+    if cluster.ocsp_responders(card.issuer).is_some() {
+        let answer = answer_of(state, &cluster, card.issuer, card.serial_digest)?;
+        return Ok(answer.into_iter().map(|record| record.hash).collect());
+    }
+    // Entries of version 1 did not record where a certificate is listed; all CRLs of its CA are named then.
+    let lists_of = |issuer: SpkiHash, listed: Option<ListedAt>| {
+        listed.map_or_else(|| state.crls_of(issuer), |listed| covering(state, issuer, &listed))
+    };
+    let mut lists = lists_of(card.issuer, session_card_listed(state, session)?)?;
+    if let Some(anchor) = lists.iter().find_map(|(_, list)| list.vouched_by) {
+        lists.extend(lists_of(anchor, read(state, &key(table::AUTHORITY_LISTED, &[card.issuer.as_ref()]))?)?);
+    }
+    Ok(lists.into_iter().map(|(_, list)| list.hash).collect())
 }

@@ -179,6 +179,12 @@ pub mod table {
     pub const CERTIFICATE_HELD: u8 = 0x51;
     /// The end and the CRL location of bound and pending cards, by digest of issuer and serial.
     pub const CARD_VALIDITY: u8 = 0x52;
+    /// The OCSP answer that counts for a card, by digest of issuer and serial.
+    pub const CARD_ANSWER: u8 = 0x53;
+    /// The earliest thisUpdate that an operator has accepted since the latest recovery.
+    pub const ANSWERS_ACCEPTED: u8 = 0x54;
+    /// Each CRL location of bound cards with the latest end of these, by their CA's key and the location's hash.
+    pub const CARD_LOCATION: u8 = 0x55;
     /// The handovers of each credential.
     pub const HANDOVERS: u8 = 0x8c;
     /// Credentials by the latest time at which a handover was made or used.

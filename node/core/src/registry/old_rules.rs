@@ -70,6 +70,8 @@ pub(super) enum Rule {
     CrlMarks,
     /// Several attempts to generate RSA keys may be open, and each key has its own count of void ones.
     ParallelAttempts,
+    /// The state keeps the CRL locations of bound cards.
+    CardLocations,
 }
 
 impl Rule {
@@ -89,7 +91,7 @@ impl Rule {
             | Self::LastCrlNumbers
             | Self::PinnedCrlsFirst
             | Self::Past => 5,
-            Self::DefaultRefresh | Self::CrlMarks | Self::ParallelAttempts => SIXTH,
+            Self::DefaultRefresh | Self::CrlMarks | Self::ParallelAttempts | Self::CardLocations => SIXTH,
             Self::ConsentAlways | Self::LostOrderCode | Self::RoutineEnds => {
                 // Strict clusters had these from their beginning.
                 if strictness(state)?.is_some() { STRICT } else { SIXTH }

@@ -188,7 +188,9 @@ pub(super) fn carry_out<S: StateStore>(
             sets::announce(state, context, id, &AnnouncedSet { lists: *lists, size: *size, pieces, issuers })
         }
         OrderCommand::Retention(order) => evidence::order_retention(state, context, *order),
+        OrderCommand::AcceptAnswers { since, roster } => super::ocsp::answers::accept(state, context, *since, *roster),
         OrderCommand::UpdatePolicy { .. }
+        | OrderCommand::SetStatusSources { .. }
         | OrderCommand::UpdateAnchors { .. }
         | OrderCommand::UpdateRoster { .. }
         | OrderCommand::SetMinorityThreshold { .. }

@@ -29,7 +29,8 @@ use crate::recovery::{RecoveryPlan, Restrictions, recovered_node, store_of};
 /// Records that are changed at once, which bounds memory.
 const PAGE: usize = 1000;
 /// The tables of work that was under way, and of the old stores.
-const DROPPED: [u8; 21] = [
+const DROPPED: [u8; 22] = [
+    table::ANSWERS_ACCEPTED,
     table::OPEN_SESSION,
     table::REPAIR,
     table::REPAIR_MESSAGE,
@@ -147,6 +148,7 @@ pub fn recover<S: StateStore>(
         plan.crl_numbers().for_each(|(place, number)| state.put(lost_crl_key(place), encode(&(number, now))));
         Ok(())
     })?;
+    steps.each(table::CARD_ANSWER, |state, key, value| super::ocsp::answers::recover(state, now, key, value))?;
     steps.edit(table::CRL, |record: &mut CrlRecord| {
         // A desk sends a CRL again if its date differs from the active one's.
         record.this_update = record.this_update.minus(1);

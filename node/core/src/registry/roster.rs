@@ -16,7 +16,8 @@ use super::reader::{Registry, encode, key, table};
 use super::records::{CredentialRecord, Holding, NodeRecord, StoreNumbers};
 use super::store::{Overlay, StateStore, StateStoreError};
 use super::{nodes, other_keys, plan, replacements, strict};
-use warifu_pki::TrustAnchor;
+use warifu_pki::{TrustAnchor, check_status_sources};
+use warifu_protocol::printable::error_chain;
 
 /// Credentials that are looked at in one read: bounds memory, since there may be hundreds of thousands.
 const PAGE: usize = 1000;
@@ -30,6 +31,8 @@ pub(super) fn revise<S: StateStore>(
     let revised = context.cluster.revised(&order.body)?;
     match &order.body.command {
         OrderCommand::UpdateAnchors { anchors } => check_anchors(context, anchors)?,
+        OrderCommand::SetStatusSources { sources } => check_status_sources(&revised.anchors, sources)
+            .map_err(|error| Refusal::AnchorsRefused { reason: error_chain(&error) })?,
         OrderCommand::MakeStrict(conversion) => {
             strict::check_conversion(state, conversion)??;
             check_anchors(context, &conversion.applicant_cas)?;

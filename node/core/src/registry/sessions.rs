@@ -2,7 +2,7 @@
 //!
 //! The terminal renders the statement, the card signs it, and the coordinator proposes the opening. Every node
 //! checks all of it: times, the credential's state, terminal and facility, the card's chain, profile and revocation
-//! list, its binding, the signatures of card, terminal and session key, and that the statement was never used. The
+//! status, its binding, the signatures of card, terminal and session key, and that the statement was never used. The
 //! session's id is the statement's hash, so after a lost answer anybody can ask whether the session is open.
 //!
 //! A login ends the session that the same credential has at the same terminal, because a terminal that has lost
@@ -23,7 +23,7 @@ use super::old_rules::StampRule;
 use super::reader::{Registry, encode, key, open_sessions, table};
 use super::records::SessionRecord;
 use super::store::{Changes, Overlay, StateStore, StateStoreError};
-use super::{card_validity, credentials, stops, workplaces};
+use super::{card_validity, credentials, ocsp, stops, workplaces};
 
 /// Ended sessions that one opening clears away: more than one, so that they cannot pile up.
 const CLEARED_PER_OPENING: usize = 8;
@@ -35,7 +35,7 @@ pub(super) fn open<S: StateStore>(
 ) -> Result<Applied, ApplyAbort> {
     let statement = &opening.statement;
     let session = statement.session();
-    if opening.ocsp.is_some() {
+    if opening.ocsp.is_some() && !context.cluster.uses_ocsp() {
         return Err(Refusal::OcspUnsupported.into());
     }
     check_terms(context, statement)?;
@@ -69,17 +69,17 @@ pub(super) fn open<S: StateStore>(
     }
     check_terminal(state, context, opening)?;
     let bound = bindings::usable(&credential, card)?;
-    let checked = cards::check(
-        state,
-        context,
-        &Evidence {
-            kind: bound.kind,
-            certificate: opening.card_certificate.as_slice(),
-            intermediates: &opening.intermediates,
-            message: &statement.message(),
-            signature: opening.card_signature.as_slice(),
-        },
-    )?;
+    let evidence = Evidence {
+        kind: bound.kind,
+        certificate: opening.card_certificate.as_slice(),
+        intermediates: &opening.intermediates,
+        message: &statement.message(),
+        signature: opening.card_signature.as_slice(),
+    };
+    if let Some(answer) = &opening.ocsp {
+        ocsp::answers::take(state, context, bound.issuer, &cards::serial_of(context, &evidence)?, answer)?;
+    }
+    let checked = cards::check(state, context, &evidence)?;
     if checked.serial_digest != bound.serial_digest || checked.certificate.spki_hash() != bound.spki {
         return Err(Refusal::CardUnbound.into());
     }
@@ -137,8 +137,17 @@ fn replace<S: StateStore>(state: &mut Overlay<'_, S>, statement: &Statement) -> 
 /// Returns true if these changes touch nothing but what logins and logouts write.
 #[must_use]
 pub fn are_only_sessions(changes: &Changes) -> bool {
-    use table::{CARD_VALIDITY, OPEN_SESSION, SESSION, SESSION_CARD_LISTED, SESSION_EXPIRY, TIME, WORKPLACES};
-    let own = [TIME, SESSION, OPEN_SESSION, SESSION_EXPIRY, SESSION_CARD_LISTED, WORKPLACES, CARD_VALIDITY];
+    let own = [
+        table::TIME,
+        table::SESSION,
+        table::OPEN_SESSION,
+        table::SESSION_EXPIRY,
+        table::SESSION_CARD_LISTED,
+        table::WORKPLACES,
+        table::CARD_VALIDITY,
+        table::CARD_LOCATION,
+        table::CARD_ANSWER,
+    ];
     let mut tables = changes.range(vec![table::HASHED_FROM]..).filter_map(|(changed, _)| changed.first());
     tables.all(|changed| own.contains(changed))
 }

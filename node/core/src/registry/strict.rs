@@ -2,6 +2,7 @@
 //!
 //! The log's version and the consent rule are derived from this record, so no state can be strict without them.
 
+use warifu_protocol::card_status::StatusSource;
 use warifu_protocol::{
     ClusterRecord, Conversion, OrderCommand, Refusal, Strictness, UnconsentedReplacement, chain_hash,
 };
@@ -18,11 +19,21 @@ pub(super) fn strictness<S: StateStore + ?Sized>(state: &S) -> Result<Option<Str
     read(state, &strictness_key())
 }
 
+fn sources_key() -> Vec<u8> {
+    key(table::CLUSTER, &[b"sources"])
+}
+
+pub(crate) fn status_sources<S: StateStore + ?Sized>(state: &S) -> Result<Vec<StatusSource>, StateStoreError> {
+    Ok(read(state, &sources_key())?.unwrap_or_default())
+}
+
 /// Returns the records that store a cluster.
 #[must_use]
 pub fn cluster_records(cluster: &ClusterRecord) -> Changes {
     let mut records = Changes::from([(key(table::CLUSTER, &[]), Some(encode(cluster)))]);
     records.extend(cluster.strict.map(|strict| (strictness_key(), Some(encode(&strict)))));
+    // Without sources there is no record, so that a stored log comes to the same state root.
+    records.insert(sources_key(), (!cluster.status_sources.is_empty()).then(|| encode(&cluster.status_sources)));
     records
 }
 

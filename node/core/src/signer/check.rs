@@ -9,8 +9,9 @@ use warifu_protocol::limits::{
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle};
 use warifu_protocol::wire::{CredentialState, NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{
-    AuditEvent, CertificateHash, CredentialChange, CredentialId, Epoch, Name, NodeId, NonceId, ObjectVersion, Policy,
-    Refusal, RequestHash, SessionId, Sha256, SignedRequest, StopObject, Threshold, UnixMillis, VerifiedHeads,
+    AuditEvent, CertificateHash, ClusterRecord, CredentialChange, CredentialId, Epoch, Name, NodeId, NonceId,
+    ObjectVersion, Refusal, RequestHash, SessionId, Sha256, SignedRequest, StopObject, Threshold, UnixMillis,
+    VerifiedHeads,
 };
 
 use warifu_threshold::{Contribution, SignersError, Suite};
@@ -37,7 +38,7 @@ pub struct CheckContext {
     node: NodeId,
     pub(super) now: UnixMillis,
     threshold: Threshold,
-    pub(super) policy: Policy,
+    pub(super) cluster: ClusterRecord,
     entry_time: UnixMillis,
     stores: StoreNumbers,
     heads: VerifiedHeads,
@@ -106,7 +107,7 @@ impl CheckContext {
             threshold: cluster.threshold,
             entry_time: state.time()?,
             stores: StoreNumbers::of(&cluster),
-            policy: cluster.policy,
+            cluster,
             heads: VerifiedHeads::default(),
             sessions: SessionCache::default(),
         })
@@ -373,7 +374,7 @@ fn check_session(
     // The terminal sets `not_before` by its own clock, which may be ahead by the allowed skew. `not_after` gets no such
     // tolerance.
     let statement = &session.statement;
-    let is_its_time = context.now.plus(context.policy.clock_skew_millis_max) >= statement.not_before
+    let is_its_time = context.now.plus(context.cluster.policy.clock_skew_millis_max) >= statement.not_before
         && context.now <= statement.not_after;
     if !is_its_time {
         return Err(Refusal::SessionNotValid);
@@ -391,8 +392,8 @@ fn check_request(context: &CheckContext, session: &SessionRecord, signed: &Signe
     if !request.signing_time.0.is_multiple_of(1000) {
         return Err(Refusal::SigningTimeFraction);
     }
-    if request.signing_time.distance(context.now) > context.policy.clock_skew_millis_max {
-        return Err(Refusal::SigningTimeSkew { limit_millis: context.policy.clock_skew_millis_max });
+    if request.signing_time.distance(context.now) > context.cluster.policy.clock_skew_millis_max {
+        return Err(Refusal::SigningTimeSkew { limit_millis: context.cluster.policy.clock_skew_millis_max });
     }
     Ok(())
 }

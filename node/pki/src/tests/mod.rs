@@ -3,7 +3,9 @@
 #![expect(clippy::unwrap_used, reason = "tests")]
 
 mod certificates;
+mod crl_issuers;
 mod lists;
+mod ocsp;
 mod paths;
 mod real_sample;
 mod signatures;

@@ -13,6 +13,7 @@ mod reasons;
 mod recovery_status;
 mod renewal;
 mod sources;
+mod status_sources;
 mod strict;
 pub mod terms;
 #[cfg(test)]

@@ -81,6 +81,8 @@ order_kinds! {
     StoreReplaced = "store-replaced", "ノードのストアの交換", "Replace a node's store";
     MadeStrict = "made-strict", "厳格クラスターへの移行", "Make the cluster strict";
     KeyRulesSet = "key-rules-set", "鍵の規則の変更", "Change key rules";
+    StatusSourcesSet = "status-sources-set", "失効情報の取得方法の変更", "Change the sources of status";
+    AnswersAccepted = "answers-accepted", "復旧前の OCSP 応答の受け入れ", "Accept OCSP answers from before the recovery";
     RetentionSet = "retention-set", "保存規則の変更", "Change retention rule";
     CardsErased = "cards-erased", "カード証明書の消去", "Erase cards' certificates";
     LogErased = "log-erased", "監査ログの消去", "Erase audit log";
@@ -346,6 +348,10 @@ pub(super) fn describe(command: &OrderCommand, sources: &dyn Sources) -> Descrip
             .change(sources, |old| Change::new(cluster::anchors(&old.anchors, sources), new))
             .caution(cluster_caution())
         }
+        OrderCommand::SetStatusSources { sources: new } => {
+            super::status_sources::order(new, sources).caution(cluster_caution())
+        }
+        OrderCommand::AcceptAnswers { since, roster } => super::status_sources::accepted_answers(*since, *roster),
         OrderCommand::UpdateRoster { nodes, coordinators, officers } => {
             let counts =
                 format!("{} nodes, {} coordinators and {} officers", nodes.len(), coordinators.len(), officers.len());

@@ -130,6 +130,10 @@ pub enum Read {
     KeyReceipt(crate::renewal::KeyHandle),
     /// The time that the queued RSA keys take at the pace of the latest. There is none until a few were generated.
     QueueSeconds,
+    /// The cards to ask an OCSP responder about. Frames of version 5 do not have this read.
+    CardsToAsk(crate::card_status::CardsQuery),
+    /// The stale CRLs without which a bound card cannot log in. Frames of version 5 do not have this read.
+    CrlsNeeded,
 }
 
 /// By what a credential is looked for.
@@ -345,4 +349,8 @@ pub enum View {
     KeyReceipt(Box<NodeSigned<crate::KeyDestructionReceipt>>),
     /// The answer to [`Read::QueueSeconds`].
     QueueSeconds(u64),
+    /// The answer to [`Read::CardsToAsk`].
+    CardsToAsk(crate::card_status::CardsToAsk),
+    /// The answer to [`Read::CrlsNeeded`].
+    CrlsNeeded(Vec<CrlPlace>),
 }

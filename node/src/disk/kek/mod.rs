@@ -17,5 +17,6 @@ pub use file_kek::FileKek;
 pub(crate) use moving::MovingKek;
 pub use pkcs11_kek::{Pkcs11Kek, TokenTrial};
 pub use provider::{KekError, KekGeneration, KekProvider, RECORD_KEY_LEN, WrappedKey};
+pub(crate) use sealer::Cipher;
 pub use sealer::{FreshKey, RecordSealer, SealError};
 pub use token_key::TokenMethod;

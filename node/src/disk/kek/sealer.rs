@@ -208,14 +208,14 @@ fn bound(generation: KekGeneration, aad: &[u8]) -> Vec<u8> {
 }
 
 /// AES-256-GCM-SIV under one key, which the library wipes when it is dropped.
-pub(super) struct Cipher(LessSafeKey);
+pub(crate) struct Cipher(LessSafeKey);
 
 impl Cipher {
-    pub(super) fn new(key: &[u8; RECORD_KEY_LEN]) -> Result<Self, KekError> {
+    pub(crate) fn new(key: &[u8; RECORD_KEY_LEN]) -> Result<Self, KekError> {
         UnboundKey::new(&AES_256_GCM_SIV, key).map(LessSafeKey::new).map(Self).map_err(|_| KekError::Library)
     }
 
-    pub(super) fn encrypt(&self, nonce: [u8; NONCE_LEN], aad: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, KekError> {
+    pub(crate) fn encrypt(&self, nonce: [u8; NONCE_LEN], aad: &[u8], plaintext: &[u8]) -> Result<Vec<u8>, KekError> {
         // The buffer has room for the tag, because a reallocation would leave the plaintext in freed memory.
         let mut buffer = Vec::with_capacity(plaintext.len() + AES_256_GCM_SIV.tag_len());
         buffer.extend_from_slice(plaintext);
@@ -224,7 +224,7 @@ impl Cipher {
         Ok(buffer)
     }
 
-    pub(super) fn decrypt(&self, nonce: [u8; NONCE_LEN], aad: &[u8], ciphertext: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
+    pub(crate) fn decrypt(&self, nonce: [u8; NONCE_LEN], aad: &[u8], ciphertext: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         let mut buffer = Zeroizing::new(ciphertext.to_vec());
         let nonce = Nonce::assume_unique_for_key(nonce);
         let open = || self.0.open_in_place(nonce, Aad::from(aad), &mut buffer).map(|plaintext| plaintext.len());

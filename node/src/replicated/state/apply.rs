@@ -16,6 +16,7 @@ use super::tried_logins::TriedLogins;
 use super::{APPLIED, EntryBytes, MARKS, OUTCOMES, POSITION, StateDatabase, applied_event, corrupt, mark};
 use crate::base::all_cores::AllCores;
 use crate::base::blocking;
+use crate::disk::kek::Cipher;
 use crate::disk::store::StoreError;
 use crate::replicated::raft::MARKS_KEPT;
 
@@ -45,9 +46,9 @@ impl StateDatabase {
     /// When the store fails: then none of them is applied.
     pub(crate) async fn apply(&self, entries: Vec<EntryBytes>) -> Result<AppliedBatch, StoreError> {
         let census = Arc::downgrade(&self.census);
-        let tried = Arc::clone(&self.tried_logins);
+        let (tried, cipher) = (Arc::clone(&self.tried_logins), self.serials_cipher.clone());
         let write = move |transaction: &WriteTransaction| {
-            at_their_priority(&entries, || apply_in(transaction, &entries, &census, &tried))
+            at_their_priority(&entries, || apply_in(transaction, &entries, &census, &tried, cipher.as_deref()))
         };
         let (applied, CredentialChanges { difference, changed, deleted }) = self.database.write(write).await?;
         for (credential, holder) in deleted {
@@ -75,6 +76,7 @@ fn apply_in(
     entries: &[EntryBytes],
     census: &WeakCensus,
     tried: &TriedLogins,
+    serials_cipher: Option<&Cipher>,
 ) -> Result<(AppliedBatch, CredentialChanges), StoreError> {
     let mut view = WriteView::open(transaction)?;
     view.census.clone_from(census);
@@ -125,6 +127,10 @@ fn apply_in(
         }
     }
     view.write(&changes)?;
+    if let Some(cipher) = serials_cipher {
+        let payloads = entries.iter().filter_map(|entry| entry.payload.as_deref());
+        super::card_serials::follow(transaction, cipher, payloads, &view, &changes)?;
+    }
     if let Some(last) = entries.last() {
         transaction.open_table(POSITION)?.insert(APPLIED, last.position.as_slice())?;
     }

@@ -1,6 +1,7 @@
 //! The replicated registry on this node's disk.
 
 mod apply;
+mod card_serials;
 mod census;
 mod directory;
 mod evidence;
@@ -29,6 +30,7 @@ use self::census::Census;
 use self::directory::Directory;
 use self::evidence::EVIDENCE;
 use self::tried_logins::TriedLogins;
+use crate::disk::kek::Cipher;
 use crate::disk::store::{Database, DatabaseOptions, StoreError, StoreHealth};
 
 /// The position that Raft stores beside the registry, as bytes that only Raft interprets.
@@ -67,6 +69,7 @@ pub struct StateDatabase {
     database: Database,
     directory: Arc<Directory>,
     genesis: Arc<Genesis>,
+    serials_cipher: Option<Arc<Cipher>>,
     pub(crate) tried_logins: Arc<TriedLogins>,
 }
 
@@ -83,6 +86,7 @@ impl StateDatabase {
             transaction.open_table(MARKS)?;
             transaction.open_table(OUTCOMES)?;
             transaction.open_table(EVIDENCE)?;
+            transaction.open_table(card_serials::CARD_SERIALS)?;
             let view = store::WriteView::open(transaction)?;
             match view.get_cluster()? {
                 Some(cluster) if cluster == founder.cluster() => Ok(()),
@@ -95,7 +99,14 @@ impl StateDatabase {
                 }
             }
         })?;
-        Ok(Self { census: Arc::default(), database, directory: Arc::default(), genesis, tried_logins: Arc::default() })
+        Ok(Self {
+            census: Arc::default(),
+            database,
+            directory: Arc::default(),
+            genesis,
+            serials_cipher: None,
+            tried_logins: Arc::default(),
+        })
     }
 
     /// A view for reading.

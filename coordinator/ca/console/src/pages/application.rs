@@ -46,7 +46,7 @@ fn state(page: &Page, dossier: &Dossier) -> Markup {
         Stage::Review => badge(Tone::Warning, page.t("人の確認が必要", "needs a person")),
         Stage::Done => badge(Tone::Good, stage),
         _ if dossier.status.outlook == Some(Outlook::AfterOldCard) => {
-            badge(Tone::Info, page.t("更新前のカードの CRL 待ち", "waiting for the old card's CRL"))
+            badge(Tone::Info, page.t("更新前のカードの失効待ち", "waiting for the old card's revocation"))
         }
         _ if dossier.problem.is_some() => badge(Tone::Warning, stage),
         _ => badge(Tone::Info, stage),
@@ -156,7 +156,7 @@ fn checks(page: &Page, dossier: &Dossier) -> Markup {
         ),
         (
             page.t("失効情報", "Revocation"),
-            html! { (result(dossier.is_signer_invalid(), page.t("失効なし", "not revoked"))) " CRL " (signer.crl_number) " · " (short(&signer.crl)) },
+            html! { (result(dossier.is_signer_invalid(), page.t("失効なし", "not revoked"))) " " (signer.status_source()) " · " (short(&signer.crl)) },
         ),
         (
             page.t("カード", "Card"),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use warifu_api::{ActiveCrl, NodeReport, StatusAnswer};
 use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_pages::Text;
-use warifu_pki::CrlIssuers;
+use warifu_pki::{CrlIssuers, KeyCrls, pinned_cas};
 use warifu_protocol::health::LAG_MILLIS_MAX;
 use warifu_protocol::{ClusterRecord, UnixMillis};
 
@@ -33,26 +33,15 @@ pub(super) struct CrlAge {
 impl CrlAge {
     /// Groups the CRLs by CA, the one that goes stale first at the top.
     pub(super) fn of(cluster: &ClusterRecord, crls: &[ActiveCrl], now: UnixMillis) -> Vec<Self> {
-        let issuers = CrlIssuers::new(
-            &cluster.anchors,
-            crls.iter().map(|crl| (crl.issuer_key, crl.issuer.as_str(), crl.next_update)),
-            now,
-        );
-        let mut crls: Vec<&ActiveCrl> =
-            crls.iter().filter(|crl| !issuers.superseded.contains(&crl.issuer_key)).collect();
-        crls.sort_by_key(|crl| (&crl.issuer, crl.issuer_key));
-        let age = |lists: &[&ActiveCrl]| {
-            let ends = cluster.policy.crls_fresh_until(lists.iter().map(|crl| (crl.this_update, crl.next_update)), now);
-            let fresh_until = ends.iter().copied().min()?;
-            let first = lists
-                .iter()
-                .find(|crl| cluster.policy.crl_fresh_until(crl.this_update, crl.next_update) == fresh_until)?;
-            let issuer = issuers.name(first.issuer_key).to_owned();
-            Some(Self { issuer, lists: ends.len(), issued: first.this_update, fresh_until })
+        let known = crls.iter().map(|crl| crl.known(Some(&cluster.policy)));
+        let issuers = CrlIssuers::new(&pinned_cas(cluster), known, now);
+        let age = |(_, of_key): (_, &KeyCrls)| {
+            let first = of_key.first_to_end()?;
+            let (issued, fresh_until) = (crls[first.position].this_update, first.fresh_until);
+            Some(Self { issuer: of_key.name.clone(), lists: of_key.lists.len(), issued, fresh_until })
         };
-        let mut ages: Vec<Self> =
-            crls.chunk_by(|one, other| one.issuer_key == other.issuer_key).filter_map(age).collect();
-        ages.sort_by_key(|age| age.fresh_until);
+        let mut ages: Vec<Self> = issuers.keys().filter_map(age).collect();
+        ages.sort_by(|one, other| (one.fresh_until, &one.issuer).cmp(&(other.fresh_until, &other.issuer)));
         ages
     }
 
@@ -166,3 +155,40 @@ pub(super) fn remedy(runbook: &str) -> &'static str {
 
 /// CRLs are fetched every six hours, so with this much left at least one fetch has failed.
 const CRL_NOTICE_MILLIS: u64 = 12 * 60 * 60 * 1000;
+
+#[cfg(test)]
+mod tests {
+    use warifu_protocol::card_status::{Source, StatusSource};
+    use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
+    use warifu_protocol::{AnchorKind, ClusterId, Sha256};
+    use warifu_testkit::{Ca, NOW, cluster_record};
+
+    use super::*;
+
+    #[test]
+    fn old_crl_is_shown_as_stale_only_if_a_card_needs_it() {
+        let cards = Ca::named(AnchorKind::JpkiUserAuthentication, "Cards");
+        let mut cluster = ClusterRecord { anchors: vec![cards.anchor()], ..cluster_record(ClusterId::new([1; 32])) };
+        let crl = |this_update: UnixMillis, needed| ActiveCrl {
+            issuer: "CN=Cards".to_owned(),
+            issuer_key: cards.spki(),
+            points: Vec::new(),
+            number: "1".to_owned(),
+            hash: Sha256::new([1; 32]),
+            this_update,
+            next_update: this_update.plus(2 * CRL_NOTICE_MILLIS),
+            revoked: 0,
+            needed,
+        };
+        let long_ago = NOW.minus(2 * CRL_ABANDONED_MILLIS);
+        let shown = |cluster: &ClusterRecord, needed| {
+            let ages = CrlAge::of(cluster, &[crl(NOW, false), crl(long_ago, needed)], NOW);
+            Vec::from_iter(ages.iter().map(|age| (age.lists, age.issued, age.tone(NOW) == Tone::Bad)))
+        };
+        assert_eq!(shown(&cluster, false), [(1, NOW, false)]);
+        assert_eq!(shown(&cluster, true), [(2, long_ago, true)]);
+        cluster.status_sources =
+            vec![StatusSource { ca: cards.spki(), source: Source::Ocsp { responders: Vec::new() } }];
+        assert_eq!(shown(&cluster, true), []);
+    }
+}

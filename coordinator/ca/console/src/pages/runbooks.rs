@@ -93,7 +93,7 @@ runbooks! {
     "culprit-named", "damaged-store", "dealing-machine",
     "disk-stalled", "end-a-key", "gateway-down", "holder-certificates-ending",
     "import-key", "kek", "key-generation", "keys-cannot-sign", "limit-near", "lost-disk", "no-leader", "node-alarm",
-    "node-unconfirmed", "officer-key", "recover", "refresh-due", "restore",
+    "node-unconfirmed", "ocsp-down", "officer-key", "recover", "refresh-due", "restore",
     "rsa-refresh-stalled", "shares-missing", "slow-link",
     "new-ca", "new-coordinator", "snapshot-unvouched", "upgrade", "end-a-key.ja",
 }

@@ -145,6 +145,7 @@ fn overview_of(cluster: &ClusterRecord, rows: usize) -> Overview {
             number: "1".to_owned(),
             this_update,
             next_update: NOW.plus(99 * HOUR_MILLIS),
+            needed: false,
             revoked: 0,
         }
     };
@@ -325,6 +326,7 @@ fn dossier(number: usize) -> Dossier {
             issuer: "CN=JPKI".to_owned(),
             crl: id(0),
             crl_number: "1".to_owned(),
+            ocsp: None,
         },
         licence: LicenceAnswer {
             source: LicenceSource::Register,

@@ -7,7 +7,7 @@ use warifu_pages::{Text, text};
 use warifu_protocol::{InboxState, Reference, Sha256};
 
 use crate::inbox::Item;
-use crate::orders::{OrderStatus, awaits_backup};
+use crate::orders::{OrderStatus, awaits_backup, awaits_card_status};
 
 /// What an approval batch has done, and what it has not.
 #[derive(Debug, Default)]
@@ -96,7 +96,7 @@ impl Row {
     pub(super) fn add(&mut self, item: &Item, declined: bool) {
         let is_stop = item.command().is_some_and(|command| command.is_stopping());
         self.state = self.state.min(match &item.state {
-            state if declined || awaits_backup(state) => RowState::Signed,
+            state if declined || awaits_backup(state) || awaits_card_status(state) => RowState::Signed,
             InboxState::Blocked { .. }
             | InboxState::Outdated { .. }
             | InboxState::Declined { .. }

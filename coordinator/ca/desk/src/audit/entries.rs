@@ -202,8 +202,9 @@ impl Auditor {
         self.entries_of(&[], filter, records, limit, progress).await
     }
 
-    /// Returns the CRL with this hash from the first node that has all its pieces.
-    pub async fn crl(&self, hash: Sha256) -> Result<Option<Vec<u8>>, AuditError> {
+    /// Returns the CRL with this hash from the first node that has all its pieces. A login names an OCSP answer in the same
+    /// way, so this finds those too.
+    pub async fn crl_or_answer(&self, hash: Sha256) -> Result<Option<Vec<u8>>, AuditError> {
         let filter = Filter { crl: Some(hash), ..Filter::default() };
         let first = self.entries(&filter, Records::Omit, 1, &Silent).await?.entries;
         let mut holding = Vec::from_iter(first.iter().map(|found| found.log.node));
@@ -214,7 +215,7 @@ impl Auditor {
                 let Ok(found) = self.entries_of(&[node], &filter, Records::Include, limit, &Silent).await else {
                     break;
                 };
-                if let Some(crl) = assemble_crl(&found.entries, hash) {
+                if let Some(crl) = assemble_crl(&found.entries, hash).or_else(|| find_answer(&found.entries, hash)) {
                     return Ok(Some(crl));
                 }
             }
@@ -298,4 +299,14 @@ fn assemble_crl(entries: &[FoundEntry], hash: Sha256) -> Option<Vec<u8>> {
         let bytes = pieces.into_values().collect::<Vec<_>>().concat();
         CrlSet::objects(&bytes)?.into_iter().find(|crl| sha256(crl) == *hash.as_bytes()).map(<[u8]>::to_vec)
     })
+}
+
+/// Picks the OCSP answer with this hash from the records that brought answers.
+fn find_answer(entries: &[FoundEntry], hash: Sha256) -> Option<Vec<u8>> {
+    let mut answers = entries.iter().filter_map(kept).filter_map(|entry| match entry.command {
+        Command::SessionOpened(opening) => opening.ocsp,
+        Command::CardStatus(brought) => Some(brought.answer),
+        _ => None,
+    });
+    answers.find(|answer| sha256(answer.as_slice()) == *hash.as_bytes()).map(|answer| answer.0)
 }

@@ -9,7 +9,7 @@ use warifu_api::{ActiveCrl, ApiClient, ApiError};
 use warifu_client::clock::now;
 use warifu_client::crl::{FetchError, Web, fetch_crls, host_of};
 use warifu_client::trust::{FetchedCrl, Loaded, describe};
-use warifu_pki::{Crl, CrlIssuers, Profile};
+use warifu_pki::{Crl, CrlIssuers, Profile, pinned_cas};
 use warifu_protocol::{ClusterRecord, UnixMillis};
 
 use crate::facts::{Claim, Sites};
@@ -98,21 +98,13 @@ impl Hosts {
 /// Names the cluster's stale CRLs by their issuer and distribution point.
 pub async fn stale_crls(client: &ApiClient, cluster: &ClusterRecord) -> Result<Vec<String>, ApiError> {
     let all = client.crl_details().await?;
-    let issuers = CrlIssuers::new(
-        &cluster.anchors,
-        all.iter().map(|crl| (crl.issuer_key, crl.issuer.as_str(), crl.next_update)),
-        now(),
-    );
+    let now = now();
+    let issuers = CrlIssuers::new(&pinned_cas(cluster), all.iter().map(|crl| crl.known(Some(&cluster.policy))), now);
     let name = |crl: &ActiveCrl| match crl.points.join(", ") {
         points if points.is_empty() => issuers.name(crl.issuer_key).to_owned(),
         points => format!("{points} of {}", issuers.name(crl.issuer_key)),
     };
-    let end = |crl: &ActiveCrl| cluster.policy.crl_fresh_until(crl.this_update, crl.next_update);
-    Ok(ActiveCrl::stale(&all, end, now())
-        .into_iter()
-        .filter(|crl| !issuers.superseded.contains(&crl.issuer_key))
-        .map(name)
-        .collect())
+    Ok(issuers.stale(now).map(|position| name(&all[position])).collect())
 }
 
 /// The identity of a CRL: its issuer, distribution points, number and date.
@@ -122,6 +114,7 @@ fn identity(crl: &Crl) -> Identity {
     (crl.issuer().to_string(), crl.scope().points(), crl.number().to_string(), crl.this_update())
 }
 
+/// A CRL that is active under two keys has one identity, since one upload serves both.
 async fn active(client: &ApiClient) -> Result<BTreeSet<Identity>, ApiError> {
     let all = client.crl_details().await?;
     Ok(all.into_iter().map(|crl| (crl.issuer, crl.points, crl.number, crl.this_update)).collect())

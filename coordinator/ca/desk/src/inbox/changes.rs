@@ -21,7 +21,9 @@ use super::reads::Inbox;
 use super::suspensions::Suspensions;
 use crate::facts::Claim;
 use crate::orders::resumption::caveat_after;
-use crate::orders::{Attachment, OrderError, OrderFile, OrderPlan, Pace, RequestFault, StopWait, awaits_backup};
+use crate::orders::{
+    Attachment, OrderError, OrderFile, OrderPlan, Pace, RequestFault, StopWait, awaits_backup, awaits_card_status,
+};
 use crate::progress::{Activity, Progress, Silent};
 
 /// The time for the cluster to make some progress with the orders: longer than an election.
@@ -62,7 +64,7 @@ impl Expected {
             (_, Arrival::Ended) => vec![Claim::Declined(order)],
             (InboxState::Dealing { .. }, _) => vec![Claim::Applied(order)],
             // Nobody looks at it again, so it must rest there with every approval that it had here.
-            (state, _) if awaits_backup(state) => {
+            (state, _) if awaits_backup(state) || awaits_card_status(state) => {
                 let approvals = self.order.iter().flat_map(|order| &order.0.approvals);
                 vec![Claim::Posted { order, approved_by: approvals.map(|one| one.officer.clone()).collect() }]
             }

@@ -12,7 +12,7 @@ use warifu_protocol::{
 };
 
 use super::Caveat;
-use crate::orders::{InboxFault, OrderError, OrderFile, OrderStatus, awaits_backup};
+use crate::orders::{InboxFault, OrderError, OrderFile, OrderStatus, awaits_backup, awaits_card_status};
 
 /// An order in the inbox.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
@@ -105,6 +105,15 @@ impl Item {
             }
             let is_switch = matches!(order.body.command, OrderCommand::SwitchKey { .. });
             if awaits_backup(&item.state) && !(is_switch && item.missing.is_empty()) {
+                item.state = InboxState::Waiting;
+            }
+            let is_binding = matches!(
+                order.body.command,
+                OrderCommand::BindAuthenticator { .. }
+                    | OrderCommand::BindWithNotice { .. }
+                    | OrderCommand::BindByHandover { .. }
+            );
+            if awaits_card_status(&item.state) && !(is_binding && item.missing.is_empty()) {
                 item.state = InboxState::Waiting;
             }
             if let Some(rule) = cluster.key_rules().forbidding(&order.body.command) {
@@ -312,6 +321,13 @@ mod tests {
         let invented = invented.expect("an item");
         assert_eq!((&invented.posted_by, invented.approved_by.len()), (&None, 0));
         assert!(honest(1).0.officers.iter().all(|officer| !invented.may_approve(officer)), "{}", invented.status());
+    }
+
+    #[test]
+    fn only_an_approved_binding_is_said_to_wait_for_its_card() {
+        let reason = warifu_protocol::Refusal::OcspMissing { issuer: String::new(), reason: String::new() }.to_string();
+        let item = verified(|entry| entry.state = InboxState::Blocked { reason }).expect("an item");
+        assert_eq!(item.state, InboxState::Waiting);
     }
 
     #[test]

@@ -26,6 +26,11 @@ pub enum RequestFault {
     OnlyCoordinator { coordinator: Name },
     #[error("there is no {0}; `warifu roster show` lists the current entries")]
     NoEntry(RosterEntry),
+    #[error(
+        "{found} pinned CAs have a key whose SHA-256 begins with `{digits}`, but exactly one must; `warifu roster show` \
+         lists the keys"
+    )]
+    CaKey { digits: String, found: usize },
     /// The nodes would refuse the order.
     #[error("{0}")]
     Refused(Box<Refusal>),

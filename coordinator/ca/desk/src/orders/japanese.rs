@@ -133,6 +133,11 @@ impl Explain for RequestFault {
                 format!("{coordinator} は唯一のコーディネーターです。先に、別の ID で新しいものを追加してください。")
             }
             Self::NoEntry(_) => "指定した対象は、現在の構成情報にありません。ページを開き直してください。".to_owned(),
+            Self::CaKey { digits, found } => {
+                format!(
+                    "鍵の SHA-256 が {digits} で始まる認証局は {found} 件あります。1 件に決まるように指定してください。"
+                )
+            }
             Self::Auditor { officer } => format!("{officer} は監査者のため、閲覧しかできません。"),
             Self::Administrator { officer } => format!("{officer} は管理者のため、CRL の更新しかできません。"),
             Self::NoDealer { dealer } => {

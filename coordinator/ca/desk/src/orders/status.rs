@@ -3,6 +3,7 @@
 use std::fmt;
 
 use warifu_pages::{Explain as _, Language, Text, glossary, notes};
+use warifu_protocol::handover::HandoverObstacle;
 use warifu_protocol::{ApprovalRule, InboxState, Refusal};
 
 use super::Caveat;
@@ -25,6 +26,9 @@ impl OrderStatus {
         let japanese = match &self.state {
             state if awaits_backup(state) => {
                 "承認がそろいました。拠点が次の鍵をバックアップすると、自動的に切り替わります。".to_owned()
+            }
+            state if awaits_card_status(state) => {
+                "承認がそろいました。カードの状態を確認できると、自動的にひも付けられます。".to_owned()
             }
             InboxState::Waiting if needs.is_empty() => {
                 "現在のポリシーでは承認がそろっています。担当者がコマンドで送信してください。".to_owned()
@@ -73,6 +77,9 @@ impl fmt::Display for OrderStatus {
             InboxState::Dealing { dealer, left, in_progress } => {
                 format!("approved: officer {dealer} must deal {} key(s)", left.len() + *in_progress as usize)
             }
+            InboxState::Blocked { reason } if awaits_card_status(&self.state) => {
+                format!("approved: the nodes bind the card once its status allows it ({reason})")
+            }
             InboxState::Blocked { reason } => format!("blocked: {reason}"),
             InboxState::Outdated { written, current } => format!(
                 "outdated: its object has changed from version {written} to {current}; decline it and write a new order"
@@ -96,4 +103,15 @@ pub fn awaits_backup(state: &InboxState) -> bool {
     matches!(state, InboxState::Blocked { reason } if *reason == Refusal::NextKeyNotBackedUp.to_string())
 }
 
-const BLOCKED: &str = "拠点は、この指示を現在は適用できません。対象の状態と CRL を確認し、不要なら却下してください。";
+/// Returns true for an approved binding that waits for a CA's word on a card. A coordinator asks for that once the order
+/// is complete, and the nodes then apply it by themselves.
+#[must_use]
+pub fn awaits_card_status(state: &InboxState) -> bool {
+    let InboxState::Blocked { reason } = state else { return false };
+    reason.starts_with(NO_ANSWER) || *reason == Refusal::from(HandoverObstacle::CardStillValid).to_string()
+}
+
+/// The beginning of [`Refusal::OcspMissing`]. The inbox gives only a refusal's text.
+const NO_ANSWER: &str = "there is no current OCSP answer from ";
+const BLOCKED: &str =
+    "拠点は、この指示を現在は適用できません。対象の状態と失効情報（CRL、OCSP）を確認し、不要なら却下してください。";

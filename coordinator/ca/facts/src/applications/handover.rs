@@ -4,7 +4,7 @@ use warifu_application::{Reason, Refusal};
 use warifu_protocol::handover::{HandoverApproval, HandoverObstacle, Handovers};
 use warifu_protocol::{CertificateHash, UnixMillis};
 
-/// Returns the card that the new one replaces, or `None` until that card has expired or is listed as superseded.
+/// Returns the card that the new one replaces, or `None` until that card has expired or is reported as superseded.
 pub(super) fn old_card(
     approval: &HandoverApproval,
     handovers: &Handovers,

@@ -17,8 +17,9 @@ use warifu_pages::{Explain, text};
 use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
 
+use super::handover::old_card;
 use super::holder::{Existing, has_card, place};
-use super::needs::{Need, Pause, Rules, hindrance, is_undone, need, renewed_key};
+use super::needs::{Changes, Need, Pause, Rules, hindrance, is_undone, need, renewed_key};
 use super::next_key::{has_lost_certified_key, is_near_end};
 use super::observed::Observed;
 use crate::directory::HolderRow;
@@ -211,7 +212,11 @@ fn follow(dossier: &mut Dossier, observed: &Observed, rules: &Rules, now: UnixMi
     dossier.findings.had_card |= matches!(dossier.task, Task::Renewal { .. })
         && observed.row.iter().any(|row| has_card(row, dossier.application.binding.card));
     let need = need(dossier, observed, rules, now);
+    let awaits_old_card = |approval| old_card(approval, &observed.handovers, now) == Ok(None);
     dossier.status.outlook = match need {
+        Need::Orders(Changes { bind: true, .. }) if dossier.application.handover.iter().any(awaits_old_card) => {
+            Some(Outlook::AfterOldCard)
+        }
         Need::Pause(_, Pause::OldCard) => Some(Outlook::AfterOldCard),
         _ if hindrance(&dossier.application, observed, now).is_none() => Some(Outlook::Now),
         _ => observed.notice_ends.map(Outlook::From),

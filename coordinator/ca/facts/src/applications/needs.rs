@@ -220,6 +220,10 @@ fn step(
     let approval = application.handover.as_ref().filter(|_| bind);
     let old_card = match approval.map(|approval| handover::old_card(approval, &observed.handovers, now)) {
         None => None,
+        // The order makes a coordinator ask about the old card at once, and nodes hold it until the answer allows it.
+        Some(Ok(None)) if observed.goes_by_ocsp => {
+            approval.and_then(|approval| observed.handovers.with_key(&approval.key)).map(|handover| handover.card)
+        }
         Some(Ok(None)) => return Ok(Need::Pause(row.clone(), Pause::OldCard)),
         Some(found) => found.map_err(|_| Obstacle::HandoverEnded)?,
     };
@@ -380,13 +384,15 @@ pub(super) fn hindrance(application: &Application, observed: &Observed, now: Uni
     let status = observed.cards.cards.iter().find(|status| status.card == card);
     let is_valid = Certificate::parse(application.card_certificate.as_slice()).is_ok_and(|own| own.not_after() >= now);
     let fresh_until = status.and_then(|status| status.crl_fresh_until);
+    // By OCSP, a login brings its own answer, so the age of the stored one says nothing.
+    let needs_crl = !observed.goes_by_ocsp;
     let found = [
         (Hindrance::CertificateEnded, row.certificate_ends < Some(now)),
         (Hindrance::CredentialSuspended, row.state == CredentialState::Suspended),
         (Hindrance::CardStopped, !row.cards.contains(&card)),
         (Hindrance::CardEnded, !is_valid || status.is_some_and(|status| status.is_revoked)),
-        (Hindrance::Unknown, fresh_until.is_none()),
-        (Hindrance::CrlStale, fresh_until < Some(now)),
+        (Hindrance::Unknown, status.is_none() || (needs_crl && fresh_until.is_none())),
+        (Hindrance::CrlStale, needs_crl && fresh_until < Some(now)),
     ];
     found.into_iter().find_map(|(hindrance, is_found)| is_found.then_some(hindrance))
 }

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use warifu_api::ApiClient;
 use warifu_application::{Dossier, Outlook, Stage, Task};
 use warifu_pki::Certificate;
+use warifu_pki::ocsp::Authority;
 use warifu_protocol::directory::Annotation;
 use warifu_protocol::facts::{Answer, Cards, Question};
 use warifu_protocol::handover::Handovers;
@@ -24,6 +25,8 @@ pub struct Observed {
     /// True if the applicant's identifier has a credential.
     pub is_enrolled: bool,
     pub cards: Cards,
+    /// True if the CA of its card goes by OCSP.
+    pub goes_by_ocsp: bool,
     /// True if the credential's history names the application.
     pub is_noted: bool,
     /// True if nodes refuse its binding.
@@ -117,6 +120,7 @@ pub async fn observe(
         let mut observed = Observed::of(answers).ok_or(DirectoryError::Unexpected)?;
         observed.was_recovered = recovered_at > Some(dossier.status.received_at);
         observed.recovery = recovered_at;
+        observed.goes_by_ocsp = goes_by_ocsp(cluster, dossier);
         let binding = &dossier.application.binding;
         observed.keys = keys.get(&binding.credential).cloned();
         observed.has_leaked = leaked.contains(&binding.credential);
@@ -136,6 +140,11 @@ pub async fn observe(
         all.push(observed);
     }
     Ok(all)
+}
+
+pub(super) fn goes_by_ocsp(cluster: &ClusterRecord, dossier: &Dossier) -> bool {
+    Certificate::parse(dossier.application.card_certificate.as_slice())
+        .is_ok_and(|card| Authority::of_card(cluster, &card).is_some())
 }
 
 fn withdraws(dossier: &Dossier) -> bool {

@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod applicants;
+mod ocsp;
 mod renewals;
 
 use std::collections::BTreeSet;
@@ -147,6 +148,7 @@ impl Model {
                 .and_then(|row| row.holder.key)
                 .is_some_and(|key| warifu_core::registry::is_key_marked(&self.world.store, key).unwrap()),
             handovers: handovers.clone(),
+            goes_by_ocsp: super::observed::goes_by_ocsp(&self.world.store.cluster().unwrap(), &self.dossier),
             has_open_order: self.inbox.iter().any(|(command, _)| carries_out(command, &self.dossier)),
             is_issued_revoked: self.revoked.contains(&ISSUED_SERIAL),
             ..Observed::of(&answers).unwrap()

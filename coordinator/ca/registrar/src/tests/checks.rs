@@ -15,6 +15,7 @@ use warifu_trial::pki::{Resident, TrialJpkiSignature};
 
 use super::fixture::{JPKI, KEY, Office, certified, pem_of, publish, resident, signed_by};
 use crate::error::Failure;
+use crate::ocsp::Occasion;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bad_input_is_refused_by_name() {
@@ -226,14 +227,15 @@ fn every_refusal_is_documented() {
     }
 }
 
-#[test]
-fn delta_or_damaged_crl_hides_no_revocation() {
+#[tokio::test(flavor = "multi_thread")]
+async fn delta_or_damaged_crl_hides_no_revocation() {
     let office = Office::new();
     let ca = &office.hpki;
     let subject = SubjectFields::new("JP", None, "Hanako Takahashi", "100").unwrap();
-    let check = |serial| {
+    let check = async |serial| {
         let der = ca.certify(serial, rcgen::PublicKeyData::der_bytes(&*KEY), &subject, "Dentist", |_| {});
-        office.issuers.check(&warifu_pki::Certificate::parse(der.as_slice()).unwrap(), NOW, NOW).map(drop)
+        let certificate = warifu_pki::Certificate::parse(der.as_slice()).unwrap();
+        office.issuers.check(&certificate, &office.cluster, Occasion::Submission, NOW, NOW).await.map(drop)
     };
     let delta = warifu_testkit::resign_crl(&ca.crl(2, NOW, &[7]), &ca.key, |list| {
         let extensions = list.tbs_cert_list.crl_extensions.as_mut().unwrap();
@@ -244,11 +246,11 @@ fn delta_or_damaged_crl_hides_no_revocation() {
     });
     office.write("more.crl", [vec![0x30, 0], delta].concat());
     assert!(matches!(&Vec::from_iter(office.issuers.unusable())[..], [one] if one.contains("more.crl")));
-    check(6).unwrap();
-    assert!(matches!(check(7), Err(Failure::Refused(refusal)) if refusal.reason == Reason::CertificateRevoked));
-    assert_eq!(office.issuers.warnings(NOW), [""; 0]);
+    check(6).await.unwrap();
+    assert!(matches!(check(7).await, Err(Failure::Refused(refusal)) if refusal.reason == Reason::CertificateRevoked));
+    assert_eq!(office.issuers.warnings(&office.cluster, NOW), [""; 0]);
 
     fs::remove_file(office.path("hpki.crl")).unwrap();
-    assert!(matches!(check(6), Err(Failure::Unavailable(text)) if text.contains("no fresh CRL")));
-    assert_eq!(office.issuers.warnings(NOW).len(), 1);
+    assert!(matches!(check(6).await, Err(Failure::Unavailable(text)) if text.contains("no fresh CRL")));
+    assert_eq!(office.issuers.warnings(&office.cluster, NOW).len(), 1);
 }

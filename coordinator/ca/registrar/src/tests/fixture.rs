@@ -17,6 +17,7 @@ use crate::error::{Failure, StartError};
 use crate::examine;
 use crate::issuers::Issuers;
 use crate::licences::Licences;
+use crate::ocsp::Occasion;
 use crate::store::Store;
 
 /// One key serves every card.
@@ -90,7 +91,7 @@ impl Office {
             kind,
             certificate: path(file),
             policies: vec![policy.to_owned()],
-            crls: directory.path().to_owned(),
+            crls: Some(directory.path().to_owned()),
         };
         let issuers = [
             issuer(SignerKind::Jpki, "ca.crt", JPKI_SIGNATURE_POLICY),
@@ -101,7 +102,7 @@ impl Office {
             cluster: ClusterRecord::founded(&genesis),
             signer: certified(&JPKI, &resident(), NOW.plus(30 * DAY)),
             licences: Licences::load(&settings, directory.path()).unwrap(),
-            issuers: Issuers::load(&issuers, 72).unwrap(),
+            issuers: Issuers::load(&issuers, &[], 72).unwrap(),
             cards,
             hpki,
             directory,
@@ -148,8 +149,9 @@ impl Office {
 
     /// Runs the checks that need no cluster.
     pub(super) async fn examine_at(&self, submission: &Submission, now: UnixMillis) -> Result<Dossier, Failure> {
-        let mut dossier =
-            examine::authenticate(&crate::service::verify(submission)?, &self.issuers, &name("portal"), now)?;
+        let verified = crate::service::verify(submission)?;
+        let signer = self.issuers.check(&verified.signer, &self.cluster, Occasion::Submission, now, now).await?;
+        let mut dossier = examine::open(&verified, signer, &name("portal"), now)?;
         examine::check_terms(&dossier.application, &self.cluster, 7, now)?;
         let answer = self.licences.ask(&dossier.application, dossier.birth_date()).await;
         examine::judge(&mut dossier, answer);

@@ -7,5 +7,6 @@ mod checks;
 mod fixture;
 mod licences;
 mod notices;
+mod ocsp;
 mod pinned;
 mod records;

@@ -2,12 +2,15 @@
 
 use warifu_pages::{Text, text};
 use warifu_protocol::AnchorKind;
+use warifu_protocol::card_status::Source;
 
 use super::finding::{Findings, Number, Outcome};
 use super::{custody, renewal};
-use crate::facts::{DefectKind, Facts};
+use crate::facts::{CaKey, DefectKind, Facts};
 use crate::plot::total;
 use crate::time::duration;
+
+const OF_CARDS: [AnchorKind; 2] = [AnchorKind::HpkiAuthentication, AnchorKind::JpkiUserAuthentication];
 
 pub(super) fn cards(facts: &Facts, found: &mut Findings) {
     found.need_logs(facts);
@@ -54,18 +57,48 @@ pub(super) fn logins(facts: &Facts, found: &mut Findings) {
         ));
     }
     custody::crls(facts, found);
+    answers(facts, found);
     let logins = Number(total(&facts.activity.logins));
     let refused = Number(facts.activity.refused(&["card-"]));
     found.note(text!(
         "期間内のログイン: {logins} 回。カードを理由とする拒否: {refused} 回以上（どの鍵にもひも付いていないカードは、拠点に届かず記録されない）。",
         "Logins in the period: {logins}. Refusals because of a card: at least {refused}; a card that is bound to no key reaches no site."
     ));
-    let of_cards = [AnchorKind::HpkiAuthentication, AnchorKind::JpkiUserAuthentication];
-    let authorities = Number::of(facts.anchors.iter().filter(|anchor| of_cards.contains(&anchor.kind)));
+    let authorities = Number::of(facts.anchors.iter().filter(|anchor| OF_CARDS.contains(&anchor.kind)));
     found.attest(text!(
         "カード用に信頼している認証局（{authorities} 件、「信頼する認証局」の表を参照）は、PIN で保護された IC カードにのみ証明書を発行する。",
         "The CAs that are pinned for cards ({authorities}, see \"Pinned CAs\") certify only smart cards that a PIN protects."
     ));
+}
+
+/// Names the cards' CAs that go by OCSP, and asks who can sign their answers.
+fn answers(facts: &Facts, found: &mut Findings) {
+    let mut by_ocsp = CaKey::of_cluster(&facts.cluster);
+    by_ocsp.retain(|one| {
+        matches!(one.source, Some(Source::Ocsp { .. })) && one.kinds.iter().any(|kind| OF_CARDS.contains(kind))
+    });
+    if by_ocsp.is_empty() {
+        return;
+    }
+    let Text { ja: age_ja, en: age } = duration(facts.cluster.policy.crl_age_millis_max);
+    for Text { ja, en } in by_ocsp.iter().map(CaKey::name) {
+        found.note(text!(
+            "{ja}が直接発行したカードは、CRL ではなく OCSP で確認する。各拠点は応答を検証し、{age_ja}より古い応答を使わない。",
+            "The cards that {en} issued directly go by OCSP. Each site verifies the answer, and uses none that is older than {age}."
+        ));
+    }
+    let refused = Number(facts.activity.refused(&["ocsp-"]));
+    found.note(text!(
+        "OCSP の応答が無効か、得られなかったことによる拒否: {refused} 回以上。",
+        "Refusals because an OCSP answer was invalid or missing: at least {refused}."
+    ));
+    let has_pinned = |one: &CaKey| matches!(&one.source, Some(Source::Ocsp { responders }) if !responders.is_empty());
+    if by_ocsp.iter().any(has_pinned) {
+        found.attest(text!(
+            "登録した OCSP レスポンダー（「信頼する認証局」の表を参照）の鍵は保護されており、カードの発行者が示す状態にのみ署名する。",
+            "The keys of the pinned OCSP responders (see \"Pinned CAs\") are protected, and sign only the status that the cards' issuer gives."
+        ));
+    }
 }
 
 pub(super) fn consent(facts: &Facts, found: &mut Findings) {

@@ -7,6 +7,7 @@ use warifu_protocol::{
 };
 
 use super::roster::consenting_sites;
+use super::status_sources::source_changes;
 use super::whole::Anchor;
 use crate::time::{DAY, Period, duration};
 
@@ -89,12 +90,15 @@ fn differences(old: &ClusterRecord, new: &ClusterRecord) -> Vec<Text> {
         found.push(text!("コーディネーター {id} を{ja}", "Coordinator {id} {en}"));
     }
     if old.anchors != new.anchors {
-        let (before, after) = (Anchor::all_of(old), Anchor::all_of(new));
+        let [before, after] = [old, new].map(|cluster| {
+            Vec::from_iter(Anchor::all_of(cluster).into_iter().map(|one| Anchor { source: None, ..one }))
+        });
         found.push(text!("信頼する認証局を変更", "Pinned CAs changed"));
         for (Anchor { subject, .. }, (ja, en)) in removed_and_added(&before, &after) {
             found.push(text!("{subject} を{ja}", "{subject} {en}"));
         }
     }
+    found.extend(source_changes(old, new));
     for ((Text { ja, en }, from), (_, to)) in
         settings(old).into_iter().zip(settings(new)).filter(|(from, to)| from != to)
     {

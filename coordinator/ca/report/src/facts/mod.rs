@@ -7,6 +7,7 @@ mod keys;
 mod renewals;
 mod roster;
 mod sample;
+mod status_sources;
 mod supplement;
 mod whole;
 
@@ -20,6 +21,7 @@ pub use renewals::{
 };
 pub use roster::{Replacement, RosterFacts, StrictRoster};
 pub use sample::{Defect, DefectKind, Sample, SampledSignature};
+pub use status_sources::CaKey;
 pub use supplement::{Listing, Retained, RetentionChange, Supplement, Unread};
 pub use whole::{
     Anchor, Binding, Crls, Facts, Holder, Incident, IncidentKind, LogGap, RetentionYears, Site, SiteStatus, Source,

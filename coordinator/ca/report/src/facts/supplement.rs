@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use warifu_pages::{Text, text};
+use warifu_protocol::card_status::StatusSource;
 use warifu_protocol::{CertificateHash, Name, NodeId, OrderId, Period as Month, Retention, RetentionOrder, UnixMillis};
 
 use super::changes::ClusterChange;
@@ -32,6 +33,9 @@ pub struct Supplement {
     /// This needs the third format too. Only stored reports lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renewals: Option<Renewals>,
+    /// A part of the cluster's record that its JSON omits. Any entry needs the fourth format.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub status_sources: Vec<StatusSource>,
 }
 
 /// A reason why entries may be missing.

@@ -1,12 +1,15 @@
 //! The facts as a whole, and those that need no computation.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use warifu_pki::Certificate;
+use warifu_pages::Text;
+use warifu_pki::{Certificate, CrlIssuers, pinned_cas};
+use warifu_protocol::card_status::StatusSource;
+use warifu_protocol::crl_status::KnownCrl;
 use warifu_protocol::health::RefreshProgress;
-use warifu_protocol::wire::CrlDetails;
-use warifu_protocol::{AnchorKind, ClusterRecord, CredentialId, Name, NodeId, Note, Policy, Sha256, UnixMillis};
+use warifu_protocol::wire::{CrlDetails, CrlPlace};
+use warifu_protocol::{AnchorKind, ClusterRecord, CredentialId, Name, NodeId, Note, Sha256, UnixMillis};
 
 use super::activity::Activity;
 use super::changes::ClusterChange;
@@ -15,6 +18,7 @@ use super::keys::Keys;
 use super::renewals::Renewals;
 use super::roster::{RosterFacts, StrictRoster};
 use super::sample::Sample;
+use super::status_sources::CaKey;
 use super::supplement::{Listing, Supplement};
 use crate::time::Period;
 
@@ -77,6 +81,10 @@ impl Facts {
         self.supplement.as_ref()?.strict.as_ref()
     }
 
+    pub(crate) fn status_sources(&self) -> &[StatusSource] {
+        self.supplement.as_ref().map_or(&[], |more| &more.status_sources)
+    }
+
     pub(crate) fn renewals(&self) -> Option<&Renewals> {
         self.supplement.as_ref()?.renewals.as_ref()
     }
@@ -115,6 +123,9 @@ pub struct Anchor {
     pub kind: AnchorKind,
     pub subject: String,
     pub not_after: UnixMillis,
+    /// Its source of status, unless that is its own CRLs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<Text>,
 }
 
 impl Anchor {
@@ -126,7 +137,11 @@ impl Anchor {
                 Ok(certificate) => (certificate.subject().to_string(), certificate.not_after()),
                 Err(error) => (format!("({error})"), UnixMillis(0)),
             };
-            Self { kind: anchor.kind, subject, not_after }
+            // Signing certificates go by CRLs, also under a key whose cards go by OCSP.
+            let key = CaKey::all_of(std::slice::from_ref(anchor), &cluster.status_sources)
+                .pop()
+                .filter(|one| one.source.is_some() && anchor.kind != AnchorKind::HpkiSigning);
+            Self { kind: anchor.kind, subject, not_after, source: key.as_ref().map(CaKey::source_text) }
         });
         described.collect()
     }
@@ -194,18 +209,20 @@ pub struct Crls {
 }
 
 impl Crls {
-    /// Judges CRLs as the nodes do, which ignore a series that its CA has given up.
+    /// Judges CRLs as the nodes do, which ignore those that nobody needs. Cards need the stale ones at `needed`.
     #[must_use]
-    pub fn of(crls: &[CrlDetails], policy: &Policy, now: UnixMillis) -> Self {
-        let mut issuers = BTreeMap::<_, Vec<_>>::new();
-        for crl in crls {
-            issuers.entry(crl.place.0).or_default().push((crl.view.this_update, crl.view.next_update));
-        }
-        let ends: Vec<_> = issuers.into_values().flat_map(|times| policy.crls_fresh_until(times, now)).collect();
+    pub fn of(crls: &[CrlDetails], needed: &BTreeSet<CrlPlace>, cluster: &ClusterRecord, now: UnixMillis) -> Self {
+        let known = crls.iter().map(|CrlDetails { place, view, .. }| KnownCrl {
+            key: place.0,
+            issuer: &view.issuer,
+            fresh_until: cluster.policy.crl_fresh_until(view.this_update, view.next_update),
+            is_needed: needed.contains(place),
+        });
+        let issuers = CrlIssuers::new(&pinned_cas(cluster), known, now);
         Self {
-            active: ends.len() as u64,
-            stale: ends.iter().filter(|end| **end < now).count() as u64,
-            fresh_until: ends.into_iter().min(),
+            active: issuers.lists().count() as u64,
+            stale: issuers.stale(now).count() as u64,
+            fresh_until: issuers.lists().map(|list| list.fresh_until).min(),
         }
     }
 }

@@ -12,7 +12,8 @@ use crate::facts::{Facts, HandoverEvent, HandoverStep, OwedRevocation, Switch};
 
 /// The format that is written.
 pub(crate) const FORMAT: &str = "warifu-report-v3";
-/// The same page, with an order that release 0.5.0 cannot read. Under the earlier name, that release would call it false.
+/// The same page, with an order or a source of status that release 0.5.0 cannot read. Under the earlier name, that
+/// release would call it false.
 pub(crate) const FOURTH_FORMAT: &str = "warifu-report-v4";
 
 const TIME: [&str; 2] = ["日時", "Time"];

@@ -75,8 +75,12 @@ pub(super) fn facts() -> Facts {
         retention: RetentionYears { logs: 12, cards: 12 },
     };
     let group = |origin, state, keys| KeyGroup { origin, suite: Some("rsa-2048".to_owned()), state, keys };
-    let anchor =
-        |kind, name: &str| Anchor { kind, subject: format!("C=JP, CN={name}"), not_after: NOW.plus(3650 * DAY) };
+    let anchor = |kind, name: &str| Anchor {
+        kind,
+        subject: format!("C=JP, CN={name}"),
+        not_after: NOW.plus(3650 * DAY),
+        source: None,
+    };
     Facts {
         period: PERIOD,
         prepared_at,

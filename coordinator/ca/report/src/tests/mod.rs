@@ -5,4 +5,5 @@ mod fixture;
 mod frozen;
 mod judging;
 mod renewals;
+mod status_sources;
 mod strict;

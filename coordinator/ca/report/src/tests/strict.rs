@@ -11,9 +11,9 @@ use super::fixture::{PERIOD, facts, officer, sign};
 use crate::facts::{Anchor, Facts, RosterFacts, StrictRoster, cluster_changes};
 use crate::{Check, Criterion, Outcome, Party, ReportVerdict, SignedReport, Status, verify};
 
-struct History {
-    genesis: Genesis,
-    chain: RosterChain,
+pub(super) struct History {
+    pub(super) genesis: Genesis,
+    pub(super) chain: RosterChain,
 }
 
 impl History {
@@ -25,11 +25,11 @@ impl History {
         Self::of(Officers::default().found(|body| body.make_strict(KeyRules::default())))
     }
 
-    fn of(genesis: Genesis) -> Self {
+    pub(super) fn of(genesis: Genesis) -> Self {
         Self { chain: RosterChain::founded(&genesis), genesis }
     }
 
-    fn then(self, command: OrderCommand, sites: &[u8]) -> Self {
+    pub(super) fn then(self, command: OrderCommand, sites: &[u8]) -> Self {
         let cluster = self.chain.cluster();
         let object_version = cluster.version_for(&command).expect("a change of the cluster");
         let body = OrderBody {
@@ -60,7 +60,7 @@ impl History {
         self.then(OrderCommand::MakeStrict(conversion), &[1, 2, 3])
     }
 
-    fn facts(&self, pin: Option<Sha256>) -> Facts {
+    pub(super) fn facts(&self, pin: Option<Sha256>) -> Facts {
         let records = revisions(&self.genesis, self.chain.orders()).expect("a valid chain");
         let times = vec![Some(NOW); self.chain.orders().len()];
         let mut facts = Facts {
@@ -72,11 +72,12 @@ impl History {
         };
         let supplement = facts.supplement.as_mut().expect("a supplement");
         supplement.strict = StrictRoster::of(&self.chain);
+        supplement.status_sources.clone_from(&self.chain.cluster().status_sources);
         supplement.renewals.get_or_insert_default();
         facts
     }
 
-    fn signed(&self, facts: Facts) -> SignedReport {
+    pub(super) fn signed(&self, facts: Facts) -> SignedReport {
         let mut signed = SignedReport::new(facts, self.chain.orders().to_vec());
         sign(&mut signed, Party::Custodian, "security-1");
         sign(&mut signed, Party::Ca, "security-2");
@@ -84,12 +85,12 @@ impl History {
     }
 }
 
-fn judged(facts: &Facts, id: &str) -> Criterion {
+pub(super) fn judged(facts: &Facts, id: &str) -> Criterion {
     crate::criteria::judge(facts).into_iter().find(|criterion| criterion.id == id).expect("a criterion")
 }
 
 /// Returns the outcomes of the findings that have these words.
-fn saying(criterion: &Criterion, words: &str) -> Vec<Outcome> {
+pub(super) fn saying(criterion: &Criterion, words: &str) -> Vec<Outcome> {
     criterion.findings.iter().filter(|one| one.text.en.contains(words)).map(|one| one.outcome).collect()
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
-use warifu_api::ActiveCrl;
+use warifu_api::{ActiveCrl, CrlDetailsAnswer};
 use warifu_client::clock::now;
 use warifu_pki::CrlIssuers;
 use warifu_protocol::UnixMillis;
@@ -31,34 +31,33 @@ struct Shown<'a> {
 
 pub(super) async fn list(args: &ListArgs, console: Console) -> Result<(), CommandError> {
     let client = args.connection.client()?;
-    if args.all || args.stale {
-        let crls = client.crl_details().await?;
-        let shown = Shown { crls: if args.all { crls.iter().collect() } else { stale(&crls, now()) } };
-        console.data(&shown, || each(&issuers(&crls), &shown.crls));
-        return Ok(());
-    }
-    if console.is_json() {
+    if console.is_json() && !args.all && !args.stale {
         console.data(&client.crls().await?, String::new);
         return Ok(());
     }
-    let crls = client.crl_details().await?;
-    console.data(&(), || by_ca(&crls, now()));
+    let (answer, now) = (client.crls_and_cas().await?, now());
+    if args.all || args.stale {
+        let (issuers, stale) = judge(&answer, now);
+        let shown = Shown { crls: if args.all { answer.crls.iter().collect() } else { stale } };
+        console.data(&shown, || each(&issuers, &shown.crls));
+    } else {
+        console.data(&(), || by_ca(&answer, now));
+    }
     Ok(())
 }
 
-fn stale(crls: &[ActiveCrl], now: UnixMillis) -> Vec<&ActiveCrl> {
-    ActiveCrl::stale(crls, |crl| crl.next_update, now)
-}
-
-fn issuers(crls: &[ActiveCrl]) -> CrlIssuers {
-    CrlIssuers::new(&[], crls.iter().map(|crl| (crl.issuer_key, crl.issuer.as_str(), crl.next_update)), now())
+/// Returns the CAs, and their CRLs that are stale and count.
+fn judge(answer: &CrlDetailsAnswer, now: UnixMillis) -> (CrlIssuers, Vec<&ActiveCrl>) {
+    let issuers = CrlIssuers::new(&answer.pinned, answer.crls.iter().map(|crl| crl.known(None)), now);
+    let stale = issuers.stale(now).map(|position| &answer.crls[position]).collect();
+    (issuers, stale)
 }
 
 /// A row for each CRL of CAs that have few, and one for each CA that has many.
-fn by_ca(crls: &[ActiveCrl], now: UnixMillis) -> String {
-    let (issuers, all_stale) = (issuers(crls), stale(crls, now));
+fn by_ca(answer: &CrlDetailsAnswer, now: UnixMillis) -> String {
+    let (issuers, all_stale) = judge(answer, now);
     let mut by_issuer = BTreeMap::<&str, Vec<&ActiveCrl>>::new();
-    for crl in crls {
+    for crl in &answer.crls {
         by_issuer.entry(issuers.name(crl.issuer_key)).or_default().push(crl);
     }
     let (mut rows, mut notes) = (Vec::new(), Vec::new());
@@ -113,14 +112,14 @@ const FEW_MAX: usize = 8;
 
 #[cfg(test)]
 mod tests {
+    use warifu_protocol::crl_status::PinnedCa;
     use warifu_protocol::limits::CRL_ABANDONED_MILLIS;
     use warifu_protocol::{Sha256, SpkiHash};
 
     use super::*;
 
-    #[test]
-    fn ca_with_many_crls_has_one_row_naming_stale_ones() {
-        let crl = |issuer: &str, number: u64, next_update: u64| ActiveCrl {
+    fn crl(issuer: &str, number: u64, next_update: u64) -> ActiveCrl {
+        ActiveCrl {
             issuer: issuer.to_owned(),
             issuer_key: SpkiHash::new([issuer.len() as u8; 32]),
             points: vec![format!("http://ca.example/{number}")],
@@ -129,22 +128,53 @@ mod tests {
             this_update: UnixMillis(1_000),
             next_update: UnixMillis(next_update),
             revoked: 5,
-        };
+            needed: false,
+        }
+    }
+
+    fn cards(key: u8) -> PinnedCa {
+        PinnedCa {
+            key: SpkiHash::new([key; 32]),
+            subject: "CN=Cards".to_owned(),
+            not_before: UnixMillis(0),
+            not_after: UnixMillis(9 * CRL_ABANDONED_MILLIS),
+            signing: false,
+            ocsp: false,
+        }
+    }
+
+    #[test]
+    fn ca_with_many_crls_has_one_row_naming_stale_ones() {
         let mut crls: Vec<ActiveCrl> = (0..1_740).map(|number| crl("CN=Cards", number, 9_000)).collect();
         crls.push(crl("CN=Doctors", 77, 9_000));
         crls.push(crl("CN=Cards", 4_711, 2_000));
-        let text = by_ca(&crls, UnixMillis(5_000));
+        let mut answer = CrlDetailsAnswer { crls, pinned: vec![cards(8)], next: None };
+        let text = by_ca(&answer, UnixMillis(5_000));
         assert!(text.lines().count() < 10, "{text}");
         for part in ["1741 CRLs", "8705", "77", "1 CRL(s) of CN=Cards are stale", "http://ca.example/4711"] {
             assert!(text.contains(part), "{part}: {text}");
         }
 
         // The CA has a second key, whose CRL alone is still renewed.
-        let later = UnixMillis(9_000 + 2 * CRL_ABANDONED_MILLIS);
-        crls.push(ActiveCrl { issuer_key: SpkiHash::new([0xab; 32]), ..crl("CN=Cards", 1, later.0) });
-        let text = by_ca(&crls, later);
-        for part in ["1741 CRL(s) of CN=Cards (key 08080808) are stale", "CN=Cards (key abababab)"] {
-            assert!(text.contains(part), "{part}: {text}");
+        let (later, next) = (UnixMillis(9_000 + 2 * CRL_ABANDONED_MILLIS), cards(0xab));
+        let dates = format!("valid from {} to {}", next.not_before, next.not_after);
+        answer.crls.push(ActiveCrl { issuer_key: next.key, ..crl("CN=Cards", 1, later.0) });
+        answer.pinned.push(next);
+        let text = by_ca(&answer, later);
+        let stale = format!("1741 CRL(s) of CN=Cards (key 08080808, {dates}) are stale");
+        for part in [stale, format!("CN=Cards (key abababab, {dates})")] {
+            assert!(text.contains(&part), "{part}: {text}");
         }
+    }
+
+    #[test]
+    fn stale_crls_are_those_that_somebody_needs() {
+        let now = UnixMillis(2 * CRL_ABANDONED_MILLIS);
+        let needed = ActiveCrl { needed: true, ..crl("CN=Cards", 2, 9_000) };
+        let crls = vec![crl("CN=Cards", 1, 9_000), needed.clone(), crl("CN=Cards", 3, now.0)];
+        let mut answer = CrlDetailsAnswer { crls, pinned: vec![cards(8)], next: None };
+        assert_eq!(judge(&answer, now).1, [&needed]);
+        answer.pinned[0].ocsp = true;
+        assert_eq!(judge(&answer, now).1, Vec::<&ActiveCrl>::new());
     }
 }

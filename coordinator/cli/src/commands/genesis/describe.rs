@@ -3,7 +3,9 @@
 use jiff::SignedDuration;
 use warifu_pki::Certificate;
 use warifu_protocol::{CommandClass, GenesisBody, GenesisDocument, KeyRule, OfficerRole};
+use warifu_report::facts::CaKey;
 
+use crate::commands::anchors::key_table;
 use crate::console::table;
 
 /// Describes the contents of a genesis, and which officers have signed it.
@@ -56,6 +58,7 @@ pub(super) fn describe(document: &GenesisDocument) -> String {
         [format!("{:?}", anchor.kind), subject, anchor.policies.join(" ")]
     });
     push(&mut text, &table(["trusted for", "CA", "policies"], anchors));
+    push(&mut text, &key_table(&CaKey::all_of(&body.anchors, &body.status_sources)));
     push(&mut text, &table(["policy setting", "value"], policy_rows(document)));
     if let Some(rules) = body.key_rules {
         let row =

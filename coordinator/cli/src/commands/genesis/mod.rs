@@ -11,8 +11,10 @@ use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_desk::genesis::{FoundingError, LEGACY_GENESIS, no_key_generation};
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{ClusterId, Genesis, GenesisBody, GenesisDocument, Name};
+use warifu_report::facts::CaKey;
 
 use self::describe::describe;
+use super::anchors::WithCaKeys;
 use crate::args::PassphraseArgs;
 use crate::console::Console;
 use crate::error::CommandError;
@@ -87,7 +89,8 @@ pub(crate) fn run(command: GenesisCommand, console: Console) -> Result<(), Comma
         }
         GenesisCommand::Show { file } => {
             let document = load(&file)?;
-            console.data(&document, || describe(&document));
+            let ca_keys = CaKey::all_of(&document.genesis.anchors, &document.genesis.status_sources);
+            console.data(&WithCaKeys { whole: &document, ca_keys }, || describe(&document));
             warn_of_weaknesses(&document.genesis, console);
             Ok(())
         }

@@ -10,6 +10,7 @@ use warifu_client::error::ErrorKind;
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::applications::{self, ApprovalBatch, LeftOut, RowState};
 use warifu_desk::inbox::{Inbox, InboxState, Item};
+use warifu_desk::orders::awaits_card_status;
 use warifu_protocol::{Note, OfficerEntry, Sha256};
 
 use super::{Place, view};
@@ -200,7 +201,10 @@ impl OfficerArgs {
         if !decided.is_empty() && !outcome.unfinished.is_empty() {
             return Err(CommandError::RefusalsUnfinished { count: outcome.unfinished.len() });
         }
-        let has_failed = |item: &&Item| matches!(item.state, InboxState::Blocked { .. } | InboxState::Outdated { .. });
+        let has_failed = |item: &&Item| {
+            matches!(item.state, InboxState::Blocked { .. } | InboxState::Outdated { .. })
+                && !awaits_card_status(&item.state)
+        };
         match outcome.orders.iter().filter(has_failed).count() {
             0 => Ok(()),
             count => Err(CommandError::NotApplied { count }),

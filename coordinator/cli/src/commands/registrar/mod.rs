@@ -11,7 +11,8 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 
 use warifu_application::{
-    APPLICATION_BYTES_MAX, OfficerVerdict, Reason, Refusal, RegistrarClient, RegistrarError, Stage, Submission, cms,
+    APPLICATION_BYTES_MAX, OfficerVerdict, Reason, ReceiptNumber, Refusal, RegistrarClient, RegistrarError, Stage,
+    Submission, cms,
 };
 use warifu_client::files::{self, FileError, MODE_SECRET};
 use warifu_protocol::{Blob, Note, Sha256};
@@ -64,6 +65,7 @@ pub(crate) enum RegistrarCommand {
     /// Show the state of an application, as a portal sees it
     Status {
         /// Full identifier of the application
+        #[arg(value_parser = full_identifier)]
         id: Sha256,
         #[command(flatten)]
         at: Place,
@@ -246,10 +248,33 @@ pub(crate) async fn run(command: RegistrarCommand, console: Console) -> Result<(
     Ok(())
 }
 
+/// A receipt number is easy to guess, so it does not open the state of an application.
+fn full_identifier(text: &str) -> Result<Sha256, &'static str> {
+    text.parse().map_err(|_| match ReceiptNumber::parse(text) {
+        Some(_) => {
+            "this is a receipt number; give the application's full identifier, or run `warifu registrar show` at the desk"
+        }
+        None => "an application's full identifier has 64 hexadecimal digits in lower case",
+    })
+}
+
 /// Reads a part of a submission. A file that is too large is refused in the registrar's words.
 fn read(path: &Path, limit: usize) -> Result<Blob, CommandError> {
     match files::read(path, "application", limit) {
         Err(FileError::TooLarge { .. }) => Err(RegistrarError::Refused(Refusal::from(Reason::TooLarge)).into()),
         read => Ok(Blob(read?)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_receipt_number_is_told_from_a_full_identifier() {
+        let id = Sha256::new([0xab; 32]);
+        assert_eq!(full_identifier(&id.to_string()), Ok(id));
+        assert!(full_identifier(&ReceiptNumber::of(id).to_string()).is_err_and(|text| text.contains("registrar show")));
+        assert!(full_identifier("abab").is_err_and(|text| text.contains("64 hexadecimal digits")));
     }
 }

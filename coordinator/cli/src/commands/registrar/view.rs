@@ -112,9 +112,9 @@ pub(super) fn details(dossier: &Dossier) -> String {
         (
             "revocation",
             format!(
-                "the signature certificate is not listed in {}CRL {} ({})",
-                if dossier.is_signer_invalid() { "the earlier " } else { "" },
-                signer.crl_number,
+                "the signature certificate {} revoked, according to {} ({})",
+                if dossier.is_signer_invalid() { "was earlier not" } else { "is not" },
+                signer.status_source(),
                 signer.crl
             ),
         ),

@@ -1,7 +1,7 @@
 //! `warifu registrar withdrawn`: the licence register against the holders.
 
 use serde::Serialize;
-use warifu_application::{LicenceFinding, LicenceRow, RegistrarClient};
+use warifu_application::{LicenceFinding, LicenceRow, Listed, RegistrarClient};
 use warifu_desk::directory::Tabular;
 
 use crate::args::RowsArgs;
@@ -46,10 +46,14 @@ pub(super) async fn run(
     console: Console,
 ) -> Result<(), CommandError> {
     let (mut found, mut compared, mut next) = (Vec::new(), 0, Some(String::new()));
+    let (mut unlisted_absent, mut unlisted_unchecked) = (0, 0);
+    let listed = if unconfirmed { Listed::All } else { Listed::Withdrawn };
     while let Some(after) = next {
         Console::spin(Some(&format!("{compared} holders compared with the register")));
-        let page = registrar.licences(&after).await.inspect_err(|_| Console::spin(None))?;
+        let page = registrar.licences(&after, listed).await.inspect_err(|_| Console::spin(None))?;
         found.extend(page.rows);
+        unlisted_absent = page.unlisted_absent.saturating_add(unlisted_absent);
+        unlisted_unchecked = page.unlisted_unchecked.saturating_add(unlisted_unchecked);
         (compared, next) = (page.compared.saturating_add(compared), page.next);
     }
     Console::spin(None);
@@ -58,18 +62,18 @@ pub(super) async fn run(
             .map(|finding| found.iter().filter(|row| row.finding == finding).count());
     let (certain, others): (Vec<_>, Vec<_>) =
         found.into_iter().partition(|row| row.finding == LicenceFinding::Withdrawn);
-    let footer = format!("{compared} holder(s) compared: {withdrawn} withdrawn, {} unconfirmed", others.len());
+    let unchecked = unchecked.saturating_add(unlisted_unchecked);
+    let further = others.len().saturating_add(unlisted_absent).saturating_add(unlisted_unchecked);
+    let footer = format!("{compared} holder(s) compared: {withdrawn} withdrawn, {further} unconfirmed");
     if unconfirmed {
         let lines = Vec::from_iter(others.into_iter().map(Line::<false>));
         rows.print_with(&lines, &lines, &footer, console)?;
     } else {
         let lines = Vec::from_iter(certain.into_iter().map(Line::<true>));
         rows.print_with(&lines, &lines, &footer, console)?;
-        if !others.is_empty() {
-            console.warn(format!(
-                "the register does not confirm {} further holder(s); `--unconfirmed` lists them",
-                others.len()
-            ));
+        if further > 0 {
+            console
+                .warn(format!("the register does not confirm {further} further holder(s); `--unconfirmed` lists them"));
         }
     }
     match (withdrawn + doubtful, unchecked) {

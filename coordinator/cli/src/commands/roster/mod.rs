@@ -199,7 +199,7 @@ pub(crate) async fn run(command: RosterCommand, console: Console) -> Result<(), 
         RosterCommand::Show { genesis, roster, pin } => {
             let trust = pin.trust(&genesis, roster.as_deref())?;
             let cluster = trust.pinned()?;
-            console.data(cluster, || show::cluster(cluster));
+            console.data(&show::data(cluster), || show::cluster(cluster));
             officer_reserve::warnings(&cluster.policy, &cluster.officers)
                 .iter()
                 .chain(&coordinator_reserve::warning(cluster.coordinators.len()))
@@ -290,6 +290,6 @@ async fn export(desk: &Desk, out: &Path, console: Console) -> Result<(), Command
     files::update(out, &files::json_bytes(&RosterFile::of(&roster)), MODE_PUBLIC)?;
     let cluster = roster.cluster();
     let revision = cluster.revision();
-    console.data(cluster, || format!("written to {}: {revision} orders since the genesis", out.display()));
+    console.data(&show::data(cluster), || format!("written to {}: {revision} orders since the genesis", out.display()));
     unchecked.map_or(Ok(()), Err)
 }

@@ -1,8 +1,10 @@
-//! `warifu roster show`: the tables.
+//! `warifu roster show`: the tables, and their JSON.
 
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::{ClusterRecord, Sha256};
+use warifu_report::facts::CaKey;
 
+use crate::commands::anchors::{WithCaKeys, key_table};
 use crate::console::table;
 
 /// Versions, nodes, coordinators, officers and pinned CAs.
@@ -41,5 +43,11 @@ pub(super) fn cluster(cluster: &ClusterRecord) -> String {
         [format!("{:?}", anchor.kind), hash.to_string(), anchor.policies.join(" ")]
     });
     let anchors = table(["pinned CA", "SHA-256 of the certificate", "policies"], anchors);
-    format!("{text}\n{nodes}\n\n{coordinators}\n\n{officers}\n\n{anchors}")
+    let keys = key_table(&CaKey::of_cluster(cluster));
+    format!("{text}\n{nodes}\n\n{coordinators}\n\n{officers}\n\n{anchors}\n\n{keys}")
+}
+
+/// The same in JSON.
+pub(super) fn data(cluster: &ClusterRecord) -> WithCaKeys<'_, ClusterRecord> {
+    WithCaKeys { whole: cluster, ca_keys: CaKey::of_cluster(cluster) }
 }

@@ -43,8 +43,8 @@ const KINDS: [Kind; 4] = [
         mark: "identity",
         health: ("metrics", None),
         shown: "name metrics shutdown_deadline node_addresses.* https.listen clients.role limits.documents_in_flight \
-            limits.requests_per_second limits.requests_burst limits.connections log.format log.filter",
-        named: "roster clients.facilities",
+            limits.requests_per_second limits.requests_burst limits.connections ocsp.ca log.format log.filter",
+        named: "roster clients.facilities ocsp.url ocsp.certificate ocsp.key ocsp.server_ca",
     },
     Kind {
         name: "gateway",
@@ -62,9 +62,9 @@ const KINDS: [Kind; 4] = [
         mark: "sealing_key",
         health: ("metrics", None),
         shown: "data keep_years application_days crl_hours metrics https.listen coordinator.url clients.role issuers.kind \
-            issuers.policies keys.suite keys.at_sites keys.next_keys ca.workers log.format log.filter",
+            issuers.policies keys.suite keys.at_sites keys.next_keys ca.workers ocsp.ca log.format log.filter",
         named: "roster_pin coordinator.proxy licences.register licences.command keys.dealer ca.directory ca.command \
-            notices.command",
+            notices.command ocsp.url ocsp.certificate ocsp.key ocsp.server_ca",
     },
 ];
 

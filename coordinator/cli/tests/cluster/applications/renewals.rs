@@ -105,9 +105,9 @@ async fn renewed_card_signs_after_crl_with_two_approvals() -> anyhow::Result<()>
     ensure_eq!(office.desk.dossiers(&[]).await?.len(), 1, "a wrong code leaves nothing behind");
     let response = send_form(address, &pin, &code)?;
     let id = response.split("location: /apply/").nth(1).and_then(|rest| rest.get(..64)).context(response.clone())?;
-    ensure_contains!(http(address, &format!("GET /apply/{id}"), "")?, "失効情報（CRL）を待っています");
+    ensure_contains!(http(address, &format!("GET /apply/{id}"), "")?, "失効情報を待っています");
     ensure_eq!(office.signs(OPERATORS[0], "accept --all")?, 0);
-    ensure_contains!(office.json(&by(OPERATORS[1], "continue"))?.to_string(), "waits for the CRL");
+    ensure_contains!(office.json(&by(OPERATORS[1], "continue"))?.to_string(), "reported as renewed");
 
     office.list_old_card().await?;
     let agent = office.agent(&renewed)?;

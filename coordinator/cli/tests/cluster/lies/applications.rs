@@ -8,7 +8,7 @@ use anyhow::{Context as _, ensure};
 use rcgen::{PublicKeyData as _, SigningKey as _};
 use serde_json::{Value, json};
 use warifu_api::Problem;
-use warifu_application::{Application, LicenceFinding, OfficerVerdict, RegistrarClient, SignedDecision, Stage};
+use warifu_application::{Application, LicenceFinding, Listed, OfficerVerdict, RegistrarClient, SignedDecision, Stage};
 use warifu_client::clock::now;
 use warifu_console::ConsoleConfig;
 use warifu_desk::applications::{ApprovalBatch, hold_back, hold_back_unverified};
@@ -375,9 +375,16 @@ async fn damaged_record_or_hidden_holder_blocks_approval() -> anyhow::Result<()>
     let register = fs::read_to_string(&office.files.register_file)?;
 
     fs::write(&office.files.register_file, register.replace("valid", "withdrawn"))?;
-    office.registrar_to_coordinator.set("/holders/holders/*/suspended_by_order", json!(true));
-    let rows = eventually(async || Ok(office.true_registrar.licences("").await?.rows)).await?;
-    ensure!(matches!(&rows[..], [row] if row.finding == LicenceFinding::Withdrawn), "{rows:?}");
+    for (listed, field, lie) in [
+        (Listed::All, "/holders/holders/*/suspended_by_order", json!(true)),
+        (Listed::Withdrawn, "/holders/holders/*/suspended_by_order", json!(true)),
+        (Listed::Withdrawn, "/holders/holders/*/holder", json!("another-doctor")),
+    ] {
+        office.registrar_to_coordinator.set(field, lie);
+        let rows = eventually(async || Ok(office.true_registrar.licences("", listed).await?.rows)).await?;
+        ensure!(matches!(&rows[..], [row] if row.finding == LicenceFinding::Withdrawn), "{rows:?}");
+        ensure!(rows[0].holder.holder.as_str() != "another-doctor", "{rows:?}");
+    }
     Ok(())
 }
 

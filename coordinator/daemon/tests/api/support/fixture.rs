@@ -2,6 +2,7 @@
 
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
+use std::time::Duration;
 
 use warifu_api::{ApiError, SessionOpened, SignDocument};
 use warifu_coordinator::config::Config;
@@ -16,7 +17,7 @@ use warifu_protocol::{
 };
 use warifu_testkit::{Card, HOUR, Holder, World, node, now, session_key};
 
-use super::Caller;
+use super::{Caller, Responder};
 
 pub const CREDENTIAL: CredentialId = CredentialId::new([0xcd; 16]);
 
@@ -56,7 +57,24 @@ pub async fn must_fixture_of(algorithm: KeyAlgorithm) -> Fixture {
     fixture
 }
 
+/// The cards' CA goes by OCSP, and no answer is stored yet. The coordinator knows the responder's address if `has_address`.
+pub async fn must_fixture_by_ocsp(has_address: bool) -> (Fixture, Responder) {
+    let (sites, holder) = found(World::present(), KeyAlgorithm::Ed25519);
+    sites.change(|world| {
+        world.must_order(OrderCommand::SetStatusSources { sources: vec![world.card_ca.ocsp_source()] })
+    });
+    let responder = Responder::start(sites.world().card_ca.clone()).await;
+    let extra = if has_address { format!("[[ocsp]]\nurl = '{}'", responder.url) } else { String::new() };
+    let hurry = |config: &mut Config| config.limits.ocsp_pause = Duration::from_millis(50);
+    (must_serve(sites, holder, &extra, hurry).await, responder)
+}
+
 async fn must_start(world: World, algorithm: KeyAlgorithm, extra: &str, change: fn(&mut Config)) -> Fixture {
+    let (sites, holder) = found(world, algorithm);
+    must_serve(sites, holder, extra, change).await
+}
+
+fn found(world: World, algorithm: KeyAlgorithm) -> (Arc<Cluster>, Holder) {
     let subject = SubjectFields::new("JP", None, "Hanako Ishi", "HOLDER-1").unwrap();
     let card = Card::rsa(&world.card_ca, 1001, |_| {});
     let holder = Holder { credential: CREDENTIAL, subject, role: "Medical Doctor", card, serial: 2001 };
@@ -73,6 +91,10 @@ async fn must_start(world: World, algorithm: KeyAlgorithm, extra: &str, change: 
         sites.world.must_order(sites.world.installation(&holder, |_| {}));
         sites.world.must_order(holder.card.binding(sites.world.cluster(), CREDENTIAL, None));
     });
+    (sites, holder)
+}
+
+async fn must_serve(sites: Arc<Cluster>, holder: Holder, extra: &str, change: fn(&mut Config)) -> Fixture {
     let statement = Statement { max_signatures: 2_000, ..sites.change(|world| world.statement(CREDENTIAL)) };
     let daemon = Daemon::start(&sites, extra, change).await;
     daemon.must_become_ready().await;

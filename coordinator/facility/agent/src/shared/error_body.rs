@@ -234,6 +234,8 @@ pub(crate) fn cause_of(problem: &Problem) -> Cause {
         Some(SessionUnknown | SessionClosed | SessionNotValid | SeqOutOfRange) => Cause::SessionEnded,
         // Only the CA or an operator can end this, so a retry would keep the patient waiting for nothing.
         Some(CrlStale | CrlMissing | ApiVersion | CertificateRevoked | CertificateNotValid) => Cause::Refused,
+        // Every coordinator has already asked the responder and waited for it.
+        Some(OcspMissing) => Cause::Refused,
         _ if problem.is_transient() => Cause::Unknown,
         _ => Cause::Refused,
     }
@@ -248,6 +250,7 @@ impl From<Problem> for ErrorBody {
             (Cause::SessionEnded, ..) => of(Code::LoginNeeded),
             (Cause::Unknown, ..) => of(Code::OutcomeUnknown),
             (_, Some(CrlStale | CrlMissing | ApiVersion), _) => of(Code::Refused).with_message(Message::Outage),
+            (_, Some(OcspMissing | OcspRefused), _) => of(Code::Refused).with_message(Message::CardStatusUnknown),
             // This is the certificate of the escrowed key, so neither another card nor a new login helps.
             (_, Some(CertificateRevoked | CertificateNotValid), _) => {
                 of(Code::Refused).with_message(Message::HolderStopped)
@@ -388,6 +391,8 @@ mod tests {
             (problem(429, "rate-limited", Fault::Request), "outcome-unknown", Retry::Same),
             (problem(429, "busy", Fault::Coordinator), "outcome-unknown", Retry::Same),
             (problem(503, "crl-stale", Fault::Cluster), "refused", Retry::Paper),
+            (problem(503, "ocsp-missing", Fault::Cluster), "refused", Retry::Paper),
+            (problem(400, "ocsp-refused", Fault::Request), "refused", Retry::Paper),
             (problem(400, "already-signed", Fault::Request), "document-refused", Retry::No),
         ];
         for (failure, code, retry) in rows {

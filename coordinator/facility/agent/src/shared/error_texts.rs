@@ -33,6 +33,8 @@ warifu_pages::messages! {
             "This terminal does not know the CA of this signer's certificate. Contact your administrator, and work on paper.";
         CardStopped => "このカードは、現在利用できません。別の登録済みカードを使うか、認証局に連絡してください。",
             "This card cannot be used at present. Use another registered card, or contact the certification authority.";
+        CardStatusUnknown => "カードが失効していないことを、現在確認できません。もう一度ログインしてください。それでも確認できない場合は、別の登録済みカードを使うか、紙での運用に切り替えてください。",
+            "It cannot be checked at present that the card is not revoked. Log in once more. If that fails too, use another registered card, or work on paper.";
         /// It follows the time from which the card can be used.
         CardPending => "それまでは、別の登録済みカードを使うか、紙での運用に切り替えてください。",
             "Until then, use another registered card, or work on paper.";

@@ -10,9 +10,10 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKey;
 use warifu_protocol::{Genesis, GenesisBody, GenesisDocument, KeyRule, Name, NodeId};
 use warifu_setup::{
-    ClientEntry, ClientRole, CoordinatorConfig, CoordinatorFiles, GENESIS_FILE, SETUP_FILE, client_key,
+    ClientEntry, ClientRole, CoordinatorConfig, CoordinatorFiles, GENESIS_FILE, ResponderEntry, SETUP_FILE, client_key,
 };
 
+use super::responders::{OcspCa, Responder};
 use super::{
     CONFIG_FILE, CoordinatorProcess, Daemon, LocalCluster, LocalClusterOptions, NodeProcess, write_node_config,
 };
@@ -20,8 +21,10 @@ use crate::cluster::clients::{ClientFiles, ClientIdentity};
 use crate::cluster::error::LocalClusterError;
 use crate::cluster::officers::{Officers, PASSPHRASE_FILE};
 use crate::cluster::ports::free_addresses;
-use crate::cluster::registrar::REGISTRAR_DIRECTORY;
-use crate::cluster::setup::{APPLICANTS_CA_DIRECTORY, HPKI_DIRECTORY, HTTPS_CA_FILE, JPKI_DIRECTORY, set_up_with_keys};
+use crate::cluster::setup::{
+    APPLICANTS_CA_DIRECTORY, HPKI_DIRECTORY, HTTPS_CA_FILE, JPKI_DIRECTORY, REGISTRAR_DIRECTORY, TrialCas,
+    set_up_with_keys,
+};
 use crate::pki::{TrialHpki, TrialJpki};
 
 /// The officers' names and roles. Only some clusters have the last.
@@ -85,26 +88,33 @@ impl LocalCluster {
         let (sites, coordinators) = addresses.as_chunks().0.split_at(options.nodes.into());
         let (file, output) = (directory.join(SETUP_FILE), directory.join(OUTPUT));
         files::write_new(&file, setup_file(options, sites, coordinators, officers).as_bytes(), MODE_PUBLIC)?;
-        let (_, mut keys) = set_up_with_keys(Some(&file), &output, options.pins_root, options.ca_keys.clone())?;
+        let kinds = options.by_ocsp.iter().map(|ca| ca.kind()).collect();
+        let cas = TrialCas { pins_root: options.pins_root, by_ocsp: kinds, keys: options.ca_keys.clone() };
+        let (_, mut keys) = set_up_with_keys(Some(&file), &output, cas)?;
         keys.sort_by_key(|key| officers.iter().position(|(name, _)| *name == key.officer().id.as_str()));
 
         let layout = Layout(&directory);
         layout.take(APPLICANTS_CA_DIRECTORY, &format!("{REGISTRAR_DIRECTORY}/{APPLICANTS_CA_DIRECTORY}"))?;
+        let jpki = TrialJpki::load(&layout.take(JPKI_DIRECTORY, JPKI_DIRECTORY)?)?;
+        let responders = Responder::place(&directory, options.by_ocsp, &free_addresses(options.by_ocsp.len())?)?;
+        let of_cards = Responder::entry(&responders, OcspCa::Cards, &directory)?;
         let (clients, entries): (Vec<_>, Vec<_>) =
             CLIENTS.into_iter().map(|client| layout.client(client)).collect::<Result<_, _>>()?;
         let nodes =
             (1..=options.nodes).filter_map(NodeId::new).zip(sites).map(|(id, addresses)| layout.node(id, *addresses));
-        let coordinators =
-            (1..).zip(coordinators).map(|(number, addresses)| layout.coordinator(number, *addresses, &entries));
+        let coordinators = (1..)
+            .zip(coordinators)
+            .map(|(number, addresses)| layout.coordinator(number, *addresses, &entries, of_cards.as_slice()));
         let cluster = Self {
             program: options.program.clone(),
             genesis: load_genesis(&layout.take(GENESIS_FILE, GENESIS_FILE)?)?,
             officers: layout.officers(keys)?,
             hpki: TrialHpki::load(&layout.take(HPKI_DIRECTORY, HPKI_DIRECTORY)?)?,
-            jpki: TrialJpki::load(&layout.take(JPKI_DIRECTORY, JPKI_DIRECTORY)?)?,
+            jpki,
             clients,
             nodes: nodes.collect::<Result<_, _>>()?,
             coordinators: coordinators.collect::<Result<_, _>>()?,
+            responders,
             directory,
         };
         files::remove(&file)?;
@@ -182,6 +192,7 @@ impl Layout<'_> {
         number: u8,
         [listen, metrics]: Addresses,
         clients: &[ClientEntry],
+        responders: &[ResponderEntry],
     ) -> Result<CoordinatorProcess, LocalClusterError> {
         let name = format!("coordinator-{number}");
         let home = if number == 1 { "coordinator" } else { &name };
@@ -191,7 +202,7 @@ impl Layout<'_> {
         let ca = if number == 1 { self.take(HTTPS_CA_FILE, "clients/ca.pem")? } else { self.0.join("clients/ca.pem") };
         let files = CoordinatorFiles { genesis: "../genesis.toml", keys: "", https_certificate: "https.pem" };
         let (config, directory) =
-            (CoordinatorConfig { name: &parse(&name), listen, metrics, files, clients }, self.0.join(home));
+            (CoordinatorConfig { name: &parse(&name), listen, metrics, files, clients, responders }, self.0.join(home));
         files::write_new(&directory.join(CONFIG_FILE), config.to_string().as_bytes(), MODE_PUBLIC)?;
         Ok(CoordinatorProcess { daemon: Daemon::at(directory), url: format!("https://{listen}"), ca })
     }

@@ -14,6 +14,7 @@ use warifu_node::disk::config::NodeConfig;
 use warifu_setup::{GENESIS_FILE, client_key};
 
 use super::founding::{CLIENTS, CRL_LOADER};
+use super::responders::Responder;
 use super::{
     CONFIG_BYTES_MAX, CONFIG_FILE, CoordinatorProcess, Daemon, LOG_FILE, LocalCluster, NodeProcess, POLL_INTERVAL,
 };
@@ -70,6 +71,8 @@ impl LocalCluster {
             .map_err(|error| files::malformed(&home.join(CONFIG_FILE), "configuration", error.message()))?;
         [metrics, https.listen].into_iter().try_for_each(check_port)?;
         let (url, ca) = (format!("https://{}", https.listen), directory.join("clients/ca.pem"));
+        let responders = Responder::read_all(directory)?;
+        responders.iter().map(|responder| responder.address).try_for_each(check_port)?;
 
         let mut clients = Vec::new();
         for (name, ..) in CLIENTS {
@@ -89,6 +92,7 @@ impl LocalCluster {
             clients,
             nodes,
             coordinators: vec![CoordinatorProcess { daemon: Daemon::at(home), url, ca }],
+            responders,
         };
         // A cluster of 0.5.0 lacks the setting.
         cluster.configure_nodes(|config| config.node.allow_unprotected_memory = true)?;

@@ -150,6 +150,7 @@ fn attach(directory: &Path, urls: &[String]) -> Result<(LocalCluster, Name), Loc
         clients: vec![desk, clinic],
         nodes: BTreeMap::new(),
         coordinators: vec![CoordinatorProcess { daemon, url, ca }],
+        responders: Vec::new(),
     };
     Ok((cluster, facility.expect("a checked set-up file has no platform without facilities")))
 }

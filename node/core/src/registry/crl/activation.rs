@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use warifu_pki::{Certificate, Crl};
+use warifu_pki::{Certificate, Crl, pinned_certificates};
 use warifu_protocol::{CredentialId, Refusal, Sha256, SpkiHash};
 
 use super::issuers::{Issuer, Voucher, refused};
@@ -22,8 +22,28 @@ pub(in crate::registry) fn read_list(context: &Context<'_>, der: &[u8]) -> Resul
     Crl::parse_in(context.profile(), der).map_err(|error| refused(&error_chain(&error)))
 }
 
-/// Activates a CRL whose signature by this CA has been verified.
+/// Activates a CRL whose signature by this CA has been verified, also for each key that is pinned with it as its signer.
 pub(in crate::registry) fn take<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    crl: &Crl,
+    signer: &Issuer,
+) -> Result<(), ApplyAbort> {
+    take_for(state, context, crl, signer)?;
+    let cluster = context.cluster;
+    for ca in cluster.status_sources.iter().map(|source| source.ca) {
+        if signer.voucher.is_none()
+            && cluster.crl_signer(ca) == Some(signer.certificate.spki_hash())
+            && let Some((_, certificate)) = pinned_certificates(&cluster.anchors)
+                .find(|(_, other)| other.spki_hash() == ca && other.subject() == signer.certificate.subject())
+        {
+            take_for(state, context, &crl.for_generation(ca), &Issuer { certificate, voucher: None })?;
+        }
+    }
+    Ok(())
+}
+
+fn take_for<S: StateStore>(
     state: &mut Overlay<'_, S>,
     context: &Context<'_>,
     crl: &Crl,
@@ -91,7 +111,7 @@ fn replace_serials<S: StateStore>(
             }
             Some(SerialOwner::Card(credential)) => {
                 listed_cards.insert(digest);
-                end_card(state, credential, digest)?;
+                bindings::end_revoked_card(state, credential, digest)?;
             }
             Some(SerialOwner::Authority(spki)) => end_authority(state, spki)?,
             None => {}
@@ -129,18 +149,6 @@ fn is_its_issuer(credential: &CredentialRecord, issuer: &Certificate) -> bool {
 fn is_its_certificate(credential: &CredentialRecord, issuer: &Certificate, digest: Sha256) -> bool {
     let installed = credential.certificate.as_ref().and_then(|record| Certificate::parse(record.der.as_slice()).ok());
     installed.is_some_and(|certificate| cards::serial_digest(issuer.spki_hash(), certificate.serial()) == digest)
-}
-
-fn end_card<S: StateStore>(state: &mut Overlay<'_, S>, id: CredentialId, digest: Sha256) -> Result<(), ApplyAbort> {
-    let Some(mut credential) = state.credential(id)? else { return Ok(()) };
-    let card = credential.card_with_serial(digest);
-    if bindings::end_pending(state, id, &mut credential, |pending| pending.authenticator.serial_digest == digest) {
-        credentials::write_changed(state, id, credential);
-    }
-    if let Some(card) = card {
-        sessions::close_all(state, id, Some(card))?;
-    }
-    Ok(())
 }
 
 /// Nothing that the CA issued counts from now on: nodes refuse its cards and certificates in open sessions, and without

@@ -6,6 +6,7 @@ pub(super) mod holds;
 pub(super) mod issuers;
 mod last_numbers;
 pub(super) mod lookup;
+pub(super) mod needed;
 pub(super) mod revocations;
 pub(super) mod serials;
 pub(super) mod sets;

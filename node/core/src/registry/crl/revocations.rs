@@ -1,14 +1,15 @@
-//! Revocation queries against the active CRLs, for clients that check certificates before they write an order.
+//! Revocation queries against the active CRLs and the stored OCSP answers, for clients that check certificates before they write an order.
 
-use warifu_pki::{Certificate, ListedAt, serial_digest};
+use warifu_pki::{Certificate, KeyUsage, ListedAt, serial_digest};
 use warifu_protocol::credential_history::CrlListing;
 use warifu_protocol::limits::REVOCATION_QUERIES_MAX;
 use warifu_protocol::wire::{RevocationQuery, RevocationView};
-use warifu_protocol::{Policy, SpkiHash};
+use warifu_protocol::{ClusterRecord, SpkiHash};
 
 use super::holds::is_held;
 use super::lookup::covering;
 use super::serials::is_listed;
+use crate::registry::ocsp::stored::status_of;
 use crate::registry::{Registry as _, StateStore, StateStoreError};
 
 /// One view for each query; `None` for too many queries, or a certificate that cannot be read.
@@ -22,14 +23,14 @@ pub fn revocation_views<S: StateStore>(
     if queries.len() > REVOCATION_QUERIES_MAX {
         return Ok(None);
     }
-    let policy = state.cluster()?.policy;
-    queries.iter().map(|query| revocation_view(state, &policy, query)).collect()
+    let cluster = state.cluster()?;
+    queries.iter().map(|query| revocation_view(state, &cluster, query)).collect()
 }
 
 /// Returns `None` for a certificate that cannot be read.
 pub(crate) fn revocation_view(
     state: &impl StateStore,
-    policy: &Policy,
+    cluster: &ClusterRecord,
     RevocationQuery { certificate, issuer }: &RevocationQuery,
 ) -> Result<Option<RevocationView>, StateStoreError> {
     let Ok(certificate) = Certificate::parse(certificate.as_slice()) else { return Ok(None) };
@@ -37,7 +38,13 @@ pub(crate) fn revocation_view(
     let mut view = RevocationView { listed: false, fresh_until: None };
     for (series, record) in covering(state, *issuer, &ListedAt::of(&certificate))? {
         view.listed |= is_listed(state, series, record.revoked, digest)?;
-        view.fresh_until = view.fresh_until.max(Some(record.fresh_until(policy)));
+        view.fresh_until = view.fresh_until.max(Some(record.fresh_until(&cluster.policy)));
+    }
+    let (is_revoked, answer_until) = status_of(state, cluster, *issuer, digest)?;
+    view.listed |= is_revoked;
+    // The same key may issue signing certificates, which go by CRLs.
+    if cluster.ocsp_responders(*issuer).is_some() && certificate.key_usage() == Some(KeyUsage::DIGITAL_SIGNATURE) {
+        view.fresh_until = answer_until;
     }
     Ok(Some(view))
 }

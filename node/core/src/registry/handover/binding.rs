@@ -9,6 +9,7 @@ use crate::registry::bindings::{self, BindingEvidence};
 use crate::registry::card_validity::card_status;
 use crate::registry::context::{ApplyAbort, Context};
 use crate::registry::credentials::existing;
+use crate::registry::ocsp::stored::check_handed_over;
 use crate::registry::store::{Overlay, StateStore};
 
 pub(in crate::registry) fn bind<S: StateStore>(
@@ -23,17 +24,20 @@ pub(in crate::registry) fn bind<S: StateStore>(
         return Err(Refusal::from(HandoverObstacle::CardKind).into());
     }
     let known = records::handovers(&*state, binding.credential)?;
-    if known.usable(&approval.key, context.now).map_err(Refusal::from)?.card != old_card {
+    let handover = known.usable(&approval.key, context.now).map_err(Refusal::from)?;
+    if handover.card != old_card {
         return Err(Refusal::from(HandoverObstacle::WrongCode).into());
     }
     // The handover key signs this very binding, so whoever sees the approval cannot use it for another card.
     if approval.verify(binding).is_err() {
         return Err(Refusal::SignatureInvalid { signer: "the handover key".to_owned() }.into());
     }
-    // Only a fresh CRL shows that the old card was not reported lost.
+    // Only a fresh CRL or answer shows that the old card was not reported lost.
     let credential = existing(&*state, binding.credential)?;
-    let old = card_status(&*state, &context.cluster.policy, bindings::usable(&credential, old_card)?)?;
-    if old.crl_fresh_until < Some(context.now) {
+    let old = bindings::usable(&credential, old_card)?;
+    if context.cluster.ocsp_responders(old.issuer).is_some() {
+        check_handed_over(&*state, context.cluster, (old, handover.card_ends), context.now)?;
+    } else if card_status(&*state, context.cluster, old)?.crl_fresh_until < Some(context.now) {
         return Err(Refusal::CrlStale { issuer: "the old card's CA".to_owned() }.into());
     }
     bindings::replace(state, context, evidence, old_card)?;

@@ -83,13 +83,36 @@ pub(in crate::registry) fn follow_crl<S: StateStore>(
         } else if listed.contains_key(&digest) {
             void(state, credential, |one| (one.card == card).then_some(HandoverVoid::CardListed))?;
         }
-        records::edit(state, credential, |all| {
-            for handover in all.handovers.iter_mut().filter(|one| one.card == card) {
-                handover.is_superseded = is_superseded;
-            }
-        })?;
+        set_superseded(state, credential, card, is_superseded)?;
     }
     Ok(())
+}
+
+/// Applies an OCSP answer that shows a card as revoked or on hold, as [`follow_crl`] applies an entry.
+pub(in crate::registry) fn follow_answer<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    context: &Context<'_>,
+    digest: Sha256,
+    is_superseded: bool,
+) -> Result<(), StateStoreError> {
+    let Some((credential, card)) = with_handover(&*state, context, digest)? else { return Ok(()) };
+    if !is_superseded {
+        void(state, credential, |one| (one.card == card).then_some(HandoverVoid::CardListed))?;
+    }
+    set_superseded(state, credential, card, is_superseded)
+}
+
+fn set_superseded<S: StateStore>(
+    state: &mut Overlay<'_, S>,
+    credential: CredentialId,
+    card: CertificateHash,
+    is_superseded: bool,
+) -> Result<(), StateStoreError> {
+    records::edit(state, credential, |all| {
+        for handover in all.handovers.iter_mut().filter(|one| one.card == card) {
+            handover.is_superseded = is_superseded;
+        }
+    })
 }
 
 /// The effect also counts further entries of the same serial.

@@ -171,3 +171,8 @@ fn try_out<S: StateStore>(state: &S, now: UnixMillis, order: &Order) -> Result<I
         Err(ApplyError::Store(error)) => Err(error),
     }
 }
+
+/// Returns the order at a place, unless the inbox has dropped its content.
+pub(in crate::registry) fn order_at<S: StateStore>(state: &S, place: u64) -> Result<Option<Order>, StateStoreError> {
+    Ok(entries::at(state, place)?.and_then(|entry| entry.order))
+}

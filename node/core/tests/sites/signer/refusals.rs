@@ -6,11 +6,12 @@ use warifu_core::registry::{
     TerminalRecord, decode, encode, key, table,
 };
 use warifu_core::signer::{CheckError, refused_event};
+use warifu_pki::ocsp::{CertificateStatus, OcspAnswer};
 use warifu_protocol::limits::{LOG_AHEAD_MILLIS_MAX, SIGNATURE_BYTES_MAX};
 use warifu_protocol::wire::{CredentialState, NotYet, SignAnswer, SignItem, SignWork};
 use warifu_protocol::{
-    AuditEvent, Blob, CertificateHash, CredentialId, DocumentKind, Epoch, ObjectVersion, Refusal, Request, SessionId,
-    SignedRequest, SpkiHash, UnixMillis,
+    AuditEvent, Blob, CertificateHash, CredentialId, DocumentKind, Epoch, ObjectVersion, OrderCommand, Refusal,
+    Request, SessionId, SignedRequest, SpkiHash, UnixMillis,
 };
 use warifu_testkit::sites::Sites;
 use warifu_testkit::{DESK, HOUR, NOW, TestSigner, name, node, session_key};
@@ -101,6 +102,25 @@ fn a_session_or_credential_that_is_not_known_may_only_be_late() {
     assert_behind(with_request(|request| request.session = SessionId::new([9; 32])));
     assert_behind(with_session(|record| record.statement.credential = CredentialId::new([9; 16])));
     assert_behind(verdict(|_, item| item.epoch = Epoch(2)));
+}
+
+#[test]
+fn a_session_signs_past_its_answers_next_update_but_not_past_the_age_limit() {
+    // The answer was taken a second after its thisUpdate, and its nextUpdate has long passed. The CRL is fresh.
+    let signs = |age: u64| {
+        verdict(|all, _| {
+            let world = &mut all.world;
+            world.must_order(OrderCommand::SetStatusSources { sources: vec![world.card_ca.ocsp_source()] });
+            let card = world.credential(CREDENTIAL).authenticators[0].clone();
+            let (this_update, next_update) = (NOW.minus(age), Some(NOW.minus(age).plus(1000)));
+            let status = CertificateStatus::Good;
+            let answer =
+                OcspAnswer { status, this_update, next_update, produced_at: this_update, pinned_responder: None };
+            world.put(table::CARD_ANSWER, card.serial_digest.as_ref(), encode(&(answer, card.serial_digest)));
+        })
+    };
+    assert_eq!(signs(AGE), Ok(()));
+    assert_matches!(signs(AGE + 1), Err(CheckError::Refused(Refusal::OcspMissing { .. })));
 }
 
 #[test]

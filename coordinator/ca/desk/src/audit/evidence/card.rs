@@ -1,7 +1,7 @@
-//! The checks of the card: its signature, its revocation status and its binding.
+//! The checks of the card: its signature and its binding.
 
 use warifu_pages::{Text, text};
-use warifu_pki::{Certificate, Crl, verify_card_signature};
+use warifu_pki::{Certificate, verify_card_signature};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::handover::HandoverApproval;
 use warifu_protocol::{
@@ -10,7 +10,7 @@ use warifu_protocol::{
 };
 
 use super::checks::{Case, NOT_KEPT, Opened};
-use super::flaw::{Finding, Flaw, in_japanese, list, refuted, require, short, time};
+use super::flaw::{Finding, Flaw, in_japanese, refuted, require, short, time};
 use super::logs::{Chain, name_of};
 
 /// The kinds of the orders that bind a card.
@@ -44,11 +44,11 @@ pub(super) struct LoggedBinding<'a> {
 }
 
 /// The card that opened the session, with a valid certificate.
-struct Card<'a> {
-    opened: Opened<'a>,
-    certificate: Certificate,
+pub(super) struct Card<'a> {
+    pub(super) opened: Opened<'a>,
+    pub(super) certificate: Certificate,
     kind: AuthenticatorKind,
-    chain: Chain,
+    pub(super) chain: Chain,
 }
 
 impl<'a> BindingOrder<'a> {
@@ -84,32 +84,6 @@ impl<'a> Case<'a> {
         Ok(text!(
             "{kind_ja} {card}（発行者 {issuer}）が、このセッションの鍵に署名を委任しました。",
             "{kind} {card}, issued by {issuer}, signed the statement that names this session key"
-        ))
-    }
-
-    pub(super) fn revocation(&self) -> Finding {
-        let Card { opened, certificate, chain, .. } = self.valid_card("the card cannot be looked up in a CRL")?;
-        let login = self.logged_login().ok_or_else(|| {
-            Flaw::Missing("the entry that names the login's CRLs is missing; versions 1 and 2 did not write it".into())
-        })?;
-        let mut crls = Vec::new();
-        for der in self.crls {
-            let crl = Crl::parse(der.as_slice()).map_err(refuted("a CRL is malformed"))?;
-            require(login.crls.contains(&crl.hash()), "a CRL is not one that the login was checked against")?;
-            crls.push(crl);
-        }
-        let absent: Vec<_> = login.crls.iter().filter(|hash| crls.iter().all(|crl| crl.hash() != **hash)).collect();
-        if !absent.is_empty() {
-            return Err(Flaw::Missing(format!("CRL {} is missing: {NOT_KEPT}", list(absent.into_iter().map(short)))));
-        }
-        let crl = self.fresh_crl(&crls, &certificate, chain.issuer(), opened.at, "the card")?;
-        if let Some(intermediate) = &chain.intermediate {
-            self.fresh_crl(&crls, intermediate, &chain.anchor, opened.at, "the card's CA")?;
-        }
-        let (number, at) = (crl.number(), time(crl.this_update()));
-        Ok(text!(
-            "カードは、{at} 付けの CRL（第 {number} 号）に載っていません。署名者の証明書の失効は、ここでは検査していません。",
-            "the card was not on its issuer's CRL number {number} of {at}; the revocation of the signer's certificate is not checked"
         ))
     }
 
@@ -173,7 +147,7 @@ impl<'a> Case<'a> {
         bindings.max_by_key(|logged| logged.index)
     }
 
-    fn valid_card(&self, consequence: &str) -> Result<Card<'a>, Flaw> {
+    pub(super) fn valid_card(&self, consequence: &str) -> Result<Card<'a>, Flaw> {
         let opened = self.opened(consequence)?;
         let SessionOpening { card_certificate, intermediates, .. } = opened.opening;
         let certificate =
@@ -186,27 +160,6 @@ impl<'a> Case<'a> {
             None => of_kind(AuthenticatorKind::HpkiCard).or_else(|_| of_kind(AuthenticatorKind::MyNumberCard)),
         }?;
         Ok(Card { opened, certificate, kind, chain })
-    }
-
-    /// Applies a node's rule: no CRL that covers the certificate lists it, and one of them is fresh. Returns that one.
-    fn fresh_crl<'c>(
-        &self,
-        crls: &'c [Crl],
-        certificate: &Certificate,
-        issuer: &Certificate,
-        at: UnixMillis,
-        what: &str,
-    ) -> Result<&'c Crl, Flaw> {
-        let covering: Vec<&Crl> = crls.iter().filter(|crl| crl.covers(certificate).is_ok()).collect();
-        for crl in &covering {
-            crl.verify(issuer).map_err(refuted(format!("the CRL for {what} is not its issuer's")))?;
-            require(crl.is_revoked(certificate.serial()).is_none(), &format!("{what} was revoked before the login"))?;
-        }
-        self.revisions.under_any(|cluster| {
-            let (age, skew) = (cluster.policy.crl_age_millis_max, cluster.policy.clock_skew_millis_max);
-            let fresh = covering.iter().copied().find(|crl| crl.freshness(at, age, skew).is_ok());
-            fresh.ok_or_else(|| Flaw::False(format!("no CRL for {what} was fresh at the login")))
-        })
     }
 }
 

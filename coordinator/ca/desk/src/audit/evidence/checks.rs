@@ -158,7 +158,7 @@ impl<'a> Case<'a> {
                 == (index, statement.credential, &statement.facility, statement.terminal, super::card::hash_of(opening))
         };
         require(logged.is_none_or(agrees), "the node's entry of the login contradicts the card's statement")?;
-        // Only one node attests this time, and the certificate and the CRLs are judged by it.
+        // Only one node attests this time, and the certificate and its status are judged by it.
         self.revisions.under_any(|cluster| {
             let earliest = statement.not_before.minus(cluster.policy.clock_skew_millis_max);
             let times = earliest..=statement.not_before.plus(STATEMENT_AGE_MILLIS_MAX);

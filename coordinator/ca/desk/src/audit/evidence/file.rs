@@ -8,7 +8,7 @@ use warifu_report::{Verification, is_newer_format};
 
 use super::absence;
 
-/// The format that is written. Its records may be log entries of version 6.
+/// The format that is written. Its records may be log entries of version 6, and it may have an OCSP answer.
 pub(super) const FORMAT: &str = "warifu-evidence-v3";
 /// The formats of stored evidence, which are only read.
 pub(super) const FIRST_FORMAT: &str = "warifu-evidence-v1";
@@ -31,7 +31,7 @@ pub struct Evidence {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub consents: Option<Vec<NodeSigned<Consent>>>,
     pub logs: Vec<LogExcerpt>,
-    /// The CRLs that the card was checked against, in DER.
+    /// The CRLs or the one OCSP answer that the card was checked against, in DER.
     pub crls: Vec<Blob>,
     /// The proof that the nodes generated the RSA key. Other keys have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -13,6 +13,7 @@ mod handover;
 mod logs;
 mod prove;
 mod reconcile;
+mod revocation;
 mod testimonies;
 #[cfg(test)]
 mod tests;

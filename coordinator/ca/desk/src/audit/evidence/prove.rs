@@ -339,7 +339,7 @@ impl Collector<'_> {
     async fn crls(&self, login: &Login) -> Result<Vec<Blob>, AuditError> {
         let mut crls = Vec::new();
         for hash in BTreeSet::from_iter(&login.crls) {
-            crls.extend(self.auditor.crl(*hash).await?.map(Blob));
+            crls.extend(self.auditor.crl_or_answer(*hash).await?.map(Blob));
         }
         Ok(crls)
     }

@@ -66,7 +66,7 @@ pub(super) async fn dates(
     let mut issuers = BTreeSet::from_iter(installed.values().map(|(_, (issuer, _))| issuer));
     issuers.extend(former.values().map(|((issuer, _), _)| issuer));
     for CrlDetails { hash, view, .. } in crls.iter().filter(|crl| issuers.contains(&crl.view.issuer)) {
-        let Some(crl) = reader.auditor.crl(*hash).await?.and_then(|der| Crl::parse(&der).ok()) else {
+        let Some(crl) = reader.auditor.crl_or_answer(*hash).await?.and_then(|der| Crl::parse(&der).ok()) else {
             reader.note(None, text!("認証局の CRL を読み取れなかった。", "no site has returned a CA's active CRL"));
             continue;
         };

@@ -71,6 +71,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         renewals.owed_revocations = owed;
     }
     let active = crls.as_deref().unwrap_or_default();
+    let needed_crls = state::needed_crls(auditor, active).await;
     let dates = listings::dates(&reader, &registered, active, &mut renewals.owed_revocations).await?;
     endings::set_deadlines(&reader, &mut renewals.owed_revocations).await?;
     let listings = match &histories {
@@ -122,7 +123,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         sites,
         gaps: gaps.iter().map(|gap| LogGap { node: gap.node, reason: gap.reason.en.clone() }).collect(),
         keys,
-        crls: crls.map(|crls| Crls::of(&crls, &cluster.policy, now())),
+        crls: crls.map(|crls| Crls::of(&crls, &needed_crls, cluster, now())),
         refresh,
         replacements_need_consent,
         backups,
@@ -144,6 +145,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
             sites_max,
             strict: StrictRoster::of(chain),
             renewals: Some(renewals),
+            status_sources: cluster.status_sources.clone(),
         }),
     };
     Ok(SignedReport::new(facts, chain.orders().to_vec()))

@@ -1,6 +1,6 @@
 //! The sites, keys and CRLs at the time of preparation. Copies of archives have none of them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_client::clock::now;
 use warifu_core::audit::open_cosigned;
@@ -13,7 +13,7 @@ use warifu_protocol::health::{RefreshProgress, clock_offset_millis};
 use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::recovery_status::RecoveryStatus;
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle};
-use warifu_protocol::wire::{CredentialView, CrlDetails, Read, View};
+use warifu_protocol::wire::{CredentialView, CrlDetails, CrlPlace, Read, View};
 use warifu_protocol::{CredentialId, LogId, Origin, Retention, Sha256};
 use warifu_report::facts::{KeyCensus, Keys, RetentionYears, Site, SiteStatus};
 use warifu_threshold::rsa::KeyState;
@@ -113,6 +113,18 @@ pub(super) async fn crls(auditor: &Auditor, progress: &dyn Progress) -> Result<O
         crls.extend(page);
     }
     Ok(None)
+}
+
+/// Returns the stale CRLs that cards need. Sites of the release before cannot say which.
+pub(super) async fn needed_crls(auditor: &Auditor, crls: &[CrlDetails]) -> BTreeSet<CrlPlace> {
+    let policy = &auditor.cluster().policy;
+    let is_stale = |crl: &CrlDetails| policy.crl_fresh_until(crl.view.this_update, crl.view.next_update) < now();
+    if crls.iter().any(is_stale)
+        && let Ok(Some(View::CrlsNeeded(places))) = auditor.agreed_view(Read::CrlsNeeded).await
+    {
+        return places.into_iter().collect();
+    }
+    BTreeSet::new()
 }
 
 /// Returns nothing if the sites do not answer alike.

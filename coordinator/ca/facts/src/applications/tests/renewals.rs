@@ -21,7 +21,7 @@ impl Model {
     }
 
     /// An application with a code. The old card has made a handover for code 1.
-    fn with_code(number: u8) -> Self {
+    pub(super) fn with_code(number: u8) -> Self {
         let mut model = Self::new(0, Some(("Hanako", false)));
         model.world.must(model.world.handover(ID, &model.old, Some(&TestSigner::ed25519(1))));
         let code = TestSigner::ed25519(number);

@@ -44,7 +44,14 @@ pub(in crate::page) fn cluster(facts: &Facts, cosigned: &str, change: &str, name
             AnchorKind::JpkiUserAuthentication => both("マイナンバーカード", "My Number Cards"),
             AnchorKind::ApplicantJpki | AnchorKind::ApplicantHpki => both("申請者", "Applicants"),
         };
-        html! { td.word { (purpose) } td.long { (plain(&anchor.subject)) } td { (time(anchor.not_after)) } }
+        html! {
+            td.word { (purpose) }
+            td.long {
+                (plain(&anchor.subject))
+                @if let Some(source) = &anchor.source { p { (both("失効情報:", "Source of status:")) " " (text(source)) } }
+            }
+            td { (time(anchor.not_after)) }
+        }
     });
     let changes = facts.changes.iter().map(|change| {
         html! {

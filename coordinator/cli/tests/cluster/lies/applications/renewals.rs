@@ -51,7 +51,7 @@ async fn each_operator_verifies_handover_with_sites() -> anyhow::Result<()> {
     office.desk_to_registrar.be_honest();
     office.carry_out(Step::Accept, &real).await?;
     show(&office, &real, &real, &[("/standing/outlook", json!("now"))]).await?;
-    believed.unless(office.prepare(Step::Install, &real).await, "waits for the CRL");
+    believed.unless(office.prepare(Step::Install, &real).await, "waits until the old card is reported as renewed");
     office.desk_to_registrar.be_honest();
 
     let serial = *Certificate::parse(first.application.card_certificate.as_slice())?.serial();

@@ -7,13 +7,15 @@ use warifu_archive::{Archive, ArchiveError, AuditLog, Kept, LoggedEntry, StoreIn
 use warifu_core::audit::{MemoryTree, checkpoint_note, cosignature};
 use warifu_core::registry::login;
 use warifu_document::{Embedding, canonical_digest, sample};
+use warifu_pki::ocsp::CertificateStatus;
 use warifu_prescription::{SignatureFields, render_with};
 use warifu_protocol::audit_query::{Filter, KIND_SIGNATURE};
 use warifu_protocol::canonical::sha256;
 use warifu_protocol::directory::Naming;
 use warifu_protocol::{
-    AuditEntry, AuditEvent, Blob, CredentialId, DocumentKind, Epoch, LogEntry, OrderCommand, Period, Request,
-    Retention, RetentionOrder, RetentionRule, RosterChain, Sha256, SignedRequest, SubjectFields,
+    AuditEntry, AuditEvent, Blob, Command, CredentialId, DocumentKind, Epoch, LogEntry, OrderCommand, Period, Request,
+    Retention, RetentionOrder, RetentionRule, RosterChain, SessionId, SessionOpening, Sha256, SignedRequest,
+    SubjectFields,
 };
 use warifu_report::facts::HandoverStep;
 use warifu_testkit::{Card, DAY, HOUR, NOW, World, identity, name, node, session_key, trial_key_pair};
@@ -105,6 +107,11 @@ impl Site {
     /// Opens a session, and returns its first request.
     fn log_in(&mut self, card: &Card) -> Request {
         let session = self.world.must_open(self.credential, card);
+        self.logged_in(session)
+    }
+
+    /// Logs the login that has just opened a session, and returns its first request.
+    fn logged_in(&mut self, session: SessionId) -> Request {
         self.log(AuditEvent::Login(login(&self.world.store, self.world.entries.len() as u64, session).unwrap()));
         let kind = DocumentKind::Prescription;
         let digest = canonical_digest(sample::prescription("rx-1").as_bytes(), kind).unwrap();
@@ -137,7 +144,11 @@ impl Site {
         let cluster = genesis.cluster();
         let store = self.archive().store(StoreInfo { cluster, node: node(1), store: [7; 16].into(), number: 0 });
         let checkpoint = self.log.tree.checkpoint();
-        store.describe(genesis, &RosterChain::founded(genesis), retention).unwrap();
+        let orders = self.world.entries.iter().filter_map(|bytes| match LogEntry::decode(bytes).unwrap().command {
+            Command::Order(order) if matches!(order.body.command, OrderCommand::SetStatusSources { .. }) => Some(order),
+            _ => None,
+        });
+        store.describe(genesis, &RosterChain::verify(genesis, orders.collect(), &[]).unwrap(), retention).unwrap();
         store.close(&self.log, 0, checkpoint.size, retention).unwrap();
         let note = checkpoint_note(&identity(cluster, 1), 0, &checkpoint);
         let line = cosignature(&identity(cluster, 2), 0, &note, *now);
@@ -258,4 +269,41 @@ async fn a_search_says_which_name_certificate_or_card_an_order_changed() {
     let mut exported = Vec::new();
     auditor.export(&hers, 100, |part| exported.extend_from_slice(&part.rows), &Silent).await.unwrap();
     assert_eq!(exported, rows);
+}
+
+#[tokio::test]
+async fn evidence_has_the_answer_of_a_login_whichever_record_brought_it() {
+    let (mut site, card) = Site::new();
+    let key = site.switch(1);
+    site.world.must_order(OrderCommand::SetStatusSources { sources: vec![site.world.card_ca.ocsp_source()] });
+    let [stapled, brought] = [NOW.minus(2 * HOUR), NOW.minus(HOUR)]
+        .map(|at| site.world.card_ca.answer(card.der.as_slice(), CertificateStatus::Good, at, None));
+    let mut signed = Vec::new();
+    // The second login uses the answer of the first one, and the third one an answer that came by itself.
+    for (before, ocsp, used) in
+        [(None, Some(&stapled), &stapled), (None, None, &stapled), (Some(&brought), None, &brought)]
+    {
+        if let Some(answer) = before {
+            site.world.must(Command::CardStatus(answer.clone()));
+        }
+        let statement = site.world.statement(site.credential);
+        let (session, ocsp) = (statement.session(), ocsp.map(|one| one.answer.clone()));
+        site.world.must(Command::SessionOpened(SessionOpening { ocsp, ..site.world.opening(statement, &card) }));
+        let request = site.logged_in(session);
+        signed.push((site.sign(&request, &key), used.answer.clone()));
+    }
+    site.close(&Retention::default());
+
+    let auditor = Auditor::of_archives(&site.world.genesis, &[site.copy()], &Silent).await.unwrap();
+    for (document, answer) in signed {
+        assert_eq!(prove(&auditor, &document, &Silent).await.unwrap().crls, [answer]);
+        let verification = judged(&auditor, &document).await;
+        assert_eq!(verification.verdict, ReportVerdict::Proved, "{:#?}", verification.lines());
+    }
+    let answers = Filter { kinds: vec!["card-status".to_owned()], ..Filter::default() };
+    assert_eq!(auditor.search(&answers, 10, &Silent).await.unwrap().rows.len(), 1);
+    let period = warifu_report::Period { from: NOW, to: NOW.plus(DAY) };
+    let report = prepare(&auditor, period, &Silent).await.unwrap();
+    assert!(report.to_html().contains("its own CRLs → OCSP"));
+    assert_eq!(report.report.facts.supplement.unwrap().status_sources, [site.world.card_ca.ocsp_source()]);
 }

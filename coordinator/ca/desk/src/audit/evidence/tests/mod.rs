@@ -8,6 +8,7 @@ mod archived;
 mod changes;
 mod formats;
 mod handovers;
+mod status_sources;
 mod story;
 mod strict;
 mod verdicts;
