@@ -292,11 +292,13 @@ impl OrderService {
         if let Some(login) = login.filter(|_| tried.outcome.is_ok()) {
             self.context.state.tried_logins.keep(login);
         }
+        // An answer needs no signature of its sender, who could otherwise fill the archive with one.
+        let is_repeated = is_closed || (matches!(command, Command::CardStatus(_)) && !tried.changes_an_answer());
         match tried.outcome {
             // The piece before it may be on its way here over a slow link; only the leader knows.
             Err(Refusal::CrlChunkUnexpected { index, next: Some(next) }) if next < index && !raft.is_leader => None,
             Err(refusal) => (up_to_date && !tried.ends_something).then_some(Trial::Refused(refusal)),
-            done @ Ok(_) => is_closed.then_some(Trial::Done(EntryVerdict { index: applied?, outcome: done })),
+            done @ Ok(_) => is_repeated.then_some(Trial::Done(EntryVerdict { index: applied?, outcome: done })),
         }
     }
 

@@ -4,6 +4,7 @@
 mod archive;
 mod backups;
 mod calls;
+mod card_status;
 mod clinic;
 mod corrupt_members;
 mod dealings;

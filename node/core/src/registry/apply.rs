@@ -109,6 +109,14 @@ pub struct TriedEntry {
     changes: Changes,
 }
 
+impl TriedEntry {
+    /// Returns true if the entry would change a stored OCSP answer.
+    #[must_use]
+    pub fn changes_an_answer(&self) -> bool {
+        self.changes.range(vec![table::CARD_ANSWER]..vec![table::CARD_ANSWER + 1]).next().is_some()
+    }
+}
+
 /// Makes every check of [`apply_verified`], but changes nothing and computes no state root.
 ///
 /// # Errors
