@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use maud::{Markup, html};
 use warifu_desk::directory::{self, HolderRow, Lookup};
 use warifu_desk::inbox::{Caveat, Item};
-use warifu_desk::orders::{HolderLookup, OrderFile, Review, awaits_backup};
+use warifu_desk::orders::{HolderLookup, OrderFile, Review, awaits_backup, awaits_card_status};
 use warifu_desk::person::Retirement;
 use warifu_desk::{Approvers, Delivered, Desk, IfIncomplete, OrderPlan, Request, Silent, StopWait};
 use warifu_pages::{Explain as _, Language, Text, text};
@@ -279,6 +279,9 @@ pub(crate) fn state(state: &InboxState) -> (Tone, Text) {
         InboxState::NeedsFiles => (Tone::Info, text!("ファイル待ち", "Needs its files")),
         InboxState::Dealing { .. } => (Tone::Info, text!("鍵の配布待ち", "Keys to deal")),
         _ if awaits_backup(state) => (Tone::Info, text!("バックアップ待ち", "Waiting for a backup")),
+        _ if awaits_card_status(state) => {
+            (Tone::Info, text!("カードの状態の確認待ち", "Waiting for the card's status"))
+        }
         InboxState::Blocked { .. } => (Tone::Bad, text!("適用できません", "Blocked")),
         InboxState::Outdated { .. } => (Tone::Warning, text!("対象が変更済み", "Outdated")),
         InboxState::Done { .. } => (Tone::Good, text!("完了", "Done")),

@@ -15,7 +15,7 @@ use super::reason::Reason;
 use crate::delivery::{Approvers, Delivery};
 use crate::facts::{Claim, Sites};
 use crate::inbox::{Caveat, InboxState, Item, Reference};
-use crate::orders::{OrderError, Pace, Sent, SentStop, awaits_backup, stop_text};
+use crate::orders::{OrderError, Pace, Sent, SentStop, awaits_backup, awaits_card_status, stop_text};
 use crate::receipts::ReceiptsFile;
 use crate::{Desk, OrderPlan, Progress, StopWait};
 
@@ -81,6 +81,7 @@ fn result_in_inbox(item: &Item) -> (Status, Text) {
         InboxState::Done { .. } => return (Status::Done, Text::default()),
         InboxState::Waiting | InboxState::Submitting => Status::InInbox,
         _ if awaits_backup(&item.state) => Status::AwaitsBackup,
+        _ if awaits_card_status(&item.state) => Status::InInbox,
         _ => Status::Failed,
     };
     let status = match &item.caveat {

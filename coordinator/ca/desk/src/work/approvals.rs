@@ -12,7 +12,7 @@ use super::row::{Party, Row, Target};
 use super::topic::Topic;
 use crate::directory::HolderRow;
 use crate::inbox::Item;
-use crate::orders::awaits_backup;
+use crate::orders::{awaits_backup, awaits_card_status};
 
 /// Returns the row of a batch, which has at least one item.
 pub(super) fn row(batch: &[&Item], holders: &BTreeMap<CredentialId, HolderRow>, cluster: &ClusterRecord) -> Row {
@@ -53,7 +53,9 @@ pub(super) fn turn(items: &[&Item], cluster: &ClusterRecord) -> (Party, bool) {
         None if items.iter().any(|item| item.consents_missing > 0 || awaits_backup(&item.state)) => {
             Party::Administrators
         }
-        None if items.iter().all(|item| item.state == InboxState::Submitting) => Party::Nobody,
+        None if items.iter().all(|item| item.state == InboxState::Submitting || awaits_card_status(&item.state)) => {
+            Party::Nobody
+        }
         None => Party::Unknown,
     };
     (party, false)
@@ -64,7 +66,7 @@ pub(super) fn is_stuck(item: &Item) -> bool {
     match &item.state {
         InboxState::Waiting => item.missing.is_empty() && item.consents_missing == 0,
         InboxState::Submitting | InboxState::Dealing { .. } => false,
-        other => !awaits_backup(other),
+        other => !awaits_backup(other) && !awaits_card_status(other),
     }
 }
 
