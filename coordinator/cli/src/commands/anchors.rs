@@ -7,7 +7,7 @@ use warifu_client::clock::now;
 use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_desk::genesis::AnchorArgument;
-use warifu_desk::{new_ca, roster, status_sources};
+use warifu_desk::{Desk, new_ca, roster, status_sources};
 use warifu_pki::Certificate;
 use warifu_protocol::card_status::Source;
 use warifu_protocol::{AnchorKind, Blob, ClusterRecord, OrderCommand, Sha256, SpkiHash, UnixMillis};
@@ -132,15 +132,37 @@ async fn set_source(args: &StatusArgs, console: Console) -> Result<(), CommandEr
         None => args.ocsp.then_some(Source::Ocsp { responders }),
     };
     let command = status_sources::set_source(&desk.cluster, ca, source)?;
+    if matches!(&command, OrderCommand::SetStatusSources { sources } if *sources == desk.cluster.status_sources) {
+        return Err(CommandError::Usage("the CA has this source already, so no order is needed".to_owned()));
+    }
     match (desk.cluster.ocsp_responders(ca).is_some(), args.ocsp) {
         (false, true) => console.warn(
             "before the order is applied, every coordinator and the registrar need this CA's responder under `[[ocsp]]`, \
              or its cards cannot log in or apply",
         ),
-        (true, false) => console.warn("once the order is applied, this CA's cards log in only with fresh CRLs"),
+        (true, false) => check_crls_loaded(&desk, ca, args.signer.is_some(), console).await?,
         _ => {}
     }
     order_change(console, &args.order, &desk, command).await
+}
+
+/// Keeps a CA from leaving OCSP without a CRL, which would stop its cards' logins and open sessions at once.
+async fn check_crls_loaded(desk: &Desk, ca: SpkiHash, by_signer: bool, console: Console) -> Result<(), CommandError> {
+    const STOP: &str = "this CA's cards neither log in nor sign without a fresh CRL";
+    // Such a CRL counts for this key only if it is loaded after the order.
+    if by_signer {
+        console.warn(format!("once the order is applied, {STOP}: load the signer's next CRL right after it"));
+        return Ok(());
+    }
+    let Ok(loaded) = desk.sites()?.client().crls_and_cas().await else {
+        console.warn(format!("no coordinator says which CRLs are loaded; once the order is applied, {STOP}"));
+        return Ok(());
+    };
+    let mut own = loaded.crls.iter().filter(|crl| crl.issuer_key == ca);
+    if own.any(|crl| now() <= desk.cluster.policy.crl_fresh_until(crl.this_update, crl.next_update)) {
+        return Ok(());
+    }
+    Err(CommandError::Usage(format!("after the order, {STOP}, and none is loaded; run `warifu crl update` first")))
 }
 
 /// Finds the pinned key that digits or a certificate file name.

@@ -156,9 +156,14 @@ async fn a_revocation_closes_a_session_and_an_outage_stops_only_cards_without_an
 async fn bound_before_ocsp(run: &Running) -> anyhow::Result<Holder> {
     let holder = equipped(run, "earlier").await?;
     let ca = Certificate::parse(run.cluster.jpki.certificate_der())?.spki_hash();
-    run.change("by-crls", &format!("anchors status {ca} --crls"))?;
+    for (source, cause) in [("--ocsp", "has this source already"), ("--crls", "none is loaded")] {
+        let refused = run.change("refused", &format!("anchors status {ca} {source}")).err();
+        ensure_contains!(format!("{:#}", refused.context("the order is written")?), cause);
+    }
     let (from, until) = list_times(now());
     run.load_crl(&run.cluster.jpki.crl(1, &[], from, until)?).await?;
+    until_all_applied(&run.cluster).await?;
+    run.change("by-crls", &format!("anchors status {ca} --crls"))?;
     let holder = run.bound(holder).await?;
     run.change("by-ocsp", &format!("anchors status {ca} --ocsp"))?;
     Ok(holder)
