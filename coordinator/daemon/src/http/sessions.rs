@@ -93,7 +93,12 @@ async fn log_in(app: &App, client: &Client, mut opening: SessionOpening) -> Resu
             app.ocsp.note_unbound(&opening.card_certificate);
             return Err(Problem::from(&refusal));
         }
-        Err(refusal) => return Err(lack.explain(&refusal)),
+        Err(refusal) => {
+            if matches!(refusal, Refusal::OcspMissing { .. }) && opening.ocsp.is_some() && opening.ocsp != from_client {
+                app.ocsp.note_outdated(&opening.card_certificate);
+            }
+            return Err(lack.explain(&refusal));
+        }
     };
     app.views.remember(statement);
     Ok(SessionOpened { session, index })

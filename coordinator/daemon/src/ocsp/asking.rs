@@ -76,6 +76,16 @@ struct ResponderState {
     failure: Option<Failure>,
     /// The card of the last answer.
     answered: Option<Card>,
+    /// Present while the nodes do not count the responder's good answers.
+    outdated: Option<Outdated>,
+}
+
+/// A login whose good answer dated from before a recovery.
+#[derive(Clone)]
+pub(super) struct Outdated {
+    pub(super) card: Card,
+    pub(super) certificate: Blob,
+    pub(super) since: UnixMillis,
 }
 
 struct Failure {
@@ -86,7 +96,7 @@ struct Failure {
 
 impl Default for ResponderState {
     fn default() -> Self {
-        Self { turns: Arc::new(Semaphore::new(OCSP_QUESTIONS_MAX)), failure: None, answered: None }
+        Self { turns: Arc::new(Semaphore::new(OCSP_QUESTIONS_MAX)), failure: None, answered: None, outdated: None }
     }
 }
 
@@ -184,6 +194,11 @@ impl Ocsp {
         answered.filter(|card| *card != failure.card).into_iter().chain([failure.card]).collect()
     }
 
+    /// Reads or changes the login that shows the answers of this CA as outdated.
+    pub(super) fn with_outdated<T>(&self, ca: SpkiHash, look: impl FnOnce(&mut Option<Outdated>) -> T) -> T {
+        look(&mut self.states.lock().entry(ca).or_default().outdated)
+    }
+
     /// Returns what is wrong with the responder of each CA that goes by OCSP.
     pub(crate) fn faults(&self) -> BTreeMap<SpkiHash, ResponderFault> {
         let (cas, states) = (self.cas(), self.states.lock());
@@ -192,10 +207,16 @@ impl Ocsp {
                 let cause = "no `[[ocsp]]` table in the coordinator's configuration has its responder's address";
                 Some(ResponderFault { cause: cause.to_owned(), since: self.started })
             }
-            Some(_) => {
-                let Failure { cause, since, .. } = states.get(&ca)?.failure.as_ref()?;
-                Some(ResponderFault { cause: cause.to_string(), since: *since })
-            }
+            Some(_) => match states.get(&ca)? {
+                ResponderState { failure: Some(Failure { cause, since, .. }), .. } => {
+                    Some(ResponderFault { cause: cause.to_string(), since: *since })
+                }
+                ResponderState { outdated, .. } => {
+                    let cause =
+                        "the responder's answers date from before the recovery, and the nodes do not count them";
+                    outdated.as_ref().map(|outdated| ResponderFault { cause: cause.to_owned(), since: outdated.since })
+                }
+            },
         };
         cas.into_iter().filter_map(|ca| Some((ca, fault(ca)?))).collect()
     }

@@ -16,7 +16,7 @@ use warifu_protocol::{
     OrderCommand, Refusal, SessionOpening, Sha256, SpkiHash,
 };
 
-use super::asking::{Card, Ocsp, Verified};
+use super::asking::{Card, Ocsp, Outdated, Verified};
 use crate::clock::wall_now;
 use crate::limits::{OCSP_CHECK_WAIT, OCSP_INBOX_WAIT, OCSP_UPKEEP_CARDS_MAX};
 
@@ -194,10 +194,27 @@ impl Ocsp {
         self.bound.invalidate(&CertificateHash::new(sha256(certificate.as_slice())));
     }
 
+    /// Notes that the nodes lack an answer about this card, although its login brought a good one.
+    pub(crate) fn note_outdated(&self, certificate: &Blob) {
+        let Some(card) = Certificate::parse(certificate.as_slice()).ok().and_then(|parsed| self.card(&parsed)) else {
+            return;
+        };
+        self.with_outdated(card.ca, |known| {
+            let since = known.as_ref().map_or_else(wall_now, |earlier| earlier.since);
+            *known = Some(Outdated { card, certificate: certificate.clone(), since });
+        });
+    }
+
     async fn is_listed(&self, certificate: &Blob, issuer: SpkiHash) -> Result<Option<bool>, Problem> {
-        let query = RevocationQuery { certificate: certificate.clone(), issuer };
-        let views = self.nodes.read::<Vec<RevocationView>>(Read::Revocations(vec![query])).await?;
-        Ok(views.map(|views| views.iter().any(|view| view.listed)))
+        Ok(self.revocation(certificate, issuer).await?.map(|views| views.iter().any(|view| view.listed)))
+    }
+
+    pub(super) async fn revocation(
+        &self,
+        certificate: &Blob,
+        issuer: SpkiHash,
+    ) -> Result<Option<Vec<RevocationView>>, Problem> {
+        self.nodes.read(Read::Revocations(vec![RevocationQuery { certificate: certificate.clone(), issuer }])).await
     }
 
     /// Returns the card if a CA that goes by OCSP has issued it, and it has not expired.

@@ -17,7 +17,7 @@ use warifu_pki::{CertificateSerial, serial_digest};
 use warifu_protocol::card_status::{CardSerial, CardsQuery, CardsToAsk};
 use warifu_protocol::limits::AUTHENTICATORS_MAX;
 use warifu_protocol::wire::{CredentialSelector, HolderView, OrderCall, OrderReply, Read, View};
-use warifu_protocol::{Blob, CredentialId, NodeId};
+use warifu_protocol::{Blob, CredentialId, NodeId, SpkiHash};
 
 use super::asking::{Card, NoAnswer, Ocsp};
 use crate::limits::{
@@ -102,8 +102,20 @@ impl Ocsp {
                         break;
                     }
                 }
+                self.repeat_outdated(ca).await;
             };
             join_all(self.cas().into_iter().map(repeat)).await;
+        }
+    }
+
+    /// Finds out whether the nodes count the responder's answers again: by its next list, or by an operator's order.
+    async fn repeat_outdated(&self, ca: SpkiHash) {
+        let Some(outdated) = self.with_outdated(ca, |known| known.clone()) else { return };
+        self.keep_card(outdated.card).await;
+        if let Ok(Some(views)) = self.revocation(&outdated.certificate, ca).await
+            && views.iter().any(|view| view.fresh_until.is_some())
+        {
+            self.with_outdated(ca, Option::take);
         }
     }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use warifu_api::{ApiError, AuditBody, CardShown, SessionOpened};
+use warifu_core::registry::{Registry as _, encode, table};
 use warifu_pki::ocsp::CertificateStatus::{Good, Held, Revoked, Superseded};
 use warifu_protocol::audit_query::{Asker, Grant, SignedCall, SignedGrant};
 use warifu_protocol::card_status::{CardsQuery, CardsToAsk};
@@ -89,6 +90,26 @@ async fn a_login_costs_one_question_and_one_entry() {
     let metrics = fixture.page("/metrics").await.1;
     assert_eq!(metric_value(&metrics, "warifu_coordinator_ocsp_questions_total{outcome=\"good\"}"), Some(1.0));
     assert_eq!(remarks(&fixture).await, [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn answers_from_before_a_recovery_are_named_until_an_order_accepts_them() {
+    let (fixture, responder) = must_fixture_by_ocsp(true).await;
+    responder.set(&fixture.holder.card, Conduct::Late);
+    fixture.sites.change(|world| {
+        world.put(table::RECOVERED, &[], encode(&now().minus(HOUR)));
+        world.store.0.retain(|key, _| key[0] != table::CARD_ANSWER);
+    });
+    assert_eq!(code(&log_in(&fixture).await.unwrap_err()), MISSING);
+    until("the answer is brought again", async || Ok(stored(&fixture) >= 2)).await.unwrap();
+    let remarks = remarks(&fixture).await;
+    assert!(remarks.len() == 1 && remarks[0].contains("from before the recovery"), "{remarks:?}");
+
+    let roster = fixture.sites.world().store.cluster().unwrap().roster_version;
+    let accepting = order(&fixture, OrderCommand::AcceptAnswers { since: now().minus(21 * HOUR), roster });
+    fixture.client("authority").order(&accepting).await.unwrap();
+    until_no_remark(&fixture).await;
+    log_in(&fixture).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

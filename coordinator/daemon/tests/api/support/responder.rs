@@ -22,6 +22,8 @@ use warifu_testkit::{Ca, Card, DAY, now};
 pub enum Conduct {
     Says(CertificateStatus),
     SaysUnknown,
+    /// It says "good" by a list that is 20 hours old.
+    Late,
     /// It says "good" by a list that is ten days old.
     Stale,
     /// It says "good" under a key that the CA has not certified.
@@ -89,6 +91,7 @@ async fn respond(State(responder): State<Responder>, request: Bytes) -> Response
     match conduct {
         Conduct::Says(status) => responder.answer(serial, ca, Some(status), now()),
         Conduct::SaysUnknown => responder.answer(serial, ca, None, now()),
+        Conduct::Late => responder.answer(serial, ca, Some(GOOD), now().minus(DAY / 24 * 20)),
         Conduct::Stale => responder.answer(serial, ca, Some(GOOD), now().minus(10 * DAY)),
         Conduct::Forged => responder.answer(serial, &Ca::at(ca.kind, "Stranger", now()), Some(GOOD), now()),
         Conduct::ErrorStatus => (StatusCode::BAD_GATEWAY, format!("no answer about {serial}")).into_response(),
