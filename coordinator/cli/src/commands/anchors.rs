@@ -154,7 +154,9 @@ async fn check_crls_loaded(desk: &Desk, ca: SpkiHash, by_signer: bool, console: 
         console.warn(format!("once the order is applied, {STOP}: load the signer's next CRL right after it"));
         return Ok(());
     }
-    let Ok(loaded) = desk.sites()?.client().crls_and_cas().await else {
+    // An order may be written from a roster alone, with no coordinator to ask.
+    let loaded = async { desk.sites().ok()?.client().crls_and_cas().await.ok() };
+    let Some(loaded) = loaded.await else {
         console.warn(format!("no coordinator says which CRLs are loaded; once the order is applied, {STOP}"));
         return Ok(());
     };
