@@ -7,12 +7,21 @@ use serde_json::json;
 use warifu_coordinator::config::ClientEntry;
 use warifu_protocol::{Name, NodeId};
 
-use crate::file::{Machine, Setup};
+use crate::file::Machine;
 use crate::responder::ResponderEntry;
 
+/// Where a daemon has its files.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Layout {
+    /// At the paths of the Debian package.
+    Package,
+    /// Beside its configuration, and without a node's checks of volumes and memory. This is for trials and rehearsals.
+    Directory,
+}
+
 /// Returns a node's configuration.
-pub(crate) fn node(setup: &Setup, id: NodeId, machine: &Machine) -> String {
-    let (etc, keys, data, journal) = if setup.is_trial {
+pub(crate) fn node(layout: Layout, id: NodeId, machine: &Machine) -> String {
+    let (etc, keys, data, journal) = if layout == Layout::Directory {
         (
             "",
             "keys",
@@ -52,12 +61,19 @@ pub struct CoordinatorFiles {
 
 impl CoordinatorFiles {
     /// The HTTPS certificate is public. It lies beside the configuration, so that one command installs both.
-    pub(crate) const PACKAGE: Self = Self {
+    const PACKAGE: Self = Self {
         genesis: "/etc/warifu/genesis.toml",
         keys: "/etc/warifu/coordinator/",
         https_certificate: "/etc/warifu/https.crt",
     };
-    pub(crate) const TRIAL: Self = Self { genesis: "genesis.toml", keys: "", https_certificate: "https.crt" };
+
+    #[must_use]
+    pub const fn of(layout: Layout) -> Self {
+        match layout {
+            Layout::Package => Self::PACKAGE,
+            Layout::Directory => Self { genesis: "genesis.toml", keys: "", https_certificate: "https.crt" },
+        }
+    }
 }
 
 /// A coordinator's configuration, which `Display` writes as TOML.

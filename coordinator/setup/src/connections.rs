@@ -31,8 +31,7 @@ pub(crate) fn of_person(setup: &Setup, person: &Person<'_>, pin: Option<Sha256>)
     lines.extend(pin.map(|pin| format!("roster_pin = \"{pin}\"")));
     lines.extend(is_officer.then(|| format!("officer_key = \"{name}.key\"")));
     if let Some(role) = setup.client_role(person) {
-        let certificate = if is_officer { OfficerClient(name).certificate_name() } else { person.entry_name() };
-        let key = if is_officer { OfficerClient(name).key_name() } else { format!("{name}.key") };
+        let [certificate, key] = setup.client_files(person);
         let parent = if setup.is_trial { "../" } else { "" };
         lines.extend([
             format!("coordinators = {:?}", setup.urls()),
@@ -67,8 +66,18 @@ impl Setup {
         }
     }
 
+    /// Returns the names of a person's client certificate and its key.
+    pub(crate) fn client_files(&self, person: &Person<'_>) -> [String; 2] {
+        let generated = OfficerClient(&person.name);
+        if self.is_invited || matches!(person.duty, Duty::Officer(_)) {
+            [generated.certificate_name(), generated.key_name()]
+        } else {
+            [person.entry_name(), format!("{}.key", person.name)]
+        }
+    }
+
     /// Applications hold personal data, which the unattended machine that loads CRLs must not read.
-    fn decides_applications(&self, client: &Name, role: ClientRole) -> bool {
+    pub(crate) fn decides_applications(&self, client: &Name, role: ClientRole) -> bool {
         role == ClientRole::Ca && self.officers.get(client) != Some(&OfficerRole::Administrator)
     }
 }

@@ -157,7 +157,7 @@ impl Entries {
 }
 
 /// Reads an entry, and refuses one that holds a private key.
-fn read_public(file: &Path, sender: &str) -> Result<Vec<u8>, SetupError> {
+pub(crate) fn read_public(file: &Path, sender: &str) -> Result<Vec<u8>, SetupError> {
     let bytes = files::read(file, "public entry", ENTRY_BYTES_MAX)?;
     if holds_secret(&bytes) {
         let remedy = format!("delete it, and ask {sender} to generate a new key and to send only its public entry");
@@ -203,7 +203,7 @@ pub(crate) fn strays(setup: &Setup, directory: &Path) -> Vec<String> {
     names.iter().map(warning).collect()
 }
 
-fn holds_secret(bytes: &[u8]) -> bool {
+pub(crate) fn holds_secret(bytes: &[u8]) -> bool {
     warifu_protocol::text::decode(bytes).is_some_and(|text| SECRET_MARKS.iter().any(|mark| text.contains(mark)))
 }
 
@@ -228,6 +228,6 @@ pub fn client_key(file: &Path) -> Result<SpkiHash, FileError> {
 }
 
 /// The largest entry. A node's has about 2 KiB, and a certificate has under 10 KiB.
-const ENTRY_BYTES_MAX: usize = 64 * 1024;
+pub(crate) const ENTRY_BYTES_MAX: usize = 64 * 1024;
 /// Text that occurs in the key files that lie beside the entries on their owners' machines.
 const SECRET_MARKS: [&str; 4] = ["PRIVATE KEY-----", "\"sealed_key\"", "warifu-identity-key-", "warifu-sealing-key-"];

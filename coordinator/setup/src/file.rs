@@ -66,6 +66,7 @@ pub struct Setup {
     pub sites: BTreeMap<NodeId, Machine>,
     pub coordinators: BTreeMap<Name, Machine>,
     pub officers: BTreeMap<Name, OfficerRole>,
+    #[serde(default)]
     pub clients: BTreeMap<Name, Client>,
     #[serde(default)]
     pub(crate) cas: BTreeMap<Name, Ca>,
@@ -80,6 +81,9 @@ pub struct Setup {
     /// True if the output directory has a legacy genesis. Its officers share a desk's client certificate.
     #[serde(skip)]
     pub(crate) is_legacy: bool,
+    /// True if the keys come as replies to an invitation.
+    #[serde(skip)]
+    pub(crate) is_invited: bool,
     /// The CAs to pin, in the order of `cas` unless this is a trial.
     #[serde(skip)]
     pub(crate) anchors: Vec<AnchorEntry>,
@@ -146,9 +150,7 @@ impl Setup {
 
     /// As [`Self::read`], for the text of `file`.
     pub fn parse(file: &Path, text: String, mode: Mode) -> Result<Self, SetupError> {
-        let document = toml::Deserializer::parse(&text).map_err(|error| syntax_error(file, &text, &error))?;
-        let setup: Self = serde_path_to_error::deserialize(document).map_err(|error| field_error(file, &error))?;
-        let mut setup = Self { file: file.to_owned(), text, is_trial: matches!(mode, Mode::Trial(_)), ..setup };
+        let mut setup = Self { is_trial: matches!(mode, Mode::Trial(_)), ..Self::from_text(file, text)? };
         setup.anchors = match mode {
             Mode::Trial(anchors) => anchors,
             Mode::Real => setup.cas.iter().map(|(name, ca)| setup.read_ca(name, ca)).collect::<Result<_, _>>()?,
@@ -158,6 +160,25 @@ impl Setup {
             setup.read_sources()?;
         }
         Ok(setup)
+    }
+
+    /// As [`Self::parse`], on a party's machine. The invitation brings what the organiser has read from the CAs' files.
+    pub(crate) fn received(
+        file: &Path,
+        text: String,
+        anchors: Vec<AnchorEntry>,
+        sources: Vec<StatusSource>,
+    ) -> Result<Self, SetupError> {
+        let mut setup = Self { is_invited: true, anchors, sources, ..Self::from_text(file, text)? };
+        setup.check()?;
+        setup.adopt_sources()?;
+        Ok(setup)
+    }
+
+    fn from_text(file: &Path, text: String) -> Result<Self, SetupError> {
+        let document = toml::Deserializer::parse(&text).map_err(|error| syntax_error(file, &text, &error))?;
+        let setup: Self = serde_path_to_error::deserialize(document).map_err(|error| field_error(file, &error))?;
+        Ok(Self { file: file.to_owned(), text, ..setup })
     }
 
     /// Returns this set-up for a directory that has this genesis, or none yet.

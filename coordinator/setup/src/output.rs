@@ -7,12 +7,14 @@ use std::path::{Component, Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use warifu_client::files::{self, FileError, MODE_PUBLIC};
+use warifu_pages::{Text, text};
 use warifu_protocol::Sha256;
 use warifu_protocol::canonical::sha256;
 
 use crate::error::SetupError;
 
-const RECORD_FILE: &str = ".warifu-setup.json";
+/// The record in the organiser's directory.
+pub(crate) const RECORD_FILE: &str = ".warifu-setup.json";
 /// The largest file that is read. It is larger than any generated file, so a file beyond it was edited.
 const FILE_BYTES_MAX: usize = 8 * 1024 * 1024;
 
@@ -27,6 +29,7 @@ struct Record {
 #[derive(Debug)]
 pub(crate) struct Output<'a> {
     directory: &'a Path,
+    record_file: PathBuf,
     record: Record,
 }
 
@@ -35,7 +38,7 @@ pub(crate) struct Output<'a> {
 pub(crate) struct Changes {
     /// The files that were created or updated, relative to the directory.
     pub(crate) written: Vec<PathBuf>,
-    pub(crate) warnings: Vec<String>,
+    pub(crate) warnings: Vec<Text>,
 }
 
 /// The state of a file, compared with the text that was last generated for it.
@@ -48,10 +51,10 @@ enum State {
 
 impl<'a> Output<'a> {
     /// Reads the directory's record, if it has one. Writes nothing.
-    pub(crate) fn open(directory: &'a Path, trial: bool) -> Result<Self, SetupError> {
-        let file = directory.join(RECORD_FILE);
+    pub(crate) fn open(directory: &'a Path, record: &str, trial: bool) -> Result<Self, SetupError> {
+        let file = directory.join(record);
         if !file.exists() {
-            return Ok(Self { directory, record: Record { trial, files: BTreeMap::new() } });
+            return Ok(Self { directory, record_file: file, record: Record { trial, files: BTreeMap::new() } });
         }
         let mut record: Record = files::read_json(&file, "record of generated files", FILE_BYTES_MAX)?;
         if record.trial != trial {
@@ -60,7 +63,12 @@ impl<'a> Output<'a> {
         }
         // The recorded files may be removed, so they must be inside the directory.
         record.files.retain(|path, _| path.components().all(|part| matches!(part, Component::Normal(_))));
-        Ok(Self { directory, record })
+        Ok(Self { directory, record_file: file, record })
+    }
+
+    /// Returns true if an earlier run has generated this file.
+    pub(crate) fn has_generated(&self, name: &str) -> bool {
+        self.record.files.contains_key(Path::new(name))
     }
 
     /// Brings the directory up to date with these texts, and removes the files of earlier runs that are not among them.
@@ -77,7 +85,7 @@ impl<'a> Output<'a> {
         for (name, text) in texts {
             self.update(name, &text, &mut changes)?;
         }
-        files::update(&self.directory.join(RECORD_FILE), &files::json_bytes(&self.record), MODE_PUBLIC)?;
+        files::update(&self.record_file, &files::json_bytes(&self.record), MODE_PUBLIC)?;
         Ok(changes)
     }
 
@@ -94,14 +102,15 @@ impl<'a> Output<'a> {
         } else {
             let (path, shown) = (path.display(), proposal.display());
             if recorded != Some(hash) && state(&proposal, recorded)? == State::Edited {
-                changes.warnings.push(format!(
+                changes.warnings.push(text!(
+                    "「{path}」と「{shown}」は編集されていて、内容が古くなっています。後者を削除して、やり直してください。",
                     "`{path}` and `{shown}` were edited and are outdated; remove the second, and run again"
                 ));
                 return Ok(());
             }
             changes
                 .warnings
-                .push(format!("`{path}` was edited and is outdated; merge `{shown}` into it, and remove that file"));
+                .push(text!("「{path}」は編集されていて、内容が古くなっています。「{shown}」の内容を取り込んでから、後者を削除してください。", "`{path}` was edited and is outdated; merge `{shown}` into it, and remove that file"));
             (recorded != Some(hash)).then_some(beside)
         };
         if let Some(target) = target {

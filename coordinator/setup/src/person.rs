@@ -2,9 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use warifu_coordinator::config::ClientRole;
 use warifu_desk::genesis::OfficerClient;
 use warifu_protocol::{Name, NodeId, OfficerRole};
 
+use crate::address::Address;
 use crate::file::{Client, Machine, Setup};
 
 /// The directory of the entries that came back.
@@ -13,6 +15,8 @@ pub(crate) const ENTRIES: &str = "entries";
 pub const GENESIS_FILE: &str = "genesis.toml";
 /// The CAs that verify the coordinators.
 pub(crate) const HTTPS_CA_FILE: &str = "https-ca.pem";
+/// The name of the client that is the registrar.
+const REGISTRAR: &str = "registrar";
 
 /// Somebody who generates a key.
 #[derive(Clone, Debug)]
@@ -46,6 +50,22 @@ impl Setup {
         sites.chain(coordinators).chain(officers).chain(clients).map(|(name, duty)| Person { name, duty }).collect()
     }
 
+    /// Returns the registrar's address, if this person runs it: it is the client of that name.
+    #[must_use]
+    pub fn registrar_of(&self, person: &Person<'_>) -> Option<&Address> {
+        let is_client = matches!(person.duty, Duty::Client(client) if client.role == ClientRole::Ca);
+        self.registrar.as_ref().filter(|_| is_client && person.name.as_str() == REGISTRAR)
+    }
+
+    /// Returns the host at which this person serves HTTPS, if any.
+    #[must_use]
+    pub fn https_host<'a>(&'a self, person: &Person<'a>) -> Option<&'a str> {
+        match person.duty {
+            Duty::Coordinator(machine) => Some(machine.address.host()),
+            _ => self.registrar_of(person).map(Address::host),
+        }
+    }
+
     /// Returns the entry with an officer's client certificate, relative to the output directory, if one is expected.
     #[must_use]
     pub fn certificate_entry(&self, person: &Person<'_>) -> Option<PathBuf> {
@@ -75,6 +95,12 @@ impl Person<'_> {
 
     pub(crate) fn entry_name(&self) -> String {
         format!("{}.{}", self.name, if matches!(self.duty, Duty::Client(_)) { "pem" } else { "toml" })
+    }
+
+    /// Returns true if the genesis names this person.
+    #[must_use]
+    pub const fn is_member(&self) -> bool {
+        !matches!(self.duty, Duty::Client(_))
     }
 
     /// Returns the person's field in the set-up file.

@@ -8,6 +8,8 @@ use warifu_coordinator::config::ClientRole;
 use warifu_core::coordinator_reserve;
 use warifu_core::officer_reserve::{self, Shortage};
 use warifu_desk::genesis::{LEGACY_GENESIS, no_key_generation};
+use warifu_pages::{Language, Text, text};
+use warifu_protocol::description::terms;
 use warifu_protocol::{
     AnchorEntry, AnchorKind, CommandClass, GenesisError, Name, NodeId, OfficerRole, PolicyError, UnixMillis,
 };
@@ -19,8 +21,9 @@ use crate::file::Setup;
 use crate::person::Duty;
 
 /// The names that the output directory uses for other purposes, and names whose entry would replace another file.
-const RESERVED: [&str; 10] = [
+const RESERVED: [&str; 11] = [
     "entries",
+    "replies",
     "prometheus",
     "doctor",
     "passphrase",
@@ -77,7 +80,9 @@ impl Setup {
             ));
         }
         let shortages = officer_reserve::shortages(&self.policy.effective(true), &Entries::placeholders(self).officers);
-        if let Some(Shortage { role, needed, .. }) = shortages.into_iter().find(|shortage| shortage.is_final) {
+        // An invitation founds with the fewest officers. They are warned before they sign, and add the reserve by order.
+        let shortage = shortages.into_iter().find(|shortage| shortage.is_final && !self.is_invited);
+        if let Some(Shortage { role, needed, .. }) = shortage {
             let problem = format!(
                 "the role {role} has no reserve, so one lost key would freeze the roster and the policy for good"
             );
@@ -115,54 +120,85 @@ impl Setup {
     }
 
     /// Returns a sentence for each choice that is allowed but probably unintended.
-    pub(crate) fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::from_iter(self.no_rsa_keys().or_else(|| self.no_key_generation()));
-        warnings.extend(self.is_legacy.then(|| LEGACY_GENESIS.to_owned()));
+    #[must_use]
+    pub fn warnings(&self) -> Vec<Text> {
+        let no_keys = "この拠点数としきい値では、拠点で RSA 鍵を生成できません。しきい値は後から変更できません。";
+        let mut warnings =
+            Vec::from_iter(self.no_rsa_keys().or_else(|| self.no_key_generation()).map(|en| Text::new(no_keys, en)));
+        warnings.extend(self.is_legacy.then(|| Text::new("これは従来型クラスターのジェネシスです。", LEGACY_GENESIS)));
         if self.is_trial {
             return warnings;
         }
         if !self.is_legacy {
             warnings.extend(self.strict_warnings());
         }
-        warnings.extend(officer_reserve::warnings(
-            &self.policy.effective(!self.is_legacy),
-            &Entries::placeholders(self).officers,
-        ));
-        warnings.extend(coordinator_reserve::warning(self.coordinators.len()));
+        let policy = self.policy.effective(!self.is_legacy);
+        warnings.extend(officer_reserve::shortages(&policy, &Entries::placeholders(self).officers).iter().map(lack));
+        let alone = "コーディネーターが 1 台だけです。その停止中は、誰も署名できません。";
+        warnings.extend(coordinator_reserve::warning(self.coordinators.len()).map(|en| Text::new(alone, en)));
         warnings.extend(self.cas.keys().zip(&self.anchors).filter_map(|(name, anchor)| doubt(name, anchor)));
-        warnings.extend(self.shared_hosts().into_iter().map(|(_, warning)| warning));
+        let shared =
+            |(id, en)| Text::new(format!("拠点 {id} は、ほかの拠点と同じホストにあるため、独立していません。"), en);
+        warnings.extend(self.shared_hosts().into_iter().map(shared));
         for person in self.people() {
+            let name = &person.name;
             let addresses = person.machine().into_iter().flat_map(|machine| [&machine.address, &machine.metrics]);
-            warnings.extend(addresses.filter(|address| address.listen().port() < UNPRIVILEGED_PORT_MIN).map(
-                |address| {
-                    format!(
-                        "the systemd unit of {} cannot listen on the port of {address}; choose a port from \
-                     {UNPRIVILEGED_PORT_MIN} up, or edit its configuration and forward the port",
-                        person.name
-                    )
-                },
-            ));
+            for address in addresses.filter(|address| address.listen().port() < UNPRIVILEGED_PORT_MIN) {
+                warnings.push(text!(
+                    "{name} は {address} のポートで待ち受けできません。{UNPRIVILEGED_PORT_MIN} 以上のポートを選んでください。",
+                    "the systemd unit of {name} cannot listen on the port of {address}; choose a port from \
+                     {UNPRIVILEGED_PORT_MIN} up, or edit its configuration and forward the port"
+                ));
+            }
         }
         warnings
     }
 
-    fn strict_warnings(&self) -> impl Iterator<Item = String> {
+    fn strict_warnings(&self) -> impl Iterator<Item = Text> {
         let rules = self.key_rules();
+        let has_registrar = self.people().iter().any(|person| self.registrar_of(person).is_some());
         let doubts = [
-            (rules.dealers, "`key_rules.dealers` allows new keys that were whole on an officer's machine"),
-            (rules.ed25519, "`key_rules.ed25519` allows keys that the national service refuses"),
+            (
+                rules.dealers,
+                text!(
+                    "`key_rules.dealers` により、担当者のマシンで鍵全体を生成することが許可されています。",
+                    "`key_rules.dealers` allows new keys that were whole on an officer's machine"
+                ),
+            ),
+            (
+                rules.ed25519,
+                text!(
+                    "`key_rules.ed25519` により、国のサービスが受け付けない鍵が許可されています。",
+                    "`key_rules.ed25519` allows keys that the national service refuses"
+                ),
+            ),
             (
                 self.officers.values().all(|role| *role != OfficerRole::Administrator),
-                "no officer is an administrator, so loading CRLs unattended would need an operator's key; add \
-                 `crl-loader = \"administrator\"` under `[officers]`",
+                text!(
+                    "管理者の役割の担当者がいないため、CRL の自動登録にオペレーターの鍵が必要になります。`[officers]` に \
+                     `crl-loader = \"administrator\"` を追加してください。",
+                    "no officer is an administrator, so loading CRLs unattended would need an operator's key; add \
+                     `crl-loader = \"administrator\"` under `[officers]`"
+                ),
             ),
             (
                 self.registrar.is_some() && !self.anchors.iter().any(|ca| ca.kind.is_for_applicants()),
-                "no CA of applicants is pinned, so officers can approve none of the registrar's applications; add a CA \
-                 of the kind `applicant-jpki` or `applicant-hpki`",
+                text!(
+                    "申請者の認証局がないため、登録局への申請を承認できません。種類が `applicant-jpki` か `applicant-hpki` の\
+                     認証局を追加してください。",
+                    "no CA of applicants is pinned, so officers can approve none of the registrar's applications; add a \
+                     CA of the kind `applicant-jpki` or `applicant-hpki`"
+                ),
+            ),
+            (
+                self.is_invited && self.registrar.is_some() && !has_registrar,
+                text!(
+                    "登録局が招待されていません。`[clients]` に `registrar = {{ role = \"ca\" }}` を追加してください。",
+                    "the registrar is not invited; add `registrar = {{ role = \"ca\" }}` under `[clients]`"
+                ),
             ),
         ];
-        doubts.into_iter().filter(|(applies, _)| *applies).map(|(_, warning)| warning.to_owned())
+        doubts.into_iter().filter(|(applies, _)| *applies).map(|(_, warning)| warning)
     }
 
     fn check_names(&self) -> Result<(), SetupError> {
@@ -288,17 +324,34 @@ fn expiry(anchor: &AnchorEntry) -> Option<UnixMillis> {
     Some(files::parse_certificates(anchor.certificate.as_slice()).ok()?.pop()?.not_after()).filter(|end| *end < now())
 }
 
+fn lack(shortage: &Shortage) -> Text {
+    let role = terms::role(Language::Japanese, shortage.role);
+    let consequence = if shortage.is_final {
+        "担当者、ノード、ポリシーを二度と変更できません"
+    } else {
+        "後任が決まるまで一部の指示を出せません"
+    };
+    Text::new(
+        format!("{role}に予備がいません。鍵を 1 つ失うと、{consequence}。{role}を追加してください。"),
+        shortage.to_string(),
+    )
+}
+
 /// Returns a warning if a CA's certificate suggests that the CA would vouch for nobody.
-fn doubt(name: &Name, anchor: &AnchorEntry) -> Option<String> {
+fn doubt(name: &Name, anchor: &AnchorEntry) -> Option<Text> {
     let ca = files::parse_certificates(anchor.certificate.as_slice()).ok()?.pop()?;
     let own: Vec<String> = ca.policies().iter().map(ToString::to_string).collect();
     if let Some(at) = expiry(anchor) {
-        Some(format!("the certificate of `cas.{name}` expired at {at}; ask the CA for its current one"))
+        Some(text!(
+            "`cas.{name}` の証明書は {at} に期限が切れています。現在の証明書を認証局から入手してください。",
+            "the certificate of `cas.{name}` expired at {at}; ask the CA for its current one"
+        ))
     } else if own.is_empty() || own.iter().any(|policy| policy == ANY_POLICY || anchor.policies.contains(policy)) {
         None
     } else {
         let own = own.join(", ");
-        Some(format!(
+        Some(text!(
+            "`cas.{name}.policies` に、証明書自身のポリシー（{own}）がありません。認証局に確認してください。",
             "`cas.{name}.policies` has none of the certificate's own policies ({own}); check both with the CA"
         ))
     }

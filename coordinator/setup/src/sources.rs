@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use warifu_client::error::chain;
 use warifu_client::files;
 use warifu_https::ocsp::{Responder, ResponderSettings};
-use warifu_pki::{Certificate, check_status_sources};
+use warifu_pki::{Certificate, TrustAnchor, check_status_sources};
 use warifu_protocol::card_status::{Source, StatusSource};
 use warifu_protocol::{AnchorEntry, AnchorKind, Blob, Name, SpkiHash};
 
@@ -26,6 +26,29 @@ impl Setup {
         let of_cards = [AnchorKind::JpkiUserAuthentication, AnchorKind::HpkiAuthentication];
         let has_cards = |ca| self.anchors.iter().any(|anchor| of_cards.contains(&anchor.kind) && key_of(anchor) == ca);
         self.responders.iter().filter(|responder| has_cards(responder.ca)).cloned().collect()
+    }
+
+    /// Checks the CAs and sources that an invitation brought, and finds their responders in the file.
+    pub(crate) fn adopt_sources(&mut self) -> Result<(), SetupError> {
+        let refuse = |problem| self.refuse("cas", problem, "ask the organiser for the file again");
+        if self.cas.len() != self.anchors.len() {
+            return Err(refuse("the invitation has other CAs than its set-up file".to_owned()));
+        }
+        for anchor in &self.anchors {
+            TrustAnchor::from_entry(anchor).map_err(|error| refuse(chain(&error)))?;
+        }
+        check_status_sources(&self.anchors, &self.sources).map_err(|error| refuse(chain(&error)))?;
+        for (ca, anchor) in self.cas.values().zip(&self.anchors) {
+            let responder = ca.ocsp.clone().map(|url| ResponderEntry { ca: key_of(anchor), url });
+            let responder = responder.filter(|responder| !self.responders.contains(responder));
+            self.responders.extend(responder);
+        }
+        Ok(())
+    }
+
+    /// Returns true if a responder answers for this CA.
+    pub(crate) fn has_responder(&self, anchor: &AnchorEntry) -> bool {
+        self.responders.iter().any(|responder| responder.ca == key_of(anchor))
     }
 
     /// Returns the part of a registrar's settings with the responders, if it needs one. It asks about cards too.

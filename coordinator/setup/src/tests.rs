@@ -14,6 +14,7 @@ use warifu_testkit::{Ca, TestSigner, coordinator_entry, name, node_entry};
 
 use crate::{Duty, EXAMPLE, Mode, Report, Setup, Stage, TRIAL_EXAMPLE, client_key, run};
 
+mod invitation;
 mod sources;
 mod stored;
 mod strict;

@@ -24,6 +24,7 @@ mod holders;
 mod holds;
 mod import;
 mod inbox;
+mod invitation;
 mod lies;
 mod next_key_stops;
 mod ocsp;

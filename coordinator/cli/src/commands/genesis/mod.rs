@@ -9,11 +9,12 @@ use warifu_client::files::{self, MODE_PUBLIC};
 use warifu_client::keys::OfficerKeyFile;
 use warifu_core::{coordinator_reserve, officer_reserve};
 use warifu_desk::genesis::{FoundingError, LEGACY_GENESIS, no_key_generation};
+use warifu_pages::Language;
 use warifu_protocol::genesis::GENESIS_BYTES_MAX;
 use warifu_protocol::{ClusterId, Genesis, GenesisBody, GenesisDocument, Name};
 use warifu_report::facts::CaKey;
 
-use self::describe::describe;
+pub(super) use self::describe::{LanguageArg, describe};
 use super::anchors::WithCaKeys;
 use crate::args::PassphraseArgs;
 use crate::console::Console;
@@ -53,6 +54,9 @@ pub(crate) enum GenesisCommand {
     Show {
         /// Genesis file
         file: PathBuf,
+        /// Language of the text
+        #[arg(long, value_enum, default_value = "en")]
+        lang: LanguageArg,
     },
     /// Check that a genesis file is valid and signed by every officer, and print the cluster ID
     Check {
@@ -87,10 +91,10 @@ pub(crate) fn run(command: GenesisCommand, console: Console) -> Result<(), Comma
         GenesisCommand::Sign { genesis, officer_key, yes, passphrase } => {
             sign(&genesis, &officer_key, yes, &passphrase, console)
         }
-        GenesisCommand::Show { file } => {
+        GenesisCommand::Show { file, lang } => {
             let document = load(&file)?;
             let ca_keys = CaKey::all_of(&document.genesis.anchors, &document.genesis.status_sources);
-            console.data(&WithCaKeys { whole: &document, ca_keys }, || describe(&document));
+            console.data(&WithCaKeys { whole: &document, ca_keys }, || describe(&document, lang.into()));
             warn_of_weaknesses(&document.genesis, console);
             Ok(())
         }
@@ -149,7 +153,7 @@ fn sign(
     if !document.genesis.is_strict() {
         return Err(FoundingError::LegacyDraft { path: path.to_owned() }.into());
     }
-    console.print_lines(describe(&document));
+    console.print_lines(describe(&document, Language::English));
     warn_of_weaknesses(&document.genesis, console);
     console.confirm(&format!("Sign this genesis as {} ({})?", officer.id, officer.role), yes)?;
     document.signatures.push(passphrase.open_key(officer_key)?.sign_genesis(&document.genesis)?);

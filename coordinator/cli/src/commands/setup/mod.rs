@@ -1,22 +1,31 @@
 //! `warifu setup`: from one set-up file to a cluster's configuration files, checklists and genesis.
 
+mod invite;
+mod keys;
+mod party;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use warifu_pages::{Explain as _, Language};
 use warifu_setup::{EXAMPLE, GENESIS_FILE, Mode, Report, Setup, Stage, TRIAL_EXAMPLE};
 use warifu_trial::cluster::{LocalClusterError, Sample, set_up, sign_sample};
 
+use self::invite::InviteArgs;
+use self::party::{InstallArgs, ReplyArgs, SignArgs};
 use crate::console::{Console, put};
 use crate::error::CommandError;
 
 #[derive(clap::Args, Debug)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true, arg_required_else_help = true)]
-#[command(after_help = "Run the same command three times. The first run writes each person's checklist and \
+#[command(after_help = "To found a cluster, begin with `warifu setup invite`; see deploy/founding.md.\n\n\
+    Without an invitation, run the same command three times. The first run writes each person's checklist and \
     configuration. The second, with their public entries in DIR/entries, writes the genesis. The third, after every \
     officer has signed, verifies the genesis and copies it into each person's directory, with a connection file.\n\n\
     No run replaces a key, an entry, the genesis or a file that you edited.\n\n\
     Examples:\n  \
     warifu setup --example > setup.toml\n  \
+    warifu setup invite setup.toml --out cluster\n  \
     warifu setup setup.toml --out cluster\n  \
     warifu setup --trial --out trial")]
 pub(crate) struct SetupArgs {
@@ -44,6 +53,31 @@ pub(crate) struct SetupArgs {
 
 #[derive(clap::Subcommand, Debug)]
 enum SetupCommand {
+    /// As the organiser: write the invitation, and later the files to sign and to install
+    #[command(
+        after_help = "Run the same command three times, and put what comes back into DIR/replies. The first run \
+        writes DIR/invitation.toml. With all replies, it writes DIR/to-sign.toml. With all signatures, it writes \
+        DIR/to-install.toml.\n\n\
+        Example:\n  \
+        warifu setup invite setup.toml --out cluster"
+    )]
+    Invite(InviteArgs),
+    /// As an invited party: generate your keys, and write your reply
+    #[command(after_help = "A repetition keeps the keys, and writes the same reply. Sites, coordinators and the \
+        registrar run it as root; the others keep their keys in the working directory.\n\n\
+        Examples:\n  \
+        sudo warifu setup reply invitation.toml --as site-1\n  \
+        warifu setup reply invitation.toml --as op-1")]
+    Reply(ReplyArgs),
+    /// As an invited officer: review the genesis with all parties, and sign it
+    #[command(after_help = "Example:\n  warifu setup sign to-sign.toml --as op-1")]
+    Sign(SignArgs),
+    /// As an invited party: check the signed genesis, write your files, and start your node or coordinator
+    #[command(after_help = "A repetition keeps the store and the files that you edited.\n\n\
+        Examples:\n  \
+        sudo warifu setup install to-install.toml --as site-1\n  \
+        warifu setup install to-install.toml --as op-1")]
+    Install(InstallArgs),
     /// Sign and verify a sample prescription on a running trial cluster
     #[command(
         after_help = "Every run loads fresh CRLs. The first run also enrols a doctor with an RSA key and a trial \
@@ -67,6 +101,10 @@ enum SetupCommand {
 pub(crate) async fn run(args: SetupArgs) -> Result<(), CommandError> {
     let console = Console::new(args.json);
     match (args.command, args.file, args.out) {
+        (Some(SetupCommand::Invite(args)), ..) => explained(invite::run(&args, console), args.language(), console)?,
+        (Some(SetupCommand::Reply(args)), ..) => explained(args.run(console), args.party.language(), console)?,
+        (Some(SetupCommand::Sign(args)), ..) => explained(args.run(console), args.party.language(), console)?,
+        (Some(SetupCommand::Install(args)), ..) => explained(args.run(console), args.party.language(), console)?,
         (Some(SetupCommand::SignSample { dir, api, wait }), ..) => {
             let sample = sign_sample(&dir, &api, Duration::from_secs(wait), |step| Console::spin(Some(step))).await;
             Console::spin(None);
@@ -77,7 +115,11 @@ pub(crate) async fn run(args: SetupArgs) -> Result<(), CommandError> {
         (None, _, None) => put(EXAMPLE.as_bytes()),
         (None, Some(file), Some(out)) if !args.trial => {
             let report = warifu_setup::run(&Setup::read(&file, Mode::Real)?, &out)?;
-            print(&report, &out, &next_step(&report, &out), console);
+            if report.missing_replies.is_some() {
+                invite::print(&report, &out, Language::English, console);
+            } else {
+                print(&report, &out, &next_step(&report, &out), console);
+            }
         }
         (None, file, Some(out)) => {
             Console::spin(Some("generating keys"));
@@ -93,6 +135,15 @@ pub(crate) async fn run(args: SetupArgs) -> Result<(), CommandError> {
         }
     }
     Ok(())
+}
+
+/// Puts an error's Japanese before its English, which has the technical detail.
+fn explained(result: Result<(), CommandError>, language: Language, console: Console) -> Result<(), CommandError> {
+    result.inspect_err(|error| match error {
+        CommandError::Setup(error) if language == Language::Japanese => console.error(error.japanese()),
+        CommandError::File(error) if language == Language::Japanese => console.error(error.japanese()),
+        _ => {}
+    })
 }
 
 /// An error in the set-up file gets the same hint as without `--trial`.
