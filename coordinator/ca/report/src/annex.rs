@@ -1,15 +1,17 @@
 //! The long tables of a report, for a spreadsheet.
 
+use warifu_protocol::stop_reason::StopReason;
 use warifu_protocol::{Name, NodeId, UnixMillis};
 
-use crate::facts::{EndingKind, Holder, OwedRevocation, Switch};
+use crate::facts::{EndingKind, Holder, LeakSource, OwedRevocation, Switch};
 use crate::report::SignedReport;
 use crate::time::japan_time;
 
 pub const ANNEX_HEADER: [&str; 7] = ["time_jst", "event", "holder", "name", "credential", "officers", "detail"];
 
 impl SignedReport {
-    /// Returns a row for each ending of a key, switch, owed revocation, binding, handover, change and incident, by time.
+    /// Returns a row for each ending of a key, switch, owed revocation, binding, handover, stop, leak, change and
+    /// incident, by time.
     #[must_use]
     pub fn annex(&self) -> Vec<[String; 7]> {
         let (facts, nobody, mut rows) = (&self.report.facts, &Holder::default(), Vec::new());
@@ -53,10 +55,12 @@ impl SignedReport {
                 one.revoked_at.map_or_else(|| "date unknown".to_owned(), dated),
             );
         }
-        for one in &facts.bindings {
+        let announced = facts.addendum().into_iter().flat_map(|more| &more.announced_cards);
+        let bound = facts.bindings.iter().map(|one| ("card-bound", one));
+        for (event, one) in bound.chain(announced.map(|one| ("card-announced", one))) {
             add(
                 Some(one.at),
-                "card-bound",
+                event,
                 &one.holder,
                 &one.officers,
                 one.application.map(|id| format!("application {id}")).unwrap_or_default(),
@@ -73,6 +77,23 @@ impl SignedReport {
             }
             for one in &renewals.handovers {
                 add(Some(one.at), one.step.kind(), &one.holder, &one.officers, String::new());
+            }
+        }
+        if let Some(more) = facts.addendum() {
+            for one in &more.cancellations {
+                let detail = format!("key {} ({}); {}", one.handle, one.suite, destruction(one, facts.prepared_at));
+                add(Some(one.at), "next-key-cancelled", &one.holder, &[], detail);
+            }
+            for one in &more.stops.orders {
+                let reason = one.reason.map_or("unknown", StopReason::word);
+                let detail = format!("{}; reason: {reason}", one.stop.text().en);
+                add(Some(one.at), "stop-ordered", &one.holder, &one.officers, detail);
+            }
+            for one in more.stops.leaks.iter().flatten() {
+                let source = if one.source == LeakSource::Crl { "a CRL" } else { "an order" };
+                let key = one.key.map(|key| format!("; public key {key}")).unwrap_or_default();
+                let withdrawn = if one.is_withdrawn { "; withdrawn as mistaken" } else { "" };
+                add(one.at, "key-leaked", &one.holder, &[], format!("reported by {source}{key}{withdrawn}"));
             }
         }
         for one in &facts.changes {
@@ -112,14 +133,18 @@ fn deadline(due: Option<UnixMillis>, now: UnixMillis) -> String {
 }
 
 fn former_key(switch: &Switch, now: UnixMillis) -> String {
-    let due = deadline((!switch.is_attested()).then(|| switch.due()), now);
-    let Switch { handle, key, suite, origin, erasures, .. } = switch;
+    let Switch { handle, key, suite, origin, .. } = switch;
     let origin = serde_json::json!(origin);
-    let receipts = entries(erasures.iter().map(|one| (one.node, one.position)));
     format!(
-        "{}; former key {handle} ({suite}, {}, public key {key}); destruction {}; receipts: {receipts}{due}",
+        "{}; former key {handle} ({suite}, {}, public key {key}); {}",
         if switch.is_routine { "routine" } else { "not routine" },
         origin.as_str().unwrap_or_default(),
-        if switch.is_attested() { "attested" } else { "UNFINISHED" },
+        destruction(switch, now),
     )
+}
+
+fn destruction(key: &Switch, now: UnixMillis) -> String {
+    let due = deadline((!key.is_attested()).then(|| key.due()), now);
+    let receipts = entries(key.erasures.iter().map(|one| (one.node, one.position)));
+    format!("destruction {}; receipts: {receipts}{due}", if key.is_attested() { "attested" } else { "UNFINISHED" })
 }

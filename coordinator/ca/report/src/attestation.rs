@@ -56,14 +56,18 @@ pub enum ChainError {
     SignedAlready { party: Party },
     #[error("the custodian must sign before the CA")]
     CustodianFirst,
+    #[error("the CA must sign before the expert meeting")]
+    CaFirst,
+    #[error("a report of this earlier format has no place for the expert meeting; prepare a new report")]
+    NoPlaceForMeeting,
     #[error("officer {officer} was not in the roster when the report was prepared")]
     OfficerUnknown { officer: Name },
     #[error("officer {officer} has the role {role}; only auditors and security officers sign reports")]
     OfficerRole { officer: Name, role: OfficerRole },
     #[error("the roster has another key for officer {officer}; use the key that belongs to this cluster")]
     OtherKey { officer: Name },
-    #[error("officer {officer} signed for the custodian; another officer must sign for the CA")]
-    SameOfficer { officer: Name },
+    #[error("officer {officer} signed for the {earlier}; another officer must sign for the {party}")]
+    SameOfficer { officer: Name, earlier: Party, party: Party },
     #[error("the signature of officer {officer} is invalid: the attestation was changed, or another key signed it")]
     SignatureInvalid { officer: Name },
     #[error(transparent)]

@@ -3,7 +3,7 @@
 use serde_json::Value;
 use warifu_protocol::text;
 
-use crate::page::{v1, v2, v3};
+use crate::page::{v1, v2, v3, v4};
 use crate::report::SignedReport;
 
 /// The largest file that is read. It has room for a year with 1,600,000 bindings and 160,000 revoked and destroyed keys.
@@ -66,7 +66,11 @@ impl SignedReport {
     #[must_use]
     pub fn to_html(&self) -> String {
         let edition = if self.report.format() == v2::FORMAT { v2::EDITION } else { v3::EDITION };
-        self.report.facts.supplement.as_ref().map_or_else(|| v1::render(self), |more| v2::render(self, more, &edition))
+        match (&self.report.facts.supplement, self.report.facts.addendum()) {
+            (Some(more), Some(addendum)) => v4::render(self, more, addendum),
+            (Some(more), None) => v2::render(self, more, &edition),
+            (None, _) => v1::render(self),
+        }
     }
 
     /// Returns the JSON form.
@@ -85,7 +89,7 @@ impl SignedReport {
         }
         // A newer page may keep its data in another place, so only its head is read.
         let format = claimed_format(bytes).ok_or(ReadError::NotAReport)?;
-        if is_newer_format(&format, v3::FOURTH_FORMAT) {
+        if is_newer_format(&format, v4::FORMAT) {
             return Err(ReadError::UnknownFormat { format });
         }
         let text = text::decode(bytes).ok_or_else(|| malformed(text::NO_TEXT))?;
@@ -109,7 +113,7 @@ impl SignedReport {
     fn from_json(json: &str) -> Result<Self, ReadError> {
         let found: Value = serde_json::from_str(json).map_err(malformed)?;
         let format = found["format"].as_str().ok_or(ReadError::NotAReport)?;
-        if ![v1::FORMAT, v2::FORMAT, v3::FORMAT, v3::FOURTH_FORMAT].contains(&format) {
+        if ![v1::FORMAT, v2::FORMAT, v3::FORMAT, v4::FORMAT].contains(&format) {
             return Err(malformed(format!("its data claim the format `{format:.64}`")));
         }
         // Parsing the text again refuses a field that occurs twice, of which a `Value` keeps one.

@@ -2,7 +2,7 @@
 //!
 //! 1. The desk reads [`facts`] from the sites.
 //! 2. [`SignedReport::new`] judges the criteria from them.
-//! 3. The preparer, the custodian and the CA sign in turn: [`SignedReport::draft`], then [`SignedReport::add`].
+//! 3. The preparer, the custodian, the CA and the meeting sign in turn: [`SignedReport::draft`], then [`SignedReport::add`].
 //! 4. [`SignedReport::to_html`] and [`SignedReport::to_json`] write the file, and [`verify`] checks it.
 //!
 //! # Compatibility
@@ -30,7 +30,10 @@ mod verdict_page;
 mod verification;
 
 pub use annex::ANNEX_HEADER;
-pub use answers::{ANSWERS_BYTES_MAX, Answer, Answers, AnswersError, Opinion, answers_template};
+pub use answers::{
+    ANSWERS_BYTES_MAX, Answer, Answers, AnswersError, Deviation, NAME_CHARACTERS_MAX, Opinion,
+    STATEMENT_CHARACTERS_MAX, answers_template,
+};
 pub use attestation::{Attestation, AttestationBody, ChainError};
 pub use criteria::{Criterion, Finding, Outcome, Part, Status};
 pub use file::{Form, REPORT_BYTES_MAX, ReadError, is_newer_format, is_report};

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use warifu_pages::{Text, text};
 
 use crate::criteria::Part;
 
@@ -16,6 +17,8 @@ pub enum Party {
     Custodian,
     /// The CA, which assesses custody and the custodian's attestation.
     Ca,
+    /// The ministry's expert meeting, which confirms the CA's report. This signature is optional.
+    Meeting,
 }
 
 impl Party {
@@ -27,6 +30,28 @@ impl Party {
             (Self::Custodian, Part::RemoteSigning | Part::Both) | (Self::Ca, Part::Custody | Part::Both)
         )
     }
+
+    /// Returns true if the party may accept a deviation from a criterion of this part. It belongs to the format too.
+    #[must_use]
+    pub const fn may_accept(self, part: Part) -> bool {
+        self.attests(part) || matches!(self, Self::Meeting)
+    }
+
+    /// Returns the statement about the party before it that this one must confirm or deny, since the fourth format.
+    #[must_use]
+    pub fn review(self) -> Option<Text> {
+        match self {
+            Self::Preparer | Self::Custodian => None,
+            Self::Ca => Some(text!(
+                "鍵預かり事業者によるリモート署名の評価と回答を確認し、妥当と認める。",
+                "We have examined the custodian's assessment of remote signing and its answers, and find them sound."
+            )),
+            Self::Meeting => Some(text!(
+                "認証局の報告と回答を確認し、妥当と認める。",
+                "We have examined the CA's report and its answers, and find them sound."
+            )),
+        }
+    }
 }
 
 impl fmt::Display for Party {
@@ -35,6 +60,7 @@ impl fmt::Display for Party {
             Self::Preparer => "preparer",
             Self::Custodian => "custodian",
             Self::Ca => "CA",
+            Self::Meeting => "expert meeting",
         })
     }
 }

@@ -3,16 +3,17 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use warifu_pages::Text;
 use warifu_protocol::canonical::{json_message, sha256};
 use warifu_protocol::{
-    Blob, Consent, Genesis, NodeSigned, OfficerEntry, OfficerRole, Order, RosterChain, Sha256, UnixMillis,
+    Blob, Consent, Genesis, Name, NodeSigned, OfficerEntry, OfficerRole, Order, RosterChain, Sha256, UnixMillis,
 };
 
 use crate::answers::Answers;
 use crate::attestation::{Attestation, AttestationBody, ChainError};
-use crate::criteria::{Criterion, Status, judge};
+use crate::criteria::{Criterion, Outcome, Status, judge};
 use crate::facts::{Facts, RosterFacts};
-use crate::page::{v1, v2, v3};
+use crate::page::{v1, v2, v3, v4};
 use crate::party::Party;
 
 /// The judged criteria and their facts.
@@ -43,10 +44,7 @@ impl fmt::Display for Tally {
 impl Report {
     pub(crate) fn format(&self) -> &'static str {
         match &self.facts.supplement {
-            Some(_) if self.roster_orders.iter().any(|order| order.body.command.is_newer_than_0_5()) => {
-                v3::FOURTH_FORMAT
-            }
-            Some(more) if !more.status_sources.is_empty() => v3::FOURTH_FORMAT,
+            Some(more) if more.addendum.is_some() => v4::FORMAT,
             Some(more) if more.strict.is_some() || more.renewals.is_some() => v3::FORMAT,
             Some(_) => v2::FORMAT,
             None => v1::FORMAT,
@@ -69,6 +67,23 @@ impl Report {
     pub fn tally(&self) -> Tally {
         let count = |status| self.criteria.iter().filter(|criterion| criterion.status == status).count();
         Tally { met: count(Status::Met), not_met: count(Status::NotMet), to_attest: count(Status::ToAttest) }
+    }
+
+    /// Lists the criteria that a party must confirm or deny.
+    pub fn questions_for(&self, party: Party) -> impl Iterator<Item = &Criterion> {
+        self.criteria.iter().filter(move |criterion| party.attests(criterion.part) && criterion.has(Outcome::ToAttest))
+    }
+
+    /// Returns the statement about the earlier party that a party must confirm or deny.
+    #[must_use]
+    pub fn review_for(&self, party: Party) -> Option<Text> {
+        self.facts.addendum().and_then(|_| party.review())
+    }
+
+    /// Lists the criteria from which a party may accept a deviation. Data that could not be read are no deviation.
+    pub fn deviations_for(&self, party: Party) -> impl Iterator<Item = &Criterion> {
+        let has_place = self.facts.addendum().is_some();
+        self.criteria.iter().filter(move |one| has_place && party.may_accept(one.part) && one.has(Outcome::Failed))
     }
 
     /// Checks that the report's roster follows from the genesis.
@@ -94,7 +109,7 @@ pub struct SignedReport {
 }
 
 impl SignedReport {
-    /// Judges the criteria. Nobody has signed the result.
+    /// Judges the criteria, and then removes the facts that the scope excludes. Nobody has signed the result.
     #[must_use]
     pub fn new(facts: Facts, roster_orders: Vec<Order>) -> Self {
         let program = env!("CARGO_PKG_VERSION").to_owned();
@@ -110,6 +125,7 @@ impl SignedReport {
         if let Some(renewals) = facts.supplement.as_mut().and_then(|more| more.renewals.as_mut()) {
             renewals.withdrawn_marks.clear();
         }
+        facts.withhold();
         let report = Report { program, criteria, facts, roster_orders };
         Self { format: report.format().to_owned(), report, attestations: Vec::new() }
     }
@@ -134,7 +150,15 @@ impl SignedReport {
 
     /// Checks that it is a party's turn.
     pub fn check_turn(&self, party: Party) -> Result<(), ChainError> {
-        check_turn(&self.attestations, party)
+        self.check_turn_after(&self.attestations, party)
+    }
+
+    /// Checks that this officer may sign next for a party, whatever her answers are.
+    pub fn check_signer(&self, party: Party, officer: &OfficerEntry) -> Result<(), ChainError> {
+        if self.signer(&self.attestations, party, &officer.id)?.key != officer.key {
+            return Err(ChainError::OtherKey { officer: officer.id.clone() });
+        }
+        Ok(())
     }
 
     /// Drafts the next attestation, and checks all of it but the signature. The officer signs its
@@ -146,12 +170,10 @@ impl SignedReport {
         answers: Answers,
         at: UnixMillis,
     ) -> Result<AttestationBody, ChainError> {
-        let place = self.attestations.len();
-        let body = AttestationBody { previous: self.previous(place), party, officer: officer.id.clone(), at, answers };
-        if self.check_body(place, &body)?.key != officer.key {
-            return Err(ChainError::OtherKey { officer: officer.id.clone() });
-        }
-        Ok(body)
+        self.check_signer(party, officer)?;
+        answers.check(party, &self.report)?;
+        let previous = self.previous(self.attestations.len());
+        Ok(AttestationBody { previous, party, officer: officer.id.clone(), at, answers })
     }
 
     /// Appends an attestation. If it is refused, the report is unchanged.
@@ -167,7 +189,8 @@ impl SignedReport {
         if body.previous != self.previous(place) {
             return Err(ChainError::Changed { party: body.party });
         }
-        let officer = self.check_body(place, body)?;
+        let officer = self.signer(&self.attestations[..place], body.party, &body.officer)?;
+        body.answers.check(body.party, &self.report)?;
         let invalid = |_| ChainError::SignatureInvalid { officer: body.officer.clone() };
         officer.key.verify(&body.message(), signature.as_slice()).map_err(invalid)
     }
@@ -177,27 +200,29 @@ impl SignedReport {
         self.attestations[..place].last().map_or_else(|| self.report.digest(), |earlier| earlier.body.digest())
     }
 
-    fn check_body(&self, place: usize, body: &AttestationBody) -> Result<&OfficerEntry, ChainError> {
-        let (earlier, officer) = (&self.attestations[..place], body.officer.clone());
-        check_turn(earlier, body.party)?;
+    /// Returns the roster's entry of an officer who may sign for a party after these attestations.
+    fn signer(&self, earlier: &[Attestation], party: Party, officer: &Name) -> Result<&OfficerEntry, ChainError> {
+        self.check_turn_after(earlier, party)?;
+        let officer = officer.clone();
         let Some(entry) = self.report.facts.cluster.officer(&officer) else {
             return Err(ChainError::OfficerUnknown { officer });
         };
         if !matches!(entry.role, OfficerRole::Auditor | OfficerRole::SecurityOfficer) {
             return Err(ChainError::OfficerRole { officer, role: entry.role });
         }
-        if earlier.iter().any(|other| other.body.party == Party::Custodian && other.body.officer == officer) {
-            return Err(ChainError::SameOfficer { officer });
+        match earlier.iter().find(|other| other.body.party != Party::Preparer && other.body.officer == officer) {
+            Some(other) => Err(ChainError::SameOfficer { officer, earlier: other.body.party, party }),
+            None => Ok(entry),
         }
-        body.answers.check(body.party, &self.report.criteria)?;
-        Ok(entry)
     }
-}
 
-fn check_turn(earlier: &[Attestation], party: Party) -> Result<(), ChainError> {
-    match (earlier.last().map(|attestation| attestation.body.party), party) {
-        (Some(last), _) if last >= party => Err(ChainError::SignedAlready { party: last }),
-        (None | Some(Party::Preparer), Party::Ca) => Err(ChainError::CustodianFirst),
-        _ => Ok(()),
+    fn check_turn_after(&self, earlier: &[Attestation], party: Party) -> Result<(), ChainError> {
+        match (earlier.last().map(|attestation| attestation.body.party), party) {
+            (_, Party::Meeting) if self.report.facts.addendum().is_none() => Err(ChainError::NoPlaceForMeeting),
+            (Some(last), _) if last >= party => Err(ChainError::SignedAlready { party: last }),
+            (None | Some(Party::Preparer), Party::Ca) => Err(ChainError::CustodianFirst),
+            (last, Party::Meeting) if last != Some(Party::Ca) => Err(ChainError::CaFirst),
+            _ => Ok(()),
+        }
     }
 }

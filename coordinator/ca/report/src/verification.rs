@@ -163,7 +163,8 @@ impl Verification {
             self.add(&party.to_string(), ReportVerdict::Incomplete, format!("the {party} has not signed"));
         }
         let (from, to) = (japan_time(report.facts.period.from), japan_time(report.facts.period.to));
-        let content = format!("from {from} to {to} JST; criteria: {}; no conformity is claimed", report.tally());
+        let scope = report.facts.addendum().map(|more| more.scope.described()).unwrap_or_default();
+        let content = format!("from {from} to {to} JST{scope}; criteria: {}; no conformity is claimed", report.tally());
         self.add("content", ReportVerdict::Proved, content);
         self.checks.extend(Check::consent_warnings(&chain));
         Ok(())
@@ -214,6 +215,14 @@ fn describe(body: &AttestationBody) -> String {
         if !ids.is_empty() {
             text += &format!("; {word} {}", ids.join(", "));
         }
+    }
+    if let Some(review) = &body.answers.review {
+        let word = if review.answer == Opinion::Confirmed { "confirms" } else { "DENIES" };
+        let subject = if body.party == Party::Ca { "the custodian's part" } else { "the CA's report" };
+        text += &format!("; {word} {subject}");
+    }
+    for (id, deviation) in &body.answers.deviations {
+        text += &format!("; {} accepts the deviation from {id}", deviation.accepted_by);
     }
     text
 }

@@ -105,7 +105,7 @@ fn check_facts(facts: &Facts, signatures_max: u64) -> anyhow::Result<()> {
     let [group] = &facts.keys.as_ref().context("no keys")?.groups[..] else { anyhow::bail!("{:?}", facts.keys) };
     ensure_eq!((group.origin, group.suite.as_deref(), group.keys), (KeyOrigin::Imported, Some("rsa-2048"), 1));
     let [binding] = &facts.bindings[..] else { anyhow::bail!("{:?}", facts.bindings) };
-    ensure!(binding.application == Some(APPLICATION) && binding.officers.len() == 2, "{binding:?}");
+    ensure!(binding.application.is_none() && binding.officers.len() == 2, "the note came later: {binding:?}");
     let [revoked, destroyed] = &facts.endings[..] else { anyhow::bail!("{:?}", facts.endings) };
     ensure!(revoked.kind == EndingKind::Revocation && revoked.receipts.len() >= 2, "{revoked:?}");
     ensure!(destroyed.erasures.len() == 3 && destroyed.officers.len() == 2, "{destroyed:?}");

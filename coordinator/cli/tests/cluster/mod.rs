@@ -32,6 +32,7 @@ mod partition;
 mod readiness;
 mod recovery;
 mod refresh;
+mod reports_by_ca;
 mod rogue_coordinator;
 mod rsa_keys;
 mod same_acts;

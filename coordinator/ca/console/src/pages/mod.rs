@@ -4,6 +4,7 @@ mod acts;
 mod application;
 mod applications;
 mod approval_batch;
+mod attestation;
 mod audit;
 mod batch_lines;
 mod batches;

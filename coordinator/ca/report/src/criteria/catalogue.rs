@@ -47,6 +47,11 @@ impl Criterion {
     pub fn has(&self, outcome: Outcome) -> bool {
         self.findings.iter().any(|finding| finding.outcome == outcome)
     }
+
+    /// Lists the findings with this outcome.
+    pub fn texts_of(&self, outcome: Outcome) -> impl Iterator<Item = &Text> {
+        self.findings.iter().filter(move |finding| finding.outcome == outcome).map(|finding| &finding.text)
+    }
 }
 
 struct Entry {

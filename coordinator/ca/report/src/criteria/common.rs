@@ -230,8 +230,25 @@ pub(super) fn operations(facts: &Facts, found: &mut Findings) {
             "Sites with an unresolved alarm: {alarmed}."
         ));
     }
+    leaks(facts, found);
     found.attest(text!(
         "各拠点は互いに独立して運用され、入退室と要員を管理している。すべてのアラームとインシデントを調査し、記録した。",
         "The sites are operated independently, and control their premises and staff. Every alarm and incident was investigated and recorded."
     ));
+}
+
+fn leaks(facts: &Facts, found: &mut Findings) {
+    let Some(more) = facts.addendum() else { return };
+    match more.stops.leaks.as_ref().map(Number::of) {
+        None => {
+            found.unknown(text!("鍵の漏えいの記録を読み取れなかった。", "The marks of leaked keys could not be read."))
+        }
+        Some(Number(0)) => {
+            found.note(text!("期間内に漏えいの記録はない。", "No key was marked as leaked in the period."))
+        }
+        Some(count) => found.attest(text!(
+            "鍵の漏えい（{count} 件、第 5 部を参照）は、すべてインシデントとして調査し、加入者に知らせた。",
+            "Every leak of a key ({count}, see Part 5) was investigated as an incident, and its holder was told."
+        )),
+    }
 }

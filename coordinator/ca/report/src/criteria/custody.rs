@@ -10,9 +10,10 @@ use super::{renewal, strictness};
 use crate::facts::{Ending, EndingKind, Facts, IncidentKind, KeyOrigin, Keys};
 use crate::time::{duration, japan_time};
 
-/// Counts the keys of one origin, with the next and former ones.
+/// Counts the keys of one origin, with the next, former and cancelled ones.
 fn of_origin(facts: &Facts, keys: &Keys, origin: KeyOrigin) -> u64 {
-    keys.of_origin(origin) + facts.renewals().map_or(0, |renewals| renewals.of_origin(origin))
+    let cancelled = if origin == KeyOrigin::Generated { renewal::cancelled_keys(facts) } else { 0 };
+    keys.of_origin(origin) + facts.renewals().map_or(0, |renewals| renewals.of_origin(origin)) + cancelled
 }
 
 pub(super) fn origin(facts: &Facts, found: &mut Findings) {
@@ -282,7 +283,7 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
     found.need_logs(facts);
     let destructions = endings(facts, EndingKind::Destruction);
     let (all, open) = (Number::of(&destructions), unfinished(&destructions));
-    if all.0 == 0 && renewal::switches(facts).is_empty() {
+    if all.0 == 0 && renewal::switches(facts).is_empty() && renewal::cancellations(facts).is_empty() {
         found.note(text!("期間内に廃棄した鍵はない。", "No key was destroyed in the period."));
     } else if all.0 > 0 {
         found.add(
@@ -322,8 +323,9 @@ pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
     if let Some(listed) = facts.supplement.as_ref().map(|more| Number(more.listed_keys)).filter(|count| count.0 > 0) {
         found.fail(text!("証明書が CRL で失効した後、新しい証明書も廃棄の予定もない鍵: {listed} 件。", "Keys whose certificate a CRL has revoked, and that are neither certified again nor revoked by order: {listed}."));
     }
-    let of_former_keys = renewal::switches(facts).iter().flat_map(|switch| &switch.erasures);
-    let erasures = destructions.iter().flat_map(|ending| &ending.erasures).chain(of_former_keys);
+    let other_keys = renewal::switches(facts).iter().chain(renewal::cancellations(facts));
+    let erasures =
+        destructions.iter().flat_map(|ending| &ending.erasures).chain(other_keys.flat_map(|key| &key.erasures));
     let unproved =
         listed(erasures.filter(|erasure| !erasure.proved).map(|erasure| erasure.node).collect::<BTreeSet<_>>());
     if !unproved.is_empty() {

@@ -1,6 +1,6 @@
 //! The findings about next and former keys and about handovers, for the criteria K1, K6, K8, K9, R1 and A4.
 
-use warifu_pages::text;
+use warifu_pages::{Text, text};
 use warifu_protocol::Name;
 
 use super::finding::{Findings, Number, Outcome, listed};
@@ -15,6 +15,14 @@ pub(super) fn switches(facts: &Facts) -> &[Switch] {
     facts.renewals().map_or(&[], |renewals| &renewals.switches)
 }
 
+pub(super) fn cancellations(facts: &Facts) -> &[Switch] {
+    facts.addendum().map_or(&[], |more| &more.cancellations)
+}
+
+pub(super) fn cancelled_keys(facts: &Facts) -> u64 {
+    facts.addendum().map_or(0, |more| more.cancelled_keys)
+}
+
 /// Returns the numbers of next and of former keys, if there are any.
 fn other_keys(facts: &Facts) -> Option<[Number; 2]> {
     let renewals = facts.renewals()?;
@@ -23,6 +31,13 @@ fn other_keys(facts: &Facts) -> Option<[Number; 2]> {
 }
 
 pub(super) fn origin(facts: &Facts, found: &mut Findings) {
+    let cancelled = Number(cancelled_keys(facts));
+    if cancelled.0 > 0 {
+        found.note(text!(
+            "この件数には、生成後に取り消した次の鍵 {cancelled} 件を含む。",
+            "These numbers include next keys that were generated and then cancelled ({cancelled})."
+        ));
+    }
     let Some([next, former]) = other_keys(facts) else { return };
     found.note(text!(
         "この件数には、次の鍵 {next} 件と、以前の鍵 {former} 件を含む。",
@@ -46,7 +61,15 @@ pub(super) fn one_key(facts: &Facts, found: &mut Findings) {
 
 pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
     found.keys(facts);
-    for WithdrawnMark { at, holder, officers } in facts.renewals().iter().flat_map(|all| &all.withdrawn_marks) {
+    let withdrawn = facts.renewals().map_or(&[][..], |all| &all.withdrawn_marks);
+    if facts.is_without_names() && !withdrawn.is_empty() {
+        let count = Number::of(withdrawn);
+        found.attest(text!(
+            "担当者が撤回した、鍵の漏えいの記録: {count} 件。これらの鍵は漏えいしていない。",
+            "Marks of leaked keys that officers withdrew: {count}. These keys had not leaked."
+        ));
+    }
+    for WithdrawnMark { at, holder, officers } in withdrawn.iter().filter(|_| !facts.is_without_names()) {
         let (at, officers) = (japan_time(*at), listed(officers));
         let holder = holder.as_ref().map_or("?", Name::as_str);
         found.attest(text!(
@@ -59,9 +82,14 @@ pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
     let count = Number::of(owed);
     let serials = listed(owed.iter().take(SERIALS_NAMED_MAX).map(|one| &one.serial));
     let more = if owed.len() > SERIALS_NAMED_MAX { ", …" } else { "" };
+    let Text { ja, en } = if facts.is_without_names() {
+        Text::default()
+    } else {
+        text!("（シリアル番号 {serials}{more}）", " (serial numbers {serials}{more})")
+    };
     found.note(text!(
-        "認証局が失効すべき証明書: {count} 件（シリアル番号 {serials}{more}）。その鍵は使用を終えたが、複製があれば、失効まで有効な署名ができる。",
-        "Revocations that the CA owes: {count} (serial numbers {serials}{more}). The cluster has given up these keys, but any copy signs validly until the revocation."
+        "認証局が失効すべき証明書: {count} 件{ja}。その鍵は使用を終えたが、複製があれば、失効まで有効な署名ができる。",
+        "Revocations that the CA owes: {count}{en}. The cluster has given up these keys, but any copy signs validly until the revocation."
     ));
     found.note(text!(
         "鍵を切り替えた場合、証明書の失効理由は、鍵が漏えいした場合を除き superseded とする。keyCompromise は、調剤前の処方箋を無効にする。",
@@ -78,17 +106,27 @@ pub(super) fn revocation(facts: &Facts, found: &mut Findings) {
 }
 
 pub(super) fn destruction(facts: &Facts, found: &mut Findings) {
-    let switches = switches(facts);
-    if switches.is_empty() {
+    let former = [text!("以前の鍵", "Former keys"), text!("以前の鍵の廃棄", "Destructions of former keys")];
+    destruction_of(facts, found, switches(facts), former);
+    let cancelled = [
+        text!("取り消し済みの次の鍵", "Cancelled next keys"),
+        text!("取り消した鍵の廃棄", "Destructions of cancelled keys"),
+    ];
+    destruction_of(facts, found, cancellations(facts), cancelled);
+}
+
+/// The texts name the keys, and their destructions.
+fn destruction_of(facts: &Facts, found: &mut Findings, keys: &[Switch], [Text { ja, en }, destructions]: [Text; 2]) {
+    if keys.is_empty() {
         return;
     }
-    let open = || switches.iter().filter(|one| !one.is_attested());
-    let (all, unattested) = (Number::of(switches), Number::of(open()));
+    let open = || keys.iter().filter(|one| !one.is_attested());
+    let (all, unattested) = (Number::of(keys), Number::of(open()));
     found.add(if unattested.0 == 0 { Outcome::Passed } else { Outcome::Note }, text!(
-        "期間内に廃棄の対象であった以前の鍵: {all} 件。全拠点の廃棄証明がそろっていないもの: {unattested} 件。",
-        "Former keys that were to be destroyed in the period: {all}. Those without a destruction receipt from every site: {unattested}."
+        "期間内に廃棄の対象であった{ja}: {all} 件。全拠点の廃棄証明がそろっていないもの: {unattested} 件。",
+        "{en} that were to be destroyed in the period: {all}. Those without a destruction receipt from every site: {unattested}."
     ));
-    found.deadlines(facts, &text!("以前の鍵の廃棄", "Destructions of former keys"), open().map(Switch::due));
+    found.deadlines(facts, &destructions, open().map(Switch::due));
 }
 
 pub(super) fn handovers(facts: &Facts, found: &mut Findings) {

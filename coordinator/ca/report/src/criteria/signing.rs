@@ -29,8 +29,8 @@ pub(super) fn cards(facts: &Facts, found: &mut Findings) {
             ),
         );
         found.note(text!(
-            "本人が電子署名した申請書が履歴に記録されているもの: {applied} 枚。",
-            "Those whose credential's history names an application that the holder signed: {applied}."
+            "本人が電子署名した申請書に基づいて登録したことが、記録から分かるもの: {applied} 枚。",
+            "Those that the records trace to an application that the holder signed for that card: {applied}."
         ));
     }
     if unknown.0 > 0 {
@@ -39,12 +39,33 @@ pub(super) fn cards(facts: &Facts, found: &mut Findings) {
             "Those whose order was not kept: {unknown}."
         ));
     }
+    announcements(facts, found);
     renewal::handovers(facts, found);
     // Neither an application nor a card's certificate proves that the card is the holder's own.
     if all.0 > 0 || facts.keys.as_ref().is_none_or(|keys| keys.cards > 0) {
         found.attest(text!(
             "担当者は登録の前に、対面または署名付きの申請書により、カードが本人のものであることを確認した。",
             "Before each binding, officers checked in person or from a signed application that the card is the holder's."
+        ));
+    }
+}
+
+/// Judges the cards that were bound with a notice period, and may not have taken effect.
+fn announcements(facts: &Facts, found: &mut Findings) {
+    let Some(more) = facts.addendum() else { return };
+    if !more.announced_cards.is_empty() {
+        let all = Number::of(&more.announced_cards);
+        let single = Number::of(more.announced_cards.iter().filter(|card| card.officers.len() == 1));
+        found.check(single.0 == 0, text!(
+            "このほかに、予告したが、取り消されたか予告期間中のカード: {all} 枚。承認者が 1 名のもの: {single} 枚。",
+            "Further cards that were announced, but were cancelled or still wait: {all}. Those that only one officer approved: {single}."
+        ));
+    }
+    if more.unconfirmed_bindings > 0 {
+        let count = Number(more.unconfirmed_bindings);
+        found.unknown(text!(
+            "予告期間の後に有効になったかどうかが分からず、登録したものとして数えたカード: {count} 枚。",
+            "Cards that are counted as bound, although it is unknown whether they took effect after their notice period: {count}."
         ));
     }
 }

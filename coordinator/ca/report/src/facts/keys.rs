@@ -106,6 +106,8 @@ pub struct KeyCensus {
     /// Each role with a registration number.
     licences: BTreeSet<(String, String)>,
     public_keys: BTreeSet<SpkiHash>,
+    /// The licences of live keys that the report does not cover.
+    other_licences: BTreeSet<(String, String)>,
 }
 
 impl KeyCensus {
@@ -124,10 +126,9 @@ impl KeyCensus {
         if view.state == CredentialState::Destroyed {
             return;
         }
-        let (number, mut is_repeated) =
-            (view.subject.serial_number().trim_start_matches('0'), !self.holders.insert(view.holder.clone()));
-        for role in certificate.iter().flat_map(|one| BTreeSet::from_iter(one.hc_roles().unwrap_or_default())) {
-            is_repeated |= !self.licences.insert((role, number.to_owned()));
+        let mut is_repeated = !self.holders.insert(view.holder.clone());
+        for licence in licences_of(view, certificate) {
+            is_repeated |= !self.licences.insert(licence);
         }
         keys.repeated_holders += u64::from(is_repeated);
 
@@ -147,6 +148,13 @@ impl KeyCensus {
         }
     }
 
+    /// Notes the credential of another CA. It counts only if one of the counted holders has its licence too.
+    pub fn add_other(&mut self, view: &CredentialView, certificate: Option<&Certificate>) {
+        if view.state != CredentialState::Destroyed {
+            self.other_licences.extend(licences_of(view, certificate));
+        }
+    }
+
     /// Counts a former key's approvals and certificate. It is in no group.
     pub fn add_former(&mut self, former: &FormerKey) {
         self.keys.add_history(&former.origin, Certificate::parse(former.certificate.as_slice()).ok().as_ref());
@@ -155,6 +163,15 @@ impl KeyCensus {
     #[must_use]
     pub fn finish(self) -> Keys {
         let group = |((origin, suite, state), keys)| KeyGroup { origin, suite, state, keys };
-        Keys { groups: self.groups.into_iter().map(group).collect(), ..self.keys }
+        let repeated_holders =
+            self.keys.repeated_holders + self.licences.intersection(&self.other_licences).count() as u64;
+        Keys { groups: self.groups.into_iter().map(group).collect(), repeated_holders, ..self.keys }
     }
+}
+
+/// Returns each role of a certificate with the holder's registration number.
+fn licences_of(view: &CredentialView, certificate: Option<&Certificate>) -> BTreeSet<(String, String)> {
+    let number = view.subject.serial_number().trim_start_matches('0');
+    let roles = certificate.and_then(|one| one.hc_roles().ok()).unwrap_or_default();
+    roles.into_iter().map(|role| (role, number.to_owned())).collect()
 }

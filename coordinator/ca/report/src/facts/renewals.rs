@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use warifu_pki::Certificate;
 use warifu_protocol::credential_history::{CertificateRow, CredentialHistory};
 use warifu_protocol::key_directory::runs_past_2030;
-use warifu_protocol::renewal::{CredentialKeys, FormerKey, KeyHandle};
+use warifu_protocol::renewal::{CredentialKeys, FormerKey, KeyHandle, NextKey};
 use warifu_protocol::wire::{CredentialState, CredentialView};
 use warifu_protocol::{Blob, Name, NodeId, Sha256, UnixMillis};
 use warifu_threshold::Suite;
@@ -45,7 +45,7 @@ pub struct WithdrawnMark {
     pub officers: Vec<Name>,
 }
 
-/// A switch to a next key, described by the key that it retired.
+/// A switch to a next key, described by the key that it retired. A cancelled next key is described in the same way.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Switch {
     pub holder: Holder,
@@ -197,6 +197,23 @@ impl Switch {
             erasures: Vec::new(),
             erasures_owed: BTreeSet::new(),
         }
+    }
+
+    /// Describes a next key that was cancelled at this time, unless it was never generated.
+    #[must_use]
+    pub fn of_cancelled(holder: Holder, next: &NextKey, at: UnixMillis) -> Option<Self> {
+        Some(Self {
+            holder,
+            at,
+            handle: next.handle,
+            key: next.generated?.key,
+            suite: format!("rsa-{}", next.bits),
+            origin: KeyOrigin::Generated,
+            is_routine: true,
+            destroyed_at: Some(at),
+            erasures: Vec::new(),
+            erasures_owed: BTreeSet::new(),
+        })
     }
 
     /// Returns the deadline of the former key's destruction receipts.

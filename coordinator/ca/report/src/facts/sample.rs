@@ -20,6 +20,9 @@ pub struct Sample {
     /// Those among them whose signing certificate was found, so that its role was checked.
     pub roles_checked: u64,
     pub defects: BTreeSet<Defect>,
+    /// The checked sessions of holders whom the report does not cover. They are judged, but not listed.
+    #[serde(skip)]
+    pub of_other_cas: BTreeSet<SessionId>,
 }
 
 /// A check that a session failed.

@@ -5,6 +5,7 @@ use warifu_pages::{Text, text};
 use warifu_protocol::card_status::StatusSource;
 use warifu_protocol::{CertificateHash, Name, NodeId, OrderId, Period as Month, Retention, RetentionOrder, UnixMillis};
 
+use super::addendum::Addendum;
 use super::changes::ClusterChange;
 use super::renewals::Renewals;
 use super::roster::StrictRoster;
@@ -33,9 +34,12 @@ pub struct Supplement {
     /// This needs the third format too. Only stored reports lack it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renewals: Option<Renewals>,
-    /// A part of the cluster's record that its JSON omits. Any entry needs the fourth format.
+    /// A part of the cluster's record that its JSON omits.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub status_sources: Vec<StatusSource>,
+    /// Exactly the fourth format has this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub addendum: Option<Addendum>,
 }
 
 /// A reason why entries may be missing.

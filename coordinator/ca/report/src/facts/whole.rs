@@ -12,6 +12,7 @@ use warifu_protocol::wire::{CrlDetails, CrlPlace};
 use warifu_protocol::{AnchorKind, ClusterRecord, CredentialId, Name, NodeId, Note, Sha256, UnixMillis};
 
 use super::activity::Activity;
+use super::addendum::Addendum;
 use super::changes::ClusterChange;
 use super::endings::Ending;
 use super::keys::Keys;
@@ -71,6 +72,17 @@ impl Facts {
             && self.keys.is_some()
             && self.crls.is_some()
             && self.supplement.iter().all(|more| more.listings.is_some())
+            && self.addendum().is_none_or(|more| more.stops.leaks.is_some())
+    }
+
+    /// Returns the facts of the fourth format.
+    #[must_use]
+    pub fn addendum(&self) -> Option<&Addendum> {
+        self.supplement.as_ref()?.addendum.as_ref()
+    }
+
+    pub(crate) fn is_without_names(&self) -> bool {
+        self.addendum().is_some_and(|more| more.scope.without_names)
     }
 
     pub(crate) fn listings(&self) -> Option<&[Listing]> {
@@ -243,7 +255,7 @@ pub struct Binding {
     pub holder: Holder,
     /// Empty if the order was not kept.
     pub officers: Vec<Name>,
-    /// SHA-256 of the holder's signed application.
+    /// SHA-256 of the holder's signed application for this card.
     pub application: Option<Sha256>,
 }
 

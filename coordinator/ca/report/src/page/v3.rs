@@ -10,11 +10,7 @@ use super::v2::Edition;
 use super::v2::words::excerpt;
 use crate::facts::{Facts, HandoverEvent, HandoverStep, OwedRevocation, Switch};
 
-/// The format that is written.
 pub(crate) const FORMAT: &str = "warifu-report-v3";
-/// The same page, with an order or a source of status that release 0.5.0 cannot read. Under the earlier name, that
-/// release would call it false.
-pub(crate) const FOURTH_FORMAT: &str = "warifu-report-v4";
 
 const TIME: [&str; 2] = ["日時", "Time"];
 const HOLDER: [&str; 2] = ["加入者と鍵", "Holder and credential"];
@@ -49,7 +45,7 @@ fn renewals(facts: &Facts) -> Markup {
                 "廃棄証明は「拠点 #監査ログ内の位置」の形で示す。* は KEK がファイルであり、消去を証明できないことを示す。",
                 "Each receipt reads \"site #position in its audit log\". * marks a KEK file, whose erasure cannot be proved.",
             ))
-            (of_registry(switches(&renewals.switches, facts.prepared_at)))
+            (of_registry(ended_keys(["以前の鍵", "Former key"], &renewals.switches, facts.prepared_at)))
             (heading("認証局が失効すべき証明書（作成時点）", "Revocations that the CA owes, at preparation"))
             (of_registry(revocations(&renewals.owed_revocations, facts.prepared_at)))
             (heading("カードの引き継ぎ", "Handovers of cards"))
@@ -58,10 +54,11 @@ fn renewals(facts: &Facts) -> Markup {
     }
 }
 
-fn switches(all: &[Switch], now: UnixMillis) -> Markup {
+/// `key` is the head of the column with the keys.
+pub(super) fn ended_keys(key: [&str; 2], all: &[Switch], now: UnixMillis) -> Markup {
     let mut all = Vec::from_iter(all);
     all.sort_by_key(|one| one.is_attested());
-    let columns = [TIME, HOLDER, ["以前の鍵", "Former key"], ["由来", "Origin"], ["廃棄証明", "Destruction receipts"]];
+    let columns = [TIME, HOLDER, key, ["由来", "Origin"], ["廃棄証明", "Destruction receipts"]];
     excerpt(&columns, &all, |one| {
         let missing = one.erasures_owed.iter().filter(|node| one.erasures.iter().all(|given| given.node != **node));
         html! {

@@ -197,17 +197,17 @@ fn html_in_report_text_is_escaped() {
 #[test]
 fn invalid_answers_are_refused() {
     let signed = unsigned(facts());
-    let criteria = &signed.report.criteria;
-    let template = answers_template(Party::Custodian, criteria);
+    let report = &signed.report;
+    let template = answers_template(Party::Custodian, report);
     let blank: Answers = toml::from_str(&template).expect("the template parses");
     let expected = "the custodian must answer `confirmed` or `denied` for: R1, R2, R3, A1, A3, A4, A5";
-    assert_eq!(blank.check(Party::Custodian, criteria).expect_err("blank").to_string(), expected);
+    assert_eq!(blank.check(Party::Custodian, report).expect_err("blank").to_string(), expected);
     let filled = template.replace("answer = \"\"", "answer = \"denied\"").replace("= \"\"", "= \"記録\"");
     let filled: Answers = toml::from_str(&filled).expect("parses");
     let with = |id: &str, answer, statement: &str| {
         let mut answers = filled.clone();
         answers.criteria.insert(id.to_owned(), Answer { answer, statement: statement.to_owned() });
-        answers.check(Party::Custodian, criteria)
+        answers.check(Party::Custodian, report)
     };
     assert_eq!(with("R4", Opinion::Noted, "a comment\non two lines"), Ok(()));
     assert!(matches!(with("R1", Opinion::Noted, "x"), Err(AnswersError::Unanswered { .. })));
@@ -217,7 +217,7 @@ fn invalid_answers_are_refused() {
     assert!(matches!(with("R1", Opinion::Confirmed, &"x".repeat(2001)), Err(AnswersError::TooLong { .. })));
     assert!(matches!(with("R1", Opinion::Confirmed, "\u{202e}x"), Err(AnswersError::Hidden { .. })));
     let nameless = Answers { organization: String::new(), ..filled };
-    assert!(matches!(nameless.check(Party::Custodian, criteria), Err(AnswersError::Empty { .. })));
+    assert!(matches!(nameless.check(Party::Custodian, report), Err(AnswersError::Empty { .. })));
 }
 
 #[test]

@@ -44,6 +44,11 @@ fn census_finds_duplicate_or_undestroyed_keys() {
     assert_eq!((keys.repeated_holders, keys.repeated_keys), (1, 1));
     twin.holder = second.holder;
     assert_eq!(census(&[&first, &twin], NOW).repeated_holders, 1, "one licence has two holder ids");
+    let mut of_one_ca = KeyCensus::default();
+    of_one_ca.add_other(&twin, certificate_of(&twin).as_ref());
+    of_one_ca.add(&first, certificate_of(&first).as_ref(), NOW);
+    let keys = of_one_ca.finish();
+    assert_eq!((keys.live(), keys.repeated_holders), (1, 1), "another CA has a key for her licence too");
     twin.state = CredentialState::Destroyed;
     assert_eq!(census(&[&first, &twin], NOW).repeated_holders, 0);
     twin.state = CredentialState::Revoked;

@@ -17,7 +17,7 @@ use crate::facts::{
 };
 use crate::plot::Buckets;
 use crate::time::{DAY, HOUR};
-use crate::{Answer, Answers, Opinion, Outcome, Party, Period, SignedReport};
+use crate::{Answer, Answers, Opinion, Party, Period, SignedReport};
 
 /// January 2026 in Japan.
 pub(super) const PERIOD: Period = Period { from: NOW.minus(9 * HOUR), to: NOW.plus(31 * DAY - 9 * HOUR) };
@@ -183,11 +183,12 @@ pub(super) fn unsigned(facts: Facts) -> SignedReport {
 
 /// Confirms everything that a party must answer.
 pub(super) fn confirming(signed: &SignedReport, party: Party) -> Answers {
-    let open = signed.report.criteria.iter().filter(|own| party.attests(own.part) && own.has(Outcome::ToAttest));
+    let open = signed.report.questions_for(party);
     let answer =
         Answer { answer: Opinion::Confirmed, statement: "記録を確認した。Records examined.".to_owned() };
     let organization = if party == Party::Preparer { String::new() } else { format!("Sample {party}") };
-    Answers { organization, criteria: open.map(|own| (own.id.clone(), answer.clone())).collect() }
+    let criteria = open.map(|own| (own.id.clone(), answer.clone())).collect();
+    Answers { organization, criteria, review: signed.report.review_for(party).map(|_| answer), ..Answers::default() }
 }
 
 pub(super) fn sign(signed: &mut SignedReport, party: Party, id: &str) {

@@ -1,3 +1,4 @@
+mod addendum;
 mod assessor;
 mod chain;
 mod facts;

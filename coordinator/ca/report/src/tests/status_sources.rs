@@ -28,6 +28,7 @@ fn a_report_with_a_source_of_status_has_the_fourth_format_and_verifies() {
         founded(&ca, false).then(OrderCommand::SetStatusSources { sources: vec![ca.ocsp_source()] }, &[1, 2, 3]);
     for history in [founded(&ca, true), ordered] {
         let mut facts = history.facts(None);
+        facts.supplement.as_mut().expect("a supplement").addendum.get_or_insert_default();
         let logins = judged(&facts, "R2");
         assert_eq!((saying(&logins, "go by OCSP"), saying(&logins, "pinned OCSP")), (vec![Outcome::Note], vec![]));
         let signed = history.signed(facts.clone());

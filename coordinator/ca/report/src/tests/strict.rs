@@ -169,7 +169,9 @@ fn changes_include_conversion_or_new_key_rules() {
 fn report_with_a_change_of_the_key_size_has_a_format_that_release_0_5_calls_newer() {
     let rules = KeyRules { rsa_bits: warifu_protocol::RsaBits::Rsa3072, ..KeyRules::default() };
     let history = History::strict().then(OrderCommand::SetKeyRules { rules }, &[1, 2, 3]);
-    let signed = history.signed(history.facts(None));
+    let mut facts = history.facts(None);
+    facts.supplement.as_mut().expect("a supplement").addendum.get_or_insert_default();
+    let signed = history.signed(facts);
     for file in [signed.to_html(), signed.to_json()] {
         assert!(file.contains("warifu-report-v4") && file.contains("have 3072 bits by default"));
         assert_eq!(verify(file.as_bytes(), &history.genesis).verdict, ReportVerdict::Proved);

@@ -1,4 +1,4 @@
-//! `warifu audit attest`: the custodian's or the CA's answers and signature.
+//! `warifu audit attest`: the custodian's, the CA's or the expert meeting's answers and signature.
 
 use std::path::{Path, PathBuf};
 
@@ -9,7 +9,7 @@ use warifu_client::files::{self, MODE_PERSONAL};
 use warifu_client::keys::OfficerKeyFile;
 use warifu_desk::audit::report::{ReportError, attest};
 use warifu_report::{
-    ANSWERS_BYTES_MAX, Answers, Form, Opinion, Party, REPORT_BYTES_MAX, SignedReport, answers_template,
+    ANSWERS_BYTES_MAX, Answers, Deviation, Form, Opinion, Party, REPORT_BYTES_MAX, SignedReport, answers_template,
 };
 
 use super::report::{check_new, content, summary};
@@ -18,8 +18,9 @@ use crate::args::{PassphraseArgs, RosterPinArg};
 use crate::console::Console;
 use crate::error::{CommandError, Exit};
 
-pub(super) const AFTER_HELP: &str = "The custodian signs first and the CA second, each with the key of a different \
-    auditor or security officer. The command needs no cluster, and refuses a report that was edited.\n\n\
+pub(super) const AFTER_HELP: &str = "The custodian signs first, the CA second, and the expert meeting may sign last, each \
+    with the key of a different auditor or security officer. The answers may accept a deviation, with a name and a \
+    reason. The command needs no cluster, and refuses a report that was edited.\n\n\
     Examples:\n  \
     warifu audit attest report.html --as custodian --write-answers answers.toml\n  \
     warifu audit attest report.html --as custodian --answers answers.toml \\\n    \
@@ -68,12 +69,15 @@ enum PartyArg {
     Custodian,
     /// The CA, which attests custody and the custodian's attestation
     Ca,
+    /// The expert meeting, which confirms the CA's report
+    Meeting,
 }
 
 pub(super) fn run(args: &AttestArgs, console: Console) -> Result<Exit, CommandError> {
     let party = match args.party {
         PartyArg::Custodian => Party::Custodian,
         PartyArg::Ca => Party::Ca,
+        PartyArg::Meeting => Party::Meeting,
     };
     let genesis = load_genesis(&args.genesis)?;
     let bytes = files::read(&args.report, "report", REPORT_BYTES_MAX)?;
@@ -82,7 +86,7 @@ pub(super) fn run(args: &AttestArgs, console: Console) -> Result<Exit, CommandEr
     signed.check(&genesis).map_err(ReportError::from)?;
 
     if let Some(path) = &args.write_answers {
-        files::write_new(path, answers_template(party, &signed.report.criteria).as_bytes(), MODE_PERSONAL)?;
+        files::write_new(path, answers_template(party, &signed.report).as_bytes(), MODE_PERSONAL)?;
         console.data(&json!({ "answers": path.display().to_string() }), || {
             format!("Wrote {}. Fill it in, then run this command with --answers and --officer.", path.display())
         });
@@ -150,13 +154,17 @@ fn show(signed: &SignedReport, party: Party, answers: &Answers, console: Console
 }
 
 fn show_answers(answers: &Answers, console: Console) {
-    for (id, given) in &answers.criteria {
+    let one_line = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+    let review = answers.review.iter().map(|given| ("the earlier party's assessment", given));
+    for (id, given) in review.chain(answers.criteria.iter().map(|(id, given)| (id.as_str(), given))) {
         let answer = match given.answer {
             Opinion::Confirmed => "confirmed",
             Opinion::Denied => "DENIED",
             Opinion::Noted | Opinion::Blank => "noted",
         };
-        let statement: Vec<&str> = given.statement.split_whitespace().collect();
-        console.print(format!("  {id} {answer}: {}", statement.join(" ")));
+        console.print(format!("  {id} {answer}: {}", one_line(&given.statement)));
+    }
+    for (id, Deviation { accepted_by, reason }) in &answers.deviations {
+        console.print(format!("  {id} DEVIATION accepted by {}: {}", one_line(accepted_by), one_line(reason)));
     }
 }

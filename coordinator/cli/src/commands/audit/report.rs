@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use warifu_client::files::{self, MODE_PERSONAL};
-use warifu_desk::audit::report::{annex_csv, prepare, sign_as_preparer};
-use warifu_protocol::UnixMillis;
+use warifu_desk::audit::report::{Selection, annex_csv, prepare_for, sign_as_preparer};
+use warifu_protocol::{UnixMillis, printable};
 use warifu_report::{Criterion, Outcome, Period, REPORT_BYTES_MAX, SignedReport, Status, japan_time};
 
 use super::source::AuditSource;
@@ -19,7 +19,9 @@ pub(super) const AFTER_HELP: &str = "The report is one HTML file in Japanese and
     Examples:\n  \
     warifu audit report --officer auditor.key --from 2026-04 --to 2026-06\n  \
     warifu audit report --officer auditor.key --from 2026-04-01 --to today \\\n    \
-    --out april.html --json > april.json";
+    --out april.html --json > april.json\n  \
+    warifu audit report --officer auditor.key --from 2026-04 --to 2026-06 \\\n    \
+    --issuer ca.crt --without-names --out meeting.html";
 
 /// The alert `WarifuLimitNear` fires at the same share of other limits.
 const WARNING_PERCENT: usize = 70;
@@ -35,9 +37,15 @@ pub(crate) struct ReportArgs {
     /// New file for the report; a name that ends in .json gets the JSON form
     #[arg(long, value_name = "FILE", default_value = "report.html")]
     out: PathBuf,
-    /// Also write the long tables to this new CSV file: endings of keys, bindings, backups and alarms
+    /// Also write the long tables to this new CSV file: endings of keys, bindings, stops, backups and alarms
     #[arg(long, value_name = "FILE")]
     annex: Option<PathBuf>,
+    /// Cover only the holders of the issuing CA with this certificate; repeat it for each generation of that CA
+    #[arg(long, value_name = "FILE")]
+    issuer: Vec<PathBuf>,
+    /// Leave out holders' names and all else that identifies them; their rows are only counted
+    #[arg(long)]
+    without_names: bool,
     #[command(flatten)]
     source: AuditSource,
 }
@@ -46,8 +54,11 @@ pub(super) async fn run(args: &ReportArgs, console: Console) -> Result<Exit, Com
     let period = Period::new(args.from, args.to).map_err(|error| CommandError::Usage(error.to_string()))?;
     check_new(&args.out)?;
     args.annex.as_deref().map(check_new).transpose()?;
+    let issuers = args.issuer.iter().map(|path| files::read_authority(path)).collect::<Result<_, _>>()?;
+    let selection = Selection { issuers, without_names: args.without_names };
     let (auditor, key) = args.source.open_with_key(console).await?;
-    let mut signed = auditor.renewing(key.as_ref(), prepare(&auditor, period, &console)).await?;
+    let mut signed =
+        auditor.renewing(key.as_ref(), Box::pin(prepare_for(&auditor, period, &selection, &console))).await?;
     // Whoever reads copies has chosen the sites.
     let is_whole = !auditor.is_live() || signed.report.facts.is_whole();
     let annex = args.annex.as_deref().map(|path| (path, annex_csv(&signed)));
@@ -112,10 +123,11 @@ pub(super) fn summary(signed: &SignedReport) -> String {
         [criterion.id.clone(), criterion.requirement.en.clone(), status.to_owned()]
     };
     format!(
-        "{}\nFrom {} to {} JST: {}.",
+        "{}\nFrom {} to {} JST{}: {}.",
         table(["id", "requirement", "status"], report.criteria.iter().map(row)),
         japan_time(period.from),
         japan_time(period.to),
+        printable::line(&report.facts.addendum().map(|more| more.scope.described()).unwrap_or_default()),
         report.tally()
     )
 }

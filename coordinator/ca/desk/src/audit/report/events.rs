@@ -1,23 +1,22 @@
-//! Alarms, bindings, changes of the cluster and counts, from the logs.
+//! Alarms, changes of the cluster and counts, from the logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use warifu_core::recovery::{begins_recovery, is_carried};
 use warifu_pages::text;
-use warifu_protocol::audit_query::{Filter, Records};
-use warifu_protocol::{AuditEvent, ClusterRecord, CredentialId, NodeId, Order, OrderCommand, Sha256, UnixMillis};
-use warifu_report::facts::{Activity, Binding, EventCount, Incident, IncidentKind, RetentionChange};
+use warifu_protocol::audit_query::{Filter, Records, kind_of};
+use warifu_protocol::{AuditEvent, ClusterRecord, NodeId, Order, OrderBody, OrderCommand, Sha256, UnixMillis};
+use warifu_report::facts::{Activity, EventCount, Incident, IncidentKind, RetentionChange};
 use warifu_report::plot::Buckets;
 
 use super::error::ReportError;
-use super::reader::{Reader, holder_of, shortened};
+use super::reader::{Reader, shortened};
 use crate::audit::entries::{kept, kept_order, of_kinds};
-use crate::audit::evidence::BINDINGS;
 use crate::audit::revisions::Revisions;
 use crate::audit::{AuditError, FoundEntry};
 
-/// An application's note is looked for from this long before the period, since it may precede the binding.
-const APPLICATION_LEAD_MILLIS: u64 = 90 * 24 * 60 * 60 * 1000;
+/// The orders that are fetched together. One that binds a card has several kilobytes, and comes from every site.
+const ORDERS_AT_ONCE: usize = 1_000;
 
 /// The cluster at each time.
 pub(super) struct RosterHistory<'a> {
@@ -181,34 +180,25 @@ fn retention_changes(reader: &Reader<'_>, mut found: Vec<FoundEntry>) -> Vec<Ret
     changes
 }
 
-pub(super) async fn bindings(reader: &Reader<'_>) -> Result<Vec<Binding>, AuditError> {
-    let found = reader.in_period(&BINDINGS).await?;
-    let applications = if found.is_empty() { BTreeMap::new() } else { applications(reader).await? };
-    let binding = |found: &FoundEntry| Binding {
-        at: found.entry.at,
-        holder: holder_of(&found.labels),
-        officers: found.labels.officers.clone(),
-        application: found.labels.credential.and_then(|credential| applications.get(&credential).copied()),
-    };
-    Ok(applied_once(reader, &found).into_iter().map(binding).collect())
-}
-
-/// Returns the latest application that each credential's notes name.
-async fn applications(reader: &Reader<'_>) -> Result<BTreeMap<CredentialId, Sha256>, AuditError> {
-    let from = Some(reader.period.from.minus(APPLICATION_LEAD_MILLIS));
-    let filter = Filter { from, ..of_kinds(&["credential-annotated", "credentials-annotated"]) };
-    let mut notes = Vec::new();
-    for order in reader.look_up(&filter, Records::Include, None).await?.iter().filter_map(kept_order) {
-        match order.body.command {
-            OrderCommand::Annotate { credential, note } => notes.push((credential, note)),
-            OrderCommand::AnnotateAll { notes: all } => {
-                notes.extend(all.into_iter().map(|one| (one.credential, one.note)))
-            }
-            _ => {}
+/// Returns what `read` takes from the order of each entry, or `None` where no site has kept the order. The entries are
+/// those of [`applied_once`].
+pub(super) async fn from_orders<T>(
+    reader: &Reader<'_>,
+    entries: &[&FoundEntry],
+    read: impl Fn(&OrderBody) -> Option<T>,
+) -> Result<Vec<Option<T>>, AuditError> {
+    let mut all = Vec::new();
+    for part in entries.chunks(ORDERS_AT_ONCE) {
+        let kinds = Vec::from_iter(BTreeSet::from_iter(part.iter().map(|found| kind_of(&found.entry.event))));
+        let times = || part.iter().map(|found| found.entry.at);
+        let filter = Filter { from: times().min(), to: times().max().map(|last| last.plus(1)), ..of_kinds(&kinds) };
+        let mut orders = BTreeMap::new();
+        for found in reader.look_up(&filter, Records::Include, None).await? {
+            orders.extend(found.entry.event.record().zip(kept_order(&found)));
         }
+        all.extend(part.iter().map(|found| read(&orders.get(&found.entry.event.record()?)?.body)));
     }
-    let named = notes.iter().filter_map(|(credential, note)| Some((*credential, Binding::application_in(note)?)));
-    Ok(named.collect())
+    Ok(all)
 }
 
 pub(super) async fn activity(reader: &Reader<'_>) -> Result<Activity, AuditError> {

@@ -13,6 +13,7 @@ use warifu_report::facts::{Holder, Listing, OwedRevocation};
 use super::endings::signatures_since;
 use super::reader::Reader;
 use super::sample::certificates;
+use super::scope::Members;
 use crate::audit::{AuditError, FoundEntry};
 
 /// A certificate's issuer and serial number.
@@ -83,6 +84,7 @@ pub(super) async fn dates(
 
 pub(super) async fn read(
     reader: &Reader<'_>,
+    members: &Members<'_>,
     histories: Vec<&KeyHistory>,
     Registered { installed, former, .. }: &Registered,
     dates: &BTreeMap<Serial, Revoked>,
@@ -90,10 +92,11 @@ pub(super) async fn read(
     let (mut listings, mut compromised) = (Vec::new(), BTreeSet::new());
     for KeyHistory { credential, holder, name, listed, .. } in histories {
         let holder = Holder { credential: Some(*credential), id: Some(holder.clone()), name: Some(name.clone()) };
+        let mut hers = Vec::new();
         let mut add = |certificate, at, revoked: Option<Revoked>| {
             compromised.extend(revoked.filter(|revoked| revoked.is_compromised).map(|_| certificate));
             let revoked_at = revoked.map(|revoked| revoked.since);
-            listings.push(Listing { holder: holder.clone(), certificate, at, revoked_at, later_documents: 0 })
+            hers.push(Listing { holder: holder.clone(), certificate, at, revoked_at, later_documents: 0 })
         };
         let latest = installed.get(credential).map(|(hash, serial)| (*hash, dates.get(serial).copied()));
         for (certificate, at) in listed.clone() {
@@ -118,6 +121,11 @@ pub(super) async fn read(
             && listed.iter().all(|(hash, _)| *hash != certificate)
         {
             add(certificate, None, Some(date));
+        }
+        for listing in hers {
+            if members.has_certificate(reader, *credential, listing.certificate).await? {
+                listings.push(listing);
+            }
         }
     }
     listings.sort_by_key(|listing| listing.revoked_at);

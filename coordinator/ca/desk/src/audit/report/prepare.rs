@@ -2,28 +2,36 @@
 
 use warifu_client::clock::now;
 use warifu_pages::{Text, text};
-use warifu_pki::Certificate;
 use warifu_protocol::UnixMillis;
 use warifu_protocol::audit_query::BUCKET_MILLIS_MIN;
 use warifu_protocol::description::legacy_notice;
-use warifu_protocol::renewal::CredentialKeys;
-use warifu_protocol::wire::{CredentialState, CredentialView};
 use warifu_report::facts::{
-    Anchor, Crls, Facts, Keys, LogGap, Renewals, Retained, RosterFacts, Source, StrictRoster, Supplement,
-    cluster_changes,
+    Anchor, Crls, Facts, LogGap, Retained, RosterFacts, Source, StrictRoster, Supplement, cluster_changes,
 };
 use warifu_report::{Period, SignedReport};
 
 use super::error::ReportError;
 use super::events::RosterHistory;
+use super::holders::{self, Holders};
 use super::reader::Reader;
-use super::{endings, events, listings, renewals, sample, state};
+use super::scope::{Members, Selection};
+use super::{events, sample, state};
 use crate::audit::Auditor;
 use crate::progress::{Activity, Progress};
 
+/// As [`prepare_for`], for all holders and with their names.
+pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress) -> Result<SignedReport, ReportError> {
+    prepare_for(auditor, period, &Selection::default(), progress).await
+}
+
 /// Reads the facts of a period and judges the criteria. The period is extended to whole minutes, and ends now at the
 /// latest. A site that is not heard is no error: the report names it, and [`Progress::warn`] does too.
-pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress) -> Result<SignedReport, ReportError> {
+pub async fn prepare_for(
+    auditor: &Auditor,
+    period: Period,
+    selection: &Selection,
+    progress: &dyn Progress,
+) -> Result<SignedReport, ReportError> {
     let prepared_at = now();
     if period.from >= prepared_at {
         return Err(ReportError::Future { from: period.from });
@@ -35,57 +43,25 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
     let step = Activity::start(progress, &text!("アラームと指示を読み込んでいます", "reading alarms and orders"));
     let incidents = events::incidents(&reader).await?;
     let history = RosterHistory::read(&reader).await?;
-    let mut bindings = events::bindings(&reader).await?;
-    let mut endings = endings::read(&reader, &history, &step).await?;
+    let crls = state::crls(auditor, progress).await?;
+    let active = crls.as_deref().unwrap_or_default();
+    let mut members = Members::new(selection);
+    let holders = holders::read(&reader, &history, &mut members, active, prepared_at, &step, progress).await?;
     step.update(&text!("署名を数えています", "counting signatures"));
     let activity = events::activity(&reader).await?;
     step.update(&text!("署名の標本を検証しています", "verifying a sample of signatures"));
-    let sample = sample::check(&reader, &history).await?;
+    let sample = sample::check(&reader, &history, &members).await?;
     step.update(&text!("拠点に問い合わせています", "asking the sites"));
     let (sites, retentions) = state::sites(&reader).await?;
-    let (crls, refresh) = (state::crls(auditor, progress).await?, state::refresh(auditor).await);
+    let refresh = state::refresh(auditor).await;
     let replacements_need_consent = state::replacements_need_consent(auditor).await;
     let backups = state::backups(auditor).await;
     let recovery_status = state::recovery_status(auditor).await;
-    let mut registered = listings::Registered::default();
-    let mut renewals = Renewals::default();
-    let mut states = Vec::new();
-    let visit = |view: &CredentialView, certificate: Option<&Certificate>, keys: &CredentialKeys| {
-        renewals.add(view, certificate, keys, period, prepared_at);
-        registered.add(view, certificate, keys);
-        states.push((view.credential, view.state, certificate.map(Certificate::hash)));
-    };
-    let (histories, keys) = futures::join!(state::histories(auditor), state::keys(auditor, visit, &step, progress));
-    let history_of = |credential| histories.as_ref()?.get(&credential);
-    let (mut refreshed, mut listed_keys) = (0, 0);
-    for (credential, state, certificate) in states {
-        let Some(history) = history_of(credential) else { continue };
-        refreshed += u64::from(history.is_refreshed && state != CredentialState::Destroyed);
-        let is_listed = history.listed.iter().any(|(hash, _)| Some(*hash) == certificate);
-        listed_keys += u64::from(is_listed && state == CredentialState::Suspended);
-    }
-    let keys = keys?.map(|keys| Keys { refreshed, ..keys });
-    if keys.is_some()
-        && let Some(owed) = renewals::owed_revocations(&reader, prepared_at).await
-    {
-        renewals.owed_revocations = owed;
-    }
-    let active = crls.as_deref().unwrap_or_default();
     let needed_crls = state::needed_crls(auditor, active).await;
-    let dates = listings::dates(&reader, &registered, active, &mut renewals.owed_revocations).await?;
-    endings::set_deadlines(&reader, &mut renewals.owed_revocations).await?;
-    let listings = match &histories {
-        Some(all) => Some(listings::read(&reader, all.values().collect(), &registered, &dates).await?),
-        None => None,
-    };
-    renewals.handovers = renewals::handovers(&reader).await?;
-    renewals.withdrawn_marks = renewals::withdrawn_marks(&reader).await?;
-    renewals::attest(&reader, &history, &mut renewals.switches).await?;
-    let holders = bindings.iter_mut().map(|one| &mut one.holder).chain(endings.iter_mut().map(|one| &mut one.holder));
-    for holder in holders.chain(renewals.holders_mut()) {
-        holder.name =
-            holder.credential.and_then(history_of).map(|history| history.name.clone()).or_else(|| holder.name.take());
-    }
+    let crls = crls.map(|mut crls| {
+        members.keep_crls(&mut crls);
+        Crls::of(&crls, &needed_crls, auditor.cluster(), now())
+    });
     let retention_orders = events::retention_orders(&reader).await?;
     drop(step);
     let [gaps, retired_logs] = reader.into_gaps();
@@ -114,6 +90,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         .unwrap_or_default();
     let (service, retained) =
         (auditor.genesis().body().name.to_string(), Retained::of(&retentions, &retention_orders, period));
+    let Holders { keys, bindings, endings, listings, listed_keys, renewals, addendum } = holders;
     let facts = Facts {
         period,
         prepared_at,
@@ -123,7 +100,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
         sites,
         gaps: gaps.iter().map(|gap| LogGap { node: gap.node, reason: gap.reason.en.clone() }).collect(),
         keys,
-        crls: crls.map(|crls| Crls::of(&crls, &needed_crls, cluster, now())),
+        crls,
         refresh,
         replacements_need_consent,
         backups,
@@ -146,6 +123,7 @@ pub async fn prepare(auditor: &Auditor, period: Period, progress: &dyn Progress)
             strict: StrictRoster::of(chain),
             renewals: Some(renewals),
             status_sources: cluster.status_sources.clone(),
+            addendum: Some(addendum),
         }),
     };
     Ok(SignedReport::new(facts, chain.orders().to_vec()))

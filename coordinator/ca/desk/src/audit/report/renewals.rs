@@ -1,27 +1,41 @@
-//! What the sites say about renewals: the revocations that the CA owes, the receipts for former keys, and the handovers of cards.
+//! What the sites say about renewals: the revocations that the CA owes, the receipts for former and cancelled keys, and the handovers of cards.
 
 use std::collections::BTreeMap;
 
 use warifu_pages::text;
-use warifu_protocol::audit_query::{AuditCall, AuditReply, Filter, Records, kind_of};
-use warifu_protocol::credential_history::{DueQuery, Duty, HISTORIES_MAX};
-use warifu_protocol::{AuditEvent, ClusterRecord, UnixMillis};
-use warifu_report::facts::{Erasure, HandoverEvent, HandoverStep, OwedRevocation, Switch, WithdrawnMark};
+use warifu_protocol::audit_query::{AuditCall, AuditReply, Filter, Labels, Records, kind_of};
+use warifu_protocol::credential_history::{DueQuery, DueRow, Duty, HISTORIES_MAX};
+use warifu_protocol::renewal::NextKey;
+use warifu_protocol::{AuditEvent, ClusterRecord, CredentialChange, OrderCommand, UnixMillis};
+use warifu_report::facts::{Erasure, HandoverEvent, HandoverStep, Holder, OwedRevocation, Switch, WithdrawnMark};
 
-use super::events::{RosterHistory, applied_once};
+use super::events::{RosterHistory, applied_once, from_orders};
 use super::reader::{Reader, holder_of};
+use super::scope::Members;
+use super::state;
 use crate::audit::entries::of_kinds;
 use crate::audit::{AuditError, FoundEntry};
 
 /// Returns the revocations of the desk's work list, which also has the earlier certificates of each key. Without that
 /// list, the report has a gap.
-pub(super) async fn owed_revocations(reader: &Reader<'_>, now: UnixMillis) -> Option<Vec<OwedRevocation>> {
+pub(super) async fn owed_revocations(
+    reader: &Reader<'_>,
+    members: &Members<'_>,
+    now: UnixMillis,
+) -> Result<Option<Vec<OwedRevocation>>, AuditError> {
     let mut query = DueQuery { duty: Duty::Revocation, now, horizon: now, after: None, limit: HISTORIES_MAX };
     let mut owed = Vec::new();
     while let Ok(Some(AuditReply::Due(page))) = reader.auditor.agreed(&AuditCall::Due(query)).await {
-        owed.extend(page.rows.iter().flat_map(|row| OwedRevocation::all_of(&row.history, now)));
+        for DueRow { history, .. } in &page.rows {
+            let hashes = Vec::from_iter(history.owed_revocations(now).map(|certificate| certificate.hash));
+            for (hash, one) in hashes.into_iter().zip(OwedRevocation::all_of(history, now)) {
+                if members.has_certificate(reader, history.keys.holder.credential, hash).await? {
+                    owed.push(one);
+                }
+            }
+        }
         if page.next.is_none() {
-            return Some(owed);
+            return Ok(Some(owed));
         }
         query.after = page.next;
     }
@@ -32,7 +46,7 @@ pub(super) async fn owed_revocations(reader: &Reader<'_>, now: UnixMillis) -> Op
             "the sites did not list the certificates to revoke; try again once they have built their indexes"
         ),
     );
-    None
+    Ok(None)
 }
 
 pub(super) async fn handovers(reader: &Reader<'_>) -> Result<Vec<HandoverEvent>, AuditError> {
@@ -48,14 +62,43 @@ pub(super) async fn handovers(reader: &Reader<'_>) -> Result<Vec<HandoverEvent>,
     Ok(applied_once(reader, &found).into_iter().filter_map(event).collect())
 }
 
-pub(super) async fn withdrawn_marks(reader: &Reader<'_>) -> Result<Vec<WithdrawnMark>, AuditError> {
+pub(super) async fn withdrawn_marks(
+    reader: &Reader<'_>,
+    members: &Members<'_>,
+) -> Result<Vec<WithdrawnMark>, AuditError> {
     let found = reader.in_period(&["mark-withdrawn"]).await?;
-    let mark = |found: &FoundEntry| WithdrawnMark {
-        at: found.entry.at,
-        holder: holder_of(&found.labels).id,
-        officers: found.labels.officers.clone(),
+    let applied = applied_once(reader, &found);
+    let keys = from_orders(reader, &applied, |body| match body.command {
+        OrderCommand::WithdrawMark { key, .. } => Some(key),
+        _ => None,
+    });
+    let keys = keys.await?;
+    let mark = |(found, key): (&FoundEntry, _)| {
+        let Labels { credential, holder, officers, .. } = &found.labels;
+        let is_own = credential.is_none_or(|credential| members.has_key(credential, key));
+        is_own.then(|| WithdrawnMark { at: found.entry.at, holder: holder.clone(), officers: officers.clone() })
     };
-    Ok(applied_once(reader, &found).into_iter().map(mark).collect())
+    Ok(applied.into_iter().zip(keys).filter_map(mark).collect())
+}
+
+/// Returns those of the generated keys that were cancelled in the period, without receipts.
+pub(super) async fn cancellations(reader: &Reader<'_>, cancelled: Vec<(Holder, NextKey)>) -> Vec<Switch> {
+    let mut in_period = Vec::new();
+    for (holder, next) in cancelled {
+        let Some(credential) = holder.credential.filter(|_| next.since < reader.period.to) else { continue };
+        let Some(history) = state::history(reader.auditor, credential).await else {
+            reader.note(
+                None,
+                text!("取り消した鍵の履歴を読み取れなかった。", "the history of a cancelled key could not be read"),
+            );
+            continue;
+        };
+        // A long history may have dropped the end of the key. The time of its order then stands in.
+        let end = history.iter().find(|event| event.change == CredentialChange::NextKeyEnded { key: next.handle });
+        let at = end.map_or(next.since, |event| event.at);
+        in_period.extend(Switch::of_cancelled(holder, &next, at).filter(|_| reader.period.contains(at)));
+    }
+    in_period
 }
 
 /// Sorts the switches, and adds the receipts for their former keys, also those from after the period.
@@ -107,7 +150,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use warifu_protocol::{CredentialId, DestructionReceipt, KeyDestructionReceipt, StoreId};
-    use warifu_report::facts::{Holder, KeyOrigin};
+    use warifu_report::facts::KeyOrigin;
     use warifu_testkit::{NOW, Officers};
 
     use super::*;

@@ -12,6 +12,7 @@ use warifu_report::facts::{Sample, SampledSignature};
 
 use super::events::RosterHistory;
 use super::reader::Reader;
+use super::scope::Members;
 use crate::audit::AuditError;
 use crate::audit::entries::{kept, kept_order, of_kinds};
 use crate::audit::evidence::{INSTALLATIONS, installed_by};
@@ -23,7 +24,11 @@ const SESSION_ENTRIES_MAX: usize = 500;
 /// A session's entries lie within this distance of each other, whatever the clocks' skew.
 const SESSION_SPAN_MILLIS: u64 = SESSION_MILLIS_MAX + 60 * 60 * 1000;
 
-pub(super) async fn check(reader: &Reader<'_>, history: &RosterHistory<'_>) -> Result<Sample, AuditError> {
+pub(super) async fn check(
+    reader: &Reader<'_>,
+    history: &RosterHistory<'_>,
+    members: &Members<'_>,
+) -> Result<Sample, AuditError> {
     let mut sample = Sample::default();
     for (session, at) in draw(reader).await? {
         let (from, to) = (Some(at.minus(SESSION_SPAN_MILLIS)), Some(at.plus(SESSION_SPAN_MILLIS)));
@@ -37,6 +42,9 @@ pub(super) async fn check(reader: &Reader<'_>, history: &RosterHistory<'_>) -> R
             sample.sessions_without_opening += 1;
             continue;
         };
+        if !members.has(opening.statement.credential) {
+            sample.of_other_cas.insert(session);
+        }
         let certificates = certificates(reader, opening.statement.credential).await?;
         let signatures = found.iter().filter_map(|found| match &found.entry.event {
             AuditEvent::DocumentShare { request, credential, certificate, .. } => {

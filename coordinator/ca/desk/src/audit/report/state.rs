@@ -14,11 +14,12 @@ use warifu_protocol::limits::CRLS_MAX;
 use warifu_protocol::recovery_status::RecoveryStatus;
 use warifu_protocol::renewal::{CredentialKeys, KeyHandle};
 use warifu_protocol::wire::{CredentialView, CrlDetails, CrlPlace, Read, View};
-use warifu_protocol::{CredentialId, LogId, Origin, Retention, Sha256};
+use warifu_protocol::{CredentialEvent, CredentialId, LogId, Origin, Retention, Sha256};
 use warifu_report::facts::{KeyCensus, Keys, RetentionYears, Site, SiteStatus};
 use warifu_threshold::rsa::KeyState;
 
 use super::reader::{Reader, shortened, unheard};
+use super::scope::Members;
 use crate::audit::auditor::OwnedKey;
 use crate::audit::{AuditError, Auditor};
 use crate::progress::{Activity, Progress};
@@ -143,10 +144,29 @@ pub(super) async fn histories(auditor: &Auditor) -> Option<BTreeMap<CredentialId
     }
 }
 
-/// Counts the keys, and shows each to `visit` with its certificate.
+/// Returns one credential's history, or nothing if the sites do not answer alike.
+pub(super) async fn history(auditor: &Auditor, credential: CredentialId) -> Option<Vec<CredentialEvent>> {
+    let view = auditor.agreed_view(Read::History(credential)).await.ok()??;
+    if let View::History(events) = view { Some(events) } else { None }
+}
+
+/// A credential of the registry.
+#[derive(Clone, Copy)]
+pub(super) struct Visited<'a> {
+    pub(super) view: &'a CredentialView,
+    pub(super) certificate: Option<&'a Certificate>,
+    pub(super) keys: &'a CredentialKeys,
+    /// True if the credential, and so its key in use, belongs to the report.
+    pub(super) is_own: bool,
+    /// Those of its other keys that do.
+    pub(super) own_keys: &'a CredentialKeys,
+}
+
+/// Finds the members and counts their keys. It shows every credential to `visit`.
 pub(super) async fn keys(
     auditor: &Auditor,
-    mut visit: impl FnMut(&CredentialView, Option<&Certificate>, &CredentialKeys),
+    members: &mut Members<'_>,
+    mut visit: impl FnMut(Visited<'_>),
     step: &Activity<'_>,
     progress: &dyn Progress,
 ) -> Result<Option<Keys>, AuditError> {
@@ -169,10 +189,17 @@ pub(super) async fn keys(
             let mut generated = Vec::new();
             for (view, keys) in &page {
                 let certificate = view.certificate.as_ref().and_then(|der| Certificate::parse(der.as_slice()).ok());
-                census.add(view, certificate.as_ref(), now());
-                keys.former.iter().for_each(|former| census.add_former(former));
-                visit(view, certificate.as_ref(), keys);
-                generated.extend(generated_keys(view, keys));
+                let certificate = certificate.as_ref();
+                let own_keys = &members.add(view, certificate, keys);
+                let is_own = members.has(view.credential);
+                if is_own {
+                    census.add(view, certificate, now());
+                } else {
+                    census.add_other(view, certificate);
+                }
+                own_keys.former.iter().for_each(|former| census.add_former(former));
+                visit(Visited { view, certificate, keys, is_own, own_keys });
+                generated.extend(generated_keys(view, is_own, own_keys));
             }
             generated_rsa += generated.len() as u64;
             for part in generated.chunks(PROOFS_ASKED_MAX) {
@@ -184,12 +211,17 @@ pub(super) async fn keys(
     }
 }
 
-/// Returns a credential's RSA keys that the registry shows as generated: the one in use, the next and the former ones.
-fn generated_keys<'a>(view: &'a CredentialView, keys: &CredentialKeys) -> Vec<(KeyHandle, OwnedKey<'a>)> {
-    let package = view.public_key_package.as_ref().filter(|_| view.origin == Origin::Generated);
+/// Returns a credential's RSA keys that the registry shows as generated: the one in use, and the next, cancelled and
+/// former ones.
+fn generated_keys<'a>(
+    view: &'a CredentialView,
+    with_key_in_use: bool,
+    keys: &CredentialKeys,
+) -> Vec<(KeyHandle, OwnedKey<'a>)> {
+    let package = view.public_key_package.as_ref().filter(|_| with_key_in_use && view.origin == Origin::Generated);
     let public = package.and_then(|package| KeyState::decode(package.as_slice()).ok());
     let in_use = public.map(|public| (keys.in_use, Sha256::new(public.key().id().0)));
-    let next = keys.next.and_then(|next| Some((next.handle, next.generated?.key)));
+    let next = keys.next.iter().chain(&keys.cancelled).filter_map(|next| Some((next.handle, next.generated?.key)));
     let former = keys.former.iter().filter(|former| former.origin == Origin::Generated && former.bits.is_some());
     let owned = |(handle, key)| (handle, OwnedKey { credential: view.credential, holder: Some(&view.holder), key });
     former.map(|former| (former.handle, former.key)).chain(in_use).chain(next).map(owned).collect()

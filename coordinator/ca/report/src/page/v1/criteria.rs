@@ -69,15 +69,16 @@ pub(super) fn details(signed: &SignedReport, part: Part, to_attest: &str) -> Mar
     }
 }
 
-pub(super) const fn party_name(party: Party) -> [&'static str; 2] {
+pub(in crate::page) const fn party_name(party: Party) -> [&'static str; 2] {
     match party {
         Party::Preparer => ["作成者", "Preparer"],
         Party::Custodian => ["鍵預かり事業者", "Custodian"],
         Party::Ca => ["認証局", "CA"],
+        Party::Meeting => ["専門家会議", "Expert meeting"],
     }
 }
 
-pub(super) fn opinion(opinion: Opinion) -> Markup {
+pub(in crate::page) fn opinion(opinion: Opinion) -> Markup {
     let (class, japanese, english) = match opinion {
         Opinion::Confirmed => ("met", "確認した", "Confirmed"),
         Opinion::Denied => ("not-met", "否認した", "Denied"),

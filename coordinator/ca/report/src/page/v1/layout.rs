@@ -7,7 +7,7 @@ use super::bits::{both, heading, nodes, remark, role, table, time};
 use super::formats::{hex, japan_time, plain};
 use super::{criteria, custody, operation, signing};
 use crate::facts::Source;
-use crate::{Part, Party, SignedReport};
+use crate::{AttestationBody, Part, Party, SignedReport};
 
 /// The name of the file format, and the domain tag of a report's digest.
 pub(crate) const FORMAT: &str = "warifu-report-v1";
@@ -17,10 +17,18 @@ pub(crate) const DATA_END: &str = "</script>";
 
 const STYLE: &str = include_str!("style.css");
 
+/// Those who sign the first three formats.
+pub(in crate::page) const PARTIES: [Party; 3] = [Party::Preparer, Party::Custodian, Party::Ca];
+
 /// What each format puts into the page.
 pub(in crate::page) struct Content<'a> {
     pub(in crate::page) format: &'a str,
     pub(in crate::page) service: Option<&'a str>,
+    /// Further rows of the cover.
+    pub(in crate::page) scope: Markup,
+    pub(in crate::page) parties: &'a [Party],
+    /// What follows a party's attestation, or the words that it has none.
+    pub(in crate::page) after_party: fn(Party, Option<&AttestationBody>) -> Markup,
     /// The instant that is shown as the end of the period.
     pub(in crate::page) until: UnixMillis,
     /// The Japanese name of that status.
@@ -42,6 +50,9 @@ pub(crate) fn render(signed: &SignedReport) -> String {
     let content = Content {
         format: FORMAT,
         service: None,
+        scope: html! {},
+        parties: &PARTIES,
+        after_party: |_, _| html! {},
         until: facts.period.to,
         to_attest: "人による確認",
         gaps: gaps(unread.collect(), &consequence_of_gaps()),
@@ -91,7 +102,7 @@ pub(in crate::page) fn page(signed: &SignedReport, content: &Content<'_>) -> Str
                     (content.tables[2])
                 }))
                 (content.further)
-                (part(both("確認と署名", "Attestations and signatures"), html! { (attestations(signed)) (content.command) }))
+                (part(both("確認と署名", "Attestations and signatures"), html! { (attestations(signed, content)) (content.command) }))
                 (content.appendix)
                 "\n" (PreEscaped(DATA_START)) (PreEscaped(data)) (PreEscaped(DATA_END))
             }
@@ -119,6 +130,7 @@ fn cover(signed: &SignedReport, content: &Content<'_>, digest: &str) -> Markup {
         )) }
         table.facts {
             @if let Some(service) = content.service { (row("サービス", "Service", html! { b { (plain(service)) } })) }
+            (content.scope)
             (row("対象期間（日本時間）", "Period (JST)", html! { (time(facts.period.from)) " – " (time(content.until)) }))
             (row("作成日時", "Prepared", html! { (time(facts.prepared_at)) ", Warifu " (plain(&report.program)) }))
             (row("クラスター", "Cluster", html! {
@@ -136,7 +148,7 @@ fn cover(signed: &SignedReport, content: &Content<'_>, digest: &str) -> Markup {
                 ),
             }))
             (row("報告書のダイジェスト", "Report digest", html! { code.id { (digest) } }))
-            @for party in [Party::Preparer, Party::Custodian, Party::Ca] {
+            @for &party in content.parties {
                 @let [japanese, english] = criteria::party_name(party);
                 (row(japanese, english, match signed.signed_by(party) {
                     Some(body) => html! { p { (plain(&body.answers.organization)) } (body.officer.as_str()) ", " (time(body.at)) },
@@ -176,13 +188,13 @@ pub(in crate::page) fn consequence_of_gaps() -> Markup {
     )
 }
 
-fn attestations(signed: &SignedReport) -> Markup {
+fn attestations(signed: &SignedReport, content: &Content<'_>) -> Markup {
     html! {
         (remark(
             "鍵預かり事業者はリモート署名を、認証局は鍵預かりと事業者の確認結果を評価し、この順に署名する。各署名は、報告書とそれまでの確認のすべてを対象とする。確認によって計算済みの判定が変わることはない。",
             "The custodian assesses remote signing. The CA then assesses custody and the custodian's attestation. Each signature covers the report and all earlier attestations. An attestation never changes a computed status.",
         ))
-        @for party in [Party::Preparer, Party::Custodian, Party::Ca] {
+        @for &party in content.parties {
             @let [japanese, english] = criteria::party_name(party);
             (heading(japanese, english))
             @if let Some(body) = signed.signed_by(party) {
@@ -207,6 +219,7 @@ fn attestations(signed: &SignedReport) -> Markup {
             } @else {
                 p.missing { (both("未署名", "Not signed")) }
             }
+            ((content.after_party)(party, signed.signed_by(party)))
         }
         (heading("検証の方法", "How to verify"))
         (remark(

@@ -8,7 +8,7 @@
 //! digests, and the parts that each party attests. It uses the `Display` of no such type.
 
 pub(super) mod bits;
-mod criteria;
+pub(super) mod criteria;
 pub(super) mod custody;
 pub(super) mod formats;
 pub(super) mod layout;

@@ -7,16 +7,23 @@ use super::edition::Edition;
 use super::{custody, operation, signing, words};
 use crate::SignedReport;
 use crate::facts::{Supplement, Unread};
-use crate::page::v1::layout::{Content, consequence_of_gaps, gaps, page};
+use crate::page::v1::layout::{Content, PARTIES, consequence_of_gaps, gaps, page};
 
 /// The name of the file format, and the domain tag of a report's digest.
 pub(crate) const FORMAT: &str = "warifu-report-v2";
 
 pub(crate) fn render(signed: &SignedReport, more: &Supplement, edition: &Edition) -> String {
+    page(signed, &content(signed, more, edition))
+}
+
+pub(in crate::page) fn content<'a>(signed: &SignedReport, more: &'a Supplement, edition: &Edition) -> Content<'a> {
     let facts = &signed.report.facts;
-    let content = Content {
+    Content {
         format: signed.report.format(),
         service: Some(&more.service),
+        scope: html! {},
+        parties: &PARTIES,
+        after_party: |_, _| html! {},
         until: facts.period.to.minus(1),
         to_attest: "要確認",
         gaps: html! {
@@ -33,8 +40,7 @@ pub(crate) fn render(signed: &SignedReport, more: &Supplement, edition: &Edition
             (remark("このコマンドは、署名されたデータから別紙（annex.csv）も書き出す。", "The command also writes the annex from the signed data."))
         },
         appendix: html! { (heading("用語", "Terms")) (words::glossary(edition.revocation)) },
-    };
-    page(signed, &content)
+    }
 }
 
 fn gap(gap: &Unread) -> Markup {

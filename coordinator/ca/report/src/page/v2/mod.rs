@@ -1,4 +1,4 @@
-//! The page of the formats `warifu-report-v2` and `warifu-report-v3`. Its length does not grow with the number of keys:
+//! The page of the formats from `warifu-report-v2` on. Its length does not grow with the number of keys:
 //! the annex has the rest.
 //!
 //! **This module is frozen**, under the rules of [`super::v1`], whose frame, style and many parts it uses.
@@ -13,4 +13,6 @@ pub(super) mod words;
 use super::v1::{bits, formats, plot};
 
 pub(crate) use edition::{EDITION, Edition};
+pub(super) use layout::content;
 pub(crate) use layout::{FORMAT, render};
+pub(super) use signing::activity;

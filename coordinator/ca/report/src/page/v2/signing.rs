@@ -9,7 +9,7 @@ use super::words::{self, excerpt};
 use crate::facts::{Facts, RefusalOf};
 use crate::page::v1::signing::{binding_row, sample};
 
-pub(super) fn tables(facts: &Facts) -> Markup {
+pub(in crate::page) fn activity(facts: &Facts) -> Markup {
     let activity = &facts.activity;
     let refusals = activity.refusals.iter().map(|refusal| {
         let of = match refusal.of {
@@ -32,6 +32,12 @@ pub(super) fn tables(facts: &Facts) -> Markup {
         (plot(["ログイン", "Logins"], GREY, activity, &activity.logins))
         (heading("拒否の理由", "Refusals by reason"))
         (table(&[["対象", "Request"], ["理由", "Reason"], ["件数", "Count"]], refusals))
+    }
+}
+
+pub(super) fn tables(facts: &Facts) -> Markup {
+    html! {
+        (activity(facts))
         (heading("カードの登録と申請書", "Bindings and applications"))
         (excerpt(
             &[["日時", "Time"], ["加入者と鍵", "Holder and credential"], ["承認者", "Officers"], ["申請書（SHA-256）", "Application (SHA-256)"]],
